@@ -10,6 +10,7 @@ export const etcdAdapter: Adapter<EtcdServerOptions> = {
   extension: etcdExtension,
   keys: [etcdKeyStore],
   nameLease: nameEtcdLease,
+  enforcesTenants: true,
   open: startEtcdServer,
   ...etcdLocks,
 };

@@ -2,6 +2,8 @@ import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { Client, credentials } from '@grpc/grpc-js';
 import { Credentials } from '@lockstep/listener';
+import { FEATURE_LEVEL } from '@lockstep/state-machine';
+import { addTenant, setAuth } from '@lockstep/tenants/testing';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import type { CertificateFiles } from '../../../apps/lockstep/src/commands/certificates.ts';
 import { TestAuthority } from '../../../test/support/certificates.ts';
@@ -21,6 +23,7 @@ beforeAll(async () => {
   ada = await authority.issue('ada');
   const log = (text: string): void => void lines.push(text);
   server = await EtcdFixture.open({
+    featureLevel: FEATURE_LEVEL,
     credentials: new Credentials({ certFile, keyFile, trustedCaFile: authority.ca, log }),
   });
 });
@@ -32,12 +35,12 @@ afterAll(async () => {
 
 afterEach(() => vi.restoreAllMocks());
 
-function put(as: CertificateFiles | undefined): Promise<unknown> {
+function put(as: CertificateFiles | undefined, name = 'a'): Promise<unknown> {
   const [cert, key] = as === undefined ? [] : [readFileSync(as.cert), readFileSync(as.key)];
   const channel = credentials.createSsl(readFileSync(authority.ca), key, cert);
   const client = new Client(`127.0.0.1:${server.handle.port}`, channel);
   const { path, request: asked, response } = etcdApi.KV.put;
-  const message = { ...asked.decode(new Uint8Array(0)), key: Buffer.from('a') };
+  const message = { ...asked.decode(new Uint8Array(0)), key: Buffer.from(name) };
   const encode = (one: typeof message): Buffer => encodeMessage(asked, one);
   return new Promise((resolve, reject) => {
     const decode = (bytes: Buffer) => response.decode(bytes);
@@ -85,4 +88,12 @@ it('answers HTTP clients on the same port, also those who could speak HTTP/2', a
   });
   expect(status).toBe(200);
   expect(names).toEqual([undefined]);
+});
+
+it("confines a client whose certificate's name is a tenant's", async () => {
+  await addTenant(server.replica, 'pay', { certificates: ['ada'] });
+  await expect(put(ada)).rejects.toThrow(/PERMISSION_DENIED/);
+  await setAuth(server.replica, true);
+  await put(ada, 'pay/a');
+  await expect(put(await authority.issue('bob'), 'pay/a')).rejects.toThrow(/user name is empty/);
 });

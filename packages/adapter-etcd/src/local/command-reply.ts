@@ -40,7 +40,7 @@ function isFailure(result: { readonly kind: string }): result is Failure {
 /** A void command was not applied. A duplicate was applied earlier in the log. */
 function voidError(reason: string): EtcdErrorName {
   if (reason === 'no-space') return 'NO_SPACE';
-  if (reason === 'bridged') return 'PERMISSION_DENIED';
+  if (reason === 'bridged' || reason === 'denied') return 'PERMISSION_DENIED';
   if (reason === 'budget') return 'OVER_BUDGET';
   return reason === 'duplicate' ? 'TIMED_OUT' : 'LEADER_CHANGED';
 }

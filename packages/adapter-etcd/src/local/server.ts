@@ -17,6 +17,7 @@ import {
   readIndex,
 } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
+import { gateOf } from '@lockstep/tenants';
 import type { ResponseHeader } from '../gen/rpc.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
 import {
@@ -136,7 +137,12 @@ export class EtcdServer {
     this.hub = hub;
     this.#clients = clientsOf(replica, ports);
     this.metrics = new EtcdMetrics(this);
-    this.identity = new Identity(replica, tokens, settings.certificatesNameUsers);
+    this.identity = new Identity(
+      replica,
+      tokens,
+      settings.certificatesNameUsers,
+      gateOf(replica, ports.clock),
+    );
     this.passwords = new Passwords(settings.bcryptCost);
     this.#lookForLeader();
     hub.onChanged(() => this.#lookForLeader());

@@ -1,7 +1,7 @@
 import { type BinaryReader, type BinaryWriter, EMPTY_BYTES, LeaseKind } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
 import { accessOf } from '../state/auth/keyspaces.ts';
-import { refuseLeaseKeys } from '../state/auth/operation-access.ts';
+import { leaseOf, refuseLeaseKeys } from '../state/auth/operation-access.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
 export interface LeaseGrantArguments {
@@ -44,9 +44,10 @@ export const leaseRevokeProcedure: Procedure<bigint, LeaseResult | Failure> = {
   readOnly: false,
   decode: (reader: BinaryReader) => reader.i64(),
   run(tx, id) {
-    const refusal = refuseLeaseKeys(accessOf(tx), 'write', tx, id, tx);
+    const access = accessOf(tx);
+    const refusal = refuseLeaseKeys(access, 'write', tx, id, tx);
     if (refusal !== undefined) return failure(refusal);
-    const lease = tx.leaseById(LeaseKind.Etcd, id);
+    const lease = leaseOf(access, tx, id);
     if (lease === undefined) return failure('LEASE_NOT_FOUND');
     tx.revokeLease(lease.handle);
     return { kind: 'lease' };

@@ -1,7 +1,8 @@
 import { copyBytes, LeaseKind, NO_LEASE } from '@lockstep/model';
 import type { Procedure, StateReader, Transaction } from '@lockstep/state-machine';
+import type { Access } from '../state/auth/access.ts';
 import { accessOf } from '../state/auth/keyspaces.ts';
-import { refusePut } from '../state/auth/operation-access.ts';
+import { leaseOf, refusePut } from '../state/auth/operation-access.ts';
 import { ETCD, type EtcdRecord, etcdValue, valueBytes, valueLeaseId } from '../state/keyspace.ts';
 import { admitPut } from '../state/locks/bridge-claims.ts';
 import { type PutOperation, readPut } from '../state/operation.ts';
@@ -22,10 +23,13 @@ export function checkKept(reader: StateReader, put: PutOperation): EtcdErrorName
   return keeps && reader.get(ETCD, put.key) === undefined ? 'KEY_NOT_FOUND' : undefined;
 }
 
-export function checkLease(reader: StateReader, put: PutOperation): EtcdErrorName | undefined {
+export function checkLease(
+  access: Access,
+  reader: StateReader,
+  put: PutOperation,
+): EtcdErrorName | undefined {
   if (put.leaseId === 0n) return undefined;
-  const lease = reader.leaseById(LeaseKind.Etcd, put.leaseId);
-  return lease === undefined ? 'LEASE_NOT_FOUND' : undefined;
+  return leaseOf(access, reader, put.leaseId) === undefined ? 'LEASE_NOT_FOUND' : undefined;
 }
 
 /** Call after `checkKept` and `checkLease`. Copies the value, a view of the log entry. */
@@ -54,7 +58,9 @@ export const putProcedure: Procedure<PutOperation, PutResult | Failure> = {
   decode: readPut,
   run(tx, put) {
     // etcd looks for the lease first here, and last inside a transaction.
-    const error = refusePut(accessOf(tx), tx, put, tx) ?? checkLease(tx, put) ?? checkKept(tx, put);
+    const access = accessOf(tx);
+    const error =
+      refusePut(access, tx, put, tx) ?? checkLease(access, tx, put) ?? checkKept(tx, put);
     return error === undefined ? applyPut(tx, put) : failure(error);
   },
 };

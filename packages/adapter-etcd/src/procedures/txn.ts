@@ -75,10 +75,15 @@ function choose(reader: StateReader, txn: TxnOperation, work: Work): Plan {
 type Step = Exclude<Operation, TxnOperation>;
 
 /** The first error in the chosen branches, if any. Puts are checked before reads. */
-function check(reader: StateReader, plan: Plan, work: Work): EtcdErrorName | undefined {
+function check(
+  access: Access,
+  reader: StateReader,
+  plan: Plan,
+  work: Work,
+): EtcdErrorName | undefined {
   const deleted: KeyRange[] = [];
   return (
-    firstError(plan, (step) => checkPut(reader, step, deleted, work)) ??
+    firstError(plan, (step) => checkPut(access, reader, step, deleted, work)) ??
     firstError(plan, (step) => (step.kind === 'range' ? checkRevision(reader, step) : undefined))
   );
 }
@@ -88,6 +93,7 @@ function check(reader: StateReader, plan: Plan, work: Work): EtcdErrorName | und
  * writes is charged here, before the first of them runs.
  */
 function checkPut(
+  access: Access,
   reader: StateReader,
   step: Step,
   deleted: KeyRange[],
@@ -100,7 +106,7 @@ function checkPut(
   const keeps = step.ignoreValue || step.ignoreLease;
   if (keeps) work.spend(deleted.length);
   if (keeps && deleted.some((range) => contains(range, step.key))) return 'KEY_NOT_FOUND';
-  return checkKept(reader, step) ?? checkLease(reader, step);
+  return checkKept(reader, step) ?? checkLease(access, reader, step);
 }
 
 function previousCost(reader: StateReader, key: ByteString): number {
@@ -198,7 +204,7 @@ export function readTransaction(
     const refusal = refuseTxn(access, reader, txn, work);
     if (refusal !== undefined) return failure(refusal);
     const plan = choose(reader, txn, work);
-    const error = check(reader, plan, work);
+    const error = check(access, reader, plan, work);
     return error === undefined ? new Execution(reader, undefined, work).run(plan) : failure(error);
   } catch (error) {
     if (!(error instanceof BudgetExceeded)) throw error;
@@ -229,11 +235,12 @@ export const txnProcedure: Procedure<TxnOperation, TxnResult | Failure> = {
   readOnly: false,
   decode: readTxn,
   run(tx, txn) {
-    const refusal = refuseTxn(accessOf(tx), tx, txn, tx);
+    const access = accessOf(tx);
+    const refusal = refuseTxn(access, tx, txn, tx);
     if (refusal !== undefined) return failure(refusal);
     const work = tx.featureLevel >= FREE_SCANS_LEVEL ? new FreeScans(tx) : tx;
     const plan = choose(tx, txn, work);
-    const error = check(tx, plan, work);
+    const error = check(access, tx, plan, work);
     if (!plan.succeeded && isFenced(tx, txn)) tx.emit(FENCED_WRITE, 'etcd');
     return error === undefined ? new Execution(tx, tx, work).run(plan) : failure(error);
   },

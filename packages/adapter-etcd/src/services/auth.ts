@@ -57,13 +57,22 @@ export class AuthService {
 
   #logIn(request: rpc.AuthenticateRequest, call: Call, done: Done<rpc.AuthenticateResponse>): void {
     const { identity, passwords, replica } = this.#server;
-    if (!identity.enabled) {
-      // Clients take this error to mean that they need no token.
-      done(rpcError('AUTH_NOT_ENABLED'));
+    const name = nameOf(request.name);
+    const user = identity.enabled ? userOf(replica.state, name) : undefined;
+    // An etcd user keeps its name, and even a password that looks like a secret.
+    const isTenant = user
+      ? identity.gate.principalOf(request.password, request.name) !== undefined
+      : identity.gate.claims(request.password, request.name);
+    if (isTenant) {
+      this.#logInTenant(request, call, done);
       return;
     }
-    const name = nameOf(request.name);
-    const user = userOf(replica.state, name);
+    if (!identity.enabled) {
+      // Clients take AUTH_NOT_ENABLED to mean that they need no token.
+      const needsToken = identity.principalOf(call) === 'USER_EMPTY';
+      done(rpcError(needsToken ? 'AUTH_FAILED' : 'AUTH_NOT_ENABLED'));
+      return;
+    }
     if (user?.password === undefined) {
       done(rpcError(user === undefined ? 'AUTH_FAILED' : 'NO_PASSWORD_USER'));
       return;
@@ -77,6 +86,20 @@ export class AuthService {
     passwords.matches(request.password, user.password, compared, this.#asker(call));
   }
 
+  /** The token is the secret itself, so it needs no state and works at every member. */
+  #logInTenant(
+    { name, password }: rpc.AuthenticateRequest,
+    call: Call,
+    done: Done<rpc.AuthenticateResponse>,
+  ): void {
+    const { identity } = this.#server;
+    identity.logIn(call, password, name, (principal) => {
+      if (principal === undefined) done(rpcError('AUTH_FAILED'));
+      else if (!identity.enter(call, principal)) done(rpcError('TOO_MANY_REQUESTS'));
+      else done(undefined, { header: this.#server.header(), token: password });
+    });
+  }
+
   #asker(call: Call): Asker {
     return { client: this.#server.connectionOf(call).client, isCancelled: () => call.cancelled };
   }
@@ -85,7 +108,10 @@ export class AuthService {
     const server = this.#server;
     const issued: Done<string> = (error, token) => {
       if (error !== undefined) done(error);
-      else done(undefined, { header: server.header(), token: token! });
+      else {
+        server.identity.enter(call, holder.principal);
+        done(undefined, { header: server.header(), token: token! });
+      }
     };
     const isQueued = server
       .connectionOf(call)

@@ -90,9 +90,11 @@ export class ElectionService {
   observe(request: LeaderRequest, call: Output<LeaderResponse>): void {
     const range = electionRange(request);
     const observe = (): void => {
-      const refusal = this.#server.identity.accessOf(call).read(range);
-      if (refusal === undefined) new Observer(this.#server, range, call);
-      else call.end(rpcError(refusal));
+      const { identity } = this.#server;
+      const refusal = identity.accessOf(call).read(range);
+      if (refusal !== undefined) call.end(rpcError(refusal));
+      else if (identity.mayWatch(call)) new Observer(this.#server, range, call);
+      else call.end(rpcError('TOO_MANY_REQUESTS'));
     };
     this.#server.read(call, (error) => call.end(error), observe);
   }
@@ -125,6 +127,7 @@ class Observer implements Subscriber {
   readonly range: KeyRange;
   readonly #server: EtcdServer;
   readonly #call: Output<LeaderResponse>;
+  readonly #isCutOff: () => boolean;
   #seen: Revision = 0;
   /** A look is scheduled, or its message has not left yet. */
   #isBusy = false;
@@ -134,6 +137,7 @@ class Observer implements Subscriber {
     this.#server = server;
     this.range = range;
     this.#call = call;
+    this.#isCutOff = server.identity.cutOffTest(call);
     server.hub.add(this);
     const { client } = server.connectionOf(call);
     client.watches++;
@@ -167,6 +171,10 @@ class Observer implements Subscriber {
   }
 
   #sendLeader(): void {
+    if (this.#isCutOff()) {
+      this.#call.end(rpcError('USER_EMPTY'));
+      return;
+    }
     const leader = currentLeader(this.#server, this.range);
     if (leader === undefined || leader.record.modRevision === this.#seen) {
       this.#isBusy = false;

@@ -1,4 +1,5 @@
 import { ADMINISTRATION_REFUSED, mayAdminister } from '@lockstep/listener';
+import { ANONYMOUS } from '@lockstep/model';
 import { type AlarmRequest, AlarmRequest_AlarmAction } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';
 import type { Access } from '../state/auth/access.ts';
@@ -14,11 +15,12 @@ import {
 import { type EtcdErrorName, StatusCode } from '../wire/errors.ts';
 import type { Route } from '../wire/route.ts';
 import { holdStream } from './held-stream.ts';
+import { noteRefusedWrites } from './refused-writes.ts';
 
 /**
- * What a caller needs while authentication is on. `nothing`: no check, or the handler's own.
- * `keys`: permission for the keys, which the handler or procedure checks. `user`: to be any user.
- * `root`: to be root.
+ * What a tenant needs, and any caller while authentication is on. `nothing`: no check, or the
+ * handler's own. `keys`: permission for the keys and leases, which the handler or procedure checks.
+ * `user`: to be any user or tenant. `root`: to be root, which no tenant is.
  */
 type Need = 'nothing' | 'keys' | 'user' | 'root';
 
@@ -28,7 +30,12 @@ const alarmNeed = (request: unknown): Need =>
 type Needs = Need | ((request: unknown) => Need);
 
 /** An RPC that is not listed needs root. */
-const NEEDS: ReadonlyMap<string, Needs> = new Map<string, Needs>([
+export const NEEDS: ReadonlyMap<string, Needs> = new Map<string, Needs>([
+  // Later entries replace earlier ones.
+  ...[api.CLUSTER, api.MAINTENANCE, api.AUTH]
+    .flatMap((service): { path: string }[] => Object.values(service))
+    .map(({ path }) => [path, 'root'] as const),
+  [api.KV.compact.path, 'root'],
   [api.KV.range.path, 'keys'],
   [api.KV.rangeStream.path, 'keys'],
   [api.KV.put.path, 'keys'],
@@ -65,6 +72,8 @@ const NOT_ADMINISTRATIVE: ReadonlySet<string> = new Set(
   ].map(({ path }) => path),
 );
 
+const DENIED = rpcError('PERMISSION_DENIED').message;
+
 const NOT_AN_ADMINISTRATOR: RpcError = {
   code: StatusCode.PermissionDenied,
   message: `lockstep: ${ADMINISTRATION_REFUSED}`,
@@ -87,10 +96,17 @@ export function guarded(server: EtcdServer, route: Route): Route {
   const admit = gate(server, route);
   const isAllowed = administrationGate(server, route);
   const { identity } = server;
+  const isChecked = (call: Call): boolean =>
+    identity.enabled || identity.principalOf(call) !== ANONYMOUS;
   if (route.kind === 'unary') {
     const handler: UnaryHandler<unknown, unknown> = (request, call, done) => {
-      if (identity.enabled) admit(request, call, done, () => route.handler(request, call, done));
-      else if (isAllowed(request, call)) route.handler(request, call, done);
+      if (isChecked(call)) {
+        const noted: typeof done = (error, response) => {
+          if (error?.message === DENIED) noteRefusedWrites(identity.accessOf(call), route, request);
+          done(error, response);
+        };
+        admit(request, call, done, () => route.handler(request, call, noted));
+      } else if (isAllowed(request, call)) route.handler(request, call, done);
       else done(NOT_AN_ADMINISTRATOR);
     };
     return { ...route, handler };
@@ -98,7 +114,7 @@ export function guarded(server: EtcdServer, route: Route): Route {
   if (route.kind === 'server-stream') {
     const handler: ServerStreamHandler<unknown, unknown> = (request, call) => {
       const refused = (error: RpcError): void => call.end(error);
-      if (identity.enabled) admit(request, call, refused, () => route.handler(request, call));
+      if (isChecked(call)) admit(request, call, refused, () => route.handler(request, call));
       else if (isAllowed(request, call)) route.handler(request, call);
       else refused(NOT_AN_ADMINISTRATOR);
     };
@@ -106,7 +122,7 @@ export function guarded(server: EtcdServer, route: Route): Route {
   }
   const handler: StreamHandler<unknown, unknown> = (call) => {
     const refused = (error: RpcError): void => call.end(error);
-    if (identity.enabled) admit(undefined, call, refused, holdStream(call, route.handler));
+    if (isChecked(call)) admit(undefined, call, refused, holdStream(call, route.handler));
     else if (isAllowed(undefined, call)) route.handler(call);
     else refused(NOT_AN_ADMINISTRATOR);
   };
@@ -120,16 +136,20 @@ type Gate = (
   admitted: () => void,
 ) => void;
 
-function gate({ identity }: EtcdServer, { rpc }: Route): Gate {
-  const needs = NEEDS.get(rpc.path) ?? 'root';
+function gate(server: EtcdServer, route: Route): Gate {
+  const { identity } = server;
+  const needs = NEEDS.get(route.rpc.path) ?? 'root';
+  const isAllowed = administrationGate(server, route);
   return (request, call, refused, admitted) => {
     const need = typeof needs === 'string' ? needs : needs(request);
     identity.settle(call, () => {
       const caller = identity.principalOf(call);
-      if (call.connection && typeof caller === 'number') call.connection.principal = caller;
-      const error = refusalOf(need, identity.accessOf(call));
-      if (error === undefined) admitted();
-      else refused(rpcError(error));
+      const hasRoom = typeof caller !== 'number' || identity.enter(call, caller);
+      const error = hasRoom ? refusalOf(need, identity.accessOf(call)) : 'TOO_MANY_REQUESTS';
+      if (error !== undefined) refused(rpcError(error));
+      // Authentication may have been turned off while the token was checked.
+      else if (caller === ANONYMOUS && !isAllowed(request, call)) refused(NOT_AN_ADMINISTRATOR);
+      else admitted();
     });
   };
 }

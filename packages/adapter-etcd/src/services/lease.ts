@@ -1,4 +1,10 @@
-import { type ByteString, type LeaseHandle, LeaseKind, type Sliced } from '@lockstep/model';
+import {
+  type ByteString,
+  type LeaseHandle,
+  LeaseKind,
+  mapSliced,
+  type Sliced,
+} from '@lockstep/model';
 import { listLeaseKeys, listLeases, type StateView } from '@lockstep/state-machine';
 import {
   type LeaseGrantRequest,
@@ -16,7 +22,7 @@ import { CommandReply, type EtcdServer } from '../local/server.ts';
 import { type LeaseResult, writeLeaseGrant, writeLeaseRevoke } from '../procedures/lease.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
 import type { Access } from '../state/auth/access.ts';
-import { refuseLeaseKeys } from '../state/auth/operation-access.ts';
+import { leaseOf, refuseLeaseKeys } from '../state/auth/operation-access.ts';
 import { UNCOUNTED } from '../state/work.ts';
 import { type Call, type Done, type RpcError, rpcError, type StreamCall } from '../wire/call.ts';
 import { type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
@@ -113,7 +119,7 @@ export class LeaseService {
       const refusal = access.any();
       if (refusal !== undefined) return done(rpcError(refusal));
       const header = server.header();
-      const lease = state.leaseById(LeaseKind.Etcd, ID);
+      const lease = leaseOf(access, state, ID);
       if (lease === undefined) {
         return done(undefined, { header, ID, TTL: -1, grantedTTL: 0, keys: [] });
       }
@@ -125,7 +131,7 @@ export class LeaseService {
     });
   }
 
-  /** As in etcd, the caller needs read permission for every key of every lease. */
+  /** As in etcd, a user must be able to read every leased key. A tenant gets its own leases. */
   leases(_request: LeaseLeasesRequest, call: Call, done: Done<LeaseLeasesResponse>): void {
     this.#answer(allLeases(this.#server, call), call, done);
   }
@@ -157,8 +163,12 @@ function* allLeases(server: EtcdServer, call: Call): Sliced<LeaseLeasesResponse 
   const head: LeaseLeasesResponse = { header: server.header(), leases: [] };
   const unknown = access.any();
   if (unknown !== undefined) return unknown;
-  const listed = yield* listLeases(state, LeaseKind.Etcd);
-  for (const { handle } of access.unlimited ? [] : listed) {
+  const { tenant } = access;
+  const all = yield* listLeases(state, LeaseKind.Etcd);
+  const listed = tenant
+    ? yield* mapSliced(all, (one) => (tenant.owns(state.lease(one.handle)) ? one : undefined))
+    : all;
+  for (const { handle } of access.unlimited || tenant ? [] : listed) {
     const refusal = yield* refuseReading(access, yield* listLeaseKeys(state, handle));
     if (refusal !== undefined) return refusal;
     yield;
@@ -236,7 +246,7 @@ class KeepAliveStream {
       fail(rpcError(refusal));
       return true;
     }
-    const lease = replica.state.leaseById(LeaseKind.Etcd, id);
+    const lease = leaseOf(access, replica.state, id);
     if (lease === undefined) return false;
     this.#call.connection?.noteRenewal(lease.handle, this.#server.hasLease);
     replica.renew(lease.handle, {

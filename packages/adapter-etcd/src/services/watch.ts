@@ -105,6 +105,10 @@ class WatchStream {
         return;
       }
     }
+    if (!this.#server.identity.mayWatch(this.#call)) {
+      this.#refuse(rpcErrorText('TOO_MANY_REQUESTS'));
+      return;
+    }
     const id = request.watchId === 0n ? this.#freeId() : request.watchId;
     const present = this.#server.replica.state.revision;
     const watcher = new Watcher(id, options, present, this);

@@ -1,4 +1,6 @@
 import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import { commonNameOf, isAdministratorSocket } from '@lockstep/listener';
 import type { EtcdServer } from '../local/server.ts';
 import type { ClientConnection } from '../wire/connection.ts';
 
@@ -12,6 +14,11 @@ export function register(server: EtcdServer, socket: Socket): ClientConnection {
     port: socket.remotePort,
     close: () => socket.destroy(),
   });
+  if (socket instanceof TLSSocket && socket.authorized) {
+    connection.certificateName = commonNameOf(socket.getPeerCertificate());
+  }
+  connection.isAdministrator = isAdministratorSocket(socket);
+  if (connection.isAdministrator) server.identity.gate.exempt(connection.client);
   connections.set(socket, connection);
   socket.once('close', () => connection.client.end());
   return connection;

@@ -24,6 +24,9 @@ export class ClientConnection {
   /** As of the latest call. */
   principal: Principal = ANONYMOUS;
   userAgent: ByteString | undefined;
+  /** The common name of its verified certificate, and whether `isAdministratorSocket` holds. */
+  certificateName: string | undefined;
+  isAdministrator = false;
   #reads: Flow | undefined;
   #longWork: Flow | undefined;
   #writes: Flow | undefined;

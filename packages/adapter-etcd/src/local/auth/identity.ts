@@ -1,24 +1,28 @@
 import { ANONYMOUS, type ByteString, type Principal } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
-import { type Access, refused } from '../../state/auth/access.ts';
+import { isTenantPrincipal, type TenantGate, tenantOf } from '@lockstep/tenants';
+import { type Access, refused, tenantAccess } from '../../state/auth/access.ts';
 import type { AuthIndex } from '../../state/auth/auth-index.ts';
 import { authOf, userOf, usersOf } from '../../state/auth/keyspaces.ts';
 import { nameOf, type User } from '../../state/auth/records.ts';
+import { ETCD_NAMES } from '../../state/tenant-names.ts';
 import type { Call } from '../../wire/call.ts';
 import type { EtcdErrorName } from '../../wire/errors.ts';
 import type { Tokens } from './tokens.ts';
 
-/** Identifies a caller by its token or, if enabled, by the name in its certificate. */
+/** Identifies a caller as a tenant or an etcd user, by its token or by its certificate's name. */
 export class Identity {
   readonly tokens: Tokens;
+  readonly gate: TenantGate;
   readonly #replica: Replica;
   readonly #certificatesNameUsers: boolean;
   /** `#auth` is cached for this state. Installing a snapshot replaces the state. */
   #state: StateView | undefined;
   #auth: AuthIndex | undefined;
 
-  constructor(replica: Replica, tokens: Tokens, certificatesNameUsers: boolean) {
+  constructor(replica: Replica, tokens: Tokens, certificatesNameUsers: boolean, gate: TenantGate) {
+    this.gate = gate;
     this.#replica = replica;
     this.tokens = tokens;
     this.#certificatesNameUsers = certificatesNameUsers;
@@ -33,7 +37,7 @@ export class Identity {
     return this.#auth;
   }
 
-  /** While authentication is off, every request is allowed. */
+  /** Whether etcd's own authentication is on. Tenants do not depend on it. */
   get enabled(): boolean {
     return this.#index.settings.enabled;
   }
@@ -44,9 +48,18 @@ export class Identity {
 
   /** The caller's principal, or the error that refuses the caller. */
   principalOf(call: Call): Principal | EtcdErrorName {
-    if (!this.enabled) return ANONYMOUS;
+    const { gate, enabled } = this;
     const token = tokenOf(call);
-    if (token !== undefined) return this.tokens.holderOf(token);
+    if (token !== undefined) {
+      // A tenant's token is its secret.
+      if (gate.claims(token)) return gate.principalOf(token) ?? 'INVALID_AUTH_TOKEN';
+      if (enabled) return this.tokens.holderOf(token);
+    }
+    const { connection } = call;
+    const tenant = gate.principalOfCertificate(connection?.certificateName);
+    if (tenant !== undefined) return tenant;
+    if (!enabled)
+      return gate.requiresLogin && !connection?.isAdministrator ? 'USER_EMPTY' : ANONYMOUS;
     const name = this.#certificatesNameUsers ? call.certificateName : undefined;
     if (name === undefined) return 'USER_EMPTY';
     const user = userOf(this.#replica.state, nameOf(name));
@@ -60,19 +73,60 @@ export class Identity {
 
   nameOf(principal: Principal): ByteString | undefined {
     if (principal === ANONYMOUS) return undefined;
+    const tenant = tenantOf(this.#replica.state, principal);
+    if (tenant !== undefined) return tenant.name;
     return usersOf(this.#replica.state).find(([, user]) => user.principal === principal)?.[0];
   }
 
   /** The caller's permissions in the current state. */
   accessOf(call: Call): Access {
     const caller = this.principalOf(call);
-    return typeof caller === 'number' ? this.#index.accessOf(caller) : refused(caller);
+    if (typeof caller !== 'number') return refused(caller);
+    const tenant = tenantOf(this.#replica.state, caller);
+    if (tenant === undefined) return this.#index.accessOf(caller);
+    return tenantAccess(tenant, (key) => this.gate.noteRefusal(tenant, ETCD_NAMES, key));
+  }
+
+  /** Records who uses the connection. False if that tenant has too many connections. */
+  enter({ connection }: Call, principal: Principal): boolean {
+    if (connection === undefined) return true;
+    connection.principal = principal;
+    if (isTenantPrincipal(principal)) return this.gate.enter(connection.client, principal);
+    if (principal !== ANONYMOUS) this.gate.exempt(connection.client);
+    return true;
+  }
+
+  /** False if the caller is a tenant that has too many watches. */
+  mayWatch(call: Call): boolean {
+    const caller = this.principalOf(call);
+    return typeof caller !== 'number' || !isTenantPrincipal(caller) || this.gate.mayWatch(caller);
+  }
+
+  /**
+   * For a stream: whether it was opened anonymously and logins are now required. `auth enable`
+   * does not close its connection if another call there has logged in.
+   */
+  cutOffTest(call: Call): () => boolean {
+    const isAnonymous = this.principalOf(call) === ANONYMOUS && !call.connection?.isAdministrator;
+    return () => isAnonymous && this.gate.requiresLogin;
+  }
+
+  /** Checks a tenant's secret. A wrong one is answered after a delay. */
+  logIn(
+    call: Call,
+    secret: string,
+    name: string | undefined,
+    done: (principal?: Principal) => void,
+  ): void {
+    const address = call.connection?.client.connection.host ?? '';
+    this.gate.logIn({ secret, name, address }, done);
   }
 
   /** Runs `settled` once this member can check the caller's token, usually at once. */
   settle(call: Call, settled: () => void): void {
     const token = tokenOf(call);
-    if (token === undefined || !this.tokens.settle(token, settled)) settled();
+    if (token !== undefined && this.gate.claims(token)) this.logIn(call, token, undefined, settled);
+    else if (token === undefined || !this.tokens.settle(token, settled)) settled();
   }
 }
 

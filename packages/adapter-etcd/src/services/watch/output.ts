@@ -5,7 +5,7 @@ import type { Event } from '../../gen/kv.ts';
 import { type WatchRequest, WatchResponse } from '../../gen/rpc.ts';
 import type { EtcdServer } from '../../local/server.ts';
 import { type EtcdRecord, valueBytes } from '../../state/keyspace.ts';
-import type { StreamCall } from '../../wire/call.ts';
+import { rpcError, type StreamCall } from '../../wire/call.ts';
 import { encodeLongReply, STEP_ITEMS } from '../long-reply.ts';
 import { eventBytes, fragments } from './fragment.ts';
 import { eventOf, eventsOf, type Watcher } from './watcher.ts';
@@ -32,6 +32,7 @@ export class WatchOutput {
   readonly #server: EtcdServer;
   readonly #call: StreamCall<WatchRequest, WatchResponse>;
   readonly #flow: Flow;
+  readonly #isCutOff: () => boolean;
   readonly #relieved: () => void;
   /** Responses that wait for the flow or for the client. */
   #unsentBytes = 0;
@@ -46,6 +47,7 @@ export class WatchOutput {
     this.#server = server;
     this.#call = call;
     this.#flow = server.connectionOf(call).events;
+    this.#isCutOff = server.identity.cutOffTest(call);
     this.#relieved = relieved;
   }
 
@@ -127,6 +129,10 @@ export class WatchOutput {
 
   #send(response: WatchResponse): void {
     if (this.closed) return;
+    if (this.#isCutOff()) {
+      this.#call.end(rpcError('USER_EMPTY'));
+      return;
+    }
     let sentBytes = 0;
     sentBytes = this.#call.send(response, () => {
       this.#unsentBytes -= sentBytes;

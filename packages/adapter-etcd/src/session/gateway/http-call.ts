@@ -16,8 +16,8 @@ export function metadataOf({ headers }: IncomingMessage, name: string): string |
 }
 
 /**
- * A gateway request. As in etcd, the name in a client certificate is ignored, because a browser
- * presents its certificate for any page.
+ * A gateway request. As in etcd, a client certificate names no etcd user, because a browser
+ * presents its certificate for any page. A tenant's certificate still confines the request.
  */
 export class HttpCall implements Call {
   protected readonly response: ServerResponse;

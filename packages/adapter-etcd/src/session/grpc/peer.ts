@@ -1,6 +1,5 @@
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
-import { commonNameOf, describeSocket, isTrustedSocket, MemoryBudget } from '@lockstep/listener';
+import { describeSocket, isTrustedSocket, MemoryBudget } from '@lockstep/listener';
 import { HTTP2_LIMITS } from '../../http2/limits.ts';
 import type { ClientConnection } from '../../wire/connection.ts';
 import { FairGate } from '../../wire/fair-gate.ts';
@@ -42,8 +41,6 @@ export class Peer {
   }
 
   get certificateName(): string | undefined {
-    const socket = this.#socket;
-    const isKnown = socket instanceof TLSSocket && socket.authorized;
-    return isKnown ? commonNameOf(socket.getPeerCertificate()) : undefined;
+    return this.connection.certificateName;
   }
 }

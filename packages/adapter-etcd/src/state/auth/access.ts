@@ -1,11 +1,16 @@
+import type { ByteString } from '@lockstep/model';
+import type { Tenant, Use } from '@lockstep/tenants';
 import type { EtcdErrorName } from '../../wire/errors.ts';
 import type { KeyRange } from '../../wire/key-range.ts';
+import { ETCD_NAMES } from '../tenant-names.ts';
 import type { Grants } from './grants.ts';
 
 /** A caller's permissions. Each method returns undefined if allowed, and otherwise the error. */
 export interface Access {
   /** Nothing is refused, so the keys of a request need no check. */
   readonly unlimited: boolean;
+  /** A tenant sees only its own leases. */
+  readonly tenant?: Tenant;
   /** What any user may do. */
   any(): EtcdErrorName | undefined;
   /** What only root may do. */
@@ -32,5 +37,26 @@ export function limited(readable: Grants, writable: Grants): Access {
     root: () => 'PERMISSION_DENIED',
     read: (range) => (readable.covers(range) ? undefined : 'PERMISSION_DENIED'),
     write: (range) => (writable.covers(range) ? undefined : 'PERMISSION_DENIED'),
+  };
+}
+
+/** On this error, clients authenticate again. */
+const REVOKED = refused('INVALID_AUTH_TOKEN');
+
+/** A tenant's access is the same with etcd's own authentication on or off. */
+export function tenantAccess(tenant: Tenant, onRefused?: (key: ByteString) => void): Access {
+  if (tenant.id === 0) return REVOKED;
+  const check = (use: Use, { from, to }: KeyRange): EtcdErrorName | undefined => {
+    if (tenant.mayRange(use, ETCD_NAMES, from, to)) return undefined;
+    onRefused?.(from);
+    return 'PERMISSION_DENIED';
+  };
+  return {
+    unlimited: false,
+    tenant,
+    any: yes,
+    root: () => 'PERMISSION_DENIED',
+    read: (range) => check('read', range),
+    write: (range) => check('write', range),
   };
 }

@@ -1,7 +1,8 @@
 import type { BinaryReader, BinaryWriter, ByteString, Principal } from '@lockstep/model';
 import type { KeyspaceDefinition, StateReader, Transaction } from '@lockstep/state-machine';
+import { tenantOf } from '@lockstep/tenants';
 import { prefixEnd } from '../../wire/key-range.ts';
-import type { Access } from './access.ts';
+import { type Access, tenantAccess } from './access.ts';
 import { AuthIndex } from './auth-index.ts';
 import { type AuthRecord, authCodec, type Role, roleKey, type User, userKey } from './records.ts';
 
@@ -52,7 +53,8 @@ export function isEtcdAuthEnabled(reader: StateReader): boolean {
 
 /** The permissions of a command's client at the command's position in the log. */
 export function accessOf(tx: Transaction): Access {
-  return authOf(tx).accessOf(tx.principal);
+  const tenant = tenantOf(tx, tx.principal);
+  return tenant === undefined ? authOf(tx).accessOf(tx.principal) : tenantAccess(tenant);
 }
 
 export function userOf(reader: StateReader, name: ByteString): User | undefined {

@@ -1,5 +1,5 @@
 import { LeaseKind } from '@lockstep/model';
-import type { StateReader } from '@lockstep/state-machine';
+import type { Lease, StateReader } from '@lockstep/state-machine';
 import type { EtcdErrorName } from '../../wire/errors.ts';
 import { keyRange } from '../../wire/key-range.ts';
 import type { DeleteOperation, Operation, PutOperation, TxnOperation } from '../operation.ts';
@@ -69,7 +69,13 @@ function refuseOperation(
   }
 }
 
-/** Changing a lease or listing its keys needs the permission for each of its keys. */
+/** To a tenant, a lease that it does not own is like one that does not exist. */
+export function leaseOf(access: Access, reader: StateReader, id: bigint): Lease | undefined {
+  const lease = reader.leaseById(LeaseKind.Etcd, id);
+  return access.tenant === undefined || access.tenant.owns(lease) ? lease : undefined;
+}
+
+/** An etcd user needs the permission for each key of a lease. For tenants, see `leaseOf`. */
 export function refuseLeaseKeys(
   access: Access,
   use: 'read' | 'write',
@@ -79,6 +85,7 @@ export function refuseLeaseKeys(
 ): Refusal {
   const refusal = access.any();
   if (refusal !== undefined || access.unlimited || leaseId === 0n) return refusal;
+  if (access.tenant !== undefined) return undefined;
   const lease = reader.leaseById(LeaseKind.Etcd, leaseId);
   if (lease === undefined) return undefined;
   work.spend(lease.keyCount * COST.lookUp);
