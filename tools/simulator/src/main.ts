@@ -49,7 +49,7 @@ function describe(result: RunResult, plan: Plan): string {
   if (violation === undefined) return `seed ${seed}: ok, digest ${digest}`;
   const at = (violation.atUs / 1000).toFixed(3);
   const where = `${violation.invariant} at ${at} ms of ${Math.round(virtualMs)}`;
-  const only = plan.kinds === undefined ? '' : ` --only '${plan.kinds.join(',')}'`;
+  const only = plan.kinds === undefined ? '' : ` --only '${plan.kinds.join(',') || 'none'}'`;
   const what = plan.replay === undefined ? `--seed ${seed}${only}` : `--replay ${plan.replay}`;
   const forced = forcedBy(plan)
     .map((flag) => ` --${flag}`)
