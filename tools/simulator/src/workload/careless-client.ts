@@ -40,6 +40,9 @@ export class CarelessClient extends ProtocolClient {
     const connections = Array.from({ length: stream.pick([1, 1, 40]) }, () =>
       CONNECT[protocol](this.context, adapters, `${COSTLY}-${this.unique()}`, TTL_MS),
     );
+    world.trace(
+      () => `${name} to n${adapters.node.id}: ${protocol} ${kind}s on ${connections.length}`,
+    );
     let left = REQUESTS;
     let heardMs = world.nowMs;
     let isOver = false;

@@ -124,6 +124,8 @@ export class ZooKeeperConnection implements ClientEnd {
       this.#listener.event(type, reader.string() ?? '', zxid);
       return;
     }
+    // The member reassures a client that it holds back with ping replies that have no zxid.
+    if (xid === Xid.Ping && zxid === -1) return;
     const head = this.#waiting.shift();
     if (head?.xid !== xid) {
       this.#listener.wrong(`gets the reply to ${xid}, due was ${head?.xid ?? 'none'}`);
