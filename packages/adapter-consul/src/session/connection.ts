@@ -1,7 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { TLSSocket } from 'node:tls';
-import { commonNameOf } from '@lockstep/listener';
+import { certificateNameOf } from '@lockstep/listener';
 import { EMPTY_BYTES, type LeaseHandle, type Principal } from '@lockstep/model';
 import {
   type Client,
@@ -41,10 +40,7 @@ export class HttpConnection implements Connection {
     this.#socket = socket;
     this.host = socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
     this.port = socket.remotePort;
-    const secure = socket as TLSSocket;
-    this.certificateName = secure.authorized
-      ? commonNameOf(secure.getPeerCertificate())
-      : undefined;
+    this.certificateName = certificateNameOf(socket);
     this.client = clients.connect(this);
     this.flow = this.client.newFlow();
   }
