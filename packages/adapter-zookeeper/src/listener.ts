@@ -2,7 +2,7 @@ import type { Server as HttpServer } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import {
-  commonNameOf,
+  certificateNameOf,
   distinguishedNameOf,
   isAdministratorSocket,
   isTrustedSocket,
@@ -150,7 +150,7 @@ function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {
     trusted: isTrustedSocket(socket),
     certificateName,
     certificateAliases,
-    commonName: isVerified ? commonNameOf(socket.getPeerCertificate()) : undefined,
+    commonName: isVerified ? certificateNameOf(socket) : undefined,
     isAdministrator: isAdministratorSocket(socket),
     write: (chunks) => output.write(chunks),
     end: () => output.end(),

@@ -252,6 +252,20 @@ describe('login', () => {
     expect(auth(world.connect(), 'ada:any')).toBe(Ok);
   });
 
+  test('a client that reconnects with a revoked secret does not keep its lock', async () => {
+    const { world, pay, a } = await twoTenants();
+    const lock = a.create('/pay/salary/x__lock__', '', 3);
+    const { sessionId, password } = a.answer;
+    await revokeSecrets(world.replica, 'pay');
+    const again = world.connect({ sessionId, password });
+    again.send(OpCode.Auth, body.auth('digest', `pay:${pay.secret}`), Xid.Auth);
+    world.time.advance(400_000);
+    expect(world.connect({ sessionId, password }).answer.timeoutMs).toBe(0);
+    expect(read(world.connect(), lock)).toBe(Ok);
+    world.time.advance(400_000);
+    expect(read(world.connect(), lock)).toBe(ErrorCode.NoNode);
+  });
+
   test("a tenant passes zoo.cfg's rule that clients must log in", async () => {
     const authentication = { requiredSchemes: ['x509'], refusesDigest: true };
     const { a } = await twoTenants({ authentication });

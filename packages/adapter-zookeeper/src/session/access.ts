@@ -89,6 +89,8 @@ export class Access {
     const { server, client } = this.#session;
     const tenant = principal === undefined ? undefined : tenantOf(server.state, principal);
     if (principal === undefined || tenant === undefined || tenant.id === 0) {
+      const { lease } = this.#session;
+      if (server.state.lease(lease)?.tenant) server.barredSessions.add(lease);
       return this.#refuse("the secret is wrong, revoked or another tenant's");
     }
     const isOther = this.principal !== ANONYMOUS && this.#tenant?.id !== tenant.id;

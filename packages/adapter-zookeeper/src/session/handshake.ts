@@ -123,7 +123,8 @@ export class Handshake implements CommandWaiter {
       this.#arguments = { id: this.#drawId(), timeoutMs, password };
       statistics.connectionRequests++;
       flow.submit(openSessionCommand(this.#arguments), this);
-    } else {
+    } else if (server.barredSessions.has(this.#seen(request.sessionId)?.lease ?? 0)) this.#refuse();
+    else {
       this.#arguments = { id: request.sessionId, timeoutMs, password: request.password };
       statistics.revalidations++;
       flow.submit(attachSessionCommand(this.#arguments, this.#seen(request.sessionId)), this);

@@ -58,6 +58,11 @@ export class Server implements EventSink {
   readonly gate: TenantGate;
   /** A tenant's ACLs may also name its identity `sasl:NAME`. */
   readonly tenantAclSchemes: ReadonlySet<string>;
+  /**
+   * Tenants' sessions whose client gave a wrong secret. An attach renews a session before any
+   * login, so a client that retries with a revoked secret would otherwise keep its locks for ever.
+   */
+  readonly barredSessions = new Set<LeaseHandle>();
   readonly renewals: Renewals;
   readonly backlogs: Backlogs;
   readonly availability = new Availability();
@@ -258,6 +263,7 @@ export class Server implements EventSink {
         this.#receive(event.payload as ZookeeperEvent);
       else if (event.kind === 'lease-ended' && event.lease.kind === LeaseKind.ZooKeeper) {
         if (event.cause === 'expired') this.statistics.sessionsExpired++;
+        this.barredSessions.delete(event.lease.handle);
         this.#byLease.get(event.lease.handle)?.ended();
       }
     }
@@ -286,6 +292,7 @@ export class Server implements EventSink {
 
   /** Events were skipped: clients reconnect and set their watches again, which catches them up. */
   skipped(): void {
+    this.barredSessions.clear();
     this.#closeAll();
   }
 
