@@ -149,6 +149,20 @@ tests:
               description: Delete keys, compact etcd history, or raise the limit. Run lockstep doctor.
   - interval: 1m
     input_series:
+      - series: 'lockstep_alarms{job="bad",instance="a",alarm="tenant-quota"}'
+        values: 1x60
+      - series: 'lockstep_alarms{job="good",instance="a",alarm="tenant-quota"}'
+        values: 1x2
+    alert_rule_test:
+      - alertname: LockstepTenantAlmostFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad }
+            exp_annotations:
+              summary: A tenant uses more than 90 % of its quota.
+              description: Run lockstep doctor, which names the tenant.
+  - interval: 1m
+    input_series:
       - series: 'lockstep_out_of_space{job="bad",instance="a"}'
         values: 1x60
       - series: 'lockstep_out_of_space{job="good",instance="a"}'

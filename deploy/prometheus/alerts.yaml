@@ -74,6 +74,13 @@ groups:
         annotations:
           summary: The data uses more than 80 % of the quota or the memory limit.
           description: Delete keys, compact etcd history, or raise the limit. Run lockstep doctor.
+      - alert: LockstepTenantAlmostFull
+        expr: max by (job) (lockstep_alarms{alarm="tenant-quota"})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A tenant uses more than 90 % of its quota.
+          description: Run lockstep doctor, which names the tenant.
       - alert: LockstepFull
         expr: max by (job) (lockstep_out_of_space) == 1
         for: 1m

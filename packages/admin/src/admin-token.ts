@@ -3,16 +3,16 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { TLSSocket } from 'node:tls';
 import type { Secrets } from '@lockstep/listener';
 
-const LOGIN_SECONDS = 12 * 3600;
-const LOGOUTS_MAX = 10_000;
+export const LOGIN_SECONDS = 12 * 3600;
+export const LOGOUTS_MAX = 10_000;
 const SWEEP_MS = 1000;
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
 
 /** Compares digests, so that timing reveals neither the contents nor the length of a secret. */
-const isEqual = (a: string, b: string): boolean => timingSafeEqual(digest(a), digest(b));
+export const isEqual = (a: string, b: string): boolean => timingSafeEqual(digest(a), digest(b));
 
-const sign = (token: string, claim: string): string =>
+export const sign = (token: string, claim: string): string =>
   createHmac('sha256', token).update(`login ${claim}`).digest('hex');
 
 /** The valid credentials of a request. */
@@ -83,10 +83,7 @@ export class AdminToken {
   }
 
   #loginOf(request: IncomingMessage): Proof | undefined {
-    const prefix = `${cookieName(request)}=`;
-    for (const pair of (request.headers.cookie ?? '').split(/; */)) {
-      if (!pair.startsWith(prefix)) continue;
-      const login = pair.slice(prefix.length);
+    for (const login of loginsOf(request)) {
       const claim = login.split('.', 2).join('.');
       const token = this.#tokens().find((one) => isEqual(login, `${claim}.${sign(one, claim)}`));
       if (token !== undefined && !this.#hasEnded(login)) return { token, login };
@@ -121,6 +118,13 @@ const isSecure = ({ socket }: IncomingMessage): boolean =>
 const cookieName = (request: IncomingMessage): string =>
   isSecure(request) ? '__Host-lockstep-login' : 'lockstep-login';
 
-const cookie = (request: IncomingMessage, value: string, seconds: number): string =>
+/** The values of the request's login cookies. */
+export function loginsOf(request: IncomingMessage): string[] {
+  const prefix = `${cookieName(request)}=`;
+  const pairs = (request.headers.cookie ?? '').split(/; */);
+  return pairs.filter((pair) => pair.startsWith(prefix)).map((pair) => pair.slice(prefix.length));
+}
+
+export const cookie = (request: IncomingMessage, value: string, seconds: number): string =>
   `${cookieName(request)}=${value}; Max-Age=${seconds}; Path=/; HttpOnly; SameSite=Strict` +
   (isSecure(request) ? '; Secure' : '');

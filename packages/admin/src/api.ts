@@ -371,6 +371,11 @@ export interface BridgeFindings {
   readonly complete: boolean;
 }
 
+/** `GET /api/tenants/findings`: the names that this member refused to tenants in the last day. */
+export interface TenantFindings {
+  readonly findings: readonly Alarm[];
+}
+
 /** `GET /api/cluster`: the cluster as this member sees it. It answers without a quorum too. */
 export interface ClusterView {
   readonly at: number;
@@ -425,8 +430,10 @@ export interface Traffic {
 export interface AccessView {
   readonly mayRead: boolean;
   readonly mayChange: boolean;
-  /** Whether this member has an admin token. */
+  /** Whether this member has an admin token, or the cluster has tenants. */
   readonly canLogIn: boolean;
+  /** The caller is this tenant. It may read only its own part, and change nothing. */
+  readonly tenant?: string;
   readonly loggedIn: boolean;
   /** As the audit log names this caller. */
   readonly caller: string;

@@ -112,7 +112,7 @@ function spaceAlarms(state: StateView): Alarm[] {
   ];
 }
 
-function sizeOf(bytes: number): string {
+export function sizeOf(bytes: number): string {
   const [unit, size] = bytes < 2 ** 20 ? ['KiB', 2 ** 10] : ['MiB', 2 ** 20];
   return `${Number((bytes / size).toFixed(1))} ${unit}`;
 }

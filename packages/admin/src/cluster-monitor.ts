@@ -11,6 +11,8 @@ import type { Instruments } from './instruments.ts';
 import { decodeReport, encodeReport, type MemberReport, REPORT_GOSSIP } from './member-report.ts';
 import { type CertificateFile, ownAlarms } from './own-alarms.ts';
 import type { ApiRoute } from './route.ts';
+import { tenantAlarms, viewForTenant } from './tenants/monitoring.ts';
+import type { TenantCaller } from './tenants/tenant-scope.ts';
 import { TrafficSampler, type TrafficSamples, totalTraffic } from './traffic.ts';
 
 const TICK_MS = 1000;
@@ -75,6 +77,7 @@ export class ClusterMonitor {
     this.bridges = options.bridges && new BridgeMonitor(replica, clock, options.bridges);
     this.clients = replica.clients && new ClientMonitor(replica, replica.clients, clock);
     this.addCheck(() => this.clients?.tick() ?? []);
+    this.addCheck(() => tenantAlarms(replica.state));
     this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
     this.#unsubscribe = replica.subscribe({
       idle: true,
@@ -118,6 +121,11 @@ export class ClusterMonitor {
       alarms: alarms.sort((a, b) => Number(b.level === 'error') - Number(a.level === 'error')),
       traffic: totalTraffic([this.#traffic, ...reports.map((report) => report.traffic)]),
     };
+  }
+
+  viewFor(tenant: TenantCaller | undefined): ClusterView {
+    const view = this.view();
+    return tenant ? viewForTenant(view, this.#options.replica.state, tenant.rights()) : view;
   }
 
   /** The remembered events with a higher sequence number, oldest first. 0 gives all. */
@@ -278,7 +286,8 @@ export class ClusterMonitor {
 export const clusterRoute = (monitor: ClusterMonitor): ApiRoute => ({
   method: 'GET',
   path: '/api/cluster',
-  answer: async () => monitor.view(),
+  tenants: true,
+  answer: async ({ tenant }) => monitor.viewFor(tenant),
 });
 
 /** Several members may report the same alarm about the whole cluster. */

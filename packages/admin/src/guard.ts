@@ -14,6 +14,7 @@ import { type AdminToken, bearerOf } from './admin-token.ts';
 import type { ApiFailure } from './api.ts';
 import { isConsolePath } from './console-files.ts';
 import { isMeant } from './host-name.ts';
+import type { TenantCaller } from './tenants/tenant-scope.ts';
 
 /** Routes outside `/api` that return clients' data. */
 const CONTENTS: readonly string[] = ['/snapshot', '/locks'];
@@ -35,6 +36,8 @@ export interface AccessRules {
   readonly guarded?: () => boolean;
   /** Called for each request or login with a wrong token. */
   readonly onWrongToken?: (caller: string) => void;
+  /** The same for a tenant's secret. */
+  readonly onWrongSecret?: (caller: string) => void;
 }
 
 export type Refusal = readonly [status: number, body: ApiFailure];
@@ -51,6 +54,30 @@ export function requireToken(server: Server, token: AdminToken): void {
 /** The token of the server that received the request. */
 export const tokenOf = ({ socket }: IncomingMessage): AdminToken | undefined => tokens.get(socket);
 
+const tenants = new WeakMap<IncomingMessage, TenantCaller | undefined>();
+
+export function setTenant(request: IncomingMessage, tenant: TenantCaller | undefined): void {
+  tenants.set(request, tenant);
+}
+
+export const tenantOfRequest = (request: IncomingMessage): TenantCaller | undefined =>
+  tenants.get(request);
+
+/** Of the paths that are no `ApiRoute`, a tenant may use only these. */
+export function isOpenToTenants({ method }: IncomingMessage, path: string): boolean {
+  const isRead = method === 'GET' || method === 'HEAD';
+  return (
+    LOGIN.includes(path) ||
+    (isRead && (PROBES.includes(path) || isConsolePath(path) || path === '/locks'))
+  );
+}
+
+/** Collectors often have only an ordinary client certificate. */
+export function mayLearnTenants(request: IncomingMessage, rules: AccessRules): boolean {
+  if (tenantOfRequest(request) !== undefined) return false;
+  return mayRead(request, rules) || (request.socket as TLSSocket).authorized === true;
+}
+
 /** Whether a request changes the cluster or reads clients' data. */
 export const isSensitive = (request: IncomingMessage, path: string): boolean =>
   request.method === 'POST' || CONTENTS.includes(path) || path.startsWith('/api/');
@@ -62,14 +89,15 @@ export function needsTrust(request: IncomingMessage, path: string): boolean {
 
 /** Whether the caller may change the cluster. */
 export function isTrusted(request: IncomingMessage): boolean {
+  if (tenantOfRequest(request) !== undefined) return false;
   const token = tokenOf(request);
   if (token === undefined) return isTrustedSocket(request.socket);
   return token.proofOf(request) !== undefined || isAdministratorSocket(request.socket);
 }
 
-/** Whether the caller may read clients' data. */
+/** Whether the caller may read clients' data. A tenant may read its own part. */
 export function mayRead(request: IncomingMessage, rules: AccessRules): boolean {
-  if (isTrusted(request)) return true;
+  if (isTrusted(request) || tenantOfRequest(request) !== undefined) return true;
   const isGuarded = rules.guarded?.() ?? tokenOf(request) !== undefined;
   return !isGuarded && !lacksCertificate(request, rules);
 }
@@ -113,6 +141,8 @@ const lacksCertificate = ({ socket }: IncomingMessage, { credentials }: AccessRu
 /** Who sent a request, as the audit log names them. */
 export function callerOf(request: IncomingMessage): string {
   const origin = describeSocket(request.socket);
+  const tenant = tenantOfRequest(request);
+  if (tenant !== undefined) return `${origin} (tenant ${tenant.rights().name})`;
   const proof = tokenOf(request)?.proofOf(request);
   if (proof === undefined) return origin;
   return `${origin} (${proof === 'bearer' ? 'admin token' : 'console login'})`;

@@ -23,4 +23,6 @@ export { serveStartupProbes } from './probes.ts';
 export { type MeasuredProtocol, protocolMetrics } from './protocol-metrics.ts';
 export { type ApiCall, ApiError, type ApiRoute } from './route.ts';
 export * from './status.ts';
+export { tenantFindingsRoute, tenantMetrics } from './tenants/monitoring.ts';
 export { type TenantRouteOptions, tenantRoutes } from './tenants/routes.ts';
+export type { TenantCaller } from './tenants/tenant-scope.ts';

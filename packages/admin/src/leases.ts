@@ -6,6 +6,7 @@ import { type Identify, identifyNone, missingOf, withClients } from './clients/i
 import { caughtUp, inSlices, wholeNumber } from './replica-calls.ts';
 import { ApiError, type ApiRoute } from './route.ts';
 import { sendHeaders, sendSliced } from './send.ts';
+import { ownClients, type TenantCaller } from './tenants/tenant-scope.ts';
 
 export type LeaseSource = Pick<Adapter<never>, 'name' | 'extension' | 'nameLease'>;
 
@@ -20,11 +21,13 @@ function* listLeases(
   state: StateView,
   adapters: readonly LeaseSource[],
   clusterMs: number,
+  tenant: TenantCaller | undefined,
 ): Sliced<Listed[]> {
   let leases: Listed[] = [];
   for (const { name: protocol, extension, nameLease } of adapters) {
     for (const { kind } of extension.leaseKinds ?? []) {
       const ofKind = yield* mapSliced(state.eachLease(kind), (lease): Listed | undefined => {
+        if (tenant?.rights().owns(lease) === false) return undefined;
         const name = nameLease ? nameLease(lease) : { id: String(lease.id), kind: 'lease' };
         const msLeft = Math.max(0, Math.round(lease.deadline - clusterMs));
         const { handle, ttlMs, keyCount: keys } = lease;
@@ -44,6 +47,7 @@ export function leaseRoute(
   return {
     method: 'GET',
     path: '/api/leases',
+    tenants: true,
     async answer(call) {
       const protocol = call.query.get('protocol') || undefined;
       const chosen = adapters.filter(({ name }) => protocol === undefined || name === protocol);
@@ -55,14 +59,14 @@ export function leaseRoute(
       const clusterMs = await caughtUp(replica);
       sendHeaders(call.response);
       const { revision } = replica.state;
-      const all = await inSlices(call, listLeases(replica.state, chosen, clusterMs));
+      const all = await inSlices(call, listLeases(replica.state, chosen, clusterMs, call.tenant));
       const shown = all.slice(0, limit);
       const found = await identify(
         shown.slice(0, IDENTIFIED_MAX).map(({ handle }) => ({ lease: handle })),
       );
       const leases = withClients(
         shown.map(({ row }) => row),
-        found,
+        ownClients(call.tenant, found),
       );
       const list: LeaseList = { revision, total: all.length, leases, ...missingOf(found) };
       return sendSliced(call.response, list);

@@ -7,7 +7,15 @@ import { AdminToken } from './admin-token.ts';
 import type { Audit } from './audit.ts';
 import { countRequest } from './clients/admin-client.ts';
 import { isConsolePath, sendConsoleFile } from './console-files.ts';
-import { type AccessRules, refusalOf, requireToken, tokenOf } from './guard.ts';
+import {
+  type AccessRules,
+  isOpenToTenants,
+  mayLearnTenants,
+  refusalOf,
+  requireToken,
+  tenantOfRequest,
+  tokenOf,
+} from './guard.ts';
 import { LockListing } from './locks.ts';
 import { answerLogin } from './login.ts';
 import { changeMembers, type MemberPorts, showMembers } from './members.ts';
@@ -18,6 +26,8 @@ import { type ApiRoute, callRoute } from './route.ts';
 import { send } from './send.ts';
 import { sendSnapshot } from './snapshot.ts';
 import { clusterStatus } from './status.ts';
+import { TenantCallers } from './tenants/tenant-callers.ts';
+import type { TenantCaller } from './tenants/tenant-scope.ts';
 import { AdminRequest, acceptUpgrades } from './upgrade.ts';
 
 /** The response of `/locks`. */
@@ -38,6 +48,8 @@ export interface AdminOptions extends AccessRules {
   readonly metrics: Metrics;
   /** Locks of all protocols; `clusterMs` is the leader's present cluster time. */
   readonly locks: (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
+  /** The locks that a tenant may see. Without it, `/locks` is closed to tenants. */
+  readonly tenantLocks?: (clusterMs: number, tenant: TenantCaller) => Sliced<LockRow[]>;
   /** The routes under `/api`. */
   readonly routes?: readonly ApiRoute[];
   readonly audit?: Audit;
@@ -58,11 +70,18 @@ export function startAdmin(
   done: (error: Error | undefined, admin?: Admin) => void,
 ): void {
   let stopping = false;
-  const listing = new LockListing(options.replica, options.locks);
+  const listing = new LockListing(options.replica);
+  const callers = new TenantCallers(options.replica, options.ports.clock, options);
+  const parts = { listing, callers, isStopping: () => stopping };
   const server = createHttpServer(
     { requestTimeout: 10_000, IncomingMessage: AdminRequest },
     options.credentials,
-    (request, response) => answer(options, listing, () => stopping, request, response),
+    (request, response) => {
+      if (options.replica.clients) countRequest(options.replica.clients, request);
+      callers.identify(request, response, (refusal) =>
+        refusal ? send(response, ...refusal) : answer(options, parts, request, response),
+      );
+    },
   );
   const { host, port, token, ports } = options;
   if (token !== undefined) requireToken(server, new AdminToken(token, () => ports.clock.wallMs()));
@@ -84,24 +103,35 @@ export function startAdmin(
   });
 }
 
+interface Parts {
+  readonly listing: LockListing;
+  readonly callers: TenantCallers;
+  isStopping(): boolean;
+}
+
 function answer(
   options: AdminOptions,
-  listing: LockListing,
-  isStopping: () => boolean,
+  { listing, callers, isStopping }: Parts,
   request: IncomingMessage,
   response: ServerResponse,
 ): void {
   const path = (request.url ?? '/').split('?')[0]!;
   const reply = (status: number, body: object): void => send(response, status, body);
-  if (options.replica.clients) countRequest(options.replica.clients, request);
   const refusal = refusalOf(request, path, options);
   if (refusal !== undefined) {
     reply(...refusal);
     return;
   }
-  if (answerLogin(options, path, request, response)) return;
+  if (answerLogin(options, callers, path, request, response)) return;
   tokenOf(request)?.closeWithProof(request, response);
   const route = options.routes?.find((one) => one.path === path && one.method === request.method);
+  const tenant = tenantOfRequest(request);
+  const isOpen = route === undefined ? isOpenToTenants(request, path) : route.tenants === true;
+  if (tenant !== undefined && (!isOpen || (path === '/locks' && !options.tenantLocks))) {
+    const error = `tenant ${tenant.rights().name} may not use ${request.method} ${path}`;
+    reply(403, { error, hint: 'a tenant can read its own locks, keys, leases and clients here' });
+    return;
+  }
   if (route !== undefined) {
     callRoute(route, request, response, options.audit);
     return;
@@ -136,7 +166,11 @@ function answer(
       send(response, 200, clusterStatus(options.replica, options.version));
       return;
     case '/locks':
-      listing.answer(response);
+      listing.answer(
+        response,
+        (ms) => (tenant ? options.tenantLocks!(ms, tenant) : options.locks(ms)),
+        tenant,
+      );
       return;
     case '/options':
       showOptions(options.replica, reply);
@@ -148,7 +182,10 @@ function answer(
       sendSnapshot(options.replica, request, response, reply, options.audit);
       return;
     case '/metrics':
-      options.metrics.text().then(
+      (mayLearnTenants(request, options)
+        ? options.metrics.textWithTenants()
+        : options.metrics.text()
+      ).then(
         (text) => send(response, 200, text),
         (error: Error) => send(response, 500, { error: error.message }),
       );

@@ -3,8 +3,10 @@ import { setImmediate as nextIteration } from 'node:timers/promises';
 import type { Sliced } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
+import { OneAtATime } from './one-at-a-time.ts';
 import { inSlices } from './replica-calls.ts';
 import { send, sendHeaders, sendSliced } from './send.ts';
+import type { TenantCaller } from './tenants/tenant-scope.ts';
 
 /** Locks of all protocols; `clusterMs` is the leader's present cluster time. */
 export type ListLocks = (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
@@ -15,30 +17,28 @@ export type ListLocks = (clusterMs: number) => LockRow[] | Sliced<LockRow[]>;
  */
 export class LockListing {
   readonly #replica: Replica;
-  readonly #list: ListLocks;
-  #last: Promise<void> = Promise.resolve();
+  readonly #listings = new OneAtATime();
 
-  constructor(replica: Replica, list: ListLocks) {
+  constructor(replica: Replica) {
     this.#replica = replica;
-    this.#list = list;
   }
 
-  answer(response: ServerResponse): void {
+  answer(response: ServerResponse, list: ListLocks, tenant?: TenantCaller): void {
     readIndex(this.#replica, {
       reached: ({ clusterMs }) => {
         sendHeaders(response);
-        this.#last = this.#last
-          .then(() => this.#send(response, clusterMs))
-          .catch(() => void response.destroy());
+        this.#listings
+          .run(tenant, () => this.#send(response, list, clusterMs))
+          .catch(() => response.destroy());
       },
       failed: (error) => send(response, 503, { error: error.message, hint: error.hint }),
     });
   }
 
-  async #send(response: ServerResponse, clusterMs: number): Promise<void> {
+  async #send(response: ServerResponse, list: ListLocks, clusterMs: number): Promise<void> {
     await nextIteration();
     if (response.destroyed) return;
-    const listed = this.#list(Math.max(clusterMs, this.#replica.state.time));
+    const listed = list(Math.max(clusterMs, this.#replica.state.time));
     const locks = Array.isArray(listed) ? listed : await inSlices({ response }, listed);
     await sendSliced(response, { locks });
   }

@@ -1,63 +1,103 @@
 // `/api/session`, `/api/login` and `/api/logout`: the routes that need no credentials.
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Replica } from '@lockstep/replica';
+import { tenantsOf } from '@lockstep/tenants';
+import { cookie } from './admin-token.ts';
 import type { AccessView } from './api.ts';
 import { type Audit, auditOf } from './audit.ts';
-import { type AccessRules, callerOf, isTrusted, mayRead, tokenOf } from './guard.ts';
+import {
+  type AccessRules,
+  callerOf,
+  isTrusted,
+  mayRead,
+  type Refusal,
+  setTenant,
+  tenantOfRequest,
+  tokenOf,
+} from './guard.ts';
 import { readJson } from './json-body.ts';
 import { send } from './send.ts';
+import { type TenantCallers, WRONG_SECRET } from './tenants/tenant-callers.ts';
 
 interface LoginOptions extends AccessRules {
+  readonly replica: Replica;
   readonly audit?: Audit;
 }
 
 /** False if the request is for another route. */
 export function answerLogin(
   options: LoginOptions,
+  callers: TenantCallers,
   path: string,
   request: IncomingMessage,
   response: ServerResponse,
 ): boolean {
   const route = `${request.method} ${path}`;
-  if (route === 'GET /api/session') send(response, 200, accessOf(request, options));
-  else if (route === 'POST /api/login') logIn(options, request, response);
+  if (route === 'GET /api/session') send(response, 200, accessOf(request, options, callers));
+  else if (route === 'POST /api/login') logIn(options, callers, request, response);
   else if (route === 'POST /api/logout') {
-    const cookie = tokenOf(request)?.logOut(request);
-    if (cookie !== undefined) response.setHeader('set-cookie', cookie);
-    send(response, 200, accessOf(request, options));
+    callers.logins.logOut(request);
+    response.setHeader('set-cookie', tokenOf(request)?.logOut(request) ?? cookie(request, '', 0));
+    // Describe the caller without its login.
+    callers.identify(request, response, () =>
+      send(response, 200, accessOf(request, options, callers)),
+    );
   } else return false;
   return true;
 }
 
-function accessOf(request: IncomingMessage, rules: AccessRules): AccessView {
+function accessOf(
+  request: IncomingMessage,
+  options: LoginOptions,
+  callers: TenantCallers,
+): AccessView {
   const token = tokenOf(request);
+  const tenant = tenantOfRequest(request)?.rights().name;
   return {
-    mayRead: mayRead(request, rules),
+    mayRead: mayRead(request, options),
     mayChange: isTrusted(request),
-    canLogIn: token !== undefined,
-    loggedIn: token?.proofOf(request) !== undefined,
+    canLogIn: token !== undefined || tenantsOf(options.replica.state).size > 0,
+    loggedIn: (token?.proofOf(request) ?? callers.logins.of(request)) !== undefined,
     caller: callerOf(request),
+    ...(tenant !== undefined && { tenant }),
   };
 }
 
-function logIn(options: LoginOptions, request: IncomingMessage, response: ServerResponse): void {
+function logIn(
+  options: LoginOptions,
+  callers: TenantCallers,
+  request: IncomingMessage,
+  response: ServerResponse,
+): void {
   const reply = (status: number, body: object): void => send(response, status, body);
+  const accept = (header: string): void => {
+    response.setHeader('set-cookie', header);
+    // Describe the caller as logged in, as its next request will be.
+    request.headers.cookie = header.split(';')[0];
+    auditOf(request, options.audit)({ action: 'log in', subject: '' });
+    reply(200, accessOf(request, options, callers));
+  };
   readJson(request, reply, (body) => {
     const token = tokenOf(request);
-    if (token === undefined) {
+    const typed = typeof body.token === 'string' ? body.token.trim() : undefined;
+    const header = typed === undefined ? undefined : token?.logIn(request, typed);
+    if (header !== undefined) {
+      setTenant(request, undefined);
+      accept(header);
+    } else if (typed !== undefined && callers.gate.claims(typed)) {
+      callers.check(request, typed, (principal) => {
+        const own = principal === undefined ? undefined : callers.logins.logIn(request, principal);
+        const refusal: Refusal | undefined =
+          own === undefined ? [401, WRONG_SECRET] : callers.admit(request, principal);
+        if (refusal === undefined) accept(own!);
+        else reply(...refusal);
+      });
+    } else if (token === undefined) {
       const hint = 'start the members with --admin-token-file';
       reply(409, { error: 'this member has no admin token', hint });
-      return;
-    }
-    const cookie = typeof body.token === 'string' && token.logIn(request, body.token.trim());
-    if (!cookie) {
+    } else {
       options.onWrongToken?.(callerOf(request));
       reply(401, { error: 'the admin token is wrong' });
-    } else {
-      response.setHeader('set-cookie', cookie);
-      // Describe the caller as logged in, as its next request will be.
-      request.headers.cookie = cookie.split(';')[0];
-      auditOf(request, options.audit)({ action: 'log in', subject: '' });
-      reply(200, accessOf(request, options));
     }
   });
 }

@@ -17,6 +17,7 @@ const COSTLY = [
 /** Prometheus text of this member; gauges read the replica when they are scraped. */
 export class Metrics {
   readonly #registry = new Registry();
+  readonly #aboutTenants = new Registry();
   #rendering: Promise<string> | undefined;
   readonly #loop = monitorEventLoopDelay({ resolution: LOOK_MS });
 
@@ -101,6 +102,15 @@ export class Metrics {
 
   include(metrics: readonly Metric[]): void {
     for (const metric of metrics) this.#registry.registerMetric(metric);
+  }
+
+  includeAboutTenants(metrics: readonly Metric[]): void {
+    for (const metric of metrics) this.#aboutTenants.registerMetric(metric);
+  }
+
+  /** `text`, and the series that name tenants. */
+  async textWithTenants(): Promise<string> {
+    return (await this.text()) + (await this.#aboutTenants.metrics());
   }
 
   /** Rendering takes milliseconds, so concurrent scrapes share one result. */

@@ -2,14 +2,17 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { LockstepError } from '@lockstep/model';
 import type { ApiFailure } from './api.ts';
 import type { AdministrativeAct, Audit } from './audit.ts';
-import { callerOf } from './guard.ts';
+import { callerOf, tenantOfRequest } from './guard.ts';
 import { readJsonBody } from './json-body.ts';
 import { send } from './send.ts';
+import type { TenantCaller } from './tenants/tenant-scope.ts';
 
 /** A route under `/api`. A GET is authorized like `/locks`, and a POST like `/options`. */
 export interface ApiRoute {
   readonly method: 'GET' | 'POST';
   readonly path: string;
+  /** It shows `call.tenant` only that tenant's part. Other routes are closed to tenants. */
+  readonly tenants?: true;
   /** The largest body of a POST. Defaults to 64 KiB. */
   readonly bodyBytesMax?: number;
   /** Resolves to the JSON answer, or to undefined if it wrote the response itself. */
@@ -21,6 +24,7 @@ export interface ApiCall {
   /** Empty for a GET. */
   readonly body: Readonly<Record<string, unknown>>;
   readonly caller: string;
+  readonly tenant?: TenantCaller | undefined;
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   audit(act: Omit<AdministrativeAct, 'caller'>): void;
@@ -51,7 +55,8 @@ export function callRoute(
     const caller = callerOf(request);
     const record: ApiCall['audit'] = (act) => audit?.({ ...act, caller });
     try {
-      const answer = await route.answer({ query, body, caller, request, response, audit: record });
+      const call = { query, body, caller, request, response, audit: record };
+      const answer = await route.answer({ ...call, tenant: tenantOfRequest(request) });
       if (answer !== undefined) reply(200, answer);
     } catch (error) {
       if (response.headersSent) response.destroy();

@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { Agent, request as tlsRequest } from 'node:https';
 import { Credentials } from '@lockstep/listener';
+import { addTenant } from '@lockstep/tenants/testing';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../../../test/support/certificates.ts';
 import { type AdministrativeAct, describeAct } from '../src/index.ts';
@@ -14,7 +15,7 @@ const OPTION = { name: 'lock-barging', value: 'yes' };
 async function open(options = {}) {
   const acts: AdministrativeAct[] = [];
   const wrong: string[] = [];
-  const { admin, close } = await openAdmin({
+  const { admin, close, replica } = await openAdmin({
     audit: (act) => acts.push(act),
     onWrongToken: (caller) => wrong.push(caller),
     ...options,
@@ -36,7 +37,7 @@ async function open(options = {}) {
     const cookie = setCookie.split(';')[0]!;
     return { status: response.statusCode, text, setCookie, cookie, isResumed };
   };
-  return { ask, acts, wrong };
+  return { ask, acts, wrong, replica };
 }
 
 describe('the admin port without a token', () => {
@@ -139,10 +140,10 @@ describe('the admin port over TLS, with a token and admin certificates', () => {
   });
   afterAll(() => [clients, admins, outsiders].map((authority) => authority.remove()));
 
-  const openSecure = (more = {}) => {
+  const openSecure = (more = {}, options = {}) => {
     const files = { certFile: server.cert, keyFile: server.key, trustedCaFile: clients.ca };
     const credentials = new Credentials({ ...files, log: () => {}, ...more });
-    return open({ token, credentials: credentials.withOptionalCertificate() });
+    return open({ token, credentials: credentials.withOptionalCertificate(), ...options });
   };
   const administrators = async (more: object) => {
     const { ask } = await openSecure(more);
@@ -158,6 +159,22 @@ describe('the admin port over TLS, with a token and admin certificates', () => {
     expect(await administrators({ adminNames })).toEqual(['clients ada']);
     expect(await administrators({ adminCaFile })).toEqual(['admins ada', 'admins app']);
     expect(await administrators({ adminCaFile, adminNames })).toEqual(['admins ada']);
+  });
+
+  it("does not take a tenant's certificate or a wrong secret for an administrator's", async () => {
+    const { ask, replica } = await openSecure({}, { token: undefined });
+    const { secret } = await addTenant(replica, 'pay', { certificates: ['app'] });
+    const statusOf = async (who: string, headers = {}) =>
+      (await ask('/options', headers, OPTION, as[who])).status;
+    expect([await statusOf('clients ada'), await statusOf('clients app')]).toEqual([200, 403]);
+    const session = async (who: string) =>
+      JSON.parse((await ask('/api/session', {}, undefined, as[who])).text);
+    expect(await session('clients app')).toMatchObject({ tenant: 'pay', mayRead: true });
+    expect(await session('outsiders app')).not.toHaveProperty('tenant');
+    expect(await statusOf('clients ada', { authorization: `Bearer ${secret}` })).toBe(403);
+    expect(await statusOf('clients ada', { authorization: `Bearer ${secret.slice(0, -1)}` })).toBe(
+      401,
+    );
   });
 
   it('reads one revocation list for each CA', async () => {

@@ -1,5 +1,6 @@
 import { createLocalReplica, LocalCheckpoint, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
+import { tenantsExtension } from '@lockstep/tenants';
 import {
   nodeClock as clock,
   nodeScheduler as scheduler,
@@ -19,7 +20,7 @@ export async function openAdmin(more: Partial<AdminOptions> = {}): Promise<OpenA
   const image = new LocalCheckpoint();
   const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }];
   const bootstrap = { clusterId: 1n, members, options: {} };
-  const stateMachine = createStateMachine({ extensions: [], image, bootstrap });
+  const stateMachine = createStateMachine({ extensions: [tenantsExtension], image, bootstrap });
   const replica = createLocalReplica({ stateMachine, image, clock, scheduler });
   const where = { version: '0', host: '127.0.0.1', port: 0, ports: { clock, random } };
   const options = { ...where, replica, metrics: new Metrics(replica), locks: () => [], ...more };

@@ -1,5 +1,5 @@
 import type { Browser, Locator, Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster, type Member } from '../../support/cluster.ts';
 import { Etcd } from '../../support/etcd.ts';
 import { Redis } from '../../support/redis.ts';
@@ -102,7 +102,7 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     const token = await row(name).locator('.token').textContent();
 
     await row(name).click();
-    const waiter = await details().getByLabel('Queue').locator('bdi').textContent();
+    const waiter = await details().getByLabel('Queue').locator('.mono bdi').textContent();
     await button('Release…').click();
     await expectText(dialog(), waiter);
     expect(await button('Release').isDisabled()).toBe(true);
@@ -179,6 +179,38 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     await page.getByRole('link', { name: 'Events' }).click();
     await callRedis(member, 'LOCK', 'ACQUIRE', 'brief', 'worker', 'PX', 1);
     await expectText(row('brief'), /expired.*granted/s);
+  });
+
+  it('names the host of a holder at another member, and does not warn of its lease', async () => {
+    const other = cluster.members.find((one) => one !== member)!;
+    const elsewhere = new Contenders(other);
+    onTestFinished(() => elsewhere.close());
+    await elsewhere.contend('zookeeper', '/who', 'worker-7');
+    await visit('locks?q=/who');
+    await expectText(row('/who'), 'worker-7 · 127.0.0.1');
+    await row('/who').click();
+    await expectText(
+      details().locator('.client-facts'),
+      new RegExp(`127.0.0.1:\\d+ via ${other.name}`),
+    );
+    await expectText(details().locator('.notice'), /No renewal is overdue|is being renewed/);
+  });
+
+  it('lists a client of another member with its name as text, and disconnects it', async () => {
+    const other = cluster.members.find((one) => one !== member)!;
+    const redis = await Redis.open(other.ports.redis);
+    onTestFinished(() => redis.close());
+    await redis.call('CLIENT', 'SETNAME', '<b>noisy</b>');
+    await page.getByRole('link', { name: 'Clients' }).click();
+    await page.getByLabel('Address, user, name or library').fill('NOISY');
+    await row('<b>noisy</b>').click();
+    await expectText(details(), `via ${other.name}`);
+    await button('Disconnect…').click();
+    await confirm('it floods');
+    await expectText(page.locator('.toast'), 'Closed 1 connection.');
+    await expect(redis.call('PING')).rejects.toThrow();
+    await page.getByRole('link', { name: 'Events' }).click();
+    await expectText(row('close clients'), 'it floods');
   });
 
   it('compares two revisions of a key, and rolls back', async () => {

@@ -62,6 +62,10 @@ try {
   await shoot('key', 'Roll back to');
   await visit('sessions');
   await shoot('sessions', '1 key');
+  await visit('clients');
+  await shoot('clients', 'most costly first');
+  await page.getByRole('row').nth(1).click();
+  await shoot('client', 'Last minute');
   await visit('events');
   await shoot('events', 'granted');
 

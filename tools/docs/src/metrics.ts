@@ -6,6 +6,7 @@ import {
   LockMonitor,
   Metrics,
   protocolMetrics,
+  tenantMetrics,
 } from '@lockstep/admin';
 import type { Replica } from '@lockstep/replica';
 import { nodeClock, nodeRandom, nodeScheduler } from 'lockstep/dist/member/node-ports.js';
@@ -23,6 +24,9 @@ export async function metricsPage(replica: Replica): Promise<Page> {
       '## Admin port and etcd port',
       'Both also serve the standard `process_*` and `nodejs_*` series.',
       seriesTable(await scrapeAdminPort(replica)),
+      '## Admin port only',
+      'These [name tenants](../operations/monitoring.md#tenants), so not every caller gets them.',
+      seriesTable(await scrapeTenants(replica)),
       '## etcd port only',
       seriesTable(await scrapeEtcdPort(replica)),
     ],
@@ -48,6 +52,12 @@ async function scrapeAdminPort(replica: Replica): Promise<string> {
     ...new LockMonitor(replica, []).metrics(),
   ]);
   return metrics.text().finally(() => monitor.close());
+}
+
+async function scrapeTenants(replica: Replica): Promise<string> {
+  const metrics = new Metrics(replica);
+  metrics.includeAboutTenants(tenantMetrics(replica, nodeClock));
+  return (await metrics.textWithTenants()).replace(/^# HELP (?!lockstep_tenant_).*$/gm, '');
 }
 
 async function scrapeEtcdPort(replica: Replica): Promise<string> {

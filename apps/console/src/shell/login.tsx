@@ -25,9 +25,11 @@ export function LoginForm({ onClose }: { readonly onClose?: () => void }): VNode
   return (
     <form onSubmit={submit}>
       <label class="field">
-        Admin token
+        Admin token or tenant secret
         <input ref={input} type="password" autocomplete="current-password" required />
-        <small>The token that this member was started with.</small>
+        <small>
+          The token that this member was started with, or a secret that begins with lst_.
+        </small>
       </label>
       {error && <Failure error={error} />}
       <footer>

@@ -5,6 +5,7 @@ import { EventsPage } from '../pages/events/events-page.tsx';
 import { KeysPage } from '../pages/keys/keys-page.tsx';
 import { LocksPage } from '../pages/locks/locks-page.tsx';
 import { SessionsPage } from '../pages/sessions/sessions-page.tsx';
+import { TenantsPage } from '../pages/tenants/tenants-page.tsx';
 import type { IconName } from '../widgets/icon.tsx';
 
 export interface Page {
@@ -22,4 +23,5 @@ export const PAGES: readonly Page[] = [
   { id: 'sessions', title: 'Sessions', icon: 'clock', Content: SessionsPage },
   { id: 'events', title: 'Events', icon: 'pulse', Content: EventsPage },
   { id: 'clients', title: 'Clients', icon: 'client', Content: ClientsPage },
+  { id: 'tenants', title: 'Tenants', icon: 'tenant', Content: TenantsPage },
 ];

@@ -57,7 +57,7 @@ function Account(): VNode | null {
       class="button"
       onClick={view.loggedIn ? leave : () => isLoginOpen.set(true)}
     >
-      {view.loggedIn ? 'Log out' : 'Log in'}
+      {view.loggedIn ? `Log out${view.tenant === undefined ? '' : ` ${view.tenant}`}` : 'Log in'}
     </button>
   );
 }

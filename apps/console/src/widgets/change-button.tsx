@@ -10,10 +10,11 @@ interface Props {
 
 /** Starts a change to the cluster. If this browser cannot make one, it says why. */
 export function ChangeButton({ onClick, children }: Props): VNode {
-  const { mayChange = false, canLogIn = false } = useStore(access).value ?? {};
+  const { mayChange = false, canLogIn = false, tenant } = useStore(access).value ?? {};
   const isCurrent = useIsCurrent();
   let obstacle: string | undefined;
   if (!isCurrent) obstacle = 'Needs a member with a quorum';
+  else if (tenant !== undefined) obstacle = 'Needs an administrator';
   else if (!mayChange && !canLogIn) obstacle = 'Needs a local connection or an admin certificate';
   return (
     <span class="change">

@@ -9,7 +9,7 @@ import { Text } from './text.tsx';
 interface Props {
   /** What it shows, such as `Lock`. */
   readonly kind: string;
-  readonly protocol: string;
+  readonly protocol?: string;
   readonly name: string;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
@@ -35,7 +35,7 @@ export function Panel({ kind, protocol, name, onClose, children }: Props): VNode
           <h2 class="mono">
             <Text value={name} />
           </h2>
-          <ProtocolTag name={protocol} />
+          {protocol !== undefined && <ProtocolTag name={protocol} />}
         </div>
         <CopyButton label="Copy name" text={() => name} />
         <CopyButton label="Copy link" icon="link" text={() => location.href} />

@@ -1,4 +1,5 @@
 import {
+  type AdminOptions,
   bridgeFindingsRoute,
   bridgeRoutes,
   clientRoutes,
@@ -11,13 +12,13 @@ import {
   lockRoutes,
   type MeasuredProtocol,
   startAdmin,
+  tenantFindingsRoute,
+  tenantMetrics,
   tenantRoutes,
   usageRoute,
 } from '@lockstep/admin';
 
 import { RefusalLog } from '@lockstep/listener';
-import type { Sliced } from '@lockstep/model';
-import type { LockRow } from '@lockstep/state-machine';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf, parseAddress } from '../settings/option-value.ts';
 import { listenAddressesOf, speaksTls } from '../settings/security.ts';
@@ -41,28 +42,18 @@ export async function openAdmin(
   const [listenAddress] = listenAddressesOf(settings, 'listen-admin', security);
   if (listenAddress === undefined) return undefined;
   const { host, port } = parseAddress(listenAddress.address)!;
-  const locks = (clusterMs: number): Sliced<LockRow[]> => monitor.rows(clusterMs);
   const { credentials } = listenAddress;
   const known = [
     ...addressesOf(settings['listen-admin']),
     ...addressesOf(settings['advertise-admin']),
   ];
   const names = known.map((text) => parseAddress(text)!.host);
-  const protocols = adapters.map(({ adapter }) => adapter);
-  const extensions = protocols.map(({ extension }) => extension);
-  const { bridges, clients } = member.monitor;
   const refusals = new RefusalLog(
     (text) => member.log.warn(text),
     () => performance.now(),
   );
-  const monitor = new LockMonitor(replica, protocols);
-  metrics.include(monitor.metrics());
-  clients?.follow(monitor);
-  const longHolds = new LongHolds(monitor, (protocol) =>
-    served.find(({ adapter }) => adapter.name === protocol)?.open?.awaitedLocks?.(),
-  );
-  member.monitor.addCheck(() => longHolds.tick());
   const options = {
+    ...adminContents(member, adapters, served),
     replica,
     version: VERSION,
     host,
@@ -70,8 +61,44 @@ export async function openAdmin(
     credentials,
     token: security.adminToken,
     onWrongToken: (caller: string) => refusals.add(`Refused a wrong admin token from ${caller}.`),
+    onWrongSecret: (caller: string) =>
+      refusals.add(`Refused a wrong tenant secret from ${caller}.`),
     audit: member.audit,
     names,
+    ports: ADAPTER_PORTS,
+    consoleDirectory: consoleDirectory(),
+  };
+  const peersSecured = security.peers !== undefined;
+  const isOpen = settings['open-admin'] === 'true';
+  const guarded = (): boolean => !isOpen && isProtected();
+  return new Promise((resolve, reject) => {
+    startAdmin({ ...options, peersSecured, metrics, guarded }, (error, admin) =>
+      error === undefined ? resolve(admin) : reject(error),
+    );
+  });
+}
+
+/** Starts to follow the locks, and returns the routes and listings of the port. */
+export function adminContents(
+  member: MemberContext,
+  adapters: readonly Registration[],
+  served: readonly MeasuredProtocol[],
+): Required<Pick<AdminOptions, 'routes' | 'locks' | 'tenantLocks'>> {
+  const { settings, replica, metrics } = member;
+  const protocols = adapters.map(({ adapter }) => adapter);
+  const extensions = protocols.map(({ extension }) => extension);
+  const { bridges, clients } = member.monitor;
+  const monitor = new LockMonitor(replica, protocols);
+  metrics.include(monitor.metrics());
+  metrics.includeAboutTenants(tenantMetrics(replica, ADAPTER_PORTS.clock));
+  clients?.follow(monitor);
+  const longHolds = new LongHolds(monitor, (protocol) =>
+    served.find(({ adapter }) => adapter.name === protocol)?.open?.awaitedLocks?.(),
+  );
+  member.monitor.addCheck(() => longHolds.tick());
+  return {
+    locks: (clusterMs) => monitor.rows(clusterMs),
+    tenantLocks: (clusterMs, tenant) => monitor.rows(clusterMs, tenant),
     routes: [
       clusterRoute(member.monitor),
       ...keyRoutes(replica, protocols),
@@ -86,19 +113,10 @@ export async function openAdmin(
         calls: clients?.calls,
         unconfined: () => unconfinedProtocols(adapters, settings, replica.state),
       }),
+      tenantFindingsRoute(replica, ADAPTER_PORTS.clock),
       ...lockRoutes(monitor),
       new LockStream({ monitor, cluster: member.monitor }),
       ...adapters.flatMap((one) => one.routes?.(member) ?? []),
     ],
-    ports: ADAPTER_PORTS,
-    consoleDirectory: consoleDirectory(),
   };
-  const peersSecured = security.peers !== undefined;
-  const isOpen = settings['open-admin'] === 'true';
-  const guarded = (): boolean => !isOpen && isProtected();
-  return new Promise((resolve, reject) => {
-    startAdmin({ ...options, peersSecured, metrics, locks, guarded }, (error, admin) =>
-      error === undefined ? resolve(admin) : reject(error),
-    );
-  });
 }

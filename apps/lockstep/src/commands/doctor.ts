@@ -8,9 +8,10 @@ import { type AdminFailure, wrongPort } from '../client/admin-failure.ts';
 import { printJson } from '../client/output.ts';
 import { suggested } from '../client/suggested-command.ts';
 import { EXIT_CODES } from '../exit-code.ts';
-import { bridgeFindings } from './bridge-findings.ts';
 import { diagnose, type Observation } from './diagnosis.ts';
-import { withLargestPrefixes } from './quota-findings.ts';
+import { bridgeFindings } from './findings/bridge.ts';
+import { withLargestPrefixes } from './findings/quota.ts';
+import { tenantFindings } from './findings/tenant.ts';
 
 export interface DoctorOptions {
   readonly admin: readonly string[];
@@ -29,10 +30,12 @@ export async function runDoctor({ admin, guessed, json }: DoctorOptions): Promis
   const general = (await withLargestPrefixes(diagnose(observations), observations)).filter(
     ({ id }) => bridges.findings.every((finding) => finding.id !== id),
   );
-  const findings = [...general, ...bridges.findings].map((finding) => ({
-    ...finding,
-    command: suggested(finding.command),
-  }));
+  const findings = [...general, ...bridges.findings, ...(await tenantFindings(observations))].map(
+    (finding) => ({
+      ...finding,
+      command: suggested(finding.command),
+    }),
+  );
   const checked = [
     ...new Set(observations.flatMap(({ status }) => status?.self.name ?? [])),
   ].sort();

@@ -3,6 +3,7 @@ import type { Sliced } from '@lockstep/model';
 import { type Extension, STRICT_BRIDGE_LEVEL } from '@lockstep/state-machine';
 import type { Alarm, BridgeFindings } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
+import { OneAtATime } from '../one-at-a-time.ts';
 import { inSlices } from '../replica-calls.ts';
 import type { ApiCall, ApiRoute } from '../route.ts';
 import {
@@ -32,7 +33,7 @@ export function bridgeFindingsRoute(
   monitor: BridgeMonitor,
 ): ApiRoute {
   const kinds = placeKinds(extensions);
-  let last: Promise<unknown> = Promise.resolve();
+  const searches = new OneAtATime();
   const refusals = (): Alarm[] =>
     refusalAlarms(locks.replica.state, REFUSAL_FINDING_MS, FINDINGS_MAX + 1);
 
@@ -45,10 +46,7 @@ export function bridgeFindingsRoute(
   async function answer({ query, response }: ApiCall): Promise<BridgeFindings> {
     if (query.get('search') !== '1') return limited(refusals(), true);
     await locks.loaded();
-    // One search at a time, so that only one list of names is in memory.
-    const found = last.then(() => inSlices({ response }, search()));
-    last = found.catch(() => {});
-    return found;
+    return searches.run(undefined, () => inSlices({ response }, search()));
   }
 
   return { method: 'GET', path: '/api/bridges/findings', answer };

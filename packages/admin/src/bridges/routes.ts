@@ -55,9 +55,14 @@ export function bridgeRoutes(
     });
   }
 
-  async function list(): Promise<BridgeList> {
+  async function list({ tenant }: ApiCall): Promise<BridgeList> {
     await caughtUp(replica);
-    return { bridges: bindingsOf(replica.state).map(shown) };
+    const isShown = ({ places }: Binding): boolean =>
+      places.every(
+        ({ keyspace, location }) =>
+          tenant?.rights().mayAt('read', kinds.get(keyspace)!.keyspace, location) !== false,
+      );
+    return { bridges: bindingsOf(replica.state).filter(isShown).map(shown) };
   }
 
   async function change(call: ApiCall): Promise<BridgeChangeReply> {
@@ -125,7 +130,7 @@ export function bridgeRoutes(
   }
 
   return [
-    { method: 'GET', path: '/api/bridges', answer: list },
+    { method: 'GET', path: '/api/bridges', tenants: true, answer: list },
     { method: 'POST', path: '/api/bridges', answer: change },
   ];
 }

@@ -27,9 +27,10 @@ export function clientRoutes(
     throw new ApiError(400, `there is no protocol${shown}`, `use one of ${protocols.join(', ')}`);
   }
 
-  function list({ query }: ApiCall): Promise<ClientList> {
+  function list({ query, tenant }: ApiCall): Promise<ClientList> {
     return monitor.list({
       protocol: protocolOf(query.get('protocol')),
+      tenant: tenant?.rights().name,
       search: (query.get('search') ?? '').trim().toLowerCase(),
       limit: Math.min(wholeNumber('limit', query.get('limit')) ?? LIMIT_DEFAULT, LIMIT_MAX),
     });
@@ -62,6 +63,7 @@ export function clientRoutes(
     {
       method: 'GET',
       path: '/api/clients',
+      tenants: true,
       answer: async (call) => sendSliced(call.response, await list(call)),
     },
     { method: 'POST', path: '/api/clients/close', answer: close },

@@ -1,6 +1,8 @@
 import { ascending, type ByteString, type Sliced } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
+import type { Tenant } from '@lockstep/tenants';
+import { spaceOf } from '../tenants/tenant-scope.ts';
 
 export interface KeyQuery {
   readonly prefix: ByteString;
@@ -33,19 +35,53 @@ function entryOf(store: KeyStore, { prefix, flat }: KeyQuery, key: ByteString): 
 }
 
 /** Up to `limit + 1` entries in byte order, so that the caller sees whether more follow. */
-export function listKeys(state: StateView, store: KeyStore, query: KeyQuery): Sliced<ListedKey[]> {
-  const { candidates } = store;
-  if (candidates === undefined) return walk(state, store, query);
-  return select(candidates(state, query.prefix, query.flat), store, query);
+export function* listKeys(
+  state: StateView,
+  store: KeyStore,
+  query: KeyQuery,
+  tenant?: Tenant,
+): Sliced<ListedKey[]> {
+  const space = spaceOf(store);
+  const allowed = tenant === undefined ? [''] : space ? tenant.prefixes('read', space) : [];
+  if (store.candidates !== undefined) {
+    // A folder above a tenant's prefix is shown too, because it leads there.
+    const isShown = (key: ByteString): boolean =>
+      tenant === undefined ||
+      (space !== undefined && tenant.may('read', space, key)) ||
+      (entryOf(store, query, key).folder &&
+        allowed.some((prefix) => space?.isTree && prefix.startsWith(key)));
+    return yield* select(store.candidates(state, query.prefix, query.flat), isShown, store, query);
+  }
+  const entries: ListedKey[] = [];
+  for (const prefix of allowed) {
+    const within = prefix.length > query.prefix.length ? prefix : query.prefix;
+    if (!within.startsWith(prefix) || !within.startsWith(query.prefix)) continue;
+    const after = entries.at(-1)?.key ?? query.after;
+    entries.push(
+      ...(yield* walk(
+        state,
+        store,
+        { ...query, after, limit: query.limit - entries.length },
+        within,
+      )),
+    );
+  }
+  return entries;
 }
 
 /** An ordered keyspace: one look-up per entry, however many keys a folder has. */
-function* walk(state: StateView, store: KeyStore, query: KeyQuery): Sliced<ListedKey[]> {
+function* walk(
+  state: StateView,
+  store: KeyStore,
+  query: KeyQuery,
+  within: ByteString,
+): Sliced<ListedKey[]> {
   const { prefix, after, limit } = query;
   const behind = ({ key, folder }: ListedKey) => (folder ? prefixEnd(key) : `${key}\0`);
-  const end = prefixEnd(prefix);
+  const end = prefixEnd(within);
   const entries: ListedKey[] = [];
   let from = after === undefined || after < prefix ? prefix : behind(entryOf(store, query, after));
+  if (from !== undefined && from < within) from = within;
   while (from !== undefined && (end === undefined || from < end) && entries.length <= limit) {
     const count = entries.length;
     state.range(store.keyspace, from, end, (key) => {
@@ -61,6 +97,7 @@ function* walk(state: StateView, store: KeyStore, query: KeyQuery): Sliced<Liste
 /** Keys in any order: keeps the lowest entries, in memory that is bounded by the limit. */
 function* select(
   keys: Iterable<ByteString>,
+  isShown: (key: ByteString) => boolean,
   store: KeyStore,
   query: KeyQuery,
 ): Sliced<ListedKey[]> {
@@ -71,7 +108,7 @@ function* select(
   let ceiling: ByteString | undefined;
   for (const key of keys) {
     yield;
-    if (!key.startsWith(prefix)) continue;
+    if (!key.startsWith(prefix) || !isShown(key)) continue;
     const entry = entryOf(store, query, key);
     if (after !== undefined && entry.key <= after) continue;
     if (ceiling !== undefined && entry.key > ceiling) continue;

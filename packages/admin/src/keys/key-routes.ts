@@ -9,9 +9,11 @@ import type {
   KeyRecord,
   ProtocolList,
 } from '../api.ts';
+import { clientOf } from '../clients/admin-client.ts';
 import { caughtUp, inSlices, submitted, wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
+import { mayReadKey } from '../tenants/tenant-scope.ts';
 import { parseBytes } from './json-bytes.ts';
 import { listKeys } from './key-listing.ts';
 import { checkRevision, readAt, recordOf } from './key-records.ts';
@@ -30,15 +32,26 @@ export function keyRoutes(replica: Replica, adapters: readonly KeySource[]): Api
   // JSON escapes can take six bytes per input byte.
   const bodyBytesMax = 6 * LIMITS.entryBytesMax;
   return [
-    { method: 'GET', path: '/api/protocols', answer: async () => keys.protocols() },
+    {
+      method: 'GET',
+      path: '/api/protocols',
+      tenants: true,
+      answer: async ({ tenant }) => keys.protocols(tenant !== undefined),
+    },
     {
       method: 'GET',
       path: '/api/keys',
+      tenants: true,
       answer: async (call) => sendSliced(call.response, await keys.list(call)),
     },
-    { method: 'GET', path: '/api/key', answer: (call) => keys.read(call) },
-    { method: 'GET', path: '/api/key/history', answer: (call) => keys.history(call) },
-    { method: 'GET', path: '/api/watch', answer: (call) => keys.watch(call) },
+    { method: 'GET', path: '/api/key', tenants: true, answer: (call) => keys.read(call) },
+    {
+      method: 'GET',
+      path: '/api/key/history',
+      tenants: true,
+      answer: (call) => keys.history(call),
+    },
+    { method: 'GET', path: '/api/watch', tenants: true, answer: (call) => keys.watch(call) },
     { method: 'POST', path: '/api/key', bodyBytesMax, answer: (call) => keys.change(call) },
   ];
 }
@@ -46,6 +59,12 @@ export function keyRoutes(replica: Replica, adapters: readonly KeySource[]): Api
 function keyOf(given: unknown): ByteString {
   if (typeof given === 'string') return keyBytes(given);
   throw new ApiError(400, 'the request names no key');
+}
+
+function readableKey({ query, tenant }: ApiCall, store: KeyStore): ByteString {
+  const key = keyOf(query.get('key'));
+  if (mayReadKey(tenant, store, key)) return key;
+  throw new ApiError(403, `tenant ${tenant!.rights().name} does not own this key`);
 }
 
 function pageLimit({ query }: ApiCall): number {
@@ -61,12 +80,12 @@ class Keys {
     this.#adapters = adapters;
   }
 
-  /** An adapter's additional stores are listed only while they have keys. */
-  protocols(): ProtocolList {
+  /** An adapter's additional stores are listed only while they have keys, and not to tenants. */
+  protocols(onlyFirst: boolean): ProtocolList {
     const { state } = this.#replica;
     const protocols = this.#adapters.flatMap(({ keys = [] }) =>
       keys
-        .filter(({ keyspace }, at) => at === 0 || state.size(keyspace) > 0)
+        .filter(({ keyspace }, at) => at === 0 || (!onlyFirst && state.size(keyspace) > 0))
         .map(({ name, keyspace }, at) => ({
           name,
           history: keyspace.history,
@@ -84,7 +103,12 @@ class Keys {
     const [limit, flat] = [pageLimit(call), query.get('flat') === '1'];
     const clusterMs = await caughtUp(this.#replica);
     sendHeaders(call.response);
-    const work = listKeys(this.#replica.state, store, { prefix, after, limit, flat });
+    const work = listKeys(
+      this.#replica.state,
+      store,
+      { prefix, after, limit, flat },
+      call.tenant?.rights(),
+    );
     const listed = await inSlices(call, work);
     const { state } = this.#replica;
     const entries: KeyEntry[] = [];
@@ -101,9 +125,10 @@ class Keys {
     return { revision: state.revision, entries, ...next };
   }
 
-  async read({ query }: ApiCall): Promise<KeyRecord> {
+  async read(call: ApiCall): Promise<KeyRecord> {
+    const { query } = call;
     const store = this.#store(query.get('protocol'));
-    const key = keyOf(query.get('key'));
+    const key = readableKey(call, store);
     const revision = wholeNumber('revision', query.get('revision'));
     const clusterMs = await caughtUp(this.#replica);
     const content = revision
@@ -115,7 +140,7 @@ class Keys {
 
   async history(call: ApiCall): Promise<KeyHistory> {
     const store = this.#store(call.query.get('protocol'));
-    const key = keyOf(call.query.get('key'));
+    const key = readableKey(call, store);
     const before = wholeNumber('before', call.query.get('before'));
     const limit = pageLimit(call);
     await caughtUp(this.#replica);
@@ -131,14 +156,22 @@ class Keys {
     return { versions: versions.slice(0, limit), more: versions.length > limit };
   }
 
-  async watch({ query, response }: ApiCall): Promise<undefined> {
+  async watch(call: ApiCall): Promise<undefined> {
+    const { query, request, response, tenant } = call;
     const store = this.#store(query.get('protocol'));
-    const only = query.has('key') ? keyOf(query.get('key')) : undefined;
+    const only = query.has('key') ? readableKey(call, store) : undefined;
     const prefix = keyBytes(query.get('prefix') ?? '');
     const since = wholeNumber('since', query.get('since'));
     const matches = (key: ByteString): boolean =>
-      only === undefined ? key.startsWith(prefix) : key === only;
+      (only === undefined ? key.startsWith(prefix) : key === only) &&
+      mayReadKey(tenant, store, key);
     await caughtUp(this.#replica);
+    if (tenant?.mayWatch() === false) throw new ApiError(429, 'the tenant has too many watches');
+    const client = clientOf(request.socket);
+    if (client !== undefined) {
+      client.watches++;
+      response.once('close', () => client.watches--);
+    }
     await new KeyWatch(this.#replica, store, matches, response).run(since);
     return undefined;
   }
@@ -195,7 +228,7 @@ class Keys {
     const stores = this.#adapters.flatMap(({ keys = [] }) => keys);
     const store = name ? stores.find((one) => one.name === name) : stores[0];
     if (store !== undefined) return store;
-    const names = this.protocols().protocols.map((one) => one.name);
+    const names = this.protocols(true).protocols.map((one) => one.name);
     throw new ApiError(400, `there is no protocol '${name}'`, `use one of ${names.join(', ')}`);
   }
 }

@@ -19,7 +19,7 @@ export const encode = (message: StreamMessage): Buffer => Buffer.from(JSON.strin
 export function changeBatch(
   monitor: LockMonitor,
   from: number,
-  { prefix, all }: LockFilter,
+  { prefix, all, tenant }: LockFilter,
   clusterMs: number,
 ): ChangeBatch {
   const { recent } = monitor.log;
@@ -38,7 +38,7 @@ export function changeBatch(
     const source = monitor.sources[entry.source]!;
     characters += key.length + entry.owner.length;
     const name = source.nameOf(key);
-    if (!name.startsWith(prefix)) continue;
+    if (!name.startsWith(prefix) || !monitor.shows(tenant, source, key)) continue;
     const event = source.event(entry);
     if (event !== undefined) events.push(event);
     if (seen[entry.source]!.has(key)) continue;

@@ -1,5 +1,6 @@
 import type { Lock, MissingMember } from '../api.ts';
 import { missingOf, type Wanted, wantedOf, withClients } from '../clients/identify.ts';
+import { ownClients, type TenantCaller } from '../tenants/tenant-scope.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { holderOrWaiterOf } from './lock-source.ts';
 
@@ -9,18 +10,19 @@ const LOCKS_MAX = 1000;
 export async function withHolderClients(
   monitor: LockMonitor,
   locks: readonly Lock[],
+  tenant: TenantCaller | undefined,
 ): Promise<{ locks: Lock[]; missing?: readonly MissingMember[] }> {
   const wanted: Wanted[] = [];
   const first = locks.slice(0, LOCKS_MAX).map((lock): Lock => {
     const source = monitor.sourceOf(lock.protocol)!;
     const key = source.keyOf(lock.name);
-    const [holder] = source.inspector.holders(key, monitor.replica.state.time);
+    const [[holder]] = monitor.parties(source, key, monitor.replica.state.time, 0);
     // The lock may have changed hands since it was listed.
     const isSame = holder !== undefined && holder.token === lock.token;
     wanted.push(isSame ? wantedOf(lock.protocol, key, holder) : {});
     const identifier = isSame && holderOrWaiterOf(holder).identifier;
     return identifier ? { ...lock, identifier } : lock;
   });
-  const found = await monitor.identify(wanted);
+  const found = ownClients(tenant, await monitor.identify(wanted));
   return { locks: withClients(first, found).concat(locks.slice(LOCKS_MAX)), ...missingOf(found) };
 }

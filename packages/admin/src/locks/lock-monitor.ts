@@ -1,10 +1,31 @@
-import { ascending, type ByteString, mapSliced, type Sliced, sortSliced } from '@lockstep/model';
-import { type Adapter, type InspectLocks, lockRowOf, type Replica } from '@lockstep/replica';
-import { type AppliedTransaction, FENCED_WRITE, type LockRow } from '@lockstep/state-machine';
+import {
+  ascending,
+  type ByteString,
+  type LeaseHandle,
+  mapSliced,
+  type Sliced,
+  sortSliced,
+} from '@lockstep/model';
+import {
+  type Adapter,
+  type InspectLocks,
+  type LockParty,
+  lockRowOf,
+  type Replica,
+} from '@lockstep/replica';
+import {
+  type AppliedTransaction,
+  type BoundPlace,
+  bridgedLock,
+  FENCED_WRITE,
+  type LockRow,
+  type PlaceKind,
+} from '@lockstep/state-machine';
 import type { Metric } from 'prom-client';
 import { type Authors, LockAuthors } from '../clients/authors.ts';
 import { type Identify, identifyNone } from '../clients/identify.ts';
 import { createSlicer } from '../slicer.ts';
+import type { TenantCaller } from '../tenants/tenant-scope.ts';
 import {
   BRIDGE,
   type BridgedAdapter,
@@ -34,6 +55,8 @@ export class LockMonitor {
   readonly #measured: readonly LockSource[];
   readonly #bridge: LockSource;
   readonly #adapters: readonly BridgedAdapter[];
+  /** By keyspace id, with the number of the adapter's source. */
+  readonly #kinds = new Map<number, { kind: PlaceKind; number: number }>();
   readonly #unsubscribe: () => void;
   /** Undefined once the inspectors have loaded. */
   #waiting: (() => void)[] | undefined;
@@ -45,6 +68,10 @@ export class LockMonitor {
   ) {
     this.replica = replica;
     this.#adapters = adapters;
+    for (const [number, { extension }] of adapters.entries()) {
+      for (const kind of extension?.places ?? [])
+        this.#kinds.set(kind.keyspace.id, { kind, number });
+    }
     this.log = new LockLog(replica);
     const own = adapters.map((adapter, at) => {
       const inspect = adapter.inspectLocks ?? listedLocks(adapter);
@@ -83,13 +110,64 @@ export class LockMonitor {
     return this.sources.find((source) => source.protocol === protocol);
   }
 
+  /** A tenant sees no lock of an adapter that does not say where its locks are. */
+  shows(tenant: TenantCaller | undefined, source: LockSource, key: ByteString): boolean {
+    if (tenant === undefined) return true;
+    const places = this.#placesOf(source, key);
+    const mayRead = ({ keyspace: id, location }: BoundPlace): boolean => {
+      const keyspace = this.#kinds.get(id)?.kind.keyspace;
+      return keyspace !== undefined && tenant.rights().mayAt('read', keyspace, location);
+    };
+    return places.length > 0 && places.every(mayRead);
+  }
+
+  /** The holders, then the first waiters. On a bridge, the places' inspectors add identifiers. */
+  parties(
+    source: LockSource,
+    key: ByteString,
+    clusterMs: number,
+    waiters: number,
+  ): [LockParty[], LockParty[]] {
+    const of = ({ inspector }: LockSource, at: ByteString): [LockParty[], LockParty[]] => [
+      inspector.holders(at, clusterMs),
+      waiters > 0 ? inspector.queue(at, clusterMs, waiters) : [],
+    ];
+    const [holders, queue] = of(source, key);
+    if (source !== this.#bridge) return [holders, queue];
+    const identifiers = new Map<LeaseHandle | undefined, ByteString | undefined>();
+    for (const { keyspace, location } of this.#placesOf(source, key)) {
+      const { kind, number } = this.#kinds.get(keyspace)!;
+      for (const party of of(this.sources[number]!, location + (kind.suffix ?? '')).flat()) {
+        if (party.leaseHandle !== undefined) identifiers.set(party.leaseHandle, party.identifier);
+      }
+    }
+    const named = (party: LockParty): LockParty => ({
+      ...party,
+      identifier: identifiers.get(party.leaseHandle),
+    });
+    return [holders.map(named), queue.map(named)];
+  }
+
+  #placesOf(source: LockSource, key: ByteString): readonly BoundPlace[] {
+    if (source === this.#bridge) return bridgedLock(this.replica.state, key)?.places ?? [];
+    const [first] = this.#adapters[source.number]!.extension?.places ?? [];
+    if (first === undefined) return [];
+    return [source.inspector.placeOf?.(key) ?? { keyspace: first.keyspace.id, location: key }];
+  }
+
   /** The locks with a prefix, by name. Some may be free again by the time it returns. */
-  *find(prefix: string, withPlainKeys: boolean, clusterMs?: number): Sliced<FoundLock[]> {
+  *find(
+    prefix: string,
+    withPlainKeys: boolean,
+    clusterMs?: number,
+    tenant?: TenantCaller,
+  ): Sliced<FoundLock[]> {
     const found: FoundLock[] = [];
     for (const source of this.sources) {
       for (const key of source.inspector.keys(withPlainKeys, clusterMs)) {
         const name = key === undefined ? undefined : source.nameOf(key);
-        if (name?.startsWith(prefix)) found.push({ source, key: key!, name });
+        if (name?.startsWith(prefix) && this.shows(tenant, source, key!))
+          found.push({ source, key: key!, name });
         yield;
       }
     }
@@ -102,9 +180,9 @@ export class LockMonitor {
   }
 
   /** The rows of `/locks`, by name. */
-  *rows(clusterMs: number): Sliced<LockRow[]> {
+  *rows(clusterMs: number, tenant?: TenantCaller): Sliced<LockRow[]> {
     while (this.#waiting !== undefined) yield;
-    return yield* mapSliced(yield* this.find('', true, clusterMs), ({ source, key }) =>
+    return yield* mapSliced(yield* this.find('', true, clusterMs, tenant), ({ source, key }) =>
       source.isHidden(key)
         ? undefined
         : lockRowOf(source.protocol, source.inspector, key, clusterMs),

@@ -1,4 +1,5 @@
-import { ApiError } from '../route.ts';
+import { type ApiCall, ApiError } from '../route.ts';
+import type { TenantCaller } from '../tenants/tenant-scope.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import type { LockSource } from './lock-source.ts';
 
@@ -6,12 +7,13 @@ export interface LockFilter {
   readonly prefix: string;
   /** Includes plain keys that only have a TTL. */
   readonly all: boolean;
+  readonly tenant: TenantCaller | undefined;
 }
 
-export function filterOf(query: URLSearchParams): LockFilter {
+export function filterOf({ query, tenant }: ApiCall): LockFilter {
   const all = query.get('all') ?? '';
   if (!['', '0', '1', 'false', 'true'].includes(all)) throw new ApiError(400, 'all must be 0 or 1');
-  return { prefix: query.get('prefix') ?? '', all: all === '1' || all === 'true' };
+  return { prefix: query.get('prefix') ?? '', all: all === '1' || all === 'true', tenant };
 }
 
 export function requireSource(monitor: LockMonitor, protocol: unknown): LockSource {

@@ -1,55 +1,54 @@
 import { mapSliced, type Sliced } from '@lockstep/model';
 import type { Lock, LockDetail, LockList } from '../api.ts';
 import { missingOf, wantedOf, withClients } from '../clients/identify.ts';
+import { OneAtATime } from '../one-at-a-time.ts';
 import { caughtUp, inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
+import { ownClients } from '../tenants/tenant-scope.ts';
 import { withHolderClients } from './holder-clients.ts';
 import type { LockMonitor } from './lock-monitor.ts';
-import { filterOf, requireSource } from './lock-query.ts';
+import { filterOf, type LockFilter, requireSource } from './lock-query.ts';
 import { holderOrWaiterOf, WAITERS_SHOWN } from './lock-source.ts';
 import { unlock } from './unlock.ts';
 
 export function lockRoutes(monitor: LockMonitor): ApiRoute[] {
-  let last: Promise<unknown> = Promise.resolve();
-  /** One list at a time, so that only one is in memory. */
+  const listings = new OneAtATime();
   const list = async (call: ApiCall): Promise<undefined> => {
-    const { prefix, all } = filterOf(call.query);
+    const filter = filterOf(call);
     const clusterMs = await caughtUp(monitor.replica);
     sendHeaders(call.response);
-    const sent = last.then(async () => {
+    return listings.run(call.tenant, async () => {
       await monitor.loaded();
       if (call.response.destroyed) return undefined;
-      const listed = await inSlices(call, listOf(monitor, prefix, all, clusterMs));
+      const listed = await inSlices(call, listOf(monitor, filter, clusterMs));
       const hasClients = call.query.get('clients') === '1';
-      const named = hasClients && (await withHolderClients(monitor, listed.locks));
+      const named = hasClients && (await withHolderClients(monitor, listed.locks, call.tenant));
       return sendSliced(call.response, { ...listed, ...named });
     });
-    last = sent.catch(() => {});
-    return sent;
   };
   return [
-    { method: 'GET', path: '/api/locks', answer: list },
-    { method: 'GET', path: '/api/lock', answer: (call) => detail(monitor, call) },
+    { method: 'GET', path: '/api/locks', tenants: true, answer: list },
+    { method: 'GET', path: '/api/lock', tenants: true, answer: (call) => detail(monitor, call) },
     { method: 'POST', path: '/api/unlock', answer: (call) => unlock(monitor, call) },
   ];
 }
 
 function* listOf(
   monitor: LockMonitor,
-  prefix: string,
-  all: boolean,
+  { prefix, all, tenant }: LockFilter,
   clusterMs: number,
 ): Sliced<LockList> {
   const { replica } = monitor;
   const { revision } = replica.state;
-  const locks: Lock[] = yield* mapSliced(yield* monitor.find(prefix, all), ({ source, key }) =>
-    source.lock(key, Math.max(clusterMs, replica.state.time), all),
+  const locks: Lock[] = yield* mapSliced(
+    yield* monitor.find(prefix, all, undefined, tenant),
+    ({ source, key }) => source.lock(key, Math.max(clusterMs, replica.state.time), all),
   );
   return { revision, locks };
 }
 
-async function detail(monitor: LockMonitor, { query }: ApiCall): Promise<LockDetail> {
+async function detail(monitor: LockMonitor, { query, tenant }: ApiCall): Promise<LockDetail> {
   const source = requireSource(monitor, query.get('protocol'));
   const name = query.get('name');
   if (name === null) throw new ApiError(400, 'name is missing', 'add &name=NAME to the URL');
@@ -58,12 +57,17 @@ async function detail(monitor: LockMonitor, { query }: ApiCall): Promise<LockDet
   const key = source.keyOf(name);
   const { inspector } = source;
   const lock = { protocol: source.protocol, name, revision: monitor.replica.state.revision };
-  if (source.isHidden(key)) return { ...lock, holders: [], queue: [], waiters: 0, history: [] };
-  const holders = inspector.holders(key, clusterMs);
-  const parties = [...holders, ...inspector.queue(key, clusterMs, WAITERS_SHOWN)];
+  // To a tenant, the locks of others look as if they had never been held.
+  const isShown = !source.isHidden(key) && monitor.shows(tenant, source, key);
+  if (!isShown) return { ...lock, holders: [], queue: [], waiters: 0, history: [] };
+  const [holders, queue] = monitor.parties(source, key, clusterMs, WAITERS_SHOWN);
+  const parties = [...holders, ...queue];
   const waiters = inspector.summary(key, clusterMs, true)?.waiters ?? 0;
   const history = monitor.log.history(source.number, key).flatMap((one) => source.event(one) ?? []);
-  const found = await monitor.identify(parties.map((one) => wantedOf(source.protocol, key, one)));
+  const found = ownClients(
+    tenant,
+    await monitor.identify(parties.map((one) => wantedOf(source.protocol, key, one))),
+  );
   const named = withClients(parties.map(holderOrWaiterOf), found);
   return {
     ...lock,

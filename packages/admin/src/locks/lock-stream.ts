@@ -5,6 +5,7 @@ import type { ClusterEvent, ClusterView, Lock } from '../api.ts';
 import { countBytes, inFlow, runFor } from '../clients/admin-client.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
+import { viewForTenant } from '../tenants/monitoring.ts';
 import { takeUpgrade } from '../upgrade.ts';
 import {
   type ChangeBatch,
@@ -20,6 +21,9 @@ import { filterOf } from './lock-query.ts';
 import { StreamClient, TRY_AGAIN } from './stream-client.ts';
 
 const CLIENTS_MAX = 64;
+/** Tenants must not use up the streams of each other, or of administrators. */
+const CLIENTS_PER_TENANT_MAX = 8;
+const TENANTS_CLIENTS_MAX = 48;
 const BATCH_MS = 100;
 const TICK_MS = 1000;
 /** The approximate encoding time per iteration of the event loop. */
@@ -39,6 +43,7 @@ export interface LockStreamOptions {
 export class LockStream implements ApiRoute {
   readonly method = 'GET';
   readonly path = '/api/stream';
+  readonly tenants = true;
   readonly #options: LockStreamOptions;
   readonly #monitor: LockMonitor;
   readonly #time: ClusterTime;
@@ -59,12 +64,22 @@ export class LockStream implements ApiRoute {
     this.#time = new ClusterTime(options.monitor.replica);
   }
 
-  async answer({ query, request, response }: ApiCall): Promise<undefined> {
-    const filter = filterOf(query);
+  async answer(call: ApiCall): Promise<undefined> {
+    const { query, request, response, tenant } = call;
+    const filter = filterOf(call);
     const since = wholeNumber('since', query.get('since'));
     if (this.#clients.size >= CLIENTS_MAX) {
       const hint = 'close a console, or use another member';
       throw new ApiError(429, `this member already serves ${CLIENTS_MAX} streams`, hint);
+    }
+    const ids = [...this.#clients].flatMap((one) => one.filter.tenant?.rights().id ?? []);
+    const own = ids.filter((id) => id === tenant?.rights().id);
+    if (tenant && (own.length >= CLIENTS_PER_TENANT_MAX || ids.length >= TENANTS_CLIENTS_MAX)) {
+      throw new ApiError(
+        429,
+        'this member serves no more streams to this tenant',
+        'close a console',
+      );
     }
     const upgrade = takeUpgrade(response);
     if (upgrade === undefined) {
@@ -101,7 +116,7 @@ export class LockStream implements ApiRoute {
     }
     await monitor.loaded();
     if (!client.isOpen) return;
-    const { prefix, all } = client.filter;
+    const { prefix, all, tenant } = client.filter;
     // Changes of plain keys are recorded only while a client wants them.
     const resumed = since !== undefined && !all && log.isCompleteAfter(since);
     const revision = resumed ? since : replica.state.revision;
@@ -114,7 +129,7 @@ export class LockStream implements ApiRoute {
         client.table = table.reverse();
         this.#scheduleSend();
       };
-      runFor(client.connection, monitor.find(prefix, all), found);
+      runFor(client.connection, monitor.find(prefix, all, undefined, tenant), found);
     }
     this.#send();
     this.#sendCluster([client]);
@@ -143,7 +158,7 @@ export class LockStream implements ApiRoute {
       }
       if (table === 'scanning' || !client.hasRoom) continue;
       if (table === undefined && cursor === log.recent.end) continue;
-      const id = `${cursor} ${filter.all} ${filter.prefix}`;
+      const id = `${cursor} ${filter.tenant?.rights().id} ${filter.all} ${filter.prefix}`;
       let batch = table === undefined ? batches.get(id) : undefined;
       if (batch === undefined && performance.now() > endMs) {
         this.#scheduleSend();
@@ -194,6 +209,12 @@ export class LockStream implements ApiRoute {
     const cluster = this.#options.cluster.view();
     const encoded = new Map<number, { message: Buffer; last: number }>();
     for (const client of clients) {
+      const tenant = client.filter.tenant?.rights();
+      if (tenant !== undefined) {
+        const own = viewForTenant(cluster, this.#monitor.replica.state, tenant);
+        client.send(encode({ type: 'cluster', cluster: own, events: [] }));
+        continue;
+      }
       let next = encoded.get(client.sequence);
       if (next === undefined) {
         const events = this.#options.cluster.eventsAfter(client.sequence);
@@ -211,7 +232,10 @@ export class LockStream implements ApiRoute {
     const clusterMs = this.#time.now;
     const locks = client.visible.flatMap(({ protocol, name }) => {
       const source = this.#monitor.sourceOf(protocol);
-      return source?.lock(source.keyOf(name), clusterMs, client.filter.all) ?? [];
+      if (source === undefined) return [];
+      const key = source.keyOf(name);
+      if (!this.#monitor.shows(client.filter.tenant, source, key)) return [];
+      return source.lock(key, clusterMs, client.filter.all) ?? [];
     });
     client.send(encode({ type: 'countdown', locks }));
     if (!client.awaitsHolders) void this.#sendHolders(client, locks);
@@ -219,7 +243,7 @@ export class LockStream implements ApiRoute {
 
   async #sendHolders(client: StreamClient, visible: readonly Lock[]): Promise<void> {
     client.awaitsHolders = true;
-    const named = await withHolderClients(this.#monitor, visible);
+    const named = await withHolderClients(this.#monitor, visible, client.filter.tenant);
     client.awaitsHolders = false;
     const locks = named.locks.filter((lock) => lock.client ?? lock.identifier);
     if (locks.length > 0 && client.hasRoom) client.send(encode({ type: 'holders', locks }));

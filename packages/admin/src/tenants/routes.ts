@@ -36,9 +36,12 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
     return { clients: answers.flat(), missing };
   }
 
-  async function list(): Promise<TenantList> {
+  async function list({ tenant }: ApiCall): Promise<TenantList> {
     await caughtUp(replica);
-    return tenantList(replica.state);
+    if (tenant === undefined) return tenantList(replica.state);
+    const own = tenantView(replica.state, tenant.rights());
+    const totals = { reservedBytes: own.quotaBytes, capacityBytes: null };
+    return { tenants: [own], authEnabled: gate.requiresLogin, ...totals };
   }
 
   async function show({ query }: ApiCall): Promise<TenantDetail> {
@@ -67,7 +70,7 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
   }
 
   return [
-    { method: 'GET', path: '/api/tenants', answer: list },
+    { method: 'GET', path: '/api/tenants', tenants: true, answer: list },
     { method: 'GET', path: '/api/tenant', answer: show },
     { method: 'POST', path: '/api/tenants', answer: (call) => changes.change(call) },
     { method: 'GET', path: '/api/auth', answer: authStatus },

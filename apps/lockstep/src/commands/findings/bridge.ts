@@ -1,9 +1,9 @@
 // The bridge checks of `doctor`. One member of each cluster searches its locks. All members are
 // asked for refused claims, because a member forgets those when it restarts.
 import type { Alarm, BridgeFindings } from '@lockstep/admin/api';
-import { askOne } from '../client/admin-client.ts';
-import type { AdminFailure } from '../client/admin-failure.ts';
-import type { Observation } from './diagnosis.ts';
+import { askOne } from '../../client/admin-client.ts';
+import type { AdminFailure } from '../../client/admin-failure.ts';
+import type { Observation } from '../diagnosis.ts';
 
 const PATH = '/api/bridges/findings';
 const SEARCH_MS_MAX = 60_000;

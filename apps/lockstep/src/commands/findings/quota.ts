@@ -1,8 +1,8 @@
 // When space runs out, `doctor` asks one member which prefixes use it.
 import type { Alarm, Usage } from '@lockstep/admin/api';
-import { askOne } from '../client/admin-client.ts';
-import { formatBytes, shellWord } from '../client/output.ts';
-import type { Observation } from './diagnosis.ts';
+import { askOne } from '../../client/admin-client.ts';
+import { formatBytes, shellWord } from '../../client/output.ts';
+import type { Observation } from '../diagnosis.ts';
 
 const ABOUT_SPACE = /^(quota|memory)(-near)?$/;
 const SEARCH_MS_MAX = 60_000;

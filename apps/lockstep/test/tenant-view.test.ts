@@ -1,0 +1,265 @@
+// What the admin port shows to a tenant. The data is written before the tenants are added.
+import { once } from 'node:events';
+import { gateOf, tenantsOf } from '@lockstep/tenants';
+import { addSecret, addTenant, changeTenant, revokeSecrets } from '@lockstep/tenants/testing';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import WebSocket from 'ws';
+import { body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';
+import { operatedMember } from './operated-member.ts';
+
+const EPHEMERAL_SEQUENTIAL = 3;
+const PROTOCOLS = ['etcd', 'zookeeper', 'redis', 'consul'];
+const keyIn = (protocol: string, name: string): string =>
+  `${protocol === 'zookeeper' ? '/' : ''}${name}/key`;
+
+/** `pay` and `other` each have a key and a lock in every protocol, and a bridged lock. */
+async function twoTenants(more = {}) {
+  const member = await operatedMember([], more);
+  const { etcd, redis, consul, replica } = member;
+  const zookeeper = await ZooKeeper.open(member.ports.zookeeper, 3_600_000);
+  onTestFinished(() => zookeeper.close());
+  for (const name of ['pay', 'other']) {
+    const lease = await etcd.grant(3600);
+    await etcd.put(`${name}/key`, name);
+    await etcd.put(`${name}/lock/${lease.toString(16)}`, '', undefined, lease);
+    for (const path of ['', '/key', '/lock'])
+      await zookeeper.call(Op.create, body.create(`/${name}${path}`, name));
+    await zookeeper.call(
+      Op.create,
+      body.create(`/${name}/lock/x__lock__`, name, EPHEMERAL_SEQUENTIAL),
+    );
+    await redis('SET', `${name}/key`, name);
+    await redis('SET', `lock:${name}:x`, name, 'NX', 'EX', 3600);
+    await consul(`PUT kv/${name}/key`, name);
+    await consul(`PUT kv/${name}/lock/.lock?acquire=${await member.session()}`);
+    const headers = { 'content-type': 'application/json', authorization: 'Bearer admin-token' };
+    const bridge = JSON.stringify({ action: 'add', name: `${name}/both` });
+    await fetch(`http://${member.address}/api/bridges`, { method: 'POST', headers, body: bridge });
+    await redis('LOCK', 'ACQUIRE', `${name}/both`, name, 'EX', 3600);
+  }
+  const pay = await addTenant(replica, 'pay');
+  const other = await addTenant(replica, 'other', { quotaBytes: 1 << 20 });
+  const ask = async (
+    path: string,
+    init = {},
+    headers: object = { authorization: `Bearer ${pay.secret}` },
+  ) => {
+    const all = { 'content-type': 'application/json', ...headers };
+    const response = await fetch(`http://${member.address}${path}`, { ...init, headers: all });
+    const cookie = response.headers.get('set-cookie')?.split(';')[0];
+    return { status: response.status, text: await response.text(), cookie };
+  };
+  const read = async (path: string) => JSON.parse((await ask(`/api/${path}`)).text);
+  function stream(headers: object = { authorization: `Bearer ${pay.secret}` }) {
+    const socket = new WebSocket(`ws://${member.address}/api/stream?all=1`, { headers });
+    const opened = { socket, text: '' };
+    socket.on('message', (data) => (opened.text += data)).on('error', () => {});
+    onTestFinished(() => socket.terminate());
+    return opened;
+  }
+  return { ...member, pay, other, ask, read, stream };
+}
+
+describe('a tenant at the admin port', () => {
+  it('may use only the routes that filter for it, even on loopback', async () => {
+    const { routes, ask } = await twoTenants();
+    const fixed = [
+      '/status',
+      '/members',
+      '/options',
+      '/snapshot',
+      '/locks',
+      '/metrics',
+      '/livez',
+      '/unknown',
+    ];
+    const all = [
+      ...routes,
+      ...fixed.flatMap((path) => ['GET', 'POST'].map((method) => ({ method, path }))),
+    ];
+    const open: string[] = [];
+    for (const { method, path } of all) {
+      // This watch would never end.
+      const url = path === '/api/watch' ? `${path}?since=x` : path;
+      const { status, text } = await ask(url, method === 'POST' ? { method, body: '{}' } : {});
+      if (status !== 403) open.push(`${method} ${path}`);
+      expect(text, path).not.toMatch(/\bother\b[/:"]/);
+    }
+    const reads =
+      'bridges clients cluster key key/history keys leases lock locks protocols stream tenants watch';
+    const paths = [
+      ...reads.split(' ').map((name) => `/api/${name}`),
+      '/livez',
+      '/locks',
+      '/metrics',
+    ];
+    expect(open.sort()).toEqual(paths.map((path) => `GET ${path}`));
+  });
+
+  it("sees its own locks, and another's as free", async () => {
+    const { read, ask, get } = await twoTenants();
+    const own = ['/pay/lock', 'lock:pay:x', 'pay/both', 'pay/lock', 'pay/lock/.lock'];
+    const names = ({ locks }) => locks.map(({ name }) => name);
+    const { locks } = await read('locks?all=1&clients=1');
+    expect(names({ locks })).toEqual(own);
+    expect(locks.filter(({ client }) => client)).toEqual([]);
+    expect(names(JSON.parse((await ask('/locks')).text))).toEqual(own);
+    const all = (await get('locks')).locks;
+    expect(all).toHaveLength(10);
+    for (const { protocol, name } of all) {
+      const { holders, history } = await read(`lock?${new URLSearchParams({ protocol, name })}`);
+      expect([holders.length, history.length], name).toEqual(own.includes(name) ? [1, 1] : [0, 0]);
+    }
+    expect((await read('bridges')).bridges).toMatchObject([{ name: 'pay/both' }]);
+    expect(await read('leases')).toMatchObject({ total: 0, leases: [] });
+    expect((await read('clients')).clients.filter(({ tenant }) => tenant !== 'pay')).toEqual([]);
+    expect((await read('tenants')).tenants).toMatchObject([{ name: 'pay' }]);
+  });
+
+  it('lists, reads and watches only its own keys', async () => {
+    const { read, ask, get, address, pay, etcd, replica } = await twoTenants();
+    for (const protocol of PROTOCOLS) {
+      for (const flat of ['0', '1']) {
+        const query = `keys?protocol=${protocol}&flat=${flat}`;
+        expect(JSON.stringify(await get(query))).toContain('other');
+        const keys = (await read(query)).entries.map(({ key }) => key);
+        expect(keys.join(), query).toContain('pay/');
+        expect(keys.join(), query).not.toMatch(/other|zookeeper/);
+        expect(
+          (await read(`${query}&prefix=${keyIn(protocol, 'other').slice(0, -3)}`)).entries,
+        ).toEqual([]);
+      }
+      expect(
+        (await read(`key?protocol=${protocol}&key=${keyIn(protocol, 'pay')}`)).value.text,
+      ).toContain('pay');
+      for (const route of ['key', 'key/history', 'watch']) {
+        expect(
+          (await ask(`/api/${route}?protocol=${protocol}&key=${keyIn(protocol, 'other')}`)).status,
+        ).toBe(403);
+      }
+    }
+
+    const shared = ['shared/a/', 'shared/c/'].map((prefix) => ({
+      space: 'etcd',
+      prefix,
+      isReadOnly: true,
+    }));
+    await changeTenant(replica, { name: 'pay', addPrefixes: shared });
+    for (const key of ['/pay/1', 'shared/a/1', 'shared/b/1', 'shared/c/1']) await etcd.put(key, '');
+    const paged = async (query: string): Promise<string[]> => {
+      const keys = [];
+      for (let after = ''; after !== undefined; ) {
+        const { entries, next } = await read(`keys?protocol=etcd&limit=1&after=${after}&${query}`);
+        keys.push(...entries.map(({ key }) => key));
+        after = next;
+      }
+      return keys;
+    };
+    expect(await paged('')).toEqual(['/pay/', 'pay/', 'shared/']);
+    expect(await paged('prefix=shared/')).toEqual(['shared/a/', 'shared/c/']);
+    expect(await paged('prefix=s&flat=1')).toEqual(['shared/a/1', 'shared/c/1']);
+
+    const headers = { authorization: `Bearer ${pay.secret}` };
+    const watch = await fetch(`http://${address}/api/watch?protocol=etcd&since=1`, { headers });
+    await etcd.put('other/late', '');
+    await etcd.put('pay/late', '');
+    let seen = '';
+    for await (const chunk of watch.body!) {
+      seen += Buffer.from(chunk);
+      if (seen.includes('pay/late')) break;
+    }
+    expect(seen).toContain('pay/key');
+    expect(seen).not.toMatch(/other|shared\/b/);
+  });
+
+  it('is streamed only its own locks, until its secret is revoked', async () => {
+    const { stream, redis, replica, cluster } = await twoTenants();
+    cluster.record('audit', 'info', 'about other');
+    const [own, admin] = [stream(), stream({})];
+    await expect.poll(() => own.text).toContain('pay/both');
+    await expect.poll(() => admin.text).toContain('other/both');
+    const locks = ['other', 'pay'].map((name) => ({ protocol: 'redis', name: `lock:${name}:x` }));
+    own.socket.send(JSON.stringify({ type: 'visible', locks }));
+    for (const name of ['other:new', 'pay:new'])
+      await redis('LOCK', 'ACQUIRE', name, 'me', 'EX', 3600);
+    await expect
+      .poll(() => own.text, { timeout: 60_000 })
+      .toMatch(/(?=.*pay:new)(?=.*"countdown")/);
+    await expect.poll(() => admin.text).toContain('other:new');
+    expect(own.text).not.toContain('other');
+    const closed = once(own.socket, 'close');
+    await revokeSecrets(replica, 'pay');
+    await closed;
+    expect(admin.socket.readyState).toBe(WebSocket.OPEN);
+  });
+
+  it('logs in with a cookie that ends with its secret, and cannot be changed to another', async () => {
+    const { ask, pay, other, replica, stream } = await twoTenants({ token: 'admin-token' });
+    const logIn = (token: string) =>
+      ask('/api/login', { method: 'POST', body: JSON.stringify({ token }) }, {});
+    const session = async (cookie: string) =>
+      JSON.parse((await ask('/api/session', {}, { cookie })).text);
+    const { cookie } = await logIn(pay.secret);
+    expect(cookie).not.toContain(pay.secret);
+    expect(await session(cookie!)).toMatchObject({
+      tenant: 'pay',
+      mayRead: true,
+      mayChange: false,
+      loggedIn: true,
+    });
+    expect(await session(cookie!.replace(`${pay.principal}`, `${other.principal}`))).toMatchObject({
+      mayRead: false,
+    });
+    expect(await session((await logIn('admin-token')).cookie!)).toMatchObject({ mayChange: true });
+
+    const watching = stream({ cookie });
+    await once(watching.socket, 'message');
+    const closed = once(watching.socket, 'close');
+    await ask('/api/logout', { method: 'POST' }, { cookie });
+    await closed;
+    expect(await session(cookie!)).toMatchObject({ mayRead: false });
+
+    const again = (await logIn(pay.secret)).cookie!;
+    await revokeSecrets(replica, 'pay');
+    await addSecret(replica, 'pay');
+    await expect.poll(() => session(again)).toMatchObject({ mayRead: false });
+  });
+});
+
+describe('the administrator', () => {
+  it('is warned near a quota, and only that tenant is told too', async () => {
+    const { redis, pass, run, read, ask, other } = await twoTenants({ guarded: () => true });
+    await redis('SET', 'other:big', 'x'.repeat(980_000));
+    pass(2000);
+    const { out } = await run('doctor');
+    expect(out).toMatch(/other uses 9\d\d(\.\d)? KiB of 1 MiB\. \[tenant-quota\]/);
+    expect(out).toContain('lockstep tenant set');
+    expect((await read('cluster')).alarms).toEqual([]);
+    const asOther = await ask('/api/cluster', {}, { authorization: `Bearer ${other.secret}` });
+    expect(JSON.parse(asOther.text).alarms).toMatchObject([{ id: 'tenant-quota' }]);
+  });
+
+  it('gets metrics for each tenant, which an anonymous caller of a protected member does not', async () => {
+    const { ask } = await twoTenants({ token: 'admin-token' });
+    const { text } = await ask('/metrics', {}, { authorization: 'Bearer admin-token' });
+    expect(text).toContain('\nlockstep_tenant_quota_bytes{tenant="other"} 1048576\n');
+    expect(text).toMatch(/^lockstep_tenant_used_bytes\{tenant="pay"\} [1-9]/m);
+    expect(await ask('/metrics', {}, {})).toMatchObject({
+      status: 200,
+      text: expect.not.stringContaining('tenant='),
+    });
+  });
+
+  it('learns from doctor which prefix a tenant was refused', async () => {
+    const { replica, clock, run } = await twoTenants();
+    const space = replica.state.tenants!.spaces.find(({ name }) => name === 'redis')!;
+    gateOf(replica, clock).noteRefusal(
+      tenantsOf(replica.state).named('pay')!,
+      space,
+      'bull:\x1b[2J',
+    );
+    const { out } = await run('doctor');
+    expect(out).toContain("refused tenant pay the redis name 'bull:\\x1b[2J'");
+    expect(out).toMatch(/lockstep tenant set .*pay --add-prefix 'redis=bull:'/);
+  });
+});

@@ -1,0 +1,106 @@
+// Alarms, metrics and `doctor`'s findings about tenants.
+import type { Clock } from '@lockstep/model';
+import { memberName, type Replica } from '@lockstep/replica';
+import type { StateView } from '@lockstep/state-machine';
+import { gateOf, type RefusedName, type Tenant, tenantsOf, usageOf } from '@lockstep/tenants';
+import type { Metric } from 'prom-client';
+import type { Alarm, ClusterView, TenantFindings } from '../api.ts';
+import { excerpt, quoted } from '../bridges/places.ts';
+import { sizeOf } from '../cluster-alarms.ts';
+import type { ApiRoute } from '../route.ts';
+import { scrapedNumbers } from '../scraped.ts';
+
+const NEARLY_FULL = 0.9;
+const TENANTS_NAMED_MAX = 5;
+const REFUSAL_FINDING_MS = 86_400_000;
+const FINDINGS_MAX = 20;
+
+/** One alarm for all tenants that are near their quota, the fullest first. */
+export function tenantAlarms(state: StateView, tenants = tenantsOf(state).all()): Alarm[] {
+  const full = tenants
+    .map((tenant) => ({ tenant, bytes: usageOf(state, tenant)?.bytes ?? 0 }))
+    .filter(
+      ({ tenant, bytes }) => tenant.quotaBytes > 0 && bytes >= NEARLY_FULL * tenant.quotaBytes,
+    )
+    .sort((a, b) => b.bytes / b.tenant.quotaBytes - a.bytes / a.tenant.quotaBytes);
+  const [first] = full;
+  if (first === undefined) return [];
+  const uses = full
+    .slice(0, TENANTS_NAMED_MAX)
+    .map(
+      ({ tenant, bytes }) => `${tenant.name} uses ${sizeOf(bytes)} of ${sizeOf(tenant.quotaBytes)}`,
+    );
+  if (full.length > uses.length) uses.push(`and ${full.length - uses.length} more`);
+  const who = full.length === 1 ? 'A tenant is' : 'Tenants are';
+  const quota = `${Math.ceil((2 * Math.max(first.bytes, first.tenant.quotaBytes)) / 2 ** 20)}MiB`;
+  return [
+    {
+      id: 'tenant-quota',
+      level: 'warning',
+      reason: `${who} at or near the quota: ${uses.join(', ')}.`,
+      remedy:
+        'A full tenant cannot add data or take new locks. It must delete keys, or an ' +
+        'administrator can raise its quota.',
+      command: `lockstep tenant set ${first.tenant.name} --quota ${quota}`,
+    },
+  ];
+}
+
+/** Other alarms name clients, locks and tenants, and the traffic is everybody's. */
+export function viewForTenant(view: ClusterView, state: StateView, tenant: Tenant): ClusterView {
+  const shared = view.alarms.filter(({ id }) => id === 'no-quorum');
+  return { ...view, alarms: [...shared, ...tenantAlarms(state, [tenant])], traffic: {} };
+}
+
+/** Their labels name tenants, so anonymous callers of a protected member must not get them. */
+export function tenantMetrics(replica: Replica, clock: Clock): Metric[] {
+  const gate = gateOf(replica, clock);
+  const gauge = (name: string, help: string, read: (tenant: Tenant) => number | undefined) =>
+    scrapedNumbers('gauge', `lockstep_tenant_${name}`, help, 'tenant', () =>
+      tenantsOf(replica.state)
+        .all()
+        .map((tenant) => [tenant.name, read(tenant) ?? 0]),
+    );
+  const usage = (tenant: Tenant) => usageOf(replica.state, tenant);
+  return [
+    gauge('used_bytes', "Bytes that count against the tenant's quota.", (one) => usage(one)?.bytes),
+    gauge('quota_bytes', "The tenant's quota; 0 if it has none.", (one) => one.quotaBytes),
+    gauge('leases', "The tenant's leases and sessions.", (one) => usage(one)?.leases),
+    gauge(
+      'connections',
+      "The tenant's connections to this member.",
+      (one) => gate.countsOf(one).connections,
+    ),
+    gauge('watches', "The tenant's watches at this member.", (one) => gate.countsOf(one).watches),
+  ];
+}
+
+export function tenantFindingsRoute(replica: Replica, clock: Clock): ApiRoute {
+  async function answer(): Promise<TenantFindings> {
+    const member = memberName(replica.state, replica.member);
+    const recent = gateOf(replica, clock)
+      .refusals()
+      .filter(({ lastAt }) => clock.wallMs() - lastAt < REFUSAL_FINDING_MS);
+    return {
+      findings: recent
+        .reverse()
+        .slice(0, FINDINGS_MAX)
+        .map((one) => findingOf(member, one)),
+    };
+  }
+  return { method: 'GET', path: '/api/tenants/findings', answer };
+}
+
+function findingOf(member: string, { tenant, protocol, name, prefix, count }: RefusedName): Alarm {
+  const times = count === 1 ? '' : ` (${count} such refusals)`;
+  const what = `the ${protocol} name ${excerpt(name)}`;
+  const reason = `${member} refused tenant ${tenant} ${what}${times}.`;
+  const finding = { id: 'tenant-refused', level: 'warning', reason } as const;
+  const change = "Change the client to use one of its tenant's prefixes";
+  if (prefix === undefined) {
+    return { ...finding, remedy: `${change}.`, command: `lockstep tenant show ${tenant}` };
+  }
+  const remedy = `${change}. If no other tenant owns the name, you can add its prefix instead.`;
+  const command = `lockstep tenant set ${tenant} --add-prefix ${quoted(`${protocol}=${prefix}`)}`;
+  return { ...finding, remedy, command };
+}

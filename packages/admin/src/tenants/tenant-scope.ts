@@ -1,0 +1,36 @@
+// What a tenant may see at the admin port. Without a tenant, each function lets everything pass.
+import type { ByteString } from '@lockstep/model';
+import type { KeyStore } from '@lockstep/replica';
+import type { NameSpace } from '@lockstep/state-machine';
+import type { Tenant } from '@lockstep/tenants';
+import type { Identified } from '../clients/identify.ts';
+
+/** A caller that has proved to be a tenant. */
+export interface TenantCaller {
+  /** Its rights at this moment. Once its credential is revoked, they allow nothing. */
+  rights(): Tenant;
+  mayWatch(): boolean;
+}
+
+export function spaceOf({ keyspace: { tenants } }: KeyStore): NameSpace | undefined {
+  return tenants === 'shared' ? undefined : tenants?.space;
+}
+
+export function mayReadKey(
+  tenant: TenantCaller | undefined,
+  store: KeyStore,
+  key: ByteString,
+): boolean {
+  const space = spaceOf(store);
+  return tenant === undefined || (space !== undefined && tenant.rights().may('read', space, key));
+}
+
+/** A lock under a shared prefix may be held by a client that is not the tenant's. */
+export function ownClients(tenant: TenantCaller | undefined, found: Identified): Identified {
+  if (tenant === undefined) return found;
+  const { name } = tenant.rights();
+  return {
+    ...found,
+    clients: found.clients.map((one) => (one?.tenant === name ? one : undefined)),
+  };
+}
