@@ -1,6 +1,5 @@
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
-import { commonNameOf, isAdministratorSocket } from '@lockstep/listener';
+import { certificateNameOf, isAdministratorSocket } from '@lockstep/listener';
 import type { EtcdServer } from '../local/server.ts';
 import type { ClientConnection } from '../wire/connection.ts';
 
@@ -14,9 +13,7 @@ export function register(server: EtcdServer, socket: Socket): ClientConnection {
     port: socket.remotePort,
     close: () => socket.destroy(),
   });
-  if (socket instanceof TLSSocket && socket.authorized) {
-    connection.certificateName = commonNameOf(socket.getPeerCertificate());
-  }
+  connection.certificateName = certificateNameOf(socket);
   connection.isAdministrator = isAdministratorSocket(socket);
   if (connection.isAdministrator) server.identity.gate.exempt(connection.client);
   connections.set(socket, connection);
