@@ -34,8 +34,9 @@ async function loggingIn(secret: string): Promise<string> {
 beforeAll(async () => {
   setMaxListeners(0, ending.signal);
   server = await openServer();
-  // The Spring driver has a fixed name for its registry.
-  const prefixes = [{ space: 'redis', prefix: 'REGISTRY', isReadOnly: false }];
+  // The drivers' own names: Spring's registry, tooz's member id, and a multi-lock's second lock.
+  const names = ['REGISTRY', 'matrix', 'PAY:'];
+  const prefixes = names.map((prefix) => ({ space: 'redis', prefix, isReadOnly: false }));
   const { secret } = await addTenant(server.replica, 'pay', { prefixes });
   await setAuth(server.replica, true);
   const Redis = await loggingIn(secret);
@@ -56,14 +57,14 @@ for (const [i, row] of ROWS.entries()) {
     titleOf(row),
     async () => {
       const refusals = () => gateOf(server.replica, server.clock).refusals();
-      const before = refusals().length;
+      const before = new Set(refusals().map(({ name }) => name));
       const acquire = row.runner.open(stage, row.recipe);
       const first = await acquire(`pay:job${i}`);
-      await first.renew?.();
+      if (row.renews !== false) await first.renew?.();
       const second = acquire(`pay:job${i}`);
       await first.release();
       await (await second).release();
-      expect(refusals()).toHaveLength(before);
+      expect(refusals().filter(({ name }) => !before.has(name))).toEqual([]);
     },
     180_000,
   );

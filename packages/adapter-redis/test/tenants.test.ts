@@ -234,6 +234,16 @@ it('gets the events of its own keys only', async () => {
   expect(await say(b, 'PING')).toBe('+PONG\r\n');
 });
 
+it('passes Symfony’s test write without storing it, and no other use of that key', async () => {
+  const key = 'symfony_check_support_time';
+  const script = 'redis.call("SET", KEYS[1], "1", "PX", 1) return 1';
+  expect(await b.call('EVAL', script, '1', key)).toBe(':1\r\n');
+  expect(await admin.call('EXISTS', key)).toBe(':0\r\n');
+  for (const line of [`SET ${key} 1 PX 2`, `GET ${key}`]) {
+    expect(await say(b, line), line).toMatch(/^-NOPERM/);
+  }
+});
+
 it('reads and watches a read-only prefix, but does not write there', async () => {
   await say(admin, 'SET common:k v');
   expect(await say(b, 'GET common:k')).toBe('$1\r\nv\r\n');

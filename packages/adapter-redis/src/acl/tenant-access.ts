@@ -24,6 +24,17 @@ const LOCK_CHANNEL = /^__lock@\d{1,2}__:/;
 /** The server's own channels: a connection's invalidations, and Sentinel's events. */
 const SERVER_CHANNEL = /^(?:__redis__:invalidate|\+switch-master|\+replica-reconf-done)$/;
 
+/** Symfony Lock writes this one key for 1 ms, to learn whether a script may write after TIME. */
+const PROBE_KEY = 'symfony_check_support_time';
+
+/** No tenant can own the key for all, so the write succeeds without being stored. */
+export const isProbeWrite = ({ name }: CommandSpec, argv: readonly ByteString[]): boolean =>
+  name === 'set' &&
+  argv[1] === PROBE_KEY &&
+  argv.length === 5 &&
+  argv[3] === 'PX' &&
+  argv[4] === '1';
+
 /** What a tenant may do. The state machine checks its writes again. */
 export class TenantAccess implements Permissions {
   readonly #tenant: Tenant;
@@ -48,7 +59,7 @@ export class TenantAccess implements Permissions {
       return refusalOf(spec, `a tenant's script may have at most ${SCRIPT_BYTES_MAX} bytes`);
     }
     if (rule === 'channels') return this.#refusesChannels(spec, argv, matcher);
-    if (rule !== 'keys') return undefined;
+    if (rule !== 'keys' || isProbeWrite(spec, argv)) return undefined;
     const resource = fenceResource(spec, argv);
     if (resource === undefined && spec.wraps === undefined) {
       return this.#refusesKeys(spec, argv, resolve, matcher);
@@ -89,6 +100,7 @@ export class TenantAccess implements Permissions {
     // A script's calls are checked one by one.
     const isScript = spec.name.startsWith('eval');
     for (const [at, key] of keys.entries()) {
+      if (isScript && key === PROBE_KEY) continue;
       const use = !isScript && keyAccess(spec, argv, at).write ? 'write' : 'read';
       const refusal = this.#refusesKey(use, key, matcher);
       if (refusal !== undefined) return refusal;

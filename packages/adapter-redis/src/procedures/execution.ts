@@ -15,6 +15,7 @@ import {
 } from '@lockstep/state-machine';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { noPermission } from '../acl/access.ts';
+import { isProbeWrite } from '../acl/tenant-access.ts';
 import { permissionsOf } from '../acl/user-table.ts';
 import { resolveInLog } from '../commands/command-table.ts';
 import type { ClientIdentity, CommandSpec, Execution, Refusal } from '../state/command.ts';
@@ -32,7 +33,7 @@ import { lockOfVirtualKey, virtualRecord, writtenVirtualKey } from '../state/vir
 import { isVisible } from '../values/scan-options.ts';
 import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
-import { type ErrorReply, error, type Reply, replyBytes } from '../wire/reply.ts';
+import { type ErrorReply, error, OK, type Reply, replyBytes } from '../wire/reply.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
 
 /** Bytes of arguments, values and replies that cost one step of the budget. */
@@ -149,6 +150,7 @@ export class CommandExecution implements Execution {
 
   perform(spec: CommandSpec, argv: readonly ByteString[]): Reply {
     if (spec.run === undefined) throw new CommandError('ERR command has no place in a transaction');
+    if (this.tenant !== undefined && isProbeWrite(spec, argv)) return OK;
     if (this.tx?.outOfSpace === true && this.#lacksSpace(spec, argv)) return error(OUT_OF_MEMORY);
     const shown = writtenVirtualKey(this, spec, argv);
     if (shown !== undefined) return error(`ERR '${shown}' shows a fencing token: it is read only`);

@@ -531,7 +531,8 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   denied({ reason, object }: Refusal, context: DeniedContext, user = this.user): void {
     const { denied, clock, gate } = this.server;
     const { tenant } = this;
-    const isName = reason === 'key' || reason === 'channel';
+    // Redisson tries `test1` at connect and does not need it, so `doctor` must not suggest it.
+    const isName = (reason === 'key' && object !== 'test1') || reason === 'channel';
     if (tenant !== undefined && isName) gate.noteRefusal(tenant, REDIS_NAMES, object);
     denied.add(
       { reason, object, context, user, client: describeClient(this) },

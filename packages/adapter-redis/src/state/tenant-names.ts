@@ -22,8 +22,8 @@ const DERIVED: readonly (readonly [beginning: string, rest?: string])[] = [
   ['SEMAPHORE:'],
   // django-redis without a KEY_PREFIX
   [':1:'],
-  // tooz
-  ['_tooz_'],
+  // tooz, with the heartbeat of a member id
+  ['_tooz_', '(?:beats:)?'],
   ["b'_tooz'_b'"],
   // ShedLock, with its environment
   ['job-lock:', '[^:]{1,64}:'],
