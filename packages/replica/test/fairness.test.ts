@@ -159,6 +159,27 @@ describe('the scheduler', () => {
     expect(worstMs).toBeLessThan(250);
   });
 
+  it('keeps serving a busy client while others open a connection for each request', () => {
+    const member = openMember();
+    const { write, answers } = member.connect();
+    times(100, () => write('script', 7));
+    NOISES['every script is new, and has a new connection'](member);
+    member.runFor(1000);
+    const before = answers.length;
+    // A round of the 300 connections takes 2.1 s.
+    member.runFor(20_000);
+    expect(answers.length - before).toBeGreaterThanOrEqual(2);
+  });
+
+  it("does not hold a quiet client's first command of a kind behind such connections", () => {
+    const member = openMember();
+    const quiet = member.connect();
+    member.worstOf((done) => quiet.write('lock', 0.05, done));
+    NOISES['every script is new, and has a new connection'](member);
+    let kinds = 0;
+    expect(member.worstOf((done) => quiet.write(`kind ${kinds++}`, 0.05, done))).toBeLessThan(250);
+  });
+
   it('answers all requests of a held client, in order', () => {
     const { connect, time } = openMember();
     const { write, read, answers, client } = connect();

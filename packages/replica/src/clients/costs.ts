@@ -41,7 +41,6 @@ export class Cost {
   samples = 0;
   /** The lower of the last two samples, which one pause of the process does not raise. */
   typicalMs: number;
-  readonly trust = new Trust();
   readonly #common: Cost | undefined;
 
   /** A flow's cost starts from the member's, and adds its samples there too. */
@@ -62,7 +61,6 @@ export class Cost {
     this.#meanMs += (ms - this.#meanMs) / Math.min(this.samples, MEAN_SAMPLES);
     this.typicalMs = Math.min(ms, this.#lastMs);
     this.#lastMs = ms;
-    this.trust.observe(ms);
     this.#common?.add(ms);
   }
 }

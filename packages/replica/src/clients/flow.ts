@@ -38,7 +38,8 @@ export class Flow implements Waiting {
   #next = 0;
   #state: 'idle' | 'running' | 'waits-for-loop' | 'waits-for-log' = 'idle';
   #isClosed = false;
-  readonly #trust = new Trust();
+  readonly #loopTrust = new Trust();
+  readonly #logTrust = new Trust();
   #strikes = 0;
   #runs = 0;
   #iteration = -1;
@@ -53,7 +54,7 @@ export class Flow implements Waiting {
   #lane: Lane | undefined;
   #cost: Cost | undefined;
   #refused: Weight | undefined;
-  /** Set if only the measured times make the refused command heavy. */
+  /** Set unless the refused command is large, or follows others that are in flight. */
   #refusedTrust: Trust | undefined;
 
   constructor(client: Client, host: ClientHost) {
@@ -108,7 +109,7 @@ export class Flow implements Waiting {
     this.#lane = lane;
     this.#cost = cost;
     this.#refused = lane === undefined ? weight : undefined;
-    this.#refusedTrust = certainMs < QUANTUM_MS ? cost.trust : undefined;
+    this.#refusedTrust = certainMs < QUANTUM_MS ? this.#logTrust : undefined;
     return lane !== undefined;
   }
 
@@ -166,6 +167,7 @@ export class Flow implements Waiting {
     if (error !== undefined) return;
     const applyMs = this.#host.applyMs();
     cost?.add(applyMs);
+    this.#logTrust.observe(applyMs + bytesMs);
     dispatcher.log.charge(share, applyMs + bytesMs - expectedMs, this.#nowMs);
     this.client.workMs += applyMs + bytesMs;
   }
@@ -185,7 +187,7 @@ export class Flow implements Waiting {
       probe('flow waits for the event loop');
       this.#nowMs = clock.monotonicMs();
       this.#state = 'waits-for-loop';
-      loop.wait(this.#loopShare, group, weight, this.#nowMs, this.#trust);
+      loop.wait(this.#loopShare, group, weight, this.#nowMs, this.#loopTrust);
       this.client.held(this.#nowMs);
     }
   }
@@ -246,7 +248,7 @@ export class Flow implements Waiting {
     this.#iteration = iteration;
     const strikes = this.#strikes + (ms >= QUANTUM_MS ? STRIKES_PER_QUANTUM : -1);
     this.#strikes = Math.min(STRIKES_MAX, Math.max(0, strikes));
-    this.#trust.observe(ms);
+    this.#loopTrust.observe(ms);
     if (this.#runs < NEW_RUNS) this.#runs++;
     this.client.workMs += ms;
     lane.usedMs += ms;

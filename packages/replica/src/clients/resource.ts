@@ -69,10 +69,9 @@ export class Resource<T> {
 
   /** Only heavy flows pay for their past, unless `trust` says that they may be misjudged. */
   wait(flow: Share<T>, group: GroupShare<T>, weight: Weight, nowMs: number, trust?: Trust): void {
-    const isExcused = weight === 'heavy' && trust?.isEarned === true;
-    if (weight !== 'heavy' || isExcused || !flow.isBelow(group.heavy)) {
-      flow.restartAt(group[weight]);
-    }
+    const isExcused = trust?.isEarned === true;
+    if (weight !== 'heavy' || isExcused) flow.restartAt(group[weight], false);
+    else if (!flow.isBelow(group.heavy)) flow.restartAt(group.heavy, true);
     flow.wait(isExcused);
     this.#contendedUntilMs = nowMs + CONTENTION_MS;
   }

@@ -1,3 +1,5 @@
+const ROUND_DECAY = 0.95;
+
 /**
  * A node in a tree that divides one resource by start-time fair queueing. Each node serves the
  * waiting child with the lowest tag, and a tag grows by what its owner uses. A child that was idle
@@ -9,6 +11,8 @@ export class Share<T> {
   #tag = 0;
   /** The tag of the child that was served last. */
   #virtualTime = 0;
+  /** About the largest of the recent charges. */
+  #roundMs = 0;
   /** The waiting children: a binary heap by `#key`, then by `#arrival`. */
   readonly #waiting: Share<T>[] = [];
   #arrivals = 0;
@@ -34,10 +38,13 @@ export class Share<T> {
     return others === 0 ? 0 : this.#tag - parent.#virtualTime;
   }
 
-  /** Moves a leaf that is not waiting below `parent`, and forgets what it has used. */
-  restartAt(parent: Share<T>): void {
+  /**
+   * Moves a leaf that is not waiting below `parent`, and forgets what it has used. With `isLast` it
+   * starts one round later, or a stream of new leaves would keep the virtual time from advancing.
+   */
+  restartAt(parent: Share<T>, isLast: boolean): void {
     this.#parent = parent;
-    this.#tag = parent.#virtualTime;
+    this.#tag = parent.#virtualTime + (isLast ? parent.#roundMs : 0);
   }
 
   isBelow(parent: Share<T>): boolean {
@@ -49,6 +56,7 @@ export class Share<T> {
     const parent = this.#parent;
     if (parent === undefined) return;
     this.#tag = Math.max(this.#tag, parent.#virtualTime) + ms;
+    parent.#roundMs = Math.max(ms, parent.#roundMs * ROUND_DECAY);
     parent.charge(ms);
   }
 
