@@ -12,6 +12,8 @@ import { CarelessClient, inSequence, type Noise } from './noise.ts';
 import type { QuietReport } from './quiet-process.ts';
 
 const SINGLES = 5;
+/** A request is far slower until its code is compiled, which would loosen the target for p99. */
+const SINGLES_WARM_UP_MS = 2000;
 const WARM_UP_MS = 1000;
 const FINISH_MS_MAX = 60_000;
 /** Fewer requests say little about shares, so the measurement is extended. */
@@ -79,15 +81,17 @@ function nextMessage(child: ChildProcess): Promise<unknown> {
 async function costliestRequestMs(noise: Noise, port: number): Promise<number> {
   const requester = await noise.open(port, 'single');
   const costliestMs: number[] = [];
-  await inSequence(SINGLES, async () => {
+  const warmAtMs = performance.now() + SINGLES_WARM_UP_MS;
+  while (costliestMs.length < SINGLES) {
+    const isWarm = performance.now() >= warmAtMs;
     let mostMs = 0;
     await inSequence(noise.cycle ?? 1, async () => {
       const sentAtMs = performance.now();
       await requester.send();
       mostMs = Math.max(mostMs, performance.now() - sentAtMs);
     });
-    costliestMs.push(mostMs);
-  });
+    if (isWarm) costliestMs.push(mostMs);
+  }
   requester.close();
   return median(costliestMs);
 }
