@@ -174,7 +174,8 @@ describe('the scheduler', () => {
   it("does not hold a quiet client's first command of a kind behind such connections", () => {
     const member = openMember();
     const quiet = member.connect();
-    member.worstOf((done) => quiet.write('lock', 0.05, done));
+    quiet.write('lock', 0.05);
+    member.time.settle();
     NOISES['every script is new, and has a new connection'](member);
     let kinds = 0;
     expect(member.worstOf((done) => quiet.write(`kind ${kinds++}`, 0.05, done))).toBeLessThan(250);

@@ -54,8 +54,9 @@ export class Flow implements Waiting {
   #lane: Lane | undefined;
   #cost: Cost | undefined;
   #refused: Weight | undefined;
-  /** Set unless the refused command is large, or follows others that are in flight. */
-  #refusedTrust: Trust | undefined;
+  #isExcused = false;
+  /** Its last command was cheap to apply. */
+  #wasLight = false;
 
   constructor(client: Client, host: ClientHost) {
     this.client = client;
@@ -109,7 +110,9 @@ export class Flow implements Waiting {
     this.#lane = lane;
     this.#cost = cost;
     this.#refused = lane === undefined ? weight : undefined;
-    this.#refusedTrust = certainMs < QUANTUM_MS ? this.#logTrust : undefined;
+    // A lock holder's first renewal may be a script that this member has never run.
+    const isTrusted = this.#logTrust.isEarned || (cost.samples === 0 && this.#wasLight);
+    this.#isExcused = isTrusted && certainMs < QUANTUM_MS;
     return lane !== undefined;
   }
 
@@ -168,6 +171,7 @@ export class Flow implements Waiting {
     const applyMs = this.#host.applyMs();
     cost?.add(applyMs);
     this.#logTrust.observe(applyMs + bytesMs);
+    this.#wasLight = applyMs + bytesMs < QUANTUM_MS;
     dispatcher.log.charge(share, applyMs + bytesMs - expectedMs, this.#nowMs);
     this.client.workMs += applyMs + bytesMs;
   }
@@ -187,7 +191,7 @@ export class Flow implements Waiting {
       probe('flow waits for the event loop');
       this.#nowMs = clock.monotonicMs();
       this.#state = 'waits-for-loop';
-      loop.wait(this.#loopShare, group, weight, this.#nowMs, this.#loopTrust);
+      loop.wait(this.#loopShare, group, weight, this.#nowMs, this.#loopTrust.isEarned);
       this.client.held(this.#nowMs);
     }
   }
@@ -217,7 +221,7 @@ export class Flow implements Waiting {
     probe('flow waits for room in the log');
     this.#state = 'waits-for-log';
     const group = this.client.group.log;
-    dispatcher.log.wait(this.#logShare, group, this.#refused, this.#nowMs, this.#refusedTrust);
+    dispatcher.log.wait(this.#logShare, group, this.#refused, this.#nowMs, this.#isExcused);
     this.client.held(this.#nowMs);
   }
 

@@ -1,4 +1,3 @@
-import type { Trust } from './costs.ts';
 import { Share } from './share.ts';
 
 /** A group loses the express lane when it has used this much more than a group that waits. */
@@ -67,9 +66,14 @@ export class Resource<T> {
     return this.shared.hasRoom && !this.queue.hasWaiting ? this.shared : undefined;
   }
 
-  /** Only heavy flows pay for their past, unless `trust` says that they may be misjudged. */
-  wait(flow: Share<T>, group: GroupShare<T>, weight: Weight, nowMs: number, trust?: Trust): void {
-    const isExcused = trust?.isEarned === true;
+  /** Only heavy flows pay for their past, unless they are excused as probably misjudged. */
+  wait(
+    flow: Share<T>,
+    group: GroupShare<T>,
+    weight: Weight,
+    nowMs: number,
+    isExcused: boolean,
+  ): void {
     if (weight !== 'heavy' || isExcused) flow.restartAt(group[weight], false);
     else if (!flow.isBelow(group.heavy)) flow.restartAt(group.heavy, true);
     flow.wait(isExcused);
