@@ -116,6 +116,18 @@ describe('a tenant at the admin port', () => {
     expect((await read('tenants')).tenants).toMatchObject([{ name: 'pay' }]);
   });
 
+  it('sees its own client behind its lock, with the secret as a flag', async () => {
+    const { connect, pay, json } = await twoTenants();
+    const redis = await connect();
+    await redis.call('AUTH', pay.secret);
+    await redis.call('LOCK', 'ACQUIRE', 'pay:own', 'me', 'EX', 3600);
+    const { locks } = await json('locks', '--secret', pay.secret);
+    expect(locks).toHaveLength(6);
+    expect(locks.filter(({ client }) => client)).toMatchObject([
+      { name: 'pay:own', client: { tenant: 'pay' } },
+    ]);
+  });
+
   it('lists, reads and watches only its own keys', async () => {
     const { read, ask, get, address, pay, etcd, replica } = await twoTenants();
     for (const protocol of PROTOCOLS) {

@@ -87,7 +87,7 @@ describe('holders and waiters', () => {
       });
   });
 
-  it.each(['zookeeper', 'redis', 'consul'] as const)(
+  it.each(['etcd', 'zookeeper', 'redis', 'consul'] as const)(
     'of %s are named on a bridge',
     async (protocol) => {
       const member = await operatedMember();

@@ -1,6 +1,5 @@
 import type { ClientIdentity } from '@lockstep/admin/api';
 import type { VNode } from 'preact';
-import { linkTo } from '../state/route.ts';
 import { addressOf } from '../text/client.ts';
 import { Text } from './text.tsx';
 
@@ -9,7 +8,7 @@ interface Props {
   readonly client: ClientIdentity | undefined;
 }
 
-/** Who is behind a lock or a connection. The address leads to the host's connections. */
+/** Who is behind a lock or a connection. */
 export function ClientFacts({ identifier, client }: Props): VNode | null {
   if (identifier === undefined && client === undefined) return null;
   const fact = (title: string, text: string | undefined): VNode | false =>
@@ -28,9 +27,9 @@ export function ClientFacts({ identifier, client }: Props): VNode | null {
         <>
           <dt>Address</dt>
           <dd>
-            <a class="mono" href={linkTo('clients', { q: client.host })}>
+            <span class="mono">
               <Text value={addressOf(client)} />
-            </a>{' '}
+            </span>{' '}
             <span class="muted">
               via <Text value={client.member} />
               {client.id === undefined && ', disconnected'}
