@@ -186,6 +186,7 @@ export function withCareless(settings: Settings): Settings {
     ...settings,
     carelessClients: 2,
     calmMs: CALM_MS,
+    requestTimeoutMs: 7000,
     faultsMs: CALM_MS + Math.ceil(settings.faultsMs / 2),
     tuning: { deferralMs, imageFlushIntervalsMax },
     weather: { ...settings.weather, ...perfect, meanUs: Math.min(settings.weather.meanUs, 500) },

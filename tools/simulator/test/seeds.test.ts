@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { runSeed } from '../src/index.ts';
-import { type Settings, withBridge, withConsul, withTenants } from '../src/settings.ts';
+import {
+  type Settings,
+  withBridge,
+  withCareless,
+  withConsul,
+  withTenants,
+} from '../src/settings.ts';
 
 const SEEDS = Number(process.env.SIMULATOR_SEEDS ?? 10);
 const GROUP = 10;
@@ -111,6 +117,24 @@ describe('a simulated cluster', () => {
       ),
     ];
     expectOneRunToReach(wanted, adjust);
+  });
+
+  it('lets renewing clients keep their leases beside careless ones, but only with the scheduler', () => {
+    const run = (isFair: boolean) => {
+      const adjust = (drawn: Settings): Settings => {
+        const settings = withCareless(drawn);
+        const alone = { members: 3, clientsPerNode: 0, doorClients: 0, faultsMs: settings.calmMs! };
+        return { ...settings, ...alone, tuning: { ...settings.tuning, isFair } };
+      };
+      return runSeed({ seed: 2, kinds: [], adjust });
+    };
+    const { violation, counts, marks } = run(true);
+    expect(violation).toBe(undefined);
+    expect(marks.has('flow waits for room in the log')).toBe(true);
+    for (const protocol of ['etcd', 'zookeeper', 'redis', 'consul']) {
+      expect(counts.get(`${protocol} lease renewed beside careless clients`)).toBeGreaterThan(5);
+    }
+    expect(run(false).violation?.invariant).toBe('RenewerKeepsLease');
   });
 
   it('keeps tenants apart and counts their usage, while they are changed', () => {

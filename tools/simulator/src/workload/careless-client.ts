@@ -5,7 +5,7 @@ import { COSTLY } from '../work.ts';
 import { CONNECT, type Done, PROTOCOLS } from './plain-connection.ts';
 import { ProtocolClient, type ProtocolContext } from './protocol-client.ts';
 
-/** Enough to keep a member busy for several times the TTL of a `RenewingClient`. */
+/** Enough to keep a member busy for longer than the TTL of a `RenewingClient`. */
 const REQUESTS = 480;
 const TTL_MS = 6000;
 /** Lets the renewing clients take their leases first. */

@@ -3,7 +3,8 @@ import { pickReady } from './careless-client.ts';
 import { CONNECT, type Done, type Protocol } from './plain-connection.ts';
 import { ProtocolClient, type ProtocolContext } from './protocol-client.ts';
 
-const TTL_MS = 2000;
+/** ZooKeeper's shortest session timeout by default. */
+const TTL_MS = 4000;
 
 /**
  * RenewerKeepsLease: without faults, a client that renews every third of its TTL keeps its lease,
