@@ -147,7 +147,8 @@ export class ZooKeeperConnection {
         for (const frame of this.#queue.splice(0)) this.#socket.write(frame);
       } else if (all.readInt32BE(at + 4) === EVENT) {
         this.onEvent();
-      } else {
+      } else if (all.readInt32BE(at + 4) !== PING || all.readBigInt64BE(at + 8) !== -1n) {
+        // Skipped: the ping replies without a zxid that reassure a client that is held back.
         this.#waiting.shift()?.(all.readInt32BE(at + 16), all.subarray(at + 4, at + 4 + length));
       }
       at += 4 + length;
