@@ -108,7 +108,7 @@ it('finds a client by its name, closes it, and records who did', async () => {
   expect((await member.run('clients', 'close', id!, '--reason', 'floods')).out).toBe(
     'closed 1 connection\n',
   );
-  await expect(noisy.call('PING')).rejects.toThrow();
+  await expect.poll(() => noisy.closed).toBe(true);
   expect(await member.redis('PING')).toBe('PONG');
   expect(member.cluster.eventsAfter(0).at(-1)!.text).toBe(
     `Audit: close clients "${id} (1 closed)" by 127.0.0.1; reason: "floods"`,

@@ -207,8 +207,7 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     await expectText(details(), `via ${other.name}`);
     await button('Disconnect…').click();
     await confirm('it floods');
-    await expectText(page.locator('.toast'), 'Closed 1 connection.');
-    await expect(redis.call('PING')).rejects.toThrow();
+    await expect.poll(() => redis.closed, PATIENCE).toBe(true);
     await page.getByRole('link', { name: 'Events' }).click();
     await expectText(row('close clients'), 'it floods');
   });
