@@ -1,3 +1,4 @@
+import { BinaryReader, BinaryWriter } from '@lockstep/model';
 import { gateOf, tenantsOf } from '@lockstep/tenants';
 import {
   type AddedTenant,
@@ -8,7 +9,7 @@ import {
 } from '@lockstep/tenants/testing';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { TENANT_RULES } from '../src/acl/tenant-rules.ts';
-import { commandTable, RedisServer } from '../src/index.ts';
+import { commandTable, RedisServer, scriptKeyspace } from '../src/index.ts';
 import { scanHash } from '../src/state/scan.ts';
 import { nodeRandom, nodeScheduler } from './node-ports.ts';
 import { type OpenServer, openServer } from './open-server.ts';
@@ -284,6 +285,25 @@ it('keeps its scripts evictable, and its subscriptions and connections limited',
   expect(await say(client, 'SUBSCRIBE few:1')).toContain('subscribe');
   expect(await b.call('AUTH', few.secret)).toContain('max number of clients');
   expect(await say(b, 'ACL WHOAMI')).toContain('shop');
+});
+
+it('evicts the scripts of the tenant that has the most', async () => {
+  const load = async (client: RawClient, body: string) =>
+    (await client.call('SCRIPT', 'LOAD', body)).split('\r\n')[1]!;
+  await load(b, 'return 2');
+  const [own, common] = [await load(a, 'return 1'), await load(a, 'return 2')];
+  for (let i = 0; i < 600; i++) b.send('EVAL', `return -${i}`, '0');
+  for (let i = 0; i < 600; i++) await b.next();
+  expect(await a.call('EVALSHA', own, '0')).toBe(':1\r\n');
+  expect(await a.call('EVALSHA', common, '0')).toBe(':2\r\n');
+  const { state } = server.replica;
+  expect(state.size(scriptKeyspace)).toBe(500);
+  for (const sha of [own, common]) {
+    const { value } = state.get(scriptKeyspace, sha)!;
+    const writer = new BinaryWriter();
+    scriptKeyspace.codec.encode(writer, value);
+    expect(scriptKeyspace.codec.decode(new BinaryReader(writer.take()))).toEqual(value);
+  }
 });
 
 describe('logging in', () => {

@@ -38,13 +38,18 @@ const RECENCY_LEVEL = 2;
 const DIGESTED_BYTES_MAX = 64 * 1024;
 
 /** Caches a script for EVALSHA on any member. A read-only execution cannot. */
-function remember({ tx }: Execution, sha: ByteString, body: ByteString, loaded: boolean): void {
+function remember(execution: Execution, sha: ByteString, body: ByteString, loaded: boolean): void {
+  const { tx } = execution;
   if (tx === undefined || tx.readOnly) return;
   const present = tx.get(scriptKeyspace, sha);
   if (present?.value.loaded === true) return;
   const uses = tx.index<ScriptUses>(scriptUseKeyspace);
   if (present === undefined && !loaded) makeRoom(tx, uses);
-  if (present === undefined || loaded) tx.put(scriptKeyspace, sha, { body, loaded });
+  const [sender, owner] = [execution.tenant?.id ?? 0, present?.value.tenant ?? 0];
+  if (present === undefined) tx.put(scriptKeyspace, sha, { body, loaded, tenant: sender });
+  else if (loaded || (owner !== 0 && owner !== sender)) {
+    tx.put(scriptKeyspace, sha, { body, loaded, tenant: 0 });
+  }
   if (tx.featureLevel < RECENCY_LEVEL) return;
   if (loaded) tx.delete(scriptUseKeyspace, sha);
   else if (uses.latest === 0 || uses.of(sha) !== uses.latest) {

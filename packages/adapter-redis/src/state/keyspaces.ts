@@ -1,4 +1,9 @@
-import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
+import {
+  type BinaryReader,
+  type BinaryWriter,
+  type ByteString,
+  UnknownFormatError,
+} from '@lockstep/model';
 import type { ClusterOption, KeyspaceDefinition, Transaction } from '@lockstep/state-machine';
 import { CommandError, DB_OUT_OF_RANGE } from '../wire/errors.ts';
 import { dropElements, elementBytes } from './collections.ts';
@@ -55,6 +60,9 @@ export const redisKeyspaces: readonly RedisKeyspace[] = Array.from(
   (_, db) => redisKeyspace(db),
 );
 
+/** The tag of a script that ends with a tenant's id. Tenants need feature level 4. */
+const OF_TENANT = 2;
+
 /** Script bodies by SHA-1 in lower-case hex: replicated, so that EVALSHA works at any member. */
 export const scriptKeyspace: KeyspaceDefinition<KeptScript> = {
   id: SCRIPTS_TABLE,
@@ -64,12 +72,14 @@ export const scriptKeyspace: KeyspaceDefinition<KeptScript> = {
   history: false,
   ordered: false,
   codec: {
-    encode: (writer: BinaryWriter, { body, loaded }: KeptScript) => {
-      writer.u8(loaded ? 1 : 0).byteString(body);
+    encode: (writer: BinaryWriter, { body, loaded, tenant }: KeptScript) => {
+      if (tenant) writer.u8(OF_TENANT).byteString(body).varint(tenant);
+      else writer.u8(loaded ? 1 : 0).byteString(body);
     },
     decode: (reader: BinaryReader) => {
-      const loaded = reader.u8() === 1;
-      return { loaded, body: reader.byteString() };
+      const [tag, body] = [reader.u8(), reader.byteString()];
+      if (tag > OF_TENANT) throw new UnknownFormatError(`kind of script ${tag} is unknown`);
+      return { loaded: tag === 1, body, tenant: tag === OF_TENANT ? reader.varint() : 0 };
     },
     sizeBytes: ({ body }: KeptScript) => body.length,
   },

@@ -1,15 +1,20 @@
 import type { ByteString, Revision } from '@lockstep/model';
-import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
+import type { KeyspaceIndex, LiveRecord, TenantId } from '@lockstep/state-machine';
 
 export interface KeptScript {
   readonly body: ByteString;
   /** True: from SCRIPT LOAD, kept until SCRIPT FLUSH. False: from EVAL, and may be evicted. */
   readonly loaded: boolean;
+  /** The only tenant that has sent this evictable script. 0 or omitted: none, or several. */
+  readonly tenant?: TenantId;
 }
+
+/** A tenant with more than this share of the cache loses its scripts first. */
+const FAIR_SHARE = 0.1;
 
 /** The scripts that EVAL cached, for choosing which to evict. */
 export class ScriptIndex implements KeyspaceIndex<KeptScript> {
-  readonly #evaluated = new Map<ByteString, Revision>();
+  readonly #evaluated = new Map<ByteString, { revision: Revision; tenant: TenantId }>();
 
   changed(
     sha: ByteString,
@@ -17,22 +22,36 @@ export class ScriptIndex implements KeyspaceIndex<KeptScript> {
     after: LiveRecord<KeptScript> | undefined,
   ): void {
     if (after === undefined || after.value.loaded) this.#evaluated.delete(sha);
-    else this.#evaluated.set(sha, after.createRevision);
+    else {
+      this.#evaluated.set(sha, { revision: after.createRevision, tenant: after.value.tenant ?? 0 });
+    }
   }
 
   get size(): number {
     return this.#evaluated.size;
   }
 
+  /** The tenant with the most scripts, if that is over its share. Ties go by the lower id. */
+  #largest(): TenantId | undefined {
+    const counts = new Map<TenantId, number>();
+    for (const { tenant } of this.#evaluated.values()) {
+      counts.set(tenant, (counts.get(tenant) ?? 0) + 1);
+    }
+    const [first] = [...counts].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
+    return first !== undefined && first[1] > FAIR_SHARE * this.size ? first[0] : undefined;
+  }
+
   /**
-   * The least recently used script. Ties go by creation revision, then by digest, so the result
-   * does not depend on how the index was built.
+   * The least recently used script, of `#largest` if there is one. Ties go by creation revision,
+   * then by digest, so the result does not depend on how the index was built.
    */
   oldest(uses: ScriptUses): ByteString | undefined {
     let found: ByteString | undefined;
     let use = 0;
     let age: Revision = 0;
-    for (const [sha, revision] of this.#evaluated) {
+    const largest = this.#largest();
+    for (const [sha, { revision, tenant }] of this.#evaluated) {
+      if (largest !== undefined && tenant !== largest) continue;
       const used = uses.of(sha);
       if (found !== undefined && (used - use || revision - age || (sha < found ? -1 : 1)) > 0) {
         continue;
