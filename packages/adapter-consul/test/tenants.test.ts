@@ -1,5 +1,6 @@
 import { TENANTS_LEVEL, tenantsOf, usageOf } from '@lockstep/tenants';
 import {
+  type AddedTenant,
   addSecret,
   addTenant,
   revokeSecrets,
@@ -8,10 +9,13 @@ import {
 } from '@lockstep/tenants/testing';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { ConsulOptions } from '../src/index.ts';
+import { BlockingQueries, QUERIES_MAX } from '../src/local/blocking-queries.ts';
 import { ROUTES } from '../src/session/api.ts';
 import { TENANT_RULES } from '../src/session/tenant-rules.ts';
+import { ENTRIES } from '../src/state/keyspaces.ts';
 import { VERBS } from '../src/state/operation.ts';
-import { type Answer, openPort } from './open-port.ts';
+import { type Call, TRUE } from '../src/wire/call.ts';
+import { type Answer, ManualClock, openPort, openReplica, random, scheduler } from './open-port.ts';
 
 const PATIENT = { timeout: 60_000, interval: 10 };
 const UNKNOWN_ID = '11111111-1111-4111-1111-111111111111';
@@ -195,6 +199,34 @@ describe('a tenant', () => {
     const both = await Promise.all([web('GET kv/web/a'), web('GET kv/web/a')]);
     expect(both.map(({ status }) => status).sort()).toEqual([404, 429]);
     void waiting.catch(() => {});
+  });
+
+  it("leaves a part of the member's blocking queries to the others", async () => {
+    const clock = new ManualClock();
+    const replica = await openReplica(clock);
+    const [pay, web] = [await addTenant(replica, 'pay'), await addTenant(replica, 'web')];
+    const queries = new BlockingQueries(replica, { clock, random, scheduler });
+    onTestFinished(() => queries.close());
+    const options = { consistency: 'stale', index: 1, waitMs: 1000 } as const;
+    const indexes = () => ({ index: 1, changedAt: 0 });
+    const read = { keyspace: ENTRIES, key: 'k', isPrefix: false, indexes, answer: () => TRUE };
+    const calls: Call[] = [];
+    /** Resolves to how many of them wait. */
+    async function wait({ principal }: AddedTenant, count: number): Promise<number> {
+      const before = queries.size;
+      let refused = 0;
+      for (let i = 0; i < count; i++) {
+        const call = { principal, reply: () => void refused++ } as unknown as Call;
+        calls.push(call);
+        queries.serve(call, options, read);
+      }
+      await expect.poll(() => queries.size - before + refused, PATIENT).toBe(count);
+      return count - refused;
+    }
+    expect(await wait(web, QUERIES_MAX)).toBe(QUERIES_MAX / 2);
+    expect(await wait(pay, 1)).toBe(1);
+    for (const call of calls.slice(0, 2)) call.onAbandoned!();
+    expect(await wait(web, 1)).toBe(1);
   });
 });
 

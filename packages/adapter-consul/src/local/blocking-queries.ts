@@ -7,8 +7,8 @@ import {
   type Replica,
   readIndex,
 } from '@lockstep/replica';
-import type { AnyKeyspace, AppliedTransaction, StateView } from '@lockstep/state-machine';
-import { gateOf, isTenantPrincipal } from '@lockstep/tenants';
+import type { AnyKeyspace, AppliedTransaction, StateView, TenantId } from '@lockstep/state-machine';
+import { gateOf, tenantOf } from '@lockstep/tenants';
 import type { Indexes } from '../state/indexes.ts';
 import { ENTRIES, RESTORES, SESSIONS } from '../state/keyspaces.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
@@ -61,6 +61,7 @@ interface Waiting extends Watch {
   readonly options: ReadOptions;
   readonly endsAtMs: number;
   readonly timer: Timer;
+  readonly tenant: TenantId | undefined;
 }
 
 const NO_LISTINGS: readonly Listing[] = [];
@@ -73,6 +74,7 @@ export class BlockingQueries {
   readonly #clients: Clients;
   readonly #scans: PrefixScans;
   readonly #open = new Set<Waiting>();
+  readonly #openOfTenant = new Map<TenantId, number>();
   /** The queries in `#open` that no change has woken. */
   readonly #asleep = new Map<AnyKeyspace, WatchIndex<Waiting>>([
     [ENTRIES, new WatchIndex()],
@@ -181,7 +183,11 @@ export class BlockingQueries {
 
   #refusalToWait({ principal = 0 }: Call): Reply | undefined {
     if (this.#open.size >= QUERIES_MAX) return TOO_MANY;
-    if (!isTenantPrincipal(principal)) return undefined;
+    const tenant = tenantOf(this.#replica.state, principal);
+    if (tenant === undefined) return undefined;
+    // A tenant leaves as many as it takes: the holder of a Go lock gives up when it gets no query.
+    const taken = this.#openOfTenant.get(tenant.id) ?? 0;
+    if (taken >= QUERIES_MAX - this.#open.size) return TOO_MANY_OF_TENANT;
     const mayWatch = gateOf(this.#replica, this.#ports.clock).mayWatch(principal);
     return mayWatch ? undefined : TOO_MANY_OF_TENANT;
   }
@@ -193,7 +199,9 @@ export class BlockingQueries {
       formerEndMs ?? nowMs + options.waitMs * (1 + (JITTER * random.u32()) / 2 ** 32);
     const timer = clock.setTimer(Math.max(0, endsAtMs - nowMs), () => this.#timeOut(query));
     const { key, isPrefix } = read;
-    const query: Waiting = { key, isPrefix, call, read, options, endsAtMs, timer };
+    const tenant = tenantOf(this.#replica.state, call.principal ?? 0)?.id;
+    const query: Waiting = { key, isPrefix, call, read, options, endsAtMs, timer, tenant };
+    this.#count(tenant, 1);
     if (read.prefixes !== undefined) call.slot?.leave();
     call.onAbandoned = () => this.#end(query);
     this.flowOf(call).client.watches++;
@@ -203,8 +211,16 @@ export class BlockingQueries {
     this.#checkQuorumLater();
   }
 
+  #count(tenant: TenantId | undefined, change: number): void {
+    if (tenant === undefined) return;
+    const count = (this.#openOfTenant.get(tenant) ?? 0) + change;
+    if (count === 0) this.#openOfTenant.delete(tenant);
+    else this.#openOfTenant.set(tenant, count);
+  }
+
   #end(query: Waiting): void {
     if (!this.#open.delete(query)) return;
+    this.#count(query.tenant, -1);
     query.timer.cancel();
     this.flowOf(query.call).client.watches--;
     this.#woken.delete(query);
