@@ -2,8 +2,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { Agent, request as tlsRequest } from 'node:https';
 import { Credentials } from '@lockstep/listener';
+import { LockstepError } from '@lockstep/model';
 import { addTenant } from '@lockstep/tenants/testing';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TestAuthority } from '../../../test/support/certificates.ts';
 import { type AdministrativeAct, describeAct } from '../src/index.ts';
 import { openAdmin } from './open-admin.ts';
@@ -175,6 +176,21 @@ describe('the admin port over TLS, with a token and admin certificates', () => {
     expect(await statusOf('clients ada', { authorization: `Bearer ${secret.slice(0, -1)}` })).toBe(
       401,
     );
+  });
+
+  it('learns the tenants before it trusts a certificate, if it has not joined yet', async () => {
+    const { ask, replica } = await openSecure({}, { token: undefined });
+    Object.defineProperty(replica, 'joined', { value: false });
+    const barrier = replica.barrier.bind(replica);
+    const caughtUp = vi.spyOn(replica, 'barrier');
+    caughtUp.mockImplementationOnce((waiter) => {
+      void addTenant(replica, 'pay', { certificates: ['app'] }).then(() => barrier(waiter));
+    });
+    expect((await ask('/options', {}, OPTION, as['clients app'])).status).toBe(403);
+    expect((await ask('/options', {}, OPTION, as['clients ada'])).status).toBe(200);
+    caughtUp.mockImplementation((waiter) => waiter.failed(new LockstepError('NO_LEADER')));
+    expect((await ask('/options', {}, OPTION, as['clients ada'])).status).toBe(503);
+    expect((await ask('/status', {}, undefined, as['clients ada'])).status).toBe(200);
   });
 
   it('reads one revocation list for each CA', async () => {

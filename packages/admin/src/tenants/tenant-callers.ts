@@ -1,12 +1,19 @@
 // Which requests to the admin port come from a tenant. A tenant is never an administrator.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { certificateNameOf } from '@lockstep/listener';
+import { certificateNameOf, isAdministratorSocket } from '@lockstep/listener';
 import type { Clock, Principal } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { type Replica, readIndex } from '@lockstep/replica';
 import { gateOf, type TenantGate, tenantOf } from '@lockstep/tenants';
 import { bearerOf } from '../admin-token.ts';
 import { clientOf } from '../clients/admin-client.ts';
-import { type AccessRules, callerOf, type Refusal, setTenant, tokenOf } from '../guard.ts';
+import {
+  type AccessRules,
+  callerOf,
+  isSensitive,
+  type Refusal,
+  setTenant,
+  tokenOf,
+} from '../guard.ts';
 import { TenantLogins } from './tenant-logins.ts';
 
 export const WRONG_SECRET = { error: 'the tenant secret is wrong or revoked' };
@@ -37,14 +44,33 @@ export class TenantCallers {
         done(principal === undefined ? [401, WRONG_SECRET] : this.admit(request, principal)),
       );
     } else if (proof !== undefined) done(this.admit(request, undefined));
-    else {
-      const byCertificate = this.gate.principalOfCertificate(certificateNameOf(request.socket));
-      const byLogin = this.logins.of(request)?.principal;
-      if (byLogin !== undefined && request.method === 'GET') {
-        this.logins.closeWithLogin(request, response);
-      }
-      done(this.admit(request, byLogin ?? byCertificate));
+    else if (this.#mayBeUnknownTenant(request)) {
+      readIndex(this.#replica, {
+        reached: () => done(this.#admitWithoutSecret(request, response)),
+        failed: ({ message, hint }) => done([503, { error: message, hint }]),
+      });
+    } else done(this.#admitWithoutSecret(request, response));
+  }
+
+  /**
+   * A member that has not joined knows no tenant, and would take a tenant's certificate for an
+   * administrator's. `/api/cluster` must answer without a quorum, and has no clients' data yet.
+   */
+  #mayBeUnknownTenant(request: IncomingMessage): boolean {
+    if (this.#replica.joined !== false) return false;
+    const { socket, url = '/' } = request;
+    const path = url.split('?')[0]!;
+    if (certificateNameOf(socket) === undefined || isAdministratorSocket(socket)) return false;
+    return path !== '/api/cluster' && isSensitive(request, path);
+  }
+
+  #admitWithoutSecret(request: IncomingMessage, response: ServerResponse): Refusal | undefined {
+    const byCertificate = this.gate.principalOfCertificate(certificateNameOf(request.socket));
+    const byLogin = this.logins.of(request)?.principal;
+    if (byLogin !== undefined && request.method === 'GET') {
+      this.logins.closeWithLogin(request, response);
     }
+    return this.admit(request, byLogin ?? byCertificate);
   }
 
   /** A wrong secret is answered after a delay. */
