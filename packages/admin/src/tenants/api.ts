@@ -76,6 +76,8 @@ export interface TenantReply extends TenantView {
   readonly secret?: string;
   readonly secretId?: number;
   readonly authEnabled: boolean;
+  /** No administrators are named, so every client certificate that is no tenant's is one. */
+  readonly trustsCertificates?: boolean;
   /** For `add`: a member's client addresses, by the names of its ports. */
   readonly addresses?: Readonly<Record<string, string>>;
 }

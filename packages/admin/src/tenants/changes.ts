@@ -1,3 +1,4 @@
+import { isTrustRestricted } from '@lockstep/listener';
 import { type Clock, LockstepError, type Random } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import {
@@ -60,13 +61,14 @@ export class TenantChanges {
     const { action, name } = headOf(call.body);
     await this.#prepare(action === 'add');
     const authEnabled = tenantsOf(this.#replica.state).requiresLogin;
+    const trustsCertificates = !isTrustRestricted();
     const act = { action: ACTS[action], subject: describeRequest(call.body) };
     if (action === 'remove') {
       const tenant = tenantsOf(this.#replica.state).named(name);
       if (tenant === undefined) throw errorOf(unknownTenant(name));
       const last = tenantView(this.#replica.state, tenant);
       await this.#apply(call, act, encodeRemove(name));
-      return { ...last, authEnabled };
+      return { ...last, authEnabled, trustsCertificates };
     }
     const asked = changeOf(this.#replica.state, call.body);
     const getsSecret = action === 'add' || action === 'add-secret';
@@ -81,6 +83,7 @@ export class TenantChanges {
     return {
       ...tenantView(state, tenant),
       authEnabled,
+      trustsCertificates,
       ...(secret !== undefined && { secret, secretId: tenant.record.credentials.at(-1)!.number }),
       ...(action === 'add' && { addresses }),
     };
