@@ -37,7 +37,9 @@ beforeAll(async () => {
   const printed = await shell(
     `lockstep init n1=127.0.0.1 n2=127.0.0.1 n3=127.0.0.1 --base-port ${base}`,
   );
-  await shell(`lockstep init client shop && mv lockstep-cluster/admin "Ada's copy"`);
+  await shell(
+    `lockstep init client shop && lockstep init client guest && mv lockstep-cluster/admin "Ada's copy"`,
+  );
   for (const [, folder, name] of printed.matchAll(/lockstep serve --config (\S+\/(n\d))\/lock/g)) {
     const moved = join(root, `machine of ${name}`);
     renameSync(join(root, folder), moved);
@@ -52,6 +54,7 @@ beforeAll(async () => {
       () => member.output,
     );
   }
+  expect(await shell(`${ADMIN} lockstep tenant add shop --certificate shop`)).toContain('lst_');
 });
 
 afterAll(async () => {
@@ -70,22 +73,24 @@ describe('a lock over TLS fences its former holder', () => {
   };
 
   it.runIf(testsWith('redis-cli'))('Redis', async () => {
-    const stale = rising(await shell(`${ADMIN} lockstep lock job -- printenv LOCKSTEP_TOKEN`));
-    const token = rising(await shell(`${SHOP} redis-cli LOCK ACQUIRE job me PX 60000`));
-    expect(await shell(`${SHOP} redis-cli GUARD job ${token} SET k v`)).toBe('OK');
-    expect(await shell(`${SHOP} redis-cli GUARD job ${stale} SET k v`)).toMatch(/^FENCED/);
+    const stale = rising(await shell(`${ADMIN} lockstep lock shop/job -- printenv LOCKSTEP_TOKEN`));
+    const token = rising(await shell(`${SHOP} redis-cli LOCK ACQUIRE shop/job me PX 60000`));
+    expect(await shell(`${SHOP} redis-cli GUARD shop/job ${token} SET shop:k v`)).toBe('OK');
+    expect(await shell(`${SHOP} redis-cli GUARD shop/job ${stale} SET shop:k v`)).toMatch(
+      /^FENCED/,
+    );
   });
 
   it.runIf(testsWith('etcdctl'))('etcd', async () => {
-    const write = `printf 'create("%s") = "%s"\\n\\nput k v\\n\\n\\n' $1 $2 | etcdctl txn | head -1`;
+    const write = `printf 'create("%s") = "%s"\\n\\nput shop/k v\\n\\n\\n' $1 $2 | etcdctl txn | head -1`;
     writeFileSync(join(root, 'write'), `${write}\n`);
     const holder = 'echo $ETCD_LOCK_KEY $ETCD_LOCK_REV $(sh write $ETCD_LOCK_KEY $ETCD_LOCK_REV)';
-    const held = await shell(`${SHOP} etcdctl lock job -- sh -c '${holder}'`);
+    const held = await shell(`${SHOP} etcdctl lock shop/job -- sh -c '${holder}'`);
     const [key, token, outcome] = held.split(' ');
     expect(outcome, held).toBe('SUCCESS');
     rising(token);
     expect(await shell(`${SHOP} sh write ${key} ${token}`)).toBe('FAILURE');
-    rising(await shell(`${SHOP} lockstep elect boss -- printenv LOCKSTEP_TOKEN`));
+    rising(await shell(`${SHOP} lockstep elect shop/boss -- printenv LOCKSTEP_TOKEN`));
   });
 
   it.runIf(hasKazoo || process.env.CI)('ZooKeeper', async () => {
@@ -98,11 +103,11 @@ zk.start()
 def write(node):
     t = zk.transaction()
     t.check(node, 0)
-    t.set_data('/job', b'v')
+    t.set_data('/shop/job', b'v')
     return type(t.commit()[0]).__name__
-lock = zk.Lock('/job')
+lock = zk.Lock('/shop/job')
 with lock:
-    node = '/job/' + lock.node
+    node = '/shop/job/' + lock.node
     print(zk.exists(node).czxid, write(node), end=' ')
 print(write(node))
 zk.stop()`;
@@ -113,11 +118,11 @@ zk.stop()`;
   });
 
   it.runIf(testsWithFile(CONSUL))('Consul', async () => {
-    const read = `${CONSUL} kv get -detailed job/.lock`;
-    const held = await shell(`${SHOP} ${CONSUL} lock job '${read}'`);
+    const read = `${CONSUL} kv get -detailed shop/job/.lock`;
+    const held = await shell(`${SHOP} ${CONSUL} lock shop/job '${read}'`);
     rising(/^ModifyIndex +(\d+)/m.exec(held)?.[1] ?? held);
     const Session = /^Session +(\S+)/m.exec(held)![1];
-    const txn = JSON.stringify([{ KV: { Verb: 'check-session', Key: 'job/.lock', Session } }]);
+    const txn = JSON.stringify([{ KV: { Verb: 'check-session', Key: 'shop/job/.lock', Session } }]);
     const url = `https://127.0.0.1:${base + 4}/v1/txn`;
     expect(await shell(`${SHOP} curl -s -XPUT -d '${txn}' ${url}`)).toContain('failed to check');
   });
@@ -148,7 +153,7 @@ describe.runIf(testsWith('curl'))('access', () => {
   it('only the administrator and the token may administer', async () => {
     const doctor = () => shell(`${ADMIN} lockstep doctor`);
     await expect.poll(doctor, { timeout: 60_000 }).toBe('Checked n1, n2, n3: no problems found.');
-    expect(await shell(`${SHOP} lockstep snapshot save x`)).toContain('needs the admin token');
+    expect(await shell(`${SHOP} lockstep snapshot save x`)).toContain('tenant shop may not use');
     expect(existsSync(join(root, 'x'))).toBe(false);
     const token = `-H "Authorization: Bearer $(cat Ada*/admin-token)"`;
     const locks = await shell(`curl -sS ${CA} ${token} https://127.0.0.1:${base + 5}/locks`);
@@ -158,11 +163,14 @@ describe.runIf(testsWith('curl'))('access', () => {
 
 it.runIf(testsWith('redis-cli'))('a suggested command reaches the same cluster', async () => {
   const flags = `--admin https://127.0.0.1:${base + 5} --cacert Ada*/ca.pem --admin-token-file Ada*/admin-token`;
-  for (const inspect of [`${ADMIN} lockstep inspect stuck`, `lockstep inspect stuck ${flags}`]) {
-    await shell(`${SHOP} redis-cli LOCK ACQUIRE stuck me PX 600000`);
+  for (const inspect of [
+    `${ADMIN} lockstep inspect shop:stuck`,
+    `lockstep inspect shop:stuck ${flags}`,
+  ]) {
+    await shell(`${SHOP} redis-cli LOCK ACQUIRE shop:stuck me PX 600000`);
     const [, unlock] = /To release it: (.*)/.exec(await shell(inspect))!;
     expect(await shell(unlock)).not.toContain('failed');
-    expect(await shell(`${SHOP} redis-cli EXISTS stuck`)).toBe('0');
+    expect(await shell(`${SHOP} redis-cli EXISTS shop:stuck`)).toBe('0');
   }
 });
 
@@ -176,4 +184,10 @@ it('bridges a lock without a flag, since every port requires a certificate', asy
   expect(await shell(`${ADMIN} lockstep bridge add bridged 2>&1`)).toMatch(
     /^bridged is bridged: etcd .*consul key +bridged\/\.lock$/s,
   );
+});
+
+// It comes last, because `doctor` reports the refusal.
+it.runIf(testsWith('redis-cli'))('a certificate reaches only the names of its tenant', async () => {
+  expect(await shell(`${SHOP.replace('shop', 'guest')} redis-cli GET shop:k`)).toMatch(/^NOAUTH/);
+  expect(await shell(`${SHOP} redis-cli GET k`)).toMatch(/^NOPERM/);
 });

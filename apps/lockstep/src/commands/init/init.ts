@@ -103,7 +103,10 @@ export async function createCluster(words: readonly string[], flags: InitFlags):
     `  ${runOf(join(dir, ADMIN))} lockstep status`,
     `  ${runOf(join(dir, ADMIN))} lockstep lock first -- printenv LOCKSTEP_TOKEN`,
     '',
-    `Give each application its own certificate: lockstep init client NAME --dir ${shellWord(dir)}`,
+    'Give each team a tenant, and a certificate that logs in as it:',
+    '',
+    `  ${runOf(join(dir, ADMIN))} lockstep tenant add NAME --certificate NAME`,
+    `  lockstep init client NAME --dir ${shellWord(dir)}`,
   ]);
 }
 
@@ -152,10 +155,13 @@ export async function createClient(name: string, flags: InitFlags): Promise<void
   const folder = join(dir, 'clients', name);
   const files = clientFolder(certificate, read(dir, 'ca/member-ca.pem'), members);
   createFolders(new Map([[folder, files]]));
+  const tenant = name.toLowerCase().replaceAll('.', '-');
   report(flags, { name, folder }, [
-    `Wrote ${folder}. The client needs ca.pem, ${CLIENT_CERTIFICATE} and ${CLIENT_KEY}. Try it:`,
+    `Wrote ${folder}. The client needs ca.pem, ${CLIENT_CERTIFICATE} and ${CLIENT_KEY}.`,
+    'Add its tenant, unless that exists, and try it:',
     '',
-    `  ${runOf(folder)} lockstep lock first -- printenv LOCKSTEP_TOKEN`,
+    `  ${runOf(join(dir, ADMIN))} lockstep tenant add ${tenant} --certificate ${name}`,
+    `  ${runOf(folder)} lockstep lock ${tenant}/first -- printenv LOCKSTEP_TOKEN`,
   ]);
 }
 

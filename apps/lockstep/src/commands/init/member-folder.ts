@@ -62,6 +62,9 @@ function settingsOf(member: PlannedMember, { members, state, listen }: Shared): 
       'initial-cluster': members.map((one) => `${one.name}=${addressOf(one, 'peer')}`).join(','),
       'initial-cluster-state': state,
     }),
+    ...(state === 'new'
+      ? [section('Only tenants and the administrator are served.', { 'initial-auth': 'true' })]
+      : []),
     section('Every open port uses TLS. none closes a client port.', {
       'listen-peer': at('peer'),
       'listen-etcd': at('etcd'),
