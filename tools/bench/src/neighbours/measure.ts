@@ -16,9 +16,10 @@ const SINGLES = 5;
 const SINGLES_WARM_UP_MS = 2000;
 const WARM_UP_MS = 1000;
 const FINISH_MS_MAX = 60_000;
-/** Fewer requests say little about shares, so the measurement is extended. */
+/** The first client's connections come first in each round, so shares need several rounds. */
 const SHARED_REQUESTS_MIN = 20;
-const SHARES_EXTRA_MS_MAX = 10_000;
+const SHARED_ROUNDS_MIN = 3;
+const SHARES_EXTRA_MS_MAX = 20_000;
 
 export interface Measurement {
   readonly singleMs: number;
@@ -102,7 +103,8 @@ async function sharesOf(noise: Noise, port: number, forMs: number): Promise<numb
   await sleep(forMs);
   const total = () => clients[0]!.answered + clients[1]!.answered;
   const untilMs = performance.now() + SHARES_EXTRA_MS_MAX;
-  while (total() < SHARED_REQUESTS_MIN && performance.now() < untilMs) await sleep(100);
+  const wanted = Math.max(SHARED_REQUESTS_MIN, 2 * SHARED_ROUNDS_MIN * (noise.connections ?? 1));
+  while (total() < wanted && performance.now() < untilMs) await sleep(100);
   const answered = clients.map((client) => client.answered);
   for (const client of clients) client.close();
   return answered;
