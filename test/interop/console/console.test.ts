@@ -228,6 +228,32 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     expect(Buffer.from(kvs[0]!.value).toString()).toBe('{"size":10,"name":"main"}');
   });
 
+  it('shows a tenant only its own locks and quota, and the administrator all tenants', async () => {
+    const headers = { 'content-type': 'application/json', authorization: `Bearer ${TOKEN}` };
+    const add = async (name: string) => {
+      const body = JSON.stringify({ action: 'add', name, quotaBytes: 2 ** 20 });
+      const init = { method: 'POST', headers, body };
+      return (await fetch(`${consoleOf(member)}api/tenants`, init)).json();
+    };
+    const [{ secret }] = [await add('pay'), await add('search')];
+    await callRedis(member, 'LOCK', 'ACQUIRE', 'pay:report', 'worker', 'EX', 3600);
+    await page.getByRole('link', { name: 'Tenants' }).click();
+    await expectText(row('search'), 'of 1 MiB');
+
+    await button('Log out').click();
+    await logIn(secret);
+    await button('Log out pay').waitFor();
+    await expectText(row('pay'), 'of 1 MiB');
+    expect(await row('search').count()).toBe(0);
+    await page.getByRole('link', { name: 'Locks', exact: true }).click();
+    await row('pay:report').click();
+    expect(await row('jobs').count()).toBe(0);
+    await expectText(details(), 'Needs an administrator');
+    await button('Log out pay').click();
+    await logIn(TOKEN);
+    await row('jobs:export').waitFor();
+  });
+
   it('plots the requests of a protocol', async () => {
     await visit('cluster');
     const latency = page
