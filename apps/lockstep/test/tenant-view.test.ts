@@ -1,7 +1,13 @@
 // What the admin port shows to a tenant. The data is written before the tenants are added.
 import { once } from 'node:events';
 import { gateOf, tenantsOf } from '@lockstep/tenants';
-import { addSecret, addTenant, changeTenant, revokeSecrets } from '@lockstep/tenants/testing';
+import {
+  addSecret,
+  addTenant,
+  changeTenant,
+  revokeSecrets,
+  setAuth,
+} from '@lockstep/tenants/testing';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import WebSocket from 'ws';
 import { body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';
@@ -59,6 +65,14 @@ async function twoTenants(more = {}) {
   }
   return { ...member, pay, other, ask, read, stream };
 }
+
+it('shows the options only to administrators once a login is required', async () => {
+  const { ask, replica } = await twoTenants({ token: 'admin-token' });
+  expect((await ask('/options', {}, {})).status).toBe(200);
+  await setAuth(replica, true);
+  expect((await ask('/options', {}, {})).status).toBe(401);
+  expect((await ask('/options', {}, { authorization: 'Bearer admin-token' })).status).toBe(200);
+});
 
 describe('a tenant at the admin port', () => {
   it('may use only the routes that filter for it, even on loopback', async () => {

@@ -107,6 +107,7 @@ export function refusalOf(
   request: IncomingMessage,
   path: string,
   rules: AccessRules,
+  isPrivate = false,
 ): Refusal | undefined {
   if (!PROBES.includes(path) && !isMeant(request, rules.names ?? [])) {
     const { host } = request.headers;
@@ -116,7 +117,7 @@ export function refusalOf(
     return [403, { error: 'requests from web pages of another origin are refused' }];
   }
   const isForLogin = LOGIN.includes(path) || (request.method !== 'POST' && isConsolePath(path));
-  const isRestricted = isSensitive(request, path) || lacksCertificate(request, rules);
+  const isRestricted = isPrivate || isSensitive(request, path) || lacksCertificate(request, rules);
   if (isForLogin || !isRestricted || mayRead(request, rules)) return undefined;
   if (tokenOf(request) && bearerOf(request) !== undefined) rules.onWrongToken?.(callerOf(request));
   return untrusted(request, GUARDED);

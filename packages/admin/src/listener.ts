@@ -117,7 +117,9 @@ function answer(
 ): void {
   const path = (request.url ?? '/').split('?')[0]!;
   const reply = (status: number, body: object): void => send(response, status, body);
-  const refusal = refusalOf(request, path, options);
+  // Options such as the lock delays can name tenants' prefixes.
+  const isPrivate = path === '/options' && callers.gate.requiresLogin;
+  const refusal = refusalOf(request, path, options, isPrivate);
   if (refusal !== undefined) {
     reply(...refusal);
     return;
