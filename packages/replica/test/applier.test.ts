@@ -9,6 +9,7 @@ it('ends a slice with the first transaction that takes long', () => {
   const machine = { appliedIndex: 0, begin: () => {}, next: () => ++transactions < 100 };
   const options = {
     clock: { monotonicMs: () => transactions * LIMITS.applySliceMs },
+    chargedMs: () => 0,
     writer: () => ({ backlogBytes: 0, entryBegun: () => {} }),
   };
   const applier = new Applier(
