@@ -313,6 +313,38 @@ describe('after auth enable', () => {
     ]);
   });
 
+  test('a client that resumes its session and only pings does not keep its lock', async () => {
+    const { world, pay, a, as, auth } = await twoTenants();
+    const anonymous = world.connect();
+    const locks = [anonymous, a].map((one) => one.create('/pay/x__lock__', '', 3));
+    await setAuth(world.replica, true);
+    world.settle();
+    const resume = ({ answer: { sessionId, password } }: Client): Client =>
+      world.connect({ sessionId, password });
+    const [unknown, known, empty] = [resume(anonymous), resume(a), world.connect()];
+    const pingFor = (steps: number): void => {
+      for (let left = steps; left > 0; left--) {
+        world.time.advance(200_000);
+        for (const one of [unknown, known, empty]) if (!one.closed) one.send(OpCode.Ping);
+        world.settle();
+        for (const one of [unknown, known, empty]) one.take();
+      }
+    };
+    pingFor(2);
+    expect(auth(known, `pay:${pay.secret}`)).toBe(Ok);
+    pingFor(1);
+    expect([unknown, known, empty].map(({ closed }) => Boolean(closed))).toEqual([
+      true,
+      false,
+      false,
+    ]);
+    // The client learns that its session is lost before another can get the lock.
+    expect(resume(anonymous).answer.timeoutMs).toBe(0);
+    expect(read(as(pay), locks[0])).toBe(Ok);
+    pingFor(4);
+    expect(locks.map((lock) => read(as(pay), lock))).toEqual([ErrorCode.NoNode, Ok]);
+  });
+
   test('watches that arrive before the login wait for it', async () => {
     const { world, pay } = await twoTenants();
     await setAuth(world.replica, true);

@@ -59,8 +59,8 @@ export class Server implements EventSink {
   /** A tenant's ACLs may also name its identity `sasl:NAME`. */
   readonly tenantAclSchemes: ReadonlySet<string>;
   /**
-   * Tenants' sessions whose client gave a wrong secret. An attach renews a session before any
-   * login, so a client that retries with a revoked secret would otherwise keep its locks for ever.
+   * Sessions whose client gave a wrong secret, or none. An attach renews a session before any
+   * login, so a client that keeps reconnecting would otherwise keep its locks for ever.
    */
   readonly barredSessions = new Set<LeaseHandle>();
   readonly renewals: Renewals;

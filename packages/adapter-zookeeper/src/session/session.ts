@@ -78,6 +78,8 @@ export class Session implements Watcher, AclAuthor {
   /** Some clients restore their watches before they log in again. Those requests wait here. */
   readonly #early: [RequestHead, Request][] = [];
   #earlyBytes = 0;
+  /** Monotonic time by which a client that must log in has to do so, or lose its nodes. */
+  #logInByMs = Number.POSITIVE_INFINITY;
   #phase: Phase = 'handshake';
   readonly #handshake: Handshake;
   readonly #input: FrameAssembler;
@@ -386,6 +388,7 @@ export class Session implements Watcher, AclAuthor {
     this.timeoutMs = ttlMs;
     this.#command = { lease: handle, epoch };
     this.confirmedAtMs = this.renewedAtMs = submittedMs;
+    this.#logInByMs = this.server.settings.clock.monotonicMs() + ttlMs;
     this.server.register(this);
     this.#beginRequests();
   }
@@ -428,7 +431,10 @@ export class Session implements Watcher, AclAuthor {
       request = { kind: 'refused', error: ErrorCode.Marshalling };
     }
     if (request.kind === 'auth' || request.kind === 'sasl') this.#authenticate(xid, request);
-    else if (request.kind === 'setWatches' && this.#access.mustLogIn) {
+    else if (this.#hasMissedLogin(arrivedMs)) {
+      this.server.barredSessions.add(this.lease);
+      this.close();
+    } else if (request.kind === 'setWatches' && this.#access.mustLogIn) {
       this.#early.push([head, request]);
       this.#earlyBytes += head.bytes;
       const isFull = this.#early.length > LIMITS.connectionRequestsInFlightMax;
@@ -440,6 +446,12 @@ export class Session implements Watcher, AclAuthor {
       }
       this.#admit(head, request);
     }
+  }
+
+  /** Pings need no login, so such a client would otherwise keep its locks for ever. */
+  #hasMissedLogin(nowMs: number): boolean {
+    if (nowMs < this.#logInByMs || !this.#access.mustLogIn) return false;
+    return Boolean(this.server.state.lease(this.lease)?.keyCount);
   }
 
   #authenticate(xid: number, request: Proof): void {
