@@ -359,6 +359,7 @@ describe('logging in', () => {
     for (const name of ['open', 'default']) {
       expect(await say(a, `AUTH ${name} x`)).toMatch(/^-WRONGPASS/);
     }
+    expect(await say(a, 'AUTH x')).toMatch(/^-WRONGPASS/);
   });
 
   it('uses a certificate, also one that became a tenant’s after the connection opened', async () => {

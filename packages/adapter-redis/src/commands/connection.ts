@@ -44,7 +44,8 @@ export function select(session: SessionOptions, argv: readonly ByteString[]): Re
 
 export function auth(session: SessionOptions, argv: readonly ByteString[]): Reply {
   if (argv.length > 3) return error(SYNTAX_ERROR);
-  const isOpen = session.server.password === '' && usersOf(session.server.replica.state).isOpen;
+  const { password, gate, replica } = session.server;
+  const isOpen = password === '' && !gate.requiresLogin && usersOf(replica.state).isOpen;
   if (argv.length === 2 && isOpen && !looksLikeSecret(argv[1]!)) return error(NO_PASSWORD);
   const user = argv.length === 3 ? argv[1]! : 'default';
   return session.authenticate(user, argv[argv.length - 1]!) ? OK : WRONG_PASSWORD;
