@@ -105,13 +105,18 @@ it('the client library, lock and elect take the secret', async () => {
     'process.env.LOCKSTEP_TOKEN',
   ];
   const lock = ['lock', '--redis', `127.0.0.1:${redis}`, ...job];
-  const [locked, elected, anonymous] = await Promise.all([
+  const [locked, elected, anonymous, foreign] = await Promise.all([
     lockstep(lock, { LOCKSTEP_SECRET: secrets.quiet }),
     lockstep(['elect', '--endpoints', endpoints, '--secret', secrets.quiet!, ...job]),
     lockstep(lock),
+    lockstep(
+      lock.map((word) => word.replace('quiet/', '')),
+      { LOCKSTEP_SECRET: secrets.quiet },
+    ),
   ]);
   expect([locked, elected].join('')).toMatch(/^\d+\n\d+\n$/);
   expect(anonymous).toMatch(/^failed: .*NOAUTH.*LOCKSTEP_SECRET/);
+  expect(foreign).toMatch(/^failed: .*does not own 'job'; begin the name with quiet\//);
 });
 
 it('one tenant fills its quota and floods, while the other takes new locks and keeps old ones', async () => {

@@ -288,4 +288,23 @@ describe('the administrator', () => {
     expect(out).toContain("refused tenant pay the redis name 'bull:\\x1b[2J'");
     expect(out).toMatch(/lockstep tenant set .*pay --add-prefix 'redis=bull:'/);
   });
+
+  it("is not advised by doctor to add another tenant's prefix", async () => {
+    const { replica, clock, run } = await twoTenants();
+    const space = replica.state.tenants!.spaces.find(({ name }) => name === 'redis')!;
+    gateOf(replica, clock).noteRefusal(tenantsOf(replica.state).named('pay')!, space, 'other:x');
+    const { out } = await run('doctor');
+    expect(out).toContain("The prefix 'other:' is in use by tenant other.");
+    expect(out).not.toContain('--add-prefix');
+  });
+
+  it('acts as the tenant whose secret is typed, also in `tenant` commands', async () => {
+    const { replica, pay, run, json } = await twoTenants();
+    const removal = run('tenant', 'remove', 'other', '--secret', pay.secret);
+    await expect(removal).rejects.toThrow('tenant pay may not');
+    expect(tenantsOf(replica.state).named('other')).toBeDefined();
+    const { tenants } = await json('tenant', 'list', '--secret', pay.secret);
+    expect(tenants.map(({ name }) => name)).toEqual(['pay']);
+    expect((await run('doctor', '--secret', pay.secret)).out).toContain('unset LOCKSTEP_SECRET');
+  });
 });

@@ -26,7 +26,9 @@ export function declareLocks(program: Command): void {
       `
 If the lock cannot be renewed, the command and its children get SIGTERM and then SIGKILL before the
 lease can have ended. The exit code is the command's, or 128 + its signal, or 75 when --wait ran
-out, or 76 when the lock was lost.`,
+out, or 76 when the lock was lost.
+
+A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with TENANT/.`,
     )
     .passThroughOptions()
     .addOption(redisOption())

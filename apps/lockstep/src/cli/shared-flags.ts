@@ -109,7 +109,8 @@ export function completeSharedFlags(program: Command): void {
     );
     trustMembers(given);
     // An administrator who has just added a tenant often has its secret in a variable.
-    if (!managesTenants(command)) useTenantSecret(given);
+    const isTyped = (given.secret ?? given.secretFile) !== undefined;
+    if (isTyped || !managesTenants(command)) useTenantSecret(given);
     rememberConnection(typedConnectionFlags(command), env.LOCKSTEP_RUN);
     if (usesAdmin) useAdminToken(given, command.opts<AdminFlags>().admin);
   });

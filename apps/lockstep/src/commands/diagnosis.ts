@@ -115,7 +115,9 @@ function accessFindings({ address, member, failure }: Observation, othersAnswer:
       return finding('tls', 'error', `TLS fails with ${where}`, remedy, command);
     }
     case 'denied': {
-      const remedy = 'Pass an admin token or client certificate (docs/operations/security.md).';
+      const remedy = /\btenant\b/.test(failure.message)
+        ? "A tenant's secret is not enough: unset LOCKSTEP_SECRET, or pass an admin token."
+        : 'Pass an admin token or client certificate (docs/operations/security.md).';
       const command = 'lockstep doctor --admin-token-file FILE';
       return finding('access-denied', 'error', `${where} refuses access`, remedy, command);
     }

@@ -44,11 +44,7 @@ export async function runLocked(
 
   const acquired = await Promise.race([lease.acquire(), interrupted]).catch(async (error) => {
     await lease.release();
-    const { message } = error as Error;
-    const hint =
-      '; give the password with --password or LOCKSTEP_REDIS_PASSWORD, ' +
-      "or a tenant's secret in LOCKSTEP_SECRET";
-    throw new Error(message.startsWith('NOAUTH') ? message.replace(/\.$/, '') + hint : message);
+    throw new Error(withNextStep((error as Error).message));
   });
   if (acquired !== true) {
     await lease.release();
@@ -109,3 +105,15 @@ const SUSPENDED: Loss = { why: 'this process was suspended and did not renew it'
 
 const failuresOf = ({ failures }: LockLease): string =>
   failures.length === 0 ? '' : ` (${failures.join('; ')})`;
+
+/** Adds what to do about a member's refusal. */
+function withNextStep(message: string): string {
+  if (message.startsWith('NOAUTH')) {
+    return (
+      `${message.replace(/\.$/, '')}; give the password with --password or ` +
+      "LOCKSTEP_REDIS_PASSWORD, or a tenant's secret in LOCKSTEP_SECRET"
+    );
+  }
+  const tenant = /^NOPERM tenant (\S+) does not own .*'$/.exec(message)?.[1];
+  return tenant === undefined ? message : `${message}; begin the name with ${tenant}/`;
+}

@@ -85,22 +85,35 @@ export function tenantFindingsRoute(replica: Replica, clock: Clock): ApiRoute {
       findings: recent
         .reverse()
         .slice(0, FINDINGS_MAX)
-        .map((one) => findingOf(member, one)),
+        .map((one) => findingOf(member, one, ownerOf(replica.state, one))),
     };
   }
   return { method: 'GET', path: '/api/tenants/findings', answer };
 }
 
-function findingOf(member: string, { tenant, protocol, name, prefix, count }: RefusedName): Alarm {
+/** The other tenant that owns names under the prefix, which therefore cannot be added. */
+function ownerOf(state: StateView, { tenant, protocol, prefix }: RefusedName): Tenant | undefined {
+  const tenants = tenantsOf(state);
+  const id = tenants.named(tenant)?.id;
+  if (prefix === undefined || id === undefined) return undefined;
+  const other = tenants.prefixesOf(protocol).overlap(prefix, id);
+  return other && tenants.byId(other.owner);
+}
+
+function findingOf(member: string, refused: RefusedName, owner: Tenant | undefined): Alarm {
+  const { tenant, protocol, name, prefix, count } = refused;
   const times = count === 1 ? '' : ` (${count} such refusals)`;
   const what = `the ${protocol} name ${excerpt(name)}`;
   const reason = `${member} refused tenant ${tenant} ${what}${times}.`;
   const finding = { id: 'tenant-refused', level: 'warning', reason } as const;
   const change = "Change the client to use one of its tenant's prefixes";
-  if (prefix === undefined) {
-    return { ...finding, remedy: `${change}.`, command: `lockstep tenant show ${tenant}` };
+  const show = `lockstep tenant show ${tenant}`;
+  if (prefix === undefined) return { ...finding, remedy: `${change}.`, command: show };
+  if (owner !== undefined) {
+    const remedy = `The prefix ${excerpt(prefix)} is in use by tenant ${owner.name}. ${change}.`;
+    return { ...finding, remedy, command: show };
   }
-  const remedy = `${change}. If no other tenant owns the name, you can add its prefix instead.`;
+  const remedy = `${change}, or add this prefix.`;
   const command = `lockstep tenant set ${tenant} --add-prefix ${quoted(`${protocol}=${prefix}`)}`;
   return { ...finding, remedy, command };
 }

@@ -53,8 +53,8 @@ function replyLines({ action, secretId }: TenantRequest, reply: TenantReply): st
       return tenantLines(reply);
     case 'remove':
       return [
-        `Removed the tenant ${name}. Its data stays (${bytesText(reply.usedBytes)}), and so do ` +
-          `its ${reply.leases} leases until they end.`,
+        `Removed the tenant ${name}. Its data stays (${bytesText(reply.usedBytes)}).`,
+        ...(reply.leases === 0 ? [] : [`Its leases (${reply.leases}) stay until they end.`]),
       ];
     case 'add-secret':
       return [
@@ -65,6 +65,9 @@ function replyLines({ action, secretId }: TenantRequest, reply: TenantReply): st
     case 'revoke-secret':
       return [
         `Revoked the secret with id ${secretId} of ${name}. It has ${reply.secrets.length} left.`,
+        ...(reply.secrets.length > 0
+          ? []
+          : [`To add one, run: lockstep tenant secret add ${name}`]),
       ];
   }
 }
