@@ -6,8 +6,13 @@ import { encode, RawClient } from './raw-client.ts';
 
 /** Work takes real time, but no timer fires. */
 class WorkClock extends ManualClock {
+  /** Added with each reading, for work that a fast machine finishes within one slice. */
+  readingMs = 0;
+  #aheadMs = 0;
+
   override monotonicMs(): number {
-    return performance.now();
+    this.#aheadMs += this.readingMs;
+    return performance.now() + this.#aheadMs;
   }
 }
 
@@ -88,6 +93,7 @@ it('a subscriber pays for its many patterns, and gets its messages before later 
   let received = 0;
   for (const push of pushes) void push.then(() => received++);
   const published = times(100, (i) => ['PUBLISH', channel, `m${i}`]);
+  (server.clock as WorkClock).readingMs = 1;
   await Promise.all(pipeline(publisher, [['MULTI'], ...published, ['EXEC']]));
   for (let i = 0; i < 3; i++) await publisher.call('PING');
   expect(received).toBeLessThan(100);

@@ -154,9 +154,17 @@ describe('the scheduler', () => {
     member.worstOf((done) => request(0.05, done));
     NOISES[`300 connections repeat a ${kind === 'write' ? 'script' : 'costly read'}`](member);
     if (kind === 'read') member.runFor(6000);
-    let pauses = 3;
-    const worstMs = member.worstOf((done) => request(pauses-- > 0 ? 15 : 0.05, done));
+    let requests = 0;
+    const worstMs = member.worstOf((done) => request(requests++ % 12 < 3 ? 15 : 0.05, done));
     expect(worstMs).toBeLessThan(250);
+  });
+
+  it('keeps a quiet client in front on a machine so slow that its requests count as heavy', () => {
+    const member = openMember();
+    const quiet = member.connect();
+    member.worstOf((done) => quiet.write('lock', 0.5, done));
+    NOISES['300 connections repeat a script'](member);
+    expect(member.worstOf((done) => quiet.write('lock', 1.5, done))).toBeLessThan(250);
   });
 
   it('keeps serving a busy client while others open a connection for each request', () => {
@@ -236,6 +244,18 @@ describe('the scheduler', () => {
     const before = heldMs();
     runFor(200);
     expect(heldMs()).toBe(before);
+  });
+
+  it('lets a lone client fill the window with cheap commands', () => {
+    const { connect, replica, time, runFor } = openMember();
+    const { write } = connect();
+    times(20_000, () => write('set', 0.02));
+    runFor(100);
+    const inFlight = times(6, () => {
+      time.step();
+      return replica.status().pendingCommands;
+    });
+    expect(Math.max(...inFlight)).toBeGreaterThan(200);
   });
 
   it('runs long work in slices, between which others are served', () => {

@@ -170,7 +170,7 @@ export class Flow implements Waiting {
     if (error !== undefined) return;
     const applyMs = this.#host.applyMs();
     cost?.add(applyMs);
-    this.#logTrust.observe(applyMs + bytesMs);
+    this.#logTrust.observe(applyMs + bytesMs, this.client.group.log.heavy.roundMs);
     this.#wasLight = applyMs + bytesMs < QUANTUM_MS;
     dispatcher.log.charge(share, applyMs + bytesMs - expectedMs, this.#nowMs);
     this.client.workMs += applyMs + bytesMs;
@@ -252,7 +252,7 @@ export class Flow implements Waiting {
     this.#iteration = iteration;
     const strikes = this.#strikes + (ms >= QUANTUM_MS ? STRIKES_PER_QUANTUM : -1);
     this.#strikes = Math.min(STRIKES_MAX, Math.max(0, strikes));
-    this.#loopTrust.observe(ms);
+    this.#loopTrust.observe(ms, this.client.group.loop.heavy.roundMs);
     if (this.#runs < NEW_RUNS) this.#runs++;
     this.client.workMs += ms;
     lane.usedMs += ms;

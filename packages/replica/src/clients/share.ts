@@ -11,7 +11,6 @@ export class Share<T> {
   #tag = 0;
   /** The tag of the child that was served last. */
   #virtualTime = 0;
-  /** About the largest of the recent charges. */
   #roundMs = 0;
   /** The waiting children: a binary heap by `#key`, then by `#arrival`. */
   readonly #waiting: Share<T>[] = [];
@@ -29,6 +28,11 @@ export class Share<T> {
 
   get hasWaiting(): boolean {
     return this.#waiting.length > 0;
+  }
+
+  /** About the largest of its children's recent charges. */
+  get roundMs(): number {
+    return this.#roundMs;
   }
 
   /** How much more it has used than the siblings that wait. */
