@@ -77,7 +77,7 @@ describe('a piece', () => {
     await expect(read(Buffer.concat([piece, Buffer.of(0)]))).rejects.toThrow(BinaryFormatError);
   });
 
-  test("blames the cipher only when it is intact", async () => {
+  test('blames the cipher only when it is intact', async () => {
     const refusing: Cipher = async function* (bytes) {
       for await (const part of bytes) if (part.length > 0) throw new Error('wrong key');
       yield* [];

@@ -1,4 +1,10 @@
-import { BinaryFormatError, BinaryReader, BinaryWriter, type Index, type Term } from '@lockstep/model';
+import {
+  BinaryFormatError,
+  BinaryReader,
+  BinaryWriter,
+  type Index,
+  type Term,
+} from '@lockstep/model';
 import type { Summary } from './summary.ts';
 
 /** A committed entry. `data` is what `decodeEntry` reads. */
@@ -41,7 +47,8 @@ export async function* decodeLogPages(
       size -= reader.remaining;
       if (length === undefined) {
         length = reader.u32();
-        if (length > PAGE_BYTES_MAX) throw new BinaryFormatError(`it has a page of ${length} bytes`);
+        if (length > PAGE_BYTES_MAX)
+          throw new BinaryFormatError(`it has a page of ${length} bytes`);
         continue;
       }
       length = undefined;
