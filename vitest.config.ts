@@ -58,6 +58,9 @@ const processes = (alone: number): TestUserConfig => ({
 
 const LOADING = ['test/chaos/**/*.test.ts', 'test/memory/**/*.test.ts'];
 
+// The S3 client must never look for a cloud machine's credentials.
+process.env.AWS_EC2_METADATA_DISABLED = 'true';
+
 const report = process.env.LOCKSTEP_TEST_REPORT;
 
 export default defineConfig({

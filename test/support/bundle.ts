@@ -22,6 +22,8 @@ const LOADER = fileURLToPath(new URL('./bundle-loader.js', import.meta.url));
 
 /** These packages load files of their own by path. */
 const UNBUNDLED = ['classic-level', '@grpc/grpc-js', 'msgpackr-extract'];
+/** Few commands load these, and they would slow every start. */
+const LOADED_LATER = ['@aws-sdk/client-s3', 'age-encryption'];
 
 /** Gives each module the `import.meta.url` of its real file, and removes the top-level `await`. */
 const asScript = (main: string): Plugin => ({
@@ -65,7 +67,9 @@ export async function bundle(main: string, directory: string): Promise<string> {
     bundle: true,
     format: 'cjs',
     platform: 'node',
-    external: UNBUNDLED,
+    external: [...UNBUNDLED, ...LOADED_LATER],
+    // A script has no `import()`.
+    supported: { 'dynamic-import': false },
     plugins: [asScript(main)],
   });
   // Node reads ASCII fastest. esbuild escapes everything but regular expressions and comments.

@@ -8,7 +8,7 @@ interface Stock {
 }
 const sellOne = (stock: Stock | undefined): Stock => ({ books: stock!.books - 1 });
 
-// `.ci/install-clients long` installs the store.
+// `.ci/install-clients` installs the store.
 it.runIf(isLong)(
   'a store that speaks S3 loses no change and refuses the stale holder',
   async () => {

@@ -73,7 +73,7 @@ def serve(environ, start_response):
 run_simple('127.0.0.1', int(sys.argv[1]), serve, threaded=True)
 `;
 
-/** A store of its own with one bucket, open to all; `.ci/install-clients long` installs it. */
+/** A store of its own with one bucket, open to all; `.ci/install-clients` installs it. */
 export async function startObjectStore(): Promise<Running | undefined> {
   const tools = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
   const python = join(tools, 'moto', 'bin', 'python');

@@ -17,6 +17,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   transport: ['model', 'raft', 'listener'],
   replica: ['model', 'raft', 'state-machine', 'storage', 'transport'],
   tenants: ['model', 'state-machine', 'replica'],
+  backup: ['model', 'state-machine', 'replica'],
   'adapter-etcd': ['model', 'state-machine', 'replica', 'listener', 'tenants'],
   'adapter-zookeeper': ['model', 'state-machine', 'replica', 'listener', 'tenants'],
   'adapter-redis': ['model', 'state-machine', 'replica', 'lua', 'listener', 'tenants'],

@@ -7,6 +7,7 @@ export const LAYERS: Readonly<Record<string, string>> = {
   'packages/adapter-etcd': 'gen wire http2 state procedures backup local services session',
   'packages/adapter-redis': 'wire state values acl scripting local commands procedures session',
   'packages/adapter-zookeeper': 'wire state procedures local requests import restore session admin',
+  'packages/backup': 'target encryption format archiver restore',
   'packages/client': 'api.ts errors.ts arguments.ts etcd.ts async connection streams recipes',
   'packages/lua': 'runtime syntax compiler library',
   'packages/replica':

@@ -1,0 +1,19 @@
+export {
+  AGE_HEAD,
+  type Cipher,
+  DecryptionError,
+  decryptWith,
+  encryptTo,
+  isEncrypted,
+  newKeyPair,
+} from './encryption/age.ts';
+export { MemoryTarget } from './target/memory.ts';
+export { isTargetUrl, openTarget, parseTarget, type TargetOptions } from './target/open-target.ts';
+export {
+  type Bytes,
+  readAll,
+  type StoredFile,
+  type Target,
+  TargetError,
+  type TargetFault,
+} from './target/target.ts';
