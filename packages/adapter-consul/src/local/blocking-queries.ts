@@ -10,13 +10,13 @@ import {
 import type { AnyKeyspace, AppliedTransaction, StateView, TenantId } from '@lockstep/state-machine';
 import { gateOf, tenantOf } from '@lockstep/tenants';
 import type { Indexes } from '../state/indexes.ts';
-import { ENTRIES, RESTORES, SESSIONS } from '../state/keyspaces.ts';
+import { ENTRIES, RESTORES } from '../state/keyspaces.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
 import { failureReply } from '../wire/errors.ts';
 import type { ReadOptions } from '../wire/read-options.ts';
 import { LeaderContact } from './leader-contact.ts';
 import { type Listing, PrefixScans, type ScanRequest } from './prefix-scans.ts';
-import { type Watch, WatchIndex } from './watch-index.ts';
+import { type Watch, WatchIndexes } from './watch-index.ts';
 
 export const QUERIES_MAX = 50_000;
 const QUORUM_CHECK_MS = 1000;
@@ -43,7 +43,6 @@ export interface Ports {
 
 /** A read that can wait for a change of its result. */
 export interface Read extends Watch {
-  /** ENTRIES or SESSIONS. */
   readonly keyspace: AnyKeyspace;
   /** The prefixes whose listings `indexes` and `answer` get. Default: none. */
   prefixes?(state: StateView): readonly ByteString[];
@@ -76,10 +75,7 @@ export class BlockingQueries {
   readonly #open = new Set<Waiting>();
   readonly #openOfTenant = new Map<TenantId, number>();
   /** The queries in `#open` that no change has woken. */
-  readonly #asleep = new Map<AnyKeyspace, WatchIndex<Waiting>>([
-    [ENTRIES, new WatchIndex()],
-    [SESSIONS, new WatchIndex()],
-  ]);
+  readonly #asleep = new WatchIndexes<Waiting>();
   readonly #woken = new Set<Waiting>();
   readonly #unsubscribe: () => void;
   #sharedFlow: Flow | undefined;
@@ -206,7 +202,7 @@ export class BlockingQueries {
     call.onAbandoned = () => this.#end(query);
     this.flowOf(call).client.watches++;
     this.#open.add(query);
-    this.#asleep.get(read.keyspace)!.add(query);
+    this.#asleep.of(read.keyspace).add(query);
     read.waits?.();
     this.#checkQuorumLater();
   }
@@ -224,7 +220,7 @@ export class BlockingQueries {
     query.timer.cancel();
     this.flowOf(query.call).client.watches--;
     this.#woken.delete(query);
-    this.#asleep.get(query.read.keyspace)!.delete(query);
+    this.#asleep.of(query.read.keyspace).delete(query);
   }
 
   /** A timeout needs a quorum too, or a client with short waits would never notice its loss. */
@@ -249,7 +245,7 @@ export class BlockingQueries {
 
   /** The reply is made later, in the flow of the query's client, so that apply does not wait. */
   readonly #wake = (query: Waiting): void => {
-    this.#asleep.get(query.read.keyspace)!.delete(query);
+    this.#asleep.of(query.read.keyspace).delete(query);
     this.#woken.add(query);
     if (!this.#isWaking) this.#ports.scheduler.post(this.#resumeWoken);
     this.#isWaking = true;

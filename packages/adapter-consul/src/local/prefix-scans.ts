@@ -1,9 +1,9 @@
 import type { ByteString, Revision } from '@lockstep/model';
 import type { Flow, Replica } from '@lockstep/replica';
 import type { AnyKeyspace, ChangeEvent, LiveRecord, StateView } from '@lockstep/state-machine';
-import { ENTRIES, SESSIONS, TOMBSTONES } from '../state/keyspaces.ts';
+import { ENTRIES, TOMBSTONES } from '../state/keyspaces.ts';
 import type { Call } from '../wire/call.ts';
-import { type Watch, WatchIndex } from './watch-index.ts';
+import { type Watch, WatchIndexes } from './watch-index.ts';
 
 const STEP_RECORDS = 512;
 /** A scan of more records needs the call's `slot`, so that few long lists exist at a time. */
@@ -57,7 +57,6 @@ export class Listing<V = unknown> implements Watch {
 }
 
 export interface ScanRequest {
-  /** ENTRIES or SESSIONS. */
   readonly keyspace: AnyKeyspace;
   readonly prefixes: readonly ByteString[];
   /** After this many records, no further prefix is begun. */
@@ -67,10 +66,7 @@ export interface ScanRequest {
 /** Reads prefixes in steps of a client's flow, with a result from one point in the log. */
 export class PrefixScans {
   readonly #replica: Replica;
-  readonly #open = new Map<AnyKeyspace, WatchIndex<Listing>>([
-    [ENTRIES, new WatchIndex()],
-    [SESSIONS, new WatchIndex()],
-  ]);
+  readonly #open = new WatchIndexes<Listing>();
   #count = 0;
   #skips = 0;
 
@@ -94,7 +90,7 @@ export class PrefixScans {
 
   /** The listings are current when `done` runs. It never runs after a disconnect. */
   read(call: Call, flow: Flow, request: ScanRequest, done: (listings: Listing[]) => void): void {
-    const open = this.#open.get(request.keyspace)!;
+    const open = this.#open.of(request.keyspace);
     const begin = (recordsMax: number): void => {
       const listings: Listing[] = [];
       const skips = this.#skips;
@@ -131,7 +127,7 @@ export class PrefixScans {
       if (listings.length > 0) yield records;
       const listing = new Listing(prefix);
       listings.push(listing);
-      this.#open.get(keyspace)!.add(listing);
+      this.#open.of(keyspace).add(listing);
       const add = (key: ByteString, record: LiveRecord): void => listing.add(key, record);
       for (const _ of this.#each(keyspace, prefix, add)) yield records + listing.size;
       records += listing.size;

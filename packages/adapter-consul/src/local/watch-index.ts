@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import type { AnyKeyspace } from '@lockstep/state-machine';
 
 export interface Watch {
   readonly key: ByteString;
@@ -32,5 +33,13 @@ export class WatchIndex<W extends Watch> {
     for (const [length, table] of this.#prefixes) {
       if (length <= key.length) table.get(key.slice(0, length))?.forEach(visit);
     }
+  }
+}
+
+/** One index for each keyspace that has been watched. */
+export class WatchIndexes<W extends Watch> extends Map<AnyKeyspace, WatchIndex<W>> {
+  of(keyspace: AnyKeyspace): WatchIndex<W> {
+    if (!this.has(keyspace)) this.set(keyspace, new WatchIndex());
+    return this.get(keyspace)!;
   }
 }

@@ -34,6 +34,8 @@ interface Route {
   readonly methods: Readonly<Record<string, Endpoint>>;
   /** The route uses no keys or sessions, so it works at any feature level. */
   readonly isStatus?: true;
+  /** The feature level that the route needs. Default: that of keys and sessions. */
+  readonly since?: number;
   /** The route is cheap and must never wait for the scheduler. */
   readonly isUrgent?: true;
 }
@@ -132,7 +134,8 @@ export class ConsulApi {
   #run(route: Route, call: Call, waits: number): void {
     const { replica, ports } = this.#context;
     const { featureLevel } = replica.state;
-    if (route.isStatus || featureLevel >= CONSUL_LEVEL) {
+    const { since = CONSUL_LEVEL } = route;
+    if (route.isStatus || featureLevel >= since) {
       try {
         this.#dispatch(route, call);
       } catch (error) {
@@ -145,7 +148,7 @@ export class ConsulApi {
         this.queries.flowOf(call).run(() => this.#run(route, call, waits - 1));
       });
     } else if (!replica.inContact) call.reply(failureReply(new LockstepError('NO_LEADER')));
-    else call.reply(failureReply(new LockstepError('FEATURE_LEVEL', CONSUL_LEVEL, featureLevel)));
+    else call.reply(failureReply(new LockstepError('FEATURE_LEVEL', since, featureLevel)));
   }
 }
 

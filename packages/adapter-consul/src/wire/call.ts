@@ -2,7 +2,11 @@ import type { LeaseHandle, Principal } from '@lockstep/model';
 import type { Flow } from '@lockstep/replica';
 import { jsonArray } from './json.ts';
 
-export type Query = ReadonlyMap<string, string>;
+/** The first value of each parameter, as bytes. */
+export interface Query extends ReadonlyMap<string, string> {
+  /** All values of the parameters that are given more than once. */
+  readonly repeated?: ReadonlyMap<string, readonly string[]>;
+}
 
 /** A complete HTTP request, independent of the transport. */
 export interface Call {

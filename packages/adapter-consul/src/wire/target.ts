@@ -17,13 +17,22 @@ export function parseTarget(target: string): { path: ByteString; query: Query } 
   return { path, query: mark < 0 ? NO_QUERY : parseQuery(target.slice(mark + 1)) };
 }
 
-/** Values are bytes, like keys. If a name is repeated, its first value is used. */
+/** For a parameter that may be repeated, such as `tag`. */
+export const valuesOf = (query: Query, name: string): readonly string[] =>
+  query.repeated?.get(name) ?? (query.has(name) ? [query.get(name)!] : []);
+
 function parseQuery(text: string): Query {
-  const query = new Map<string, string>();
+  const query: Map<string, string> & { repeated?: Map<string, string[]> } = new Map();
   for (const pair of text.replaceAll('+', ' ').split('&')) {
     const equals = pair.indexOf('=');
     const name = decode(equals < 0 ? pair : pair.slice(0, equals));
-    if (!query.has(name)) query.set(name, equals < 0 ? '' : decode(pair.slice(equals + 1)));
+    const value = equals < 0 ? '' : decode(pair.slice(equals + 1));
+    if (!query.has(name)) query.set(name, value);
+    else {
+      query.repeated ??= new Map();
+      if (!query.repeated.has(name)) query.repeated.set(name, [query.get(name)!]);
+      query.repeated.get(name)!.push(value);
+    }
   }
   return query;
 }
