@@ -423,7 +423,7 @@ describe.skipIf(previous.main === undefined)('bridges of release 0.3.0', () => {
     expect(stderr).toContain('a place needs a location');
     expect(await operator.add('new', {}, { crossAuthentication: true })).toMatchObject({
       changed: true,
-      warnings: [expect.stringContaining('cannot be recorded before all members are upgraded')],
+      warnings: [expect.stringContaining('repeat this command once all members are upgraded')],
     });
   });
 

@@ -12,6 +12,14 @@ export interface ApiFailure {
   readonly outcome?: string;
 }
 
+/** `POST /api/upgrade/finalize`. */
+export interface FinalizeReply {
+  /** The cluster's level now. */
+  readonly featureLevel: number;
+  /** False if it was at that level already. */
+  readonly changed: boolean;
+}
+
 export interface LockId {
   readonly protocol: string;
   readonly name: string;

@@ -2,6 +2,7 @@
 import type { ReplicaStatus } from '@lockstep/replica';
 import { hasStarted, QUOTA_OPTION, type StateView } from '@lockstep/state-machine';
 import type { Alarm, MemberView } from './api.ts';
+import { heldLevelAlarms } from './feature-level.ts';
 
 /** A member that has more entries than this to apply is far behind. */
 const LAG_ENTRIES_MAX = 5000;
@@ -23,6 +24,7 @@ export function clusterAlarms(facts: ClusterFacts): Alarm[] {
     ...facts.members.flatMap((member) => memberAlarms(member, facts)),
     ...spaceAlarms(facts.state),
     ...versionAlarms(facts.members),
+    ...heldLevelAlarms(facts.state),
   ];
 }
 

@@ -6,6 +6,7 @@ export type { ClientMonitor } from './clients/client-monitor.ts';
 export { clientRoutes } from './clients/routes.ts';
 export { clusterMetrics } from './cluster-metrics.ts';
 export { ClusterMonitor, type ClusterMonitorOptions, clusterRoute } from './cluster-monitor.ts';
+export { finalizeRoute } from './feature-level.ts';
 export { Instruments } from './instruments.ts';
 export { keyRoutes } from './keys/key-routes.ts';
 export { usageRoute } from './keys/usage.ts';

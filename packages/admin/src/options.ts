@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { LockstepError } from '@lockstep/model';
+import type { LockstepError } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import {
   acceptedValues,
@@ -7,6 +7,7 @@ import {
   type ClusterOption,
   type CommandOutcome,
   encodeSetOption,
+  levelError,
   type OptionSetting,
   PREFERRED_LEADERS_OPTION,
   QUOTA_OPTION,
@@ -77,9 +78,8 @@ function proposeOption(
     });
     return;
   }
-  const { featureLevel } = replica.state;
-  if ((option.since ?? 0) > featureLevel) {
-    failed(answer)(new LockstepError('FEATURE_LEVEL', option.since ?? 0, featureLevel));
+  if ((option.since ?? 0) > replica.state.featureLevel) {
+    failed(answer)(levelError(replica.state, option.since ?? 0));
     return;
   }
   const conflict =

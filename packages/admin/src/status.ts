@@ -1,4 +1,5 @@
 import type { Replica, ReplicaStatus } from '@lockstep/replica';
+import { type LevelHold, levelHold } from '@lockstep/state-machine';
 
 /** One member's view of itself. */
 export interface MemberStatus extends ReplicaStatus {
@@ -9,6 +10,8 @@ export interface MemberStatus extends ReplicaStatus {
   readonly stateHash: string;
   /** The cluster's feature level, as this member knows it. */
   readonly featureLevel: number;
+  /** Present while `--max-feature-level` keeps the level from rising. */
+  readonly levelHold?: LevelHold | undefined;
   readonly liveBytes: number;
   /** Estimated memory of the data, and the lowest limit among the voters (0: none). */
   readonly memoryBytes?: number;
@@ -46,6 +49,7 @@ export function clusterStatus(replica: Replica, version: string): ClusterStatus 
       clusterId: state.clusterId.toString(16).padStart(16, '0'),
       stateHash: state.stateHash(),
       featureLevel: state.featureLevel,
+      levelHold: levelHold(state),
       liveBytes: state.liveBytes,
       memoryBytes: state.memoryBytes ?? 0,
       memoryLimitBytes: state.memoryLimitBytes ?? 0,

@@ -78,6 +78,11 @@ export const ERRORS = {
     message: 'this needs feature level {}, the cluster is at {}',
     hint: 'upgrade every member; the level then rises automatically (see `lockstep status`)',
   },
+  FEATURE_LEVEL_HELD: {
+    outcome: 'failed',
+    message: 'this needs feature level {}, but --max-feature-level holds the cluster at {}',
+    hint: 'upgrade every member and run `lockstep upgrade finalize`, which rules out a rollback',
+  },
   NOT_ON_RECORD: {
     outcome: 'failed',
     message: 'member {} is not in its own member list',

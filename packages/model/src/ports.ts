@@ -68,6 +68,8 @@ export interface LinkInfo {
   readonly link: number;
   /** The newest feature level that the member supports. Left out: unknown. */
   readonly featureLevel?: number;
+  /** The level at which the member holds the cluster, if it does. */
+  readonly heldLevel?: number | undefined;
 }
 
 export interface NetworkHandler {

@@ -96,6 +96,27 @@ export interface Replica {
     target: MemberId | undefined,
     done: (error: LockstepError | undefined) => void,
   ): void;
+
+  /**
+   * Raises the feature level to the highest that the members support, even if some hold it. Every
+   * member must be running and support that level.
+   */
+  finalizeLevel?(done: (result: FinalizeResult) => void): void;
+}
+
+export type FinalizeResult =
+  | { readonly kind: 'raised' | 'unchanged'; readonly level: number }
+  | {
+      readonly kind: 'refused';
+      readonly level: number;
+      readonly obstacles: readonly LevelObstacle[];
+    }
+  | { readonly kind: 'failed'; readonly error: LockstepError };
+
+export interface LevelObstacle {
+  /** The member's name. */
+  readonly member: string;
+  readonly reason: 'older' | 'not-started' | 'not-connected' | 'no-answer';
 }
 
 /**

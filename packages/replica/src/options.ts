@@ -69,6 +69,8 @@ export interface ReplicaOptions {
    * support. Left out: it stays at level 1 until all members have said hello.
    */
   readonly featureLevel?: number;
+  /** The level at which this member holds the cluster. Its `hello` and handshake must agree. */
+  readonly heldLevel?: number | undefined;
   /** Set for a member whose directory was made by `restore` or `forceNewCluster`. */
   readonly restored?: RestoredStart;
   /** Command that carries the majority's state hash at an index; left out: no checks are made. */

@@ -7,7 +7,12 @@ import {
   type Sequence,
 } from '@lockstep/model';
 import type { Configuration, Raft } from '@lockstep/raft';
-import type { HistoryReference, StateMachine } from '@lockstep/state-machine';
+import {
+  FEATURE_LEVEL,
+  type HistoryReference,
+  levelError,
+  type StateMachine,
+} from '@lockstep/state-machine';
 import {
   type CheckpointViewDone,
   CheckpointViews,
@@ -19,12 +24,14 @@ import {
   type Applying,
   type CommandWaiter,
   type EventSink,
+  type FinalizeResult,
   type ReadIndexWaiter,
   type RenewalWaiter,
   type Replica,
   type ReplicaStatus,
   readIndex,
 } from './contract.ts';
+import { finalizeLevel } from './leader/finalize.ts';
 import { Loop } from './loop/loop.ts';
 import { Meter } from './loop/meter.ts';
 import { statusOf } from './loop/status.ts';
@@ -255,6 +262,19 @@ class Member implements MemberReplica {
     loop.wake();
   }
 
+  finalizeLevel(done: (result: FinalizeResult) => void): void {
+    const { options, rollCall } = this.#loop;
+    finalizeLevel(
+      {
+        replica: this,
+        ownLevel: options.featureLevel ?? FEATURE_LEVEL,
+        callRoll: (members, level, called) =>
+          rollCall.begin({ members, level, deadlineMs: this.#deadlineMs, done: called }),
+      },
+      done,
+    );
+  }
+
   checkIncarnation(recorded: Incarnation): void {
     try {
       this.#loop.positions.checkIncarnation(recorded);
@@ -326,8 +346,7 @@ class Member implements MemberReplica {
   #tooNew(command: Uint8Array): LockstepError | undefined {
     const { machine } = this.#loop;
     const wanted = machine.levelWanted(command);
-    if (wanted === 0) return undefined;
-    return new LockstepError('FEATURE_LEVEL', wanted, machine.featureLevel);
+    return wanted === 0 ? undefined : levelError(machine, wanted);
   }
 
   #later(callback: () => void): void {

@@ -84,6 +84,8 @@ export class TestMember {
   lines: string[] = [];
   fatal: Error | undefined;
   joins = false;
+  /** What its next process announces. By default the world's level, and no hold. */
+  levels: { featureLevel?: number; heldLevel?: number } = {};
   /** Whether it says that no client waits for its events. */
   idle = false;
   /** Its event loop stands still until then; what comes meanwhile waits, frames in their queue. */
@@ -132,6 +134,7 @@ export interface WorldOptions {
   readonly formation?: (member: MemberId) => readonly Uint8Array[];
   /** Level that every member says it knows; left out: this software's. */
   readonly featureLevel?: number;
+  readonly levels?: (member: MemberId) => TestMember['levels'];
   /** Beside that of the journal. */
   readonly extensions?: readonly Extension[];
   readonly observer?: (member: MemberId) => ReplicaOptions['observer'];
@@ -166,7 +169,10 @@ export class World {
     this.random = seededRandom(options.seed ?? 1);
     const ids = Array.from({ length: options.members ?? 3 }, (_, i) => i + 1);
     for (const id of ids) this.members.push(new TestMember(id, this));
-    for (const member of this.members) this.start(member);
+    for (const member of this.members) {
+      member.levels = options.levels?.(member.id) ?? {};
+      this.start(member);
+    }
   }
 
   runAs(member: TestMember, callback: () => void): void {
@@ -337,8 +343,9 @@ export class World {
     const founders = this.ids.slice(0, this.options.members ?? 3);
     const voters = founders;
     const peers = voters.map((id) => ({ id, address: `member-${id}` }));
-    const { disk } = member;
+    const { disk, levels } = member;
     return {
+      heldLevel: levels.heldLevel,
       identity: { cluster: '00000000000000cc', member: member.id },
       incarnation,
       bootstrap: { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
@@ -397,6 +404,7 @@ export class World {
           featureLevel: this.options.featureLevel ?? FEATURE_LEVEL,
           dataDirectory: `directory-${member.id}`,
           addresses: {},
+          ...levels,
         }),
       ...(this.options.formation === undefined
         ? {}

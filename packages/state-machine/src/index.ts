@@ -70,6 +70,7 @@ export { MEMORY_LIMIT_LEVEL, recordMemory } from './records/memory-cost.ts';
 export { PartedMap } from './records/parted-map.ts';
 export { RECORD_OVERHEAD_BYTES, withValue } from './records/record.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, LATE_REQUESTS_LEVEL } from './store/feature-level.ts';
+export { type LevelHold, levelError, levelHold } from './store/level-hold.ts';
 export { ENSEMBLE_LEVEL } from './store/member-table.ts';
 export { acceptedValues, acceptsOption } from './store/option-range.ts';
 export {

@@ -25,6 +25,8 @@ export interface Handshake {
 export interface FeatureLevels {
   readonly oldest: number;
   readonly newest: number;
+  /** The level at which the sender holds the cluster, if it does. */
+  readonly held?: number | undefined;
 }
 
 const FIRST_LEVELS: FeatureLevels = { oldest: 1, newest: 1 };
@@ -32,8 +34,10 @@ const FIRST_LEVELS: FeatureLevels = { oldest: 1, newest: 1 };
 /** The caller owns the result. */
 export function encodeHandshake(h: Handshake): Uint8Array {
   const who = [h.cluster, h.member, h.target, h.incarnation, h.dataDirectory, h.link];
-  // Older releases ignore the fields after `link`.
-  return packPlain([h.protocol, h.channel, ...who, h.levels.newest, h.levels.oldest]);
+  // Older releases ignore the fields that they do not know, after `link`.
+  const { newest, oldest, held } = h.levels;
+  const levels = held === undefined ? [newest, oldest] : [newest, oldest, held];
+  return packPlain([h.protocol, h.channel, ...who, ...levels]);
 }
 
 /** Throws BinaryFormatError if malformed. For another protocol version, reads only the version. */
@@ -44,7 +48,7 @@ export function decodeHandshake(bytes: Uint8Array): Handshake {
   if (typeof protocol === 'number' && protocol !== PEER_PROTOCOL) {
     return { protocol, channel: 'control', ...unread, levels: FIRST_LEVELS };
   }
-  const [newest = 1, oldest = 1] = more;
+  const [newest = 1, oldest = 1, held] = more;
   if (
     protocol !== PEER_PROTOCOL ||
     (channel !== 'control' && channel !== 'bulk') ||
@@ -55,11 +59,12 @@ export function decodeHandshake(bytes: Uint8Array): Handshake {
     typeof dataDirectory !== 'string' ||
     !isNumber(link) ||
     !isNumber(newest) ||
-    !isNumber(oldest)
+    !isNumber(oldest) ||
+    (held !== undefined && !isNumber(held))
   ) {
     throw new BinaryFormatError('handshake is malformed');
   }
-  const levels = { newest, oldest };
+  const levels = { newest, oldest, ...(held !== undefined && { held }) };
   return { protocol, channel, cluster, member, target, incarnation, dataDirectory, link, levels };
 }
 

@@ -387,6 +387,7 @@ class WebSocketMesh implements Mesh {
       incarnation,
       link: ++this.#links,
       featureLevel: levels.newest,
+      heldLevel: levels.held,
     };
     peer.info = info;
     this.#log(`peer connection ${info.link} with member ${member} is up`);

@@ -45,7 +45,7 @@ export function clusterOptionsPage(state: StateView): Page {
     blocks: [
       '# Cluster options',
       'Set an option for all members with `lockstep option NAME VALUE`. The last column is the\n' +
-        '[feature level](../operations/upgrade.md#feature-levels-and-rollback) that it needs.',
+        '[feature level](../operations/upgrade.md#feature-levels) that it needs.',
       table(['Option', 'Default', 'Description', 'Accepts', 'Level'], rows),
     ],
   };

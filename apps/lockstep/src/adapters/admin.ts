@@ -4,6 +4,7 @@ import {
   bridgeRoutes,
   clientRoutes,
   clusterRoute,
+  finalizeRoute,
   keyRoutes,
   LockMonitor,
   LockStream,
@@ -101,6 +102,7 @@ export function adminContents(
     tenantLocks: (clusterMs, tenant) => monitor.rows(clusterMs, tenant),
     routes: [
       clusterRoute(member.monitor),
+      finalizeRoute(replica),
       ...keyRoutes(replica, protocols),
       usageRoute(replica, protocols),
       leaseRoute(replica, protocols, monitor.identify),

@@ -19,13 +19,14 @@ import { declareMember } from './member.ts';
 import { declareConfig, declareServe } from './serve.ts';
 import { completeSharedFlags } from './shared-flags.ts';
 import { declareAuth, declareTenant } from './tenant.ts';
+import { declareUpgrade } from './upgrade.ts';
 
 /** In the order of `--help`, under its headings. */
 const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   'Run:': [declareInit, declareServe, declareDemo, declareConfig, declareCerts],
   'Locks:': [declareLocks, declareBridge, declareElect],
   'Keys:': [declareKeys],
-  'Cluster:': [declareCluster, declareClients, declareMember],
+  'Cluster:': [declareCluster, declareClients, declareMember, declareUpgrade],
   'Tenants:': [declareTenant, declareAuth],
   'Backup and migration:': [declareSnapshot, declareRecover, declareImport],
   'Other:': [declareCompletion],

@@ -227,7 +227,11 @@ function openMemberMesh(
         member: initial.self.id,
         incarnation: data.incarnation,
         dataDirectory: data.directory.identity.uuid,
-        levels: { oldest: FEATURE_LEVEL_OLDEST, newest: FEATURE_LEVEL },
+        levels: {
+          oldest: FEATURE_LEVEL_OLDEST,
+          newest: FEATURE_LEVEL,
+          held: heldLevelOf(settings),
+        },
         dialPatienceMs: electionMsOf(settings),
         ...identity,
         log: (text) => log.debug(text),
@@ -282,12 +286,14 @@ function openMember(
             name: self.name,
             version: VERSION,
             featureLevel: FEATURE_LEVEL,
+            heldLevel: heldLevelOf(settings),
             dataDirectory: data.directory.identity.uuid,
             addresses: publishedAddresses(settings, adapters),
           }),
         formation: [encodeSetOption(ELECTION_TIMEOUT_OPTION.name, Math.round(electionMs))],
         ...(restoredIndex !== undefined && { restored: restoredStart(restoredIndex, log) }),
         featureLevel: FEATURE_LEVEL,
+        heldLevel: heldLevelOf(settings),
         hashCheck: encodeCheckHash,
         heartbeatMs: parseDuration(settings['heartbeat-interval']) ?? 100,
         electionMs,
@@ -329,6 +335,7 @@ function announceWhenReady(
           .map(({ name, listen }) => `${name} ${listen}`);
         log.info(`${settings.name} is ready: ${open.join(', ')}, pid ${process.pid}`);
         reportMismatch(settings, replica, log);
+        reportPassedHold(settings, replica, log);
         warnOfEditedList(settings, replica, log);
       },
       failed: (error) => {
@@ -349,6 +356,18 @@ function reportMismatch(settings: Settings, replica: MemberReplica, log: Logger)
   if (own !== undefined && Math.round(own) === ofCluster) return;
   log.warn(`--election-timeout is ${own} ms here, but the cluster's leases use ${ofCluster} ms`);
 }
+
+function reportPassedHold(settings: Settings, { state }: MemberReplica, log: Logger): void {
+  const held = heldLevelOf(settings);
+  if (held === undefined || held >= state.featureLevel) return;
+  log.warn(
+    `--max-feature-level is ${held}, but the cluster is already at ${state.featureLevel}. ` +
+      'The level is never lowered, so you can remove the flag.',
+  );
+}
+
+const heldLevelOf = (settings: Settings): number | undefined =>
+  Number(settings['max-feature-level']) || undefined;
 
 const electionMsOf = (settings: Settings): number =>
   parseDuration(settings['election-timeout']) ?? 1000;

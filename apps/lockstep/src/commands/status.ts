@@ -18,6 +18,10 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
       return answer?.self;
     }),
   );
+  // A member of an older release does not report a hold.
+  const levelHold = [self, ...rows].find(
+    (row) => row?.levelHold && row.featureLevel >= self.featureLevel,
+  )?.levelHold;
   if (json) {
     printJson({ members: members.map((m, i) => ({ ...m, status: rows[i] })) });
     return;
@@ -42,7 +46,7 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
     return row === undefined ? silentRow(name, version) : statusRow(row, version, role);
   });
   printTable(head, lines);
-  console.log(levelLine(self, forTerminal(members)));
+  console.log(levelLine(forTerminal({ ...self, levelHold }), forTerminal(members)));
   if (self.memoryLimitBytes || self.outOfSpace) console.log(spaceLine(forTerminal(self)));
   if (rows.some((row) => row === undefined)) process.exitCode = 1;
 }
@@ -53,7 +57,12 @@ function levelLine(self: MemberStatus, members: ClusterStatus['members']): strin
   const line = `feature level ${self.featureLevel}`;
   if (newest <= self.featureLevel) return line;
   const older = members.filter((member) => member.featureLevel < newest).map(({ name }) => name);
-  return `${line}; ${newest} follows once ${older.join(', ') || 'the leader'} is upgraded`;
+  const upgraded = `${older.join(', ') || 'the leader'} is upgraded`;
+  if (self.levelHold === undefined) return `${line}; ${newest} follows once ${upgraded}`;
+  const { level, members: holders } = self.levelHold;
+  const held = `held at ${level} by --max-feature-level on ${holders.join(', ')}`;
+  const first = older.length === 0 ? '' : `once ${upgraded}, `;
+  return `${line}, ${held}; ${first}\`lockstep upgrade finalize\` raises it to ${newest}`;
 }
 
 function spaceLine({ memoryBytes = 0, memoryLimitBytes, outOfSpace }: MemberStatus): string {

@@ -15,6 +15,9 @@ export interface Option {
 /** The most that one log entry can carry without delaying other entries for long. */
 const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 
+/** `FEATURE_LEVEL` of the state machine, which every command would otherwise load at its start. */
+const FEATURE_LEVEL_MAX = 4;
+
 const address: Value = { kind: 'address' };
 const closable: Value = { kind: 'address', closable: true };
 
@@ -281,6 +284,15 @@ export const OPTIONS = [
     doc:
       'Time without a heartbeat before followers start an election. ' +
       'At least 5 heartbeat intervals.',
+  },
+  {
+    name: 'max-feature-level',
+    type: { kind: 'integer', min: 0, max: FEATURE_LEVEL_MAX },
+    default: '0',
+    scope: 'member',
+    doc:
+      'Hold the cluster at this feature level until `lockstep upgrade finalize`, so that members ' +
+      'can roll back. 0 means no limit.',
   },
   {
     name: 'request-timeout',

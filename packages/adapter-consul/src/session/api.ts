@@ -1,5 +1,6 @@
 import { type ByteString, LockstepError } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import { levelError } from '@lockstep/state-machine';
 import { BlockingQueries, type Ports } from '../local/blocking-queries.ts';
 import { TurnRequests } from '../local/turn-requests.ts';
 import { CONSUL_LEVEL } from '../state/keyspaces.ts';
@@ -148,7 +149,7 @@ export class ConsulApi {
         this.queries.flowOf(call).run(() => this.#run(route, call, waits - 1));
       });
     } else if (!replica.inContact) call.reply(failureReply(new LockstepError('NO_LEADER')));
-    else call.reply(failureReply(new LockstepError('FEATURE_LEVEL', since, featureLevel)));
+    else call.reply(failureReply(levelError(replica.state, since)));
   }
 }
 

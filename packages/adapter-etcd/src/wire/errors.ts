@@ -226,6 +226,7 @@ export function etcdErrorOf(error: LockstepError): EtcdErrorName {
     case 'BUDGET_EXCEEDED':
       return 'OVER_BUDGET';
     case 'FEATURE_LEVEL':
+    case 'FEATURE_LEVEL_HELD':
       return 'NOT_CAPABLE';
     case 'COMPACTED':
       return 'COMPACTED';

@@ -1,7 +1,7 @@
 import { setImmediate as nextIteration } from 'node:timers/promises';
-import { BinaryFormatError, BinaryReader, LockstepError, type Revision } from '@lockstep/model';
+import { BinaryFormatError, BinaryReader, type Revision } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
-import { encodeAdvanceRevision } from '@lockstep/state-machine';
+import { encodeAdvanceRevision, levelError } from '@lockstep/state-machine';
 import {
   clearTreeCommand,
   IMPORT_LEVEL,
@@ -73,11 +73,7 @@ export class ReplicaImportTarget implements ImportTarget {
     await this.#catchUp();
     const { state } = this.#replica;
     if (state.featureLevel < IMPORT_LEVEL) {
-      const { message, hint } = new LockstepError(
-        'FEATURE_LEVEL',
-        IMPORT_LEVEL,
-        state.featureLevel,
-      );
+      const { message, hint } = levelError(state, IMPORT_LEVEL);
       throw new ImportRefusal(`${message}; ${hint}`);
     }
     const present = nodeCount(state) - SYSTEM_NODES;

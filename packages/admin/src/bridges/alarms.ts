@@ -11,6 +11,7 @@ import {
   type UnservedClaim,
 } from '@lockstep/state-machine';
 import type { Alarm } from '../api.ts';
+import { onceLevelRises } from '../feature-level.ts';
 import { excerpt, quoted } from './places.ts';
 import { combined, type SpellingFault } from './spelling.ts';
 
@@ -30,7 +31,7 @@ export const isLiteral = (state: StateView, name: ByteString): boolean =>
 /** Adds the `command` with which the operator can accept the finding. */
 function allowable(alarm: Alarm, state: StateView, command: string): Alarm {
   const isStored = state.featureLevel >= STRICT_BRIDGE_LEVEL;
-  const how = isStored ? 'with this command' : 'once all members are upgraded';
+  const how = isStored ? 'with this command' : onceLevelRises(state);
   return {
     ...alarm,
     remedy: `${alarm.remedy} If it is intended, allow it ${how}.`,
@@ -95,7 +96,7 @@ export function refusalAlarms(state: StateView, withinMs: number, limit: number)
 
 export function unservedAlarm(state: StateView, claim: UnservedClaim): Alarm {
   const isAhead = state.featureLevel < STRICT_BRIDGE_LEVEL;
-  const when = isAhead ? 'once the last member is upgraded' : 'at its next claim';
+  const when = isAhead ? onceLevelRises(state) : 'at its next claim';
   const effect = `The client at ${claimText(claim)} will be refused ${when}`;
   return warning('bridge-unserved', `${effect}: ${sentence(claim.cause)}`, OTHER_CLIENT);
 }

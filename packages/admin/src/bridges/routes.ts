@@ -16,6 +16,7 @@ import {
   STRICT_BRIDGE_LEVEL,
 } from '@lockstep/state-machine';
 import type { Bridge, BridgeChangeReply, BridgeKey, BridgeList } from '../api.ts';
+import { onceLevelRises, requireLevel } from '../feature-level.ts';
 import { caughtUp, submitted } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { isLiteral, mayCross } from './alarms.ts';
@@ -23,8 +24,6 @@ import type { BridgeMonitor } from './bridge-monitor.ts';
 import { placeKinds, placesText, protocolOf, quoted, starOf } from './places.ts';
 import { allowancesIn, placesOf, repeats } from './request.ts';
 import { errorOf, reviewBinding } from './review.ts';
-
-const UPGRADE = 'finish upgrading the members';
 
 /**
  * The routes that list, add and remove bridged lock names. Without a `monitor`, nothing is known
@@ -73,9 +72,7 @@ export function bridgeRoutes(
     const name = keyBytes(text);
     const asked = allowancesIn(call.body);
     await caughtUp(replica);
-    if (replica.state.featureLevel < BRIDGE_LEVEL) {
-      throw new ApiError(409, 'the bridge needs feature level 3', UPGRADE);
-    }
+    requireLevel(replica.state, BRIDGE_LEVEL);
     const run = async (act: string, command: Uint8Array): Promise<boolean> => {
       const outcome = await applied(replica, command);
       if (outcome.kind === 'unchanged') return false;
@@ -102,8 +99,8 @@ export function bridgeRoutes(
       await allow();
       if (asked !== 0 && !canAllow) {
         warnings.push(
-          'What you allowed cannot be recorded before all members are upgraded. Repeat this ' +
-            'command then, to end the warnings about this bridge.',
+          'What you allowed cannot be recorded yet. To end the warnings about this bridge, ' +
+            `repeat this command ${onceLevelRises(replica.state)}.`,
         );
       }
       return { bridge: shown(binding), changed, keys: keysOf(binding), warnings };
@@ -113,7 +110,7 @@ export function bridgeRoutes(
       return { bridge: shown(stored), changed: await run('remove bridge', encodeUnbind(name)) };
     }
     if (asked === 0) throw new ApiError(400, 'allow needs --cross-authentication or --literal');
-    if (!canAllow) throw new ApiError(409, 'allow needs feature level 4', UPGRADE);
+    requireLevel(replica.state, STRICT_BRIDGE_LEVEL);
     const changed = await allow();
     return { bridge: shown(stored), changed };
   }

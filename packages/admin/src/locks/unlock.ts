@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
-import { FORCED_RELEASE_LEVEL } from '@lockstep/state-machine';
+import { FORCED_RELEASE_LEVEL, levelHold } from '@lockstep/state-machine';
 import type { Lock, UnlockReply } from '../api.ts';
+import { requireLevel } from '../feature-level.ts';
 import { caughtUp, submitted, wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { LockMonitor } from './lock-monitor.ts';
@@ -22,6 +23,7 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
   const clusterMs = await caughtUp(replica);
   await monitor.loaded();
   if (replica.state.featureLevel < FORCED_RELEASE_LEVEL) {
+    if (levelHold(replica.state)) requireLevel(replica.state, FORCED_RELEASE_LEVEL);
     const hint =
       "start or upgrade them, or delete the holder's key with that protocol's own client";
     throw new ApiError(409, 'unlock needs every member to have started with this release', hint);

@@ -18,6 +18,7 @@ import {
   unknownTenant,
 } from '@lockstep/tenants';
 import { type AdministrativeAct, reasonOf } from '../audit.ts';
+import { requireLevel } from '../feature-level.ts';
 import { caughtUp, inSlices, submitted } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantReply } from './api.ts';
@@ -101,12 +102,8 @@ export class TenantChanges {
 
   async #prepare(needsEnforcement: boolean): Promise<void> {
     await caughtUp(this.#replica);
-    const { featureLevel, tenants } = this.#replica.state;
-    if (featureLevel < TENANTS_LEVEL) {
-      const { message, hint } = new LockstepError('FEATURE_LEVEL', TENANTS_LEVEL, featureLevel);
-      throw new ApiError(409, message, hint);
-    }
-    if (tenants === undefined)
+    requireLevel(this.#replica.state, TENANTS_LEVEL);
+    if (this.#replica.state.tenants === undefined)
       throw new ApiError(409, 'no adapter of this member supports tenants');
     const open = needsEnforcement ? this.#options.unconfined() : [];
     if (open.length === 0) return;

@@ -6,7 +6,7 @@ import { dueMemberRenewals } from '../membership/member-lease.ts';
 import type { RestoredStart } from '../options.ts';
 import type { Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
-import { dueFeatureLevel } from './feature-level.ts';
+import { dueFeatureLevel, type LevelSupport } from './feature-level.ts';
 
 export interface TermStartOptions {
   readonly clock: ClusterClock;
@@ -59,7 +59,12 @@ export function tickDue(raft: Raft, machine: StateMachine, clusterMs: number): b
 
 /** Proposes what a leader adds itself: member lease renewals and feature level raises. */
 export class LeaderDuties {
+  readonly #running: () => readonly LevelSupport[];
   #renewedUpTo = 0;
+
+  constructor(running: () => readonly LevelSupport[]) {
+    this.#running = running;
+  }
 
   tick(
     raft: Raft,
@@ -78,7 +83,7 @@ export class LeaderDuties {
         proposer.takeRenewals(group);
         this.#renewedUpTo = raft.lastIndex + 1;
       }
-      const level = dueFeatureLevel(machine);
+      const level = dueFeatureLevel(machine, this.#running());
       if (level !== undefined) {
         probe('feature level raised');
         proposer.takeOwn(encodeRaiseFeatureLevel(level));

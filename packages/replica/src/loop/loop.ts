@@ -17,6 +17,7 @@ import { Gatherer } from '../leader/gatherer.ts';
 import { LeaderHealth } from '../leader/leader-health.ts';
 import { LeaderTransfers } from '../leader/leader-transfer.ts';
 import { LeaderDuties, termStartEntry } from '../leader/leadership.ts';
+import { RollCall } from '../leader/roll-call.ts';
 import { StallMeter } from '../leader/stall-meter.ts';
 import { LogAppender } from '../log/log-appender.ts';
 import { LogCompaction } from '../log/log-compaction.ts';
@@ -85,19 +86,22 @@ export class Loop implements NetworkHandler {
   readonly leaderHealth: LeaderHealth;
   readonly positions: PositionChecks;
   readonly progress: ProgressWatch;
+  readonly rollCall: RollCall;
 
   readonly #proposer: Proposer;
   readonly #input: PeerInput;
   readonly #appender: LogAppender;
   readonly #gatherer: Gatherer;
   readonly #deferrals: DeferralTimer;
-  readonly #duties = new LeaderDuties();
+  readonly #duties = new LeaderDuties(() => [this.options, ...this.#links.values()]);
   readonly #hashChecks = new HashChecks(this);
   readonly #lag = new ApplyLag({
     gossip: (name, payload) => this.gossip(name, payload),
     slowDown: (ms) => this.clients?.slowDown(ms),
   });
   readonly #links = new Map<MemberId, LinkInfo>();
+  /** Each peer's last handshake. Its vote still counts when its connection has closed. */
+  readonly #met = new Map<MemberId, LinkInfo>();
   readonly #stalls: StallMeter;
   #machine: StateMachine;
   #writer: CheckpointWriter;
@@ -125,6 +129,12 @@ export class Loop implements NetworkHandler {
     this.outbox = new PeerOutbox(options.network);
     this.positions = new PositionChecks(this, recovered.logState, options.random);
     this.progress = new ProgressWatch(settings);
+    this.rollCall = new RollCall({
+      member,
+      incarnation: options.incarnation,
+      linkTo: (id) => this.#links.get(id),
+      gossip: (topic, payload) => this.gossip(topic, payload),
+    });
     this.membership = new MembershipKeeper(this);
     this.#proposer = new Proposer(member, this.forwarder);
     this.#gatherer = new Gatherer(this, this.#proposer, () => this.#duties.begin());
@@ -138,7 +148,7 @@ export class Loop implements NetworkHandler {
           member,
           bootstrapCommands: options.formation ?? [],
           restored: options.restored,
-          initialLevel: () => initialLevelCommands(options.featureLevel, this.#links.values()),
+          initialLevel: () => initialLevelCommands([options, ...this.#met.values()]),
         }),
       ),
     );
@@ -187,6 +197,7 @@ export class Loop implements NetworkHandler {
       gossip: (from, topic, payload) =>
         this.attention.received(from, topic, payload) ||
         this.#lag.received(topic) ||
+        this.rollCall.received(from, topic, payload) ||
         this.positions.gossip(from, topic, payload) ||
         this.membership.gossip(from, topic, payload),
       knows: (command) => this.machine.knows(command),
@@ -288,6 +299,7 @@ export class Loop implements NetworkHandler {
     this.renewals.abandon('STOPPING', this.forwarder.incarnation);
     this.reader.abandon();
     this.transfers.abandon();
+    this.rollCall.abandon();
   }
 
   gossip(topic: string, payload: Uint8Array): void {
@@ -307,6 +319,7 @@ export class Loop implements NetworkHandler {
 
   linkUp(info: LinkInfo): void {
     this.#links.set(info.member, info);
+    this.#met.set(info.member, info);
     this.contact.linkChanged(info.member);
     this.renewals.resend();
     this.snapshots?.linkUp(info);
@@ -428,6 +441,7 @@ export class Loop implements NetworkHandler {
     this.forwarder.tick(nowMs, settings.electionMs);
     this.renewals.tick(nowMs, settings.electionMs);
     this.reader.tick(nowMs);
+    this.rollCall.tick(nowMs);
     this.snapshots?.tick(nowMs);
     this.scrubber.tick(nowMs);
     this.membership.follow(nowMs);

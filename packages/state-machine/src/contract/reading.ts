@@ -180,6 +180,8 @@ export interface MemberRecord {
   /** Software version and highest feature level, from `hello`; '' and 0 before the first. */
   readonly version: string;
   readonly featureLevel: number;
+  /** No leader raises the cluster above this level by itself. From `hello`. */
+  readonly heldLevel?: number | undefined;
   readonly incarnation: Incarnation;
   readonly dataDirectory: string;
   /** The highest `memoryBytes` that the member can hold. 0 or omitted: no limit. */

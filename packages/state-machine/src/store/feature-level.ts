@@ -2,6 +2,7 @@
  * The feature level says what a cluster may write. It is replicated and never lowered.
  * The leader raises it once every member, including learners, has announced a higher one.
  * Until then nothing newer is written, so a member can still roll back to older software.
+ * A member can hold the level: it then rises only when an operator finalizes the upgrade.
  * A new cluster does not wait for members that have not started: its first entry sets the level.
  *
  * 1. The first release.

@@ -44,7 +44,7 @@ export class MemberRow extends SystemRow {
       .bytes(utf8Bytes(version))
       .varint(featureLevel);
     writer.varint(this.record.incarnation).bytes(utf8Bytes(this.record.dataDirectory));
-    encodeAddresses(writer, this.record.addresses);
+    encodePublished(writer, this.record);
     // Feature level 3.
     const { memoryLimitBytes, observer, peerAddressIsHint, zookeeperServer = '' } = this.record;
     const flags = (observer ? OBSERVER : 0) | (peerAddressIsHint ? ADDRESS_IS_HINT : 0);
@@ -85,29 +85,39 @@ export function decodeMember(id: MemberId, reader: BinaryReader): MemberRow {
     featureLevel: reader.varint(),
     incarnation: reader.varint(),
     dataDirectory: text(),
-    addresses: decodeAddresses(reader),
+    ...decodePublished(reader),
     ...decodeLevel3(reader),
   });
 }
 
+type Published = Pick<MemberRecord, 'addresses' | 'heldLevel'>;
+
+/**
+ * The held level is stored as one of the addresses. Every release keeps an address that it does not
+ * know, so a member of an older release stores the same row and has the same state hash.
+ */
+const HELD_LEVEL = 'max-feature-level';
+
 /** Sorted by protocol name, so that equal addresses have equal bytes. */
-export function encodeAddresses(
-  writer: BinaryWriter,
-  addresses: Readonly<Record<string, string>>,
-): void {
+export function encodePublished(writer: BinaryWriter, published: Published): void {
+  const addresses = { ...published.addresses };
+  if (published.heldLevel !== undefined) addresses[HELD_LEVEL] = String(published.heldLevel);
   const protocols = Object.keys(addresses).sort();
   writer.varint(protocols.length);
   for (const protocol of protocols)
     writer.bytes(utf8Bytes(protocol)).bytes(utf8Bytes(addresses[protocol]!));
 }
 
-export function decodeAddresses(reader: BinaryReader): Record<string, string> {
+export function decodePublished(reader: BinaryReader): Published {
   const addresses: Record<string, string> = {};
   for (let left = reader.varint(); left > 0; left--) {
     const protocol = utf8Text(reader.bytes());
     addresses[protocol] = utf8Text(reader.bytes());
   }
-  return addresses;
+  const { [HELD_LEVEL]: held = '', ...others } = addresses;
+  return /^[1-9]\d{0,8}$/.test(held)
+    ? { addresses: others, heldLevel: Number(held) }
+    : { addresses };
 }
 
 /** An initial member of a new or restored cluster. */

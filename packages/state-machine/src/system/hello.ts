@@ -11,7 +11,7 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { Procedure, Transaction } from '../contract.ts';
-import { decodeAddresses, encodeAddresses, type MemberRow } from '../store/member-table.ts';
+import { decodePublished, encodePublished, type MemberRow } from '../store/member-table.ts';
 import { ELECTION_TIMEOUT_OPTION } from '../store/option-table.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { openIncarnation } from './incarnation.ts';
@@ -26,6 +26,8 @@ export interface Hello {
   readonly name: string;
   readonly version: string;
   readonly featureLevel: number;
+  /** See `MemberRecord.heldLevel`. Each hello replaces it. */
+  readonly heldLevel?: number | undefined;
   /** UUID of the data directory; the first hello binds it to the member. */
   readonly dataDirectory: string;
   /** Published client addresses by protocol. */
@@ -45,7 +47,7 @@ export function encodeHello(hello: Hello): Uint8Array {
   writer.varint(hello.member).varint(hello.incarnation).bytes(utf8Bytes(hello.name));
   writer.bytes(utf8Bytes(hello.version)).varint(hello.featureLevel);
   writer.bytes(utf8Bytes(hello.dataDirectory));
-  encodeAddresses(writer, hello.addresses);
+  encodePublished(writer, hello);
   return writer.take();
 }
 
@@ -62,7 +64,7 @@ export const helloProcedure: Procedure<Hello, HelloOutcome> = {
       version: utf8Text(reader.bytes()),
       featureLevel: reader.varint(),
       dataDirectory: utf8Text(reader.bytes()),
-      addresses: decodeAddresses(reader),
+      ...decodePublished(reader),
     };
   },
   run(tx: Transaction, hello: Hello): HelloOutcome {
@@ -81,12 +83,13 @@ function runHello(tx: MachineTransaction, hello: Hello): HelloOutcome {
   }
   if (hello.featureLevel < store.meta.featureLevel) return 'too-old';
   openIncarnation(tx, hello.member, hello.incarnation);
-  const { name, version, featureLevel, dataDirectory, addresses, incarnation } = hello;
+  const { name, version, featureLevel, heldLevel, dataDirectory, addresses, incarnation } = hello;
   setMember(tx, row, {
     ...record,
     name: name === '' ? record.name : name,
     version,
     featureLevel,
+    heldLevel,
     dataDirectory,
     addresses,
     incarnation,
