@@ -141,9 +141,9 @@ describe('txn', () => {
 
 it('refuses stored keys, sessions and holds with bits of newer software', () => {
   const extensible = consulExtension.keyspaces.filter(
-    ({ name }) => !/tombstones|restores/.test(name),
+    ({ name }) => !/tombstones|restores|revisions|checks/.test(name),
   );
-  expect(extensible).toHaveLength(4);
+  expect(extensible).toHaveLength(5);
   for (const { codec } of extensible) {
     const stored = Buffer.alloc(20).fill(0x80, 0, 1);
     expect(() => codec.decode(new BinaryReader(stored))).toThrow(UnknownFormatError);

@@ -11,7 +11,16 @@ import { readScript, type Step } from './steps.ts';
 
 const TOKEN = 'the-token-of-this-comparison';
 /** In this order on one store; the first finds it empty. */
-const FILES = ['kv', 'blocking', 'session', 'lock', 'txn', 'http', ...(isLong ? ['expiry'] : [])];
+const FILES = [
+  'kv',
+  'blocking',
+  'session',
+  'lock',
+  'txn',
+  'http',
+  'services',
+  ...(isLong ? ['expiry'] : []),
+];
 
 /** Only one side sends each of these, with many of its answers. */
 const EXTRA_HEADERS = ['vary', 'x-content-type-options', 'x-lockstep-token'];

@@ -1,3 +1,5 @@
+import { SERVICE_DIFFERENCES } from './services-differences.ts';
+
 /** Both answers are pinned, so that nothing else hides behind the line. A missing header is ''. */
 export type Case = readonly [
   line: RegExp,
@@ -55,7 +57,12 @@ export const DIFFERENCES: readonly Difference[] = [
       [/(flags|cas)\b/, 'body', /^strconv\.ParseUint: /, /^(flags|cas) must be an unsigned 64-bit/],
       [/^(PUT|DELETE) kv/, 'body', /^Conflicting flags: /, /^Conflicting flags: \w+, \w+$/],
       [/"TTL"/, 'body', /^Session TTL '\w+' invalid: /, /^Session TTL '\w+' invalid: use a/],
-      [/session\/create/, 'body', /^Request decode failed: /, /^Request decode failed: ./],
+      [
+        /session\/create|\/register/,
+        'body',
+        /^Request decode failed: /,
+        /^Request decode failed: ./,
+      ],
       [/^PUT txn/, 'body', /^Failed to parse body: /, /^Failed to parse body: ./],
       [/ns=team|Namespace/, 'body', /Enterprise feature$/, /^Namespaces and partitions are not/],
       [/%zz/, 'body', /^400 Bad Request$/, /^The URL has a % without two hex digits/],
@@ -110,23 +117,6 @@ export const DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
-    reason: 'A session treats null checks as left out, and shows no service checks as null.',
-    cases: [
-      [
-        /^GET session\/info\/\$null_checks$/,
-        'body',
-        /"NodeChecks":\[\]/,
-        (text) => text.replace('[],', '["serfHealth"],'),
-      ],
-      [
-        /^GET session\/info/,
-        'body',
-        /"ServiceChecks":\[\]/,
-        (text) => text.replace(':[],', ':null,'),
-      ],
-    ],
-  },
-  {
     reason: 'A URL may name any key, and a write ignores `index` and `wait`.',
     cases: [
       [/^PUT kv\/unprintable\//, 'status', /^400 $/, /^200 true$/],
@@ -170,10 +160,10 @@ export const DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
-    reason: 'Service discovery, health checks, Connect, events and ACL policies are out of scope.',
+    reason: 'Nodes, Connect, events and ACL policies are out of scope.',
     cases: [
       [
-        /^\w+ (catalog\/service|health|agent\/service|connect|acl|event|query)/,
+        /^\w+ (catalog\/nodes|health\/node|connect|acl|event|query)/,
         'status',
         /^(200|401) /,
         /^501 .* is not supported\./,
@@ -181,4 +171,5 @@ export const DIFFERENCES: readonly Difference[] = [
       [/^PUT txn << \[{"Node"/, 'status', /^409 /, /^501 A Node operation is not supported\./],
     ],
   },
+  ...SERVICE_DIFFERENCES,
 ];

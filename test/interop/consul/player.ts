@@ -19,6 +19,9 @@ interface Reply {
 /** These describe the connection or the framing, not the answer. */
 const TRANSPORT = ['date', 'connection', 'keep-alive', 'content-length', 'transfer-encoding'];
 const UUID = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g;
+/** Only Consul stores a node and its `serfHealth`, so their indexes have no counterpart. */
+const NODE_INDEXES =
+  /("Meta":{[^}]*}|"Type":"","Definition":{}),"CreateIndex":\d+,"ModifyIndex":\d+/g;
 const SHOWN_MAX = 4000;
 
 /** Sends the steps of a script to one server, and masks what is bound to differ in its answers. */
@@ -112,6 +115,7 @@ export class Player {
 
   #maskBody(body: string): string {
     const masked = this.#sortSessions(body)
+      .replace(NODE_INDEXES, '$1')
       .replace(UUID, (id) => this.#sessions.get(id) ?? (/^0{8}/.test(id) ? id : '<id>'))
       .replace(/127\.0\.0\.1:\d+/g, '<address>')
       .replace(/(?<="(?:Create|Modify)Index": ?|modify index )\d+/g, (digits) =>

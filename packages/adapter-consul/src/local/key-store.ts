@@ -1,17 +1,17 @@
-import { NO_LEASE } from '@lockstep/model';
+import { NO_LEASE, utf8Text } from '@lockstep/model';
 import type { KeyStore, LeaseName } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
-import { sessionIdOf } from '../procedures/sessions.ts';
 import { encodeTxn, NEVER_OUTDATED } from '../procedures/txn.ts';
 import { CONSUL_LEVEL, ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { type Operation, operation } from '../state/operation.ts';
+import { CHECK_LEASE } from '../state/services/records.ts';
 import type { Evaluation } from '../state/verbs.ts';
 import { BODY_BYTES_MAX } from '../wire/errors.ts';
 
 export const nameSession = (lease: Lease): LeaseName => ({
-  id: sessionIdOf(lease),
-  kind: 'session',
+  id: utf8Text(lease.payload),
+  kind: lease.kind === CHECK_LEASE ? 'check' : 'session',
 });
 
 export const consulKeyStore: KeyStore = {

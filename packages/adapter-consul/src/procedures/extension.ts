@@ -10,17 +10,52 @@ import {
   TOMBSTONES,
 } from '../state/keyspaces.ts';
 import { consulPlaces } from '../state/locks/bridge.ts';
+import { CATALOG, checkLeaseEnded } from '../state/services/catalog.ts';
+import { CATALOG_REVISIONS, CHECK_LEASE, SESSION_CHECKS } from '../state/services/records.ts';
 import { forcedRelease } from './forced-release.ts';
-import { createSession, destroySession, sessionEnded } from './sessions.ts';
+import { deregister, register, report } from './services.ts';
+import {
+  createSession,
+  createSessionWithChecks,
+  destroySession,
+  sessionEnded,
+} from './sessions.ts';
 import { askForTurn } from './turn.ts';
 import { txnProcedure } from './txn.ts';
 
 export const consulExtension: Extension = {
   name: 'consul',
   uses: [tenantsExtension],
-  keyspaces: [ENTRIES, TOMBSTONES, SESSIONS, NAMED_HOLDS, KEY_HOLDS, RESTORES],
-  procedures: [txnProcedure, createSession, destroySession, askForTurn, forcedRelease],
+  keyspaces: [
+    ENTRIES,
+    TOMBSTONES,
+    SESSIONS,
+    NAMED_HOLDS,
+    KEY_HOLDS,
+    RESTORES,
+    CATALOG,
+    CATALOG_REVISIONS,
+    SESSION_CHECKS,
+  ],
+  procedures: [
+    txnProcedure,
+    createSession,
+    destroySession,
+    askForTurn,
+    forcedRelease,
+    createSessionWithChecks,
+    register,
+    report,
+    deregister,
+  ],
   places: consulPlaces,
-  leaseKinds: [{ kind: SESSION_LEASE, graceAfterElection: true, endsWithIncarnation: false }],
-  leaseEnded: new Map([[SESSION_LEASE, sessionEnded]]),
+  leaseKinds: [SESSION_LEASE, CHECK_LEASE].map((kind) => ({
+    kind,
+    graceAfterElection: true,
+    endsWithIncarnation: false,
+  })),
+  leaseEnded: new Map([
+    [SESSION_LEASE, sessionEnded],
+    [CHECK_LEASE, checkLeaseEnded],
+  ]),
 };

@@ -6,4 +6,7 @@ export const ProcedureId = {
   DestroySession: FAMILY + 3,
   AskForTurn: FAMILY + 4,
   ForcedRelease: FAMILY + 5,
+  Register: FAMILY + 6,
+  Report: FAMILY + 7,
+  Deregister: FAMILY + 8,
 } as const;

@@ -2,6 +2,7 @@ import {
   BinaryWriter,
   type ByteString,
   fromByteString,
+  type LeaseHandle,
   NO_LEASE,
   type Principal,
   toByteString,
@@ -18,6 +19,8 @@ import {
   type Session,
 } from '../state/keyspaces.ts';
 import { heldKeyAt, holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
+import { find } from '../state/services/catalog.ts';
+import { SERVICES_LEVEL, SESSION_CHECKS } from '../state/services/records.ts';
 import { visibleSession } from '../state/tenant-view.ts';
 import { millisecondsOf } from '../wire/duration.ts';
 import { ProcedureId } from './ids.ts';
@@ -31,16 +34,30 @@ export interface NewSession {
   /** 0: it ends only when it is destroyed. */
   readonly ttlMs: number;
   readonly session: Session;
+  /** The ids of the checks with which it ends. Only with `session.checkLists`. */
+  readonly checks?: readonly ByteString[];
 }
 
-export type CreateResult = 'created' | 'id-taken' | 'no-space';
+export type CreateResult = 'created' | 'id-taken' | 'no-space' | UnfitCheck;
+
+export interface UnfitCheck {
+  readonly check: ByteString;
+  readonly fault: 'missing' | 'critical';
+}
 
 export function encodeCreateSession(
-  { id, ttlMs, session }: NewSession,
+  { id, ttlMs, session, checks = [] }: NewSession,
   principal?: Principal,
 ): Uint8Array {
-  const writer = writeCommandHead(new BinaryWriter(128), ProcedureId.CreateSession, 1, principal);
+  const version = session.checkLists === undefined ? 1 : 2;
+  const writer = writeCommandHead(
+    new BinaryWriter(128),
+    ProcedureId.CreateSession,
+    version,
+    principal,
+  );
   SESSIONS.codec.encode(writer.byteString(id).varint(ttlMs), session);
+  for (const check of checks) writer.byteString(check);
   return writer.take();
 }
 
@@ -64,6 +81,36 @@ export const createSession: Procedure<NewSession, CreateResult> = {
   },
 };
 
+export const createSessionWithChecks: Procedure<Required<NewSession>, CreateResult> = {
+  ...createSession,
+  version: 2,
+  since: SERVICES_LEVEL,
+  decode(reader) {
+    const asked = { ...createSession.decode(reader), checks: [] as ByteString[] };
+    while (reader.remaining > 0) asked.checks.push(reader.byteString());
+    return asked;
+  },
+  run(tx, asked) {
+    const owner = tenantOf(tx, tx.principal)?.id ?? 0;
+    const leases: LeaseHandle[] = [];
+    for (const check of new Set(asked.checks)) {
+      const [, record] = find(tx, 'check', check) ?? [];
+      const lease = record && tx.lease(record.lease);
+      // A tenant's report must be able to end the session, so both leases have one owner.
+      const isOwn = (lease?.tenant ?? owner) === owner;
+      if (record === undefined || !isOwn) return { check, fault: 'missing' };
+      if (record.value.status === 'critical') return { check, fault: 'critical' };
+      leases.push(record.lease);
+    }
+    const result = createSession.run(tx, asked);
+    if (result !== 'created') return result;
+    for (const [at, lease] of leases.entries()) {
+      tx.put(SESSION_CHECKS, `${asked.id} ${at}`, undefined, { lease });
+    }
+    return result;
+  },
+};
+
 export function encodeDestroySession(id: ByteString, principal?: Principal): Uint8Array {
   return writeCommandHead(new BinaryWriter(64), ProcedureId.DestroySession, 1, principal)
     .byteString(id)
@@ -82,11 +129,13 @@ export const destroySession: Procedure<ByteString, void> = {
   },
 };
 
-export const sessionIdOf = (lease: Lease): ByteString => toByteString(lease.payload);
+const sessionIdOf = (lease: Lease): ByteString => toByteString(lease.payload);
 
 /** Each hold of the session stays as the lock-delay, and so keeps its place in a bridge's queue. */
 export function sessionEnded(tx: Transaction, lease: Lease): void {
-  const { lockDelayNs, deletesKeys } = tx.delete(SESSIONS, sessionIdOf(lease))!.value;
+  const id = sessionIdOf(lease);
+  const { lockDelayNs, deletesKeys, checkLists } = tx.delete(SESSIONS, id)!.value;
+  if (checkLists !== undefined) tx.deleteRange(SESSION_CHECKS, `${id} `, `${id}!`);
   const delayMs = Math.min(millisecondsOf(lockDelayNs), LOCK_DELAY_MS_MAX);
   const keys = tx.leaseKeys(lease.handle).map(({ keyspace, key }) => heldKeyAt(keyspace, key));
   vacate(tx, keys, deletesKeys);

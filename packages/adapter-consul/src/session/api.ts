@@ -13,8 +13,9 @@ import {
   RequestError,
 } from '../wire/errors.ts';
 import { getDatacenters, getLeader, getPeers, getSelf } from './cluster.ts';
-import { type Context, tenantFor } from './context.ts';
+import { type Context, needsLevel, tenantFor } from './context.ts';
 import { deleteKv, getKv, putKv } from './kv.ts';
+import { SERVICE_ROUTES } from './services/routes.ts';
 import {
   createSession,
   destroySession,
@@ -54,19 +55,20 @@ export const ROUTES: readonly Route[] = [
   { path: '/v1/status/peers', methods: { GET: getPeers }, isStatus: true },
   { path: '/v1/agent/self', methods: { GET: getSelf }, isStatus: true },
   { path: '/v1/catalog/datacenters', methods: { GET: getDatacenters }, isStatus: true },
+  ...SERVICE_ROUTES,
 ];
 
 /** The rest of Consul's API, by the first word of its path. */
 const NOT_SERVED = new Map([
   ['acl', 'Managing ACLs'],
-  ['agent', 'Managing an agent, its services and its checks'],
-  ['catalog', 'Service discovery'],
+  ['agent', 'Managing an agent'],
+  ['catalog', 'The catalog of nodes'],
   ['config', 'Connect'],
   ['connect', 'Connect'],
   ['coordinate', 'Reading network coordinates'],
   ['discovery-chain', 'Connect'],
   ['event', 'Sending user events'],
-  ['health', 'Health checking'],
+  ['health', 'The health of nodes and proxies'],
   ['internal', "Consul's web interface"],
   ['operator', 'Operating the cluster through this port (see `lockstep member`)'],
   ['query', 'Service discovery'],
@@ -143,6 +145,10 @@ export class ConsulApi {
         if (!(error instanceof RequestError)) throw error;
         call.reply(error.reply);
       }
+    } else if (featureLevel >= CONSUL_LEVEL) {
+      call.reply(
+        textReply(501, `This endpoint is not supported yet: ${needsLevel(this.#context, since)}`),
+      );
     } else if (waits > 0) {
       ports.clock.setTimer(LEVEL_WAIT_MS, () => {
         if (call.isAbandoned) return;

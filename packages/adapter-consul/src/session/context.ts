@@ -1,3 +1,4 @@
+import { LockstepError } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import type { BlockingQueries, Ports } from '../local/blocking-queries.ts';
@@ -21,3 +22,8 @@ export function nodeName({ replica }: Context): string {
 /** The tenant's present rights. Undefined if the call is no tenant's. */
 export const tenantFor = ({ replica }: Context, { principal }: Call): Tenant | undefined =>
   principal === undefined ? undefined : tenantOf(replica.state, principal);
+
+export function needsLevel({ replica }: Context, level: number): string {
+  const { message, hint } = new LockstepError('FEATURE_LEVEL', level, replica.state.featureLevel);
+  return `${message}; ${hint}`;
+}

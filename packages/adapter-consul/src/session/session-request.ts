@@ -1,7 +1,7 @@
 import type { NewSession } from '../procedures/sessions.ts';
 import { millisecondsOf, parseDuration } from '../wire/duration.ts';
 import { RequestError } from '../wire/errors.ts';
-import { bytesOf, JsonFields, parseJson } from '../wire/json.ts';
+import { bytesOf, JsonFields, parseJson, withoutMarkup } from '../wire/json.ts';
 
 const SECOND = 1_000_000_000n;
 const TTL_NS_MAX = 86_400n * SECOND;
@@ -9,13 +9,17 @@ const LOCK_DELAY_NS_DEFAULT = 15n * SECOND;
 /** A lock-delay below this is in seconds, and any other in nanoseconds. */
 const SECONDS_BELOW = 1000n;
 
-/** The only check. It always passes: there is no agent on the client's machine. */
+const CHECKS_MAX = 32;
+
+/** This check always passes: there is no agent on the client's machine. */
 export const HEALTH_CHECK = 'serfHealth';
 
 export interface SessionRules {
   /** The first is the default. */
   readonly nodes: readonly string[];
   readonly ttlMinMs: number;
+  /** Why the cluster has no checks yet. Undefined if it has. */
+  readonly noChecks?: string | undefined;
 }
 
 /** The body of `session/create`. Throws RequestError. */
@@ -29,29 +33,36 @@ export function parseNewSession(body: Uint8Array, rules: SessionRules): Omit<New
 }
 
 function newSession(fields: JsonFields, rules: SessionRules): Omit<NewSession, 'id'> {
-  const { nodes, ttlMinMs } = rules;
+  const { nodes, ttlMinMs, noChecks } = rules;
   const name = fields.text('Name') ?? '';
   const node = fields.text('Node') ?? nodes[0]!;
   const ttl = fields.text('TTL') ?? '';
   const behavior = fields.text('Behavior') || 'release';
   const lockDelayNs = lockDelayOf(fields);
-  const checks = checksOf(fields);
+  const { shown, ids } = checksOf(fields);
   if (behavior !== 'release' && behavior !== 'delete') {
     throw new RequestError(500, `Invalid Behavior setting '${behavior}'`);
   }
   const ttlMs = ttlMsOf(ttl, ttlMinMs);
   if (!nodes.includes(node)) throw new RequestError(500, 'Missing node registration');
-  const unknown = checks.find((check) => check !== HEALTH_CHECK);
-  if (unknown !== undefined) throw new RequestError(500, `Missing check '${unknown}' registration`);
+  const checks = ids.filter((check) => check !== HEALTH_CHECK);
+  if (noChecks !== undefined && checks.length > 0) {
+    throw new RequestError(500, `Missing check '${checks[0]}' registration: ${noChecks}`);
+  }
+  if (ids.length > CHECKS_MAX)
+    throw new RequestError(400, `A session has at most ${CHECKS_MAX} checks.`);
+  const hasHealthCheck = ids.includes(HEALTH_CHECK);
+  const isPlain = noChecks !== undefined || shown === plainCheckLists(hasHealthCheck);
   const session = {
     name: bytesOf(name),
     node: bytesOf(node),
     ttl: bytesOf(ttl),
     lockDelayNs,
     deletesKeys: behavior === 'delete',
-    hasHealthCheck: checks.length > 0,
+    hasHealthCheck,
+    ...(!isPlain && { checkLists: bytesOf(shown) }),
   };
-  return { ttlMs, session };
+  return { ttlMs, session, checks: checks.map(bytesOf) };
 }
 
 function ttlMsOf(text: string, minMs: number): number {
@@ -73,12 +84,25 @@ function lockDelayOf(fields: JsonFields): bigint {
   return delay > 0n && delay < SECONDS_BELOW ? delay * SECOND : delay;
 }
 
-function checksOf(fields: JsonFields): string[] {
-  const [older, ofNode] = [fields.list('Checks'), fields.list('NodeChecks')];
-  const ofServices = (fields.list('ServiceChecks') ?? []).map(
-    (check) => new JsonFields(check, 'a service check').text('ID') ?? '',
-  );
-  const checks = [...(older ?? []), ...(ofNode ?? (older ? [] : [HEALTH_CHECK])), ...ofServices];
-  if (checks.every((check) => typeof check === 'string')) return checks;
-  throw new SyntaxError('a check must be a string');
+/** The three lists as Consul shows them, and the ids in them. */
+function checksOf(fields: JsonFields): { shown: string; ids: string[] } {
+  const texts = (name: string): readonly string[] | undefined => {
+    const list = fields.list(name) ?? (fields.isNull(name) ? [] : undefined);
+    if (list === undefined || list.every((check) => typeof check === 'string')) return list;
+    throw new SyntaxError('a check must be a string');
+  };
+  const older = texts('Checks');
+  const NodeChecks = texts('NodeChecks') ?? (older?.length === 0 ? [] : [HEALTH_CHECK]);
+  const Checks = older?.some((check) => check !== HEALTH_CHECK) ? older : undefined;
+  const ServiceChecks =
+    fields.list('ServiceChecks')?.map((check) => {
+      return { ID: new JsonFields(check, 'a service check').text('ID') ?? '', Namespace: '' };
+    }) ?? null;
+  const ids = [...(older ?? []), ...NodeChecks, ...(ServiceChecks ?? []).map(({ ID }) => ID)];
+  const json = withoutMarkup(JSON.stringify({ NodeChecks, ServiceChecks, Checks }));
+  return { shown: json.slice(1, -1), ids };
 }
+
+/** The lists of a session that has none stored. */
+export const plainCheckLists = (hasHealthCheck: boolean): string =>
+  `"NodeChecks":[${hasHealthCheck ? `"${HEALTH_CHECK}"` : ''}],"ServiceChecks":null`;

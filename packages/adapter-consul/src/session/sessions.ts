@@ -6,16 +6,18 @@ import {
   type CreateResult,
   encodeCreateSession,
   encodeDestroySession,
+  type UnfitCheck,
 } from '../procedures/sessions.ts';
 import type { Indexes } from '../state/indexes.ts';
 import { leaseOfSession, SESSIONS, type Session } from '../state/keyspaces.ts';
+import { SERVICES_LEVEL } from '../state/services/records.ts';
 import { visibleSession } from '../state/tenant-view.ts';
 import { type Call, jsonReply, listReply, type Reply, TRUE, textReply } from '../wire/call.ts';
 import { failureReply, NO_SPACE, RequestError } from '../wire/errors.ts';
 import { jsonArray, jsonString, textOf } from '../wire/json.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
-import { type Context, nodeName, tenantFor } from './context.ts';
-import { HEALTH_CHECK, parseNewSession } from './session-request.ts';
+import { type Context, needsLevel, nodeName, tenantFor } from './context.ts';
+import { parseNewSession, plainCheckLists } from './session-request.ts';
 import { submit } from './submit.ts';
 
 /** A session with no more keys is cheap to destroy. */
@@ -29,12 +31,12 @@ type Listed = readonly [id: ByteString, record: LiveRecord<Session>];
 
 function sessionJson([id, { value: session, createRevision }]: Listed): string {
   const behavior = session.deletesKeys ? 'delete' : 'release';
-  const checks = session.hasHealthCheck ? `["${HEALTH_CHECK}"]` : '[]';
+  const checks = textOf(session.checkLists ?? plainCheckLists(session.hasHealthCheck));
   return (
     `{"ID":${jsonString(id)},"Name":${jsonString(session.name)},` +
     `"Node":${jsonString(session.node)},"LockDelay":${session.lockDelayNs},` +
     `"Behavior":"${behavior}","TTL":${jsonString(session.ttl)},` +
-    `"NodeChecks":${checks},"ServiceChecks":null,` +
+    `${checks},` +
     `"CreateIndex":${createRevision},"ModifyIndex":${createRevision}}`
   );
 }
@@ -65,22 +67,39 @@ function required(text: ByteString, what: string): void {
   if (text === '') throw new RequestError(400, `Missing ${what}`);
 }
 
+function unfitReply({ check, fault }: UnfitCheck): Reply {
+  const name = `'${textOf(check)}'`;
+  const isMissing = fault === 'missing';
+  return textReply(
+    500,
+    isMissing ? `Missing check ${name} registration` : `Check ${name} is in critical state`,
+  );
+}
+
 export function createSession(context: Context, call: Call): void {
   const { replica, ports } = context;
   const nodes = [nodeName(context), ...replica.state.members().map(({ name }) => name)];
   const id = newId(ports.random);
-  const rules = { nodes, ttlMinMs: context.sessionTtlMinMs };
+  const hasChecks = replica.state.featureLevel >= SERVICES_LEVEL;
+  const noChecks = hasChecks ? undefined : needsLevel(context, SERVICES_LEVEL);
+  const rules = { nodes, ttlMinMs: context.sessionTtlMinMs, noChecks };
   const asked = { id, ...parseNewSession(call.body, rules) };
-  const { name, ttl } = asked.session;
-  if (tenantFor(context, call) && Math.max(name.length, ttl.length) > TENANT_TEXT_BYTES_MAX) {
+  const { name, ttl, checkLists = '' } = asked.session;
+  const longest = Math.max(name.length, ttl.length, checkLists.length);
+  if (tenantFor(context, call) && longest > TENANT_TEXT_BYTES_MAX) {
     const limit = `${TENANT_TEXT_BYTES_MAX} bytes`;
-    throw new RequestError(400, `The Name and TTL of a tenant's session have at most ${limit}.`);
+    throw new RequestError(
+      400,
+      `The Name, TTL and checks of a tenant's session have at most ${limit}.`,
+    );
   }
   submit<CreateResult>(context, call, {
     kind: 'consul.create-session',
     encode: (principal) => encodeCreateSession(asked, principal),
     applied(result) {
-      if (result === 'id-taken') call.reply(textReply(500, 'The new session id is taken. Retry.'));
+      if (typeof result === 'object') call.reply(unfitReply(result));
+      else if (result === 'id-taken')
+        call.reply(textReply(500, 'The new session id is taken. Retry.'));
       else if (result === 'no-space') call.reply(NO_SPACE);
       // No client knows this session, and without a TTL it would stay for ever.
       else if (call.isAbandoned) context.queries.flowOf(call).submit(encodeDestroySession(id));

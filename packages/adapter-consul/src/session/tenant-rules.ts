@@ -1,7 +1,9 @@
 // What a tenant may ask of each endpoint. An endpoint without a rule is closed to tenants.
 import type { ByteString } from '@lockstep/model';
 import { gateOf, type Tenant, type Use } from '@lockstep/tenants';
+import type { Registration } from '../procedures/services.ts';
 import { isWrite, type Operation } from '../state/operation.ts';
+import { storedName } from '../state/services/records.ts';
 import { CONSUL_NAMES } from '../state/tenant-names.ts';
 import type { Call } from '../wire/call.ts';
 import { RequestError } from '../wire/errors.ts';
@@ -16,6 +18,20 @@ const NO_DATA: Rule = () => {};
 const OWN_SESSIONS: Rule = () => {};
 /** The endpoint calls `checkOperations` once it has parsed the body. */
 const EACH_OPERATION: Rule = () => {};
+
+/** The endpoint calls `checkRegistration` once it has parsed the body. */
+const EACH_NAME: Rule = () => {};
+/** The list leaves out the services and checks that the tenant may not read. */
+const OWN_SERVICES: Rule = () => {};
+const readsName: Rule = (context, tenant, _, name) =>
+  checkKey(context, tenant, 'read', storedName(name));
+const writesService: Rule = (context, tenant, _, id) => checkKey(context, tenant, 'write', id);
+const writesCheck: Rule = (context, tenant, _, id) =>
+  checkKey(context, tenant, 'write', stemOf(id));
+
+/** A check whose id is derived from a service's id belongs to the owner of that id. */
+const stemOf = (check: ByteString): ByteString =>
+  check.replace(/^(service|_service_maintenance):/, '');
 
 export const TENANT_RULES: Readonly<Record<string, Rule>> = {
   'GET /v1/kv/'(context, tenant, { query }, key) {
@@ -35,6 +51,23 @@ export const TENANT_RULES: Readonly<Record<string, Rule>> = {
   'GET /v1/status/peers': NO_DATA,
   'GET /v1/agent/self': NO_DATA,
   'GET /v1/catalog/datacenters': NO_DATA,
+  'PUT /v1/agent/service/register': EACH_NAME,
+  'PUT /v1/agent/service/deregister/': writesService,
+  'PUT /v1/agent/service/maintenance/': writesService,
+  'PUT /v1/agent/check/register': EACH_NAME,
+  'PUT /v1/agent/check/deregister/': writesCheck,
+  'PUT /v1/agent/check/pass/': writesCheck,
+  'PUT /v1/agent/check/warn/': writesCheck,
+  'PUT /v1/agent/check/fail/': writesCheck,
+  'PUT /v1/agent/check/update/': writesCheck,
+  'GET /v1/agent/service/': OWN_SERVICES,
+  'GET /v1/agent/services': OWN_SERVICES,
+  'GET /v1/agent/checks': OWN_SERVICES,
+  'GET /v1/catalog/services': OWN_SERVICES,
+  'GET /v1/catalog/service/': readsName,
+  'GET /v1/health/service/': readsName,
+  'GET /v1/health/checks/': readsName,
+  'GET /v1/health/state/': OWN_SERVICES,
 };
 
 /** Tenants own prefixes, so the right to a key is also the right to all keys that begin with it. */
@@ -53,4 +86,11 @@ export function checkOperations(
   for (const { verb, key } of operations) {
     if (verb !== 'get-tree') checkKey(context, tenant, isWrite(verb) ? 'write' : 'read', key);
   }
+}
+
+/** Ids are cluster-wide. A tenant must own them too, or it could take or probe others'. */
+export function checkRegistration(context: Context, tenant: Tenant, asked: Registration): void {
+  const names = asked.service ? [storedName(asked.service.name), asked.service.id] : [];
+  for (const { id, serviceId } of asked.checks) names.push(serviceId || id, stemOf(id));
+  for (const name of names) checkKey(context, tenant, 'write', name);
 }

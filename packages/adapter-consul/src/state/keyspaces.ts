@@ -89,10 +89,13 @@ export interface Session {
   readonly lockDelayNs: bigint;
   readonly deletesKeys: boolean;
   readonly hasHealthCheck: boolean;
+  /** From level 4: its lists of checks as JSON fields, unless `hasHealthCheck` says it all. */
+  readonly checkLists?: ByteString;
 }
 
 const DELETES_KEYS = 1;
 const HAS_HEALTH_CHECK = 2;
+const HAS_CHECK_LISTS = 4;
 
 /** By id. A session's lease has the record's create revision as its id, and the key as payload. */
 export const SESSIONS: KeyspaceDefinition<Session> = {
@@ -102,12 +105,14 @@ export const SESSIONS: KeyspaceDefinition<Session> = {
   // A session is written only with its lease, which has an owner.
   tenants: 'shared',
   codec: {
-    encode(writer, { name, node, ttl, lockDelayNs, deletesKeys, hasHealthCheck }) {
-      writer.u8((deletesKeys ? DELETES_KEYS : 0) | (hasHealthCheck ? HAS_HEALTH_CHECK : 0));
+    encode(writer, { name, node, ttl, lockDelayNs, deletesKeys, hasHealthCheck, checkLists }) {
+      const bits = (deletesKeys ? DELETES_KEYS : 0) | (hasHealthCheck ? HAS_HEALTH_CHECK : 0);
+      writer.u8(checkLists === undefined ? bits : bits | HAS_CHECK_LISTS);
       writer.byteString(name).byteString(node).byteString(ttl).i64(lockDelayNs);
+      if (checkLists !== undefined) writer.byteString(checkLists);
     },
     decode(reader) {
-      const bits = readBits(reader, DELETES_KEYS | HAS_HEALTH_CHECK);
+      const bits = readBits(reader, DELETES_KEYS | HAS_HEALTH_CHECK | HAS_CHECK_LISTS);
       return {
         name: reader.byteString(),
         node: reader.byteString(),
@@ -115,9 +120,11 @@ export const SESSIONS: KeyspaceDefinition<Session> = {
         lockDelayNs: reader.i64(),
         deletesKeys: (bits & DELETES_KEYS) !== 0,
         hasHealthCheck: (bits & HAS_HEALTH_CHECK) !== 0,
+        ...((bits & HAS_CHECK_LISTS) !== 0 && { checkLists: reader.byteString() }),
       };
     },
-    sizeBytes: ({ name, node, ttl }) => 128 + name.length + node.length + ttl.length,
+    sizeBytes: ({ name, node, ttl, checkLists = '' }) =>
+      128 + name.length + node.length + ttl.length + checkLists.length,
   },
 };
 

@@ -58,6 +58,7 @@ export function tooLarge(bytes: number, isTransaction: boolean): Reply {
 }
 
 export function notServed(what: string): Reply {
-  const served = "Lockstep serves Consul's keys, sessions and transactions only.";
+  const served =
+    "Lockstep serves Consul's keys, sessions, transactions, and services with TTL checks only.";
   return textReply(501, `${what} is not supported. ${served}`);
 }

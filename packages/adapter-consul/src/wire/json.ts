@@ -24,6 +24,7 @@ export function parseJson(bytes: Uint8Array): unknown {
 /** An object as Go reads it: names match in any case, and null is absent. Throws SyntaxError. */
 export class JsonFields {
   readonly #fields = new Map<string, unknown>();
+  readonly #nulls: string[] = [];
 
   constructor(value: unknown, what: string) {
     if (typeof value !== 'object' || Array.isArray(value)) {
@@ -31,11 +32,17 @@ export class JsonFields {
     }
     for (const [name, field] of Object.entries(value ?? {})) {
       if (field !== null) this.#fields.set(name.toLowerCase(), field);
+      else this.#nulls.push(name.toLowerCase());
     }
   }
 
   get(name: string): unknown {
     return this.#fields.get(name.toLowerCase());
+  }
+
+  /** In Go, null empties a list that has a default. */
+  isNull(name: string): boolean {
+    return this.#nulls.includes(name.toLowerCase());
   }
 
   /** Refuses fields that are not in `names`, which must be lower case. */
