@@ -198,6 +198,29 @@ test('time held back does not count against the handshake', () => {
   expect(client.readAnswer().timeoutMs).toBeGreaterThan(0);
 });
 
+test('a session whose first reply is held back does not expire', () => {
+  const client = world.dial();
+  let dispatch: (() => void) | undefined;
+  // As the session opens, other clients use up an iteration, and the next one does not come.
+  const occupyLoop = () => {
+    const now = world.time.monotonicMs.bind(world.time);
+    let spentMs = 0;
+    world.time.monotonicMs = () => now() + spentMs;
+    vi.spyOn(world.time, 'post').mockImplementationOnce((given) => void (dispatch = given));
+    const other = { protocol: 'other', host: '127.0.0.2', describe: () => ({}), close() {} };
+    const busy = world.replica.clients.connect(other);
+    times(3, () => busy.newFlow().run(() => void (spentMs += 5)));
+  };
+  const transaction = vi.fn().mockImplementationOnce(() => world.time.post(occupyLoop));
+  world.replica.subscribe({ transaction, skipped() {}, changed() {} });
+  client.bytes(connectFrame({ timeoutMs: 4000 }));
+  times(10, () => world.time.advance(2000));
+  expect([client.writes, client.closed]).toEqual([0, undefined]);
+  dispatch!();
+  world.settle();
+  expect(client.readAnswer().timeoutMs).toBe(4000);
+});
+
 test('a close request that is held back still ends the session when its client leaves', () => {
   careless.create('/lock', '', 1);
   occupyLog();

@@ -34,6 +34,11 @@ export class Output implements Consumer {
     return this.#encodedBytes >= LIMITS.connectionBytesUnsentMax;
   }
 
+  /** Replies wait for the scheduler. */
+  get isHeld(): boolean {
+    return this.#flow.isHeld && this.frames.length > 0;
+  }
+
   get #encodedBytes(): number {
     return this.frames.length + this.#session.wire.unsentBytes();
   }
@@ -67,6 +72,7 @@ export class Output implements Consumer {
   /** For the server. */
   send(): void {
     this.#flow.run(this.#step);
+    if (this.#session.isHeld) this.#session.server.renewals.follow(this.#session);
   }
 
   readonly #step = (): boolean => {

@@ -149,9 +149,9 @@ export class Session implements Watcher, AclAuthor {
     return this.#command.epoch;
   }
 
-  /** Its requests wait for the scheduler, and not for the client. */
+  /** Its requests or replies wait for the scheduler, and not for the client. */
   get isHeld(): boolean {
-    return this.flow.isHeld && this.#isRenewed && !this.output.isBehind;
+    return (this.flow.isHeld || this.output.isHeld) && this.#isRenewed && !this.output.isBehind;
   }
 
   get #isRenewed(): boolean {
