@@ -43,8 +43,13 @@ function openMember(isFair = true) {
     });
     const flow = client.newFlow();
     const answers: string[] = [];
+    const send = (task) => {
+      client.bytesIn++;
+      flow.run(task);
+    };
     const write = (kind, ms, done = () => {}, bytes = 0) =>
-      flow.write(kind, bytes, () => {
+      send(() => {
+        if (!flow.maySubmit(kind, bytes)) return true;
         const writer = writeCommandHead(new BinaryWriter(16), burn.id, burn.version);
         flow.submit(writer.varint(Math.round(ms * 1000)).take(), {
           applied: () => {
@@ -55,7 +60,7 @@ function openMember(isFair = true) {
         });
       });
     const read = (ms, done = () => {}) =>
-      flow.run(() => {
+      send(() => {
         work(ms);
         answers.push('read');
         time.post(done);
@@ -71,26 +76,24 @@ function openMember(isFair = true) {
     }
   };
 
-  /** The longest wait of 50 requests, in the member's working time. */
-  function worstOf(request) {
-    let worstMs = 0;
-    for (let i = 0; i < 50; i++) {
-      const startMs = nowMs;
-      let isDone = false;
-      request(() => {
-        isDone = true;
-        worstMs = Math.max(worstMs, nowMs - startMs);
-      });
-      for (let steps = 0; !isDone; steps++) {
-        if (steps > 1e6) throw new Error('no answer');
-        time.step();
-      }
+  /** How long a request waits, in the member's working time. */
+  function timeOf(request) {
+    const startMs = nowMs;
+    let ms: number | undefined;
+    request(() => {
+      ms = nowMs - startMs;
+    });
+    for (let steps = 0; ms === undefined; steps++) {
+      if (steps > 1e6) throw new Error('no answer');
       time.step();
     }
-    return worstMs;
+    time.step();
+    return ms;
   }
 
-  return { time, replica, connect, runFor, worstOf, work };
+  const worstOf = (request) => Math.max(...times(50, () => timeOf(request)));
+
+  return { time, replica, connect, runFor, timeOf, worstOf, work };
 }
 
 const forever = (request) => request(() => forever(request));
@@ -187,6 +190,49 @@ describe('the scheduler', () => {
     NOISES['every script is new, and has a new connection'](member);
     let kinds = 0;
     expect(member.worstOf((done) => quiet.write(`kind ${kinds++}`, 0.05, done))).toBeLessThan(250);
+  });
+
+  it('serves a holder that renews now and then, while crowds of every weight wait', () => {
+    const member = openMember();
+    const holder = member.connect();
+    // Code that runs for the first time is slow, so the holder has no record of light work.
+    times(3, () => holder.read(2));
+    holder.write('lock', 2);
+    member.time.settle();
+    for (const noise of Object.values(NOISES)) noise(member);
+    const waits = times(5, () => {
+      member.runFor(1500);
+      // As redis-py renews: an unknown script, its source, and the script again.
+      return member.timeOf((done) =>
+        holder.write('renew', 2, () =>
+          holder.write('load', 2, () => holder.write('renew', 2, done)),
+        ),
+      );
+    });
+    expect(Math.max(...waits)).toBeLessThan(750);
+  });
+
+  it('serves that holder before a crowd of costly clients that have rested too', () => {
+    const member = openMember();
+    const [holder, ...crowd] = times(600, () => member.connect());
+    for (const { write } of [holder, ...crowd]) write('lock', 1.5);
+    for (const { write } of crowd) write('report', 3.5);
+    member.time.settle();
+    member.work(1000);
+    for (const { write } of crowd) forever((done) => write('report', 3.5, done));
+    member.runFor(50);
+    expect(member.timeOf((done) => holder.write('lock', 1.5, done))).toBeLessThan(250);
+  });
+
+  it('serves that holder before the events of watchers that have rested too', () => {
+    const member = openMember();
+    const [holder, ...watchers] = times(2000, () => member.connect());
+    holder.read(0.9);
+    for (const { read } of watchers) read(0.5);
+    member.time.settle();
+    member.work(1000);
+    for (const { flow } of watchers) flow.run(() => void member.work(0.5));
+    expect(member.timeOf((done) => holder.read(0.9, done))).toBeLessThan(250);
   });
 
   it('answers all requests of a held client, in order', () => {

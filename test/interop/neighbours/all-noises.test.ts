@@ -12,6 +12,7 @@ import { CONSUL, ConsulCluster, clientEnvironment, testsWithFile } from '../cons
 import { ETCDCTL_NEWEST } from '../etcd-targets.ts';
 
 const NOISE_MS = 60_000;
+const EXTRA_MS = 60_000;
 const HOLDER = fileURLToPath(new URL('./holder.py', import.meta.url));
 const python = (library: string): string => join(TOOLS, library, 'bin', 'python');
 const isInstalled = [CONSUL, python('kazoo'), python('redis-py'), ETCDCTL_NEWEST ?? ''].every(
@@ -57,11 +58,18 @@ it.runIf(isLong && isInstalled)(
 
     for (const client of careless.values()) client.start();
     await sleep(NOISE_MS);
-    // Thousands of costly requests are still outstanding. bench:neighbours shows that they finish.
-    const errors = [...careless].flatMap(([id, { firstError }]) =>
-      firstError ? [id, firstError] : [],
-    );
-    const unserved = [...careless].filter(([, { answered }]) => answered === 0).map(([id]) => id);
+    // A round of all connections can outlast the minute. Each noise goes on until it has had a turn.
+    const errors: string[] = [];
+    for (let ms = 0; careless.size > 0 && ms < EXTRA_MS; ms += 1000) {
+      for (const [id, one] of careless) {
+        if (one.firstError !== undefined) errors.push(`${id}: ${one.firstError}`);
+        else if (one.answered === 0) continue;
+        one.close();
+        careless.delete(id);
+      }
+      await sleep(1000);
+    }
+    const unserved = [...careless.keys()];
     for (const client of careless.values()) client.close();
 
     for (const holder of [etcdHolder, ...others]) {

@@ -1,15 +1,17 @@
 import type { Clock, Scheduler } from '@lockstep/model';
 import { Costs } from './costs.ts';
-import { GroupShare, Lane, Resource } from './resource.ts';
+import { GroupShare, Lane, type LaneLimits, type QueueName, Resource } from './resource.ts';
 
 /** Limits on the clients' work in one iteration of the event loop. */
-const LOOP_LIGHT_MS = 10;
-const LOOP_NEW_MS = 2;
-const LOOP_SHARED_MS = 4;
+const LOOP_MS: LaneLimits = { light: 10, new: 2, rested: 10, shared: 4 };
 /** Limits on the expected cost of the commands that were submitted and are not yet applied. */
-const LOG_LIGHT_MS = 10;
-const LOG_NEW_MS = 1;
-const LOG_SHARED_MS = 15;
+const LOG_MS: LaneLimits = { light: 10, new: 1, rested: 4, shared: 15 };
+const UNLIMITED: LaneLimits = {
+  light: Infinity,
+  new: Infinity,
+  rested: Infinity,
+  shared: Infinity,
+};
 /** The shared limit while another member applies more slowly than this one. */
 const LOG_SLOWED_MS = 2;
 const KINDS_MAX = 1024;
@@ -21,8 +23,8 @@ export interface SchedulerPorts {
 
 /** A flow, as the queues see it. */
 export interface Waiting {
-  /** It has the shared lane of the resource that it waited for. */
-  resume(): void;
+  /** It has the lane that it waited for. */
+  resume(turn: QueueName): void;
 }
 
 /** The flows of one tenant, or of one address. */
@@ -51,16 +53,15 @@ export class Dispatcher {
   #slowedUntilMs = 0;
 
   constructor({ clock, scheduler }: SchedulerPorts, isFair: boolean) {
-    const limit = (ms: number): number => (isFair ? ms : Number.POSITIVE_INFINITY);
-    this.loop = new Resource(limit(LOOP_LIGHT_MS), limit(LOOP_NEW_MS), limit(LOOP_SHARED_MS));
-    this.log = new Resource(limit(LOG_LIGHT_MS), limit(LOG_NEW_MS), limit(LOG_SHARED_MS));
+    this.loop = new Resource(isFair ? LOOP_MS : UNLIMITED);
+    this.log = new Resource(isFair ? LOG_MS : UNLIMITED);
     this.clock = clock;
     this.isFair = isFair;
     this.#scheduler = scheduler;
   }
 
   newGroup(): Group {
-    return { loop: new GroupShare(this.loop.queue), log: new GroupShare(this.log.queue) };
+    return { loop: new GroupShare(this.loop), log: new GroupShare(this.log) };
   }
 
   /** Admits fewer heavy commands for a while. */
@@ -83,16 +84,24 @@ export class Dispatcher {
     this.iteration++;
     loop.light.usedMs = 0;
     loop.new.usedMs = 0;
+    loop.rested.usedMs = 0;
     loop.shared.usedMs = 0;
     if (this.#slowedUntilMs !== 0 && this.clock.monotonicMs() >= this.#slowedUntilMs) {
       this.#slowedUntilMs = 0;
-      log.shared.limitMs = LOG_SHARED_MS;
+      log.shared.limitMs = LOG_MS.shared;
     }
+    this.#serve('rested');
+    this.#serve('shared');
+    if (log.isDue || loop.hasWaiting) this.wake();
+  };
+
+  #serve(turn: QueueName): void {
+    const loop = this.loop[turn];
+    const log = this.log[turn];
     // Each queue is served at least once, even if the other one uses up the slice.
     do {
-      if (log.isDue) log.queue.take().resume();
-      if (loop.queue.hasWaiting) loop.queue.take().resume();
-    } while (loop.shared.hasRoom && (log.isDue || loop.queue.hasWaiting));
-    if (log.isDue || loop.queue.hasWaiting) this.wake();
-  };
+      if (log.isDue) log.queue.take().resume(turn);
+      if (loop.queue.hasWaiting) loop.queue.take().resume(turn);
+    } while (loop.hasRoom && (log.isDue || loop.queue.hasWaiting));
+  }
 }

@@ -3,7 +3,7 @@ import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Client, ClientHost } from './client.ts';
 import { type Cost, Costs, costOfBytes, QUANTUM_MS, Trust } from './costs.ts';
 import type { Dispatcher, Waiting } from './dispatcher.ts';
-import type { Lane, Weight } from './resource.ts';
+import type { Claim, Lane, QueueName } from './resource.ts';
 import { Share } from './share.ts';
 import type { CommandWaiter } from './submitter.ts';
 
@@ -18,6 +18,11 @@ const STRIKES_MAX = 32;
 const NEW_RUNS = 8;
 const NEW_SAMPLES = 2;
 const KINDS_MAX = 16;
+/** A flow that was served and then idle for this long, as a holder is between renewals, is rested. */
+const REST_MS = 250;
+/** It stays so for this many runs, and for commands that are expected to cost at most this. */
+const RESTED_RUNS = 6;
+const RESTED_COMMAND_MS = 4;
 
 /** One step of a client's work. It returns true to be called again. It must not throw. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a task of one step returns nothing
@@ -44,17 +49,22 @@ export class Flow implements Waiting {
   #runs = 0;
   #iteration = -1;
   #iterationMs = 0;
+  /** When it last ran, waited or had a command applied. */
   #nowMs = 0;
+  /** What the client had sent by then. */
+  #bytesIn = 0;
+  #restedRuns = 0;
+  #lastRunMs = 0;
   /** Expected cost of the commands that were submitted and are not yet applied. */
   #inFlightMs = 0;
   #inFlight = 0;
   /** What it may still submit, after it has waited for room in the log. */
   #grantedMs = 0;
+  #turn: QueueName = 'shared';
   /** What `maySubmit` decided for the next command. */
   #lane: Lane | undefined;
   #cost: Cost | undefined;
-  #refused: Weight | undefined;
-  #isExcused = false;
+  #refused: Claim | undefined;
   /** Its last command was cheap to apply. */
   #wasLight = false;
 
@@ -101,19 +111,24 @@ export class Flow implements Waiting {
     this.#costs ??= new Costs(KINDS_MAX, costs);
     const cost = this.#costs.of(kind);
     const certainMs = this.#inFlightMs + costOfBytes(bytes);
-    const isLight = certainMs + cost.typicalMs < QUANTUM_MS;
-    const weight = !isLight ? 'heavy' : cost.samples < NEW_SAMPLES ? 'new' : 'light';
-    const isGranted = this.#grantedMs > 0 && log.shared.hasRoom;
-    let lane = isGranted ? log.shared : log.laneFor(this.client.group.log, weight);
+    const ms = certainMs + cost.typicalMs;
+    const weight = ms >= QUANTUM_MS ? 'heavy' : cost.samples < NEW_SAMPLES ? 'new' : 'light';
+    const isRested = this.#restedRuns > 0 && this.#inFlight === 0 && ms <= RESTED_COMMAND_MS;
+    const granted = this.#turn === 'shared' || isRested ? log[this.#turn] : undefined;
+    const isGranted = this.#grantedMs > 0 && granted?.hasRoom === true;
+    let lane: Lane | undefined = isGranted ? granted : log.laneFor(this.client.group.log, weight);
+    if (isRested && log.rested.isFree) lane ??= log.rested;
     // Without a leader nothing leaves the log's window, and each client must still get its error.
     if (isLeaderless && this.#inFlight === 0) lane = unlimited;
     this.#lane = lane;
     this.#cost = cost;
-    this.#refused = lane === undefined ? weight : undefined;
+    this.#refused = undefined;
+    if (lane !== undefined) return true;
     // A lock holder's first renewal may be a script that this member has never run.
     const isTrusted = this.#logTrust.isEarned || (cost.samples === 0 && this.#wasLight);
-    this.#isExcused = isTrusted && certainMs < QUANTUM_MS;
-    return lane !== undefined;
+    const isExcused = isTrusted && certainMs < QUANTUM_MS;
+    this.#refused = { weight, isExcused, restedMs: isRested ? ms : undefined };
+    return false;
   }
 
   /** `Replica.submit`, charged to this flow. It never waits, so ask `maySubmit` first. */
@@ -122,7 +137,7 @@ export class Flow implements Waiting {
     const lane = this.#lane ?? log.shared;
     const bytesMs = costOfBytes(command.length);
     const expectedMs = (this.#cost?.expectedMs ?? 0) + bytesMs;
-    const share = lane === log.shared ? this.#logShare : this.client.group.log.light;
+    const share = log.payer(lane, this.#logShare, this.client.group.log);
     const submitted = new Submitted(this, waiter, lane, share, this.#cost, expectedMs, bytesMs);
     this.#lane = undefined;
     this.#cost = undefined;
@@ -152,10 +167,12 @@ export class Flow implements Waiting {
   }
 
   /** For the dispatcher. */
-  resume(): void {
-    this.client.released(this.#dispatcher.clock.monotonicMs());
+  resume(turn: QueueName): void {
+    this.#nowMs = this.#dispatcher.clock.monotonicMs();
+    this.client.released(this.#nowMs);
+    this.#turn = turn;
     if (this.#state === 'waits-for-log') this.#grantedMs = QUANTUM_MS;
-    this.#runFor(this.#dispatcher.loop.shared);
+    this.#runFor(this.#dispatcher.loop[turn]);
     this.#proceed();
   }
 
@@ -165,6 +182,7 @@ export class Flow implements Waiting {
     const dispatcher = this.#dispatcher;
     lane.usedMs -= expectedMs;
     this.#inFlightMs = --this.#inFlight === 0 ? 0 : this.#inFlightMs - expectedMs;
+    if (this.#inFlight === 0) this.#nowMs = dispatcher.clock.monotonicMs();
     dispatcher.isLeaderless = error?.code === 'NO_LEADER' || error?.code === 'UNKNOWN_OUTCOME';
     if (dispatcher.log.isDue) dispatcher.wake();
     if (error !== undefined) return;
@@ -179,31 +197,44 @@ export class Flow implements Waiting {
   #proceed(): void {
     const { loop, clock, iteration } = this.#dispatcher;
     while (this.#state === 'idle' && this.backlog > 0) {
+      const nowMs = clock.monotonicMs();
+      const isRested = this.#wakeAt(nowMs);
       if (this.#iteration !== iteration) this.#iterationMs = 0;
       const isHeavy = this.#strikes >= HEAVY_STRIKES;
       const weight = isHeavy ? 'heavy' : this.#runs < NEW_RUNS ? 'new' : 'light';
       const group = this.client.group.loop;
-      const lane = loop.laneFor(group, this.#iterationMs < QUANTUM_MS ? weight : 'heavy');
+      let lane = loop.laneFor(group, this.#iterationMs < QUANTUM_MS ? weight : 'heavy');
+      if (isRested && loop.rested.isFree) lane ??= loop.rested;
       if (lane !== undefined) {
         this.#runFor(lane);
         continue;
       }
       probe('flow waits for the event loop');
-      this.#nowMs = clock.monotonicMs();
       this.#state = 'waits-for-loop';
-      loop.wait(this.#loopShare, group, weight, this.#nowMs, this.#loopTrust.isEarned);
-      this.client.held(this.#nowMs);
+      const restedMs = isRested ? this.#lastRunMs : undefined;
+      const claim: Claim = { weight, isExcused: this.#loopTrust.isEarned, restedMs };
+      loop.wait(this.#loopShare, group, claim, nowMs);
+      this.client.held(nowMs);
     }
+  }
+
+  /** Returns whether it is rested. Events, which the client did not just ask for, do not count. */
+  #wakeAt(nowMs: number): boolean {
+    const { bytesIn } = this.client;
+    const wasIdle = nowMs - this.#nowMs >= REST_MS && this.#runs > 0 && this.#inFlight === 0;
+    if (wasIdle) this.#restedRuns = bytesIn === this.#bytesIn ? 0 : RESTED_RUNS;
+    this.#bytesIn = bytesIn;
+    this.#nowMs = nowMs;
+    return this.#restedRuns > 0;
   }
 
   /** Runs tasks for one quantum, or until one has to wait for the log. */
   #runFor(lane: Lane): void {
     const dispatcher = this.#dispatcher;
-    const startMs = dispatcher.clock.monotonicMs();
+    const startMs = this.#nowMs;
     const chargedBefore = dispatcher.chargedMs;
     let steps = 0;
     let ms = 0;
-    this.#nowMs = startMs;
     this.#state = 'running';
     this.#refused = undefined;
     try {
@@ -221,7 +252,7 @@ export class Flow implements Waiting {
     probe('flow waits for room in the log');
     this.#state = 'waits-for-log';
     const group = this.client.group.log;
-    dispatcher.log.wait(this.#logShare, group, this.#refused, this.#nowMs, this.#isExcused);
+    dispatcher.log.wait(this.#logShare, group, this.#refused, this.#nowMs);
     this.client.held(this.#nowMs);
   }
 
@@ -254,10 +285,11 @@ export class Flow implements Waiting {
     this.#strikes = Math.min(STRIKES_MAX, Math.max(0, strikes));
     this.#loopTrust.observe(ms, this.client.group.loop.heavy.roundMs);
     if (this.#runs < NEW_RUNS) this.#runs++;
+    if (this.#restedRuns > 0 && this.#refused === undefined) this.#restedRuns--;
+    this.#lastRunMs = ms;
     this.client.workMs += ms;
     lane.usedMs += ms;
-    const share = lane === loop.shared ? this.#loopShare : this.client.group.loop.light;
-    loop.charge(share, ms, this.#nowMs);
+    loop.charge(loop.payer(lane, this.#loopShare, this.client.group.loop), ms, this.#nowMs);
     dispatcher.chargedMs += ms;
     dispatcher.wake();
   }

@@ -42,13 +42,15 @@ export class Share<T> {
     return others === 0 ? 0 : this.#tag - parent.#virtualTime;
   }
 
-  /**
-   * Moves a leaf that is not waiting below `parent`, and forgets what it has used. With `isLast` it
-   * starts one round later, or a stream of new leaves would keep the virtual time from advancing.
-   */
-  restartAt(parent: Share<T>, isLast: boolean): void {
+  /** The tag with which a new child comes after one round of the present ones. */
+  get lastTag(): number {
+    return this.#virtualTime + this.#roundMs;
+  }
+
+  /** Moves a leaf that is not waiting below `parent`, and forgets what it has used. */
+  restartAt(parent: Share<T>, tag = 0): void {
     this.#parent = parent;
-    this.#tag = parent.#virtualTime + (isLast ? parent.#roundMs : 0);
+    this.#tag = Math.max(tag, parent.#virtualTime);
   }
 
   isBelow(parent: Share<T>): boolean {
