@@ -121,7 +121,7 @@ describe("a member's certificate files", () => {
 
 it('names a file that is not a snapshot', async () => {
   const expected = `${text} is not a Lockstep or etcd snapshot`;
-  expect(() => printSnapshot(text, false)).toThrow(expected);
+  await expect(printSnapshot(text, false)).rejects.toThrow(expected);
   const settings = resolveSettings({ 'data-dir': join(directory, 'data') }, {}, {});
   await expect(restoreSnapshot(text, settings, false)).rejects.toThrow(expected);
 });

@@ -7,6 +7,8 @@ export {
   isEncrypted,
   newKeyPair,
 } from './encryption/age.ts';
+export * from './format/index.ts';
+export * from './restore/index.ts';
 export { MemoryTarget } from './target/memory.ts';
 export { isTargetUrl, openTarget, parseTarget, type TargetOptions } from './target/open-target.ts';
 export {

@@ -1,6 +1,6 @@
 export type { Adapter, ClientCounts, OpenAdapter } from './adapter.ts';
 export { BACKUP_HEAD, backupBytes, readBackup } from './backup/backup-file.ts';
-export { BootstrapCheckpoint } from './backup/bootstrap-checkpoint.ts';
+export { BootstrapCheckpoint, onlyVoters } from './backup/bootstrap-checkpoint.ts';
 export {
   type ForcedCluster,
   type ForceNewClusterOptions,

@@ -33,6 +33,8 @@ export interface DataIdentity {
   readonly log?: string;
   /** Log index of the state that a restore or recovery left here. */
   readonly restoredIndex?: number;
+  /** The highest revision in the archive that was restored, and its wall time. */
+  readonly restoredAbove?: { readonly revision: number; readonly wall: number };
 }
 
 interface Contents extends DataIdentity {
@@ -85,7 +87,7 @@ export class DataDirectory {
         done(error ?? exists, undefined as never);
         return;
       }
-      const { uuid, name, member, cluster, formation, restoredIndex } = identity;
+      const { uuid, name, member, cluster, formation, restoredIndex, restoredAbove } = identity;
       const contents: Contents = {
         format: 1,
         uuid,
@@ -94,6 +96,7 @@ export class DataDirectory {
         cluster,
         ...(formation === undefined ? {} : { formation }),
         ...(restoredIndex === undefined ? {} : { restoredIndex }),
+        ...(restoredAbove === undefined ? {} : { restoredAbove }),
         incarnation: 0,
         image: identity.image ?? null,
       };
@@ -103,7 +106,8 @@ export class DataDirectory {
   }
 
   get identity(): DataIdentity {
-    const { uuid, name, member, cluster, formation, log, restoredIndex } = this.#contents;
+    const { uuid, name, member, cluster, formation, log, restoredIndex, restoredAbove } =
+      this.#contents;
     return {
       uuid,
       name,
@@ -112,6 +116,7 @@ export class DataDirectory {
       ...(formation === undefined ? {} : { formation }),
       ...(log === undefined ? {} : { log }),
       ...(restoredIndex === undefined ? {} : { restoredIndex }),
+      ...(restoredAbove === undefined ? {} : { restoredAbove }),
     };
   }
 

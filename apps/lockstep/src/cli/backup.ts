@@ -1,15 +1,10 @@
 import { type Command, Option as Flag } from 'commander';
 import { OPTIONS, type Option } from '../settings/options.ts';
 import { expandHome } from '../settings/text-file.ts';
+import { archiveFlags, decryptOption, type PointFlags, withPointOptions } from './archive.ts';
 import { sourceLogOption } from './import-zookeeper.ts';
 import { givenFlags } from './serve.ts';
-import {
-  type AdminFlags,
-  adminOption,
-  type OutputFlags,
-  outputOption,
-  reasonOption,
-} from './shared-flags.ts';
+import { type AdminFlags, adminOption, outputOption, reasonOption } from './shared-flags.ts';
 import { wholeNumber } from './values.ts';
 
 /** With the revision floor added, a larger bump would give tokens that Lua prints rounded. */
@@ -33,10 +28,15 @@ export function declareSnapshot(program: Command): void {
     .description('Save a snapshot of the running cluster.')
     .addOption(adminOption())
     .addOption(reasonOption())
+    .option(
+      '--encrypt-to <key,…>',
+      'Encrypt the file to these age public keys. `backup keygen` makes one.',
+      (text: string, earlier: string[] = []) => [...earlier, text],
+    )
     .addOption(outputOption())
-    .action(async (file: string, { admin, json, reason }: AdminFlags) => {
+    .action(async (file: string, { admin, json, reason, encryptTo }: SaveFlags) => {
       const { saveSnapshot } = await import('../commands/snapshot.ts');
-      await saveSnapshot(admin, file, json, reason);
+      await saveSnapshot(admin, file, json, reason, encryptTo);
     });
 
   snapshot
@@ -46,20 +46,28 @@ export function declareSnapshot(program: Command): void {
     )
     .option('--skip-hash-check', 'Accept ZooKeeper data that does not match its digest.')
     .addOption(sourceLogOption())
+    .addOption(decryptOption())
     .addOption(outputOption())
-    .action(async (file: string, { json, sourceLogDir, skipHashCheck }: RestoreFlags) => {
+    .action(async (file: string, flags: RestoreFlags) => {
+      const { json, sourceLogDir, skipHashCheck, decryptWith } = flags;
+      const { isArchive } = await import('../commands/backup/open-archive.ts');
+      if (isArchive(file)) {
+        throw new Error(
+          'this is an archive; use `lockstep backup list` or `lockstep backup verify`',
+        );
+      }
       const { isDirectory, printZooKeeperData } = await import('../commands/restore-zookeeper.ts');
       if (isDirectory(file))
         return printZooKeeperData(file, sourceLogDir, json === true, skipHashCheck);
       const { printSnapshot } = await import('../commands/snapshot.ts');
-      printSnapshot(file, json === true);
+      await printSnapshot(file, json === true, decryptWith);
     });
 
   const restoring = snapshot
     .command('restore <file>')
     .description(
-      "Create the data directory of a new cluster's member from a Lockstep or etcd snapshot, " +
-        "or from a stopped ZooKeeper's dataDir.",
+      "Create the data directory of a new cluster's member from a continuous backup's archive, " +
+        "a Lockstep or etcd snapshot, or a stopped ZooKeeper's dataDir.",
     )
     .option(
       '--skip-hash-check',
@@ -71,6 +79,7 @@ export function declareSnapshot(program: Command): void {
     .option('--config <file>', "The member's YAML file, as for `serve`.")
     .option('--zoo-cfg <file>', "The member's zoo.cfg, as for `serve`.")
     .addOption(outputOption());
+  withPointOptions(restoring);
   for (const option of OPTIONS as readonly Option[]) {
     if (FORMING.includes(option.name)) restoring.option(`--${option.name} <value>`, option.doc);
   }
@@ -92,11 +101,16 @@ export function declareSnapshot(program: Command): void {
       flags.json,
       { logDirectory: flags.sourceLogDir, zoo, zooCfg: zooPath },
       configPath,
+      archiveFlags(flags),
     );
   });
 }
 
-interface RestoreFlags extends OutputFlags {
+interface SaveFlags extends AdminFlags {
+  readonly encryptTo?: string[];
+}
+
+interface RestoreFlags extends PointFlags {
   readonly skipHashCheck?: true;
   readonly sourceLogDir?: string;
   readonly bumpRevision?: number;

@@ -3,6 +3,7 @@
 import { Command } from 'commander';
 import { EXIT_CODES } from '../exit-code.ts';
 import { VERSION } from '../version.ts';
+import { declareBackup } from './archive.ts';
 import { declareRecover, declareSnapshot } from './backup.ts';
 import { declareBridge } from './bridge.ts';
 import { declareCerts } from './certs.ts';
@@ -28,7 +29,7 @@ const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> 
   'Keys:': [declareKeys],
   'Cluster:': [declareCluster, declareClients, declareMember, declareUpgrade],
   'Tenants:': [declareTenant, declareAuth],
-  'Backup and migration:': [declareSnapshot, declareRecover, declareImport],
+  'Backup and migration:': [declareBackup, declareSnapshot, declareRecover, declareImport],
   'Other:': [declareCompletion],
 };
 

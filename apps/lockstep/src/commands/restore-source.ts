@@ -1,3 +1,4 @@
+import type { Revision, WallTimeMs } from '@lockstep/model';
 import type { BootstrapCheckpoint } from '@lockstep/replica';
 import type { Progress } from '../client/progress.ts';
 
@@ -9,6 +10,8 @@ export interface RestoreSource {
   readonly sizeBytes: number;
   fill(checkpoint: BootstrapCheckpoint, progress: Progress): Promise<void>;
   close(): void;
+  /** The highest revision known to be issued, if that can be later than the restored state. */
+  readonly highest?: { readonly revision: Revision; readonly wall: WallTimeMs };
   /** Further lines for the command's output, and further fields for its JSON. */
   readonly summary?: readonly string[];
   readonly json?: object;

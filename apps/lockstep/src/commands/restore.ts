@@ -27,6 +27,8 @@ import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
 import { inheritOwner } from '../member/ownership.ts';
 import { describeFloor } from '../member/revision-floor.ts';
 import type { Settings } from '../settings/settings.ts';
+import { openArchivePoint } from './backup/archive-source.ts';
+import { type ArchiveFlags, isArchive } from './backup/open-archive.ts';
 import type { RestoreSource } from './restore-source.ts';
 import { isDirectory, openZooKeeperData, type ZooKeeperSettings } from './restore-zookeeper.ts';
 import { SnapshotFile } from './snapshot-file.ts';
@@ -36,9 +38,9 @@ const LOG = 'wal';
 
 /**
  * `lockstep snapshot restore`: creates the data directory of one initial member of a new cluster
- * from a Lockstep or etcd snapshot, or from ZooKeeper's files. Every initial member must use the
- * same file and `--initial-cluster`. The identity file is written last, so a partial restore is not
- * a member.
+ * from an archive, a Lockstep or etcd snapshot, or ZooKeeper's files. Every initial member must use
+ * the same source and `--initial-cluster`. The identity file is written last, so a partial restore
+ * is not a member.
  */
 export async function restoreSnapshot(
   path: string,
@@ -48,6 +50,7 @@ export async function restoreSnapshot(
   json = false,
   zookeeper: ZooKeeperSettings = {},
   configPath?: string,
+  flags: ArchiveFlags = {},
 ): Promise<void> {
   const directory = settings['data-dir'];
   if (existsSync(join(directory, 'identity.json'))) {
@@ -55,9 +58,7 @@ export async function restoreSnapshot(
     throw new LockstepError('INVALID_OPTION', '--data-dir', directory, why);
   }
   const given = initialClusterOf(settings);
-  const file = isDirectory(path)
-    ? await openZooKeeperData(path, zookeeper, skipHashCheck)
-    : openFile(path, skipHashCheck);
+  const file = await openSource(path, skipHashCheck, zookeeper, flags);
   const created = mkdirSync(join(directory, 'images'), { recursive: true, mode: 0o700 });
   if (created !== undefined) inheritOwner(created, join(directory, 'images'));
   await whileLocked(directory, async () => {
@@ -87,8 +88,19 @@ function removePartial(directory: string, created: string | undefined): void {
     remove(resolve(created) === resolve(checkpoints) ? checkpoints : directory);
 }
 
-function openFile(path: string, skipHashCheck: boolean): RestoreSource {
-  const file = new SnapshotFile(path);
+async function openSource(
+  path: string,
+  skipHashCheck: boolean,
+  zookeeper: ZooKeeperSettings,
+  flags: ArchiveFlags,
+): Promise<RestoreSource> {
+  if (isArchive(path)) return openArchivePoint(path, flags);
+  if ((flags.wanted ?? flags.cluster) !== undefined) {
+    const why = 'it holds no continuous backup, which --at, --at-* and --cluster need';
+    throw new LockstepError('INVALID_OPTION', 'archive', `'${path}'`, why);
+  }
+  if (isDirectory(path)) return openZooKeeperData(path, zookeeper, skipHashCheck);
+  const file = await SnapshotFile.open(path, flags.keyFile);
   if (!file.isOwn && !skipHashCheck) checkHash(file, path);
   return {
     fingerprint: file.fingerprint,
@@ -114,6 +126,7 @@ async function restoreLocked(
   configPath: string | undefined,
 ): Promise<void> {
   const { name } = given.self;
+  const { highest } = file;
   // A different snapshot, token or bump gives a different cluster id, so members cannot mix.
   const source = `${file.fingerprint}${bump === 0 ? '' : `+${bump}`} ${given.token}`;
   const origin = createHash('sha256').update(source).digest('hex');
@@ -151,6 +164,7 @@ async function restoreLocked(
     formation: { members: given.text, token, ids },
     image: CHECKPOINT,
     restoredIndex: made.index,
+    ...(highest && { restoredAbove: { revision: highest.revision, wall: highest.wall } }),
   };
   await new Promise<void>((resolve, reject) =>
     DataDirectory.create(fileSystem, identity, (error) =>
@@ -198,7 +212,7 @@ function conclusion(
   return [
     `Restored member ${self.name} into ${directory} (new cluster ${cluster}).`,
     ...(source.summary ?? []),
-    ...describeFloor(made, nodeClock.wallMs()),
+    ...describeFloor(made, nodeClock.wallMs(), source.highest),
     `Next: ${others.length === 0 ? '' : `${repeat}. Then `}start this member's service,`,
     `or run this${flags === '' ? ', adding your other --listen-* and TLS flags' : ''}:`,
     `  ${start} ${flags || `--listen-peer ${shellWord(self.dialAddress)}`}`,

@@ -257,7 +257,7 @@ function openMember(
   const others = members.filter((member) => member.id !== self.id);
   const extensions = adapters.map(({ adapter }) => adapter.extension);
   const joins = ids !== undefined;
-  const { restoredIndex } = data.directory.identity;
+  const { restoredIndex, restoredAbove } = data.directory.identity;
   return new Promise((resolve, reject) => {
     openReplica(
       {
@@ -291,7 +291,9 @@ function openMember(
             addresses: publishedAddresses(settings, adapters),
           }),
         formation: [encodeSetOption(ELECTION_TIMEOUT_OPTION.name, Math.round(electionMs))],
-        ...(restoredIndex !== undefined && { restored: restoredStart(restoredIndex, log) }),
+        ...(restoredIndex !== undefined && {
+          restored: restoredStart(restoredIndex, log, restoredAbove),
+        }),
         featureLevel: FEATURE_LEVEL,
         heldLevel: heldLevelOf(settings),
         hashCheck: encodeCheckHash,

@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto';
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, createReadStream, fstatSync, openSync, readSync } from 'node:fs';
 import { BoltReader } from '@lockstep/adapter-etcd';
+import { AGE_HEAD, DecryptionError, HeldBytes, isEncrypted } from '@lockstep/backup';
 import { BACKUP_HEAD } from '@lockstep/replica';
 import type { Progress } from '../client/progress.ts';
+import { readKeyFile } from './backup/keys.ts';
 
 const HASH_BYTES = 32;
 /** An etcd snapshot is a whole number of sectors, followed by a hash. */
@@ -10,16 +12,60 @@ const SECTOR_BYTES = 512;
 const ZOOKEEPER_FILE = /\b(snapshot|log)\.[0-9a-f]+(\.gz|\.snappy)?$/;
 const PIECE_BYTES = 1024 * 1024;
 
+type Content = Pick<HeldBytes, 'sizeBytes' | 'read' | 'close'>;
+
+function openContent(path: string): Content {
+  const file = openSync(path, 'r');
+  const sizeBytes = fstatSync(file).size;
+  return {
+    sizeBytes,
+    read(offset, length) {
+      const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, sizeBytes - offset)));
+      let at = 0;
+      while (at < bytes.length) {
+        const count = readSync(file, bytes, at, bytes.length - at, offset + at);
+        if (count === 0) break;
+        at += count;
+      }
+      return bytes.subarray(0, at);
+    },
+    close: () => closeSync(file),
+  };
+}
+
+async function decrypted(path: string, keyFile: string | undefined): Promise<Content> {
+  const decrypt = await readKeyFile(keyFile);
+  if (decrypt === undefined) {
+    throw new Error(`${path} is encrypted; pass --decrypt-with and the file of its secret key`);
+  }
+  return HeldBytes.of(decrypt(createReadStream(path))).catch((error: unknown) => {
+    if (!(error instanceof DecryptionError)) throw error;
+    if (error.fault === 'damaged') throw new Error(`${path} is damaged: ${error.message}`);
+    throw new Error(`${path} is encrypted to another key; --decrypt-with names the wrong key`);
+  });
+}
+
 /** A Lockstep or etcd snapshot, open for random access. */
 export class SnapshotFile {
-  readonly #file: number;
+  /** Bytes at `offset`, fewer at the end of the file. */
+  readonly read: Content['read'];
+  readonly close: () => void;
   readonly sizeBytes: number;
   /** Whether it was saved by `lockstep snapshot save`, and so holds the data of all protocols. */
   readonly isOwn: boolean;
 
-  constructor(path: string) {
-    this.#file = openSync(path, 'r');
-    this.sizeBytes = fstatSync(this.#file).size;
+  /** An encrypted file is decrypted into memory. */
+  static async open(path: string, keyFile?: string): Promise<SnapshotFile> {
+    const content = openContent(path);
+    if (!isEncrypted(content.read(0, AGE_HEAD.length))) return new SnapshotFile(path, content);
+    content.close();
+    return new SnapshotFile(path, await decrypted(path, keyFile));
+  }
+
+  constructor(path: string, content: Content = openContent(path)) {
+    this.read = content.read;
+    this.close = () => content.close();
+    this.sizeBytes = content.sizeBytes;
     this.isOwn = this.read(0, BACKUP_HEAD.length).equals(BACKUP_HEAD);
     // The caller verifies an etcd file's hash, and so reports damage instead of a wrong format.
     if (this.isOwn || this.hasHash) return;
@@ -31,18 +77,6 @@ export class SnapshotFile {
       throw new Error(`${path} is not a Lockstep or etcd snapshot${advice}`);
     }
   }
-
-  /** Bytes at `offset`, fewer at the end of the file. */
-  readonly read = (offset: number, length: number): Buffer => {
-    const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, this.sizeBytes - offset)));
-    let at = 0;
-    while (at < bytes.length) {
-      const count = readSync(this.#file, bytes, at, bytes.length - at, offset + at);
-      if (count === 0) break;
-      at += count;
-    }
-    return bytes.subarray(0, at);
-  };
 
   /** `read`, which also reports the bytes to `progress`. */
   readWith(progress: Progress): SnapshotFile['read'] {
@@ -74,9 +108,5 @@ export class SnapshotFile {
       hash.update(this.read(at, Math.min(PIECE_BYTES, end - at)));
     }
     return hash.digest();
-  }
-
-  close(): void {
-    closeSync(this.#file);
   }
 }

@@ -2,6 +2,7 @@ import { createWriteStream, renameSync, rmSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { BoltReader, etcdContents } from '@lockstep/adapter-etcd';
+import { type Cipher, HeldBytes } from '@lockstep/backup';
 import type { CheckpointSnapshot } from '@lockstep/model';
 import { printable } from '@lockstep/model';
 import { readBackup } from '@lockstep/replica';
@@ -11,6 +12,7 @@ import { askStatus, chooseMember, openAny, pathWith } from '../client/admin-clie
 import { onInterrupt } from '../client/interrupt.ts';
 import { printJson } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
+import { readPublicKeys } from './backup/keys.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
 interface Contents {
@@ -30,30 +32,37 @@ export async function saveSnapshot(
   path: string,
   json = false,
   reason?: string,
+  publicKeys?: readonly string[],
 ): Promise<void> {
+  const encrypt = publicKeys && (await readPublicKeys(publicKeys));
   const part = `${path}.part`;
   const removePart = (): void => rmSync(part, { force: true });
   const dismiss = onInterrupt(removePart);
   try {
-    await download(addresses, part, reason);
-    const contents = readContents(part);
+    const plain = await download(addresses, part, reason, encrypt);
+    const contents = readContents(part, new SnapshotFile(part, plain));
     // A Ctrl-C during the verification is handled here, before the file gets its name.
     const file = await open(part, 'r');
     await file.sync().finally(() => file.close());
     renameSync(part, path);
-    if (json) printJson({ file: path, ...contents });
-    else console.log(printable(`saved to ${path}: ${describe(contents)}`));
+    if (json) printJson({ file: path, ...contents, ...(encrypt && { encrypted: true }) });
+    else
+      console.log(
+        printable(`saved to ${path}${encrypt ? ', encrypted' : ''}: ${describe(contents)}`),
+      );
   } finally {
     removePart();
     dismiss();
   }
 }
 
+/** With `encrypt`, no plain byte reaches the disk, so they are returned for the verification. */
 async function download(
   addresses: readonly string[],
   path: string,
   reason: string | undefined,
-): Promise<void> {
+  encrypt: Cipher | undefined,
+): Promise<HeldBytes | undefined> {
   const { address, quorum } = await chooseMember(addresses);
   // The size is not known in advance; the size of the live data is close to it.
   const total = (await askStatus([address]).catch(() => undefined))?.self.liveBytes;
@@ -64,10 +73,17 @@ async function download(
   );
   if (!quorum) console.error('lockstep: no quorum; the snapshot may lack the latest writes');
   const progress = new Progress('Saving', { unit: 'bytes', total });
-  const saved = pipeline(body, createWriteStream(path, { mode: 0o600 }));
-  body.on('data', (chunk: Buffer) => progress.add(chunk.length));
+  const plain = encrypt && new HeldBytes();
+  async function* received(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of body) {
+      progress.add(chunk.length);
+      plain?.add(chunk);
+      yield chunk;
+    }
+  }
   try {
-    await saved;
+    await pipeline(encrypt?.(received()) ?? received(), createWriteStream(path, { mode: 0o600 }));
+    return plain;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error;
     throw new Error(`${address} closed the connection before the snapshot was complete; try again`);
@@ -77,8 +93,8 @@ async function download(
 }
 
 /** `lockstep snapshot status`. Reads and verifies a whole Lockstep or etcd snapshot. */
-export function printSnapshot(path: string, json: boolean): void {
-  const contents = readContents(path);
+export async function printSnapshot(path: string, json: boolean, keyFile?: string): Promise<void> {
+  const contents = readContents(path, await SnapshotFile.open(path, keyFile));
   console.log(json ? JSON.stringify(contents) : describe(contents));
 }
 
@@ -88,8 +104,7 @@ function describe({ format, revision, keys, sizeBytes }: Contents): string {
   return `snapshot of ${format} at revision ${revision}, ${size}; keys: ${counts.join(', ')}`;
 }
 
-function readContents(path: string): Contents {
-  const file = new SnapshotFile(path);
+function readContents(path: string, file: SnapshotFile): Contents {
   const { sizeBytes } = file;
   const progress = new Progress('Verifying', { unit: 'bytes', total: sizeBytes });
   try {

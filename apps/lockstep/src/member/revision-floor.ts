@@ -21,12 +21,20 @@ const WARNINGS: Record<RevisionFloor['basis'], string | undefined> = {
     'highest token issued as --bump-revision.',
 };
 
+type Reached = Parameters<typeof revisionFloor>[0];
+
+/** A restore to an earlier point starts no lower than a restore of the `highest` point would. */
+function floorOf(state: Reached, nowMs: number, highest: Reached | undefined): RevisionFloor {
+  const [own, other] = [revisionFloor(state, nowMs), revisionFloor(highest ?? state, nowMs)];
+  return other.revision > own.revision ? other : own;
+}
+
 /** Makes the first leader of a restored or recovered cluster commit the revision floor. */
-export function restoredStart(index: Index, log: Logger): RestoredStart {
+export function restoredStart(index: Index, log: Logger, highest?: Reached): RestoredStart {
   return {
     index,
     commands(state, wallMs) {
-      const { revision, basis } = revisionFloor(state, wallMs);
+      const { revision, basis } = floorOf(state, wallMs, highest);
       log.info(`First start after a restore: raising the revision to ${revision}.`);
       if (WARNINGS[basis] !== undefined) log.warn(WARNINGS[basis]);
       // A restore compacts the history, so that watchers learn that they missed events. Watchers of
@@ -42,10 +50,12 @@ export function restoredStart(index: Index, log: Logger): RestoredStart {
 export function describeFloor(
   made: { readonly revisionBefore: Revision; readonly revision: Revision; readonly wall?: number },
   nowMs: number,
+  highest?: Reached,
 ): string[] {
-  const { revision, basis } = revisionFloor(
+  const { revision, basis } = floorOf(
     { revision: made.revision, wall: made.wall ?? 0 },
     nowMs,
+    highest,
   );
   const rate = FLOOR_REVISIONS_PER_SECOND.toLocaleString('en-US');
   const warnings = [

@@ -82,7 +82,7 @@ async function* paced(bytes: Bytes): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** Sends bytes through a web stream. Errors of the source pass unchanged, and it is always closed. */
+/** Sends bytes through a web stream. Errors of the source pass unchanged, and it gets closed. */
 async function* through(
   bytes: Bytes,
   transform: (stream: ReadableStream<Uint8Array>) => Promise<ReadableStream<Uint8Array>>,
