@@ -25,7 +25,9 @@ it('every command that prints results takes -o table|json and --json', () => {
       );
     });
   expect(without.map(pathOf).sort()).toEqual(
-    ['completion', 'demo', 'elect', 'lock', 'probe', 'serve'].map((name) => `lockstep ${name}`),
+    ['completion', 'demo', 'elect', 'fence sql', 'lock', 'probe', 'serve'].map(
+      (name) => `lockstep ${name}`,
+    ),
   );
 });
 

@@ -12,6 +12,7 @@ import { declareCluster } from './cluster.ts';
 import { declareCompletion } from './completion.ts';
 import { declareDemo } from './demo.ts';
 import { declareElect } from './elect.ts';
+import { declareFence } from './fence.ts';
 import { declareImport } from './import.ts';
 import { declareInit } from './init.ts';
 import { declareKeys } from './keys.ts';
@@ -25,7 +26,7 @@ import { declareUpgrade } from './upgrade.ts';
 /** In the order of `--help`, under its headings. */
 const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   'Run:': [declareInit, declareServe, declareDemo, declareConfig, declareCerts],
-  'Locks:': [declareLocks, declareBridge, declareElect],
+  'Locks:': [declareLocks, declareBridge, declareElect, declareFence],
   'Keys:': [declareKeys],
   'Cluster:': [declareCluster, declareClients, declareMember, declareUpgrade],
   'Tenants:': [declareTenant, declareAuth],

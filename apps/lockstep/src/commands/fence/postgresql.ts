@@ -1,0 +1,204 @@
+// Each script is one DO statement, so it applies whole or not at all, through psql or any driver.
+import { createFences } from '@lockstep/fencing';
+import { INVALID_ARGUMENT, SQLSTATE, TOKEN_MAX } from './contract.ts';
+
+export interface FencedTable {
+  /** The table's exact name, after that of its schema if one was given. */
+  readonly path: readonly string[];
+  readonly resource: string;
+}
+
+/**
+ * Any unusual text is written in hexadecimal. Then neither a dollar quote, psql, a driver's
+ * placeholders nor the client's encoding can change its meaning.
+ */
+function literal(text: string): string {
+  if (/^[\w ."/-]*$/.test(text)) return `'${text}'`;
+  return `convert_from(decode('${Buffer.from(text).toString('hex')}', 'hex'), 'UTF8')`;
+}
+
+function regclass({ path }: FencedTable): string {
+  return `${literal(path.map((part) => `"${part.replaceAll('"', '""')}"`).join('.'))}::regclass`;
+}
+
+const ONE_AT_A_TIME = `  -- Two deployments may run this at once.
+  PERFORM pg_advisory_xact_lock(hashtext('lockstep_fence'));`;
+
+/** Defines `family`: the table `target.root`, with its partitions and child tables. */
+const FAMILY = `WITH RECURSIVE family(id) AS (
+        SELECT target.root::oid UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = id
+      )`;
+
+const FENCE = `
+  CREATE OR REPLACE FUNCTION lockstep_fence(resource text, token bigint) RETURNS bigint
+  LANGUAGE plpgsql SET search_path FROM CURRENT AS $body$
+  #variable_conflict use_column
+  DECLARE
+    highest bigint;
+  BEGIN
+    IF resource IS NULL OR token IS NULL OR token NOT BETWEEN 1 AND ${TOKEN_MAX} THEN
+      RAISE '${INVALID_ARGUMENT}'
+        USING ERRCODE = '${SQLSTATE.invalidArgument}';
+    END IF;
+    -- This locks the mark until the transaction ends. It writes the row even for the same token,
+    -- so that a transaction whose snapshot lacks this one's writes cannot pass.
+    INSERT INTO lockstep_fences AS mark (resource, token)
+      VALUES (lockstep_fence.resource, lockstep_fence.token)
+      ON CONFLICT (resource) DO UPDATE SET token = GREATEST(mark.token, excluded.token)
+      RETURNING mark.token INTO highest;
+    IF highest > token THEN
+      RAISE 'Stale token % for ''%'', highest is %', token, resource, highest
+        USING ERRCODE = '${SQLSTATE.staleToken}';
+    END IF;
+    RETURN token;
+  END $body$;`;
+
+/** Names the transaction too, so that a value set for the whole session passes nothing later. */
+const offerKey = (marks: string, resource: string): string =>
+  `format(' %s:%s:%s=', txid_current(), ${marks},
+      encode(convert_to(${resource}, 'UTF8'), 'hex'))`;
+
+const OFFERS = `coalesce(current_setting('lockstep.offers', true), '')`;
+
+/** A trigger on the marks notes the offers, because `SqlFenceStore` does not call the function. */
+const TRIGGER_FUNCTIONS = `
+  -- Notes each token that a transaction offers. Like the lock on the mark, the note ends with the
+  -- transaction, or with a rollback to an earlier savepoint.
+  CREATE OR REPLACE FUNCTION lockstep_fence_note() RETURNS trigger
+  LANGUAGE plpgsql SET search_path FROM CURRENT AS $body$
+  DECLARE
+    offer text := ${offerKey('TG_RELID', 'NEW.resource')} || NEW.token || ';';
+  BEGIN
+    PERFORM set_config('lockstep.offers',
+      offer || replace(${OFFERS}, offer, ''), true);
+    RETURN NEW;
+  END $body$;
+  CREATE OR REPLACE TRIGGER lockstep_fence_note BEFORE INSERT ON lockstep_fences
+    FOR EACH ROW EXECUTE FUNCTION lockstep_fence_note();
+
+  -- Allows a write if the transaction's latest offer for the resource is its mark.
+  CREATE OR REPLACE FUNCTION lockstep_fence_check() RETURNS trigger
+  LANGUAGE plpgsql SET search_path FROM CURRENT AS $body$
+  DECLARE
+    key text := ${offerKey(`'lockstep_fences'::regclass::oid`, 'TG_ARGV[0]')};
+    offered text := split_part(split_part(${OFFERS}, key, 2), ';', 1);
+    highest bigint;
+  BEGIN
+    IF offered <> '' THEN
+      SELECT token INTO highest FROM lockstep_fences WHERE resource = TG_ARGV[0];
+      IF highest = offered::bigint THEN
+        IF TG_OP = 'DELETE' THEN RETURN OLD; END IF;
+        RETURN NEW;
+      ELSIF highest > offered::bigint THEN
+        RAISE 'Stale token % for ''%'', highest is %', offered, TG_ARGV[0], highest
+          USING ERRCODE = '${SQLSTATE.staleToken}';
+      END IF;
+    END IF;
+    RAISE '% on % refused: this transaction has not passed the fence of ''%''',
+      TG_OP, TG_RELID::regclass, TG_ARGV[0] USING ERRCODE = '${SQLSTATE.notFenced}',
+      HINT = format('Run BEGIN, then SELECT lockstep_fence(%L, TOKEN), then write.', TG_ARGV[0]);
+  END $body$;`;
+
+const ADD_TRIGGERS = `
+  FOR target IN SELECT * FROM unnest(tables, resources) AS given(root, resource) LOOP
+    FOR member IN
+      ${FAMILY}
+      SELECT id::regclass, relispartition FROM family JOIN pg_class ON pg_class.oid = id
+    LOOP
+      SELECT pronamespace::regnamespace INTO other
+        FROM pg_trigger JOIN pg_proc ON pg_proc.oid = tgfoid
+        WHERE tgrelid = member.id AND proname = 'lockstep_fence_check' AND pronamespace <> home;
+      IF FOUND THEN
+        RAISE '% is fenced by the marks in schema %', member.id, other
+          USING HINT = 'Put that schema first in search_path, and run this again.';
+      END IF;
+      EXECUTE format('CREATE OR REPLACE TRIGGER lockstep_fence
+        BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %s
+        FOR EACH STATEMENT EXECUTE FUNCTION lockstep_fence_check(%L)', member.id, target.resource);
+      -- Only a row trigger sees writes through a parent, and only it is copied to new partitions.
+      CONTINUE WHEN member.relispartition AND member.id <> target.root;
+      EXECUTE format('CREATE OR REPLACE TRIGGER lockstep_fence_row
+        BEFORE INSERT OR UPDATE OR DELETE ON %s
+        FOR EACH ROW EXECUTE FUNCTION lockstep_fence_check(%L)', member.id, target.resource);
+    END LOOP;
+  END LOOP;`;
+
+const tableVariables = (tables: readonly FencedTable[]): string => `
+  tables regclass[] := ARRAY[${tables.map(regclass).join(', ')}];
+  target record;
+  member record;`;
+
+export function installPostgresql(tables: readonly FencedTable[]): string {
+  const variables = `${tableVariables(tables)}
+  resources text[] := ARRAY[${tables.map(({ resource }) => literal(resource)).join(', ')}];
+  other regnamespace;`;
+  const hasTables = tables.length > 0;
+  return `-- Call this first in each transaction: SELECT lockstep_fence('RESOURCE', TOKEN);
+-- A stale token raises SQLSTATE ${SQLSTATE.staleToken}.
+-- Other roles need: GRANT SELECT, INSERT, UPDATE ON lockstep_fences TO ROLE_NAME;
+DO $lockstep$
+DECLARE${hasTables ? variables : ''}
+  path text := current_setting('search_path');
+  home regnamespace;
+BEGIN
+${ONE_AT_A_TIME}
+  -- IF NOT EXISTS alone would hide marks that are in a later schema of the search path.
+  IF to_regclass('lockstep_fences') IS NULL THEN
+    ${createFences('postgresql').text};
+  END IF;
+  -- The functions live beside the marks, and find them whatever their caller's search path is.
+  SELECT relnamespace INTO home FROM pg_class WHERE oid = to_regclass('lockstep_fences');
+  PERFORM set_config('search_path', home::text || ', pg_temp', true);
+${FENCE}${hasTables ? `\n${TRIGGER_FUNCTIONS}\n${ADD_TRIGGERS}` : ''}
+
+  PERFORM set_config('search_path', path, true);
+END $lockstep$;`;
+}
+
+export function removeTriggers(tables: readonly FencedTable[]): string {
+  return `-- Removes the triggers of the given tables. lockstep_fence and the high-water marks stay.
+DO $lockstep$
+DECLARE${tableVariables(tables)}
+BEGIN
+${ONE_AT_A_TIME}
+  FOR target IN SELECT unnest(tables) AS root LOOP
+    -- A partition's copy of a trigger goes with the original. PostgreSQL refuses to drop it alone.
+    FOR member IN
+      ${FAMILY}
+      SELECT id::regclass, tgname FROM family
+        JOIN pg_trigger ON tgrelid = id JOIN pg_proc ON pg_proc.oid = tgfoid
+        WHERE proname = 'lockstep_fence_check' AND (tgparentid = 0 OR id = target.root)
+    LOOP
+      EXECUTE format('DROP TRIGGER %I ON %s', member.tgname, member.id);
+    END LOOP;
+  END LOOP;
+END $lockstep$;`;
+}
+
+export const REMOVE_POSTGRESQL = `-- Removes lockstep_fence, unless a table needs it.
+-- The high-water marks in lockstep_fences stay.
+DO $lockstep$
+DECLARE
+  home regnamespace;
+  fenced text;
+BEGIN
+${ONE_AT_A_TIME}
+  SELECT pronamespace INTO home FROM pg_proc
+    WHERE oid = to_regprocedure('lockstep_fence(text, bigint)');
+  IF NOT FOUND THEN
+    RAISE NOTICE 'There is no lockstep_fence in the search path';
+    RETURN;
+  END IF;
+  SELECT string_agg(DISTINCT tgrelid::regclass::text, ', ') INTO fenced FROM pg_trigger
+    WHERE tgfoid = to_regprocedure(home::text || '.lockstep_fence_check()');
+  IF fenced IS NOT NULL THEN
+    RAISE 'These tables still need lockstep_fence: %', fenced
+      USING ERRCODE = 'dependent_objects_still_exist',
+      HINT = 'First remove their triggers, with --remove --table NAME.';
+  END IF;
+  EXECUTE format('DROP FUNCTION %s.lockstep_fence(text, bigint)', home);
+  IF to_regprocedure(home::text || '.lockstep_fence_note()') IS NOT NULL THEN
+    EXECUTE format('DROP TRIGGER IF EXISTS lockstep_fence_note ON %s.lockstep_fences', home);
+    EXECUTE format('DROP FUNCTION %1$s.lockstep_fence_note(), %1$s.lockstep_fence_check()', home);
+  END IF;
+END $lockstep$;`;
