@@ -115,7 +115,19 @@ describe('the Consul port of a member, with TLS and a token', () => {
     expect(await metrics()).toContain('lockstep_locks_held{protocol="consul"} 0\n');
   });
 
-  it('keeps keys, sessions and locks in a backup, after which tokens go on rising', async () => {
+  it('keeps keys, sessions, locks and services in a backup, and tokens go on rising', async () => {
+    const Check = { TTL: '1h', Status: 'passing' };
+    await ask('PUT agent/service/register', JSON.stringify({ Name: 'web', Tags: ['ä'], Check }));
+    const checked = JSON.parse(
+      (await ask('PUT session/create', '{"Checks":["service:web"]}')).text,
+    );
+    const listed = await api('keys?protocol=consul/services&flat=1');
+    expect(listed.entries).toMatchObject([{ key: 'web web' }, { key: 'web web service:web' }]);
+    const shown = ['get', 'web web', '--protocol', 'consul/services', '--admin', admin()];
+    expect(await lockstep(...shown)).toContain('"Port":0');
+    expect((await api('leases')).leases).toContainEqual(
+      expect.objectContaining({ protocol: 'consul', kind: 'check', id: 'service:web' }),
+    );
     const id = await session();
     const held = await ask(`PUT kv/kept?acquire=${id}&flags=18446744073709551615`, 'v');
     const saved = await ask('GET kv/kept');
@@ -134,5 +146,10 @@ describe('the Consul port of a member, with TLS and a token', () => {
     expect((await ask(`PUT kv/later?acquire=${id}`, '', { at })).fence).toBeGreaterThan(
       later.fence,
     );
+    for (const line of ['GET health/service/web?passing', `GET session/info/${checked.ID}`]) {
+      expect(await ask(line, '', { at })).toEqual(await ask(line));
+    }
+    await ask('PUT agent/check/fail/service:web', '', { at });
+    expect((await ask(`GET session/info/${checked.ID}`, '', { at })).text).toBe('[]');
   });
 });

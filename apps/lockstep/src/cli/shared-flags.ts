@@ -32,11 +32,13 @@ export const outputOption = (): Flag =>
     'json',
   ]);
 
-/** The member validates `bridge` and numbered stores such as `redis/3`. */
+/** The member validates `bridge` and further stores such as `redis/3`. */
 export function protocolOption(description: string): Flag {
   const flag = new Flag('--protocol <name>', description).choices(PROTOCOLS);
   const choose = flag.parseArg!;
-  return flag.argParser((text) => (/^(bridge|\w+\/\d+)$/.test(text) ? text : choose(text, text)));
+  return flag.argParser((text) =>
+    /^(bridge|\w+\/\d+|consul\/services)$/.test(text) ? text : choose(text, text),
+  );
 }
 
 export const reasonOption = (): Flag =>

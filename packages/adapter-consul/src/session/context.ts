@@ -1,5 +1,5 @@
-import { LockstepError } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import { levelError } from '@lockstep/state-machine';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import type { BlockingQueries, Ports } from '../local/blocking-queries.ts';
 import type { TurnRequests } from '../local/turn-requests.ts';
@@ -24,6 +24,6 @@ export const tenantFor = ({ replica }: Context, { principal }: Call): Tenant | u
   principal === undefined ? undefined : tenantOf(replica.state, principal);
 
 export function needsLevel({ replica }: Context, level: number): string {
-  const { message, hint } = new LockstepError('FEATURE_LEVEL', level, replica.state.featureLevel);
+  const { message, hint } = levelError(replica.state, level);
   return `${message}; ${hint}`;
 }

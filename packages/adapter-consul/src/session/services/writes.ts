@@ -15,7 +15,7 @@ import { find } from '../../state/services/catalog.ts';
 import { type Check, MAINTENANCE, STATUSES, type Status } from '../../state/services/records.ts';
 import { type Call, type Reply, textReply } from '../../wire/call.ts';
 import { failureReply, RequestError } from '../../wire/errors.ts';
-import { bytesOf, JsonFields, parseJson, quoted, textOf } from '../../wire/json.ts';
+import { bytesOf, JsonFields, parseJson, quoted } from '../../wire/json.ts';
 import { switchOf } from '../../wire/switch.ts';
 import { type Context, nodeName, tenantFor } from '../context.ts';
 import { submit } from '../submit.ts';
@@ -110,8 +110,8 @@ export function updateCheck(context: Context, call: Call, id: ByteString): void 
 
 function shortened(output: ByteString): ByteString {
   if (output.length <= OUTPUT_BYTES_MAX) return output;
-  const kept = textOf(output.slice(0, OUTPUT_BYTES_MAX));
-  return bytesOf(`${kept} ... (captured ${OUTPUT_BYTES_MAX} of ${output.length} bytes)`);
+  const kept = output.slice(0, OUTPUT_BYTES_MAX);
+  return `${kept} ... (captured ${OUTPUT_BYTES_MAX} of ${output.length} bytes)`;
 }
 
 /** A report that changes nothing only renews the check's lease, and is no command. */
