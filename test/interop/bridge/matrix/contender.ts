@@ -32,10 +32,21 @@ export type Acquire = (name: string) => Promise<Hold>;
 /** What the libraries of one run share. */
 export interface Stage {
   readonly addresses: Readonly<Record<Protocol, string>>;
+  /** The secret of the tenant `pay`, for the libraries of etcd and Consul that can log in. */
+  readonly secret?: string;
   /** For compiled classes. */
   readonly directory: string;
   /** Ends all processes, connections and loops. */
   readonly signal: AbortSignal;
+}
+
+/** Two contenders hold one lock in turn. */
+export async function takeTurns(acquire: Acquire, name: string): Promise<void> {
+  const first = await acquire(name);
+  await first.renew?.();
+  const second = acquire(name);
+  await first.release();
+  await (await second).release();
 }
 
 /** Makes one value for each stage, on first use. */

@@ -12,7 +12,9 @@ export function start(stage: Stage, [program, ...args]: readonly string[]): Chil
   const { etcd, ZooKeeper, Redis, Consul } = stage.addresses;
   const addresses = { ETCD: etcd, ZOOKEEPER: ZooKeeper, REDIS: Redis, CONSUL: Consul };
   const times = { SESSION_MS: `${SESSION_MS}`, LEASE_MS: `${LEASE_MS}`, POLL_MS: `${POLL_MS}` };
-  const env = { ...clientEnvironment(Consul), ...addresses, ...times };
+  const { secret } = stage;
+  const login = secret && { ETCDCTL_USER: `pay:${secret}`, CONSUL_HTTP_TOKEN: secret };
+  const env = { ...clientEnvironment(Consul), ...addresses, ...times, ...login };
   const child = spawnTied(program!, args, { env });
   stage.signal.addEventListener('abort', () => child.kill('SIGKILL'));
   child.stdin!.on('error', () => undefined);

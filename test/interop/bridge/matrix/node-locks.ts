@@ -19,14 +19,15 @@ function openRedis({ addresses, signal }: Stage): Redis {
 const redis = shared(openRedis);
 
 /** Contenders do not share one: a few cancelled streams in a row open its circuit breaker. */
-function openEtcd3({ addresses, signal }: Stage): Etcd3 {
-  const client = new Etcd3({ hosts: addresses.etcd });
+function openEtcd3({ addresses, signal, secret }: Stage): Etcd3 {
+  const login = secret && { auth: { username: 'pay', password: secret } };
+  const client = new Etcd3({ hosts: addresses.etcd, ...login });
   signal.addEventListener('abort', () => client.close());
   return client;
 }
 
-const lockstep = shared(async ({ addresses, signal }) => {
-  const client = await connect({ endpoints: addresses.etcd, timeout: LEASE_MS });
+const lockstep = shared(async ({ addresses, signal, secret }) => {
+  const client = await connect({ endpoints: addresses.etcd, secret, timeout: LEASE_MS });
   signal.addEventListener('abort', () => void client.close());
   return client;
 });
@@ -115,7 +116,11 @@ export const NODE_LOCKS = {
   'client/semaphore': async (stage, name) => (await lockstep(stage)).semaphore(name, 2, TTL),
   async consul(stage, key) {
     const [host, port] = stage.addresses.Consul.split(':');
-    const { kv, session } = new Consul({ host, port: Number(port) });
+    const { kv, session } = new Consul({
+      host,
+      port: Number(port),
+      ...(stage.secret && { defaults: { token: stage.secret } }),
+    });
     const { ID: id } = await session.create({ ttl: `${LEASE_MS / 1000}s` });
     await poll(stage, () => kv.set({ key, value: '', acquire: id }));
     return {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"os"
+	"strings"
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -16,6 +17,7 @@ var ctx = context.Background()
 func init() {
 	session := sync.OnceValue(func() *concurrency.Session {
 		config := clientv3.Config{Endpoints: []string{os.Getenv("ETCD")}, Logger: zap.NewNop()}
+		config.Username, config.Password, _ = strings.Cut(os.Getenv("ETCDCTL_USER"), ":")
 		ttl := concurrency.WithTTL(int(sessionTime.Seconds()))
 		return must(concurrency.NewSession(must(clientv3.New(config)), ttl))
 	})

@@ -4,10 +4,17 @@ import java.nio.charset.StandardCharsets;
 
 /** etcd's Lock and Election services, through jetcd. */
 public class JetcdLocks {
+  static ByteSequence bytes(String text) {
+    return ByteSequence.from(text, StandardCharsets.UTF_8);
+  }
+
   public static void main(String[] args) {
-    Client etcd = Client.builder().endpoints("http://" + System.getenv("ETCD")).build();
+    var builder = Client.builder().endpoints("http://" + System.getenv("ETCD"));
+    String[] login = System.getenv().getOrDefault("ETCDCTL_USER", "").split(":");
+    if (login.length == 2) builder.user(bytes(login[0])).password(bytes(login[1]));
+    Client etcd = builder.build();
     Driver.serve((recipe, text) -> {
-      ByteSequence name = ByteSequence.from(text, StandardCharsets.UTF_8);
+      ByteSequence name = bytes(text);
       long lease = etcd.getLeaseClient().grant(Driver.LEASE_MS / 1000).get().getID();
       Driver.Action renew = () -> etcd.getLeaseClient().keepAliveOnce(lease).get();
       if (recipe.equals("Lock")) {
