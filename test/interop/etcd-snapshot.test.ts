@@ -2,14 +2,16 @@ import { type ChildProcess, execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { freePorts } from '../support/ports.ts';
 import { spawnTied } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
-import { startRestored } from '../support/restore.ts';
+import { restoring, startRestored } from '../support/restore.ts';
 import { isLong } from '../support/rounds.ts';
+import { LOG_IN } from '../support/tenant-clients.ts';
+import { addTenant } from '../support/tenants.ts';
 import { TOOLS } from '../support/tools.ts';
 import { ETCD, ETCD_NEWEST, etcdctls, startReference } from './etcd-targets.ts';
 
@@ -48,6 +50,7 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot saved from
   let cluster: Cluster;
   let lease = 0n;
   let revision = 0;
+  let secret = '';
 
   beforeAll(async () => {
     cluster = await Cluster.start(1);
@@ -64,6 +67,7 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot saved from
     const redis = await Redis.open(member!.ports.redis);
     for (let i = 0; i < 10; i++) await redis.call('SET', 'k', String(i));
     redis.close();
+    secret = await addTenant(`127.0.0.1:${member!.ports.admin}`, 'pay');
     revision = (await member!.status())!.self.revision;
     const endpoint = `127.0.0.1:${member!.ports.etcd}`;
     addReader(endpoint);
@@ -99,6 +103,14 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot saved from
       server.kill('SIGKILL');
       await ended;
     }
+  });
+
+  it('gives a restored cluster of ours its tenants, with their ZooKeeper nodes', async () => {
+    const restored = await Cluster.start(1, [], restoring(file('0.db')));
+    onTestFinished(() => restored.stop());
+    const client = await LOG_IN.zookeeper(restored.members[0]!.ports.zookeeper, 'pay', secret);
+    await client.put('x', '1');
+    client.close();
   });
 
   const expectSameData = async (port: number): Promise<void> => {

@@ -2,6 +2,8 @@ import { afterAll, expect, it } from 'vitest';
 import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
+import { addTenant } from '../support/tenants.ts';
+import { until } from '../support/until.ts';
 
 let cluster: Cluster;
 
@@ -26,12 +28,28 @@ it('Sentinel ports name the leader, and tell of the next', async () => {
     await sentinel.call('SUBSCRIBE', '+switch-master');
   }
 
+  // One tenant neither uses up the names of another, nor learns them.
+  const admin = `127.0.0.1:${staying[0]!.ports.admin}`;
+  await until(async () => (await staying[0]!.status())!.self.featureLevel >= 4, 60_000);
+  const [greedy, modest] = [await open(portOf(staying[0]!)), await open(portOf(staying[0]!))];
+  for (const [client, name, count] of [
+    [greedy, 'greedy', 70],
+    [modest, 'modest', 1],
+  ] as const) {
+    await client.call('AUTH', await addTenant(admin, name));
+    for (let i = 0; i < count; i++)
+      await client.call('SENTINEL', 'get-master-addr-by-name', name + i);
+  }
+  await modest.call('SUBSCRIBE', '+switch-master');
+
   await lost.stop('SIGKILL');
+  expect(await modest.next()).toContain('mymaster ');
+  expect(await modest.next()).toContain('modest0 ');
   const next = staying.map(({ ports }) => ports.redis).join('|');
   for (const sentinel of sentinels) {
     expect(await sentinel.next()).toContain('mymaster ');
     expect(await sentinel.next()).toMatch(new RegExp(`orders \\S+ \\d+ 127.0.0.1 (${next})\r`));
   }
   expect(await plain.call('PING')).toContain('pong');
-  for (const client of [...sentinels, plain]) client.close();
+  for (const client of [...sentinels, plain, greedy, modest]) client.close();
 });

@@ -1,26 +1,95 @@
+// Who administers a cluster with tenants, while no administrators are named.
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { get, request } from 'node:https';
+import { promisify } from 'node:util';
 import { tenantRoutes } from '@lockstep/admin';
-import { addTenant } from '@lockstep/tenants/testing';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { Credentials } from '@lockstep/listener';
+import { tenantsOf } from '@lockstep/tenants';
+import { addTenant, removeTenant, setAuth } from '@lockstep/tenants/testing';
+import { expect, it, onTestFinished } from 'vitest';
 import { openAdmin } from '../../../packages/admin/test/open-admin.ts';
+import { TestAuthority } from '../../../test/support/certificates.ts';
 import { ADAPTER_PORTS } from '../src/adapters/registration.ts';
-import { changeTenant } from '../src/commands/tenant/change.ts';
 
-it("warns that a removed certificate is an administrator's, while none are named", async () => {
-  const routes: ReturnType<typeof tenantRoutes> = [];
-  const { admin, replica, close } = await openAdmin({ routes });
-  routes.push(...tenantRoutes({ replica, ports: ADAPTER_PORTS, unconfined: () => [] }));
-  const warned = vi.spyOn(console, 'error').mockImplementation(() => {});
-  vi.spyOn(console, 'log').mockImplementation(() => {});
-  onTestFinished(() => {
-    vi.restoreAllMocks();
-    return close();
-  });
+const NOBODY = 65_534;
+
+async function open(more = {}) {
+  const endless = {
+    method: 'GET',
+    path: '/api/endless',
+    answer: async ({ response }) => void response.flushHeaders(),
+  };
+  const routes = [endless];
+  const { admin, replica, close } = await openAdmin({ routes, ...more });
+  onTestFinished(close);
+  const verifiesCertificates = () => 'credentials' in more;
+  const options = { replica, ports: ADAPTER_PORTS, unconfined: () => [], verifiesCertificates };
+  routes.push(...tenantRoutes(options));
   await addTenant(replica, 'pay', { certificates: ['one', 'two'] });
-  const flags = { admin: [`127.0.0.1:${admin.port}`], json: true };
-  await changeTenant({ action: 'add-secret', name: 'pay' }, flags);
-  expect(warned).not.toHaveBeenCalled();
-  await changeTenant({ action: 'set', name: 'pay', removeCertificates: ['one'] }, flags);
-  await changeTenant({ action: 'remove', name: 'pay' }, flags);
-  const warning = [expect.stringContaining('can administer')];
-  expect(warned.mock.calls).toEqual([warning, warning]);
+  return { replica, port: admin.port };
+}
+
+it("does not let a tenant's former certificate administer", async () => {
+  const authority = new TestAuthority();
+  onTestFinished(() => authority.remove());
+  const { cert: certFile, key: keyFile } = await authority.issueLocal('member');
+  const credentials = new Credentials({
+    certFile,
+    keyFile,
+    trustedCaFile: authority.ca,
+    log: () => {},
+  });
+  const { replica, port } = await open({ credentials });
+  const as = async (name: string) => {
+    const files = await authority.issue(name);
+    const [ca, cert, key] = [authority.ca, files.cert, files.key].map((file) => readFileSync(file));
+    return { host: '127.0.0.1', port, ca, cert, key, agent: false };
+  };
+  const [ada, one] = [await as('ada'), await as('one')];
+  async function post(caller: object, path: string, body: object): Promise<string> {
+    const headers = { 'content-type': 'application/json' };
+    const sent = request({ ...caller, path, headers, method: 'POST' }).end(JSON.stringify(body));
+    const [response] = await once(sent, 'response');
+    return `${response.statusCode} ${await response.toArray()}`;
+  }
+  const removals = [
+    { action: 'set', name: 'pay', removeCertificates: ['one'] },
+    { action: 'remove', name: 'pay' },
+  ];
+  for (const removal of removals) {
+    expect(await post(ada, '/api/tenants', removal)).toMatch(/^409 .*could then administer/);
+  }
+  expect(tenantsOf(replica.state).named('pay')!.record.credentials).toHaveLength(3);
+
+  const [stream] = await once(get({ ...ada, path: '/api/endless' }), 'response');
+  const cut = once(stream, 'error');
+  await setAuth(replica, true);
+  await cut;
+  await removeTenant(replica, 'pay');
+  expect(await post(one, '/api/auth', { action: 'disable' })).toMatch(/^403 .*--admin-token-file/);
+  await setAuth(replica, false);
+  expect(await post(ada, '/api/auth', { action: 'enable' })).toMatch(/^409 .*would lock you out/);
 });
+
+const ASK = `
+const [port, action] = process.argv.slice(1);
+const init = { method: 'POST', headers: { 'content-type': 'application/json' } };
+fetch('http://127.0.0.1:' + port + '/api/auth', { ...init, body: JSON.stringify({ action }) })
+  .then((response) => console.log(response.status));`;
+
+it.runIf(process.platform === 'linux' && process.getuid!() === 0)(
+  "takes only root and the member's own user for administrators on loopback",
+  async () => {
+    const { port } = await open();
+    const ask = async (uid: number, action: string): Promise<number> => {
+      const words = ['-e', `process.setuid(${uid});${ASK}`, `${port}`, action];
+      return Number((await promisify(execFile)(process.execPath, words)).stdout);
+    };
+    expect(await ask(NOBODY, 'enable')).toBe(409);
+    expect(await ask(0, 'enable')).toBe(200);
+    expect(await ask(NOBODY, 'disable')).toBe(403);
+    expect(await ask(0, 'disable')).toBe(200);
+  },
+);

@@ -10,6 +10,7 @@ import {
 } from '@lockstep/tenants/testing';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import WebSocket from 'ws';
+import { sign } from '../../../packages/admin/src/admin-token.ts';
 import { body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';
 import { operatedMember } from './operated-member.ts';
 
@@ -66,12 +67,18 @@ async function twoTenants(more = {}) {
   return { ...member, pay, other, ask, read, stream };
 }
 
-it('shows the options only to administrators once a login is required', async () => {
-  const { ask, replica } = await twoTenants({ token: 'admin-token' });
-  expect((await ask('/options', {}, {})).status).toBe(200);
+it('serves only probes and metrics to anonymous callers once a login is required', async () => {
+  // As with --open-admin.
+  const { ask, replica } = await twoTenants({ token: 'admin-token', guarded: () => false });
+  const statuses = (paths: string[], headers = {}) =>
+    Promise.all(paths.map(async (path) => (await ask(path, {}, headers)).status));
+  const closed = ['/options', '/status', '/members', '/locks', '/api/tenants'];
+  expect(await statuses(closed)).toEqual(closed.map(() => 200));
   await setAuth(replica, true);
-  expect((await ask('/options', {}, {})).status).toBe(401);
-  expect((await ask('/options', {}, { authorization: 'Bearer admin-token' })).status).toBe(200);
+  expect(await statuses(closed)).toEqual(closed.map(() => 401));
+  const admin = { authorization: 'Bearer admin-token' };
+  expect(await statuses(closed, admin)).toEqual(closed.map(() => 200));
+  expect(await statuses(['/livez', '/health', '/metrics'])).toEqual([200, 200, 200]);
 });
 
 describe('a tenant at the admin port', () => {
@@ -217,6 +224,25 @@ describe('a tenant at the admin port', () => {
     await revokeSecrets(replica, 'pay');
     await closed;
     expect(admin.socket.readyState).toBe(WebSocket.OPEN);
+  });
+
+  it('cannot be impersonated with what a snapshot contains', async () => {
+    const { ask, pay, replica } = await twoTenants({ token: 'admin-token' });
+    const [stored] = tenantsOf(replica.state).named('pay')!.record.credentials;
+    const claim = `tenant-${pay.principal}-${Number.MAX_SAFE_INTEGER}.00`;
+    for (const key of Object.values(stored).filter((one) => typeof one === 'string')) {
+      const cookie = `lockstep-login=${claim}.${sign(key, claim)}`;
+      expect((await ask('/api/locks', {}, { cookie })).status).toBe(401);
+    }
+  });
+
+  it('is told that only an administrator can change the cluster', async () => {
+    const { run, pay } = await twoTenants();
+    for (const line of ['unlock lock:pay:x --force', 'put pay/a b', 'auth disable']) {
+      await expect(run(...line.split(' '), '--secret', pay.secret), line).rejects.toThrow(
+        /tenant pay may not use POST .*needs an administrator/,
+      );
+    }
   });
 
   it('logs in with a cookie that ends with its secret, and cannot be changed to another', async () => {

@@ -2,7 +2,15 @@ import { createHash } from 'node:crypto';
 import { Metadata } from '@grpc/grpc-js';
 import { LeaseKind } from '@lockstep/model';
 import { createLocalReplica } from '@lockstep/replica';
-import { createStateMachine, revisionFloor, type StateMachine } from '@lockstep/state-machine';
+import {
+  createStateMachine,
+  FEATURE_LEVEL,
+  revisionFloor,
+  type StateMachine,
+  type StateReader,
+} from '@lockstep/state-machine';
+import { tenantsOf, usageOf } from '@lockstep/tenants';
+import { addTenant, removeTenant, setAuth } from '@lockstep/tenants/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { nodeClock, nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';
 import { steppedRevision } from '../../state-machine/src/system/revision-floor.ts';
@@ -212,6 +220,37 @@ describe('Snapshot', () => {
     const lease = state.leaseById(LeaseKind.Etcd, 7n);
     expect(lease?.keyCount).toBe(1);
     expect(state.get(ETCD, 'a')?.lease).toBe(lease?.handle);
+  });
+
+  it('keeps the tenants, their leases and the requirement to log in', async () => {
+    fixture = await EtcdFixture.open({ featureLevel: FEATURE_LEVEL, settings: { bcryptCost: 4 } });
+    await addTenant(fixture.replica, 'gone');
+    const pay = await addTenant(fixture.replica, 'pay', { quotaBytes: 1 << 20 });
+    await removeTenant(fixture.replica, 'gone');
+    const metadata = new Metadata();
+    metadata.set('token', pay.secret);
+    await fixture.call(LEASE.grant, { ID: -7n, TTL: 100 }, metadata);
+    await fixture.call(LEASE.grant, { ID: 8n, TTL: 100 });
+    await fixture.call(KV.put, { key: b('pay/a'), value: b('1'), lease: -7n }, metadata);
+    await fixture.call(AUTH.userAdd, { name: 'root', password: 'r' });
+    await fixture.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+    await fixture.call(AUTH.enable);
+    await setAuth(fixture.replica, true);
+    metadata.set(
+      'token',
+      (await fixture.call(AUTH.authenticate, { name: 'root', password: 'r' })).token,
+    );
+    const blobs = (await snapshot(metadata)).slice(0, -1).map(({ blob }) => blob);
+    const state = imported(readerOf(Buffer.concat(blobs)));
+    const describe = (one: StateReader) => ({
+      settings: { ...tenantsOf(one).settings, count: undefined },
+      tenants: tenantsOf(one)
+        .all()
+        .map((tenant) => [tenant.record, usageOf(one, tenant)]),
+      owners: [-7n, 8n].map((id) => one.leaseById(LeaseKind.Etcd, id)!.tenant),
+    });
+    expect(describe(state)).toEqual(describe(fixture.replica.state));
+    expect(describe(state)).toMatchObject({ settings: { auth: 'enabled' }, owners: [pay.id, 0] });
   });
 
   it('holds every version, leases, members and the present revision', async () => {

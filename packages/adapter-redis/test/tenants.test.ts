@@ -210,6 +210,22 @@ it('scans all its keys among many others, with cursors that are no foreign hash'
   expect(found.sort()).toEqual(keys('shop', 50).sort());
 });
 
+it('lists its keys with KEYS, however many another tenant has', async () => {
+  for (let batch = 0; batch < 11; batch++) {
+    await a.call(
+      'MSET',
+      ...Array.from({ length: 5000 }, (_, i) => [`pay:${batch}:${i}`, '']).flat(),
+    );
+  }
+  await say(b, 'MSET shop:a 1 shop:b 2');
+  const replies = await Promise.all(
+    ['SET shop:ab 1', 'KEYS *ab', 'DEL shop:ab'].map((line) => say(b, line)),
+  );
+  expect(replies).toEqual([OK, '*1\r\n$7\r\nshop:ab\r\n', ':1\r\n']);
+  expect((await say(b, 'KEYS *')).match(/\w+:\w+/g)!.sort()).toEqual(['shop:a', 'shop:b']);
+  expect(await say(a, 'KEYS *')).toMatch(/^-ERR KEYS .*use SCAN/);
+});
+
 it('gets the events of its own keys only', async () => {
   await say(admin, 'CONFIG SET notify-keyspace-events KEA');
   const patterns = [
@@ -264,7 +280,7 @@ it('can renew, release, delete and reconnect when it is full, and others notice 
   for (let i = 0; reply === OK; i++) {
     reply = await client.call('SET', `small:${i}`, 'x'.repeat(20_000));
   }
-  expect(reply).toMatch(/^-OOM/);
+  expect(reply).toMatch(/^-OOM command not allowed .*tenant has reached its quota/);
   expect(await a.call('SET', 'pay:k', 'x'.repeat(200_000))).toBe(OK);
   const again = await logIn(small);
   expect(await say(again, 'LOCK EXTEND small:lock me PX 9000')).toBe(':1\r\n');

@@ -194,8 +194,8 @@ describe('isolation', () => {
 describe('login', () => {
   test('a wrong secret fails after a delay, and no request behind it runs', async () => {
     const failures: string[] = [];
-    const authentication = { onFailure: (text: string) => failures.push(text) };
-    const { world, web, a } = await twoTenants({ authentication });
+    const { world, web, a } = await twoTenants();
+    world.server.gate.onWrongSecret = (...words) => failures.push(words.join(' '));
     for (const credentials of ['pay:guess', `pay:${web.secret}`, `x:lst_${'0'.repeat(40)}`]) {
       const client = world.connect();
       client.segment(() => {
@@ -208,8 +208,7 @@ describe('login', () => {
       expect(client.closed).toBe('end');
     }
     expect(read(a, '/pay/salary/n')).toBe(Ok);
-    expect(failures).toHaveLength(3);
-    expect(failures.join()).not.toMatch(/guess|lst_/);
+    expect(failures).toEqual(Array(3).fill('zookeeper 127.0.0.1'));
   });
 
   test('a connection and a session belong to one tenant', async () => {
@@ -336,13 +335,48 @@ describe('after auth enable', () => {
     expect([unknown, known, empty].map(({ closed }) => Boolean(closed))).toEqual([
       true,
       false,
-      false,
+      true,
     ]);
     // The client learns that its session is lost before another can get the lock.
     expect(resume(anonymous).answer.timeoutMs).toBe(0);
     expect(read(as(pay), locks[0])).toBe(Ok);
     pingFor(4);
     expect(locks.map((lock) => read(as(pay), lock))).toEqual([ErrorCode.NoNode, Ok]);
+  });
+
+  test('a new session ends unless its first connection logs in in time', async () => {
+    const { world, pay, as, auth } = await twoTenants();
+    await setAuth(world.replica, true);
+    const resume = ({ answer: { sessionId, password } }: Client): Client =>
+      world.connect({ sessionId, password });
+    const [dropped, moved, claiming] = [world.connect(), world.connect(), world.connect()];
+    const known = as(pay);
+    for (const one of [dropped, known]) one.session.close();
+    resume(moved);
+    world.settle();
+    const timeouts = [dropped, moved, known].map((one) => resume(one).answer.timeoutMs);
+    expect(timeouts).toEqual([0, 0, 600_000]);
+    for (let left = 2; left > 0; left--) {
+      world.time.advance(200_000);
+      expect(auth(claiming, 'ada:any')).toBe(Ok);
+    }
+    world.time.advance(200_000);
+    claiming.send(OpCode.Auth, body.auth('digest', 'ada:any'), Xid.Auth);
+    world.settle();
+    expect(claiming.closed).toBeDefined();
+  });
+
+  test('only 1,000 new sessions wait for a login, and the oldest makes room', async () => {
+    const { world, pay, as } = await twoTenants({ connectionsPerAddressMax: 0 });
+    await setAuth(world.replica, true);
+    const waiting = Array.from({ length: 1000 }, () => world.connect());
+    const refused = world.dial();
+    refused.bytes(connectFrame({}));
+    world.settle();
+    expect(refused.closed).toBeDefined();
+    world.time.advance(2000);
+    for (const tenant of [as(pay), as(pay)]) expect(read(tenant, '/pay')).toBe(Ok);
+    expect(waiting.filter(({ closed }) => closed)).toEqual([waiting[0]]);
   });
 
   test('watches that arrive before the login wait for it', async () => {

@@ -22,6 +22,15 @@ const LOGIN: readonly string[] = ['/api/session', '/api/login', '/api/logout'];
 /** Probes and collectors use many host names, and get no client data. */
 const PROBES: readonly string[] = ['/health', '/livez', '/readyz', '/metrics'];
 
+export const NAME_ADMINISTRATORS =
+  "run the command on a Linux member's machine as root or as the member's user, or start the " +
+  'members with --admin-token-file';
+
+const LOGIN_REQUIRED = {
+  error: "this cluster requires a tenant's secret or an administrator",
+  hint: NAME_ADMINISTRATORS,
+};
+
 export const GUARDED = {
   error: 'this cluster requires authentication, so remote clients need a client certificate here',
   hint: "run the command on a member's own machine, or see docs/operations/security.md",
@@ -36,8 +45,6 @@ export interface AccessRules {
   readonly guarded?: () => boolean;
   /** Called for each request or login with a wrong token. */
   readonly onWrongToken?: (caller: string) => void;
-  /** The same for a tenant's secret. */
-  readonly onWrongSecret?: (caller: string) => void;
 }
 
 export type Refusal = readonly [status: number, body: ApiFailure];
@@ -62,6 +69,19 @@ export function setTenant(request: IncomingMessage, tenant: TenantCaller | undef
 
 export const tenantOfRequest = (request: IncomingMessage): TenantCaller | undefined =>
   tenants.get(request);
+
+/** Whether only its address or an ordinary certificate makes the caller an administrator. */
+export const isTrustedUnnamed = (request: IncomingMessage): boolean =>
+  tokenOf(request) === undefined &&
+  isTrustedSocket(request.socket) &&
+  !isAdministratorSocket(request.socket);
+
+const distrusted = new WeakSet<IncomingMessage>();
+
+/** Ends that trust for one request. */
+export function distrust(request: IncomingMessage): void {
+  distrusted.add(request);
+}
 
 /** Of the paths that are no `ApiRoute`, a tenant may use only these. */
 export function isOpenToTenants({ method }: IncomingMessage, path: string): boolean {
@@ -89,7 +109,7 @@ export function needsTrust(request: IncomingMessage, path: string): boolean {
 
 /** Whether the caller may change the cluster. */
 export function isTrusted(request: IncomingMessage): boolean {
-  if (tenantOfRequest(request) !== undefined) return false;
+  if (tenantOfRequest(request) !== undefined || distrusted.has(request)) return false;
   const token = tokenOf(request);
   if (token === undefined) return isTrustedSocket(request.socket);
   return token.proofOf(request) !== undefined || isAdministratorSocket(request.socket);
@@ -107,7 +127,7 @@ export function refusalOf(
   request: IncomingMessage,
   path: string,
   rules: AccessRules,
-  isPrivate = false,
+  requiresLogin = false,
 ): Refusal | undefined {
   if (!PROBES.includes(path) && !isMeant(request, rules.names ?? [])) {
     const { host } = request.headers;
@@ -117,10 +137,11 @@ export function refusalOf(
     return [403, { error: 'requests from web pages of another origin are refused' }];
   }
   const isForLogin = LOGIN.includes(path) || (request.method !== 'POST' && isConsolePath(path));
+  const isPrivate = requiresLogin && !PROBES.includes(path);
   const isRestricted = isPrivate || isSensitive(request, path) || lacksCertificate(request, rules);
   if (isForLogin || !isRestricted || mayRead(request, rules)) return undefined;
   if (tokenOf(request) && bearerOf(request) !== undefined) rules.onWrongToken?.(callerOf(request));
-  return untrusted(request, GUARDED);
+  return untrusted(request, requiresLogin ? LOGIN_REQUIRED : GUARDED);
 }
 
 /** The error for an untrusted caller. `otherwise` applies without an admin token, CA or names. */

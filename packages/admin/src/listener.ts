@@ -66,12 +66,15 @@ export interface Admin {
 
 /** Starts the admin HTTP server, with the routes in `PATHS` and `options.routes`. */
 export function startAdmin(
-  options: AdminOptions,
+  given: AdminOptions,
   done: (error: Error | undefined, admin?: Admin) => void,
 ): void {
   let stopping = false;
-  const listing = new LockListing(options.replica);
-  const callers = new TenantCallers(options.replica, options.ports.clock, options);
+  const listing = new LockListing(given.replica);
+  const callers = new TenantCallers(given.replica, given.ports.clock);
+  const guarded = (): boolean =>
+    callers.gate.requiresLogin || (given.guarded?.() ?? given.token !== undefined);
+  const options = { ...given, guarded };
   const parts = { listing, callers, isStopping: () => stopping };
   const server = createHttpServer(
     { requestTimeout: 10_000, IncomingMessage: AdminRequest },
@@ -117,9 +120,7 @@ function answer(
 ): void {
   const path = (request.url ?? '/').split('?')[0]!;
   const reply = (status: number, body: object): void => send(response, status, body);
-  // Options such as the lock delays can name tenants' prefixes.
-  const isPrivate = path === '/options' && callers.gate.requiresLogin;
-  const refusal = refusalOf(request, path, options, isPrivate);
+  const refusal = refusalOf(request, path, options, callers.gate.requiresLogin);
   if (refusal !== undefined) {
     reply(...refusal);
     return;
@@ -131,7 +132,7 @@ function answer(
   const isOpen = route === undefined ? isOpenToTenants(request, path) : route.tenants === true;
   if (tenant !== undefined && (!isOpen || (path === '/locks' && !options.tenantLocks))) {
     const error = `tenant ${tenant.rights().name} may not use ${request.method} ${path}`;
-    reply(403, { error, hint: 'a tenant can read its own locks, keys, leases and clients here' });
+    reply(403, { error, hint: TENANT_HINT });
     return;
   }
   if (route !== undefined) {
@@ -196,6 +197,9 @@ function answer(
       send(response, 404, { error: `${path} not found; available paths: ${PATHS}` });
   }
 }
+
+const TENANT_HINT =
+  'that needs an administrator; a tenant can only read its own locks, keys, leases and clients here';
 
 const PATHS = '/health /livez /readyz /status /locks /members /options /metrics /snapshot';
 

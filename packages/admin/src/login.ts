@@ -86,7 +86,8 @@ function logIn(
       accept(header);
     } else if (typed !== undefined && callers.gate.claims(typed)) {
       callers.check(request, typed, (principal) => {
-        const own = principal === undefined ? undefined : callers.logins.logIn(request, principal);
+        const own =
+          principal === undefined ? undefined : callers.logins.logIn(request, principal, typed);
         const refusal: Refusal | undefined =
           own === undefined ? [401, WRONG_SECRET] : callers.admit(request, principal);
         if (refusal === undefined) accept(own!);

@@ -9,6 +9,7 @@ export {
 } from '@lockstep/state-machine';
 export type { ConnectionCounts } from './local/connections.ts';
 export { gateOf, type LoginAttempt, type TenantGate } from './local/gate.ts';
+export { isSignedLogin, signLogin } from './local/login-key.ts';
 export type { RefusedName } from './local/refused-names.ts';
 export {
   credentialOfCertificate,
@@ -23,6 +24,7 @@ export {
   encodeRemove,
   tenantsExtension,
 } from './procedures/procedures.ts';
+export { restoreCommands, savedTenants } from './procedures/restore.ts';
 export {
   belowUse,
   bytesText,

@@ -21,7 +21,7 @@ async function openGate() {
   /** How long the answer took, and what it was. */
   function logIn(secret: string, name?: string, address = '10.0.0.1') {
     const answers: (Principal | undefined)[] = [];
-    gate.logIn({ secret, name, address }, (principal) => answers.push(principal));
+    gate.logIn({ secret, name, address, protocol: 'toy' }, (principal) => answers.push(principal));
     world.replica.step();
     let ms = 0;
     for (; answers.length === 0; ms += 100) world.clock.advance(100);

@@ -62,8 +62,6 @@ export async function openAdmin(
     credentials,
     token: security.adminToken,
     onWrongToken: (caller: string) => refusals.add(`Refused a wrong admin token from ${caller}.`),
-    onWrongSecret: (caller: string) =>
-      refusals.add(`Refused a wrong tenant secret from ${caller}.`),
     audit: member.audit,
     names,
     ports: ADAPTER_PORTS,
@@ -113,6 +111,7 @@ export function adminContents(
         replica,
         ports: ADAPTER_PORTS,
         calls: clients?.calls,
+        verifiesCertificates: () => settings['trusted-ca-file'] !== '',
         unconfined: () => unconfinedProtocols(adapters, settings, replica.state),
       }),
       tenantFindingsRoute(replica, ADAPTER_PORTS.clock),

@@ -1,3 +1,4 @@
+import { RefusalLog } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import { encodeAuth, gateOf, TENANTS_LEVEL, tenantsOf } from '@lockstep/tenants';
@@ -30,9 +31,15 @@ export function unconfinedProtocols(
  */
 export function startAuthentication(
   adapters: readonly Registration[],
-  { settings, replica }: MemberContext,
+  { settings, replica, log }: MemberContext,
 ): Closable {
   const gate = gateOf(replica, ADAPTER_PORTS.clock);
+  const refusals = new RefusalLog(
+    (text) => log.warn(text),
+    () => performance.now(),
+  );
+  gate.onWrongSecret = (protocol, address) =>
+    refusals.add(`Refused a wrong tenant secret on the ${protocol} port from ${address}.`);
   if (settings['initial-auth'] === 'true') gate.requireLoginUntilSet();
   const [open] = gate.requiresLogin ? unconfinedProtocols(adapters, settings) : [];
   if (open !== undefined) {

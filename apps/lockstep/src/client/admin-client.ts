@@ -10,7 +10,7 @@ import {
   failureOfPlainPort,
   wrongPort,
 } from './admin-failure.ts';
-import { adminTokenFor, memberSecurity } from './credentials.ts';
+import { adminTokenFor, memberSecurity, tenantSecret } from './credentials.ts';
 import { withDeadline } from './deadline.ts';
 import { openHttp, textOf } from './http-client.ts';
 
@@ -25,6 +25,13 @@ const LISTING_MS_MAX = 300_000;
 const PATIENCE_MS = 500;
 /** A cheap linearizable read that every release has: a member that answers it has a quorum. */
 const QUORUM_PROBE = '/options';
+/** The same for a tenant, to which the options are closed. */
+const TENANT_PROBE = '/api/tenants';
+
+const quorumProbe = ([address]: readonly string[]): string =>
+  tenantSecret() !== undefined && adminTokenFor(address!) === tenantSecret()
+    ? TENANT_PROBE
+    : QUORUM_PROBE;
 
 /** Reads a JSON document from any member. Throws an AdminFailure that names the cause. */
 export async function askAny<T>(
@@ -77,7 +84,7 @@ export async function sendAny<T>(
 ): Promise<T> {
   const failures: AdminFailure[] = [];
   for (let left = addresses; left.length > 0; ) {
-    const address = await findAnswering(left, QUORUM_PROBE, failures);
+    const address = await findAnswering(left, quorumProbe(left), failures);
     if (address === undefined) break;
     try {
       return await readJson<T>(address, await openOne(address, path, withinMs, { body }), withinMs);
@@ -97,7 +104,7 @@ export async function chooseMember(
   addresses: readonly string[],
 ): Promise<{ address: string; quorum: boolean }> {
   const failures: AdminFailure[] = [];
-  const best = await findAnswering(addresses, QUORUM_PROBE, failures);
+  const best = await findAnswering(addresses, quorumProbe(addresses), failures);
   const address = best ?? (await findAnswering(addresses, '/status', []));
   if (address === undefined) throw await summarize(failures);
   return { address, quorum: best !== undefined };

@@ -1,6 +1,7 @@
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
 import colors from 'picocolors';
 import { askAny, askStatus } from '../client/admin-client.ts';
+import type { AdminFailure } from '../client/admin-failure.ts';
 import { forTerminal, printJson } from '../client/output.ts';
 import { type Cell, green, printTable, red } from '../client/table.ts';
 import { PROTOCOLS } from '../settings/options.ts';
@@ -10,11 +11,16 @@ import { releaseOf } from '../version.ts';
 export async function printStatus(addresses: readonly string[], json: boolean): Promise<void> {
   const { self, members: reported } = await askStatus(addresses);
   const members = reported.map((member) => ({ ...member, version: releaseOf(member) }));
+  const denying = new Set<number>();
   const rows = await Promise.all(
     members.map(async (member) => {
       if (member.id === self.id) return self;
       if (member.admin === '') return undefined;
-      const answer = await askAny<ClusterStatus>([member.admin], '/status').catch(() => undefined);
+      const answer = await askAny<ClusterStatus>([member.admin], '/status').catch(
+        (failure: AdminFailure) => {
+          if (failure.kind === 'denied') denying.add(member.id);
+        },
+      );
       return answer?.self;
     }),
   );
@@ -43,7 +49,8 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
     const unstarted = member.version === '' ? ', not started' : '';
     const name = `${member.name || `member ${member.id}`}${unstarted}`;
     const role = member.learner ? 'learner' : (row?.role ?? '');
-    return row === undefined ? silentRow(name, version) : statusRow(row, version, role);
+    const why = denying.has(member.id) ? 'needs the admin token' : 'no answer';
+    return row === undefined ? silentRow(name, version, why) : statusRow(row, version, role);
   });
   printTable(head, lines);
   console.log(levelLine(forTerminal({ ...self, levelHold }), forTerminal(members)));
@@ -95,9 +102,9 @@ function addressCell({ addresses }: MemberStatus, protocol: string): string {
   return [addresses[protocol], tls && `${tls} (TLS)`].filter(Boolean).join(', ') || '-';
 }
 
-const silentRow = (name: string, version: string): Cell[] => [
+const silentRow = (name: string, version: string, why: string): Cell[] => [
   name,
   version,
-  red('no answer'),
+  red(why),
   ...Array<string>(5 + PROTOCOLS.length).fill('-'),
 ];

@@ -40,7 +40,8 @@ export class Login {
     if (principal !== undefined) this.#enter(call, principal);
     else if (this.#access.isPortToken(token)) this.#pass(call, 'exempt');
     else if (this.#gate.claims(token)) {
-      this.#gate.logIn({ secret: token, address: call.connection.host }, (found) => {
+      const address = call.connection.host;
+      this.#gate.logIn({ secret: token, address, protocol: 'consul' }, (found) => {
         if (found === undefined) this.#done(call, UNKNOWN_TOKEN);
         else this.#enter(call, found);
       });

@@ -1,11 +1,15 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { LeaseKind, mapSliced, type Sliced, utf8Bytes } from '@lockstep/model';
 import type { MemberRecord, StateView } from '@lockstep/state-machine';
+import { savedTenants } from '@lockstep/tenants';
 import { ETCD } from '../state/keyspace.ts';
 import { memberMessage } from '../wire/member-message.ts';
 import { authBuckets } from './auth-buckets.ts';
 import type { BucketRow } from './bolt-page.ts';
 import { revisionKey } from './revision-key.ts';
+
+/** etcd keeps a bucket that it does not know, and ignores it. */
+export const TENANTS_BUCKET = 'lockstep_tenants';
 
 /** Every bucket of an etcd file except `key`. Rows are unordered. */
 export function* stateBuckets(
@@ -17,12 +21,20 @@ export function* stateBuckets(
     // The restoring cluster decides its own version.
     cluster: [],
     lease: yield* leaseRows(state),
+    ...tenantBuckets(state),
     members: state.members().map(memberRow),
     members_removed: state
       .removedMembers()
       .map(({ etcdId }) => [utf8Bytes(etcdId.toString(16)), utf8Bytes('removed')]),
     meta: metaRows(state),
   };
+}
+
+/** A key in bbolt cannot be empty, as that of the settings is. */
+function tenantBuckets(state: StateView): Record<string, BucketRow[]> {
+  const saved = savedTenants(state, state.eachLease(LeaseKind.Etcd));
+  const rows = saved.map(([name, row]): BucketRow => [utf8Bytes(`/${name}`), row]);
+  return rows.length === 0 ? {} : { [TENANTS_BUCKET]: rows };
 }
 
 function metaRows(state: StateView): BucketRow[] {

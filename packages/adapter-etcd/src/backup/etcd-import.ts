@@ -14,6 +14,7 @@ import {
   type ImportedRecord,
   type StateReader,
 } from '@lockstep/state-machine';
+import { restoreCommands } from '@lockstep/tenants';
 import { KeyValue } from '../gen/kv.ts';
 import { writeLeaseGrant } from '../procedures/lease.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
@@ -22,6 +23,7 @@ import { MEMBER } from '../state/auth/records.ts';
 import { ETCD, type EtcdValue, etcdValue } from '../state/keyspace.ts';
 import { authRecords } from './auth-buckets.ts';
 import type { BoltReader } from './bolt-reader.ts';
+import { TENANTS_BUCKET } from './etcd-buckets.ts';
 
 export interface EtcdContents {
   readonly revision: Revision;
@@ -78,7 +80,7 @@ function readRevision(bytes: Buffer): Revision {
 }
 
 /**
- * Commands that import the leases and live keys of an etcd database into a fresh state, in order.
+ * Commands that import the leases, live keys and tenants of an etcd database into a fresh state.
  * Revisions and versions are kept. As in etcd, each lease gets its full TTL again. Clients must
  * authenticate again.
  */
@@ -106,6 +108,7 @@ export function* importCommands(file: BoltReader, state: StateReader): Generator
   }
   yield encodeImport(ETCD, records);
   yield encodeAdvanceRevision(revision);
+  yield* restoreCommands([...file.rows(TENANTS_BUCKET)].map(([, row]) => row));
 }
 
 function recordOf(version: Buffer, kv: KeyValue, state: StateReader): ImportedRecord<EtcdValue> {

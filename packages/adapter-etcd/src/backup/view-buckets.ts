@@ -16,6 +16,7 @@ import {
   Table,
   type VersionRow,
 } from '@lockstep/state-machine';
+import { tenantsExtension } from '@lockstep/tenants';
 import { ETCD, type EtcdValue } from '../state/keyspace.ts';
 import { etcdPlace } from '../state/locks/bridge.ts';
 import { type CheckpointRow, checkpointRows, tableOf } from './checkpoint-rows.ts';
@@ -111,7 +112,8 @@ const tableKey = (table: number): Uint8Array => Uint8Array.of(table >>> 8, table
 /** Loads the view's small tables into a state machine, without the versions of keys. */
 async function readState(view: CheckpointSnapshot, extension: Extension): Promise<StateMachine> {
   const state = emptyState(extension);
-  const tables = new Set(extension.keyspaces.map(({ id }) => id).filter((id) => id !== ETCD.id));
+  const keyspaces = [...extension.keyspaces, ...tenantsExtension.keyspaces];
+  const tables = new Set(keyspaces.map(({ id }) => id).filter((id) => id !== ETCD.id));
   tables.add(BRIDGE_QUEUE.id);
   const wanted = (row: CheckpointRow): boolean => {
     const table = tableOf(row);

@@ -143,7 +143,7 @@ function indexOf(execution: Execution): ScanIndex {
 }
 
 /** Reading this many keys takes about 30 ms. */
-const KEYS_MAX = 50_000;
+export const KEYS_MAX = 50_000;
 /** Scripts can see the error, so the limit needs a feature level. */
 const KEYS_LEVEL = 2;
 

@@ -40,8 +40,8 @@ const rows: readonly Row[] = [
     'get-master-addr-by-name',
     3,
     'Where to write.',
-    ({ server }, argv) => {
-      server.masterNews.asked(argv[2]!);
+    ({ server, tenant }, argv) => {
+      server.masterNews.asked(argv[2]!, tenant?.id);
       const found = masterOf(server);
       return found === undefined ? NULL_ARRAY : [found.host, String(found.port)];
     },

@@ -17,6 +17,7 @@ export type { SubscriptionKind };
 export interface Subscriber extends PatternSubscriber {
   readonly db: number;
   readonly mode: PortMode;
+  readonly tenant?: { readonly id: number } | undefined;
   /** Whether the subscriber's user may read the key. */
   mayRead(key: ByteString): boolean;
 }
@@ -133,8 +134,11 @@ export class PubSub {
   }
 
   /** With `mode`, delivers only to subscribers on a port of that mode. */
-  publish(channel: ByteString, message: ByteString, mode?: PortMode): void {
-    const accepts = mode && ((subscriber: Subscriber) => subscriber.mode === mode);
+  publish(channel: ByteString, message: ByteString, mode?: PortMode, tenant?: number): void {
+    const accepts =
+      mode &&
+      ((one: Subscriber) =>
+        one.mode === mode && (tenant === undefined || tenant === (one.tenant?.id ?? 0)));
     this.#publishExact(channel, message, accepts);
     this.#patterns.publish(channel, message, accepts);
   }

@@ -1,8 +1,9 @@
 import type { ByteString } from '@lockstep/model';
+import { type TenantId, tenantsOf } from '@lockstep/tenants';
 import type { ServerContext } from './client-session.ts';
 import { type PublishedMember, publishedMembers } from './modes.ts';
 
-/** Bounds the remembered master names, because any client may ask for any name. */
+/** Bounds the names remembered for each tenant, because any client may ask for any name. */
 const NAMES_MAX = 64;
 const NAME_BYTES_MAX = 256;
 
@@ -20,11 +21,14 @@ export function masterOf(server: ServerContext): PublishedMember | undefined {
 
 /** Publishes +switch-master under the names that clients asked for: Jedis never asks again. */
 export class MasterNews {
-  readonly #names = new Set<ByteString>();
+  /** By tenant; 0 for the other clients. */
+  readonly #names = new Map<TenantId, Set<ByteString>>();
   #named: PublishedMember | undefined;
 
-  asked(name: ByteString): void {
-    if (this.#names.size < NAMES_MAX && name.length <= NAME_BYTES_MAX) this.#names.add(name);
+  asked(name: ByteString, tenant: TenantId = 0): void {
+    const names = this.#names.get(tenant) ?? new Set();
+    if (names.size < NAMES_MAX && name.length <= NAME_BYTES_MAX) names.add(name);
+    this.#names.set(tenant, names);
   }
 
   /** Called when the leader, or contact with it, changes. */
@@ -33,8 +37,12 @@ export class MasterNews {
     if (master === undefined || master.member === this.#named?.member) return;
     const both = [this.#named ?? master, master].map(({ host, port }) => `${host} ${port}`);
     this.#named = master;
-    for (const name of new Set([server.sentinelName, ...this.#names])) {
-      server.pubsub.publish('+switch-master', [name, ...both].join(' '), 'sentinel');
+    const publish = (name: ByteString, tenant?: TenantId): void =>
+      server.pubsub.publish('+switch-master', [name, ...both].join(' '), 'sentinel', tenant);
+    publish(server.sentinelName);
+    for (const [tenant, names] of this.#names) {
+      if (tenant !== 0 && !tenantsOf(server.replica.state).byId(tenant)) this.#names.delete(tenant);
+      else for (const name of names) if (name !== server.sentinelName) publish(name, tenant);
     }
   }
 }

@@ -67,7 +67,7 @@ export class Authentication {
     if (principal !== undefined) this.#becomeTenant(principal);
     else {
       const address = this.#session.flow.client.connection.host;
-      this.#refused = { secret: password, name: tenant, address };
+      this.#refused = { secret: password, name: tenant, address, protocol: 'redis' };
     }
     return principal !== undefined;
   }

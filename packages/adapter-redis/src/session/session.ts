@@ -26,8 +26,8 @@ import { isProtocolError, type Request, RequestParser } from '../wire/codec.ts';
 import {
   bridgedBecause,
   LOGIN_LATER,
-  OUT_OF_MEMORY,
   OVER_BUDGET,
+  outOfMemory,
   replyOf,
   TENANT_DENIED,
   WRONG_PASSWORD,
@@ -55,6 +55,7 @@ import { SessionLease } from './session-lease.ts';
 import { LoggedSlot, NO_COMMAND, ReadBatch, ReadSlot, Slot, type SlotOwner } from './slot.ts';
 import { recordAnswer } from './slow-commands.ts';
 import { Subscriptions } from './subscriptions.ts';
+import { needsSlicedKeys, slicedKeys } from './tenant-keys.ts';
 
 /** Members below this feature level cannot decode a client identity with a library name. */
 const LIBRARY_LEVEL = 2;
@@ -325,6 +326,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
       return true;
     }
     if (spec.local !== undefined) return this.#local(spec, request, size);
+    if (spec.name === 'keys' && needsSlicedKeys(this)) return this.#listKeys(spec, request, size);
     return onlyReads(this, spec, request)
       ? this.#read(spec, request, size)
       : this.#write(spec, request, size);
@@ -358,6 +360,24 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
       // Without a read index, the password is not known to be wrong.
       failed: () => this.#settle(slot, LOGIN_LATER),
     });
+  }
+
+  #listKeys(spec: SessionCommand, request: Request, size: number): boolean {
+    if (this.#logged > 0 || this.#reading > 0) return false;
+    this.lastCommand = spec.name;
+    const slot = new Slot(this.#base(spec, size));
+    this.#replies.push(slot);
+    this.#blocking = slot;
+    const work = slicedKeys(this, request.argv()[1]!);
+    readIndex(this.server.replica, {
+      reached: () => this.flow.slice(work, (reply) => this.#settle(slot, reply)),
+      failed: (failure) => {
+        const reply = replyOf(failure);
+        if (reply === undefined) this.destroy();
+        else this.#settle(slot, reply);
+      },
+    });
+    return true;
   }
 
   #read(spec: SessionCommand, request: Request, size: number): boolean {
@@ -648,7 +668,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
       if (outcome.reason === 'budget') this.#settle(slot, error(OVER_BUDGET));
       else if (outcome.reason === 'bridged')
         this.#settle(slot, error(bridgedBecause(outcome.cause)));
-      else if (outcome.reason === 'no-space') this.#settle(slot, error(OUT_OF_MEMORY));
+      else if (outcome.reason === 'no-space') this.#settle(slot, error(outOfMemory(outcome.cause)));
       else if (outcome.reason === 'denied') this.#settle(slot, TENANT_DENIED);
       else this.destroy();
       return;

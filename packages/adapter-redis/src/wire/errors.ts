@@ -118,3 +118,7 @@ function untilNul(text: ByteString): ByteString {
 export const TENANT_DENIED = error(
   'NOPERM the command would change, or wait for, something that this tenant does not own',
 );
+
+/** Clients recognize the error by its beginning, so the cause follows Redis's text. */
+export const outOfMemory = (cause: string | undefined): string =>
+  cause === undefined ? OUT_OF_MEMORY : `${OUT_OF_MEMORY} Cause: ${cause}.`;

@@ -43,6 +43,14 @@ export class Access {
     return this.principal === ANONYMOUS && !this.#isExempt && this.#gate.requiresLogin;
   }
 
+  /** Also true before the session opens, when a certificate has not logged in yet. */
+  get isUnproven(): boolean {
+    return (
+      this.mustLogIn &&
+      this.#gate.principalOfCertificate(this.#session.wire.commonName) === undefined
+    );
+  }
+
   /** Whether a four-letter word may show paths, sessions and clients. */
   get maySeeEverything(): boolean {
     const { commonName } = this.#session.wire;
@@ -81,7 +89,8 @@ export class Access {
 
   /** `done` may run at once. It gets undefined for a wrong secret. */
   verify(login: TenantLogin, done: (principal?: Principal) => void): void {
-    this.#gate.logIn({ ...login, address: this.#session.wire.address }, done);
+    const { address } = this.#session.wire;
+    this.#gate.logIn({ ...login, address, protocol: 'zookeeper' }, done);
   }
 
   /** Makes the connection a tenant's, by the result of `verify`. False if it is refused. */
@@ -91,7 +100,7 @@ export class Access {
     if (principal === undefined || tenant === undefined || tenant.id === 0) {
       const { lease } = this.#session;
       if (server.state.lease(lease)?.tenant) server.barredSessions.add(lease);
-      return this.#refuse("the secret is wrong, revoked or another tenant's");
+      return false;
     }
     const isOther = this.principal !== ANONYMOUS && this.#tenant?.id !== tenant.id;
     if ((isOther && this.#hasSecret) || this.#isSessionForeign(tenant)) {

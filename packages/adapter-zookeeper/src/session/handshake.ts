@@ -118,6 +118,10 @@ export class Handshake implements CommandWaiter {
     const timeoutMs = clampTimeout(request.timeoutMs, settings);
     this.#submittedMs = settings.clock.monotonicMs();
     if (request.sessionId === 0n) {
+      if (this.#session.isUnproven && !server.awaitedLogins.add(this.#session)) {
+        this.#session.close();
+        return;
+      }
       const password = new Uint8Array(PASSWORD_BYTES);
       settings.random.fill(password);
       this.#arguments = { id: this.#drawId(), timeoutMs, password };

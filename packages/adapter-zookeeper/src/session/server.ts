@@ -22,6 +22,7 @@ import { ZOOKEEPER_PROTOCOL, type ZookeeperEvent } from '../state/events.ts';
 import { ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { EventType } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
+import { AwaitedLogins } from './awaited-logins.ts';
 import { Outage } from './outage.ts';
 import type { Output } from './output.ts';
 import { Renewals } from './renewals.ts';
@@ -63,6 +64,7 @@ export class Server implements EventSink {
    * login, so a client that keeps reconnecting would otherwise keep its locks for ever.
    */
   readonly barredSessions = new Set<LeaseHandle>();
+  readonly awaitedLogins: AwaitedLogins;
   readonly renewals: Renewals;
   readonly backlogs: Backlogs;
   readonly availability = new Availability();
@@ -95,6 +97,7 @@ export class Server implements EventSink {
     this.tenantAclSchemes = new Set([...settings.aclSchemes, 'sasl']);
     this.#tokens = new ConnectionTokens(settings.connectionThrottle, clock);
     this.renewals = new Renewals(replica, clock, Math.max(10, tickMs / 8));
+    this.awaitedLogins = new AwaitedLogins(settings);
     this.backlogs = new Backlogs(clock);
     this.#reaper = new Reaper(replica, clock, settings.reapIntervalMs);
     this.slicer = new TimeSlicer(settings);
@@ -171,6 +174,7 @@ export class Server implements EventSink {
     const drop = this.watches.dropWatcher(session);
     if (session.client.watches <= WATCHES_DROPPED_AT_ONCE_MAX) runWhole(drop);
     else this.slicer.run(drop, () => {});
+    this.awaitedLogins.closed(session);
     this.renewals.forget(session);
     this.backlogs.forget(session.output);
   }

@@ -78,7 +78,7 @@ export class Session implements Watcher, AclAuthor {
   /** Some clients restore their watches before they log in again. Those requests wait here. */
   readonly #early: [RequestHead, Request][] = [];
   #earlyBytes = 0;
-  /** Monotonic time by which a client that must log in has to do so, or lose its nodes. */
+  /** Monotonic time by which a client that must log in has to do so, or lose its session. */
   #logInByMs = Number.POSITIVE_INFINITY;
   #phase: Phase = 'handshake';
   readonly #handshake: Handshake;
@@ -143,6 +143,11 @@ export class Session implements Watcher, AclAuthor {
 
   get #isOver(): boolean {
     return this.#phase === 'finished' || this.#phase === 'closed';
+  }
+
+  /** A login is required, and it has none yet. */
+  get isUnproven(): boolean {
+    return this.#access.isUnproven;
   }
 
   get epoch(): number {
@@ -388,12 +393,12 @@ export class Session implements Watcher, AclAuthor {
     this.timeoutMs = ttlMs;
     this.#command = { lease: handle, epoch };
     this.confirmedAtMs = this.renewedAtMs = submittedMs;
-    this.#logInByMs = this.server.settings.clock.monotonicMs() + ttlMs;
     this.server.register(this);
     this.#beginRequests();
   }
 
   #beginRequests(): void {
+    this.#logInByMs = this.server.settings.clock.monotonicMs() + this.timeoutMs;
     if (this.#access.enterByCertificate()) this.#postPump();
     else this.close();
   }
@@ -430,11 +435,11 @@ export class Session implements Watcher, AclAuthor {
       if (!(error instanceof JuteError)) throw error;
       request = { kind: 'refused', error: ErrorCode.Marshalling };
     }
-    if (request.kind === 'auth' || request.kind === 'sasl') this.#authenticate(xid, request);
-    else if (this.#hasMissedLogin(arrivedMs)) {
-      this.server.barredSessions.add(this.lease);
+    if (this.#hasMissedLogin(request, arrivedMs)) {
+      if (this.lease !== 0) this.server.barredSessions.add(this.lease);
       this.close();
-    } else if (request.kind === 'setWatches' && this.#access.mustLogIn) {
+    } else if (request.kind === 'auth' || request.kind === 'sasl') this.#authenticate(xid, request);
+    else if (request.kind === 'setWatches' && this.#access.mustLogIn) {
       this.#early.push([head, request]);
       this.#earlyBytes += head.bytes;
       const isFull = this.#early.length > LIMITS.connectionRequestsInFlightMax;
@@ -448,10 +453,10 @@ export class Session implements Watcher, AclAuthor {
     }
   }
 
-  /** Pings need no login, so such a client would otherwise keep its locks for ever. */
-  #hasMissedLogin(nowMs: number): boolean {
+  /** Pings need no login, so such a client would otherwise keep its session for ever. */
+  #hasMissedLogin(request: Request, nowMs: number): boolean {
     if (nowMs < this.#logInByMs || !this.#access.mustLogIn) return false;
-    return Boolean(this.server.state.lease(this.lease)?.keyCount);
+    return this.#access.loginOf(request) === undefined;
   }
 
   #authenticate(xid: number, request: Proof): void {
@@ -460,6 +465,7 @@ export class Session implements Watcher, AclAuthor {
     else {
       this.#identify(this.#identities.answer(this.frames, xid, request));
       this.#access.noteIdentities();
+      if (!this.isUnproven) this.server.awaitedLogins.loggedIn(this);
     }
   }
 
@@ -469,6 +475,7 @@ export class Session implements Watcher, AclAuthor {
       this.#login = () => {
         this.#login = undefined;
         const error = this.#access.logIn(login, principal) ? ErrorCode.Ok : ErrorCode.AuthFailed;
+        if (error === ErrorCode.Ok) this.server.awaitedLogins.loggedIn(this);
         this.frames.begin().int(xid).long(0).int(error).end();
         this.#identify(error);
       };

@@ -76,8 +76,6 @@ export interface TenantReply extends TenantView {
   readonly secret?: string;
   readonly secretId?: number;
   readonly authEnabled: boolean;
-  /** No administrators are named, so every client certificate that is no tenant's is one. */
-  readonly trustsCertificates?: boolean;
   /** For `add`: a member's client addresses, by the names of its ports. */
   readonly addresses?: Readonly<Record<string, string>>;
 }
@@ -92,7 +90,7 @@ export interface AuthRequest {
 export interface AuthStatus extends ClientGroups {
   readonly enabled: boolean;
   readonly tenants: number;
-  /** The admin port takes any client on this member's machine for an administrator. */
+  /** No administrators are named, so root and the member's own user administer over loopback. */
   readonly trustsLoopback: boolean;
   readonly changed?: boolean;
 }

@@ -3,10 +3,12 @@ import { type Clock, LockstepError, type Random } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import {
   belowUse,
+  type Credential,
   credentialOfSecret,
   encodeAuth,
   encodeChange,
   encodeRemove,
+  gateOf,
   newSecret,
   planChange,
   Refusal,
@@ -19,9 +21,11 @@ import {
 } from '@lockstep/tenants';
 import { type AdministrativeAct, reasonOf } from '../audit.ts';
 import { requireLevel } from '../feature-level.ts';
+import { isTrustedUnnamed, NAME_ADMINISTRATORS } from '../guard.ts';
 import { caughtUp, inSlices, submitted } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantReply } from './api.ts';
+import { isOwnUser } from './local-user.ts';
 import { changeOf, describeRequest, headOf } from './request.ts';
 import { tenantView } from './views.ts';
 
@@ -30,6 +34,8 @@ export interface ChangeOptions {
   readonly ports: { readonly clock: Clock; readonly random: Random };
   /** The served protocols whose adapters do not enforce tenants. */
   unconfined(): readonly string[];
+  /** Whether clients can present certificates. Defaults to true. */
+  verifiesCertificates?(): boolean;
 }
 
 const STATUS = { invalid: 400, unknown: 404, conflict: 409, busy: 423 } as const;
@@ -62,14 +68,14 @@ export class TenantChanges {
     const { action, name } = headOf(call.body);
     await this.#prepare(action === 'add');
     const authEnabled = tenantsOf(this.#replica.state).requiresLogin;
-    const trustsCertificates = !isTrustRestricted();
     const act = { action: ACTS[action], subject: describeRequest(call.body) };
     if (action === 'remove') {
       const tenant = tenantsOf(this.#replica.state).named(name);
       if (tenant === undefined) throw errorOf(unknownTenant(name));
+      this.#checkRemoval(tenant.record.credentials);
       const last = tenantView(this.#replica.state, tenant);
       await this.#apply(call, act, encodeRemove(name));
-      return { ...last, authEnabled, trustsCertificates };
+      return { ...last, authEnabled };
     }
     const asked = changeOf(this.#replica.state, call.body);
     const getsSecret = action === 'add' || action === 'add-secret';
@@ -84,7 +90,6 @@ export class TenantChanges {
     return {
       ...tenantView(state, tenant),
       authEnabled,
-      trustsCertificates,
       ...(secret !== undefined && { secret, secretId: tenant.record.credentials.at(-1)!.number }),
       ...(action === 'add' && { addresses }),
     };
@@ -93,10 +98,30 @@ export class TenantChanges {
   /** Resolves to whether anything changed. */
   async setAuth(call: ApiCall, action: 'enable' | 'disable'): Promise<boolean> {
     await this.#prepare(action === 'enable');
+    const { request } = call;
+    if (action === 'enable' && isTrustedUnnamed(request) && !(await isOwnUser(request.socket))) {
+      const why =
+        'this would lock you out: afterwards, a local connection or an ordinary client ' +
+        'certificate no longer makes an administrator';
+      throw new ApiError(409, why, NAME_ADMINISTRATORS);
+    }
     return this.#apply(
       call,
       { action: `${action} authentication`, subject: '' },
       encodeAuth(action),
+    );
+  }
+
+  /** Refuses to turn a tenant's certificate into an administrator's. */
+  #checkRemoval(removed: readonly Credential[]): void {
+    const { ports, verifiesCertificates } = this.#options;
+    if (!removed.some(({ kind }) => kind === 'certificate')) return;
+    const { requiresLogin } = gateOf(this.#replica, ports.clock);
+    if (requiresLogin || isTrustRestricted() || verifiesCertificates?.() === false) return;
+    throw new ApiError(
+      409,
+      "the removed certificates could then administer the cluster, like all that are no tenant's",
+      'first run `lockstep auth enable`, or start the members with --admin-token-file',
     );
   }
 
@@ -119,6 +144,8 @@ export class TenantChanges {
     const planned = planChange(this.#replica.state, change);
     if (planned instanceof Refusal) throw errorOf(planned);
     const former = tenantsOf(this.#replica.state).named(change.name);
+    const had = former?.record.credentials ?? [];
+    this.#checkRemoval(had.filter(({ number }) => change.removeCredentials?.includes(number)));
     const gainsNames = change.addPrefixes?.some(({ isReadOnly }) => !isReadOnly) === true;
     const isUnchecked = gainsNames || planned.quotaBytes !== former?.quotaBytes;
     if (planned.quotaBytes === 0 || !isUnchecked) return;

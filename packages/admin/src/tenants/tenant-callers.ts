@@ -7,36 +7,40 @@ import { gateOf, type TenantGate, tenantOf } from '@lockstep/tenants';
 import { bearerOf } from '../admin-token.ts';
 import { clientOf } from '../clients/admin-client.ts';
 import {
-  type AccessRules,
-  callerOf,
+  distrust,
   isSensitive,
+  isTrustedUnnamed,
   type Refusal,
   setTenant,
+  tenantOfRequest,
   tokenOf,
 } from '../guard.ts';
+import { isOwnUser } from './local-user.ts';
 import { TenantLogins } from './tenant-logins.ts';
 
 export const WRONG_SECRET = { error: 'the tenant secret is wrong or revoked' };
+
+/** Their answers are the same for every caller. */
+const HEALTH = /^\/(health|livez|readyz)$/;
+
+type Done = (refusal?: Refusal) => void;
 
 export class TenantCallers {
   readonly logins: TenantLogins;
   readonly gate: TenantGate;
   readonly #replica: Replica;
-  readonly #rules: AccessRules;
+  /** Responses, such as watches, that `auth enable` may have to cut off. */
+  readonly #unproven = new Set<IncomingMessage>();
 
-  constructor(replica: Replica, clock: Clock, rules: AccessRules) {
+  constructor(replica: Replica, clock: Clock) {
     this.#replica = replica;
-    this.#rules = rules;
     this.gate = gateOf(replica, clock);
     this.logins = new TenantLogins(replica, clock);
+    this.gate.observeLoginRequired(() => this.#cutOffUnproven());
   }
 
   /** Calls `done` once `tenantOfRequest` knows the request, or with the reason to refuse it. */
-  identify(
-    request: IncomingMessage,
-    response: ServerResponse,
-    done: (refusal?: Refusal) => void,
-  ): void {
+  identify(request: IncomingMessage, response: ServerResponse, done: Done): void {
     const secret = bearerOf(request);
     const proof = tokenOf(request)?.proofOf(request);
     if (proof !== 'bearer' && secret !== undefined && this.gate.claims(secret)) {
@@ -44,41 +48,77 @@ export class TenantCallers {
         done(principal === undefined ? [401, WRONG_SECRET] : this.admit(request, principal)),
       );
     } else if (proof !== undefined) done(this.admit(request, undefined));
-    else if (this.#mayBeUnknownTenant(request)) {
-      readIndex(this.#replica, {
-        reached: () => done(this.#admitWithoutSecret(request, response)),
-        failed: ({ message, hint }) => done([503, { error: message, hint }]),
-      });
-    } else done(this.#admitWithoutSecret(request, response));
+    else this.#onceInformed(request, done, () => this.#admitWithoutSecret(request, response, done));
   }
 
-  /**
-   * A member that has not joined knows no tenant, and would take a tenant's certificate for an
-   * administrator's. `/api/cluster` must answer without a quorum, and has no clients' data yet.
-   */
+  /** A member that has not joined knows neither the tenants nor whether a login is required. */
+  #onceInformed(request: IncomingMessage, done: Done, reached: () => void): void {
+    const wait = (): void =>
+      readIndex(this.#replica, {
+        reached,
+        failed: ({ message, hint }) => done([503, { error: message, hint }]),
+      });
+    if (this.#replica.joined !== false) reached();
+    else if (this.#mayBeUnknownTenant(request)) wait();
+    else if (request.method !== 'POST' || !isTrustedUnnamed(request)) reached();
+    else void isOwnUser(request.socket).then((isOwn) => (isOwn ? reached() : wait()));
+  }
+
+  /** `/api/cluster` must answer without a quorum, and has no clients' data yet. */
   #mayBeUnknownTenant(request: IncomingMessage): boolean {
-    if (this.#replica.joined !== false) return false;
     const { socket, url = '/' } = request;
     const path = url.split('?')[0]!;
     if (certificateNameOf(socket) === undefined || isAdministratorSocket(socket)) return false;
     return path !== '/api/cluster' && isSensitive(request, path);
   }
 
-  #admitWithoutSecret(request: IncomingMessage, response: ServerResponse): Refusal | undefined {
+  #admitWithoutSecret(request: IncomingMessage, response: ServerResponse, done: Done): void {
     const byCertificate = this.gate.principalOfCertificate(certificateNameOf(request.socket));
     const byLogin = this.logins.of(request)?.principal;
     if (byLogin !== undefined && request.method === 'GET') {
       this.logins.closeWithLogin(request, response);
     }
-    return this.admit(request, byLogin ?? byCertificate);
+    const refusal = this.admit(request, byLogin ?? byCertificate);
+    const { socket, url = '/' } = request;
+    const isKnown = tenantOfRequest(request) !== undefined || isAdministratorSocket(socket);
+    if (isKnown || HEALTH.test(url)) done(refusal);
+    else if (!this.gate.requiresLogin) {
+      if (request.method === 'GET') this.#follow(request, response);
+      done();
+    } else if (!isTrustedUnnamed(request)) done();
+    else {
+      // A tenant can leave out its secret, or have a certificate whose name was removed.
+      void isOwnUser(socket).then((isOwn) => {
+        if (!isOwn) distrust(request);
+        done();
+      });
+    }
+  }
+
+  #follow(request: IncomingMessage, response: ServerResponse): void {
+    const { socket } = request;
+    if (socket.destroyed || !isSensitive(request, request.url!.split('?')[0]!)) return;
+    const forget = (): void => {
+      this.#unproven.delete(request);
+      socket.off('close', forget);
+    };
+    this.#unproven.add(request);
+    response.once('finish', forget);
+    socket.once('close', forget);
+  }
+
+  #cutOffUnproven(): void {
+    for (const request of this.#unproven) {
+      const { socket } = request;
+      if (!isTrustedUnnamed(request)) socket.destroy();
+      else void isOwnUser(socket).then((isOwn) => isOwn || socket.destroy());
+    }
   }
 
   /** A wrong secret is answered after a delay. */
   check(request: IncomingMessage, secret: string, done: (principal?: Principal) => void): void {
-    this.gate.logIn({ secret, address: request.socket.remoteAddress ?? '' }, (principal) => {
-      if (principal === undefined) this.#rules.onWrongSecret?.(callerOf(request));
-      done(principal);
-    });
+    const address = request.socket.remoteAddress ?? '';
+    this.gate.logIn({ secret, address, protocol: 'admin' }, done);
   }
 
   /** The gate closes the connection, and so its streams, when the tenant loses rights. */

@@ -1,13 +1,13 @@
-// A tenant's login in a browser. The cookie is signed with the hash of the secret that was typed,
-// so every member accepts it until that secret is revoked, and it does not contain the secret.
+// A tenant's login in a browser. The cookie is signed with the secret that was typed, so every
+// member accepts it until that secret is revoked. It does not contain the secret.
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock, Principal } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import { tenantsOf } from '@lockstep/tenants';
-import { cookie, isEqual, LOGIN_SECONDS, LOGOUTS_MAX, loginsOf, sign } from '../admin-token.ts';
+import { isSignedLogin, signLogin, tenantsOf } from '@lockstep/tenants';
+import { cookie, LOGIN_SECONDS, LOGOUTS_MAX, loginsOf } from '../admin-token.ts';
 
-const LOGIN = /^(tenant-(\d+)-(\d+)\.\w+)\.(\w+)$/;
+const LOGIN = /^(tenant-(\d+)-(\d+)\.\w+)\.([\da-f]{128})$/;
 
 export interface TenantLogin {
   readonly principal: Principal;
@@ -26,12 +26,11 @@ export class TenantLogins {
     this.#clock = clock;
   }
 
-  /** Returns the Set-Cookie header; undefined if the secret has just been revoked. */
-  logIn(request: IncomingMessage, principal: Principal): string | undefined {
+  /** Returns the Set-Cookie header. */
+  logIn(request: IncomingMessage, principal: Principal, secret: string): string {
     const endsAt = Math.floor(this.#clock.wallMs()) + LOGIN_SECONDS * 1000;
     const claim = `tenant-${principal}-${endsAt}.${randomBytes(16).toString('hex')}`;
-    const key = this.#keyOf(principal);
-    return key && cookie(request, `${claim}.${sign(key, claim)}`, LOGIN_SECONDS);
+    return cookie(request, `${claim}.${signLogin(secret, claim)}`, LOGIN_SECONDS);
   }
 
   /** Only this member refuses a copy of the cookie afterwards. */
@@ -46,10 +45,11 @@ export class TenantLogins {
   }
 
   of(request: IncomingMessage): TenantLogin | undefined {
-    for (const text of loginsOf(request)) {
+    // A browser sends one, and each costs a signature check.
+    for (const text of loginsOf(request).slice(0, 2)) {
       const [, claim, principal, endsAt, signature] = LOGIN.exec(text) ?? [];
       const key = claim && this.#keyOf(Number(principal));
-      if (!key || !isEqual(signature!, sign(key, claim)) || this.#loggedOut.has(text)) continue;
+      if (!key || !isSignedLogin(key, claim, signature!) || this.#loggedOut.has(text)) continue;
       const login = { principal: Number(principal), text, endsAt: Number(endsAt) };
       if (login.endsAt > this.#clock.wallMs()) return login;
     }
@@ -75,10 +75,6 @@ export class TenantLogins {
   #keyOf(principal: Principal): string | undefined {
     const tenants = tenantsOf(this.#replica.state);
     const secrets = tenants.holderOf(principal)?.record.credentials ?? [];
-    // A certificate's name is public, so it must not sign anything.
-    const used = secrets.find(
-      (one) => one.kind === 'secret' && tenants.principalOf(one) === principal,
-    );
-    return used?.value;
+    return secrets.find((one) => tenants.principalOf(one) === principal)?.loginKey;
   }
 }

@@ -1,5 +1,5 @@
 // What the state machine knows of tenants. See docs/decisions/0018-tenants.md.
-import type { ByteString, Index, Principal, Sliced } from '@lockstep/model';
+import type { ByteString, Index, LeaseHandle, Principal, Sliced } from '@lockstep/model';
 import type { ChangeEvent } from './event.ts';
 import type { StateReader } from './reading.ts';
 import type { AnyKeyspace, LiveRecord } from './record.ts';
@@ -122,6 +122,8 @@ export interface TenantState {
   readonly countEntries: number;
   /** Calls the extensions' `prefixAdded`. */
   prefixAdded(tx: Transaction, space: string, prefix: ByteString): void;
+  /** Makes a lease without an owner the tenant's. */
+  giveLease(tx: Transaction, lease: LeaseHandle, tenant: TenantId): void;
   usageOf(tenant: TenantId): TenantUsage | undefined;
   /** Counts from scratch what a tenant with these rights would use. Not for procedures. */
   measure(tenant: TenantRights): Sliced<Usage>;

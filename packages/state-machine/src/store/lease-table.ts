@@ -8,6 +8,7 @@ import {
   type LeaseHandle,
   type LeaseKind,
   type MemberId,
+  UnknownFormatError,
 } from '@lockstep/model';
 import type { Lease, TenantId } from '../contract.ts';
 import { SystemRow, Table, u64Key } from '../records/checkpoint-rows.ts';
@@ -126,6 +127,7 @@ export function decodeLease(handle: LeaseHandle, reader: BinaryReader): LeaseRow
   const payload = copyBytes(reader.bytes());
   const lease = new LeaseRow(handle, kind, id, ttlMs, epoch, payload, origin, incarnation);
   if (reader.remaining > 0) lease.tenant = reader.varint();
+  if (reader.remaining > 0) throw new UnknownFormatError('the last fields of a lease are unknown');
   return lease;
 }
 

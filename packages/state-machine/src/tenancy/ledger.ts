@@ -1,4 +1,4 @@
-import type { ByteString, Index, Sliced } from '@lockstep/model';
+import type { ByteString, Index, LeaseHandle, Sliced } from '@lockstep/model';
 import type {
   AnyKeyspace,
   Extension,
@@ -102,6 +102,16 @@ export class Ledger implements TenantState {
 
   prefixAdded(tx: Transaction, space: string, prefix: ByteString): void {
     for (const extension of this.#extensions) extension.prefixAdded?.(tx, space, prefix);
+  }
+
+  giveLease(transaction: Transaction, handle: LeaseHandle, tenant: TenantId): void {
+    const [tx, lease] = [transaction as MachineTransaction, this.#store.leases.get(handle)];
+    if (lease?.tenant !== 0) return;
+    lease.tenant = tenant;
+    tx.touchRow(lease);
+    tx.undoWith(() => {
+      lease.tenant = 0;
+    });
   }
 
   /** Undefined while the tenant is being counted. */

@@ -20,13 +20,7 @@ export function enterAs(tx: MachineTransaction, procedure: AnyProcedure, ledger?
   if (lease !== undefined && lease.tenant !== 0 && lease.tenant !== tenant.id) return false;
   tx.tenant = tenant;
   // A ZooKeeper session opens before its client logs in.
-  if (lease?.tenant === 0 && !procedure.readOnly) {
-    lease.tenant = tenant.id;
-    tx.touchRow(lease);
-    tx.undoWith(() => {
-      lease.tenant = 0;
-    });
-  }
+  if (lease?.tenant === 0 && !procedure.readOnly) ledger!.giveLease(tx, lease.handle, tenant.id);
   return true;
 }
 

@@ -5,12 +5,7 @@ import { type TenantDirectory, tenantsOf } from '../state/directory.ts';
 import type { Tenant } from '../state/tenant.ts';
 import { type ConnectionCounts, Connections } from './connections.ts';
 import { type RefusedName, RefusedNames } from './refused-names.ts';
-import {
-  credentialOfCertificate,
-  credentialOfSecret,
-  isWellFormed,
-  looksLikeSecret,
-} from './secret.ts';
+import { credentialOfCertificate, hashOfSecret, isWellFormed, looksLikeSecret } from './secret.ts';
 import { WrongGuesses } from './wrong-guesses.ts';
 
 export interface LoginAttempt {
@@ -19,6 +14,8 @@ export interface LoginAttempt {
   readonly name?: string | undefined;
   /** The client's IP address, without a port. */
   readonly address: string;
+  /** The port's name, for the log. */
+  readonly protocol: string;
 }
 
 /** Authenticates tenants at one member, and closes the connections that lose their rights. */
@@ -34,6 +31,9 @@ export class TenantGate {
   #seenVersion: number;
   #requiredLogin: boolean;
   #requiresLoginUntilSet = false;
+  readonly #loginObservers: (() => void)[] = [];
+  /** Called for each wrong secret, so it must bound what it logs. */
+  onWrongSecret: ((protocol: string, address: string) => void) | undefined;
 
   constructor(replica: Replica, clock: Clock) {
     this.#replica = replica;
@@ -67,6 +67,11 @@ export class TenantGate {
     this.#follow();
   }
 
+  /** Calls back whenever `requiresLogin` becomes true. */
+  observeLoginRequired(observer: () => void): void {
+    this.#loginObservers.push(observer);
+  }
+
   /** Whether credentials are meant for a tenant. Pass no name if the protocol has such a user. */
   claims(secret: string, name?: string): boolean {
     return looksLikeSecret(secret) || (name !== undefined && !!this.#directory.named(name));
@@ -77,7 +82,8 @@ export class TenantGate {
     if (!isWellFormed(secret)) return undefined;
     const directory = this.#directory;
     const cached = this.#secrets.get(secret);
-    const principal = cached ?? directory.principalOf(credentialOfSecret(secret));
+    const principal =
+      cached ?? directory.principalOf({ kind: 'secret', value: hashOfSecret(secret) });
     const tenant = principal === undefined ? undefined : directory.holderOf(principal);
     if (tenant === undefined || (name !== undefined && name !== tenant.name)) return undefined;
     // A copy, because a slice would keep the whole request in memory.
@@ -86,11 +92,15 @@ export class TenantGate {
   }
 
   /** Calls `done` at once for a known secret, and after a delay for a wrong one. */
-  logIn({ secret, name, address }: LoginAttempt, done: (principal?: Principal) => void): void {
+  logIn(attempt: LoginAttempt, done: (principal?: Principal) => void): void {
+    const { secret, name, address, protocol } = attempt;
     const decide = (): void => {
       const principal = this.principalOf(secret, name);
-      if (principal === undefined) this.#guesses.delay(address, () => done(undefined));
-      else done(principal);
+      if (principal !== undefined) done(principal);
+      else {
+        this.onWrongSecret?.(protocol, address);
+        this.#guesses.delay(address, () => done(undefined));
+      }
     };
     // Another member may have handed out the secret before this one has applied it.
     if (!isWellFormed(secret) || this.principalOf(secret) !== undefined) decide();
@@ -169,6 +179,7 @@ export class TenantGate {
     for (const client of isNewlyRequired ? closed.concat(this.anonymousClients()) : closed) {
       if (!client.hasEnded) client.connection.close();
     }
+    if (isNewlyRequired) for (const observer of this.#loginObservers) observer();
   }
 }
 

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
-import { type Random, toByteString } from '@lockstep/model';
+import { type ByteString, type Random, toByteString } from '@lockstep/model';
 import type { NewCredential } from '../state/record.ts';
+import { loginKeyOf } from './login-key.ts';
 
 const MARKER = 'lst_';
 /** Enough that no guess succeeds, so a fast hash protects a secret as well as a slow one. */
@@ -19,9 +20,13 @@ export const looksLikeSecret = (text: string): boolean => text.startsWith(MARKER
 export const isWellFormed = (text: string): boolean =>
   text.length === MARKER.length + 2 * SECRET_BYTES && looksLikeSecret(text);
 
+export const hashOfSecret = (secret: string): ByteString =>
+  toByteString(createHash('sha256').update(secret).digest());
+
 export const credentialOfSecret = (secret: string): NewCredential => ({
   kind: 'secret',
-  value: toByteString(createHash('sha256').update(secret).digest()),
+  value: hashOfSecret(secret),
+  loginKey: loginKeyOf(secret),
 });
 
 export const credentialOfCertificate = (commonName: string): NewCredential => ({

@@ -14,10 +14,12 @@ import {
   readList,
   readPrefixes,
   SETTINGS_KEY,
+  whole,
   writeCredential,
   writePrefixes,
 } from '../state/record.ts';
 import type { Tenant } from '../state/tenant.ts';
+import { restoreRecord } from './restore.ts';
 
 const FAMILY = 0x0600;
 const COMMON = { version: 1, since: TENANTS_LEVEL, readOnly: false } as const;
@@ -59,7 +61,7 @@ const changeTenant: Procedure<TenantChange, Tenant | Refusal> = {
   ...COMMON,
   id: FAMILY,
   name: 'tenants.change',
-  decode: decodeChange,
+  decode: whole(decodeChange),
   run(tx, change) {
     const tenant = planChange(tx, change);
     if (tenant instanceof Refusal) return tenant;
@@ -96,7 +98,7 @@ const removeTenant: Procedure<string, Tenant | Refusal> = {
   ...COMMON,
   id: FAMILY + 1,
   name: 'tenants.remove',
-  decode: (reader) => reader.byteString(),
+  decode: whole((reader) => reader.byteString()),
   run(tx, name) {
     const tenant = tenantsOf(tx).named(name);
     if (tenant === undefined) return unknownTenant(name);
@@ -117,7 +119,7 @@ const setAuth: Procedure<AuthAction, boolean> = {
   ...COMMON,
   id: FAMILY + 2,
   name: 'tenants.set-auth',
-  decode: (reader) => readChoice(reader, AUTH_ACTIONS, 'change of authentication'),
+  decode: whole((reader) => readChoice(reader, AUTH_ACTIONS, 'change of authentication')),
   run(tx, action) {
     const { settings, requiresLogin } = tenantsOf(tx);
     if (action === 'seed' && settings.auth !== 'unset') return false;
@@ -131,6 +133,6 @@ const setAuth: Procedure<AuthAction, boolean> = {
 export const tenantsExtension: Extension = {
   name: 'tenants',
   keyspaces: [TENANTS],
-  procedures: [changeTenant, removeTenant, setAuth],
+  procedures: [changeTenant, removeTenant, setAuth, restoreRecord],
   tenancy: TENANTS,
 };

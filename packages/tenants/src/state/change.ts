@@ -99,8 +99,8 @@ function changedRecord(
   const had = former?.prefixes ?? [];
   const removed = had.filter((one) => removePrefixes.some((other) => isSame(one, other)));
   const ownsOthers = [...removed, ...addPrefixes].some(({ isReadOnly }) => !isReadOnly);
-  const added = (change.addCredentials ?? []).map(({ kind, value }, at) => {
-    return { kind, value, number: lastCredential + 1 + at, addedAt: reader.wall };
+  const added = (change.addCredentials ?? []).map((credential, at) => {
+    return { ...credential, number: lastCredential + 1 + at, addedAt: reader.wall };
   });
   const kept = former?.credentials.filter(({ number }) => !removeCredentials.includes(number));
   return {

@@ -20,6 +20,8 @@ export interface NewCredential {
   readonly kind: 'secret' | 'certificate';
   /** A secret's SHA-256, or a certificate's common name in UTF-8. */
   readonly value: ByteString;
+  /** For a secret: the public key that verifies its console logins. */
+  readonly loginKey?: ByteString;
 }
 
 export interface Credential extends NewCredential {
@@ -102,15 +104,28 @@ export const readPrefixes = (reader: BinaryReader): Prefix[] =>
     isReadOnly: readChoice(reader, [false, true], 'kind of prefix'),
   }));
 
-export const writeCredential = (
+export function writeCredential(
   writer: BinaryWriter,
-  { kind, value }: NewCredential,
-): BinaryWriter => writer.u8(CREDENTIAL_KINDS.indexOf(kind)).byteString(value);
+  { kind, value, loginKey = '' }: NewCredential,
+): BinaryWriter {
+  writer.u8(CREDENTIAL_KINDS.indexOf(kind)).byteString(value);
+  return kind === 'secret' ? writer.byteString(loginKey) : writer;
+}
 
-export const readCredential = (reader: BinaryReader): NewCredential => ({
-  kind: readChoice(reader, CREDENTIAL_KINDS, 'kind of credential'),
-  value: reader.byteString(),
-});
+export function readCredential(reader: BinaryReader): NewCredential {
+  const kind = readChoice(reader, CREDENTIAL_KINDS, 'kind of credential');
+  const value = reader.byteString();
+  return kind === 'secret' ? { kind, value, loginKey: reader.byteString() } : { kind, value };
+}
+
+/** Refuses bytes after the value: they could be a restriction that a newer version added. */
+export const whole =
+  <T>(read: (reader: BinaryReader) => T) =>
+  (reader: BinaryReader): T => {
+    const value = read(reader);
+    if (reader.remaining === 0) return value;
+    throw new UnknownFormatError(`${reader.remaining} bytes after tenants' data are unknown`);
+  };
 
 function encode(writer: BinaryWriter, value: StoredValue): void {
   writer.u8(VALUE_KINDS.indexOf(value.kind));
@@ -160,8 +175,15 @@ const ITEM_BYTES = 128;
 
 function sizeBytes(value: StoredValue): number {
   if (value.kind === 'settings') return ITEM_BYTES;
-  const texts = [...value.prefixes.map((p) => p.prefix), ...value.credentials.map((c) => c.value)];
+  const texts = [
+    ...value.prefixes.map((p) => p.prefix),
+    ...value.credentials.map((c) => c.value + (c.loginKey ?? '')),
+  ];
   return texts.reduce((sum, text) => sum + ITEM_BYTES + text.length, ITEM_BYTES);
 }
 
-export const storedValueCodec: ValueCodec<StoredValue> = { encode, decode, sizeBytes };
+export const storedValueCodec: ValueCodec<StoredValue> = {
+  encode,
+  decode: whole(decode),
+  sizeBytes,
+};

@@ -54,8 +54,8 @@ export async function enableAuth(flags: AuthFlags): Promise<void> {
     console.error('warning: there is no tenant yet; see `lockstep tenant add`');
   if (status.trustsLoopback) {
     console.error(
-      "warning: any client on a member's machine can still use the admin port; " +
-        'to prevent that, start the members with --admin-token-file',
+      "note: only root and the member's own user, on a member's machine, administer now; run no " +
+        'tenant or proxy as either, or start the members with --admin-token-file',
     );
   }
 }

@@ -12,10 +12,6 @@ const LOCKED = 423;
 const PATIENCE_MS = 30_000;
 const RETRY_MS = 100;
 
-const NOW_ADMINISTRATORS =
-  "warning: a client certificate that is no tenant's can administer this cluster, and so can the " +
-  'removed ones now; revoke them, or start the members with --admin-token-file';
-
 async function send(admin: readonly string[], request: TenantRequest): Promise<TenantReply> {
   for (const untilMs = performance.now() + PATIENCE_MS; ; await sleep(RETRY_MS)) {
     try {
@@ -32,8 +28,6 @@ export async function changeTenant(request: TenantRequest, flags: TenantFlags): 
   const reply = await send(admin, { ...request, ...(reason && { reason }) });
   if (json) printJson(reply);
   else printLines(replyLines(request, reply));
-  const removed = request.action === 'remove' ? reply.certificates : request.removeCertificates;
-  if (reply.trustsCertificates && removed?.length) console.error(NOW_ADMINISTRATORS);
 }
 
 function replyLines({ action, secretId }: TenantRequest, reply: TenantReply): string[] {

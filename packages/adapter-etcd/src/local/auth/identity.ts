@@ -119,7 +119,7 @@ export class Identity {
     done: (principal?: Principal) => void,
   ): void {
     const address = call.connection?.client.connection.host ?? '';
-    this.gate.logIn({ secret, name, address }, done);
+    this.gate.logIn({ secret, name, address, protocol: 'etcd' }, done);
   }
 
   /** Runs `settled` once this member can check the caller's token, usually at once. */

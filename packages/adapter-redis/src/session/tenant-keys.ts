@@ -1,0 +1,37 @@
+// A tenant's KEYS in a database that is too large to read at once, perhaps through others' keys.
+import type { ByteString, Sliced } from '@lockstep/model';
+import { KEYS_MAX } from '../commands/keys.ts';
+import type { ClientSession } from '../local/client-session.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
+import type { ScanIndex } from '../state/scan.ts';
+import { REDIS_NAMES } from '../state/tenant-names.ts';
+import { OVER_BUDGET } from '../wire/errors.ts';
+import { Matcher } from '../wire/glob.ts';
+import { error, type Reply } from '../wire/reply.ts';
+
+const PAGE_KEYS = 256;
+const TOO_MANY = error(`ERR KEYS reads at most ${KEYS_MAX} keys of a tenant: use SCAN`);
+
+export const needsSlicedKeys = ({ tenant, server, db }: ClientSession): boolean =>
+  tenant !== undefined && server.replica.state.size(keyspaceOf(db)) > KEYS_MAX;
+
+/** Like a full SCAN, it may miss or include keys that are written meanwhile. */
+export function* slicedKeys(session: ClientSession, pattern: ByteString): Sliced<Reply> {
+  const found: ByteString[] = [];
+  let [from, own] = [0, 0];
+  do {
+    const { server, db, tenant } = session;
+    const page = server.replica.state.index<ScanIndex>(keyspaceOf(db)).page(from, PAGE_KEYS);
+    for (const key of page.keys) {
+      if (!tenant!.may('read', REDIS_NAMES, key)) continue;
+      if (++own > KEYS_MAX) return TOO_MANY;
+      const matcher = new Matcher();
+      if (matcher.matches(pattern, key)) found.push(key);
+      if (matcher.isSpent) return error(OVER_BUDGET);
+      if (matcher.budgetSteps > PAGE_KEYS) yield;
+    }
+    from = page.next;
+    yield;
+  } while (from !== 0);
+  return found;
+}
