@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { get, request } from 'node:https';
+import { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
 import { tenantRoutes } from '@lockstep/admin';
 import { Credentials } from '@lockstep/listener';
@@ -42,6 +43,12 @@ it("does not let a tenant's former certificate administer", async () => {
     log: () => {},
   });
   const { replica, port } = await open({ credentials });
+  // The callers are on another machine.
+  Object.defineProperty(TLSSocket.prototype, 'remoteAddress', {
+    configurable: true,
+    value: '192.0.2.1',
+  });
+  onTestFinished(() => void Reflect.deleteProperty(TLSSocket.prototype, 'remoteAddress'));
   const as = async (name: string) => {
     const files = await authority.issue(name);
     const [ca, cert, key] = [authority.ca, files.cert, files.key].map((file) => readFileSync(file));

@@ -199,7 +199,7 @@ function answer(
 }
 
 const TENANT_HINT =
-  'that needs an administrator; a tenant can only read its own locks, keys, leases and clients here';
+  'that needs an administrator; a tenant can only read its own locks, keys, leases and clients';
 
 const PATHS = '/health /livez /readyz /status /locks /members /options /metrics /snapshot';
 

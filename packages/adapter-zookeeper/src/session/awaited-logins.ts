@@ -20,7 +20,7 @@ export class AwaitedLogins {
     this.#settings = settings;
   }
 
-  /** False if there is no room. Idle connections make room, so that they cannot keep tenants out. */
+  /** False if there is no room. Idle connections make room, or they would keep tenants out. */
   add(session: Session): boolean {
     if (this.#since.has(session)) return true;
     const nowMs = this.#settings.clock.monotonicMs();
