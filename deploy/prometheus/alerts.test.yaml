@@ -259,6 +259,10 @@ tests:
         values: 60x5 0x25
       - series: 'lockstep_last_snapshot_timestamp_seconds{job="good",instance="a"}'
         values: 0x30
+      - series: 'lockstep_last_snapshot_timestamp_seconds{job="continuous",instance="a"}'
+        values: 60x5 0x25
+      - series: 'lockstep_backup_snapshot_timestamp_seconds{job="continuous",instance="a"}'
+        values: 60x30
     alert_rule_test:
       - alertname: LockstepNoRecentSnapshot
         eval_time: 28h
@@ -267,6 +271,20 @@ tests:
             exp_annotations:
               summary: The last snapshot is more than 26 hours old.
               description: Check the backup job. This rule is silent until the first snapshot.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_backup_behind_seconds{job="bad",instance="a"}'
+        values: 0+60x10
+      - series: 'lockstep_backup_behind_seconds{job="good",instance="a"}'
+        values: 4x10
+    alert_rule_test:
+      - alertname: LockstepBackupBehind
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: bad }
+            exp_annotations:
+              summary: The continuous backup lacks the changes of more than a minute.
+              description: For the cause, run lockstep backup status.
   # Series go stale when members stop answering, and `up` too when discovery drops the target.
   - interval: 1m
     input_series:

@@ -91,7 +91,7 @@ groups:
       - alert: LockstepAlarm
         expr: |
           max by (job, alarm) (
-            lockstep_alarms{alarm=~"member-down|damage|stalled|peer-certificate|certificate-.*"}
+            lockstep_alarms{alarm=~"member-down|damage|stalled|peer-certificate|certificate-.*|backup-.*"}
           )
         for: 5m
         labels: { severity: warning }
@@ -128,6 +128,13 @@ groups:
         annotations:
           summary: Watches at {{ $labels.instance }} do not catch up.
           description: Their clients read too slowly, and compaction will cancel them.
+      - alert: LockstepBackupBehind
+        expr: max by (job) (lockstep_backup_behind_seconds) > 60
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The continuous backup lacks the changes of more than a minute.
+          description: For the cause, run lockstep backup status.
       # A restart resets the metric, so the alert sustains itself until the next snapshot.
       - alert: LockstepNoRecentSnapshot
         expr: |
@@ -137,6 +144,7 @@ groups:
             max_over_time(lockstep_last_snapshot_timestamp_seconds[2d]) > 0
             or max_over_time(ALERTS{alertname="LockstepNoRecentSnapshot"}[1h])
           )
+          unless on (job) lockstep_backup_snapshot_timestamp_seconds > 0
         labels: { severity: warning }
         annotations:
           summary: The last snapshot is more than 26 hours old.

@@ -1,5 +1,8 @@
 // The types of the routes under /api. The console is built from this file too, so it has no
 // code. Names and holders come from clients: show them as text, never as markup.
+import type { BackupView } from './backup/api.ts';
+
+export type * from './backup/api.ts';
 export type * from './deprecated.ts';
 export type * from './tenants/api.ts';
 
@@ -398,7 +401,12 @@ export interface ClusterView {
   readonly alarms: readonly Alarm[];
   /** Cluster-wide traffic in the last second, by protocol. */
   readonly traffic: Readonly<Record<string, Traffic>>;
+  /** Absent if this member has no `--backup-to`, and for tenants. */
+  readonly backup?: BackupView | undefined;
 }
+
+/** `GET /api/backup`: the part of `/api/cluster` that concerns the backup. */
+export type BackupReport = Pick<ClusterView, 'self' | 'backup' | 'alarms'>;
 
 export interface MemberView {
   readonly id: number;

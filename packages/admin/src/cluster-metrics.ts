@@ -1,6 +1,7 @@
 import { statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Gauge, type Metric } from 'prom-client';
+import { backupMetrics } from './backup/monitoring.ts';
 import type { ClusterMonitor } from './cluster-monitor.ts';
 import { scrapedNumber, scrapedNumbers } from './scraped.ts';
 
@@ -34,6 +35,7 @@ export function clusterMetrics(monitor: ClusterMonitor, dataDirectory: string): 
       'When the last snapshot download from this member began; 0 if none has since startup.',
       () => monitor.lastSnapshotAt / 1000,
     ),
+    ...backupMetrics(() => monitor.backup()),
     freeDiskSpace(dataDirectory),
   ];
 }

@@ -1,8 +1,9 @@
 import type { Clock, MemberId, Timer } from '@lockstep/model';
 import { memberName, type Replica, type ReplicaStatus } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
-import type { Alarm, ClusterEvent, ClusterView, MemberView } from './api.ts';
+import type { Alarm, BackupView, ClusterEvent, ClusterView, MemberView } from './api.ts';
 import { type Audit, describeAct } from './audit.ts';
+import { backupAlarms } from './backup/monitoring.ts';
 import { BridgeMonitor, type BridgeMonitorOptions } from './bridges/bridge-monitor.ts';
 import { ClientMonitor } from './clients/client-monitor.ts';
 import { clusterAlarms } from './cluster-alarms.ts';
@@ -55,6 +56,8 @@ export class ClusterMonitor {
   readonly bridges: BridgeMonitor | undefined;
   /** Undefined for a replica that does not know its clients. */
   readonly clients: ClientMonitor | undefined;
+  /** Set by a member that runs a continuous backup. */
+  backup: () => BackupView | undefined = () => undefined;
   readonly #options: ClusterMonitorOptions;
   readonly #journal: ClusterJournal;
   readonly #sampler = new TrafficSampler();
@@ -78,6 +81,7 @@ export class ClusterMonitor {
     this.clients = replica.clients && new ClientMonitor(replica, replica.clients, clock);
     this.addCheck(() => this.clients?.tick() ?? []);
     this.addCheck(() => tenantAlarms(replica.state));
+    this.addCheck(() => backupAlarms(this.nameOf(replica.member), this.backup()));
     this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
     this.#unsubscribe = replica.subscribe({
       idle: true,
@@ -120,6 +124,7 @@ export class ClusterMonitor {
       members,
       alarms: alarms.sort((a, b) => Number(b.level === 'error') - Number(a.level === 'error')),
       traffic: totalTraffic([this.#traffic, ...reports.map((report) => report.traffic)]),
+      backup: this.backup(),
     };
   }
 

@@ -1,4 +1,5 @@
 export { type AdministrativeAct, type Audit, describeAct } from './audit.ts';
+export { backupRoute } from './backup/monitoring.ts';
 export type { MemberAccess, ProtocolAccess } from './bridges/authentication.ts';
 export { bridgeFindingsRoute } from './bridges/findings.ts';
 export { bridgeRoutes } from './bridges/routes.ts';

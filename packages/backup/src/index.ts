@@ -1,3 +1,4 @@
+export { Archiver, type ArchiverOptions, type ArchiverStatus } from './archiver/archiver.ts';
 export {
   AGE_HEAD,
   type Cipher,

@@ -24,6 +24,7 @@ export * from './locks/inspector.ts';
 export { keyBytes, keyText } from './locks/key-text.ts';
 export * from './locks/lock-queues.ts';
 export { inspectedLocks, lockRowOf } from './locks/lock-rows.ts';
+export type { FollowedLog, LogFollower } from './log/log-follower.ts';
 export { auditMembership, memberName } from './membership/member-names.ts';
 export {
   type ChangeRefusal,

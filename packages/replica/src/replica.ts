@@ -32,6 +32,7 @@ import {
   readIndex,
 } from './contract.ts';
 import { finalizeLevel } from './leader/finalize.ts';
+import type { FollowedLog, LogFollower } from './log/log-follower.ts';
 import { Loop } from './loop/loop.ts';
 import { Meter } from './loop/meter.ts';
 import { statusOf } from './loop/status.ts';
@@ -52,6 +53,8 @@ export interface MemberReplica extends Replica {
   handOver(done: () => void): void;
   /** Stops the member if the incarnation on record at a peer shows that its directory is older. */
   checkIncarnation?(recorded: Incarnation): void;
+  /** Sets the one follower of the log. Call it at once, before the log can be compacted. */
+  followLog(follower: LogFollower): FollowedLog;
   /** Transfers leadership if possible, answers waiters, syncs the checkpoint and closes files. */
   close(done: () => void): void;
 }
@@ -75,6 +78,7 @@ export function openReplica(
     },
     available() {
       loop?.raft.logAvailable();
+      loop?.compaction.follower?.available();
       loop?.wake();
     },
     space: (outOfSpace) => loop?.leaderHealth.space(outOfSpace),
@@ -231,6 +235,19 @@ class Member implements MemberReplica {
   viewImage(done: CheckpointViewDone): void {
     if (this.#stopping) this.#later(() => done(new LockstepError('STOPPING'), NO_VIEW));
     else this.#views.open(done);
+  }
+
+  followLog(follower: LogFollower): FollowedLog {
+    const loop = this.#loop;
+    loop.compaction.follower = follower;
+    return {
+      firstIndex: () => loop.log.firstIndex(),
+      // After a snapshot is installed, the state is ahead of the log until the log restarts.
+      entries: (from, to, bytesMax) =>
+        loop.stopped || to > loop.log.lastIndex() + 1
+          ? 'compacted'
+          : loop.log.entries(from, to, bytesMax),
+    };
   }
 
   subscribe(sink: EventSink): () => void {

@@ -39,6 +39,7 @@ export {
 } from './bridge/refusals.ts';
 export { POLLERS_MAX as BRIDGE_POLLERS_MAX } from './bridge/turns.ts';
 export { useLastsMs, useLeftMs } from './bridge/users.ts';
+export { readMetaRow } from './checkpoint/checkpoint-loader.ts';
 export { readVersionRow, type VersionRow } from './checkpoint/version-row.ts';
 export * from './contract.ts';
 export * from './deprecated.ts';

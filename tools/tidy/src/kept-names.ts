@@ -32,6 +32,7 @@ export const KEPT_NAMES: KeptNames = {
   'packages/admin/src/instruments.ts': ['onImageCommit', 'imageCommitted'],
   'packages/admin/src/locks/lock-monitor.ts': ['row.door', "'door' || event.door"],
   'packages/admin/src/snapshot.ts': ['viewImage'],
+  'packages/backup/src/archiver/source.ts': ['viewImage'],
   'packages/adapter-zookeeper/src/admin': ['imageBytes'],
   'packages/adapter-zookeeper/src/local': ['imageCut', 'imageDurable', 'imageWrites'],
   'packages/adapter-zookeeper/src/session/server.ts': ["kind === 'door' && event.door"],

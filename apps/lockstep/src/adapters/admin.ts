@@ -1,5 +1,6 @@
 import {
   type AdminOptions,
+  backupRoute,
   bridgeFindingsRoute,
   bridgeRoutes,
   clientRoutes,
@@ -101,6 +102,7 @@ export function adminContents(
     routes: [
       clusterRoute(member.monitor),
       finalizeRoute(replica),
+      backupRoute(() => member.monitor.view()),
       ...keyRoutes(replica, protocols),
       usageRoute(replica, protocols),
       leaseRoute(replica, protocols, monitor.identify),

@@ -1,7 +1,7 @@
 import { type Command, Option as Flag } from 'commander';
 import type { ArchiveFlags } from '../commands/backup/open-archive.ts';
 import { expandHome } from '../settings/text-file.ts';
-import { type OutputFlags, outputOption } from './shared-flags.ts';
+import { type AdminFlags, adminOption, type OutputFlags, outputOption } from './shared-flags.ts';
 import { timeOf } from './time.ts';
 import { wholeNumber } from './values.ts';
 
@@ -54,6 +54,16 @@ export function declareBackup(program: Command): void {
   const backup = program
     .command('backup')
     .description('Check the continuous backup and its archive: s3://BUCKET/PREFIX or a directory.');
+
+  backup
+    .command('status')
+    .description('Show how much would be lost now, and how far back the backup reaches.')
+    .addOption(adminOption())
+    .addOption(outputOption())
+    .action(async ({ admin, json }: AdminFlags) => {
+      const { printBackupStatus } = await import('../commands/backup/status.ts');
+      await printBackupStatus(admin, json === true);
+    });
 
   backup
     .command('list <archive>')

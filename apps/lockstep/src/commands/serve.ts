@@ -42,6 +42,7 @@ import type { Registration } from '../adapters/registration.ts';
 import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
 import { startAuthentication } from '../adapters/tenants.ts';
 import { EXIT_CODES, exitCodeOf } from '../exit-code.ts';
+import { prepareBackup } from '../member/backup.ts';
 import { compileEarly } from '../member/compile-early.ts';
 import { type MemberData, openMemberData } from '../member/data.ts';
 import { hintPeerAddresses, warnOfEditedList } from '../member/ensemble.ts';
@@ -90,6 +91,7 @@ export async function serve(
   await checkZooCfg(settings, zoo);
   const memoryLimit = memoryLimitOf(settings, log);
   checkForForeignData(settings, zoo, (text) => log.warn(text));
+  const startBackup = await prepareBackup(settings, log);
   const security = openSecurity(settings, log);
   restrictTrust(security.namesAdministrators === true);
   const [admin] = listenAddressesOf(settings, 'listen-admin', security);
@@ -141,6 +143,10 @@ export async function serve(
     access: () => memberAccess(adapters, settings, replica.state, zoo),
   });
   events = monitor;
+  const keyspaces = adapters
+    .flatMap(({ adapter }) => adapter.keys ?? [])
+    .map((one) => one.keyspace);
+  const backup = startBackup?.(replica, monitor, keyspaces);
   const metrics = new Metrics(replica, instruments);
   const isProtected = (): boolean =>
     security.namesAdministrators === true ||
@@ -172,6 +178,7 @@ export async function serve(
   ].filter((one) => one !== undefined);
   const background = prepared.flatMap((one) => one.startBackground?.(context) ?? []);
   background.push(hintPeerAddresses(replica, initial));
+  if (backup !== undefined) background.push(backup);
   const seeding = new OptionSeeding(replica, nodeClock, seeds);
   const { uuid } = data.directory.identity;
   const membership = watchMembership(

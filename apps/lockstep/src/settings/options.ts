@@ -76,6 +76,33 @@ const SECURITY = [
   version('tls-max-version', 'TLS1.3', 'Highest TLS version to accept.'),
 ] as const;
 
+const DAY_MS = 86_400_000;
+
+const BACKUP = [
+  {
+    name: 'backup-to',
+    type: { kind: 'text' },
+    default: '',
+    scope: 'member',
+    doc: 'Back up continuously to s3://BUCKET/PREFIX, or to a directory that all members share.',
+  },
+  list('backup-encrypt-to', 'Public keys (age1…) to which the backup is encrypted.'),
+  {
+    name: 'backup-snapshot-interval',
+    type: { kind: 'duration', min: 1000, max: 365 * DAY_MS },
+    default: '1h',
+    scope: 'member',
+    doc: 'Time between snapshots in the backup. A restore replays at most this much log.',
+  },
+  {
+    name: 'backup-retention',
+    type: { kind: 'duration', min: 60_000, max: 36_500 * DAY_MS },
+    default: '7d',
+    scope: 'member',
+    doc: 'How far back a restore can go. Older parts of the backup are deleted.',
+  },
+] as const;
+
 /** The protocols that have a `--listen-NAME` and an `--advertise-NAME` flag. */
 export const PROTOCOLS = ['etcd', 'zookeeper', 'redis', 'consul'] as const;
 
@@ -411,6 +438,7 @@ export const OPTIONS = [
     scope: 'member',
     doc: 'bcrypt cost for the passwords of etcd users. Each step doubles the work.',
   },
+  ...BACKUP,
   {
     name: 'log-level',
     type: {
@@ -438,6 +466,7 @@ export const HEADINGS: Readonly<Record<string, string>> = {
   'heartbeat-interval': 'Timeouts and limits:',
   'cert-file': 'TLS:',
   'redis-password': 'Authentication:',
+  'backup-to': 'Continuous backup:',
   'log-level': 'Logging:',
 };
 

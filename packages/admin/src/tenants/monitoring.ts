@@ -49,7 +49,12 @@ export function tenantAlarms(state: StateView, tenants = tenantsOf(state).all())
 /** Other alarms name clients, locks and tenants, and the traffic is everybody's. */
 export function viewForTenant(view: ClusterView, state: StateView, tenant: Tenant): ClusterView {
   const shared = view.alarms.filter(({ id }) => id === 'no-quorum');
-  return { ...view, alarms: [...shared, ...tenantAlarms(state, [tenant])], traffic: {} };
+  return {
+    ...view,
+    alarms: [...shared, ...tenantAlarms(state, [tenant])],
+    traffic: {},
+    backup: undefined,
+  };
 }
 
 /** Their labels name tenants, so anonymous callers of a protected member must not get them. */

@@ -28,7 +28,7 @@ export function encodeLogPage(entries: readonly StoredEntry[]): Uint8Array {
   return page;
 }
 
-/** Yields a log piece's entries in pages. Throws BinaryFormatError unless it has exactly its range. */
+/** Yields a log piece's entries in pages. Throws BinaryFormatError if its range is another. */
 export async function* decodeLogPages(
   { first, last }: Pick<Summary, 'first' | 'last'>,
   content: AsyncIterable<Uint8Array>,

@@ -59,7 +59,7 @@ export function parsePieceName(name: string): NamedPiece | undefined {
   };
 }
 
-/** Empty files, by which members find their timeline again. A restore does not need them. */
+/** By these files, members find their timeline again. A restore does not need them. */
 export const MEMBERS_PREFIX = 'members/';
 
 /** Says that the member with this data directory belongs to the timeline. */

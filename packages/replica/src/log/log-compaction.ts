@@ -3,12 +3,16 @@ import type { Configuration, Raft } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
 import type { CheckpointPosition } from '../checkpoint/checkpoint-writer.ts';
 import type { Settings } from '../options.ts';
+import type { LogFollower } from './log-follower.ts';
+
+const FOLLOWED_LOG_FACTOR = 4;
 
 /**
  * Removes log entries that the checkpoint holds durably, once the log exceeds its bounds. Keeps a
  * tail for lagging followers, and everything that a running snapshot transfer needs.
  */
 export class LogCompaction {
+  follower: LogFollower | undefined;
   readonly #log: LogStore;
   readonly #raft: Raft;
   readonly #settings: Settings;
@@ -53,7 +57,17 @@ export class LogCompaction {
     // Bound the tail in bytes too, for large entries.
     const bytesTrailing = Math.floor((count * logBytesMax) / (2 * Math.max(1, log.sizeBytes)));
     const trailing = Math.min(logEntriesTrailing, bytesTrailing);
-    this.#compact(Math.min(position.index, log.lastIndex() - trailing, keepFrom - 1));
+    const needed = Math.min(keepFrom, this.#followedFrom(count));
+    this.#compact(Math.min(position.index, log.lastIndex() - trailing, needed - 1));
+  }
+
+  /** A follower that is stuck must not fill the disk. */
+  #followedFrom(count: number): Index {
+    const { logBytesMax, logEntriesMax } = this.#settings;
+    const { sizeBytes, outOfSpace } = this.#log;
+    const factor = Math.max(sizeBytes / logBytesMax, count / logEntriesMax);
+    const isKept = factor <= FOLLOWED_LOG_FACTOR && !outOfSpace;
+    return isKept && this.follower ? this.follower.keepFrom : Number.POSITIVE_INFINITY;
   }
 
   #compact(upTo: Index): void {

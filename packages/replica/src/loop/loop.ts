@@ -172,7 +172,10 @@ export class Loop implements NetworkHandler {
         this.membership.updatePeers(configuration);
         return configuration;
       },
-      applied: (index) => this.#hashChecks.applied(index),
+      applied: (index, entryBytes, hasCommands) => {
+        this.#hashChecks.applied(index);
+        this.compaction.follower?.applied(entryBytes, hasCommands);
+      },
       chargedMs: () => this.clients?.chargedMs ?? 0,
     });
     this.repair = new LogRepair(this, recovered);

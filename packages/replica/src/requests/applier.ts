@@ -13,7 +13,7 @@ export interface ApplierOptions {
   readonly backlogBytesMax: number;
   /** Applies a Configuration entry, and returns the new configuration. */
   configured(change: Uint8Array): Configuration;
-  applied(index: Index): void;
+  applied(index: Index, entryBytes: number, hasCommands: boolean): void;
   /** A running total of the time that clients' own work took, also inside apply. */
   chargedMs(): number;
 }
@@ -31,6 +31,7 @@ export class Applier {
   #at = 0;
   #entry: Entry | undefined;
   #configurationBytes: Uint8Array | undefined;
+  #hasCommands = false;
   /** Apply is suspended, for example while a snapshot is installed. */
   #held = false;
   #startedMs = 0;
@@ -100,6 +101,7 @@ export class Applier {
     const decoded = decodeEntry(entry.data);
     this.#entry = entry;
     this.#configurationBytes = decoded.configuration;
+    this.#hasCommands = decoded.runs.length > 0;
     writer.entryBegun();
     this.#machine.begin(entry.index, entry.term, decoded, this.#options.sink);
     // Decoding the entry is not the work of its first command.
@@ -119,7 +121,7 @@ export class Applier {
     const { index, term } = entry;
     const configuration = this.#configuration;
     this.#options.writer().entryDone({ index, term, configuration });
-    this.#options.applied(index);
+    this.#options.applied(index, entry.data.length, this.#hasCommands);
   }
 
   /** Continues after an installed snapshot, dropping the queued entries that it covers. */

@@ -7,7 +7,7 @@ import {
   toByteString,
   UnknownFormatError,
 } from '@lockstep/model';
-import { CHECK_BYTES, type SystemRow, Table } from '../records/checkpoint-rows.ts';
+import { CHECK_BYTES, RowWriter, type SystemRow, Table } from '../records/checkpoint-rows.ts';
 import { Generation, type KeyspaceTable } from '../records/keyspace.ts';
 import { decodeLockNote, LockNoteRow, noteBytes } from '../records/lock-note.ts';
 import { recordMemory } from '../records/memory-cost.ts';
@@ -20,7 +20,7 @@ import { decodeLease } from '../store/lease-table.ts';
 import { decodeMember } from '../store/member-table.ts';
 import { decodeOption } from '../store/option-table.ts';
 import { decodeRemoved } from '../store/removed-table.ts';
-import { CHECKPOINT_FORMAT, type MetaRow, type Store } from '../store/store.ts';
+import { CHECKPOINT_FORMAT, MetaRow, type Store } from '../store/store.ts';
 import { recordBytes, setSlotHash } from '../transaction/record-change.ts';
 
 /** The keyspace and generation numbers before a record's key. */
@@ -245,6 +245,22 @@ function decodeKeyspaceRow(store: Store, key: ByteString, reader: BinaryReader):
   table.row.seen = table.lastRevision;
   table.row.number = table.generation.number;
   return table.row;
+}
+
+/** Says which state a checkpoint holds, from the value of its meta row. Throws if it is damaged. */
+export function readMetaRow(value: Uint8Array): {
+  last: number;
+  term: number;
+  wall: number;
+  revision: number;
+  hash: string;
+} {
+  const rows = new RowWriter({ set: () => {} });
+  const meta = new MetaRow();
+  decodeMeta(meta, rows.open(Table.Meta, '', value));
+  const hash = hashText((meta.sumA + rows.hasher.a) | 0, (meta.sumB + rows.hasher.b) | 0);
+  const { appliedIndex: last, appliedTerm: term, wall, revision } = meta;
+  return { last, term, wall, revision, hash };
 }
 
 function decodeMeta(meta: MetaRow, reader: BinaryReader): void {

@@ -3,6 +3,7 @@ import { useCluster } from '../../state/live.ts';
 import { Loading } from '../../widgets/placeholder.tsx';
 import { Text } from '../../widgets/text.tsx';
 import { Alarms } from './alarms.tsx';
+import { BackupLine } from './backup-line.tsx';
 import { Members } from './members.tsx';
 import { TrafficPlots } from './traffic-plots.tsx';
 
@@ -19,6 +20,7 @@ export function ClusterPage(): VNode {
           <span>
             ID <b class="mono">{cluster.clusterId}</b>
           </span>
+          {cluster.backup && <BackupLine backup={cluster.backup} at={cluster.at} />}
         </p>
       </header>
       <dl class="tiles">

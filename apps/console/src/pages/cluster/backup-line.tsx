@@ -1,0 +1,21 @@
+import type { BackupView } from '@lockstep/admin/api';
+import type { VNode } from 'preact';
+import { formatDuration } from '../../text/format.ts';
+import { Text } from '../../widgets/text.tsx';
+
+export function BackupLine({ backup, at }: { backup: BackupView; at: number }): VNode {
+  const { target, oldest, behindMs } = backup;
+  return (
+    <span>
+      Backup to <Text value={target} />:{' '}
+      {oldest === undefined ? (
+        <b>no snapshot yet</b>
+      ) : (
+        <>
+          <b>{behindMs === 0 ? 'up to date' : `${formatDuration(behindMs)} behind`}</b>, reaches
+          back <b>{formatDuration(at - oldest.at)}</b>
+        </>
+      )}
+    </span>
+  );
+}

@@ -1,0 +1,263 @@
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { BackupReport } from '../../packages/admin/src/api.ts';
+import { newKeyPair } from '../../packages/backup/src/index.ts';
+import { Cluster, MAIN, type Member } from '../support/cluster.ts';
+import { freePorts } from '../support/ports.ts';
+import { previousBuild } from '../support/previous-build.ts';
+import { memberEnvironment } from '../support/processes.ts';
+import { Redis } from '../support/redis.ts';
+import { restoring } from '../support/restore.ts';
+import { isLong } from '../support/rounds.ts';
+import { type S3Server, s3Environment, startS3, testsWithS3 } from '../support/s3.ts';
+import { pass, until } from '../support/until.ts';
+import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
+
+const PATIENCE_MS = 120_000;
+const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
+const keyFile = join(directory, 'key');
+let s3: S3Server;
+let publicKey: string;
+
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+function lockstep(...words: string[]): Promise<{ code: unknown; output: string }> {
+  const env = { ...memberEnvironment(), ...s3?.env, NO_COLOR: '1' };
+  return new Promise((resolve) => {
+    execFile(process.execPath, [MAIN, ...words], { env }, (error, out, err) =>
+      resolve({ code: error?.code ?? 0, output: out + err }),
+    );
+  });
+}
+
+async function ask(port: number, method: string, path: string, sent?: string): Promise<string> {
+  const signal = AbortSignal.timeout(PATIENCE_MS);
+  const answer = await fetch(`http://127.0.0.1:${port}${path}`, { method, body: sent, signal });
+  if (!answer.ok) throw new Error(`${path}: ${answer.status} ${await answer.text()}`);
+  return answer.text();
+}
+
+const reportOf = async ({ ports }: Member): Promise<BackupReport> =>
+  JSON.parse(await ask(ports.admin, 'GET', '/api/backup'));
+
+async function redisCall({ ports }: Member, ...words: (string | number)[]): Promise<unknown> {
+  const client = await Redis.open(ports.redis);
+  const reply = await client.call(...words).finally(() => client.close());
+  if (reply instanceof Error) throw reply;
+  return reply;
+}
+
+/** Passes requests on to S3. While `isFull`, it refuses writes as MinIO does. */
+async function fillable(endpoint: string) {
+  const state = { isFull: false, endpoint: '' };
+  const server = createServer((asked, answer) => {
+    const { method, headers, url } = asked;
+    if (state.isFull && method === 'PUT') {
+      const error = '<Error><Code>XMinioStorageFull</Code><Message>No space left</Message></Error>';
+      asked.resume().once('end', () => answer.writeHead(507).end(error));
+      return;
+    }
+    const passed = request(endpoint + url, { method, headers }, (got) =>
+      got.pipe(answer.writeHead(got.statusCode!, got.headers)),
+    );
+    asked.pipe(passed.once('error', () => answer.destroy()));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  state.endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return state;
+}
+
+describe.runIf(testsWithS3)('a continuous backup to S3', () => {
+  beforeAll(async () => {
+    s3 = await startS3();
+    const pair = await newKeyPair();
+    publicKey = pair.publicKey;
+    writeFileSync(keyFile, pair.secretKey, { mode: 0o600 });
+    return () => s3.stop();
+  });
+
+  it('says that the target is full, serves clients meanwhile, and then catches up', async () => {
+    const front = await fillable(s3.env.AWS_ENDPOINT_URL!);
+    const archive = `${s3.url}/full`;
+    const flags = ['--backup-to', archive, '--backup-encrypt-to', publicKey];
+    const cluster = await Cluster.start(1, [...flags, '--max-feature-level', '3'], {
+      env: () => s3Environment(front.endpoint),
+    });
+    onTestFinished(() => cluster.stop());
+    const member = cluster.members[0]!;
+    const admin = ['--admin', `127.0.0.1:${member.ports.admin}`];
+    const reaches = (condition: (report: BackupReport) => unknown) =>
+      until(
+        async () => Boolean(condition(await reportOf(member))),
+        PATIENCE_MS,
+        () => member.output,
+      );
+    await reaches(({ backup }) => backup?.newest);
+
+    front.isFull = true;
+    await redisCall(member, 'MSET', 'a', 1, 'b', 2);
+    await reaches(({ alarms }) => alarms.some(({ id }) => id === 'backup-failing'));
+    await redisCall(member, 'FLUSHALL');
+    const [status, doctor] = await Promise.all([
+      lockstep('backup', 'status', ...admin),
+      lockstep('doctor', ...admin),
+    ]);
+    for (const { code, output } of [status, doctor]) {
+      expect(output).toMatch(/The backup fails on n1: cannot write s3:.*No space left.*free space/);
+      expect(code).not.toBe(0);
+    }
+    expect(status.output).toMatch(/Would be lost +the changes of the last .* \(2 revisions\)/);
+    const metrics = await ask(member.ports.admin, 'GET', '/metrics');
+    expect(metrics).toMatch(/^lockstep_backup_behind_seconds [1-9]/m);
+    expect(metrics).toMatch(/^lockstep_backup_failures_total [1-9]/m);
+
+    front.isFull = false;
+    await reaches(({ backup, alarms }) => backup?.behindMs === 0 && alarms.length === 0);
+    const [caughtUp, verified, listed] = await Promise.all([
+      lockstep('backup', 'status', ...admin),
+      lockstep('backup', 'verify', archive, '--decrypt-with', keyFile),
+      lockstep('backup', 'list', archive),
+    ]);
+    expect(caughtUp).toEqual({ code: 0, output: expect.stringMatching(/Would be lost +nothing/) });
+    expect(verified.code, verified.output).toBe(0);
+    expect(listed.output).toMatch(/Large deletions.*redis\/0/s);
+  });
+
+  it.runIf(isLong)(
+    'outlives all members, after writes in four protocols and leader kills',
+    async () => {
+      const archive = `${s3.url}/destroyed`;
+      const consulPorts = await freePorts(4);
+      const consulOf = (name: string): number => consulPorts[Number(name.slice(1))]!;
+      const env = (name: string) => ({
+        ...s3.env,
+        LOCKSTEP_LISTEN_CONSUL: `127.0.0.1:${consulOf(name)}`,
+      });
+      const flags = ['--backup-to', archive, '--backup-encrypt-to', publicKey];
+      const cluster = await Cluster.start(3, [...flags, '--backup-snapshot-interval', '20s'], {
+        env,
+      });
+      onTestFinished(() => cluster.stop());
+
+      const protocols: Record<string, (member: Member, key: string) => Promise<unknown>> = {
+        etcd: ({ ports }, key) =>
+          ask(ports.etcd, 'POST', '/v3/kv/put', JSON.stringify({ key: btoa(key), value: 'dg==' })),
+        async zookeeper({ ports }, key) {
+          const client = await ZooKeeper.open(ports.zookeeper, 4000);
+          const { error } = await client
+            .call(Op.create, body.create(`/${key}`, 'v'))
+            .finally(() => client.close());
+          if (error !== 0) throw new Error(`error ${error}`);
+        },
+        redis: (member, key) => redisCall(member, 'SET', key, 'v'),
+        consul: ({ name }, key) => ask(consulOf(name), 'PUT', `/v1/kv/${key}`, 'v'),
+      };
+      const tokenFrom = async (member: Member, name: string): Promise<number> =>
+        Number(await redisCall(member, 'LOCK', 'ACQUIRE', name, 'owner', 'PX', 5000));
+      const acknowledged: { protocol: string; key: string; atMs: number }[] = [];
+      const tokens: number[] = [];
+      let isWriting = true;
+      const writers = Object.entries(protocols).map(async ([protocol, write]) => {
+        for (let n = 0; isWriting; n++) {
+          const [member, key] = [cluster.members[n % 3]!, `${protocol}-${n}`];
+          try {
+            await write(member, key);
+            acknowledged.push({ protocol, key, atMs: performance.now() });
+            tokens.push(await tokenFrom(member, `lock-${key}`));
+          } catch {
+            // The member was killed, or had no leader.
+          }
+          await pass(20);
+        }
+      });
+      for (let kills = 0; kills < 3; kills++) {
+        await pass(7000);
+        const leader = await cluster.leader();
+        await leader.stop('SIGKILL');
+        await pass(3000);
+        leader.start();
+        await cluster.allHealthy();
+      }
+      // The last kill falls into the ten seconds, and has had no time to be made up for.
+      await (await cluster.leader()).stop('SIGKILL');
+      await pass(3000);
+      const destroyedMs = performance.now();
+      isWriting = false;
+      await cluster.stop();
+      await Promise.all(writers);
+
+      const listed = await lockstep('backup', 'list', archive, '--json');
+      expect(JSON.parse(listed.output).clusters).toMatchObject([{ gaps: [] }]);
+      const verified = await lockstep('backup', 'verify', archive, '--decrypt-with', keyFile);
+      expect(verified.code, verified.output).toBe(0);
+      for (const [name, value] of Object.entries(s3.env)) vi.stubEnv(name, value);
+      onTestFinished(() => void vi.unstubAllEnvs());
+      const restored = await Cluster.start(3, flags, {
+        ...restoring(archive, '--at', 'newest', '--decrypt-with', keyFile),
+        env,
+      });
+      onTestFinished(() => restored.stop());
+      const member = restored.members[0]!;
+      const kept = new Set<string>();
+      for (const protocol of Object.keys(protocols)) {
+        for (let after: string | undefined = ''; after !== undefined; ) {
+          const query = new URLSearchParams({ protocol, flat: '1', ...(after && { after }) });
+          const page = JSON.parse(await ask(member.ports.admin, 'GET', `/api/keys?${query}`));
+          for (const { key } of page.entries) kept.add(key.replace(/^\//, ''));
+          after = page.next;
+        }
+        const written = acknowledged.filter((one) => one.protocol === protocol);
+        expect(written.length, protocol).toBeGreaterThan(20);
+      }
+      const lost = acknowledged.filter(({ key }) => !kept.has(key));
+      const oldestMs = destroyedMs - (lost[0]?.atMs ?? destroyedMs);
+      console.log(
+        `lost ${lost.length} of ${acknowledged.length}, up to ${Math.round(oldestMs)} ms old`,
+      );
+      expect(oldestMs).toBeLessThan(10_000);
+      expect(await tokenFrom(member, 'after')).toBeGreaterThan(Math.max(...tokens));
+
+      // The successor stores its own backup beside the first.
+      await until(async () => (await reportOf(member)).backup?.newest !== undefined, PATIENCE_MS);
+      const { clusters } = JSON.parse((await lockstep('backup', 'list', archive, '--json')).output);
+      expect(clusters).toHaveLength(2);
+      expect(clusters).toContainEqual(JSON.parse(listed.output).clusters[0]);
+    },
+  );
+});
+
+it.runIf(isLong)(
+  'the first upgraded member backs up a cluster of the last release',
+  async (test) => {
+    const { main, missing } = previousBuild();
+    if (main === undefined) return test.skip(missing);
+    const archive = join(directory, 'mixed');
+    const env = (name: string) => (name === 'n3' ? { LOCKSTEP_BACKUP_TO: archive } : {});
+    const cluster = await Cluster.start(3, [], { main, env });
+    onTestFinished(() => cluster.stop());
+    const [old, , upgraded] = cluster.members as [Member, Member, Member];
+    await upgraded.stop('SIGTERM');
+    upgraded.main = MAIN;
+    upgraded.start();
+    await cluster.allHealthy();
+    await until(async () => (await reportOf(upgraded)).alarms.length > 0, PATIENCE_MS);
+    await redisCall(old, 'SET', 'key', 'value');
+    const { revision } = (await old.status())!.self;
+    await until(
+      async () => (await reportOf(upgraded)).backup?.newest?.revision === revision,
+      PATIENCE_MS,
+    );
+    expect((await reportOf(upgraded)).alarms).toMatchObject([{ id: 'backup-missing' }]);
+    const verified = await lockstep('backup', 'verify', archive);
+    expect(verified.code, verified.output).toBe(0);
+    expect(new Set(await cluster.stateHashes()).size).toBe(1);
+    expect(cluster.members.map(({ failures }) => failures)).toEqual([0, 0, 0]);
+  },
+);
