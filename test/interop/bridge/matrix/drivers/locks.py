@@ -168,7 +168,7 @@ def tooz(url: str) -> Callable[[str], Hold]:
 
 
 def consul(name: str) -> Hold:
-    client = load("consul").Consul(*host_and_port(CONSUL))
+    client = load("consul").Consul(*host_and_port(CONSUL), token=os.getenv("CONSUL_HTTP_TOKEN"))
     session = client.session.create(ttl=LEASE)
     poll(lambda: client.kv.put(name, "", acquire=session))
     return Hold(lambda: client.kv.put(name, "", release=session), lambda: client.session.renew(session))
