@@ -136,7 +136,7 @@ function attach(server: Server, socket: Socket, clientAuth: ClientAuth): void {
 function namesOf(socket: TLSSocket): string[] {
   const raw = socket.getPeerCertificate()?.raw;
   if (raw === undefined) return [];
-  return [...new Set([...subjectNames(raw), distinguishedNameOf(socket) ?? []].flat())];
+  return [...subjectNames(raw), distinguishedNameOf(socket) ?? []].flat();
 }
 
 function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {

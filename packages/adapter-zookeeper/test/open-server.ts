@@ -17,7 +17,10 @@ export interface OpenServer {
 }
 
 /** A server on a real socket over a local replica with the real clock. */
-export function openServer(options: Partial<ZookeeperServerOptions> = {}): Promise<OpenServer> {
+export function openServer(
+  options: Partial<ZookeeperServerOptions> = {},
+  heldLevel?: number,
+): Promise<OpenServer> {
   const image = new LocalImage();
   const extensions = [zookeeperExtension];
   const stateMachine = createStateMachine({ extensions, image, bootstrap: BOOTSTRAP });
@@ -26,7 +29,7 @@ export function openServer(options: Partial<ZookeeperServerOptions> = {}): Promi
     clock: nodeClock,
     scheduler: nodeScheduler,
     image,
-    hello: hello(),
+    hello: hello(heldLevel),
   });
   const given = { replica, clock: nodeClock, random: nodeRandom, address: '127.0.0.1:0' };
   return new Promise((resolve, reject) => {

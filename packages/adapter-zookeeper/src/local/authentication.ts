@@ -1,6 +1,7 @@
 import { isAscii } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { type ByteString, toByteString } from '@lockstep/model';
+import { levelHold, type StateView } from '@lockstep/state-machine';
 import { ANY_SASL, ANY_SASL_LEVEL, type Identity } from '../state/acl.ts';
 import type { Wire } from '../wire/wire.ts';
 
@@ -88,6 +89,19 @@ export function identitiesOfWire(
 }
 
 export type WireNames = Pick<Wire, 'address' | 'certificateName' | 'certificateAliases'>;
+
+/** Releases below this level know only the last spelling of a certificate's subject. */
+const JAVA_SUBJECT_LEVEL = 4;
+
+/** While members can roll back to such a release, new ACLs get the spelling that it matches. */
+export function namesForAcls(wire: WireNames, state: StateView): WireNames {
+  const { address, certificateName, certificateAliases = [] } = wire;
+  const oldest = certificateAliases.at(-1);
+  if (certificateName === undefined || oldest === undefined) return wire;
+  if ((levelHold(state)?.level ?? JAVA_SUBJECT_LEVEL) >= JAVA_SUBJECT_LEVEL) return wire;
+  const others = [certificateName, ...certificateAliases];
+  return { address, certificateName: oldest, certificateAliases: others };
+}
 
 export function identitiesOfSasl(
   user: string,

@@ -8,6 +8,7 @@ import {
 } from '@lockstep/model';
 import { type Client, type Flow, readIndex } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
+import { namesForAcls } from '../local/authentication.ts';
 import { ConnectionStatistics } from '../local/statistics.ts';
 import type { WatchEvent, Watcher } from '../local/watches.ts';
 import { needsOf, type Request, readRequest } from '../requests/codec.ts';
@@ -104,7 +105,8 @@ export class Session implements Watcher, AclAuthor {
     this.server = server;
     this.wire = wire;
     const { clock, frameBytesMax } = server.settings;
-    this.#identities = new ConnectionIdentities(wire, server.settings);
+    const names = namesForAcls(wire, server.settings.replica.state);
+    this.#identities = new ConnectionIdentities(names, server.settings);
     this.openedMs = clock.wallMs();
     this.#input = new FrameAssembler(frameBytesMax);
     this.client = server.clients.connect({
