@@ -13,6 +13,7 @@ import { SNAPSHOTS } from './catalogue/snapshots.ts';
 import { STORAGE } from './catalogue/storage.ts';
 import { TENANTS } from './catalogue/tenants.ts';
 import { TIME } from './catalogue/time.ts';
+import { UPGRADES } from './catalogue/upgrades.ts';
 import type { Mutant } from './mutant.ts';
 
 /** All mutants, in the order of the table. */
@@ -32,4 +33,5 @@ export const MUTANTS: readonly Mutant[] = [
   ADAPTERS,
   SHARING,
   TENANTS,
+  UPGRADES,
 ].flat();
