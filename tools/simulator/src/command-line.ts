@@ -13,6 +13,8 @@ export const USAGE = `npm run simulate -- [options]
   --consul          Consul clients in every seed, not only in a third of those from 2000000 on
   --careless        careless clients in every seed, not only in a quarter of those from 5000000 on
   --tenants         tenants in every seed, not only in a third of those from 5000000 on
+  --upgrade         a held upgrade in every seed, not only in a third of those from 6000000 on
+  --restores        restores in every seed, not only in a third of those from 6000000 on
   --replay FILE     the run that a replay file spells out
   --shrink          makes a failing run smaller and writes its replay file
   --out FOLDER      where replay files go: of failing seeds, or of the one seed asked for
@@ -32,6 +34,8 @@ export interface Plan {
   readonly consul: boolean;
   readonly careless: boolean;
   readonly tenants: boolean;
+  readonly upgrade: boolean;
+  readonly restores: boolean;
   readonly digest: boolean;
   readonly shrink: boolean;
   readonly out: string | undefined;
@@ -64,13 +68,16 @@ export function planOf(argv: readonly string[], nowSeconds: number): Plan | unde
       consul: flag,
       careless: flag,
       tenants: flag,
+      upgrade: flag,
+      restores: flag,
       help: flag,
     },
   });
   if (values.help) return undefined;
   const { verbose, marks, bridge, consul, careless, tenants, digest, shrink, replay, out } = values;
   const profile = profileOf(values.profile);
-  const workloads = { bridge, consul, careless, tenants };
+  const { upgrade, restores } = values;
+  const workloads = { bridge, consul, careless, tenants, upgrade, restores };
   const common = { ...workloads, verbose, marks, digest, shrink, replay, out, profile };
   const kinds = values.only === undefined ? undefined : kindsOf(values.only);
   const minutes = minutesOf(values.minutes);

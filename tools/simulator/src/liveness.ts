@@ -39,7 +39,8 @@ export class Liveness {
     this.#stream = options.world.stream('liveness');
   }
 
-  run(): void {
+  /** Returns whether the whole cluster came to rest. */
+  run(): boolean {
     const { world, workload, nemesis, nodes } = this.#options;
     workload.stop();
     const core = this.#chooseCore();
@@ -48,7 +49,8 @@ export class Liveness {
       nemesis.heal(new Set(core));
       for (const node of nodes) if (!core.includes(node)) this.#breakFurther(node, core);
       this.#writeAll(core);
-      if (!this.#reach('the core', () => core.every((node) => this.#isAtRest(node, nodes)))) return;
+      const isAtRest = (): boolean => core.every((node) => this.#isAtRest(node, nodes));
+      if (!this.#reach('the core', isAtRest)) return false;
     }
     world.trace(() => 'everything heals');
     nemesis.heal(new Set(nodes));
@@ -58,11 +60,12 @@ export class Liveness {
       const present = this.#present;
       return this.#nothingWaits && present.every((node) => this.#isAtRest(node, present));
     };
-    if (!this.#reach('the cluster', isOver)) return;
+    if (!this.#reach('the cluster', isOver)) return false;
     this.#checkEqual();
     this.#clientsSettle();
     this.#queuesDrain();
     if (this.#stream.chance(0.3)) this.#leasesEnd();
+    return true;
   }
 
   /** QueueDrains: no client renews or asks any more, so every bridged lock becomes free. */

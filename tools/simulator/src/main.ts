@@ -5,7 +5,15 @@ import { probeCatalogue } from './probe-catalogue.ts';
 import { profileOptions } from './profiles.ts';
 import { optionsOf, readReplay, replayOf, writeReplay } from './replay.ts';
 import { type RunOptions, type RunResult, runSeed } from './run.ts';
-import { type Settings, withBridge, withCareless, withConsul, withTenants } from './settings.ts';
+import {
+  type Settings,
+  withBridge,
+  withCareless,
+  withConsul,
+  withRestores,
+  withTenants,
+  withUpgrade,
+} from './settings.ts';
 import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
 
@@ -17,6 +25,8 @@ const WORKLOADS = {
   consul: withConsul,
   careless: withCareless,
   tenants: withTenants,
+  upgrade: withUpgrade,
+  restores: withRestores,
 };
 
 const forcedBy = (plan: Plan) =>

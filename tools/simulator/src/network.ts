@@ -6,9 +6,9 @@ import type {
   NetworkHandler,
   PeerAddress,
 } from '@lockstep/model';
-import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { decodeFrame } from '@lockstep/transport';
 import type { Stream } from './seed.ts';
+import type { Software } from './software.ts';
 import type { Weather } from './weather.ts';
 import type { Life, World } from './world.ts';
 
@@ -25,7 +25,8 @@ const GHOST_MS_MAX = 60_000;
 /** A process's side of the handshake. `isPeer`: the other member is in its own peer list. */
 export interface Greeting {
   readonly dataDirectory: string;
-  refuses(member: MemberId, dataDirectory: string, isPeer: boolean): boolean;
+  readonly software: Software;
+  refuses(member: MemberId, theirs: Greeting, isPeer: boolean): boolean;
 }
 
 /** One direction of a connection, FIFO per channel. Frames wait in `held` while it is clogged. */
@@ -332,7 +333,7 @@ function infoOf(link: Link, other: End): LinkInfo {
     member: other.network.member,
     incarnation: other.network.incarnation,
     link: link.id,
-    featureLevel: FEATURE_LEVEL,
+    ...other.network.greeting.software,
   };
 }
 
@@ -343,7 +344,7 @@ export class SimNetwork implements Network {
   readonly life: Life;
   handler: NetworkHandler | undefined;
   readonly #wires: Wires;
-  readonly #greeting: Greeting;
+  readonly greeting: Greeting;
   #peers = new Set<MemberId>();
 
   constructor(
@@ -354,7 +355,7 @@ export class SimNetwork implements Network {
     greeting: Greeting,
   ) {
     this.#wires = wires;
-    this.#greeting = greeting;
+    this.greeting = greeting;
     this.member = member;
     this.incarnation = incarnation;
     this.life = life;
@@ -368,7 +369,7 @@ export class SimNetwork implements Network {
   refuses(other: SimNetwork): boolean {
     if (!this.life.alive || this.handler === undefined) return true;
     const { member } = other;
-    return this.#greeting.refuses(member, other.#greeting.dataDirectory, this.wants(member));
+    return this.greeting.refuses(member, other.greeting, this.wants(member));
   }
 
   start(handler: NetworkHandler): void {

@@ -6,17 +6,20 @@ import type { FileError, FileSystem, Random } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import {
   isLedByAnother,
+  levelRefusal,
   type MemberReplica,
   openReplica,
   peerRefusal,
   type ReplicaOptions,
+  type RestoredStart,
 } from '@lockstep/replica';
 import {
+  type Bootstrap,
   type CheckpointSink,
   createStateMachine,
   encodeCheckHash,
   encodeHello,
-  FEATURE_LEVEL,
+  FEATURE_LEVEL_OLDEST,
   PREFERRED_LEADERS_OPTION,
   type StateMachine,
 } from '@lockstep/state-machine';
@@ -27,13 +30,14 @@ import { SimDisk } from './disk.ts';
 import type { Greeting, SimNetwork, Wires } from './network.ts';
 import type { Observer } from './observer.ts';
 import { observersOf, type Settings } from './settings.ts';
+import { CURRENT, OLDER, type Software } from './software.ts';
 import { chargeWork } from './work.ts';
 import { beginLife, type Life, type World } from './world.ts';
 
-const CLUSTER = '00000000000000cc';
+export const CLUSTER = '00000000000000cc';
 /** Time limit for an orderly stop: leadership transfer, pending checkpoint writes and syncs. */
 const STOP_MS = 10_000;
-const EXTENSIONS = [etcdExtension, zookeeperExtension, redisExtension, consulExtension];
+export const EXTENSIONS = [etcdExtension, zookeeperExtension, redisExtension, consulExtension];
 
 export interface Cluster {
   readonly world: World;
@@ -41,6 +45,7 @@ export interface Cluster {
   readonly settings: Settings;
   readonly observer: Observer;
   readonly defects: Defects;
+  readonly restored?: RestoredStart;
 }
 
 export interface Admission {
@@ -48,25 +53,34 @@ export interface Admission {
   readonly configuration: Configuration;
 }
 
-/** A state machine with the same extensions as in production. */
-export function makeStateMachine(checkpoint: CheckpointSink, settings: Settings): StateMachine {
+export function bootstrapOf(settings: Settings): Bootstrap {
   const { members, preferredLeaders = '' } = settings;
   const ids = Array.from({ length: members }, (_, at) => at + 1);
+  return {
+    clusterId: 0xccn,
+    members: [...ids, ...observersOf(settings)].map((id) => ({
+      id,
+      name: `n${id}`,
+      etcdId: BigInt(id),
+      peerAddress: settings.observers === undefined ? `n${id}:2380` : '',
+      observer: id > members,
+    })),
+    options: preferredLeaders === '' ? {} : { [PREFERRED_LEADERS_OPTION.name]: preferredLeaders },
+    electionTimeoutMs: settings.electionMs,
+  };
+}
+
+/** A state machine with the same extensions as in production. */
+export function makeStateMachine(
+  checkpoint: CheckpointSink,
+  settings: Settings,
+  software: Software = CURRENT,
+): StateMachine {
   return createStateMachine({
     extensions: EXTENSIONS,
     image: checkpoint,
-    bootstrap: {
-      clusterId: 0xccn,
-      members: [...ids, ...observersOf(settings)].map((id) => ({
-        id,
-        name: `n${id}`,
-        etcdId: BigInt(id),
-        peerAddress: settings.observers === undefined ? `n${id}:2380` : '',
-        observer: id > members,
-      })),
-      options: preferredLeaders === '' ? {} : { [PREFERRED_LEADERS_OPTION.name]: preferredLeaders },
-      electionTimeoutMs: settings.electionMs,
-    },
+    featureLevelMax: software.featureLevel,
+    bootstrap: bootstrapOf(settings),
   });
 }
 
@@ -98,6 +112,8 @@ export class SimNode {
   isWiped = false;
   /** A copy that runs instead of this node, until this node starts again. */
   standIn: SimNode | undefined;
+  /** Change it only while the node is down. */
+  software: Software = CURRENT;
   #closing = false;
   #atEnd: (() => void)[] = [];
   readonly #cluster: Cluster;
@@ -127,6 +143,7 @@ export class SimNode {
     const cluster = { ...this.#cluster, observer, defects };
     const copy = new SimNode(this.id, cluster, this.clock, this.#admission);
     copy.#isCopy = true;
+    copy.software = this.software;
     this.disk.files.copyTo(copy.disk.files);
     this.disk.checkpoints.copyTo(copy.disk.checkpoints);
     return copy;
@@ -225,12 +242,12 @@ export class SimNode {
     this.#openDirectory(life, files);
   }
 
-  get #dataDirectory(): string {
+  get dataDirectory(): string {
     return `directory-${this.id}${this.isWiped ? '-new' : ''}`;
   }
 
   #openDirectory(life: Life, files: FileSystem): void {
-    const identity = { uuid: this.#dataDirectory, name: `n${this.id}` };
+    const identity = { uuid: this.dataDirectory, name: `n${this.id}` };
     DataDirectory.open(files, (error, directory) => {
       if (error === undefined) this.#takeIncarnation(life, files, directory);
       else if (error.code !== 'ENOENT') this.#refused(life, error);
@@ -251,11 +268,14 @@ export class SimNode {
         return;
       }
       const greeting: Greeting = {
-        dataDirectory: this.#dataDirectory,
-        refuses: (member, dataDirectory, isPeer) => {
+        dataDirectory: this.dataDirectory,
+        software: this.software,
+        refuses: (member, { dataDirectory, software }, isPeer) => {
           const { replica } = this;
           if (replica === undefined) return !isPeer;
-          const theirs = { member, dataDirectory };
+          const levels = { oldest: FEATURE_LEVEL_OLDEST, newest: software.featureLevel };
+          const theirs = { member, dataDirectory, levels };
+          if (levelRefusal(replica.state.featureLevel, theirs) !== undefined) return true;
           const isLed = isLedByAnother(replica, member);
           return peerRefusal(replica.state, theirs, isPeer, isLed) !== undefined;
         },
@@ -282,9 +302,13 @@ export class SimNode {
   }
 
   #stop(reason: string): void {
-    const { world, settings } = this.#cluster;
+    const { world, settings, observer } = this.#cluster;
     world.trace(() => `n${this.id} stops: ${reason}`);
     this.stopped = reason;
+    if (this.software === OLDER && reason.includes('feature level')) {
+      observer.outgrown?.(this);
+      return;
+    }
     if (this.mayStop || this.mayLeave || this.disk.isFull || this.disk.misreads > 0) return;
     if (this.damaged && settings.damage === 'beyond') return;
     world.fail('NoMemberStops', `member ${this.id} ${reason}`);
@@ -297,7 +321,8 @@ export class SimNode {
     network: SimNetwork,
     incarnation: number,
   ): ReplicaOptions {
-    const { world, settings, observer, defects } = this.#cluster;
+    const { world, settings, observer, defects, restored } = this.#cluster;
+    const { software } = this;
     const clock = this.clock.clockOf(life);
     const scheduler = schedulerOf(world, life);
     const { joins, configuration } = this.#admission;
@@ -331,7 +356,7 @@ export class SimNode {
       },
       createStateMachine: (checkpoint) => {
         const make = (sink: CheckpointSink) => {
-          const machine = makeStateMachine(sink, settings);
+          const machine = makeStateMachine(sink, settings, software);
           if (settings.carelessClients) chargeWork(world, machine);
           return defects.machine?.(machine, this.id) ?? machine;
         };
@@ -343,11 +368,12 @@ export class SimNode {
           incarnation: number,
           name: `n${this.id}`,
           version: '0.1.0',
-          featureLevel: FEATURE_LEVEL,
-          dataDirectory: this.#dataDirectory,
+          ...software,
+          dataDirectory: this.dataDirectory,
           addresses: {},
         }),
-      ...(settings.setsFirstLevel && { featureLevel: FEATURE_LEVEL }),
+      ...(settings.setsFirstLevel && software),
+      ...(restored && { restored }),
       hashCheck: encodeCheckHash,
       heartbeatMs: settings.heartbeatMs,
       electionMs: settings.electionMs,

@@ -18,6 +18,8 @@ export interface Observer {
   opened(node: SimNode, replica: MemberReplica): void;
   /** The node's disk was replaced by an empty one. */
   wiped(node: SimNode): void;
+  /** The node's software is too old for the cluster's feature level, so its member has stopped. */
+  outgrown?(node: SimNode): void;
   /** The node's process has ended. */
   ended(node: SimNode): void;
 }

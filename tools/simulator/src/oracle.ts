@@ -12,6 +12,7 @@ import { ConsulLocks } from './invariants/consul-locks.ts';
 import { Contacts } from './invariants/contacts.ts';
 import { Cores } from './invariants/cores.ts';
 import { Deferrals } from './invariants/deferrals.ts';
+import { HeldLevel } from './invariants/held-level.ts';
 import { History } from './invariants/history.ts';
 import { Incarnations } from './invariants/incarnations.ts';
 import { Logs } from './invariants/logs.ts';
@@ -41,6 +42,8 @@ export class Oracle implements Observer {
   readonly bridgedLocks: readonly BridgedLock[];
   /** Undefined in a run without Consul clients. */
   readonly consul: { readonly keys: ConsulKeys; readonly locks: ConsulLocks } | undefined;
+  /** Undefined in a run without an upgrade. */
+  readonly heldLevel: HeldLevel | undefined;
   readonly #tenants: Tenants | undefined;
   /** How often each coverage probe was reached. */
   readonly probes = new Map<string, number>();
@@ -72,9 +75,17 @@ export class Oracle implements Observer {
     new Incarnations(world, this.history);
     new Attachments(world, this.history);
     this.promises = new Promises(world, this.history);
+    this.heldLevel = settings.hasUpgrade ? new HeldLevel(world, settings) : undefined;
     const bridged = settings.bridgedClients ? BRIDGED_LOCKS : [];
     this.bridgedLocks = bridged.map(
-      (lock) => new BridgedLock(world, this.history, lock, settings.hasVariedBridges === true),
+      (lock) =>
+        new BridgedLock(
+          world,
+          this.history,
+          lock,
+          settings.hasVariedBridges === true,
+          this.heldLevel,
+        ),
     );
     this.consul = settings.consulClients
       ? { keys: new ConsulKeys(world, this.history), locks: new ConsulLocks(world, this.history) }
@@ -83,7 +94,8 @@ export class Oracle implements Observer {
     this.versions = new Versions(world, this.promises.registers);
   }
 
-  log(node: SimNode, life: Life, open: OpenLog): OpenLog {
+  log(node: SimNode, life: Life, given: OpenLog): OpenLog {
+    const open = this.heldLevel?.log(node.id, life, given) ?? given;
     return this.logs.watch(node, life, (identity, bootstrap, handlers, done) =>
       open(identity, bootstrap, handlers, (error, log, state) => {
         if (error === undefined) this.count(`log opened ${state.health}`);
@@ -108,7 +120,8 @@ export class Oracle implements Observer {
       stream: this.#stream,
     };
     const watch = new MachineWatch(options, node, life);
-    const machine = watch.attach(make(watch.sink(checkpoint)));
+    const sink = watch.sink(checkpoint);
+    const machine = watch.attach(this.heldLevel?.machine(node.id, life, sink, make) ?? make(sink));
     this.#tenants?.attach(`member ${node.id}`, life, machine);
     return machine;
   }
@@ -121,6 +134,10 @@ export class Oracle implements Observer {
 
   wiped(node: SimNode): void {
     this.logs.wiped(node);
+  }
+
+  outgrown(node: SimNode): void {
+    this.heldLevel?.rises(node.id);
   }
 
   ended(node: SimNode): void {

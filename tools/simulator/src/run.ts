@@ -5,11 +5,13 @@ import type { Fault, FaultKind } from './faults/fault.ts';
 import { Membership } from './faults/membership.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { drawFaults } from './faults/script.ts';
+import { Upgrade } from './faults/upgrade.ts';
 import { ReplayedLog } from './invariants/replay.ts';
 import { Liveness } from './liveness.ts';
 import { Wires } from './network.ts';
 import { type Cluster, SimNode } from './node.ts';
 import { Oracle } from './oracle.ts';
+import { Restores } from './restore/restores.ts';
 import { drawSettings, observersOf, type Settings } from './settings.ts';
 import { Workload } from './workload/workload.ts';
 import { type Life, type Violation, World } from './world.ts';
@@ -55,6 +57,7 @@ export function runSeed(options: RunOptions): RunResult {
     run.faults();
     run.liveness();
     run.replay();
+    run.restore();
   } finally {
     listenToProbes(before);
   }
@@ -70,6 +73,8 @@ class Run {
   readonly #settings: Settings;
   readonly #script: readonly Fault[];
   readonly #wires: Wires;
+  readonly #upgrade: Upgrade | undefined;
+  readonly #restores: Restores | undefined;
   #replayed: ReplayedLog | undefined;
 
   constructor(options: RunOptions) {
@@ -106,10 +111,14 @@ class Run {
     const membership = new Membership(world, oracle, this.#nodes, isEnsemble, (id) => {
       const node = addNode(id, 1, true);
       this.#workload.join(node);
+      this.#upgrade?.join(node);
       node.start();
     });
     this.#nemesis = new Nemesis({ world, wires, nodes: this.#nodes, membership, settings });
     this.#workload = new Workload(world, oracle, this.#nodes, settings, defects);
+    this.#upgrade =
+      oracle.heldLevel && new Upgrade(this.#nemesis, oracle, oracle.heldLevel, settings);
+    if (settings.restores) this.#restores = new Restores(world, oracle, this.#nodes, settings);
     if (options.replaysLog === true) this.#replayed = new ReplayedLog(world, oracle.history);
     this.#script = faults ?? drawFaults(world, settings, kinds);
     this.#nemesis.plan(this.#script);
@@ -130,6 +139,7 @@ class Run {
   }
 
   faults(): void {
+    this.#upgrade?.start();
     for (const node of this.#nodes) node.start();
     this.#workload.start();
     this.#world.run(this.#settings.faultsMs * 1000);
@@ -139,9 +149,14 @@ class Run {
     if (this.#world.violation === undefined) this.#replayed?.check(this.#settings);
   }
 
+  restore(): void {
+    if (this.#world.violation === undefined) this.#restores?.run();
+  }
+
   liveness(): void {
     if (this.#world.violation !== undefined) return;
-    new Liveness({
+    this.#upgrade?.settle();
+    const isAtRest = new Liveness({
       world: this.#world,
       oracle: this.#oracle,
       nodes: this.#nodes,
@@ -149,6 +164,7 @@ class Run {
       workload: this.#workload,
       settings: this.#settings,
     }).run();
+    if (isAtRest) this.#upgrade?.finish();
   }
 
   result(): RunResult {

@@ -65,6 +65,10 @@ export interface Settings {
   readonly calmMs?: number;
   /** An operator divides the names between two tenants, and some clients act for them. */
   readonly hasTenants?: boolean;
+  /** An operator upgrades members with the level held, rolls them back, and finalizes. */
+  readonly hasUpgrade?: boolean;
+  /** How often a backup is restored into a new cluster, after the run. Default: never. */
+  readonly restores?: number;
 }
 
 export const isCalm = (world: World, { calmMs = 0 }: Settings): boolean => world.nowMs < calmMs;
@@ -75,7 +79,10 @@ export const observersOf = ({ members, observers = 0 }: Settings): number[] =>
 
 export function drawSettings(world: World): Settings {
   const hasTenants = world.seed >= TENANTS_FROM && world.stream('tenants').chance(1 / 3);
-  const drawn = { ...drawBasics(world), hasTenants };
+  const drawn = { ...drawBasics(world), hasTenants, restores: drawRestores(world) };
+  if (world.seed >= UPGRADES_FROM && world.stream('upgrade').chance(1 / 3)) {
+    return withUpgrade(drawn);
+  }
   const isCareless = world.seed >= CARELESS_FROM && world.stream('careless clients').chance(0.25);
   return isCareless ? withCareless(drawn) : drawn;
 }
@@ -155,12 +162,28 @@ const FIRST_LEVEL_FROM = 4_000_000;
 const CARELESS_FROM = 5_000_000;
 /** Lower seeds have no tenants, so that their runs do not change. */
 const TENANTS_FROM = 5_000_000;
+/** Lower seeds have no upgrades and no restores, so that their runs do not change. */
+const UPGRADES_FROM = 6_000_000;
 const CALM_MS = 10_000;
 
 function drawClients(world: World, kind: string, narrow: boolean): number {
   const stream = world.stream(kind);
   if (!stream.chance(1 / 3)) return 0;
   return narrow ? 1 : stream.between(1, 3);
+}
+
+function drawRestores(world: World): number {
+  return world.seed < UPGRADES_FROM ? 0 : world.stream('restores').pick([0, 0, 0, 0, 2, 3]);
+}
+
+export const withRestores = (settings: Settings): Settings => ({
+  ...settings,
+  restores: settings.restores || 3,
+});
+
+/** Varied bridges are left out, because only level 4 refuses their unknown recipes. */
+export function withUpgrade(settings: Settings): Settings {
+  return { ...settings, hasUpgrade: true, setsFirstLevel: true, hasVariedBridges: false };
 }
 
 /** Turns the bridged workload on, whatever the seed has drawn. */

@@ -5,7 +5,9 @@ import {
   withBridge,
   withCareless,
   withConsul,
+  withRestores,
   withTenants,
+  withUpgrade,
 } from '../src/settings.ts';
 
 const SEEDS = Number(process.env.SIMULATOR_SEEDS ?? 10);
@@ -144,6 +146,18 @@ describe('a simulated cluster', () => {
       ...['done', 'denied', 'no-space'].map((outcome) => `tenant's command: ${outcome}`),
     ];
     expectOneRunToReach(wanted, (settings) => ({ ...withTenants(settings), ...few }));
+  });
+
+  it('holds the level through rollbacks and refusals, until the upgrade is finalized', () => {
+    const few = { members: 3, clientsPerNode: 1, doorClients: 0, thinkMs: 300, faultsMs: 10_000 };
+    const wanted = ['members rolled back', 'finalize refused', 'upgrade finalized'];
+    expectOneRunToReach(wanted, (settings) => ({ ...withUpgrade(settings), ...few }));
+  });
+
+  it('issues no token twice when it is restored, also from a restored cluster', () => {
+    const few = { members: 3, clientsPerNode: 1, doorClients: 0, thinkMs: 100, faultsMs: 4000 };
+    const wanted = ['restored from the first cluster', 'restored from a restored cluster'];
+    expectOneRunToReach(wanted, (settings) => ({ ...withRestores(settings), ...few }));
   });
 
   it('is one history for one seed', () => {

@@ -1,3 +1,4 @@
+export { encodePosition, POSITION_KEY } from '../checkpoint/checkpoint-writer.ts';
 export { LocalImage } from '../deprecated.ts';
 export { LocalCheckpoint } from './local-checkpoint.ts';
 export {

@@ -96,7 +96,11 @@ export class MachineWatch {
       const more = next();
       if (!more && this.#life.alive && applying !== undefined) {
         history.finish(who, cursor, machine.stateHash());
-        if (settings.setsFirstLevel && machine.featureLevel < FEATURE_LEVEL) {
+        if (
+          settings.setsFirstLevel &&
+          !settings.hasUpgrade &&
+          machine.featureLevel < FEATURE_LEVEL
+        ) {
           world.fail('FirstLevel', `${who} has applied an entry at level ${machine.featureLevel}`);
         }
         checkLockQueues(world, who, machine);

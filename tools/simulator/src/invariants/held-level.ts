@@ -1,0 +1,103 @@
+import { decodeEntry, equalBytes } from '@lockstep/model';
+import { type Entry, EntryType } from '@lockstep/raft';
+import {
+  type CheckpointSink,
+  type Extension,
+  encodeInitialFeatureLevel,
+  FEATURE_LEVEL,
+  type StateMachine,
+} from '@lockstep/state-machine';
+import type { OpenLog } from '@lockstep/storage';
+import { EXTENSIONS, makeStateMachine } from '../node.ts';
+import type { Settings } from '../settings.ts';
+import { OLD_LEVEL } from '../software.ts';
+import type { Life, World } from '../world.ts';
+
+const INITIAL_LEVEL = encodeInitialFeatureLevel(FEATURE_LEVEL);
+
+const keyspacesOf = ({ keyspaces, uses = [] }: Extension): Extension['keyspaces'] => [
+  ...keyspaces,
+  ...uses.flatMap(keyspacesOf),
+];
+
+const NEWER_KEYSPACES = new Set(
+  EXTENSIONS.flatMap(keyspacesOf).flatMap(({ id, since = 0 }) => (since > OLD_LEVEL ? id : [])),
+);
+
+/**
+ * LevelHeld: the level rises above the held one only when the operator has allowed it.
+ * NothingNewerStored: until then no log, committed or not, has a command that the older release
+ * does not know, and no checkpoint has a row of a newer keyspace.
+ */
+export class HeldLevel {
+  hasRisen = false;
+  /** Why the level must not rise now, if it must not. */
+  objection: () => string | undefined = () => 'every member holds it';
+  risen: () => void = () => {};
+  readonly #world: World;
+  /** Stays at level 1, so it knows the level of every command. */
+  readonly #registry: StateMachine;
+
+  constructor(world: World, settings: Settings) {
+    this.#world = world;
+    this.#registry = makeStateMachine({ set: () => {} }, settings);
+  }
+
+  rises(member: number): void {
+    if (this.hasRisen) return;
+    this.hasRisen = true;
+    const objection = this.objection();
+    if (objection === undefined) this.risen();
+    else this.#world.fail('LevelHeld', `member ${member} raises the level, but ${objection}`);
+  }
+
+  log(member: number, life: Life, open: OpenLog): OpenLog {
+    return (identity, bootstrap, handlers, done) =>
+      open(identity, bootstrap, handlers, (error, log, state) => {
+        if (error === undefined) {
+          const append = log.append.bind(log);
+          log.append = (task, appended) => {
+            if (life.alive) for (const entry of task.entries) this.#checkEntry(member, entry);
+            return append(task, appended);
+          };
+        }
+        done(error, log, state);
+      });
+  }
+
+  machine(
+    member: number,
+    life: Life,
+    checkpoint: CheckpointSink,
+    make: (checkpoint: CheckpointSink) => StateMachine,
+  ): StateMachine {
+    const machine = make({
+      set: (prefix, key, value) => {
+        const table = prefix.charCodeAt(0) * 256 + prefix.charCodeAt(1);
+        if (life.alive && NEWER_KEYSPACES.has(table)) this.#stores(member, `keyspace ${table}`);
+        checkpoint.set(prefix, key, value);
+      },
+    });
+    const next = machine.next.bind(machine);
+    machine.next = () => {
+      const more = next();
+      if (life.alive && machine.featureLevel > OLD_LEVEL) this.rises(member);
+      return more;
+    };
+    return machine;
+  }
+
+  #checkEntry(member: number, { type, index, data }: Entry): void {
+    if (this.hasRisen || type === EntryType.Configuration) return;
+    for (const command of decodeEntry(data).runs.flatMap(({ commands }) => commands)) {
+      if (this.#registry.levelWanted(command) > OLD_LEVEL || equalBytes(command, INITIAL_LEVEL)) {
+        this.#stores(member, `command ${Buffer.from(command).toString('hex', 0, 3)} at ${index}`);
+      }
+    }
+  }
+
+  #stores(member: number, what: string): void {
+    if (this.hasRisen) return;
+    this.#world.fail('NothingNewerStored', `member ${member} stores ${what} at a held level`);
+  }
+}

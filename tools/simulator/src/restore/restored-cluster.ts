@@ -1,0 +1,134 @@
+import { ETCD, encodeMemberCompact } from '@lockstep/adapter-etcd';
+import { encodeWords } from '@lockstep/adapter-redis';
+import { BinaryWriter } from '@lockstep/model';
+import type { RestoredStart } from '@lockstep/replica';
+import { encodeAdvanceRevision, revisionFloor } from '@lockstep/state-machine';
+import { NodeClock } from '../clock.ts';
+import type { RestoredWatch } from '../invariants/restored.ts';
+import { Wires } from '../network.ts';
+import { SimNode } from '../node.ts';
+import type { Stream } from '../seed.ts';
+import type { Settings } from '../settings.ts';
+import { CURRENT, HOLDING } from '../software.ts';
+import type { World } from '../world.ts';
+import { type Backup, BackupJob } from './backup.ts';
+import type { RestoredState } from './restored-disk.ts';
+
+/** The first election and the first entry fall into this time. */
+const FAULTS_MS = 3000;
+const REST_MS = 60_000;
+/** How far a clock that counts as right may be off. */
+export const SKEW_MS = 500;
+
+export interface RestoredClusterOptions {
+  readonly world: World;
+  readonly settings: Settings;
+  readonly state: RestoredState;
+  readonly watch: RestoredWatch;
+  readonly wallOffsetMs: number;
+}
+
+/** As `serve` starts a restored directory. */
+const startAfter = (index: number): RestoredStart => ({
+  index,
+  commands(state, wallMs) {
+    const { revision } = revisionFloor(state, wallMs);
+    const isCompacted = state.compactedRevision(ETCD) === state.revision;
+    return [
+      encodeAdvanceRevision(revision),
+      ...(isCompacted ? [encodeMemberCompact(revision)] : []),
+    ];
+  },
+});
+
+/** New machines that start on a restored state, under crashes and partitions, and grant locks. */
+export class RestoredCluster {
+  readonly #world: World;
+  readonly #wires: Wires;
+  readonly #stream: Stream;
+  readonly #nodes: SimNode[];
+  /** Members that have granted a lock since the faults ended. */
+  readonly #granting = new Set<SimNode>();
+  #faultsEndMs = 0;
+  #requests = 0;
+
+  constructor({ world, settings, state, watch, wallOffsetMs }: RestoredClusterOptions) {
+    const { configuration, machine } = state;
+    this.#world = world;
+    this.#wires = new Wires(world, settings.weather);
+    this.#stream = world.stream('restored cluster');
+    const restored = startAfter(machine.appliedIndex);
+    const cluster = { world, wires: this.#wires, settings, observer: watch, defects: {}, restored };
+    this.#nodes = configuration.voters.map((id) => {
+      const clock = new NodeClock(
+        world,
+        1,
+        0,
+        wallOffsetMs + this.#stream.between(-SKEW_MS, SKEW_MS),
+      );
+      const node = new SimNode(id, cluster, clock, { joins: false, configuration });
+      node.software = watch.heldLevel === undefined ? CURRENT : HOLDING;
+      state.writeTo(world, node);
+      return node;
+    });
+    world.afterEvent = () => {
+      for (const node of this.#nodes) watch.checkServing(node);
+    };
+  }
+
+  /** Checks Progress, and returns a backup from the middle of the run. */
+  run(): Backup | undefined {
+    const [world, stream, nodes] = [this.#world, this.#stream, this.#nodes];
+    this.#faultsEndMs = world.nowMs + FAULTS_MS;
+    const job = new BackupJob(world, nodes, world.nowMs + stream.below(FAULTS_MS));
+    for (const node of nodes) {
+      this.#after(stream.pick([0, 0, 1500]), () => node.start());
+      this.#acquire(node);
+    }
+    for (let left = stream.below(6); left > 0; left--) {
+      this.#after(stream.below(FAULTS_MS), () => this.#strike(stream.pick(nodes)));
+    }
+    world.run(this.#faultsEndMs * 1000);
+    this.#wires.calm(nodes.map(({ id }) => id));
+    const isOver = (): boolean => job.backup !== undefined && this.#granting.size === nodes.length;
+    world.run(world.nowUs + REST_MS * 1000, isOver);
+    if (!isOver()) world.fail('Progress', `${this.#granting.size} restored members grant locks`);
+    return job.backup;
+  }
+
+  #strike(node: SimNode): void {
+    const [stream, wires] = [this.#stream, this.#wires];
+    const other = stream.pick(this.#nodes);
+    const forMs = stream.pick([5, 300, 1500]);
+    if (other !== node && stream.chance(0.4)) {
+      wires.clog(node.id, other.id);
+      this.#after(forMs, () => wires.unclog(node.id, other.id));
+      return;
+    }
+    node.crash(stream.chance(0.5));
+    this.#after(forMs, () => node.start());
+  }
+
+  /** Asks also before the member serves, as a client that reconnects at once does. */
+  #acquire(node: SimNode): void {
+    this.#after(this.#stream.exponential(100), () => {
+      this.#acquire(node);
+      const { replica } = node;
+      if (!node.isUp || replica === undefined || replica.status().pendingCommands > 4) return;
+      const name = `restored:${++this.#requests}`;
+      const words = ['LOCK', 'ACQUIRE', name, 'owner', 'PX', '300'];
+      const client = { principal: 0, db: 0, client: undefined };
+      replica.submit(encodeWords(new BinaryWriter(128), client, words), {
+        applied: (outcome) => {
+          const isGrant = outcome.kind === 'done' && typeof outcome.result === 'number';
+          if (isGrant && this.#world.nowMs > this.#faultsEndMs) this.#granting.add(node);
+        },
+        failed: () => {},
+      });
+    });
+  }
+
+  #after(ms: number, run: () => void): void {
+    this.#world.after(ms * 1000, undefined, 'restored', run);
+  }
+}
