@@ -89,6 +89,7 @@ export class Restores {
       watch.heldLevel = new HeldLevel(world, settings);
     state.convert(stream.pick([1, 3, 3]), bump, watch.sink('the restore'));
     if (world.violation !== undefined) return;
+    watch.hashes.set(state.machine.appliedIndex, state.machine.stateHash());
 
     const wallOffsetMs = (way === 'wrong clock' ? 0 : RIGHT_CLOCK_MS) + this.#elapsedMs;
     const backup = new RestoredCluster({ world, settings, state, watch, wallOffsetMs }).run();
