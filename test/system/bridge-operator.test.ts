@@ -387,7 +387,7 @@ describe.skipIf(previous.main === undefined)('bridges of release 0.3.0', () => {
     const found = await operator.doctor();
     expect(reasons(found('bridge-unserved'))).toEqual([
       expect.stringContaining(
-        "zookeeper '/nest/n_0000000000' of the bridged lock 'nest' will be refused once the last",
+        "zookeeper '/nest/n_0000000000' of the bridged lock 'nest' will be refused once all members",
       ),
       expect.stringMatching(/redis 'nest' of the bridged lock 'nest' will be refused .* a list/),
     ]);

@@ -238,7 +238,12 @@ describe('a tenant at the admin port', () => {
 
   it('is told that only an administrator can change the cluster', async () => {
     const { run, pay } = await twoTenants();
-    for (const line of ['unlock lock:pay:x --force', 'put pay/a b', 'auth disable']) {
+    for (const line of [
+      'unlock lock:pay:x --force',
+      'put pay/a b',
+      'auth disable',
+      'upgrade finalize',
+    ]) {
       await expect(run(...line.split(' '), '--secret', pay.secret), line).rejects.toThrow(
         /tenant pay may not use POST .*needs an administrator/,
       );
