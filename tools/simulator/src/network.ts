@@ -78,6 +78,7 @@ export class Wires {
   readonly #links = new Map<string, Link>();
   readonly #clogs = new Map<string, number>();
   #count = 0;
+  #isSilent = false;
 
   constructor(world: World, weather: Weather) {
     this.world = world;
@@ -165,6 +166,13 @@ export class Wires {
       if (!network.wants(other.member) || !network.refuses(other)) continue;
       this.reset(network.member, other.member);
     }
+  }
+
+  /** Peers notice the connections that `run` breaks only late, as when a machine vanishes. */
+  silently(run: () => void): void {
+    this.#isSilent = true;
+    run();
+    this.#isSilent = false;
   }
 
   /** A process died. Its peers notice after a delay, possibly after it has reconnected. */
@@ -306,7 +314,7 @@ export class Wires {
     link.broken = true;
     const [one, two] = link.ends;
     for (const { network } of link.ends) {
-      const detectUs = this.stream.chance(0.8) ? 20_000 : 3_000_000;
+      const detectUs = this.stream.chance(0.8) && !this.#isSilent ? 20_000 : 3_000_000;
       this.world.after(this.stream.between(10, detectUs), network.life, 'link-down', () => {
         this.#down(link, network);
       });

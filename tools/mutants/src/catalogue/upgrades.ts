@@ -24,7 +24,7 @@ export const UPGRADES: readonly Mutant[] = [
     name: 'hold-not-stored',
     title: 'the checkpoint leaves out that a member holds the feature level',
     firstSeed,
-    killedBy: ['LevelHeld'],
+    killedBy: ['ReloadEquality', 'LevelHeld'],
     edits: [
       {
         file: `${MACHINE}/store/member-table.ts`,

@@ -28,6 +28,8 @@ export class Upgrade {
   readonly #level: HeldLevel;
   readonly #stream: Stream;
   readonly #ending: 'finalize' | 'roll back' | 'stay';
+  /** The operator mostly removes flags and restarts members, so that a single member holds. */
+  readonly #removesFlags: boolean;
   readonly #meanMs: number;
   readonly #beginMs: number;
   /** Before this time, the operator tries to keep the level held. */
@@ -43,7 +45,8 @@ export class Upgrade {
     this.#level = level;
     this.#stream = stream;
     this.#ending = stream.pick(['finalize', 'roll back', 'stay'] as const);
-    this.#meanMs = stream.pick([600, 2000]);
+    this.#removesFlags = stream.chance(1 / 3);
+    this.#meanMs = stream.pick([600, 600, 2000]);
     this.#beginMs = settings.calmMs ?? 0;
     this.#patientUntilMs = settings.faultsMs * (0.3 + stream.fraction());
     level.objection = () => this.#objection();
@@ -119,7 +122,9 @@ export class Upgrade {
 
   #next(): void {
     this.#field.later(this.#stream.exponential(this.#meanMs), () => {
-      this.#act(this.#stream.pick(this.#field.nodes));
+      const { nodes } = this.#field;
+      const older = nodes.filter(({ software, retired }) => software === OLDER && !retired);
+      this.#act(this.#stream.pick(older.length > 0 && this.#stream.chance(0.6) ? older : nodes));
       this.#next();
     });
   }
@@ -127,17 +132,17 @@ export class Upgrade {
   #act(node: SimNode): void {
     const { world, nodes } = this.#field;
     const isPatient = world.nowMs < this.#patientUntilMs;
-    const draw = this.#stream.below(100);
+    const draw = this.#removesFlags ? this.#stream.between(28, 72) : this.#stream.below(100);
     if (this.#level.hasRisen) {
       // The flag is now below the cluster's level.
       if (draw < 30) this.#restart(node, node.software);
       else if (draw < 40) this.#finalize(node);
     } else if (node.software === OLDER) this.#restart(node, this.#newerOf(node));
     else if (draw < 30) {
-      this.#restart(node, OLDER);
+      if (draw < 15) this.#restart(node, OLDER);
+      else this.#field.wires.silently(() => this.#restart(node, OLDER));
       // The member's record, and perhaps its connections, still show the new release.
-      const asked = nodes.find((each) => each.isUp && each.software !== OLDER);
-      if (asked !== undefined) this.#finalize(asked);
+      for (const asked of nodes) this.#finalize(asked);
     } else if (draw < 60) {
       const holders = this.#staying.filter((each) => !this.#unflagged.has(each));
       const mayDrop = this.#oracle.history.lastIndex > 0 && (!isPatient || holders.length > 1);

@@ -38,6 +38,14 @@ export class ReloadedMachine {
       return;
     }
     this.#compareHash(original);
+    // The hash covers only what is stored, so it cannot show that a field was left out.
+    const [mine, theirs] = [this.#reloaded, original].map((machine) =>
+      machine
+        .members()
+        .map(({ heldLevel }) => heldLevel)
+        .join(),
+    );
+    if (mine !== theirs) this.#fail(`members hold the levels ${mine}, the original has ${theirs}`);
   }
 
   get active(): boolean {
