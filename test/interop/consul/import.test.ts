@@ -114,6 +114,22 @@ describe.runIf(testsWithFile(CONSUL))('lockstep import consul', () => {
     expect(await atOurs('kv/small/a?raw')).toBe('x');
   });
 
+  it('names the command that reads a file, with or without --consul', async () => {
+    const exported = join(authority.directory, 'exported');
+    writeFileSync(exported, '[]');
+    const cases: [string[], string][] = [
+      [['exported'], '`consul kv import '],
+      [['@keys.json', '--consul', ours.address], '`consul kv import '],
+      [['--consul', ours.address, exported], '`consul kv import '],
+      [['backup.snap'], '`consul snapshot restore '],
+    ];
+    for (const [words, advice] of cases) {
+      const line = [process.execPath, MAIN, 'import', 'consul', ...words];
+      const command = new Command(line, { cwd: authority.directory });
+      expect([await command.ended, command.output]).toEqual([2, expect.stringContaining(advice)]);
+    }
+  });
+
   it('says what is wrong and what to do', async () => {
     const closed = `127.0.0.1:${await freePort()}`;
     const { address, secureAddress: secure } = consul;

@@ -1,3 +1,4 @@
+import { existsSync, statSync } from 'node:fs';
 import { LockstepError } from '@lockstep/model';
 import type { Command } from 'commander';
 import type { ConsulAddress } from '../client/consul-client.ts';
@@ -7,6 +8,10 @@ import { expandHome } from '../settings/text-file.ts';
 import { outputOption } from './shared-flags.ts';
 
 export function declareImportConsul(importing: Command): void {
+  // Commander would first ask for the missing --consul, which does not help with a file.
+  importing.hook('preSubcommand', (_, command) => {
+    if (command.name() === 'consul') refuseFile(importing.args[1] ?? '');
+  });
   importing
     .command('consul <host:port>')
     .description(
@@ -33,11 +38,30 @@ export function declareImportConsul(importing: Command): void {
     .option('--source-key <file>', 'Private key of --source-cert.', expandHome)
     .addOption(outputOption())
     .action(async (source: string, flags: ConsulImportFlags & { consul: string }) => {
+      refuseFile(source);
       const from = consulOf('Consul address', source);
       const to = consulOf('--consul', flags.consul);
       const { importConsul } = await import('../commands/import-consul.ts');
       process.exitCode = await importConsul(from, to, flags);
     });
+}
+
+const PATH = /^(-$|@?[.~]*[/\\]|@[^:]*$)|^(?!https?:)[^:]*\.(json|snap|t?gz|bak|txt)$/i;
+
+/** The output of `consul kv export` or of `consul snapshot save` is no address. */
+function refuseFile(text: string): void {
+  // The program `consul` in this folder must not hide the host of that name.
+  if (!PATH.test(text) && (text === 'consul' || !isFile(text))) return;
+  const why = /\.(snap|t?gz)$/i.test(text)
+    ? 'a snapshot cannot be read; load it into a temporary Consul with ' +
+      '`consul snapshot restore FILE`, and import from that'
+    : 'this command reads a running Consul; for a file of `consul kv export`, run ' +
+      '`consul kv import -http-addr=MEMBER:8500 @FILE`';
+  throw new LockstepError('INVALID_OPTION', 'Consul address', `'${text}'`, why);
+}
+
+function isFile(path: string): boolean {
+  return existsSync(path) && statSync(path).isFile();
 }
 
 /** Parses an address in the format of CONSUL_HTTP_ADDR. */

@@ -58,14 +58,20 @@ export class ConsulTarget {
     this.#batchBytes += bytes;
   }
 
-  async flush(): Promise<void> {
-    let batch = this.#batch;
+  flush(): Promise<void> {
+    const batch = this.#batch;
     this.#batch = [];
     this.#batchBytes = 1;
+    return this.#send(batch);
+  }
+
+  async #send(operations: readonly Operation[]): Promise<void> {
+    let batch = operations;
     // A failed transaction names the operations that failed. The others are sent again.
     while (batch.length > 0) {
       const answer = await this.#put('txn', `[${batch.map(({ json }) => json).join()}]`);
       if (answer.status === 200) break;
+      if (isKeyRefused(answer)) return this.#sendHalves(batch, answer);
       const errors = errorsOf(answer);
       const rest = batch.filter((_, i) => !errors.has(i));
       if (rest.length === batch.length || isDenied(answer)) this.#refuse(answer);
@@ -78,6 +84,14 @@ export class ConsulTarget {
     for (const { key } of batch) this.#report(key, 'imported');
   }
 
+  /** The refusal does not name its operation, so smaller transactions find it. */
+  async #sendHalves(batch: readonly Operation[], refusal: HttpAnswer): Promise<void> {
+    if (batch.length === 1) return this.#report(batch[0]!.key, refused(refusal.text));
+    const half = batch.length >> 1;
+    await this.#send(batch.slice(0, half));
+    await this.#send(batch.slice(half));
+  }
+
   /** In base64, a value of the largest size does not fit into a transaction. */
   async #writeLarge({ key, value, flags }: ConsulEntry): Promise<Written> {
     const body = Buffer.from(value, 'base64');
@@ -85,6 +99,7 @@ export class ConsulTarget {
     if (!fitsInPath(key)) return { leftOut: 'with a large value and a name that no URL can hold' };
     const path = `${keyPath(key)}?flags=${flags}${this.#replace ? '' : '&cas=0'}`;
     const answer = await this.#put(path, body);
+    if (isKeyRefused(answer)) return refused(answer.text);
     if (answer.status !== 200) this.#refuse(answer);
     return answer.text.trim() === 'true' ? 'imported' : 'there';
   }
@@ -108,8 +123,18 @@ export class ConsulTarget {
   }
 }
 
+/** Unlike a missing right, a bridge refuses only its own keys. */
+const isBridged = (text: string): boolean => text.includes('bridged lock');
+
 const isDenied = ({ status, text }: HttpAnswer): boolean =>
-  status === 403 || text.includes('"What":"Permission denied');
+  (status === 403 || text.includes('"What":"Permission denied')) && !isBridged(text);
+
+/** The name or the size of a key is at fault, so other keys can still be written. */
+const isKeyRefused = ({ status, text }: HttpAnswer): boolean =>
+  status === 400 ||
+  status === 413 ||
+  (status === 403 && isBridged(text)) ||
+  (status === 500 && text.includes('invalid key name'));
 
 function errorsOf({ status, text }: HttpAnswer): Map<number, string> {
   if (status !== 409 || !text.startsWith('{')) return new Map();
@@ -117,8 +142,11 @@ function errorsOf({ status, text }: HttpAnswer): Map<number, string> {
   return new Map(Errors?.map(({ OpIndex, What }) => [OpIndex, What]));
 }
 
-/** The reason leaves out the key's name, so that the report groups keys by it. */
 const outcomeOf = (what: string): Written =>
-  what.endsWith('index is stale')
-    ? 'there'
-    : { leftOut: `that the member refused (${what.replace(/ ?".*"/s, '')})` };
+  what.endsWith('index is stale') ? 'there' : refused(what);
+
+/** The reason leaves out the key's name and size, so that the report groups keys by it. */
+function refused(what: string): Written {
+  const reason = what.replace(/ ?".*"|\(\d+ bytes\)/gs, '').trim();
+  return { leftOut: `that the target refused (${reason.slice(0, 200) || 'a bad request'})` };
+}
