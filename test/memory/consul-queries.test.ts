@@ -37,7 +37,9 @@ it(`a write wakes only those of ${QUERIES} blocking queries that it concerns`, a
       () => line,
     );
   };
-  await kv('PUT', '3/301');
+  // A write of another key would end the query of an empty prefix, as in Consul.
+  for (let group = 0; group < QUERIES / GROUP; group++)
+    await kv('PUT', `${group}/${group * GROUP + 1}`);
   await kv('PUT', 'other');
   const index = (await kv('GET', 'other')).headers.get('x-consul-index');
 

@@ -1,4 +1,5 @@
 import type { ServerOptions } from 'node:http';
+import type { Socket } from 'node:net';
 import { bind, type Credentials, createHttpServer, keepFilesFree } from '@lockstep/listener';
 import { clientsOf, type OpenAdapter, type RequestMeter } from '@lockstep/replica';
 import { Access, type AccessOptions } from './session/access.ts';
@@ -49,6 +50,7 @@ export function openConsul(
   server.on(options.credentials ? 'secureConnection' : 'connection', (socket) =>
     front.accept(socket),
   );
+  server.on('clientError', (error, socket) => front.unreadable(server, error, socket as Socket));
   keepFilesFree(server);
   bind(server, { address: options.address, flag: '--listen-consul' }, (error, listener) => {
     if (listener === undefined) {

@@ -22,18 +22,88 @@ describe('a blocking query', () => {
     ['a/3', 'PUT kv/a/3'],
     ['a/?recurse', 'DELETE kv/a/1'],
     ['a/?keys', 'DELETE kv/a?recurse'],
-    ['c?keys', 'PUT kv/c'],
   ])('of %s ends at %s, and at no other write', async (target, write) => {
     const { ask, queries, replica } = await openPort();
     for (const key of ['a/1', 'a/2']) await ask(`PUT kv/${key}`, 'v');
-    const { index } = await ask(`GET kv/${target}`);
     await ask('PUT kv/b', 'before');
+    const { index } = await ask(`GET kv/${target}`);
     const waiting = ask(`GET kv/${target}${target.includes('?') ? '&' : '?'}index=${index}`);
     await expect.poll(queries).toBe(1);
     for (const other of ['PUT kv/b', 'DELETE kv/b', 'PUT session/create']) await ask(other);
     expect(queries()).toBe(1);
     await ask(write);
     expect((await waiting).index).toBe(replica.state.revision);
+  });
+
+  it.each(['a/?recurse', 'a/?keys', 'a?raw'])(
+    'of the absent %s does not wait with an index that is behind',
+    async (target) => {
+      const { ask } = await openPort();
+      await ask('PUT kv/b', '1');
+      const { index } = await ask(`GET kv/${target}`);
+      await ask('PUT kv/b', '2');
+      const answer = await ask(`GET kv/${target}&index=${index}`);
+      expect(answer).toMatchObject({ status: 404, index: index + 1 });
+    },
+  );
+
+  it.each([
+    ['config/app,dev/', 'config/app/a', ['other']],
+    ['config/app/deep/er/', 'config/app/b', ['other', 'config/b']],
+    ['none/app/', 'other', []],
+    ['new', 'new', []],
+  ])('of the empty prefix %s ends at a write of %s, and not of %j', async (prefix, key, others) => {
+    const { ask, queries, replica } = await openPort();
+    await ask('PUT kv/config/app/a', '1');
+    const waiting = ask(`GET kv/${prefix}?recurse&index=${replica.state.revision}`);
+    await expect.poll(queries).toBe(1);
+    for (const other of others) await ask(`PUT kv/${other}`);
+    expect(queries()).toBe(1);
+    await ask(`PUT kv/${key}`, '2');
+    expect((await waiting).index).toBe(replica.state.revision);
+  });
+
+  it('of an emptied prefix follows other keys once the deletion is old', async () => {
+    const { ask, clock } = await openPort();
+    for (const line of ['PUT kv/a/1', 'DELETE kv/a/1', 'PUT kv/b']) await ask(line);
+    const { index } = await ask('GET kv/a/?recurse');
+    clock.advance(15 * 60_000);
+    expect((await ask('GET kv/a/?recurse')).index).toBe(index);
+    clock.advance(15 * 60_000);
+    expect((await ask(`GET kv/a/?recurse&index=${index}`)).index).toBe(index + 1);
+  });
+
+  it('is stale with max_stale, until the member has been out of contact for longer', async () => {
+    const { ask, queries, clock, replica } = await openPort();
+    await ask('PUT kv/a');
+    const [short, long] = ['2s', '1h'].map((max) => ask(`GET kv/a?index=5&max_stale=${max}`));
+    await expect.poll(queries).toBe(2);
+    replica.setContact(false);
+    expect((await ask('GET kv/a?max_stale=2s')).headers['x-consul-knownleader']).toBe('false');
+    clock.advance(3000);
+    replica.failPending('NO_LEADER');
+    expect([(await short!).status, queries()]).toEqual([500, 1]);
+    const refused = ask('GET kv/a?stale&max_stale=2s');
+    const failing = setInterval(() => replica.failPending('NO_LEADER'), 5);
+    expect((await refused.finally(() => clearInterval(failing))).status).toBe(500);
+    clock.advance(600_000);
+    expect((await long!).status).toBe(200);
+  });
+
+  it("of a Go lock's holder ends early only if it is the first of its connection", async () => {
+    const { ask, queries, clock } = await openPort();
+    const watch = () =>
+      ask('GET kv/a?consistent&index=1', '', { 'User-Agent': 'Go-http-client/1.1' });
+    const first = watch();
+    await expect.poll(queries).toBe(1);
+    clock.advance(200);
+    expect((await first).status).toBe(404);
+    const second = watch();
+    await expect.poll(queries).toBe(1);
+    clock.advance(200);
+    expect(queries()).toBe(1);
+    await ask('PUT kv/a');
+    expect((await second).status).toBe(200);
   });
 
   it('of sessions ends when one does', async () => {

@@ -19,6 +19,13 @@ describe('a bad request', () => {
       ['PUT kv/a?flags=18446744073709551616', '', 500, 'flags'],
       ['PUT kv/a?acquire=', '', 500, 'missing session'],
       ['PUT kv/a?dc=other', '', 500, 'No path to datacenter'],
+      ['DELETE kv/a?datacenter=other&dc=dc1', '', 500, 'No path to datacenter'],
+      ['PUT kv/a?flags=1;dc=other', '', 500, 'semicolon'],
+      ['PUT kv/a?namespace=team', '', 400, 'Namespaces'],
+      ['PUT kv/a?ap=team', '', 400, 'partitions'],
+      ['GET kv/a?peer=other', '', 400, 'peering'],
+      ['GET kv/a?max_stale=5', '', 400, 'Invalid max_stale'],
+      ['PUT kv/a%0A', '', 400, 'unprintable'],
       ['PUT kv/a', 'v'.repeat(VALUE_BYTES_MAX + 1), 413, 'too large, max size: 524288'],
       ['POST kv/a', '', 405, 'POST'],
       ['GET kv/a?wait=5', '', 400, 'Invalid wait time'],
@@ -56,6 +63,74 @@ describe('a bad request', () => {
   });
 });
 
+describe('a key', () => {
+  it('with an unprintable character stays within reach once it is stored', async () => {
+    const { ask, txn } = await openPort();
+    await txn({ Verb: 'set', Key: 'a\tb' });
+    const lines = ['GET kv/a%09?keys', 'PUT kv/a%09b', 'DELETE kv/a%09b', 'PUT kv/a%09b'];
+    const statuses: number[] = [];
+    for (const line of lines) statuses.push((await ask(line)).status);
+    expect(statuses).toEqual([200, 200, 200, 400]);
+  });
+
+  it.each([
+    [3, 0],
+    [4, 1],
+  ])('that one txn creates and deletes takes at level %i revisions: %i', async (level, count) => {
+    const { txn, replica } = await openPort({}, level);
+    const { revision } = replica.state;
+    await txn({ Verb: 'set', Key: 'a' }, { Verb: 'delete', Key: 'a' });
+    expect(replica.state.revision - revision).toBe(count);
+  });
+});
+
+describe('a target in unescaped UTF-8', () => {
+  const put = (key: string, value: string) =>
+    `PUT /v1/kv/${key} HTTP/1.1\r\nHost: a\r\nContent-Length: ${Buffer.byteLength(value)}\r\n\r\n${value}`;
+  const get = (target: string, header = '') =>
+    `GET /v1/kv/${target} HTTP/1.1\r\nHost: a\r\n${header}\r\n`;
+  const CLOSE = 'Connection: close\r\n';
+  const bodiesOf = async (socket: Socket) =>
+    String(Buffer.concat(await socket.toArray()))
+      .split(/HTTP\/1\.1 .*?\r\n\r\n/s)
+      .slice(1);
+
+  it('is served among other requests of its connection, with its body unchanged', async () => {
+    const { raw, server } = await openPort();
+    const large = 'é\n'.repeat(150_000);
+    const requests = [
+      put('a', 'PUT é'),
+      put('é/ü', large),
+      put('日本', 'ß'),
+      get('é/ü?raw'),
+      get('a?raw'),
+    ];
+    const socket = raw([...requests, get('?keys&separator=本', CLOSE)].join(''));
+    const keys = '["a","é/ü","日本"]';
+    expect(await bodiesOf(socket)).toEqual(['true', 'true', 'true', large, 'PUT é', keys]);
+    await expect.poll(() => server.counts!().connections).toBe(0);
+  });
+
+  it('may wait for longer than a request may take to arrive, and ends with its client', async () => {
+    const { ask, raw, queries } = await openPort({ receiveTimeoutMs: 1000 });
+    const [staying, leaving] = [raw(get('é?raw&index=1', CLOSE)), raw(get('ü?index=1'))];
+    await expect.poll(queries).toBe(2);
+    expect(await bodiesOf(raw('GET /v1/kv/é HTTP/1.1\r\nHo'))).toEqual([
+      expect.stringContaining('in time'),
+    ]);
+    leaving.end();
+    await expect.poll(queries).toBe(1);
+    await ask('PUT kv/%C3%A9', 'v');
+    expect(await bodiesOf(staying)).toEqual(['v']);
+  });
+
+  it('needs the token, and has no control characters', async () => {
+    const { raw } = await openPort({ token: 'the-token-of-this-test' });
+    expect(await bodiesOf(raw(get('é', CLOSE)))).toEqual(['Permission denied']);
+    expect(await bodiesOf(raw(get('é\x01')))).toEqual([expect.stringContaining('Percent-encode')]);
+  });
+});
+
 describe('access', () => {
   it('needs the token, in any of its forms', async () => {
     const token = 'the-token-of-this-test';
@@ -75,9 +150,11 @@ describe('access', () => {
   });
 
   it('is refused to pages of other origins, and under other host names', async () => {
-    const { ask } = await openPort({ corsOrigins: ['https://ok.test'], hosts: ['127.0.0.1'] });
+    const { ask, raw } = await openPort({ corsOrigins: ['https://ok.test'], hosts: ['127.0.0.1'] });
     expect((await ask('PUT kv/a', '', { Origin: 'https://other.test' })).status).toBe(403);
     expect((await ask('GET kv/a', '', { Host: 'rebound.test' })).status).toBe(421);
+    const absolute = raw('GET http://rebound.test/v1/kv/a HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n');
+    expect(String(await once(absolute, 'data'))).toContain(' 421 ');
     expect(await ask('GET kv/a', '', { Origin: 'https://ok.test' })).toMatchObject({
       status: 404,
       headers: { 'access-control-allow-origin': 'https://ok.test' },

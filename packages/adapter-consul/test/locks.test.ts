@@ -117,6 +117,39 @@ describe('a late request', () => {
     expect(tries).toBe(3n);
   });
 
+  const acquire = (key: string, session: string) =>
+    encodeTxn({ seen: NEVER_OUTDATED, operations: [operation('lock', key, { session })] });
+
+  it.each([
+    ['DELETE kv/jobs/?recurse', ''],
+    ['DELETE kv/jobs/1', ''],
+    ['PUT kv/jobs/1?release=ID', ''],
+    ['PUT txn', [{ KV: { Verb: 'delete-tree', Key: 'jobs' } }]],
+  ])('succeeds although an acquire overtakes each attempt: %s', async (line, body) => {
+    const { ask, session, replica } = await openPort({}, 4);
+    const me = await session();
+    const submit = replica.submit.bind(replica);
+    replica.submit = (command, waiter) => {
+      submit(acquire('jobs/1', me));
+      return submit(command, waiter);
+    };
+    expect((await ask(line.replace('ID', me), body)).status).toBe(200);
+    expect((await ask('GET kv/jobs/1')).text).not.toContain(me);
+  });
+
+  it('does not end a newer grant after an election or a second, although it insists', async () => {
+    const { entry, session, replica, pass } = await openPort({}, 4);
+    const me = await session();
+    await apply(replica, acquire('l', me));
+    const seen = seenBy(replica);
+    const txn = { seen, operations: [operation('delete', 'l')], insists: true };
+    await apply(replica, acquire('l', me));
+    await apply(replica, encodeTxn({ ...txn, seen: { ...seen, term: seen.term - 1 } }));
+    pass(1500);
+    await apply(replica, encodeTxn(txn));
+    expect((await entry('l')).Session).toBe(me);
+  });
+
   it('is applied after all if its client still waits', async () => {
     const { ask, replica, clock } = await openPort();
     replica.setContact(false);

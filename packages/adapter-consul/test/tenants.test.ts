@@ -116,6 +116,20 @@ describe('a tenant', () => {
     expect(keysIn(await web('PUT txn', txn(write, ...trees)))).toEqual([...both, 'web/b']);
   });
 
+  it('has an index for an empty prefix that follows its own keys beside it', async () => {
+    const { pay, web, queries } = await twoTenants();
+    await web('PUT kv/web/config/app/a', '1');
+    const line = 'GET kv/web/config/app,dev/?recurse';
+    const { index } = await web(line);
+    const waiting = web(`${line}&index=${index}`);
+    await expect.poll(queries).toBe(1);
+    await pay('PUT kv/pay/config/app/a');
+    expect([(await web(line)).index, queries()]).toEqual([index, 1]);
+    await web('PUT kv/web/config/app/a', '2');
+    const changed = { status: 404, index: (await web('GET kv/web/config/app/a')).index };
+    expect([await waiting, await web(`${line}&index=${index}`)]).toMatchObject([changed, changed]);
+  });
+
   it("waits for its own changes, with an index that another's do not move", async () => {
     const { pay, queries, web } = await twoTenants();
     await web('PUT kv/web/a');

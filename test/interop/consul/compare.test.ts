@@ -18,6 +18,7 @@ const FILES = [
   'lock',
   'txn',
   'http',
+  'spelling',
   'services',
   ...(isLong ? ['expiry'] : []),
 ];

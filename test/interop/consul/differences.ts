@@ -18,8 +18,9 @@ export interface Difference {
 const ANY = /^/;
 const NONE = /^$/;
 const PLAIN_TEXT = /^text\/plain; charset=utf-8$/;
-const UNCLEAN_PATH = /^(GET|PUT) (kv$|\S*(\/\/|\/\.|%2F%2F))/;
-const FAILED_LIST = /^GET session\/list\?(dc=dc2|token=wrong)$/;
+const UNCLEAN_PATH =
+  /^\w+ ((kv|session\/(info|renew|destroy|node))($|\?)|\S*(\/\/|\/\.|%2F%2F|%2E))/;
+const UNPRINTABLE = /^\w+ kv\/\S*%(0[019A]|C2%A0|E2%80)/;
 
 /** Where we differ from Consul 1.7.3. docs/compatibility/consul.md describes them for users. */
 export const DIFFERENCES: readonly Difference[] = [
@@ -64,8 +65,12 @@ export const DIFFERENCES: readonly Difference[] = [
         /^Request decode failed: ./,
       ],
       [/^PUT txn/, 'body', /^Failed to parse body: /, /^Failed to parse body: ./],
-      [/ns=team|Namespace/, 'body', /Enterprise feature$/, /^Namespaces and partitions are not/],
-      [/%zz/, 'body', /^400 Bad Request$/, /^The URL has a % without two hex digits/],
+      [/ns=|Namespace/, 'body', /Enterprise feature$/, /^Namespaces and partitions are not/],
+      [/%zz/, 'body', /^(400 Bad Request)?$/, /^The URL has a % without two hex digits/],
+      [/info\/z/, 'body', /^failed session lookup: /, /^failed session lookup: .*UUID must be/],
+      [UNPRINTABLE, 'body', NONE, /^The key has an unprintable character/],
+      [UNPRINTABLE, 'content-type', NONE, PLAIN_TEXT],
+      [/=%zz/, 'content-type', NONE, PLAIN_TEXT],
     ],
   },
   {
@@ -76,12 +81,7 @@ export const DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
-    reason: 'A query for an absent key waits for that key. In Consul, any write ends it early.',
-    cases: [[/^GET kv\/b\/absent\?index=\$i&wait=1s$/, 'waited', /^false$/, /^true$/]],
-  },
-  {
-    reason:
-      'A txn that changes nothing reports the stored ModifyIndex. Consul reports a higher one.',
+    reason: 'Newer versions of Consul have changed this, and we follow them.',
     cases: [
       [
         /"Key":"t\/same"/,
@@ -89,46 +89,11 @@ export const DIFFERENCES: readonly Difference[] = [
         /"ModifyIndex":#\d\(above #\d\)/,
         (text) => text.replace(/("ModifyIndex":)#\d\(above (#\d)\)/, '$1$2'),
       ],
-    ],
-  },
-  {
-    reason: 'A key that one txn creates and deletes does not raise the index of its prefix.',
-    cases: [[/^GET kv\/brief\//, 'x-consul-index', /^#1$/, /^#2$/]],
-  },
-  {
-    reason: 'A txn may have 128 operations and `get-or-empty`, as in newer versions of Consul.',
-    cases: [
+      [/datacenter=dc2/, 'status', /^200 /, /^500 No path to datacenter$/],
+      [/a=1;raw/, 'status', /^200 v$/, /^500 The query has a semicolon/],
       [/<65,/, 'status', /^413 /, /^200 {"Results":\[\],"Errors":null}$/],
       [/<129,/, 'body', /\(129 > 64\)$/, (text) => text.replace('64', '128')],
       [/get-or-empty/, 'status', /^409 .*unknown KV verb/, /^200 .*"Key":"t\/none".*"Value":null/],
-    ],
-  },
-  {
-    reason: 'A txn operation without `KV` is an error. Consul skips it silently.',
-    cases: [[/^PUT txn << \[{}\]$/, 'status', /^200 /, /^400 .*KV must be an object$/]],
-  },
-  {
-    reason: 'A malformed session ID is an unknown session, not an internal error.',
-    cases: [
-      [/info\/nonsense/, 'status', /^500 .*UUID/, /^200 \[\]$/],
-      [/renew\/nonsense/, 'status', /^500 .*UUID/, /^404 Session id 'nonsense' not found$/],
-      [/destroy\/nonsense/, 'status', /^500 .*UUID/, /^200 true$/],
-      [/acquire=nonsense/, 'body', /UUID/, /^invalid session "nonsense"$/],
-    ],
-  },
-  {
-    reason: 'A URL may name any key, and a write ignores `index` and `wait`.',
-    cases: [
-      [/^PUT kv\/unprintable\//, 'status', /^400 $/, /^200 true$/],
-      [/^PUT kv\S+wait=5/, 'status', /^400 Invalid wait time$/, /^200 true$/],
-    ],
-  },
-  {
-    reason: 'A failed read of sessions has no index or leader headers.',
-    cases: [
-      [FAILED_LIST, 'x-consul-index', /^lowest$/, NONE],
-      [FAILED_LIST, 'x-consul-knownleader', /^false$/, NONE],
-      [FAILED_LIST, 'x-consul-lastcontact', /^0$/, NONE],
     ],
   },
   {
@@ -148,7 +113,7 @@ export const DIFFERENCES: readonly Difference[] = [
     cases: [[/\[Origin: /, 'status', /^200 true$/, /^403 .*--cors/]],
   },
   {
-    reason: 'A member is no Consul agent: `agent/self` has only what clients read, and `/` is 404.',
+    reason: 'A member is no Consul agent: `agent/self` has only what clients read.',
     cases: [
       [
         /^GET agent\/self$/,
@@ -156,7 +121,6 @@ export const DIFFERENCES: readonly Difference[] = [
         /^{"Config":{"Datacenter":"dc1","NodeName":"n1",/,
         /^{"Config":{"Datacenter":"dc1","NodeName":"n1",.*"Member":{.*"Addr":"127/,
       ],
-      [/^GET \/$/, 'status', /^200 Consul Agent$/, /^404 $/],
     ],
   },
   {

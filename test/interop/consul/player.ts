@@ -70,6 +70,7 @@ export class Player {
   #keep(name: string, { body, headers }: Reply): void {
     const id = /^{"ID":"(.*)"}/.exec(body)?.[1];
     if (id !== undefined) this.#sessions.set(id, `$${name}`);
+    if (id !== undefined) this.#variables.set(name.toUpperCase(), id.toUpperCase());
     this.#variables.set(name, id ?? String(headers['x-consul-index']));
   }
 
@@ -79,7 +80,8 @@ export class Player {
     const path = filled(request.path);
     const body = Buffer.from(filled(request.body), 'latin1');
     const sent = httpRequest({ host, port, method, path, agent: this.#agent });
-    for (const [name, value] of Object.entries(headers)) sent.setHeader(name, filled(value));
+    for (const [name, value] of Object.entries(headers))
+      sent.setHeader(name, filled(value).split(' & '));
     if (body.length > 0 && !sent.hasHeader('transfer-encoding')) {
       sent.setHeader('content-length', body.length);
     }

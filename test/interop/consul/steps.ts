@@ -8,6 +8,7 @@
 //   ## Title                                   Begins a section, which numbers its indexes afresh.
 //
 // `<3*text>` repeats the text, `<3,text>` does so with commas between, and `<hex 00ff>` is bytes.
+// `$NAME` is the session's ID in capitals, and `[Header: a & b]` sends the header twice.
 
 export interface Request {
   readonly method: string;
@@ -36,7 +37,7 @@ export function readScript(file: string, script: string): Step[] {
     const [, keepAs, start, method, target = '', fields = '', body = ''] = REQUEST.exec(text) ?? [];
     if (method === undefined) throw new Error(`${line.where}: cannot read '${text}'`);
     const pairs = [...fields.matchAll(/\[([\w-]+): ([^\]]*)\]/g)].map((match) => match.slice(1));
-    const path = target.startsWith('/') ? target : `/v1/${target}`;
+    const path = /^(\/|http:)/i.test(target) ? target : `/v1/${target}`;
     const request = { method, path, headers: Object.fromEntries(pairs), body };
     if (start === undefined) return [{ ...line, kind: 'request', request, keepAs }];
     started = text;
@@ -49,7 +50,7 @@ export function expand(text: string, variables: ReadonlyMap<string, string>): st
   return Buffer.from(text)
     .toString('latin1')
     .replace(/\$(\w+)/g, (_, name: string) => variables.get(name) ?? `unset-${name}`)
-    .replace(/<hex (\w+)>/g, (_, hex: string) => Buffer.from(hex, 'hex').toString('latin1'))
+    .replace(/<hex ?(\w+)>/g, (_, hex: string) => Buffer.from(hex, 'hex').toString('latin1'))
     .replace(/<(\d+)\*([^<>]*)>/g, (_, count: string, part: string) => part.repeat(Number(count)))
     .replace(/<(\d+),([^<>]*)>/g, (_, count: string, part: string) =>
       Array(Number(count)).fill(part).join(),

@@ -15,11 +15,13 @@ import { type Call, type Reply, textReply } from '../wire/call.ts';
 import { failureReply } from '../wire/errors.ts';
 import type { ReadOptions } from '../wire/read-options.ts';
 import { LeaderContact } from './leader-contact.ts';
+import { OldDeletions } from './old-deletions.ts';
 import { type Listing, PrefixScans, type ScanRequest } from './prefix-scans.ts';
 import { type Watch, WatchIndexes } from './watch-index.ts';
 
 export const QUERIES_MAX = 50_000;
 const QUORUM_CHECK_MS = 1000;
+const UNREPEATABLE_WAIT_MS = 100;
 /** Spreads the timeouts of clients that began together. */
 const JITTER = 1 / 16;
 /** So many woken queries are handed to their flows in one iteration of the event loop. */
@@ -68,6 +70,7 @@ const NO_LISTINGS: readonly Listing[] = [];
 /** Answers reads, at once or when their result has changed. */
 export class BlockingQueries {
   readonly contact: LeaderContact;
+  readonly oldDeletions: OldDeletions;
   readonly #replica: Replica;
   readonly #ports: Ports;
   readonly #clients: Clients;
@@ -90,6 +93,7 @@ export class BlockingQueries {
     this.#clients = clientsOf(replica, ports);
     this.#scans = new PrefixScans(replica);
     this.contact = new LeaderContact(replica, ports.clock);
+    this.oldDeletions = new OldDeletions(replica, ports.clock);
     const open = this.#open;
     this.#unsubscribe = replica.subscribe({
       get idle() {
@@ -124,10 +128,10 @@ export class BlockingQueries {
   }
 
   /** Runs `then` in the call's flow once the state is new enough, or fails the call. */
-  whenCurrent(call: Call, { consistency }: ReadOptions, then: () => void): void {
+  whenCurrent(call: Call, options: ReadOptions, then: () => void): void {
     const reached = (): void => this.flowOf(call).run(then);
-    if (consistency === 'stale') this.#replica.attend?.();
-    if (consistency === 'stale' && hasJoined(this.#replica)) reached();
+    if (options.consistency === 'stale') this.#replica.attend?.();
+    if (this.contact.allowsLocal(options) && hasJoined(this.#replica)) reached();
     else readIndex(this.#replica, { reached, failed: (why) => this.#fail(call, why) });
   }
 
@@ -149,6 +153,7 @@ export class BlockingQueries {
   close(): void {
     this.#unsubscribe();
     this.#quorumTimer?.cancel();
+    this.oldDeletions.close();
     for (const query of this.#open) this.#end(query);
     this.#sharedFlow?.client.end();
   }
@@ -164,15 +169,16 @@ export class BlockingQueries {
     this.scan(call, { keyspace: read.keyspace, prefixes }, (listings) => {
       const { state } = this.#replica;
       const indexes = read.indexes(state, listings);
-      if (this.#isDraining || endsAtMs === 0 || isNews(state, indexes, options)) {
+      const hasWaited = endsAtMs !== undefined;
+      if (this.#isDraining || endsAtMs === 0 || isNews(state, indexes, options, hasWaited)) {
         const contact = this.contact.headers(options.consistency);
         call.reply(
           read.answer(state, ['X-Consul-Index', String(indexes.index), ...contact], listings),
         );
         return;
       }
-      const refusal = endsAtMs === undefined ? this.#refusalToWait(call) : undefined;
-      if (refusal === undefined) this.#begin(call, options, read, endsAtMs);
+      const refusal = hasWaited ? undefined : this.#refusalToWait(call);
+      if (refusal === undefined) this.#begin(call, options, read, indexes, endsAtMs);
       else call.reply(refusal);
     });
   }
@@ -188,13 +194,19 @@ export class BlockingQueries {
     return mayWatch ? undefined : TOO_MANY_OF_TENANT;
   }
 
-  #begin(call: Call, options: ReadOptions, read: Read, formerEndMs: number | undefined): void {
+  #begin(
+    call: Call,
+    options: ReadOptions,
+    read: Read,
+    { wakesUnder }: Indexes,
+    formerEndMs: number | undefined,
+  ): void {
     const { clock, random } = this.#ports;
     const nowMs = clock.monotonicMs();
     const endsAtMs =
-      formerEndMs ?? nowMs + options.waitMs * (1 + (JITTER * random.u32()) / 2 ** 32);
+      formerEndMs ?? nowMs + waitMsOf(call, options) * (1 + (JITTER * random.u32()) / 2 ** 32);
     const timer = clock.setTimer(Math.max(0, endsAtMs - nowMs), () => this.#timeOut(query));
-    const { key, isPrefix } = read;
+    const { key, isPrefix } = wakesUnder === undefined ? read : { key: wakesUnder, isPrefix: true };
     const tenant = tenantOf(this.#replica.state, call.principal ?? 0)?.id;
     const query: Waiting = { key, isPrefix, call, read, options, endsAtMs, timer, tenant };
     this.#count(tenant, 1);
@@ -279,17 +291,32 @@ export class BlockingQueries {
 
   #failUnlessStale(error: LockstepError): void {
     for (const query of this.#open) {
-      if (query.options.consistency === 'stale') continue;
+      if (this.contact.allowsLocal(query.options)) continue;
       this.#end(query);
       this.#fail(query.call, error);
     }
   }
 }
 
-function isNews(state: StateView, { index, changedAt }: Indexes, options: ReadOptions): boolean {
+/**
+ * The holder of a Go lock watches it with consistent reads, and gives it up if one fails. After an
+ * early answer it waits in a read that it would repeat at another member.
+ */
+function waitMsOf(call: Call, { consistency, waitMs }: ReadOptions): number {
+  const endsEarly = consistency === 'consistent' && call.isUnrepeatable;
+  return endsEarly ? Math.min(waitMs, UNREPEATABLE_WAIT_MS) : waitMs;
+}
+
+/** As in Consul, a new query does not wait if its index is behind, even without a change. */
+function isNews(
+  state: StateView,
+  { index, changedAt }: Indexes,
+  options: ReadOptions,
+  hasWaited: boolean,
+): boolean {
   // Clients that have seen nothing yet send the index 1.
   if (options.index <= 1) return index > options.index;
   // A restore has dropped whatever the client saw after the backup.
   if (options.index < state.lastRevision(RESTORES)) return index !== options.index;
-  return changedAt > options.index;
+  return (hasWaited ? changedAt : index) > options.index;
 }

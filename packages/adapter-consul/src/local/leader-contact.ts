@@ -21,6 +21,13 @@ export class LeaderContact {
     else this.#lostAtMs ??= this.#clock.monotonicMs();
   }
 
+  /** Whether the read may be answered from this member's state, without a read index. */
+  allowsLocal({ consistency, maxStaleMs }: ReadOptions): boolean {
+    if (consistency !== 'stale' || maxStaleMs === undefined) return consistency === 'stale';
+    this.update();
+    return this.#lostAtMs === undefined || this.#clock.monotonicMs() - this.#lostAtMs <= maxStaleMs;
+  }
+
   headers(consistency: ReadOptions['consistency']): readonly string[] {
     if (consistency !== 'stale') return IN_CONTACT;
     this.update();

@@ -21,7 +21,7 @@ import {
   sessionEnded,
 } from './sessions.ts';
 import { askForTurn } from './turn.ts';
-import { txnProcedure } from './txn.ts';
+import { insistentTxn, txnProcedure } from './txn.ts';
 
 export const consulExtension: Extension = {
   name: 'consul',
@@ -39,6 +39,7 @@ export const consulExtension: Extension = {
   ],
   procedures: [
     txnProcedure,
+    insistentTxn,
     createSession,
     destroySession,
     askForTurn,

@@ -15,7 +15,7 @@ import {
 import { tenantOf } from '@lockstep/tenants';
 import { Draft } from '../state/draft.ts';
 import { keyIndexes, pairsUnder } from '../state/indexes.ts';
-import { CONSUL_LEVEL } from '../state/keyspaces.ts';
+import { CONSUL_LEVEL, TXN_REVISED_LEVEL } from '../state/keyspaces.ts';
 import { holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/locks/recognize.ts';
 import { claimOn, Unserved, unservedOperation } from '../state/locks/unserved-claims.ts';
 import { type Operation, readOperation, writeOperation } from '../state/operation.ts';
@@ -33,6 +33,8 @@ export interface Seen {
 export const NEVER_OUTDATED: Seen = { revision: 0, time: 0, term: 0 };
 
 export interface Txn {
+  /** The client has waited through several attempts, so only a late command is outdated. */
+  readonly insists?: boolean;
   readonly seen: Seen;
   readonly operations: readonly Operation[];
 }
@@ -43,12 +45,13 @@ export type TxnResult = Evaluation | 'outdated';
 /** After this long, the client may have abandoned the command and retried it elsewhere. */
 const LATE_MS = 1000;
 
-export function encodeTxn({ seen, operations }: Txn, principal?: Principal): Uint8Array {
+export function encodeTxn({ seen, operations, insists }: Txn, principal?: Principal): Uint8Array {
   let bytes = 32;
   for (const { key, value, session } of operations) {
     bytes += 32 + key.length + value.length + session.length;
   }
-  const writer = writeCommandHead(new BinaryWriter(bytes), ProcedureId.Txn, 1, principal);
+  const { version } = insists ? insistentTxn : txnProcedure;
+  const writer = writeCommandHead(new BinaryWriter(bytes), ProcedureId.Txn, version, principal);
   writer.varint(seen.revision).f64(seen.time).varint(seen.term).varint(operations.length);
   for (const one of operations) writeOperation(writer, one);
   return writer.take();
@@ -59,10 +62,11 @@ export function encodeTxn({ seen, operations }: Txn, principal?: Principal): Uin
  * still wanted. A release or delete must not end a later acquire, and a late write must not undo a
  * newer one.
  */
-function isOutdated(tx: Transaction, seen: Seen, draft: Draft): boolean {
+function isOutdated(tx: Transaction, { seen, insists }: Txn, draft: Draft): boolean {
   if (seen.revision === 0) return false;
   // Cluster time does not advance without a leader, so the term is checked too.
   const isLate = tx.time - seen.time > LATE_MS || tx.entryTerm !== seen.term;
+  if (insists && !isLate) return false;
   for (const key of draft.changedKeys) {
     if (draft.endsHold(key) && holdOf(tx, key)!.modRevision > seen.revision) return true;
     if (isLate && keyIndexes(tx, key).changedAt > seen.revision) return true;
@@ -110,8 +114,15 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
       tx.bridge?.refused(...holdPlaceOf(txn.operations[at]!.key));
     }
     if (evaluation.failures.length > 0) return evaluation;
-    if (isOutdated(tx, txn.seen, draft)) return 'outdated';
+    if (isOutdated(tx, txn, draft)) return 'outdated';
     draft.commit(tx);
     return evaluation;
   },
+};
+
+export const insistentTxn: Procedure<Txn, TxnResult> = {
+  ...txnProcedure,
+  version: 2,
+  since: TXN_REVISED_LEVEL,
+  decode: (reader) => ({ ...txnProcedure.decode(reader), insists: true }),
 };

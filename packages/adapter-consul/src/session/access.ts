@@ -15,7 +15,7 @@ export interface AccessOptions {
 const digestOf = (token: string): Buffer => createHash('sha256').update(token, 'latin1').digest();
 
 const EXPOSED = `X-Consul-Index, X-Consul-KnownLeader, X-Consul-LastContact, ${TOKEN_HEADER}`;
-const OPEN_PATHS = /^\/v1\/(status\/|catalog\/datacenters$)/;
+const OPEN_PATHS = /^\/(v1\/status\/|v1\/catalog\/datacenters$|$)/;
 const NO_HEADERS: readonly string[] = [];
 
 /** The port's own token and its rules for web pages. No request affects the whole cluster. */
@@ -72,7 +72,11 @@ export const needsNoToken = ({ method }: IncomingMessage, path: string): boolean
   OPEN_PATHS.test(path) || method === 'OPTIONS';
 
 /** In Consul's order of precedence. */
-export function tokenOf({ headers }: IncomingMessage, query: Query): string {
+export function tokenOf(request: IncomingMessage, query: Query): string {
+  const { headers } = request;
+  let header = headers['x-consul-token'] as string | undefined;
+  // Node.js joins a repeated header, and Go takes the first.
+  if (header?.includes(',')) header = request.headersDistinct['x-consul-token']![0];
   const bearer = /^bearer +(.*)$/i.exec(headers.authorization ?? '')?.[1];
-  return query.get('token') || (headers['x-consul-token'] as string | undefined) || bearer || '';
+  return query.get('token') || header || bearer || '';
 }

@@ -5,13 +5,9 @@ import { BlockingQueries, type Ports } from '../local/blocking-queries.ts';
 import { TurnRequests } from '../local/turn-requests.ts';
 import { CONSUL_LEVEL } from '../state/keyspaces.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
-import {
-  failureReply,
-  NO_NAMESPACES,
-  notServed,
-  PERMISSION_DENIED,
-  RequestError,
-} from '../wire/errors.ts';
+import { failureReply, notServed, PERMISSION_DENIED, RequestError } from '../wire/errors.ts';
+import { refusalOfScope } from '../wire/scope.ts';
+import { canonicalId, malformedId } from '../wire/session-id.ts';
 import { getDatacenters, getLeader, getPeers, getSelf } from './cluster.ts';
 import { type Context, needsLevel, tenantFor } from './context.ts';
 import { deleteKv, getKv, putKv } from './kv.ts';
@@ -38,6 +34,8 @@ interface Route {
   readonly isStatus?: true;
   /** The feature level that the route needs. Default: that of keys and sessions. */
   readonly since?: number;
+  /** The path ends with a session's id. */
+  readonly takesSessionId?: true;
   /** The route is cheap and must never wait for the scheduler. */
   readonly isUrgent?: true;
 }
@@ -46,9 +44,14 @@ export const ROUTES: readonly Route[] = [
   { path: '/v1/kv/', methods: { GET: getKv, PUT: putKv, DELETE: deleteKv } },
   { path: '/v1/txn', methods: { PUT: putTxn } },
   { path: '/v1/session/create', methods: { PUT: createSession } },
-  { path: '/v1/session/renew/', methods: { PUT: renewSession }, isUrgent: true },
-  { path: '/v1/session/destroy/', methods: { PUT: destroySession } },
-  { path: '/v1/session/info/', methods: { GET: getSession } },
+  {
+    path: '/v1/session/renew/',
+    methods: { PUT: renewSession },
+    takesSessionId: true,
+    isUrgent: true,
+  },
+  { path: '/v1/session/destroy/', methods: { PUT: destroySession }, takesSessionId: true },
+  { path: '/v1/session/info/', methods: { GET: getSession }, takesSessionId: true },
   { path: '/v1/session/list', methods: { GET: listSessions } },
   { path: '/v1/session/node/', methods: { GET: listNodeSessions } },
   { path: '/v1/status/leader', methods: { GET: getLeader }, isStatus: true },
@@ -109,19 +112,18 @@ export class ConsulApi {
   }
 
   #route(route: Route | undefined, call: Call): void {
-    const { method, query } = call;
+    const { method } = call;
+    const refusal = refusalOfScope(call, this.#context.datacenter);
     if (route === undefined) call.reply(unrouted(call));
     else if (!Object.hasOwn(route.methods, method)) call.reply(wrongMethod(route, method));
-    else if ((query.get('dc') || this.#context.datacenter) !== this.#context.datacenter) {
-      call.reply(textReply(500, 'No path to datacenter'));
-    } else if (query.get('ns') || query.get('partition')) {
-      call.reply(NO_NAMESPACES);
-    } else this.#run(route, call, LEVEL_WAITS);
+    else if (refusal !== undefined) call.reply(refusal);
+    else this.#run(route, call, LEVEL_WAITS);
   }
 
-  #dispatch({ path, methods }: Route, call: Call): void {
+  #dispatch({ path, methods, takesSessionId }: Route, call: Call): void {
     const context = this.#context;
-    const rest = call.path.slice(path.length);
+    const given = call.path.slice(path.length);
+    const rest = takesSessionId ? sessionIdOf(given) : given;
     const tenant = tenantFor(context, call);
     if (tenant !== undefined) {
       const rule = TENANT_RULES[`${call.method} ${path}`];
@@ -159,9 +161,19 @@ export class ConsulApi {
   }
 }
 
-function unrouted({ path }: Call): Reply {
+function sessionIdOf(given: ByteString): ByteString {
+  const id = canonicalId(given);
+  const fault = malformedId(id);
+  if (fault !== undefined) throw new RequestError(500, fault);
+  return id;
+}
+
+function unrouted({ path, query }: Call): Reply {
+  // Load balancers probe this path.
+  if (path === '/') return textReply(200, 'Consul Agent');
   const folder = ROUTES.find((route) => route.path === `${path}/`);
-  if (folder !== undefined) return textReply(301, '', ['Location', folder.path]);
+  if (folder !== undefined)
+    return textReply(301, '', ['Location', folder.path + (query.text ? `?${query.text}` : '')]);
   const what = NOT_SERVED.get(/^\/v1\/([^/]*)/.exec(path)?.[1] ?? '');
   return what === undefined ? { status: 404, headers: [], body: '' } : notServed(what);
 }

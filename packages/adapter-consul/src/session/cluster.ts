@@ -39,6 +39,9 @@ export function getSelf(context: Context, call: Call): void {
       SessionTTLMin: context.sessionTtlMinMs * 1e6,
     },
     Member: { Name: name, Addr: host, Port: Number(port), Status: MEMBER_ALIVE },
+    Stats: {
+      consul: { leader: String(replica.status().leader === replica.member), server: 'true' },
+    },
     Meta: { 'lockstep-version': self?.version ?? '' },
   });
 }

@@ -12,6 +12,7 @@ import {
 } from '@lockstep/replica';
 import type { Call, Query, Reply, Slot } from '../wire/call.ts';
 import { NO_QUERY } from '../wire/target.ts';
+import type { Relay } from './raw-targets.ts';
 
 /** Listings know this many of the sessions that one connection renews. */
 const LEASES_MAX = 1024;
@@ -32,12 +33,14 @@ export class HttpConnection implements Connection {
   /** Whose its latest request was. `mixed`: an earlier client's request was still open. */
   identity: 'anonymous' | 'exempt' | 'tenant' | 'mixed' = 'anonymous';
   userAgent: string | undefined;
-  readonly #socket: Socket;
+  readonly socket: Socket;
+  /** Set once the socket's own parser has failed at a raw target. */
+  relay: Relay | undefined;
   /** The most recently renewed comes last. */
   #leases: Set<LeaseHandle> | undefined;
 
   constructor(socket: Socket, clients: Clients) {
-    this.#socket = socket;
+    this.socket = socket;
     this.host = socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
     this.port = socket.remotePort;
     this.certificateName = certificateNameOf(socket);
@@ -50,7 +53,7 @@ export class HttpConnection implements Connection {
   }
 
   close(): void {
-    this.#socket.destroy();
+    this.socket.destroy();
   }
 
   renews(lease: LeaseHandle): void {
@@ -96,7 +99,14 @@ export class HttpCall implements Call {
   }
 
   get isAbandoned(): boolean {
-    return !this.request.socket.writable;
+    return !this.connection.socket.writable;
+  }
+
+  /** Go's HTTP client repeats a read only if its connection has been used before. */
+  get isUnrepeatable(): boolean {
+    const { client, userAgent = '' } = this.connection;
+    const isFirst = client.requests === 1 && this.response.shouldKeepAlive;
+    return isFirst && userAgent.startsWith('Go-http-client/');
   }
 
   get flow(): Flow {

@@ -1,15 +1,16 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import { type Clock, EMPTY_BYTES } from '@lockstep/model';
 import { type Clients, NOT_TIMED, type Replica, type RequestMeter } from '@lockstep/replica';
 import { type Call, type Reply, type Slot, textReply } from '../wire/call.ts';
 import { BODY_BYTES_MAX, NO_NAMESPACES, RequestError, tooLarge } from '../wire/errors.ts';
 import { pretty } from '../wire/pretty.ts';
-import { parseTarget } from '../wire/target.ts';
+import { ABSOLUTE_FORM, parseTarget } from '../wire/target.ts';
 import type { Access } from './access.ts';
 import type { ConsulApi } from './api.ts';
 import { type CallHost, HttpCall, HttpConnection } from './connection.ts';
 import { Login } from './login.ts';
+import { type ParseError, Relay, requestWithRawTarget } from './raw-targets.ts';
 import { Sender } from './send.ts';
 import { Slots } from './slots.ts';
 
@@ -29,6 +30,28 @@ export const LISTINGS_MAX = 8;
 const LISTING_HOLD_MS = 10_000;
 
 const BUSY = textReply(429, 'This member is receiving too many large requests. Retry later.');
+
+const NO_READ = [
+  'X-Consul-Index',
+  '1',
+  'X-Consul-KnownLeader',
+  'false',
+  'X-Consul-LastContact',
+  '0',
+];
+/** Consul sends the headers of a read also when one of these fails. */
+const ALWAYS_INDEXED = /^\/v1\/(session\/(info\/|list$|node\/)|catalog\/service|health\/)/;
+
+/** For requests that Node.js cannot parse, by the code of its error. */
+const UNREADABLE: Readonly<Record<string, readonly [status: number, text: string]>> = {
+  HPE_INVALID_URL: [400, 'The URL has a character that must be escaped. Percent-encode it.'],
+  HPE_HEADER_OVERFLOW: [431, 'The URL and the headers are too long. Use a shorter key.'],
+  ERR_HTTP_REQUEST_TIMEOUT: [408, 'The request did not arrive in time. Send it again.'],
+};
+const MALFORMED = [
+  400,
+  'This is not a valid HTTP/1.1 request. Check the scheme and the port.',
+] as const;
 
 export interface FrontOptions {
   readonly replica: Replica;
@@ -75,6 +98,7 @@ export class HttpFront implements CallHost {
     socket.once('close', () => {
       this.#connections.delete(socket);
       this.#sender.forget(socket);
+      connection.relay?.destroy();
       for (const call of connection.calls) {
         call.onAbandoned?.();
         call.listingSlot?.leave();
@@ -84,8 +108,35 @@ export class HttpFront implements CallHost {
     });
   }
 
+  /** The parser of a socket, or of its relay, has failed. */
+  unreadable(server: Server, error: ParseError, stream: Socket | Relay): void {
+    const socket = socketOf(stream);
+    const connection = this.#connections.get(socket);
+    if (connection?.relay !== undefined && connection.relay !== stream) {
+      // A parser that was replaced still reports the end of its socket, and its own timeout.
+      if (socket.readableEnded) socket.destroy();
+      return;
+    }
+    const last = [...(connection?.calls ?? [])].at(-1)?.response;
+    const isIdle = last === undefined || last.writableFinished;
+    const request = requestWithRawTarget(error);
+    if (connection === undefined || request === undefined) {
+      const [status, text] = UNREADABLE[error.code ?? ''] ?? MALFORMED;
+      const head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n`;
+      const isNext = isIdle || (last.socket !== null && !last.headersSent);
+      if (socket.writable && isNext) socket.write(`${head}Content-Type: text/plain\r\n\r\n${text}`);
+      socket.destroy();
+      return;
+    }
+    const relay = new Relay(socket, request, connection.relay);
+    connection.relay = relay;
+    // The new parser knows nothing of the replies that must be sent first.
+    if (isIdle) relay.start(server);
+    else last.once('finish', () => relay.start(server));
+  }
+
   serve(request: IncomingMessage, response: ServerResponse): void {
-    const { socket } = request;
+    const socket = socketOf(request.socket);
     const connection = this.#connections.get(socket);
     if (connection === undefined || socket.destroyed) return;
     const { calls, client } = connection;
@@ -129,7 +180,10 @@ export class HttpFront implements CallHost {
     if (call.isAbandoned) return;
     if (this.isDraining) call.response.shouldKeepAlive = false;
     const laidOut = call.query.has('pretty') ? pretty(reply) : reply;
-    this.#sender.send(call.response, call.flow, laidOut, this.#access.corsHeaders(call.request));
+    const cors = this.#access.corsHeaders(call.request);
+    const isFailedRead =
+      (reply.status === 403 || reply.status === 500) && ALWAYS_INDEXED.test(call.path);
+    this.#sender.send(call, laidOut, isFailedRead ? [...cors, ...NO_READ] : cors);
   }
 
   listingSlot({ connection, response }: HttpCall): Slot {
@@ -141,7 +195,7 @@ export class HttpFront implements CallHost {
   #received(call: HttpCall): void {
     const { unstarted, client } = call.connection;
     call.isReceived = true;
-    client.bytesIn = call.request.socket.bytesRead;
+    client.bytesIn = call.connection.socket.bytesRead;
     while (unstarted[0]?.isReceived) {
       const next = unstarted.shift()!;
       if (!next.isAnswered && !next.isRefused) this.#api.handle(next);
@@ -166,8 +220,15 @@ export class HttpFront implements CallHost {
 
   #readHead(call: HttpCall): Reply | undefined {
     const { request } = call;
+    let target = request.url ?? '';
+    const absolute = target.startsWith('/') ? null : ABSOLUTE_FORM.exec(target);
+    if (absolute !== null) {
+      // The target's host takes precedence over the header.
+      request.headers.host = absolute[1];
+      target = target.slice(absolute[0].length).replace(/^\/?/, '/');
+    }
     try {
-      ({ path: call.path, query: call.query } = parseTarget(request.url ?? ''));
+      ({ path: call.path, query: call.query } = parseTarget(target, absolute?.[0]));
     } catch (error) {
       if (error instanceof RequestError) return error.reply;
       throw error;
@@ -212,5 +273,8 @@ export class HttpFront implements CallHost {
     if (declared > SMALL_BYTES) awaitSlot(declared);
   }
 }
+
+const socketOf = (stream: Socket | Relay): Socket =>
+  stream instanceof Relay ? stream.socket : stream;
 
 const isTxn = ({ path }: Call): boolean => path === '/v1/txn';

@@ -1,19 +1,16 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
-import type { Read } from '../local/blocking-queries.ts';
-import type { Listing } from '../local/prefix-scans.ts';
-import { deletedAt, keyIndexes, ownIndexes, prefixIndexes } from '../state/indexes.ts';
-import { ENTRIES, type Entry, KEY_BYTES_MAX, type Pair } from '../state/keyspaces.ts';
+import { deletedAt, hasKeysUnder, keyIndexes, ownIndexes } from '../state/indexes.ts';
+import { ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { type Operation, operation } from '../state/operation.ts';
 import { CONSUL_NAMES } from '../state/tenant-names.ts';
-import { readablePrefixes } from '../state/tenant-view.ts';
 import type { Evaluation } from '../state/verbs.ts';
 import {
   type Call,
   FALSE,
   jsonReply,
-  listReply,
+  notFound,
   type Query,
   type Reply,
   TEXT_TYPE,
@@ -22,21 +19,33 @@ import {
   textReply,
 } from '../wire/call.ts';
 import { BRIDGED, EVADES_BRIDGE, NO_SPACE, RequestError } from '../wire/errors.ts';
-import { jsonString, quoted } from '../wire/json.ts';
+import { quoted, textOf } from '../wire/json.ts';
 import { parseUint64, toIndex } from '../wire/numbers.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
+import { canonicalId, malformedId } from '../wire/session-id.ts';
 import { type Context, tenantFor } from './context.ts';
 import { entryJson } from './entry-json.ts';
+import { prefixRead } from './prefix-read.ts';
 import { submitTxn } from './submit.ts';
 
 export const KEY_TOO_LONG = `A key has at most ${KEY_BYTES_MAX} bytes. Use a shorter one.`;
 
-function checkKey(key: ByteString, isPrefix: boolean): void {
+/** The opposite of Go's `unicode.IsPrint`. */
+const UNPRINTABLE = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/u;
+
+function checkKey(context: Context, call: Call, key: ByteString, isPrefix: boolean): void {
   if (key === '' && !isPrefix) throw new RequestError(400, 'Missing key name');
   if (key.length > KEY_BYTES_MAX) throw new RequestError(400, KEY_TOO_LONG);
+  if (!/[^ -~]/.test(key) || !UNPRINTABLE.test(textOf(key))) return;
+  // A stray line break would name another lock. A key that is stored must stay within reach.
+  const { state } = context.replica;
+  const isStored = isPrefix ? hasKeysUnder(state, key) : state.get(ENTRIES, key) !== undefined;
+  if (isStored && tenantFor(context, call)?.may('read', CONSUL_NAMES, key) !== false) return;
+  throw new RequestError(
+    400,
+    'The key has an unprintable character, such as a line break. Remove it.',
+  );
 }
-
-const notFound = (headers: readonly string[]): Reply => ({ status: 404, headers, body: '' });
 
 const tokenHeader = (state: StateView, key: ByteString): string[] => [
   TOKEN_HEADER,
@@ -47,7 +56,7 @@ export function getKv(context: Context, call: Call, key: ByteString): void {
   const { query } = call;
   const options = readOptionsOf(query);
   const isPrefix = query.has('keys') || query.has('recurse');
-  checkKey(key, isPrefix);
+  checkKey(context, call, key, isPrefix);
   if (isPrefix) {
     context.queries.serve(call, options, prefixRead(context, call, key));
     return;
@@ -86,43 +95,6 @@ function answerKey(
   return jsonReply(`[${entryJson([key, record])}]`, headers);
 }
 
-function prefixRead(context: Context, call: Call, prefix: ByteString): Read {
-  const { query } = call;
-  return {
-    keyspace: ENTRIES,
-    key: prefix,
-    isPrefix: true,
-    prefixes: () => readablePrefixes(tenantFor(context, call), prefix),
-    ignores: (key) => tenantFor(context, call)?.may('read', CONSUL_NAMES, key) === false,
-    indexes(state, listings) {
-      const newest = Math.max(0, ...listings.map((listing) => listing.newest));
-      return tenantFor(context, call)
-        ? ownIndexes(state, newest)
-        : prefixIndexes(state, prefix, newest);
-    },
-    answer(_, headers, listings) {
-      const isEmpty = listings.every((listing) => listing[Symbol.iterator]().next().done);
-      if (isEmpty && !(query.has('keys') && prefix === '')) return notFound(headers);
-      const json = query.has('keys') ? distinctNames(prefix, query) : entryJson;
-      return listReply<Pair>(listings as Listing<Entry>[], json, headers);
-    },
-  };
-}
-
-/** Cuts each key after its first separator, and leaves out a name that repeats the previous one. */
-function distinctNames(prefix: ByteString, query: Query): (pair: Pair) => string | undefined {
-  // Consul still accepts the misspelling of its first releases.
-  const separator = query.get('separator') ?? query.get('seperator') ?? '';
-  let previous: ByteString | undefined;
-  return ([key]) => {
-    const cut = separator === '' ? -1 : key.indexOf(separator, prefix.length);
-    const name = cut < 0 ? key : key.slice(0, cut + separator.length);
-    if (name === previous) return undefined;
-    previous = name;
-    return jsonString(name);
-  };
-}
-
 function refuseTogether(query: Query, names: readonly string[]): void {
   const given = names.filter((name) => query.has(name));
   if (given.length > 1) throw new RequestError(400, `Conflicting flags: ${given.join(', ')}`);
@@ -136,13 +108,19 @@ function numberOf(query: Query, name: string): bigint {
   throw new RequestError(500, `${name} must be an unsigned 64-bit integer, not ${quoted(text!)}`);
 }
 
+/** A write does not use them, but Consul refuses malformed ones. */
+function checkReadOptions(query: Query): void {
+  if (query.size > 0) readOptionsOf(query);
+}
+
 export function putKv(context: Context, call: Call, key: ByteString): void {
   const { query, body: value } = call;
-  checkKey(key, false);
+  checkReadOptions(query);
+  checkKey(context, call, key, false);
   refuseTogether(query, ['cas', 'acquire', 'release']);
   const flags = numberOf(query, 'flags');
   const index = toIndex(numberOf(query, 'cas'));
-  const session = query.get('acquire') ?? query.get('release') ?? '';
+  const session = canonicalId(query.get('acquire') ?? query.get('release') ?? '');
   const lockVerb = query.has('acquire') ? 'lock' : query.has('release') ? 'unlock' : undefined;
   const verb = lockVerb ?? (query.has('cas') ? 'cas' : 'set');
   write(context, call, { verb, key, value, flags, index, session });
@@ -150,14 +128,17 @@ export function putKv(context: Context, call: Call, key: ByteString): void {
 
 export function deleteKv(context: Context, call: Call, key: ByteString): void {
   const { query } = call;
+  checkReadOptions(query);
   refuseTogether(query, ['recurse', 'cas']);
-  checkKey(key, query.has('recurse'));
+  checkKey(context, call, key, query.has('recurse'));
   const verb = query.has('recurse') ? 'delete-tree' : query.has('cas') ? 'delete-cas' : 'delete';
   write(context, call, operation(verb, key, { index: toIndex(numberOf(query, 'cas')) }));
 }
 
 export const sessionFault = (session: ByteString): string =>
-  session === '' ? 'missing session' : `invalid session ${quoted(session)}`;
+  session === ''
+    ? 'missing session'
+    : (malformedId(session) ?? `invalid session ${quoted(session)}`);
 
 function write(context: Context, call: Call, one: Operation): void {
   submitTxn(context, call, [one], ({ failures }: Evaluation): Reply => {

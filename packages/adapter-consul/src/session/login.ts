@@ -60,7 +60,7 @@ export class Login {
     const refusal = token === '' ? PERMISSION_DENIED : UNKNOWN_TOKEN;
     if (principal !== undefined) this.#enter(call, principal);
     else if (this.#access.hasPortToken) this.#done(call, refusal);
-    else if (isAdministratorSocket(call.request.socket)) this.#pass(call, 'exempt');
+    else if (isAdministratorSocket(call.connection.socket)) this.#pass(call, 'exempt');
     else if (this.#gate.requiresLogin) this.#done(call, refusal);
     else this.#pass(call, 'anonymous');
   }

@@ -1,8 +1,8 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type BudgetHolder, MemoryBudget } from '@lockstep/listener';
-import type { Flow } from '@lockstep/replica';
 import type { Reply } from '../wire/call.ts';
+import type { HttpCall } from './connection.ts';
 
 /** A client that reads nothing of a reply for this long is disconnected. */
 const STALL_MS = 60_000;
@@ -23,13 +23,13 @@ export class Sender {
   readonly #holders = new WeakMap<Socket, BudgetHolder>();
 
   /** A long reply is encoded and written in the client's flow, one chunk ahead of the client. */
-  send(response: ServerResponse, flow: Flow, reply: Reply, more: readonly string[]): void {
+  send({ response, connection }: HttpCall, reply: Reply, more: readonly string[]): void {
     const { status, body, items = 0 } = reply;
     const headers = [...reply.headers, ...more];
-    const { socket } = response.req;
+    const { socket, flow } = connection;
     const sendWhole = (whole: string | Uint8Array): void => {
       const length = Buffer.byteLength(whole);
-      if (length > SHORT_BYTES) this.#hold(response, length);
+      if (length > SHORT_BYTES) this.#hold(socket, response, length);
       headers.push('Content-Length', String(length));
       response.writeHead(status, headers).end(whole);
       flow.client.bytesOut = socket.bytesWritten;
@@ -54,7 +54,7 @@ export class Sender {
         }
       }
       if (!response.headersSent) {
-        this.#hold(response, chunk.length + items * ITEM_BYTES);
+        this.#hold(socket, response, chunk.length + items * ITEM_BYTES);
         response.writeHead(status, headers);
       }
       response.write(chunk, (error) => error || flow.run(step));
@@ -70,8 +70,7 @@ export class Sender {
     if (holder !== undefined) this.#unread.hold(holder, 0);
   }
 
-  #hold(response: ServerResponse, bytes: number): void {
-    const { socket } = response.req;
+  #hold(socket: Socket, response: ServerResponse, bytes: number): void {
     const holder = this.#holders.get(socket) ?? { giveUp: () => void socket.destroy() };
     this.#holders.set(socket, holder);
     // Node.js destroys a socket whose timeout has no listener.

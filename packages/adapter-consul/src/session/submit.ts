@@ -1,6 +1,7 @@
 import type { Principal } from '@lockstep/model';
 import { TENANT_FULL } from '@lockstep/tenants';
 import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
+import { TXN_REVISED_LEVEL } from '../state/keyspaces.ts';
 import type { Operation } from '../state/operation.ts';
 import type { Evaluation } from '../state/verbs.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
@@ -50,11 +51,18 @@ function kindOf(operations: readonly Operation[]): string {
   return operations.length <= 16 ? 'consul.short-txn' : 'consul.long-txn';
 }
 
-const TRIES = 3;
+/**
+ * These attempts give way to any acquire that the member has not seen, in case the client has left.
+ * Busy locks can overtake them all, so as many further attempts insist.
+ */
+const YIELDING_TRIES = 3;
 const OVERTAKEN = textReply(
   500,
   'The request was not applied: newer writes of its key kept overtaking it. Retry it.',
 );
+
+const triesMax = ({ replica }: Context): number =>
+  YIELDING_TRIES * (replica.state.featureLevel >= TXN_REVISED_LEVEL ? 2 : 1);
 
 /** `answer` runs right after the transaction, before the state changes again. */
 export function submitTxn(
@@ -62,17 +70,18 @@ export function submitTxn(
   call: Call,
   operations: readonly Operation[],
   answer: (evaluation: Evaluation) => Reply,
-  tries = TRIES,
+  tries = 1,
 ): void {
+  const insists = tries > YIELDING_TRIES;
   submit<TxnResult>(context, call, {
     kind: kindOf(operations),
     encode(principal) {
       const { revision, time, appliedTerm: term } = context.replica.state;
-      return encodeTxn({ seen: { revision, time, term }, operations }, principal);
+      return encodeTxn({ seen: { revision, time, term }, operations, insists }, principal);
     },
     applied(result) {
       if (result !== 'outdated') call.reply(answer(result));
-      else if (tries > 1) submitTxn(context, call, operations, answer, tries - 1);
+      else if (tries < triesMax(context)) submitTxn(context, call, operations, answer, tries + 1);
       else call.reply(OVERTAKEN);
     },
   });

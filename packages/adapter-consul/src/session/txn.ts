@@ -27,6 +27,7 @@ import {
 import { bytesOf, JsonFields, parseJson, quoted, withoutMarkup } from '../wire/json.ts';
 import { toIndex } from '../wire/numbers.ts';
 import { type ReadOptions, readOptionsOf } from '../wire/read-options.ts';
+import { canonicalId } from '../wire/session-id.ts';
 import { type Context, tenantFor } from './context.ts';
 import { entryJson } from './entry-json.ts';
 import { KEY_TOO_LONG, sessionFault } from './kv.ts';
@@ -118,7 +119,7 @@ function parseOperations(body: Uint8Array): Operation[] {
   try {
     const list = parseJson(body) ?? [];
     if (!Array.isArray(list)) throw new SyntaxError('a transaction must be an array');
-    if (list.length <= OPERATIONS_MAX) return list.map(parseOperation);
+    if (list.length <= OPERATIONS_MAX) return list.flatMap((item) => parseOperation(item) ?? []);
     const counts = `${list.length} > ${OPERATIONS_MAX}`;
     throw new RequestError(413, `Transaction contains too many operations (${counts})`);
   } catch (error) {
@@ -127,29 +128,42 @@ function parseOperations(body: Uint8Array): Operation[] {
   }
 }
 
-/** The verb is checked later, in `mistakeIn`. */
-function parseOperation(item: unknown): Operation {
+/** Consul skips an empty operation. The verb is checked later, in `mistakeIn`. */
+function parseOperation(item: unknown): Operation | undefined {
   const kinds = new JsonFields(item, 'an operation');
   const other = ['Node', 'Service', 'Check', 'Session'].find((kind) => kinds.get(kind));
   if (other !== undefined) throw new RequestError(501, `${notServed(`A ${other} operation`).body}`);
+  kinds.allowOnly(['kv']);
+  if (kinds.get('KV') === undefined) return undefined;
   const fields = new JsonFields(kinds.get('KV'), 'KV');
   // A misspelled Index or Session must not turn into the default.
   fields.allowOnly(FIELDS);
   if (fields.text('Namespace') || fields.text('Partition')) {
     throw new RequestError(400, `${NO_NAMESPACES.body}`);
   }
+  return {
+    verb: (fields.text('Verb') ?? '') as Verb,
+    key: bytesOf(fields.text('Key') ?? ''),
+    value: bytesOfValue(fields),
+    flags: fields.integer('Flags', 0n, UINT64_MAX) ?? 0n,
+    index: toIndex(fields.integer('Index', 0n, UINT64_MAX) ?? 0n),
+    session: canonicalId(bytesOf(fields.text('Session') ?? '')),
+  };
+}
+
+/** Go reads bytes from base64, or from a list of numbers. */
+function bytesOfValue(fields: JsonFields): Uint8Array {
+  const list = fields.get('Value');
+  if (
+    Array.isArray(list) &&
+    list.every((byte) => typeof byte === 'number' && byte === (byte & 0xff))
+  )
+    return Buffer.from(list);
   const base64 = (fields.text('Value') ?? '').replace(/[\r\n]/g, '');
   if (base64.length % 4 !== 0 || !/^[A-Za-z\d+/]*={0,2}$/.test(base64)) {
     throw new SyntaxError('Value must be base64');
   }
-  return {
-    verb: (fields.text('Verb') ?? '') as Verb,
-    key: bytesOf(fields.text('Key') ?? ''),
-    value: Buffer.from(base64, 'base64'),
-    flags: fields.integer('Flags', 0n, UINT64_MAX) ?? 0n,
-    index: toIndex(fields.integer('Index', 0n, UINT64_MAX) ?? 0n),
-    session: bytesOf(fields.text('Session') ?? ''),
-  };
+  return Buffer.from(base64, 'base64');
 }
 
 function mistakeIn({ verb, key }: Operation): string | undefined {

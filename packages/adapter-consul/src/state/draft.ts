@@ -3,7 +3,15 @@ import type { StateReader, Transaction } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
 import { deleteEntries, putEntry } from './entry-writes.ts';
 import { pairsUnder } from './indexes.ts';
-import { ENTRIES, type Entry, type EntryRecord, leaseOfSession, type Pair } from './keyspaces.ts';
+import {
+  ENTRIES,
+  type Entry,
+  type EntryRecord,
+  leaseOfSession,
+  NO_ENTRY,
+  type Pair,
+  TXN_REVISED_LEVEL,
+} from './keyspaces.ts';
 import { holdPlaceOf } from './locks/recognize.ts';
 import { readablePrefixes } from './tenant-view.ts';
 
@@ -84,7 +92,11 @@ export class Draft {
   commit(tx: Transaction): void {
     const deleted: ByteString[] = [];
     for (const [key, after] of this.#changes) {
-      if (tx.get(ENTRIES, key) === undefined) continue;
+      if (tx.get(ENTRIES, key) === undefined) {
+        if (after !== undefined || tx.featureLevel < TXN_REVISED_LEVEL) continue;
+        // As in Consul, a key that is created and deleted again raises the index of its prefix.
+        putEntry(tx, key, NO_ENTRY.value);
+      }
       if (this.endsHold(key)) tx.delete(...holdPlaceOf(key));
       if (after === undefined || after.createRevision === this.#revision) deleted.push(key);
     }

@@ -11,6 +11,8 @@ export interface Indexes {
   readonly index: Revision;
   /** The result has not changed after this revision. */
   readonly changedAt: Revision;
+  /** A query that waits is woken by any write under this prefix. Default: only by what it reads. */
+  readonly wakesUnder?: ByteString;
 }
 
 export const deletedAt = (reader: StateReader, key: ByteString): Revision =>
@@ -26,11 +28,34 @@ export function keyIndexes(reader: StateReader, key: ByteString): Indexes {
   return { index: lastIndex(reader), changedAt };
 }
 
-/** `newest` is the latest write or remembered delete under the prefix, or 0. */
+/** `newest` is the latest write or remembered delete under the prefix. */
 export function prefixIndexes(reader: StateReader, prefix: ByteString, newest: Revision): Indexes {
   if (prefix === '') return { index: lastIndex(reader), changedAt: lastIndex(reader) };
   const changedAt = Math.max(newest, deletedAt(reader, FORGOTTEN));
-  return { index: newest === 0 ? lastIndex(reader) : changedAt, changedAt };
+  return { index: changedAt, changedAt };
+}
+
+/** Any write raises the index. As in Consul, only a write nearby wakes a query that waits. */
+export function emptyPrefixIndexes(reader: StateReader, prefix: ByteString): Indexes {
+  let wakesUnder = '';
+  for (let end = prefix.indexOf('/'); end >= 0; end = prefix.indexOf('/', end + 1)) {
+    if (!hasKeysUnder(reader, prefix.slice(0, end + 1))) break;
+    wakesUnder = prefix.slice(0, end + 1);
+  }
+  return { index: lastIndex(reader), changedAt: lastIndex(reader), wakesUnder };
+}
+
+/** `a/` for `a/b` and for `a/b/`. */
+export const folderOf = (prefix: ByteString): ByteString =>
+  prefix.slice(0, prefix.slice(0, -1).lastIndexOf('/') + 1);
+
+export function hasKeysUnder(reader: StateReader, prefix: ByteString): boolean {
+  let has = false;
+  reader.range(ENTRIES, prefix, undefined, (key) => {
+    has = key.startsWith(prefix);
+    return false;
+  });
+  return has;
 }
 
 export function pairsUnder(reader: StateReader, prefix: ByteString): Pair[] {

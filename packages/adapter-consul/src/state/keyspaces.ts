@@ -3,6 +3,7 @@ import {
   type ByteString,
   type ClusterTimeMs,
   copyBytes,
+  EMPTY_BYTES,
   type LeaseHandle,
   type LeaseKind,
   type Revision,
@@ -17,6 +18,8 @@ import type {
 import { BY_KEY, BY_LOCK_NAME } from './tenant-names.ts';
 
 export const CONSUL_LEVEL = 3;
+/** A transaction may insist, and a key that it creates and deletes leaves a tombstone. */
+export const TXN_REVISED_LEVEL = 4;
 export const SESSION_LEASE: LeaseKind = 5;
 export const KEY_BYTES_MAX = 8192;
 
@@ -40,6 +43,12 @@ export interface Entry {
 
 export type EntryRecord = Pick<LiveRecord<Entry>, 'value' | 'createRevision' | 'modRevision'>;
 export type Pair = readonly [key: ByteString, record: EntryRecord];
+
+export const NO_ENTRY: EntryRecord = {
+  value: { value: EMPTY_BYTES, flags: 0n, lockIndex: 0, session: '' },
+  createRevision: 0,
+  modRevision: 0,
+};
 
 /** The object, its Buffer, flags and session id. A change needs a new feature level. */
 const ENTRY_MEMORY = 260;

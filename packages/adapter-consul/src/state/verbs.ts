@@ -1,6 +1,5 @@
-import { EMPTY_BYTES } from '@lockstep/model';
 import type { Draft } from './draft.ts';
-import type { Entry, EntryRecord, Pair } from './keyspaces.ts';
+import { type Entry, type EntryRecord, NO_ENTRY, type Pair } from './keyspaces.ts';
 import { evadesBridge, holdOf, MIRROR_SESSION } from './locks/recognize.ts';
 import type { Operation } from './operation.ts';
 import { visibleSession } from './tenant-view.ts';
@@ -37,12 +36,6 @@ export interface Evaluation {
   readonly results: readonly (readonly Pair[])[];
   readonly failures: readonly Failure[];
 }
-
-const NO_ENTRY: EntryRecord = {
-  value: { value: EMPTY_BYTES, flags: 0n, lockIndex: 0, session: '' },
-  createRevision: 0,
-  modRevision: 0,
-};
 
 /** Runs every operation, also after one has failed. */
 export function evaluate(draft: Draft, operations: readonly Operation[]): Evaluation {

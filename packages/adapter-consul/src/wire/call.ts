@@ -4,6 +4,8 @@ import { jsonArray } from './json.ts';
 
 /** The first value of each parameter, as bytes. */
 export interface Query extends ReadonlyMap<string, string> {
+  /** As it was sent, for a redirect. */
+  readonly text?: string;
   /** All values of the parameters that are given more than once. */
   readonly repeated?: ReadonlyMap<string, readonly string[]>;
 }
@@ -26,6 +28,8 @@ export interface Call {
   readonly flow?: Flow | undefined;
   /** Needed for a long list, until its reply is sent. Without it, no list waits. */
   readonly slot?: Slot | undefined;
+  /** If the connection breaks, the client repeats its later reads, but not this one. */
+  readonly isUnrepeatable?: boolean;
   /** Notes that the client renews this session. */
   renews?(lease: LeaseHandle): void;
 }
@@ -79,6 +83,8 @@ export function* chained<T>(lists: readonly Iterable<T>[]): Iterable<T> {
 export function textReply(status: number, body: string, headers: readonly string[] = []): Reply {
   return { status, headers: [...TEXT_TYPE, ...headers], body };
 }
+
+export const notFound = (headers: readonly string[]): Reply => ({ status: 404, headers, body: '' });
 
 export const TRUE = jsonReply('true');
 export const FALSE = jsonReply('false');

@@ -5,13 +5,16 @@ import { RequestError } from './errors.ts';
 
 export const NO_QUERY: Query = new Map();
 
-/** Splits and decodes a request's target. Throws RequestError, also to redirect. */
-export function parseTarget(target: string): { path: ByteString; query: Query } {
+/** `http://host/path`, as a client sends it to a proxy. */
+export const ABSOLUTE_FORM = /^[a-z][a-z\d+.-]*:\/\/(?:[^/?]*@)?([^/?]*)/i;
+
+/** Splits and decodes a request's target. Throws RequestError, also to redirect to `origin`. */
+export function parseTarget(target: string, origin = ''): { path: ByteString; query: Query } {
   const mark = target.indexOf('?');
-  const path = decode(mark < 0 ? target : target.slice(0, mark));
+  const path = decode(mark < 0 ? target : target.slice(0, mark), 400);
   if (!path.startsWith('/')) throw new RequestError(400, 'The path must begin with /v1/.');
   if (/\/(?:\/|\.\.?(?:\/|$))/.test(path)) {
-    const location = encode(posix.normalize(path)) + (mark < 0 ? '' : target.slice(mark));
+    const location = origin + encode(posix.normalize(path)) + (mark < 0 ? '' : target.slice(mark));
     throw new RequestError(301, '', ['Location', location]);
   }
   return { path, query: mark < 0 ? NO_QUERY : parseQuery(target.slice(mark + 1)) };
@@ -22,11 +25,15 @@ export const valuesOf = (query: Query, name: string): readonly string[] =>
   query.repeated?.get(name) ?? (query.has(name) ? [query.get(name)!] : []);
 
 function parseQuery(text: string): Query {
-  const query: Map<string, string> & { repeated?: Map<string, string[]> } = new Map();
+  // Older versions of Consul split at it, so what follows may be a condition or a datacenter.
+  if (text.includes(';')) throw new RequestError(500, 'The query has a semicolon. Write & or %3B.');
+  const query: Map<string, string> & { text?: string; repeated?: Map<string, string[]> } =
+    new Map();
+  query.text = text;
   for (const pair of text.replaceAll('+', ' ').split('&')) {
     const equals = pair.indexOf('=');
-    const name = decode(equals < 0 ? pair : pair.slice(0, equals));
-    const value = equals < 0 ? '' : decode(pair.slice(equals + 1));
+    const name = decode(equals < 0 ? pair : pair.slice(0, equals), 500);
+    const value = equals < 0 ? '' : decode(pair.slice(equals + 1), 500);
     if (!query.has(name)) query.set(name, value);
     else {
       query.repeated ??= new Map();
@@ -37,11 +44,12 @@ function parseQuery(text: string): Query {
   return query;
 }
 
-function decode(text: string): ByteString {
+/** Consul refuses a bad escape with 400 in the path, and with 500 in the query. */
+function decode(text: string, status: number): ByteString {
   if (!text.includes('%')) return text;
   return text.replace(/%([\da-f]{2})?/gi, (_, hex: string | undefined) => {
     if (hex !== undefined) return String.fromCharCode(Number.parseInt(hex, 16));
-    throw new RequestError(400, 'The URL has a % without two hex digits. Write a % as %25.');
+    throw new RequestError(status, 'The URL has a % without two hex digits. Write a % as %25.');
   });
 }
 
