@@ -3,6 +3,7 @@
 // "ok" at the end; the test kills the leader in between. No request is repeated.
 //
 //	consul-api HOST:PORT ROUNDS
+//	consul-api HOST:PORT hold
 package main
 
 import (
@@ -66,6 +67,10 @@ func readCounter(client *api.Client) int {
 }
 
 func main() {
+	if os.Args[2] == "hold" {
+		hold()
+		return
+	}
 	rounds := must(strconv.Atoi(os.Args[2]))
 	client, _ := connect()
 	heldLock := must(client.LockKey("go/held"))
