@@ -10,7 +10,6 @@ import { zookeeperClient } from './zookeeper-loads.ts';
 
 const CLIENTS = 100;
 const TURNS = 11;
-const TURN_MS = 1000;
 const SETTLE_MS = 200;
 const WARM_UP_MS = 8000;
 const VALUE = Buffer.alloc(256, 'v');
@@ -71,6 +70,8 @@ const { values } = parseArgs({
     /** The variant's flags for `serve`. */
     flags: { type: 'string', default: '' },
     only: { type: 'string', default: '' },
+    /** A turn must span the variant's periodic work, such as a backup's upload every 4 s. */
+    'turn-ms': { type: 'string', default: '1000' },
   },
 });
 const flags = values.flags.split(' ').filter((word) => word !== '');
@@ -87,7 +88,7 @@ try {
     for (let round = 0; round < TURNS; round++) {
       const pair: LoadResult[] = [];
       for (const side of round % 2 === 0 ? [0, 1] : [1, 0]) {
-        pair[side] = await turn(workload, sides[side]!, TURN_MS);
+        pair[side] = await turn(workload, sides[side]!, Number(values['turn-ms']));
       }
       pairs.push(pair);
     }
