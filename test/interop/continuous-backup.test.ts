@@ -16,8 +16,10 @@ import { Redis } from '../support/redis.ts';
 import { restoring } from '../support/restore.ts';
 import { isLong } from '../support/rounds.ts';
 import { type S3Server, s3Environment, startS3, testsWithS3 } from '../support/s3.ts';
+import { testsWith } from '../support/tools.ts';
 import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
+import { consoleOf, launchBrowser } from './console/browser.ts';
 
 const PATIENCE_MS = 120_000;
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
@@ -259,5 +261,42 @@ it.runIf(isLong)(
     expect(verified.code, verified.output).toBe(0);
     expect(new Set(await cluster.stateHashes()).size).toBe(1);
     expect(cluster.members.map(({ failures }) => failures)).toEqual([0, 0, 0]);
+  },
+);
+
+it.runIf(isLong && testsWith('chromium'))(
+  'clients that only renew leases cause no upload, and the console says up to date',
+  async () => {
+    const [consul = 0] = await freePorts(1);
+    const flags = ['--backup-to', join(directory, 'idle'), '--backup-snapshot-interval', '5s'];
+    const cluster = await Cluster.start(1, [...flags, '--listen-consul', `127.0.0.1:${consul}`]);
+    onTestFinished(() => cluster.stop());
+    const member = cluster.members[0]!;
+    const { etcd, zookeeper, redis } = member.ports;
+    const lease = await ask(etcd, 'POST', '/v3/lease/grant', '{"TTL":600}');
+    const session = JSON.parse(await ask(consul, 'PUT', '/v1/session/create', '{"TTL":"600s"}'));
+    const clients = [await ZooKeeper.attach(zookeeper, 40_000), await Redis.open(redis)] as const;
+    for (const client of clients) onTestFinished(() => client.close());
+    await clients[1].call('SUBSCRIBE', 'channel');
+    const { revision } = (await member.status())!.self;
+    await until(async () => {
+      const { snapshot, newest, behindMs } = (await reportOf(member)).backup!;
+      return snapshot?.revision === revision && newest!.at >= snapshot.at && behindMs === 0;
+    }, PATIENCE_MS);
+
+    const before = await reportOf(member);
+    for (let second = 0; second < 12; second++) {
+      await ask(etcd, 'POST', '/v3/lease/keepalive', JSON.stringify({ ID: JSON.parse(lease).ID }));
+      await ask(consul, 'PUT', `/v1/session/renew/${session.ID}`);
+      await clients[0].call(Op.ping, body.none());
+      await pass(1000);
+    }
+    expect(await reportOf(member)).toEqual(before);
+
+    const browser = await launchBrowser();
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage();
+    await page.goto(`${consoleOf(member)}#/cluster`);
+    await page.getByText(/Backup to .*idle: up to date, reaches back \d/).waitFor();
   },
 );

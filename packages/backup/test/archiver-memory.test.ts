@@ -11,7 +11,7 @@ import { ArchivedWorld } from './archived-world.ts';
 
 const MIB = 1024 * 1024;
 const ROW_BYTES = 64 * 1024;
-const STORE_BYTES = 24 * MIB;
+const STORE_BYTES = 14 * MIB;
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
@@ -56,5 +56,5 @@ test("the memory for an encrypted snapshot does not grow with the store's size",
 
   const [file] = await target.list(stored()!.name);
   expect(file!.size).toBeGreaterThan(STORE_BYTES);
-  expect(samples[1]! - samples[0]!).toBeLessThan(6 * MIB);
+  expect(samples[1]! - samples[0]!).toBeLessThan(5 * MIB);
 });

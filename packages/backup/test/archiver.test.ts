@@ -24,7 +24,7 @@ async function running(...args: ConstructorParameters<typeof ArchivedWorld>) {
 
 describe('the backup continues', () => {
   test('through leader kills, at most 10 s behind and without a gap', async () => {
-    const { cluster, world, target } = await running(SHORT_LOG);
+    const { cluster, world, target } = await running({ ...SHORT_LOG, wal: false });
     const revisions: number[] = [];
     let killed = world.leader!;
     for (let second = 0; second < 28; second++) {
@@ -226,4 +226,15 @@ test('snapshots follow the schedule, and retention keeps what the oldest kept po
   expect(target.pieces('log')[0]!.last).toBeGreaterThan(snapshots[0]!.last);
   expect(cluster.status(world.followers()[0]).progress?.oldest?.name).toBe(snapshots[0]!.name);
   for (const snapshot of snapshots) await cluster.expectComplete(snapshot);
+});
+
+test('the log is never behind a snapshot, where a disaster would leave a gap', async () => {
+  const { cluster, target } = await running({ members: 1 }, () => ({ snapshotIntervalMs: 1500 }));
+  for (let step = 0; step < 60; step++) {
+    await cluster.run(100, true);
+    const [snapshot, log] = [target.pieces('snapshot').at(-1)!, target.pieces('log').at(-1)];
+    expect(log?.last).toBeGreaterThanOrEqual(snapshot.last);
+  }
+  await cluster.run(5000);
+  await cluster.expectComplete();
 });

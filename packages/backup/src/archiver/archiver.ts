@@ -265,10 +265,13 @@ export class Archiver {
   }
 
   async #storeSnapshot(): Promise<void> {
+    await this.#jobs.log.running;
     const { timeline, oldest, end } = this.#progress!;
-    const snapshot = await withSnapshotPiece(this.#options.replica, (piece) =>
-      this.#put(timeline, piece),
-    );
+    const snapshot = await withSnapshotPiece(this.#options.replica, async (piece) => {
+      // If the cluster were lost now, a log that ends before the snapshot would stay a gap.
+      await this.#storeLog(({ last }) => last < piece.summary.last);
+      return this.#put(timeline, piece);
+    });
     const first = end === undefined && { end: snapshot };
     this.#advance(timeline, { snapshot, oldest: oldest ?? snapshot, keys: this.#keys, ...first });
   }

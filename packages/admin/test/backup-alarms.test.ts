@@ -1,0 +1,51 @@
+import type { StateView } from '@lockstep/state-machine';
+import type { Tenant } from '@lockstep/tenants';
+import { expect, test } from 'vitest';
+import type { BackupView, ClusterView } from '../src/api.ts';
+import { backupAlarms } from '../src/backup/monitoring.ts';
+import { viewForTenant } from '../src/tenants/monitoring.ts';
+
+const backup: BackupView = {
+  target: 's3://bucket/prefix',
+  encrypted: true,
+  uploader: 'n1',
+  newest: { at: 1, revision: 2 },
+  behindMs: 10_000,
+  behindRevisions: 3,
+  failures: 0,
+  without: [],
+};
+
+test.each<[Partial<BackupView>, string[]]>([
+  [{}, []],
+  [{ behindMs: 16_000 }, ['error backup-behind: The backup lacks the changes of the last 16 s.']],
+  [
+    { behindMs: 16_000, newest: undefined },
+    ['error backup-behind: The backup has not stored or found a snapshot yet.'],
+  ],
+  [
+    { differs: 'target' },
+    ["warning backup-target: n2 does not find the cluster's backup in s3://bucket/prefix."],
+  ],
+  [
+    { differs: 'keys' },
+    ['warning backup-keys: n2 has other public keys for the backup than another member.'],
+  ],
+  [
+    { without: ['n3'] },
+    ['warning backup-missing: The backup does not run on n3, so it may get a gap.'],
+  ],
+])('a backup with %j raises its alarm', (change, expected) => {
+  const alarms = backupAlarms('n2', { ...backup, ...change });
+  expect(alarms.map(({ level, id, reason }) => `${level} ${id}: ${reason}`)).toEqual(expected);
+});
+
+test('a tenant does not learn where the backup is', () => {
+  const alarms = backupAlarms('n2', { ...backup, differs: 'target' });
+  const view = viewForTenant(
+    { backup, alarms } as unknown as ClusterView,
+    {} as StateView,
+    {} as Tenant,
+  );
+  expect(JSON.stringify(view)).not.toContain('bucket');
+});
