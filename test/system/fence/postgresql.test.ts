@@ -12,6 +12,10 @@ const SELL = 'UPDATE stock SET books = books - 1';
 const fence = (token: number | string, resource = 'stock'): string =>
   `SELECT lockstep_fence('${resource}', ${token})`;
 
+const KEEP_OFFER = `SELECT set_config(name, current_setting(name), false)
+  FROM concat('lockstep.offers_', hashtext('stock') & 255) AS name`;
+const MANY_FENCES = `SELECT lockstep_fence('stock' || n, 99) FROM generate_series(1, 2000) AS n`;
+
 /** `ok`, or the SQLSTATE. Several statements in one text are one transaction. */
 const outcome = (client: pg.Client, text: string, values?: unknown[]): Promise<string> =>
   client.query(text, values).then(
@@ -150,19 +154,14 @@ describe.runIf(existsSync('/usr/lib/postgresql') || process.env.CI)('PostgreSQL'
     ['an undone savepoint', [fence(1), 'BEGIN; SAVEPOINT s', fence(1), 'ROLLBACK TO s'], 'LS002'],
     ['a caught refusal', [fence(2), 'BEGIN; SAVEPOINT s', fence(1), 'ROLLBACK TO s'], 'LS002'],
     ['an ignored refusal', [fence(2), 'BEGIN', fence(1)], '25P02'],
-    [
-      'a setting that a pooler carries over',
-      [
-        `${fence(1)}; SELECT set_config('lockstep.offers', current_setting('lockstep.offers'), false)`,
-      ],
-      'LS002',
-    ],
+    ['a setting that a pooler carries over', [`${fence(1)}; ${KEEP_OFFER}`], 'LS002'],
     ['a released savepoint', ['BEGIN; SAVEPOINT s', fence(1), 'RELEASE s'], 'ok'],
     ['a later savepoint', ['BEGIN', fence(1), 'SAVEPOINT s', fence(2), 'ROLLBACK TO s'], 'ok'],
-    ['several fences', ['BEGIN', fence(1), fence(12), fence(12), fence(3, 'other')], 'ok'],
+    ['several fences', ['BEGIN', fence(1), fence(12), fence(12), MANY_FENCES], 'ok'],
+    ['only other fences', [fence(99), 'BEGIN', MANY_FENCES], 'LS002'],
   ])('a write after %s', async (_, before, expected) => {
     await apply(['--table', 'stock']);
-    await outcomes(db, ...before);
+    for (const one of await outcomes(db, ...before)) expect(one).toMatch(/^(ok|LS001)$/);
     expect(await outcome(db, SELL)).toBe(expected);
   });
 

@@ -58,7 +58,14 @@ const offerKey = (marks: string, resource: string): string =>
   `format(' %s:%s:%s=', txid_current(), ${marks},
       encode(convert_to(${resource}, 'UTF8'), 'hex'))`;
 
-const OFFERS = `coalesce(current_setting('lockstep.offers', true), '')`;
+/**
+ * A connection never frees a setting, so resources share a fixed number of them. With only one, a
+ * transaction that passes thousands of fences would copy a long list each time.
+ */
+const settingOf = (resource: string): string =>
+  `'lockstep.offers_' || (hashtext(${resource}) & 255)`;
+
+const OFFERS = `coalesce(current_setting(setting, true), '')`;
 
 /** A trigger on the marks notes the offers, because `SqlFenceStore` does not call the function. */
 const TRIGGER_FUNCTIONS = `
@@ -67,10 +74,10 @@ const TRIGGER_FUNCTIONS = `
   CREATE OR REPLACE FUNCTION lockstep_fence_note() RETURNS trigger
   LANGUAGE plpgsql SET search_path FROM CURRENT AS $body$
   DECLARE
+    setting text := ${settingOf('NEW.resource')};
     offer text := ${offerKey('TG_RELID', 'NEW.resource')} || NEW.token || ';';
   BEGIN
-    PERFORM set_config('lockstep.offers',
-      offer || replace(${OFFERS}, offer, ''), true);
+    PERFORM set_config(setting, offer || replace(${OFFERS}, offer, ''), true);
     RETURN NEW;
   END $body$;
   CREATE OR REPLACE TRIGGER lockstep_fence_note BEFORE INSERT ON lockstep_fences
@@ -80,6 +87,7 @@ const TRIGGER_FUNCTIONS = `
   CREATE OR REPLACE FUNCTION lockstep_fence_check() RETURNS trigger
   LANGUAGE plpgsql SET search_path FROM CURRENT AS $body$
   DECLARE
+    setting text := ${settingOf('TG_ARGV[0]')};
     key text := ${offerKey(`'lockstep_fences'::regclass::oid`, 'TG_ARGV[0]')};
     offered text := split_part(split_part(${OFFERS}, key, 2), ';', 1);
     highest bigint;
