@@ -6,7 +6,6 @@ import { dirname, join } from 'node:path';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { lockstep } from '../../../apps/lockstep/test/run-command.ts';
-import type { Lock, LockList } from '../../../packages/admin/src/api.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { freePort } from '../../support/ports.ts';
 import { type PostgresqlOnTcp, startPostgresqlOnTcp } from '../../support/postgresql.ts';
@@ -14,6 +13,7 @@ import { spawnTied } from '../../support/processes.ts';
 import { isLong } from '../../support/rounds.ts';
 import { pass, until } from '../../support/until.ts';
 import { LANGUAGES, PROTOCOLS, type Protocol } from './languages.ts';
+import { etcdKey, listedLock } from './observer.ts';
 
 const DEFAULT_PORTS: Record<Protocol, number> = {
   redis: 6379,
@@ -130,12 +130,11 @@ describe.runIf(isLong).each(LANGUAGES)('the page for $name', (language) => {
     await db.query(fenceSql);
     const books = async (): Promise<number> => (await db.query('TABLE stock')).rows[0].books;
 
-    const api = `http://127.0.0.1:${cluster.members[0]!.ports.admin}/api`;
-    const held = async (): Promise<Lock[]> => {
-      const { locks } = (await (await fetch(`${api}/locks`)).json()) as LockList;
-      return locks.filter((one) => one.protocol === protocol);
-    };
-    const heldTokens = async (): Promise<number[]> => (await held()).map((one) => one.token);
+    const { ports } = cluster.members[0]!;
+    const { heldTokens, release } =
+      language.name === 'python' && protocol === 'etcd'
+        ? etcdKey(ports, '/locks/stock')
+        : listedLock(ports, protocol);
     const start = (): Seller => {
       const env = { PATH: process.env.PATH, DATABASE_URL: url, JDBC_URL: `jdbc:${url}` };
       const seller = new Seller(language.command(protocol), directory, env);
@@ -176,13 +175,7 @@ describe.runIf(isLong).each(LANGUAGES)('the page for $name', (language) => {
     // It also notices an administrator's release, which leaves its lease alive.
     const third = start();
     await third.holds();
-    const { name } = (await held())[0]!;
-    const released = await fetch(`${api}/unlock`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ name, protocol, token: third.prompts[0] }),
-    });
-    expect(released.status).toBe(200);
+    await release();
     await third.sellUntilItStops();
     expect(third.output).toMatch(/lost the lock/i);
 
