@@ -18,7 +18,7 @@ const STRIKES_MAX = 32;
 const NEW_RUNS = 8;
 const NEW_SAMPLES = 2;
 const KINDS_MAX = 16;
-/** A flow that was served and then idle for this long, as a holder is between renewals, is rested. */
+/** A flow is rested after this long without work, as a holder is between renewals. */
 const REST_MS = 250;
 /** It stays so for this many runs, and for commands that are expected to cost at most this. */
 const RESTED_RUNS = 6;
