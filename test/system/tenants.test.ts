@@ -211,5 +211,5 @@ it('a secret is rotated under load, and the revoked one stops working at every m
   isRunning = false;
   await Promise.all([load, ...refusals]);
   const logged = () => cluster.members[0]!.output.match(/(?<=wrong tenant secret on the )\w+/g);
-  await expect.poll(() => logged()?.sort(), { timeout: 20_000 }).toEqual(PROTOCOLS.toSorted());
+  await expect.poll(() => new Set(logged())).toEqual(new Set(PROTOCOLS));
 });

@@ -168,7 +168,10 @@ def tooz(url: str) -> Callable[[str], Hold]:
 
 
 def consul(name: str) -> Hold:
-    client = load("consul").Consul(*host_and_port(CONSUL), token=os.getenv("CONSUL_HTTP_TOKEN"))
+    client = load("consul").Consul(*host_and_port(CONSUL))
+    if "CONSUL_HTTP_TOKEN" in os.environ:
+        # Version 0.7 sends no token with session requests.
+        client.http.session.headers["X-Consul-Token"] = os.environ["CONSUL_HTTP_TOKEN"]
     session = client.session.create(ttl=LEASE)
     poll(lambda: client.kv.put(name, "", acquire=session))
     return Hold(lambda: client.kv.put(name, "", release=session), lambda: client.session.renew(session))
