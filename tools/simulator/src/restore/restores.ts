@@ -22,9 +22,9 @@ interface Saved {
 }
 
 /**
- * Saves a backup during the run. Afterwards the cluster is lost, and an operator restores it several
- * times in a row: from that backup, or from one of a restored cluster. Each new cluster has a world
- * of its own, so nothing of the earlier ones runs.
+ * Saves a backup during the run. Afterwards the cluster is lost, and an operator restores it
+ * several times in a row: from that backup, or from one of a restored cluster. Each new cluster has
+ * a world of its own, so nothing of the earlier ones runs.
  */
 export class Restores {
   readonly #world: World;
