@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -167,6 +167,20 @@ describe('a fault', () => {
     }
     expect(await verify(place)).toMatchObject({ code: 1, out: expect.stringContaining(missing) });
     expect((await lockstep('backup', 'list', place)).out).toContain(`Gap: ${missing}`);
+  });
+
+  it.each([
+    ['a suffix', (name: string) => `${name}-x`],
+    ['an impossible revision', (name: string) => name.replace('-r700', `-r${'9'.repeat(16)}`)],
+    ['an impossible time', (name: string) => name.replace(/\d+$/, '9'.repeat(16))],
+  ])('that is a name with %s never makes an older state the newest', async (_, change) => {
+    const { place, late } = await ordinary();
+    renameSync(late, change(late));
+    await expect(restore(place)).rejects.toThrow(
+      `does not understand the name of ${change(late)}, which may hold a newer state`,
+    );
+    expect(await indexOf(place, '--at-index', '5')).toBe(5);
+    expect((await lockstep('backup', 'list', place)).code).toBe(0);
   });
 
   it('is bypassed by an older snapshot or an overlapping piece', async () => {

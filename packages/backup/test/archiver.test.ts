@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { WorldOptions } from '../../replica/test/test-world.ts';
 import type { ArchiverOptions } from '../src/archiver/archiver.ts';
 import { readSummary } from '../src/format/index.ts';
@@ -177,6 +177,27 @@ describe('keys', () => {
     }
     expect(target.pieces('log').length).toBeGreaterThan(0);
   });
+
+  test('protect also when that member starts alone, and the last piece is damaged', async () => {
+    const { cluster, world, target } = await running({}, ({ id }) => (id === 1 ? {} : keyed('k')));
+    await cluster.run(8000, true);
+    await cluster.run(6000);
+    for (const member of world.members) world.kill(member);
+    target.files.set(target.pieces('log').at(-1)!.name, Buffer.from('damaged'));
+    const before = [...target.files.keys()];
+    cluster.start(world.members[0]!);
+    await cluster.run(10_000);
+    expect([...target.files.keys()]).toEqual(before);
+  });
+
+  test('also hide the state hash, against which a guessed value could be tested', async () => {
+    const { cluster, world, target } = await running({ members: 1 }, () => keyed('k'));
+    await cluster.archivers.get(world.leader!)!.close();
+    const { appliedIndex } = world.leader!.replica.state;
+    const { name } = target.pieces('log').find(({ last }) => last === appliedIndex)!;
+    const piece = Buffer.from(target.files.get(name)!).toString('latin1');
+    expect(piece).not.toContain(world.leader!.replica.state.stateHash());
+  });
 });
 
 describe('a cluster with the same id', () => {
@@ -198,6 +219,21 @@ describe('a cluster with the same id', () => {
       ...before,
     ]);
     await second.expectComplete(target.pieces('snapshot')[1]);
+  });
+
+  test('never continues a log whose last entry it could not compare', async () => {
+    const { target } = await running();
+    const before = target.pieces('log');
+    target.files.set(before.at(-1)!.name, Buffer.from('damaged'));
+    const second = new ArchivedWorld({ seed: 2 }, undefined, target);
+    target.failure = FULL;
+    await second.run(20_000, true, 111);
+    target.failure = undefined;
+    await second.run(15_000, true);
+    await second.run(6000);
+    const snapshot = target.pieces('snapshot').at(-1)!;
+    expect(target.pieces('log')[before.length]!.first).toBe(snapshot.last + 1);
+    await second.expectComplete(snapshot);
   });
 });
 
@@ -226,6 +262,33 @@ test('snapshots follow the schedule, and retention keeps what the oldest kept po
   expect(target.pieces('log')[0]!.last).toBeGreaterThan(snapshots[0]!.last);
   expect(cluster.status(world.followers()[0]).progress?.oldest?.name).toBe(snapshots[0]!.name);
   for (const snapshot of snapshots) await cluster.expectComplete(snapshot);
+});
+
+describe('retention deletes nothing early', () => {
+  const settings = { snapshotIntervalMs: 4000, retentionMs: 30_000 };
+
+  test('when all clocks jump ahead', async () => {
+    const { cluster, world, target } = await running({ members: 1 }, () => settings);
+    await cluster.run(8000, true);
+    const before = [...target.files.keys()];
+    const wallMs = world.time.wallMs.bind(world.time);
+    vi.spyOn(world.time, 'wallMs').mockImplementation(() => wallMs() + 86_400_000);
+    await cluster.run(10_000, true);
+    expect([...target.files.keys()]).toEqual(expect.arrayContaining(before));
+    await cluster.run(30_000, true);
+    expect(target.files.has(before.find((name) => name.includes('/snapshot/'))!)).toBe(false);
+  });
+
+  test('when the snapshots that would remain are damaged', async () => {
+    const { cluster, target } = await running({ members: 1 }, () => settings);
+    await cluster.run(20_000, true);
+    const [first, ...later] = target.pieces('snapshot');
+    for (const { name } of later) target.files.set(name, target.files.get(name)!.subarray(0, -1));
+    await cluster.run(20_000, true);
+    expect(target.pieces('snapshot')[0]).toEqual(first);
+    await cluster.run(30_000, true);
+    expect(target.pieces('snapshot')[0]!.last).toBeGreaterThan(later.at(-1)!.last);
+  });
 });
 
 test('the log is never behind a snapshot, where a disaster would leave a gap', async () => {
