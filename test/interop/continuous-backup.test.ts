@@ -106,6 +106,7 @@ describe.runIf(testsWithS3)('a continuous backup to S3', () => {
     front.isFull = true;
     await redisCall(member, 'MSET', 'a', 1, 'b', 2);
     await reaches(({ alarms }) => alarms.some(({ id }) => id === 'backup-failing'));
+    await reaches(({ backup }) => backup!.behindMs >= 1000);
     await redisCall(member, 'FLUSHALL');
     const [status, doctor] = await Promise.all([
       lockstep('backup', 'status', ...admin),
