@@ -1,4 +1,12 @@
-import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -200,7 +208,7 @@ describe('a fault', () => {
 
   it('of the state hash is found, also before the newest snapshot', async () => {
     const { place, archive } = await ordinary();
-    const piece = await archive.entry(80, 800).log(8, { hash: '0123456789abcdef' });
+    const piece = await archive.entry(80, 800).log(8, { digest: '0123456789abcdef' });
     const expected = new RegExp(`${piece} is damaged: it gives state hash \\w+; the cluster rec`);
     await expect(restore(place)).rejects.toThrow(expected);
     await archive.snapshot();

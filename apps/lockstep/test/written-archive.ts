@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
+  digestOf,
   encodeLogPage,
   encodePiece,
   encryptTo,
@@ -76,9 +77,10 @@ export class WrittenArchive {
     content: AsyncIterable<Uint8Array>,
   ): Promise<string> {
     const { timeline, recipients } = this;
-    const { appliedIndex: last, wall, revision } = this.#machine;
+    const { appliedIndex: last, time, wall, revision } = this.#machine;
+    const digest = digestOf(this.#machine.stateHash());
     const summary: Summary = {
-      ...{ timeline, last, term: 1, wall, revision, hash: this.#machine.stateHash(), recipients },
+      ...{ timeline, last, term: 1, time, wall, revision, digest, recipients },
       ...{ wallMin: Math.min(...walls), wallMax: Math.max(...walls), deletions: [], ...own },
     };
     const encrypt = recipients.length > 0 ? await encryptTo(recipients) : undefined;

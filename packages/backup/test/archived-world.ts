@@ -9,6 +9,7 @@ import { Archiver, type ArchiverOptions } from '../src/archiver/archiver.ts';
 import {
   decodeLogPages,
   decodePiece,
+  digestOf,
   type NamedPiece,
   parsePieceName,
   readSummary,
@@ -129,8 +130,8 @@ export class ArchivedWorld {
       bootstrap: { clusterId: 0n, members: [], options: {} },
     });
     const compare = async ({ name }: NamedPiece): Promise<void> => {
-      const { appliedIndex: last, revision, wall } = machine;
-      const expected = { last, revision, wall, hash: machine.stateHash() };
+      const { appliedIndex: last, revision, time, wall } = machine;
+      const expected = { last, revision, time, wall, digest: digestOf(machine.stateHash()) };
       expect(await readSummary(name, target.get(name))).toMatchObject(expected);
     };
     const file = await readAll(content(snapshot));

@@ -15,8 +15,8 @@ import type { Target } from '../target/target.ts';
 import { Job } from './job.ts';
 import { Journal } from './journal.ts';
 import { Peers, Rank } from './peers.ts';
-import { listPieces, type Point, type Progress, pointOf } from './progress.ts';
-import { expiredPieces } from './retention.ts';
+import { type Point, type Progress, pointOf } from './progress.ts';
+import { prune } from './retention.ts';
 import { logPiece, type Piece, withSnapshotPiece } from './source.ts';
 import { keysOf, survey } from './survey.ts';
 
@@ -289,13 +289,9 @@ export class Archiver {
     const { replica, target, clock, retentionMs } = this.#options;
     const { signal } = this.#abort;
     const { timeline } = this.#progress!;
-    const snapshots = await listPieces(target, timeline, 'snapshot', signal);
-    const logs = await listPieces(target, timeline, 'log', signal);
-    // The log's time is the members' median, so one clock that is ahead deletes nothing early.
-    const nowMs = Math.min(clock.wallMs(), replica.state.wall);
-    const expired = expiredPieces(snapshots, logs, nowMs, retentionMs);
-    for (const { name } of expired) await target.delete(name, signal);
-    const oldest = snapshots.find((one) => !expired.includes(one));
+    // The log's wall time is the members' median, so one clock that is ahead deletes nothing early.
+    const now = { wall: Math.min(clock.wallMs(), replica.state.wall), time: replica.state.time };
+    const oldest = await prune(target, timeline, now, retentionMs, signal);
     if (oldest !== undefined) this.#advance(timeline, { oldest: pointOf(oldest) });
     this.#prunedMs = clock.monotonicMs();
   }

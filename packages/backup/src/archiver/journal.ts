@@ -2,11 +2,11 @@ import { setImmediate } from 'node:timers/promises';
 import type { Clock, Index } from '@lockstep/model';
 import type { FollowedLog, LogFollower, MemberReplica } from '@lockstep/replica';
 import type { AnyKeyspace } from '@lockstep/state-machine';
-import type { StoredEntry, Summary } from '../format/index.ts';
+import { digestOf, type StoredEntry, type Summary } from '../format/index.ts';
 import { Deletions } from './deletions.ts';
 
 /** The state after an entry. It is known only during apply, so a piece can end only at a cut. */
-export type Cut = Pick<Summary, 'last' | 'term' | 'wall' | 'revision' | 'hash'>;
+export type Cut = Pick<Summary, 'last' | 'term' | 'time' | 'wall' | 'revision' | 'digest'>;
 
 const PAGE_BYTES = 256 * 1024;
 const PIECE_BYTES = 8 * 1024 * 1024;
@@ -30,6 +30,7 @@ export class Journal implements LogFollower {
   #bytes = 0;
   /** As after the last whole entry. The state's own values move on within the next one. */
   #revision = 0;
+  #time = 0;
   #wall = 0;
 
   constructor(replica: MemberReplica, clock: Clock, keyspaces: readonly AnyKeyspace[]) {
@@ -50,9 +51,10 @@ export class Journal implements LogFollower {
   }
 
   applied(entryBytes: number, hasCommands: boolean): void {
-    const { revision, wall, appliedIndex } = this.#replica.state;
+    const { revision, time, wall, appliedIndex } = this.#replica.state;
     if (hasCommands || revision !== this.#revision) this.#changed(appliedIndex);
     this.#revision = revision;
+    this.#time = time;
     this.#wall = wall;
     this.#bytes += entryBytes;
     if (this.#bytes < PIECE_BYTES) return;
@@ -71,7 +73,8 @@ export class Journal implements LogFollower {
   #cut(): Cut {
     const { state } = this.#replica;
     const { appliedIndex: last, appliedTerm: term } = state;
-    return { last, term, wall: this.#wall, revision: this.#revision, hash: state.stateHash() };
+    const digest = digestOf(state.stateHash());
+    return { last, term, time: this.#time, wall: this.#wall, revision: this.#revision, digest };
   }
 
   available(): void {

@@ -15,9 +15,9 @@ export interface Progress {
   /** The oldest and the newest snapshot. */
   readonly oldest?: Point | undefined;
   readonly snapshot?: Point | undefined;
-  /** The piece after which the log continues. */
+  /** The piece after which the log continues. Absent if only a new snapshot is a safe start. */
   readonly end?: Point | undefined;
-  /** The public keys that `end` can be restored with. Absent if it may not be restorable. */
+  /** The public keys of `snapshot`. See `keysOf`. */
   readonly keys?: string | undefined;
 }
 

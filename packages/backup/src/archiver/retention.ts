@@ -1,5 +1,47 @@
-import type { WallTimeMs } from '@lockstep/model';
-import type { NamedPiece } from '../format/index.ts';
+import {
+  BinaryFormatError,
+  type ClusterTimeMs,
+  UnknownFormatError,
+  type WallTimeMs,
+} from '@lockstep/model';
+import { checkPiece, type NamedPiece, readSummary } from '../format/index.ts';
+import type { Target } from '../target/target.ts';
+import { listPieces } from './progress.ts';
+
+/** Deletes what has expired by both clocks, and returns the oldest snapshot that remains. */
+export async function prune(
+  target: Target,
+  timeline: string,
+  now: { readonly wall: WallTimeMs; readonly time: ClusterTimeMs },
+  retentionMs: number,
+  signal: AbortSignal,
+): Promise<NamedPiece | undefined> {
+  const snapshots = await listPieces(target, timeline, 'snapshot', signal);
+  const logs = await listPieces(target, timeline, 'log', signal);
+  // Cluster time never runs early, so neither a wall clock that jumps nor an outage ages a piece.
+  let old: NamedPiece[] = [];
+  for (const piece of snapshots) {
+    const { name } = piece;
+    const summary = await readSummary(name, target.get(name, signal)).catch(unlessUnreadable);
+    if (summary !== undefined && now.time - summary.time < retentionMs) break;
+    old.push(piece);
+  }
+  for (;;) {
+    const expired = expiredPieces(old, logs, now.wall, retentionMs);
+    if (expired.length === 0) return snapshots[0];
+    // The oldest kept points will depend on this snapshot alone.
+    const base = old.find((one) => !expired.includes(one))!;
+    if (await checkPiece(target.get(base.name, signal)).then(() => true, unlessUnreadable)) {
+      for (const { name } of expired) await target.delete(name, signal);
+      return base;
+    }
+    old = old.slice(0, old.indexOf(base));
+  }
+}
+
+function unlessUnreadable(error: unknown): undefined {
+  if (!(error instanceof BinaryFormatError || error instanceof UnknownFormatError)) throw error;
+}
 
 /**
  * The pieces that no point since `nowMs - retentionMs` needs: those before the last snapshot that

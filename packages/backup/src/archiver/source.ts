@@ -2,7 +2,7 @@
 import { type CheckpointSnapshot, entryStamps, type Index } from '@lockstep/model';
 import { backupBytes, type Replica } from '@lockstep/replica';
 import { readMetaRow } from '@lockstep/state-machine';
-import { encodeLogPage, type Summary } from '../format/index.ts';
+import { digestOf, encodeLogPage, type Summary } from '../format/index.ts';
 import type { Cut, Journal } from './journal.ts';
 
 export interface Piece {
@@ -57,5 +57,6 @@ async function cutOf(view: CheckpointSnapshot): Promise<Cut> {
   );
   if (meta === undefined) throw new Error('the checkpoint is empty');
   view.seek(new Uint8Array());
-  return readMetaRow(meta);
+  const { hash, ...cut } = readMetaRow(meta);
+  return { ...cut, digest: digestOf(hash) };
 }

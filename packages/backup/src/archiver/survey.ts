@@ -63,17 +63,21 @@ async function read(parts: Surveyed, timeline: string): Promise<Progress | undef
     });
   try {
     const summary = await summaryOf(newest);
-    if (!(await isOwnHistory(parts, newest, summary))) return undefined;
-    if (snapshot === undefined) return { timeline };
+    const history = await compareHistory(parts, newest, summary);
+    if (history === 'other') return undefined;
+    const base = snapshot && (await summaryOf(snapshot));
+    const recipients = (base ?? summary)?.recipients;
+    const keys = recipients && keysOf(recipients);
+    if (snapshot === undefined) return { timeline, keys };
     let reached = snapshot.last;
     for (const { first, last } of logs) if (first <= reached + 1) reached = Math.max(reached, last);
-    const base = summary !== undefined && reached >= end.last && (await summaryOf(snapshot));
+    const continues = history === 'own' && base !== undefined && reached >= end.last;
     return {
       timeline,
       oldest: pointOf(snapshots[0]!),
       snapshot: pointOf(snapshot),
-      end: pointOf(end),
-      keys: base ? keysOf(base.recipients) : undefined,
+      end: continues ? pointOf(end) : undefined,
+      keys,
     };
   } catch (error) {
     if (error instanceof UnknownFormatError) return undefined;
@@ -81,18 +85,18 @@ async function read(parts: Surveyed, timeline: string): Promise<Progress | undef
   }
 }
 
-/** False after the members' disks were put back to an older copy. */
-async function isOwnHistory(
+/** It is another after the members' disks were put back to an older copy. */
+async function compareHistory(
   { replica, journal }: Surveyed,
   { last }: NamedPiece,
   summary: Summary | undefined,
-): Promise<boolean> {
+): Promise<'own' | 'other' | 'unknown'> {
   if (last > replica.state.appliedIndex) await catchUp(replica);
-  if (last > replica.state.appliedIndex) return false;
-  // Without the entry, the backup resumes with a snapshot, which builds on no earlier piece.
-  if (summary === undefined || !journal.has(last)) return true;
+  if (last > replica.state.appliedIndex) return 'other';
+  if (summary === undefined || !journal.has(last)) return 'unknown';
   const [entry] = (await journal.pages(last, last).next()).value!;
-  return entry!.term === summary.term && entryStamps(entry!.data).wall === summary.wall;
+  const isSame = entry!.term === summary.term && entryStamps(entry!.data).wall === summary.wall;
+  return isSame ? 'own' : 'other';
 }
 
 const catchUp = (replica: Replica): Promise<unknown> =>

@@ -43,10 +43,14 @@ export function pieceName(summary: Summary): string {
 const PIECE =
   /^([0-9a-f]{16}-\d{13})\/(log|snapshot)\/(\d{16})-f(\d{1,16})-r(\d{1,16})-t(\d{1,16})(-d)?$/;
 
+/** The last time that a `Date` can hold. */
+const WALL_MS_MAX = 8.64e15;
+
 /** Undefined for any other file. */
 export function parsePieceName(name: string): NamedPiece | undefined {
   const match = PIECE.exec(name);
-  if (match === null) return undefined;
+  if (match === null || Number(match[6]) > WALL_MS_MAX) return undefined;
+  if (!match.slice(3, 6).map(Number).every(Number.isSafeInteger)) return undefined;
   return {
     name,
     kind: match[2] as Summary['kind'],
@@ -57,6 +61,12 @@ export function parsePieceName(name: string): NamedPiece | undefined {
     wallMax: Number(match[6]),
     hasDeletions: match[7] !== undefined,
   };
+}
+
+/** What the name of a piece says in every version of the format. */
+export function parseAnyPieceName(name: string): Pick<NamedPiece, 'timeline' | 'last'> | undefined {
+  const match = /^([0-9a-f]{16}-\d{13})\/[^/]+\/(\d{16})/.exec(name);
+  return match === null ? undefined : { timeline: match[1]!, last: Number(match[2]) };
 }
 
 /** By these files, members find their timeline again. A restore does not need them. */

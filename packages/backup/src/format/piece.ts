@@ -106,6 +106,11 @@ export async function* decodePiece(
   }
 }
 
+/** Throws BinaryFormatError if the piece is damaged. Needs no key. */
+export async function checkPiece(piece: Bytes): Promise<void> {
+  for await (const _ of checked(piece));
+}
+
 async function* joined(first: Uint8Array, rest: Bytes): AsyncGenerator<Uint8Array, void> {
   if (first.length > 0) yield first;
   yield* rest;

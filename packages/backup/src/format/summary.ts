@@ -1,6 +1,8 @@
+import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import {
   BinaryFormatError,
+  type ClusterTimeMs,
   type Index,
   printable,
   type Revision,
@@ -31,9 +33,11 @@ export interface Summary {
   readonly last: Index;
   /** The state after entry `last`. */
   readonly term: Term;
+  readonly time: ClusterTimeMs;
   readonly wall: WallTimeMs;
   readonly revision: Revision;
-  readonly hash: string;
+  /** See `digestOf`. */
+  readonly digest: string;
   /** The wall clock can go backwards, so its range is not that of the first and last entry. */
   readonly wallMin: WallTimeMs;
   readonly wallMax: WallTimeMs;
@@ -41,6 +45,13 @@ export interface Summary {
   /** The public keys to which the content is encrypted. Empty: it is not encrypted. */
   readonly recipients: readonly string[];
 }
+
+/**
+ * The state hash is a sum over rows and not cryptographic. From two of them, a reader without the
+ * key could test guesses at what was written in between.
+ */
+export const digestOf = (stateHash: string): string =>
+  createHash('sha256').update(stateHash).digest('hex').slice(0, 16);
 
 const MAGIC = 'lockstep backup ';
 const VERSION = '1';
@@ -67,9 +78,10 @@ const SUMMARY: Checks<Summary> = {
   first: isCount,
   last: isCount,
   term: isCount,
+  time: Number.isFinite,
   wall: Number.isFinite,
   revision: isCount,
-  hash: isText,
+  digest: isText,
   wallMin: Number.isFinite,
   wallMax: Number.isFinite,
   deletions: (value) => Array.isArray(value) && value.every((one) => !misfit(one, DELETION)),

@@ -1,13 +1,16 @@
-import { BinaryFormatError, UnknownFormatError } from '@lockstep/model';
+import { BinaryFormatError, type Index, UnknownFormatError } from '@lockstep/model';
 import { type Cipher, DecryptionError } from '../encryption/age.ts';
 import {
   decodeLogPages,
   decodePiece,
+  parseAnyPieceName,
+  parsePieceName,
+  parseTimeline,
   readSummary,
   type StoredEntry,
   type Summary,
 } from '../format/index.ts';
-import { type Target, TargetError } from '../target/target.ts';
+import { type StoredFile, type Target, TargetError } from '../target/target.ts';
 import { HeldBytes } from './held-bytes.ts';
 import { endOf, type Piece, type Point, type Timeline, timelinesOf } from './timeline.ts';
 
@@ -33,19 +36,21 @@ export class Archive {
   readonly checked = new Set<string>();
   onBytes: (count: number) => void = () => {};
   readonly #decrypt: Cipher | undefined;
+  readonly #unknown: readonly string[];
 
-  private constructor(target: Target, timelines: Timeline[], decrypt: Cipher | undefined) {
+  private constructor(target: Target, files: StoredFile[], decrypt: Cipher | undefined) {
     this.target = target;
-    this.timelines = timelines;
+    this.timelines = timelinesOf(files);
+    this.#unknown = files.flatMap(({ name }) => (parsePieceName(name) ? [] : name));
     this.#decrypt = decrypt;
   }
 
   static async open(target: Target, decrypt?: Cipher): Promise<Archive> {
-    const timelines = timelinesOf(await target.list(''));
-    if (timelines.length === 0) {
+    const archive = new Archive(target, await target.list(''), decrypt);
+    if (archive.timelines.length === 0) {
       throw new Error(`${target.url} holds no backup; name the place that --backup-to named`);
     }
-    return new Archive(target, timelines, decrypt);
+    return archive;
   }
 
   /** `cluster` is a cluster id or a timeline's name. It is needed if there are several. */
@@ -60,6 +65,17 @@ export class Archive {
     throw new Error(
       `${this.target.url} holds ${holds}; pass --cluster with one of these, oldest first: ${names}`,
     );
+  }
+
+  /** A file that is named like a piece after `index`, but not as this version names one. */
+  unknownAfter(timeline: Timeline, index: Index): string | undefined {
+    const begunMs = (name: string): number => parseTimeline(name)!.begunMs;
+    return this.#unknown.find((name) => {
+      const piece = parseAnyPieceName(name);
+      if (piece === undefined) return false;
+      if (piece.timeline === timeline.name) return piece.last > index;
+      return begunMs(piece.timeline) > begunMs(timeline.name);
+    });
   }
 
   /** The highest revision of any cluster: a successor's tokens must not be repeated either. */

@@ -1,6 +1,6 @@
 import { decodeEntry, type Index, UnknownFormatError } from '@lockstep/model';
 import { type BootstrapCheckpoint, onlyVoters, readBackup } from '@lockstep/replica';
-import type { Summary } from '../format/index.ts';
+import { digestOf, type Summary } from '../format/index.ts';
 import { type Archive, fromNewerVersion } from './archive.ts';
 import {
   chainAfter,
@@ -50,10 +50,10 @@ export async function replay(
   applied?: () => void,
 ): Promise<void> {
   const { machine } = checkpoint;
-  const compare = (piece: Piece, { last, hash }: Summary): void => {
-    const found = machine.stateHash();
-    if (machine.appliedIndex === last && found === hash) return;
-    archive.damaged.set(piece.name, `it gives state hash ${found}; the cluster recorded ${hash}`);
+  const compare = (piece: Piece, { last, digest }: Summary): void => {
+    const found = digestOf(machine.stateHash());
+    if (machine.appliedIndex === last && found === digest) return;
+    archive.damaged.set(piece.name, `it gives state hash ${found}; the cluster recorded ${digest}`);
     throw unreachable(archive, timeline, index);
   };
   compare(...(await loadSnapshot(archive, timeline, index, checkpoint)));

@@ -34,7 +34,13 @@ export async function resolvePoint(
 ): Promise<Resolved> {
   if (wanted.by === 'newest') {
     const { snapshots, logs } = timeline;
-    return { index: Math.max(snapshots.at(-1)?.last ?? 0, logs.at(-1)?.last ?? 0) };
+    const index = Math.max(snapshots.at(-1)?.last ?? 0, logs.at(-1)?.last ?? 0);
+    const unknown = archive.unknownAfter(timeline, index);
+    if (unknown === undefined) return { index };
+    throw new Error(
+      `this version does not understand the name of ${archive.target.url}/${unknown}, which may ` +
+        `hold a newer state; use the version that wrote it, or pass --at-index ${index}`,
+    );
   }
   const { by, value } = wanted;
   const isBeyond = (piece: Piece): boolean => endOf(piece)[by] > value;

@@ -251,6 +251,7 @@ function decodeKeyspaceRow(store: Store, key: ByteString, reader: BinaryReader):
 export function readMetaRow(value: Uint8Array): {
   last: number;
   term: number;
+  time: number;
   wall: number;
   revision: number;
   hash: string;
@@ -259,8 +260,8 @@ export function readMetaRow(value: Uint8Array): {
   const meta = new MetaRow();
   decodeMeta(meta, rows.open(Table.Meta, '', value));
   const hash = hashText((meta.sumA + rows.hasher.a) | 0, (meta.sumB + rows.hasher.b) | 0);
-  const { appliedIndex: last, appliedTerm: term, wall, revision } = meta;
-  return { last, term, wall, revision, hash };
+  const { appliedIndex: last, appliedTerm: term, time, wall, revision } = meta;
+  return { last, term, time, wall, revision, hash };
 }
 
 function decodeMeta(meta: MetaRow, reader: BinaryReader): void {
