@@ -1,14 +1,23 @@
 import { once } from 'node:events';
 import { request } from 'node:http';
+import { BinaryReader, BinaryWriter, UnknownFormatError } from '@lockstep/model';
 import { encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { tenantsOf, usageOf } from '@lockstep/tenants';
 import { addTenant, type TenantOptions } from '@lockstep/tenants/testing';
 import { describe, expect, it, vi } from 'vitest';
 import { consulAdapter } from '../src/index.ts';
-import { encodeReport } from '../src/procedures/services.ts';
+import { deregister, encodeReport, register, report } from '../src/procedures/services.ts';
+import { insistentTxn } from '../src/procedures/txn.ts';
 import { SERVICE_ROUTES } from '../src/session/services/routes.ts';
 import { CATALOG } from '../src/state/services/catalog.ts';
-import { CHECK_LEASE, SESSION_CHECKS } from '../src/state/services/records.ts';
+import {
+  CATALOG_REVISIONS,
+  CHECK_LEASE,
+  type Check,
+  type Item,
+  SESSION_CHECKS,
+  type Service,
+} from '../src/state/services/records.ts';
 import { apply, openPort } from './open-port.ts';
 
 const PATIENT = { timeout: 60_000, interval: 10 };
@@ -258,6 +267,38 @@ it('has at most 32 checks for a service, however they arrive', async () => {
   const one = (Name: string) =>
     ask('PUT agent/check/register', { Name, ServiceID: 'w1', TTL: '5s' });
   expect([(await one('more')).status, (await one('service:w1:7')).status]).toEqual([400, 200]);
+  expect((await ask('PUT agent/service/maintenance/w1?enable=true')).status).toBe(200);
+});
+
+it('refuses stored bytes and commands that it does not understand', () => {
+  const names = { id: 'c', name: 'c', node: '', host: '' };
+  const texts = { ...names, serviceId: '', notes: '', output: '' };
+  const check: Check = { kind: 'check', ...texts, status: 'passing', ttlMs: 1, deregisterMs: 0 };
+  const service: Service = { kind: 'service', ...names, address: '', tags: '[]', details: '{}' };
+  const bytesOf = (...items: Item[]): number[] =>
+    items.flatMap((item) => {
+      const writer = new BinaryWriter(64);
+      CATALOG.codec.encode(writer, item);
+      return [...writer.take()];
+    });
+  type Decoder = { decode(reader: BinaryReader): unknown };
+  const cases: [Decoder, known: number[], ...unknown: number[][]][] = [
+    [CATALOG.codec, bytesOf(check), [...bytesOf(check), 0]],
+    [CATALOG.codec, bytesOf(service), [...bytesOf(service), 0]],
+    [CATALOG_REVISIONS.codec, [7], [7, 0]],
+    [SESSION_CHECKS.codec, [], [0]],
+    [report, [0, 0, 0], [3, 0, 0], [0, 0, 0, 0]],
+    [deregister, [1, 0], [2, 0], [1, 0, 0]],
+    [register, [1, ...bytesOf(service)], [2, ...bytesOf(service)], [0]],
+    [register, [0, ...bytesOf(check)], [0, ...bytesOf(check, check)]],
+    [register, [0, ...bytesOf(service, check)], [0, ...bytesOf(service, service)]],
+    [insistentTxn, Array(11).fill(0), Array(12).fill(0)],
+  ];
+  for (const [decoder, known, ...unknown] of cases) {
+    const decode = (bytes: number[]) => decoder.decode(new BinaryReader(Uint8Array.from(bytes)));
+    decode(known);
+    for (const bytes of unknown) expect.soft(() => decode(bytes)).toThrow(UnknownFormatError);
+  }
 });
 
 it('names the feature level below it, and stores nothing new', async () => {
@@ -318,8 +359,8 @@ describe('a tenant', () => {
   }
 
   it("gets the same answers whether or not another's names exist, and changes none", async () => {
-    const { pay, shop, replica } = await twoTenants();
-    await shop(REGISTER, own('shop'));
+    const { pay, shop, replica, pass } = await twoTenants();
+    await shop(REGISTER, { ...own('shop'), Check: { ...PASSING, TTL: '1h' } });
     const requests: [string, object?][] = [
       [REGISTER, own('pay')],
       [REGISTER, { ...own('shop'), ID: 'pay/1' }],
@@ -329,6 +370,7 @@ describe('a tenant', () => {
       ['PUT agent/check/register', { Name: 'pay/disk', ...PASSING }],
       ['PUT session/create', { Checks: ['pay/disk'] }],
       ['PUT session/create', { Checks: ['service:pay/1'] }],
+      ['PUT session/create', { Checks: ['_service_maintenance:pay/1'] }],
       ['GET health/state/any'],
       ['GET health/state/critical'],
     ];
@@ -353,6 +395,9 @@ describe('a tenant', () => {
     expect(whilePassing).toContain('GET catalog/services?enable=true 200 {"shop/api":[]}');
     await pay('PUT agent/check/fail/pay/disk');
     expect(await answers()).toEqual(whilePassing);
+    await pay('PUT agent/service/maintenance/pay/1?enable=true');
+    pass(10_000);
+    expect(await answers()).toEqual(whilePassing);
     await pay('PUT agent/check/deregister/pay/disk');
     await pay('PUT agent/service/deregister/pay/1');
     expect(await answers()).toEqual(whilePassing);
@@ -371,6 +416,14 @@ describe('a tenant', () => {
     expect((await pay(`PUT kv/pay/lock?acquire=${ID}`)).text).toBe('true');
     expect((await pay('PUT agent/check/fail/pay/disk')).status).toBe(200);
     expect((await pay('GET session/list')).text).toBe('[]');
+  });
+
+  it('gives a session at most 4 checks, since its quota does not count them', async () => {
+    const { pay } = await twoTenants();
+    const Checks = ['pay/a', 'pay/b', 'pay/c', 'pay/d', 'pay/e'];
+    for (const Name of Checks) await pay('PUT agent/check/register', { Name, ...PASSING });
+    expect((await pay('PUT session/create', { Checks })).text).toContain('at most 4 checks');
+    expect((await pay('PUT session/create', { Checks: Checks.slice(1) })).status).toBe(200);
   });
 
   it('takes over its service from a client without a token', async () => {

@@ -266,3 +266,12 @@ export class BinaryReader {
     return this.raw(this.remaining);
   }
 }
+
+/** Refuses bytes after the value: they could be a restriction that a newer version added. */
+export const whole =
+  <T>(read: (reader: BinaryReader) => T) =>
+  (reader: BinaryReader): T => {
+    const value = read(reader);
+    if (reader.remaining === 0) return value;
+    throw new UnknownFormatError(`${reader.remaining} bytes after a value or command are unknown`);
+  };

@@ -4,6 +4,8 @@ import {
   type ByteString,
   NO_LEASE,
   type Principal,
+  UnknownFormatError,
+  whole,
   writeCommandHead,
 } from '@lockstep/model';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
@@ -67,12 +69,22 @@ export function encodeRegister(asked: Registration, principal?: Principal): Uint
   return writer.take();
 }
 
+function readFlag(reader: BinaryReader): boolean {
+  const flag = reader.u8();
+  if (flag > 1) throw new UnknownFormatError(`Consul flag ${flag} is unknown`);
+  return flag === 1;
+}
+
 function decodeRegister(reader: BinaryReader): Registration {
-  const replacesChecks = reader.u8() === 1;
+  const replacesChecks = readFlag(reader);
   const items: Item[] = [];
   while (reader.remaining > 0) items.push(readItem(reader));
   const service = items.find((item) => item.kind === 'service');
-  return { service, checks: items.filter((item) => item.kind === 'check'), replacesChecks };
+  const checks = items.filter((item) => item.kind === 'check');
+  if (items.length !== (service ? checks.length + 1 : 1)) {
+    throw new UnknownFormatError('a Consul registration is not of one service or one check');
+  }
+  return { service, checks, replacesChecks };
 }
 
 /** Whether the second check continues the first, or else competes with it for the id. */
@@ -104,7 +116,8 @@ function runRegister(tx: Transaction, asked: Registration): Refusal | undefined 
   const others = (kept ? checksOf(tx, kept[0]) : []).filter(
     ([, { value }]) => value.ttlMs > 0 && checks.every((check) => check.id !== value.id),
   );
-  if (checks.length + (replacesChecks ? 0 : others.length) > CHECKS_MAX) {
+  const timed = checks.filter(({ ttlMs }) => ttlMs > 0);
+  if (timed.length + (replacesChecks ? 0 : others.length) > CHECKS_MAX) {
     return { fault: 'too-many-checks', kind: 'service', id };
   }
 
@@ -144,11 +157,11 @@ export const report: Procedure<Report, Refusal | undefined> = {
   ...COMMON,
   id: ProcedureId.Report,
   name: 'consul.report',
-  decode: (reader) => ({
+  decode: whole((reader) => ({
     status: statusAt(reader.u8()),
     id: reader.byteString(),
     output: reader.byteString(),
-  }),
+  })),
   run(tx, { id, status, output }) {
     const found = find(tx, 'check', id);
     if (!found?.[1].value.ttlMs) return { fault: 'unknown', kind: 'check', id };
@@ -169,7 +182,10 @@ export const deregister: Procedure<Removal, Refusal | undefined> = {
   ...COMMON,
   id: ProcedureId.Deregister,
   name: 'consul.deregister',
-  decode: (reader) => ({ kind: reader.u8() === 1 ? 'check' : 'service', id: reader.byteString() }),
+  decode: whole((reader) => ({
+    kind: readFlag(reader) ? 'check' : 'service',
+    id: reader.byteString(),
+  })),
   run(tx, { kind, id }) {
     const found = find(tx, kind, id);
     if (found === undefined) return { fault: 'unknown', kind, id };

@@ -19,7 +19,7 @@ import {
   type Session,
 } from '../state/keyspaces.ts';
 import { heldKeyAt, holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
-import { find } from '../state/services/catalog.ts';
+import { CATALOG, find } from '../state/services/catalog.ts';
 import { SERVICES_LEVEL, SESSION_CHECKS } from '../state/services/records.ts';
 import { visibleSession } from '../state/tenant-view.ts';
 import { millisecondsOf } from '../wire/duration.ts';
@@ -91,13 +91,16 @@ export const createSessionWithChecks: Procedure<Required<NewSession>, CreateResu
     return asked;
   },
   run(tx, asked) {
-    const owner = tenantOf(tx, tx.principal)?.id ?? 0;
+    const tenant = tenantOf(tx, tx.principal);
+    const owner = tenant?.id ?? 0;
     const leases: LeaseHandle[] = [];
     for (const check of new Set(asked.checks)) {
-      const [, record] = find(tx, 'check', check) ?? [];
+      const [key = '', record] = find(tx, 'check', check) ?? [];
       const lease = record && tx.lease(record.lease);
       // A tenant's report must be able to end the session, so both leases have one owner.
-      const isOwn = (lease?.tenant ?? owner) === owner;
+      const isOwn = lease
+        ? lease.tenant === owner
+        : tenant?.mayRecord('write', CATALOG, key) !== false;
       if (record === undefined || !isOwn) return { check, fault: 'missing' };
       if (record.value.status === 'critical') return { check, fault: 'critical' };
       leases.push(record.lease);

@@ -4,6 +4,7 @@ import {
   type Principal,
   type Revision,
   type Term,
+  whole,
   writeCommandHead,
 } from '@lockstep/model';
 import {
@@ -124,5 +125,5 @@ export const insistentTxn: Procedure<Txn, TxnResult> = {
   ...txnProcedure,
   version: 2,
   since: TXN_REVISED_LEVEL,
-  decode: (reader) => ({ ...txnProcedure.decode(reader), insists: true }),
+  decode: whole((reader) => ({ ...txnProcedure.decode(reader), insists: true })),
 };

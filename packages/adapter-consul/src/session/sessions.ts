@@ -24,8 +24,9 @@ import { submit } from './submit.ts';
 const FEW_KEYS = 16;
 /** A renewal's reply is encoded outside the client's flow, unless the session's name is longer. */
 const SHORT_NAME_BYTES = 1024;
-/** A session's texts do not count against its tenant's quota. */
+/** A session's texts and checks do not count against its tenant's quota. */
 const TENANT_TEXT_BYTES_MAX = 512;
+const TENANT_CHECKS_MAX = 4;
 
 type Listed = readonly [id: ByteString, record: LiveRecord<Session>];
 
@@ -92,6 +93,9 @@ export function createSession(context: Context, call: Call): void {
       400,
       `The Name, TTL and checks of a tenant's session have at most ${limit}.`,
     );
+  }
+  if (tenantFor(context, call) && new Set(asked.checks).size > TENANT_CHECKS_MAX) {
+    throw new RequestError(400, `A tenant's session has at most ${TENANT_CHECKS_MAX} checks.`);
   }
   submit<CreateResult>(context, call, {
     kind: 'consul.create-session',

@@ -1,4 +1,4 @@
-import { type BinaryReader, BinaryWriter, writeCommandHead } from '@lockstep/model';
+import { type BinaryReader, BinaryWriter, whole, writeCommandHead } from '@lockstep/model';
 import {
   type Extension,
   type Procedure,
@@ -14,7 +14,6 @@ import {
   readList,
   readPrefixes,
   SETTINGS_KEY,
-  whole,
   writeCredential,
   writePrefixes,
 } from '../state/record.ts';

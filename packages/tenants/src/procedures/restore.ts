@@ -4,6 +4,7 @@ import {
   BinaryWriter,
   type ByteString,
   type LeaseKind,
+  whole,
   writeCommandHead,
 } from '@lockstep/model';
 import {
@@ -20,7 +21,6 @@ import {
   SETTINGS_KEY,
   type StoredValue,
   storedValueCodec,
-  whole,
 } from '../state/record.ts';
 
 interface LeaseName {

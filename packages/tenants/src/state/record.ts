@@ -6,6 +6,7 @@ import {
   type Index,
   UnknownFormatError,
   type WallTimeMs,
+  whole,
 } from '@lockstep/model';
 import type { TenantId, ValueCodec } from '@lockstep/state-machine';
 
@@ -117,15 +118,6 @@ export function readCredential(reader: BinaryReader): NewCredential {
   const value = reader.byteString();
   return kind === 'secret' ? { kind, value, loginKey: reader.byteString() } : { kind, value };
 }
-
-/** Refuses bytes after the value: they could be a restriction that a newer version added. */
-export const whole =
-  <T>(read: (reader: BinaryReader) => T) =>
-  (reader: BinaryReader): T => {
-    const value = read(reader);
-    if (reader.remaining === 0) return value;
-    throw new UnknownFormatError(`${reader.remaining} bytes after tenants' data are unknown`);
-  };
 
 function encode(writer: BinaryWriter, value: StoredValue): void {
   writer.u8(VALUE_KINDS.indexOf(value.kind));

@@ -6,6 +6,7 @@ import {
   type LeaseKind,
   type Revision,
   UnknownFormatError,
+  whole,
 } from '@lockstep/model';
 import type { KeyspaceDefinition, KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
 import { CONSUL_NAMES } from '../tenant-names.ts';
@@ -128,7 +129,7 @@ export const CATALOG_TABLE: KeyspaceDefinition<Item> = {
   index: () => new CatalogIndex(),
   codec: {
     encode: writeItem,
-    decode: readItem,
+    decode: whole(readItem),
     sizeBytes: sizeOf,
     memoryBytes: (item) =>
       ITEM_MEMORY + sizeOf(item) + (item.kind === 'check' ? OUTPUT_MEMORY - item.output.length : 0),
@@ -147,7 +148,7 @@ export const CATALOG_REVISIONS: KeyspaceDefinition<Revision> = {
   unnumbered: true,
   codec: {
     encode: (writer, revision) => void writer.varint(revision),
-    decode: (reader) => reader.varint(),
+    decode: whole((reader) => reader.varint()),
     sizeBytes: () => 8,
   },
 };
@@ -159,5 +160,5 @@ export const SESSION_CHECKS: KeyspaceDefinition<undefined> = {
   name: 'consul/session-checks',
   tenants: 'shared',
   unnumbered: true,
-  codec: { encode: () => {}, decode: () => undefined, sizeBytes: () => 0 },
+  codec: { encode: () => {}, decode: whole(() => undefined), sizeBytes: () => 0 },
 };
