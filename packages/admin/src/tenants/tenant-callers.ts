@@ -58,18 +58,14 @@ export class TenantCallers {
         reached,
         failed: ({ message, hint }) => done([503, { error: message, hint }]),
       });
-    if (this.#replica.joined !== false) reached();
-    else if (this.#mayBeUnknownTenant(request)) wait();
-    else if (request.method !== 'POST' || !isTrustedUnnamed(request)) reached();
-    else void isOwnUser(request.socket).then((isOwn) => (isOwn ? reached() : wait()));
-  }
-
-  /** `/api/cluster` must answer without a quorum, and has no clients' data yet. */
-  #mayBeUnknownTenant(request: IncomingMessage): boolean {
     const { socket, url = '/' } = request;
     const path = url.split('?')[0]!;
-    if (certificateNameOf(socket) === undefined || isAdministratorSocket(socket)) return false;
-    return path !== '/api/cluster' && isSensitive(request, path);
+    // `/api/cluster` must answer without a quorum, and has no clients' data yet.
+    const isHarmless = path === '/api/cluster' || !isSensitive(request, path);
+    if (this.#replica.joined !== false || isHarmless || isAdministratorSocket(socket)) reached();
+    else if (certificateNameOf(socket) !== undefined) wait();
+    else if (!isTrustedUnnamed(request)) reached();
+    else void isOwnUser(socket).then((isOwn) => (isOwn ? reached() : wait()));
   }
 
   #admitWithoutSecret(request: IncomingMessage, response: ServerResponse, done: Done): void {
