@@ -25,7 +25,6 @@ describe('a bad request', () => {
       ['PUT kv/a?ap=team', '', 400, 'partitions'],
       ['GET kv/a?peer=other', '', 400, 'peering'],
       ['GET kv/a?max_stale=5', '', 400, 'Invalid max_stale'],
-      ['PUT kv/a%0A', '', 400, 'unprintable'],
       ['PUT kv/a', 'v'.repeat(VALUE_BYTES_MAX + 1), 413, 'too large, max size: 524288'],
       ['POST kv/a', '', 405, 'POST'],
       ['GET kv/a?wait=5', '', 400, 'Invalid wait time'],
@@ -64,13 +63,16 @@ describe('a bad request', () => {
 });
 
 describe('a key', () => {
-  it('with an unprintable character stays within reach once it is stored', async () => {
-    const { ask, txn } = await openPort();
-    await txn({ Verb: 'set', Key: 'a\tb' });
-    const lines = ['GET kv/a%09?keys', 'PUT kv/a%09b', 'DELETE kv/a%09b', 'PUT kv/a%09b'];
+  it('can be named in the ways that release 0.3.0 accepts', async () => {
+    const { ask } = await openPort();
+    const lines = [
+      'PUT kv/a%09;b?wait=5',
+      'GET kv/a%09?keys&separator=;',
+      'DELETE kv/a%09;b?index=x',
+    ];
     const statuses: number[] = [];
     for (const line of lines) statuses.push((await ask(line)).status);
-    expect(statuses).toEqual([200, 200, 200, 400]);
+    expect(statuses).toEqual([200, 200, 200]);
   });
 
   it.each([

@@ -68,8 +68,6 @@ export const DIFFERENCES: readonly Difference[] = [
       [/ns=|Namespace/, 'body', /Enterprise feature$/, /^Namespaces and partitions are not/],
       [/%zz/, 'body', /^(400 Bad Request)?$/, /^The URL has a % without two hex digits/],
       [/info\/z/, 'body', /^failed session lookup: /, /^failed session lookup: .*UUID must be/],
-      [UNPRINTABLE, 'body', NONE, /^The key has an unprintable character/],
-      [UNPRINTABLE, 'content-type', NONE, PLAIN_TEXT],
       [/=%zz/, 'content-type', NONE, PLAIN_TEXT],
     ],
   },
@@ -78,6 +76,14 @@ export const DIFFERENCES: readonly Difference[] = [
     cases: [
       [/^PUT kv\/big/, 'body', /too large/, (text) => text.replace(/ See .*/, '')],
       [/^PUT txn/, 'body', /too large/, (text) => text.replace(/(too large.*) See .*/, 'is $1')],
+    ],
+  },
+  {
+    reason: 'A URL may name any key, and a write ignores the options of reads, as in release 0.3.0.',
+    cases: [
+      [UNPRINTABLE, 'status', /^400 $/, /^(200 true|404 )$/],
+      [/^PUT kv\S+stale&consistent/, 'status', /^400 Cannot specify/, /^200 true$/],
+      [/^(PUT|DELETE) kv\S+wait=5/, 'status', /^400 Invalid wait time$/, /^200 true$/],
     ],
   },
   {

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
-import { deletedAt, hasKeysUnder, keyIndexes, ownIndexes } from '../state/indexes.ts';
+import { deletedAt, keyIndexes, ownIndexes } from '../state/indexes.ts';
 import { ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { type Operation, operation } from '../state/operation.ts';
@@ -19,7 +19,7 @@ import {
   textReply,
 } from '../wire/call.ts';
 import { BRIDGED, EVADES_BRIDGE, NO_SPACE, RequestError } from '../wire/errors.ts';
-import { quoted, textOf } from '../wire/json.ts';
+import { quoted } from '../wire/json.ts';
 import { parseUint64, toIndex } from '../wire/numbers.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
 import { canonicalId, malformedId } from '../wire/session-id.ts';
@@ -30,21 +30,9 @@ import { submitTxn } from './submit.ts';
 
 export const KEY_TOO_LONG = `A key has at most ${KEY_BYTES_MAX} bytes. Use a shorter one.`;
 
-/** The opposite of Go's `unicode.IsPrint`. */
-const UNPRINTABLE = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/u;
-
-function checkKey(context: Context, call: Call, key: ByteString, isPrefix: boolean): void {
+function checkKey(key: ByteString, isPrefix: boolean): void {
   if (key === '' && !isPrefix) throw new RequestError(400, 'Missing key name');
   if (key.length > KEY_BYTES_MAX) throw new RequestError(400, KEY_TOO_LONG);
-  if (!/[^ -~]/.test(key) || !UNPRINTABLE.test(textOf(key))) return;
-  // A stray line break would name another lock. A key that is stored must stay within reach.
-  const { state } = context.replica;
-  const isStored = isPrefix ? hasKeysUnder(state, key) : state.get(ENTRIES, key) !== undefined;
-  if (isStored && tenantFor(context, call)?.may('read', CONSUL_NAMES, key) !== false) return;
-  throw new RequestError(
-    400,
-    'The key has an unprintable character, such as a line break. Remove it.',
-  );
 }
 
 const tokenHeader = (state: StateView, key: ByteString): string[] => [
@@ -56,7 +44,7 @@ export function getKv(context: Context, call: Call, key: ByteString): void {
   const { query } = call;
   const options = readOptionsOf(query);
   const isPrefix = query.has('keys') || query.has('recurse');
-  checkKey(context, call, key, isPrefix);
+  checkKey(key, isPrefix);
   if (isPrefix) {
     context.queries.serve(call, options, prefixRead(context, call, key));
     return;
@@ -108,15 +96,9 @@ function numberOf(query: Query, name: string): bigint {
   throw new RequestError(500, `${name} must be an unsigned 64-bit integer, not ${quoted(text!)}`);
 }
 
-/** A write does not use them, but Consul refuses malformed ones. */
-function checkReadOptions(query: Query): void {
-  if (query.size > 0) readOptionsOf(query);
-}
-
 export function putKv(context: Context, call: Call, key: ByteString): void {
   const { query, body: value } = call;
-  checkReadOptions(query);
-  checkKey(context, call, key, false);
+  checkKey(key, false);
   refuseTogether(query, ['cas', 'acquire', 'release']);
   const flags = numberOf(query, 'flags');
   const index = toIndex(numberOf(query, 'cas'));
@@ -128,9 +110,8 @@ export function putKv(context: Context, call: Call, key: ByteString): void {
 
 export function deleteKv(context: Context, call: Call, key: ByteString): void {
   const { query } = call;
-  checkReadOptions(query);
   refuseTogether(query, ['recurse', 'cas']);
-  checkKey(context, call, key, query.has('recurse'));
+  checkKey(key, query.has('recurse'));
   const verb = query.has('recurse') ? 'delete-tree' : query.has('cas') ? 'delete-cas' : 'delete';
   write(context, call, operation(verb, key, { index: toIndex(numberOf(query, 'cas')) }));
 }

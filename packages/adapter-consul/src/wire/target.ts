@@ -26,7 +26,7 @@ export const valuesOf = (query: Query, name: string): readonly string[] =>
 
 function parseQuery(text: string): Query {
   // Older versions of Consul split at it, so what follows may be a condition or a datacenter.
-  if (text.includes(';')) throw new RequestError(500, 'The query has a semicolon. Write & or %3B.');
+  if (/;\w/.test(text)) throw new RequestError(500, 'The query has a semicolon. Write & or %3B.');
   const query: Map<string, string> & { text?: string; repeated?: Map<string, string[]> } =
     new Map();
   query.text = text;
