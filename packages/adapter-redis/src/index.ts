@@ -1,7 +1,15 @@
-export { isRedisOpen } from './acl/user-table.ts';
+export { hasRedisUsers, isRedisOpen } from './acl/user-table.ts';
 export { redisAdapter } from './adapter.ts';
 export { commandTable } from './commands/command-table.ts';
 export * from './deprecated.ts';
+export { Forwarder } from './forward/forwarder.ts';
+export {
+  type CutOverStart,
+  ForwardingOperator,
+  type ForwardingView,
+  type OldClients,
+} from './forward/operator.ts';
+export { ForwardingRefusal } from './forward/steps.ts';
 export { type RedisServerHandle, type RedisServerOptions, startRedisServer } from './listener.ts';
 export { listRedisLocks } from './local/locks/inspector.ts';
 export {
@@ -11,6 +19,7 @@ export {
   redisExtension,
 } from './procedures/procedures.ts';
 export { RedisServer } from './session/server.ts';
+export { FORWARDING_LEVEL } from './state/forwarding.ts';
 export { redisKeyspaces, scriptKeyspace } from './state/keyspaces.ts';
 export {
   notifyKeyspaceEvents,

@@ -22,6 +22,7 @@ import {
   utf8Bytes,
 } from '@lockstep/model';
 import type { ClientCounts, Replica, RequestMeter } from '@lockstep/replica';
+import type { Forwarder } from './forward/forwarder.ts';
 import type { OwnPassword } from './local/client-session.ts';
 import { RedisServer } from './session/server.ts';
 import { instanceDatabase } from './state/redlock.ts';
@@ -50,6 +51,8 @@ export interface RedisServerOptions {
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
+  /** Without it, clients' writes are refused while the cluster forwards to another Redis. */
+  readonly forwarder?: Forwarder | undefined;
   /** Maximum number of open connections; 10,000 by default. */
   readonly clientsMax?: number;
   /** Schedules socket writes; `process.nextTick` by default, which batches a callback's replies. */
@@ -94,7 +97,7 @@ export function startRedisServer(
   const inMode = (mode: PortMode, home?: number) => ({
     onSocket(socket: Socket): void {
       if (core === undefined) socket.destroy();
-      else attach(core, socket, { mode, ...(home !== undefined && { home }) });
+      else attach(core, socket, { mode, ...(home !== undefined && { home }) }, options.forwarder);
     },
   });
   const at = (address: string | undefined, flag: string, mode: PortMode) =>
@@ -128,6 +131,7 @@ export function startRedisServer(
       clientsMax: options.clientsMax ?? CLIENTS_MAX,
       log: options.log ?? (() => {}),
     });
+    options.forwarder?.serve(core);
     return done(undefined, handleOf(listener, core));
   });
 }
@@ -153,11 +157,21 @@ function handleOf(listener: Listener, core: RedisServer): RedisServerHandle {
   };
 }
 
-function attach(core: RedisServer, socket: Socket, port: Pick<Wire, 'mode' | 'home'>): void {
-  const session = core.accept(wireOf(socket, port, core.context.clock));
+const UNFORWARDED = '-ERR this port is closed while Lockstep forwards to another Redis\r\n';
+
+function attach(
+  core: RedisServer,
+  socket: Socket,
+  port: Pick<Wire, 'mode' | 'home'>,
+  forwarder: Forwarder | undefined,
+): void {
+  const server = forwarder?.isActive && port.mode !== 'sentinel' ? forwarder : core;
+  const isClosed = server !== core && (port.mode === 'cluster' || port.home !== undefined);
+  const session = isClosed ? undefined : server.accept(wireOf(socket, port, core.context.clock));
   if (session === undefined) {
-    socket.end('-ERR max number of clients reached\r\n');
+    socket.end(isClosed ? UNFORWARDED : '-ERR max number of clients reached\r\n');
     socket.on('error', () => socket.destroy());
+    socket.resume();
     return;
   }
   socket.on('data', (chunk) => session.receive(chunk));

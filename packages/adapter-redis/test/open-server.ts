@@ -8,6 +8,7 @@ import {
   type StateMachine,
 } from '@lockstep/state-machine';
 import {
+  Forwarder,
   type RedisServerHandle,
   type RedisServerOptions,
   redisExtension,
@@ -27,6 +28,7 @@ interface TestOptions extends Partial<RedisServerOptions> {
   /** For both the replica and the server. */
   readonly sharedClock?: ManualClock;
   readonly isFair?: boolean;
+  readonly forwards?: boolean;
 }
 
 export interface OpenServer {
@@ -35,12 +37,13 @@ export interface OpenServer {
   readonly clock: ManualClock;
   readonly image: LocalImage;
   readonly handle: RedisServerHandle;
+  readonly forwarder: Forwarder | undefined;
   close(): Promise<void>;
 }
 
 /** A server on a real socket over a local replica; its clock moves when the test says so. */
 export function openServer(
-  { sharedClock, isFair = true, ...options }: TestOptions = {},
+  { sharedClock, isFair = true, forwards, ...options }: TestOptions = {},
   loaded?: StateMachine,
   featureLevel = FEATURE_LEVEL,
   softwareLevel = featureLevel,
@@ -65,7 +68,8 @@ export function openServer(
   const replica = createLocalReplica({ stateMachine, image, hello, incarnation, ...ports });
   replica.submit(encodeRaiseFeatureLevel(featureLevel));
   replica.step();
-  const given = { replica, clock, random: nodeRandom, address: '127.0.0.1:0' };
+  const forwarder = forwards ? new Forwarder(replica) : undefined;
+  const given = { replica, clock, forwarder, random: nodeRandom, address: '127.0.0.1:0' };
   return new Promise((resolve, reject) => {
     startRedisServer({ ...given, ...options }, (error, server) => {
       if (error !== undefined || server === undefined) {
@@ -79,6 +83,7 @@ export function openServer(
         replica,
         clock,
         image,
+        forwarder,
         close: () => closeServer(server, replica),
       });
     });

@@ -5,7 +5,8 @@
 export const LAYERS: Readonly<Record<string, string>> = {
   'packages/adapter-consul': 'wire state procedures local session',
   'packages/adapter-etcd': 'gen wire http2 state procedures backup local services session',
-  'packages/adapter-redis': 'wire state values acl scripting local commands procedures session',
+  'packages/adapter-redis':
+    'wire state values acl scripting local commands procedures session client import forward',
   'packages/adapter-zookeeper': 'wire state procedures local requests import restore session admin',
   'packages/backup': 'target encryption format archiver restore',
   'packages/client': 'api.ts errors.ts arguments.ts etcd.ts async connection streams recipes',

@@ -1,12 +1,29 @@
-import { isRedisOpen, REDLOCK_INSTANCES_MAX, redisAdapter } from '@lockstep/adapter-redis';
+import {
+  Forwarder,
+  ForwardingOperator,
+  hasRedisUsers,
+  isRedisOpen,
+  REDLOCK_INSTANCES_MAX,
+  redisAdapter,
+} from '@lockstep/adapter-redis';
 import type { Secrets } from '@lockstep/listener';
 import { fromByteString, LockstepError, utf8Text } from '@lockstep/model';
-import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
+import type { OpenAdapter, Replica, RequestMeter } from '@lockstep/replica';
 import { addressesOf } from '../settings/option-value.ts';
 import { followPasswordFile } from '../settings/password.ts';
 import { secureAddress } from '../settings/security.ts';
 import { plainAddress, portOf, publishedPortOf, tlsPortOf } from './port.ts';
+import { forwardingAlarms, forwardingRoutes } from './redis-forwarding.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
+
+const operators = new WeakMap<Replica, ForwardingOperator>();
+
+/** The ports, the routes and the background work of one member share it. */
+function operatorOf(replica: Replica): ForwardingOperator {
+  const operator = operators.get(replica) ?? new ForwardingOperator(new Forwarder(replica));
+  operators.set(replica, operator);
+  return operator;
+}
 
 export const redis: Registration = {
   adapter: redisAdapter,
@@ -19,11 +36,28 @@ export const redis: Registration = {
   ],
   requiresAuthentication: (settings, state) =>
     settings['redis-password'] !== '' || !isRedisOpen(state),
+  routes: ({ replica, settings }) =>
+    forwardingRoutes(
+      operatorOf(replica),
+      () => settings['redis-password'] !== '' || hasRedisUsers(replica.state),
+    ),
   prepare({ settings, meter, log }) {
     const path = settings['redis-password-file'];
     const requirepass = path === '' ? settings['redis-password'] : followPasswordFile(path, log);
     const instances = redlockAddresses(settings['listen-redis-redlock']);
-    return { open: (member) => open(member, meter, requirepass, instances) };
+    return {
+      open: (member) => open(member, meter, requirepass, instances),
+      startBackground({ replica, monitor }) {
+        const operator = operatorOf(replica);
+        monitor.addCheck(() => forwardingAlarms(operator));
+        return {
+          close(done) {
+            operator.forwarder.close();
+            done();
+          },
+        };
+      },
+    };
   },
 };
 
@@ -58,6 +92,7 @@ async function open(
     audit,
     meter,
     requirepass,
+    forwarder: operatorOf(replica).forwarder,
   });
 }
 

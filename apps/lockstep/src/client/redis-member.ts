@@ -1,9 +1,14 @@
 import type { LookupFunction } from 'node:net';
+import {
+  ErrorReply,
+  RespClient,
+  type RespEncoding,
+  type RespValue,
+} from '@lockstep/adapter-redis/client';
 import { type Address, formatAddress } from '../settings/option-value.ts';
 import { explainFailure } from './connection-failure.ts';
 import { memberSecurity } from './credentials.ts';
 import { withDeadline } from './deadline.ts';
-import { ErrorReply, RespClient, type RespEncoding, type RespValue } from './resp-client.ts';
 
 export interface RedisAddress extends Address {
   /** The address was given as `rediss://`: use TLS. */

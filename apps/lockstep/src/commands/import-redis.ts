@@ -1,12 +1,22 @@
-import type { ByteString } from '@lockstep/model';
-import { openAny, type RedisAddress } from '../client/redis-member.ts';
-import { ErrorReply, type RespClient } from '../client/resp-client.ts';
+import {
+  bytesOf,
+  ErrorReply,
+  FORWARDED_NAME,
+  KeyCopier,
+  logInAt,
+  RedisSource,
+  RespClient,
+} from '@lockstep/adapter-redis/client';
+import { memberSecurity } from '../client/credentials.ts';
+import { withDeadline } from '../client/deadline.ts';
+import { describeFailure, openAny, type RedisAddress } from '../client/redis-member.ts';
+import { formatAddress } from '../settings/option-value.ts';
 import { ImportReport } from './import-report.ts';
-import { KeyCopier } from './redis-key-copy.ts';
-import { LeftOut } from './redis-key-read.ts';
-import { bytesOf, RedisSource, type SourceOptions } from './redis-source.ts';
 
-export interface ImportOptions extends SourceOptions {
+export interface ImportOptions {
+  readonly source: RedisAddress;
+  readonly sourceUser: string;
+  readonly sourcePassword: string;
   /** Redis ports of the cluster; the first that answers is used. */
   readonly addresses: readonly RedisAddress[];
   readonly password: string;
@@ -22,15 +32,16 @@ export interface ImportOptions extends SourceOptions {
 const EXIT_LEFT_OUT = 1;
 /** The number of Redis databases in Lockstep. */
 const DATABASES = 16;
-/** Also the approximate number of keys in flight. */
-const KEYS_PER_PAGE = '500';
+const CONNECT_MS_MAX = 10_000;
+
+class Forwarded extends Error {}
 
 /**
  * Copies the keys of a running Redis with their types and TTLs. Existing keys are kept by default,
  * so a repeated import resumes. Returns the exit code: 1 if keys were left out.
  */
 export async function importRedis(options: ImportOptions): Promise<number> {
-  const source = await RedisSource.open(options);
+  const source = await openSource(options);
   const target = await openAny(options.addresses, 'latin1').catch((error: Error) => {
     source.close();
     throw error;
@@ -38,6 +49,10 @@ export async function importRedis(options: ImportOptions): Promise<number> {
   const report = new ImportReport();
   try {
     if (options.password !== '') await target.call('AUTH', bytesOf(options.password));
+    // The copy would be written to the old server, over locks that have changed since.
+    if (String(await target.call('CLIENT', 'INFO').catch(() => '')).includes(FORWARDED_NAME)) {
+      throw new Forwarded('the cluster forwards to another Redis; --cut-over copies its keys');
+    }
     const wanted = [...(await source.countKeys(options.database))];
     report.expect(wanted.reduce((sum, [, keys]) => sum + keys, 0));
     for (const [db, keys] of wanted) {
@@ -47,6 +62,7 @@ export async function importRedis(options: ImportOptions): Promise<number> {
     }
   } catch (error) {
     report.stop();
+    if (error instanceof Forwarded) throw error;
     const again = 'run the same command again: it resumes where it stopped';
     throw new Error(`${(error as Error).message}; ${again}`, { cause: error });
   } finally {
@@ -54,6 +70,25 @@ export async function importRedis(options: ImportOptions): Promise<number> {
     target.close();
   }
   return report.print(source.warnings, options.json) ? 0 : EXIT_LEFT_OUT;
+}
+
+async function openSource(options: ImportOptions): Promise<RedisSource> {
+  const { source: address, sourceUser: user, sourcePassword: password } = options;
+  const security = address.secure ? memberSecurity() : undefined;
+  const client = await withDeadline(CONNECT_MS_MAX, (signal) =>
+    RespClient.open(address, security, 'latin1', signal),
+  ).catch((error: Error) => {
+    throw new Error(`no Redis answers at ${describeFailure(address, error)}`);
+  });
+  try {
+    await logInAt(client, { user, password });
+    return await RedisSource.over(client);
+  } catch (error) {
+    client.close();
+    const { message } = error as Error;
+    const hint = message.startsWith('NOAUTH') ? '; give one with --source-password' : '';
+    throw new Error(`${formatAddress(address)}: ${message}${hint}`);
+  }
 }
 
 async function importDatabase(
@@ -70,22 +105,6 @@ async function importDatabase(
     return report.leaveOut(`of database ${db}: ${error.message}`, undefined, keys);
   }
   await target.call('SELECT', String(db));
-  const copier = new KeyCopier(source, target, options.replace);
-  const match = options.match === undefined ? [] : ['MATCH', bytesOf(options.match)];
-  let cursor = '0';
-  do {
-    const reply = await source.call('SCAN', cursor, ...match, 'COUNT', KEYS_PER_PAGE);
-    const [next, found] = reply as [string, ByteString[]];
-    cursor = next;
-    // SCAN may return a key twice.
-    const copying = [...new Set(found)].map(async (key) => {
-      try {
-        report.count(await copier.copy(key));
-      } catch (error) {
-        if (!(error instanceof LeftOut)) throw error;
-        report.leaveOut(error.message, key);
-      }
-    });
-    await Promise.all(copying);
-  } while (cursor !== '0');
+  const copier = new KeyCopier(source, target, options.replace ? 'replace' : 'keep');
+  await copier.copyAll(options.match, report);
 }

@@ -1,7 +1,7 @@
+import type { Outcome } from '@lockstep/adapter-redis/client';
 import { type ByteString, printable } from '@lockstep/model';
 import { printJson } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
-import type { Outcome } from './redis-key-copy.ts';
 
 /** How many example keys are listed for each reason that keys were left out. */
 const NAMED = 5;

@@ -1,8 +1,11 @@
+import type { ForwardingView } from '@lockstep/adapter-redis';
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
+import { printable } from '@lockstep/model';
 import colors from 'picocolors';
 import { askAny, askStatus } from '../client/admin-client.ts';
 import type { AdminFailure } from '../client/admin-failure.ts';
 import { forTerminal, printJson } from '../client/output.ts';
+import { describeForwarding, FORWARDING_PATH } from '../client/redis-forwarding.ts';
 import { type Cell, green, printTable, red } from '../client/table.ts';
 import { PROTOCOLS } from '../settings/options.ts';
 import { releaseOf } from '../version.ts';
@@ -28,8 +31,12 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
   const levelHold = [self, ...rows].find(
     (row) => row?.levelHold && row.featureLevel >= self.featureLevel,
   )?.levelHold;
+  // An older member lacks the route, and a protected one refuses anonymous callers.
+  const view = await askAny<ForwardingView>(addresses, FORWARDING_PATH).catch(() => undefined);
+  const forwarding = view && describeForwarding(view);
   if (json) {
-    printJson({ members: members.map((m, i) => ({ ...m, status: rows[i] })) });
+    const listed = members.map((m, i) => ({ ...m, status: rows[i] }));
+    printJson({ members: listed, ...(forwarding && { redisForwarding: view }) });
     return;
   }
   const head = [
@@ -55,6 +62,7 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
   printTable(head, lines);
   console.log(levelLine(forTerminal({ ...self, levelHold }), forTerminal(members)));
   if (self.memoryLimitBytes || self.outOfSpace) console.log(spaceLine(forTerminal(self)));
+  if (forwarding) console.log(printable(forwarding));
   if (rows.some((row) => row === undefined)) process.exitCode = 1;
 }
 

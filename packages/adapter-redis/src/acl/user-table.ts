@@ -138,3 +138,5 @@ export function principalOf(reader: StateReader, name: ByteString): Principal {
   if (name === DEFAULT_NAME) return DEFAULT_PRINCIPAL;
   return reader.get(userKeyspace, name)?.value.principal ?? ANONYMOUS;
 }
+
+export const hasRedisUsers = (reader: StateReader): boolean => reader.size(userKeyspace) > 0;

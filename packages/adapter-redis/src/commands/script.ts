@@ -38,7 +38,12 @@ const RECENCY_LEVEL = 2;
 const DIGESTED_BYTES_MAX = 64 * 1024;
 
 /** Caches a script for EVALSHA on any member. A read-only execution cannot. */
-function remember(execution: Execution, sha: ByteString, body: ByteString, loaded: boolean): void {
+export function remember(
+  execution: Execution,
+  sha: ByteString,
+  body: ByteString,
+  loaded: boolean,
+): void {
   const { tx } = execution;
   if (tx === undefined || tx.readOnly) return;
   const present = tx.get(scriptKeyspace, sha);

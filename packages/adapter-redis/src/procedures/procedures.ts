@@ -29,6 +29,7 @@ import { absentWatchers, watchAbsent } from '../state/absent-watch.ts';
 import { collectionKeyspace, elementKeyspaces, freeDropped } from '../state/collections.ts';
 import type { ClientIdentity } from '../state/command.ts';
 import { futureTokens } from '../state/fence.ts';
+import { accessKeyspace, forwardingKeyspace, isForwarding } from '../state/forwarding.ts';
 import {
   evaluatedScriptsMax,
   functionKeyspace,
@@ -57,6 +58,7 @@ import { error, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { runAttempts } from './bridge-attempts.ts';
 import { CommandExecution, type CommandWatcher, runCommand } from './execution.ts';
 import { forcedRelease } from './forced-release.ts';
+import { forwardingCopy, forwardingStep } from './forwarding.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
 import {
   type LocalStep,
@@ -101,7 +103,7 @@ const ProcedureNumber = {
   read: ProcedureFamily.Redis + 1,
   transaction: ProcedureFamily.Redis + 2,
   endConnection: ProcedureFamily.Redis + 3,
-  // The next three are `watchAbsent`, `announceSubscriptions` and `forcedRelease`.
+  // Then come `watchAbsent`, `announceSubscriptions`, `forcedRelease` and two of forwarding.
 } as const;
 const VERSION = 1;
 /** The transaction version that also carries `locks`, `posted` and `turns`. */
@@ -246,6 +248,8 @@ function runBridged(
 const runOneBridged = (tx: Transaction, args: CommandArguments): Reply =>
   runBridged(tx, [args], (watcher) => [runOne(tx, args, watcher)])[0]!;
 
+const FORWARDED = error('ERR Lockstep takes no Redis writes while it forwards to another Redis');
+
 const command: Procedure<CommandArguments, Reply> = {
   id: ProcedureNumber.command,
   version: VERSION,
@@ -253,6 +257,7 @@ const command: Procedure<CommandArguments, Reply> = {
   readOnly: false,
   decode: decodeArguments,
   run(tx, args) {
+    if (isForwarding(tx)) return FORWARDED;
     const reply = tx.bridge?.isActive ? runOneBridged(tx, args) : runOne(tx, args);
     freeDropped(tx);
     return reply;
@@ -293,6 +298,7 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     return { client, watched, commands };
   },
   run(tx, { client, watched, commands, turns }) {
+    if (isForwarding(tx)) return FORWARDED;
     for (const { db, key, revision } of watched) {
       if ((tx.get(keyspaceOf(db), key)?.modRevision ?? 0) !== revision) return NULL_ARRAY;
     }
@@ -376,6 +382,8 @@ export const redisExtension: Extension = {
     userKeyspace,
     scriptUseKeyspace,
     subscriptionKeyspace,
+    forwardingKeyspace,
+    accessKeyspace,
   ],
   procedures: [
     command,
@@ -386,6 +394,8 @@ export const redisExtension: Extension = {
     watchAbsent,
     announceSubscriptions,
     forcedRelease,
+    forwardingStep,
+    forwardingCopy,
   ],
   waiters: [
     ...popWaiterKinds(blockingPops, (tx, db) => {

@@ -112,6 +112,8 @@ export function checkBinding(
   for (const [at, { keyspace, location }] of places.entries()) {
     const kind = kinds(keyspace);
     if (kind === undefined) return invalid(`keyspace ${keyspace} has no places`);
+    const closed = kind.closedBecause?.(reader);
+    if (closed !== undefined) return invalid(closed);
     if (location === '' || !kind.isLocation(isWide ? `${location}x` : location)) {
       return invalid(`'${location}' is not a possible place for ${kind.name}`);
     }

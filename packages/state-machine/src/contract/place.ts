@@ -43,6 +43,8 @@ interface Place extends PlaceAddress {
   readonly keyspace: AnyKeyspace;
   /** False where no client can contend. */
   isLocation(location: ByteString): boolean;
+  /** Why no lock can be bridged to this place now. */
+  closedBecause?(reader: StateReader): string | undefined;
   /** A record's key as its client wrote it. Default: the key and the `suffix`. */
   clientKey?(key: ByteString): ByteString;
   /** The owner of a contender's record, for display. */

@@ -8,6 +8,7 @@ import {
 } from '@lockstep/state-machine';
 import { dropElements } from '../collections.ts';
 import type { Execution } from '../command.ts';
+import { isForwarding } from '../forwarding.ts';
 import { DATABASES } from '../keyspace-numbers.ts';
 import { keyspaceOf } from '../keyspaces.ts';
 import { delayOf, lockDelay } from '../lock-delay.ts';
@@ -88,6 +89,9 @@ const isOneSignal = (value: RedisValue): boolean =>
 
 export const placeName = (db: number): string => (db === 0 ? 'redis' : `redis/${db}`);
 
+const FORWARDED =
+  'the Redis port forwards to another server, which a bridge cannot reach; cut over first';
+
 function placeOf(db: number): KeyPlace {
   const keyspace = keyspaceOf(db);
   return {
@@ -96,6 +100,7 @@ function placeOf(db: number): KeyPlace {
     keyspace,
     ...redisAddress(db),
     isLocation: () => true,
+    closedBecause: (reader) => (isForwarding(reader) ? FORWARDED : undefined),
     ownerOf: (reader, key) => shownOwner(reader, reader.get(keyspace, key)!.value),
     objection: objectionTo,
     unserved: unservedIn(keyspace, placeName(db)),

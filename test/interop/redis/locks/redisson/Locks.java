@@ -44,6 +44,9 @@ public class Locks {
     switch (words[0]) {
       case "acquire":
         return client.getLock(words[1]).tryLock(0, Long.parseLong(words[2]), TimeUnit.MILLISECONDS);
+      case "await":
+        client.getLock(words[1]).lock(Long.parseLong(words[2]), TimeUnit.MILLISECONDS);
+        return true;
       case "extend": {
         // An explicit lease is extended by taking the lock once more.
         RLock lock = client.getLock(words[1]);

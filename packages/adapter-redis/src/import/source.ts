@@ -1,21 +1,19 @@
 import { type ByteString, toByteString, utf8Bytes } from '@lockstep/model';
-import { memberSecurity } from '../client/credentials.ts';
-import { withDeadline } from '../client/deadline.ts';
-import { describeFailure, type RedisAddress } from '../client/redis-member.ts';
-import { ErrorReply, RespClient, type RespValue } from '../client/resp-client.ts';
-import { formatAddress } from '../settings/option-value.ts';
+import { ErrorReply, type RespClient, type RespValue } from '../client/resp-client.ts';
 
-export interface SourceOptions {
-  readonly source: RedisAddress;
-  readonly sourceUser: string;
-  readonly sourcePassword: string;
+export interface Login {
+  /** Empty for the default user. */
+  readonly user: string;
+  readonly password: string;
 }
 
 export type Words = readonly ByteString[];
 
-const CONNECT_MS_MAX = 10_000;
 /** Without INFO, databases are counted by trying them, up to this number. */
 const DATABASES_TRIED_MAX = 1024;
+
+/** The name of the connections that Lockstep forwards to a source. */
+export const FORWARDED_NAME = 'lockstep-forwarded';
 
 export const bytesOf = (text: string): ByteString => toByteString(utf8Bytes(text));
 
@@ -23,6 +21,12 @@ export const bytesOf = (text: string): ByteString => toByteString(utf8Bytes(text
 function refusalOf(error: unknown): ErrorReply {
   if (error instanceof ErrorReply) return error;
   throw error;
+}
+
+export async function logInAt(client: RespClient, { user, password }: Login): Promise<void> {
+  const name = user === '' ? [] : [bytesOf(user)];
+  // A user with `nopass` logs in with any password.
+  if (user !== '' || password !== '') await client.call('AUTH', ...name, bytesOf(password));
 }
 
 /** The Redis that an import reads. A user with only `+@read` is sufficient. */
@@ -37,24 +41,11 @@ export class RedisSource {
     this.#client = client;
   }
 
-  static async open(options: SourceOptions): Promise<RedisSource> {
-    const { source: address } = options;
-    const security = address.secure ? memberSecurity() : undefined;
-    const client = await withDeadline(CONNECT_MS_MAX, (signal) =>
-      RespClient.open(address, security, 'latin1', signal),
-    ).catch((error: Error) => {
-      throw new Error(`no Redis answers at ${describeFailure(address, error)}`);
-    });
+  /** `client` must be logged in, and use the encoding `latin1`. */
+  static async over(client: RespClient): Promise<RedisSource> {
     const source = new RedisSource(client);
-    try {
-      await source.#logIn(options);
-      return source;
-    } catch (error) {
-      client.close();
-      const { message } = error as Error;
-      const hint = message.startsWith('NOAUTH') ? '; give one with --source-password' : '';
-      throw new Error(`${formatAddress(address)}: ${message}${hint}`);
-    }
+    await source.#probe();
+    return source;
   }
 
   call(...words: Words): Promise<RespValue> {
@@ -101,12 +92,7 @@ export class RedisSource {
     this.#client.close();
   }
 
-  async #logIn({ sourceUser, sourcePassword }: SourceOptions): Promise<void> {
-    const user = sourceUser === '' ? [] : [bytesOf(sourceUser)];
-    // A user with `nopass` logs in with any password.
-    if (user.length > 0 || sourcePassword !== '') {
-      await this.call('AUTH', ...user, bytesOf(sourcePassword));
-    }
+  async #probe(): Promise<void> {
     const scanned = await this.attempt('SCAN', '0', 'COUNT', '1');
     if (scanned instanceof Error) throw (await this.#sentinelError()) ?? scanned;
     if ((await this.attempt('MULTI')) instanceof Error) return;

@@ -1,9 +1,41 @@
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectSecure, TLSSocket } from 'node:tls';
-import type { Address } from '../settings/option-value.ts';
 import { type RespEncoding, RespParser, type RespValue } from './resp-parser.ts';
 
 export { ErrorReply, type RespEncoding, type RespValue } from './resp-parser.ts';
+
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+  readonly lookup?: LookupFunction;
+}
+
+/** Over TLS when `security` is given. `signal` destroys the socket, also once it is open. */
+export function openSocket(
+  { host, port, lookup }: Endpoint,
+  security?: ConnectionOptions,
+  signal?: AbortSignal,
+): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const secure = security !== undefined;
+    // Hosted servers choose their certificate by SNI, which Node does not send by default.
+    const name = isIP(host) === 0 && { servername: host };
+    const to = { host, port, ...(lookup && { lookup, autoSelectFamily: true }) };
+    const socket = secure ? connectSecure({ ...name, ...security, ...to }) : connect(to);
+    socket.on('error', reject);
+    signal?.addEventListener('abort', () => socket.destroy(signal.reason));
+    socket.once(secure ? 'secureConnect' : 'connect', () => resolve(socket.setNoDelay()));
+  });
+}
+
+export function encodeCall(words: readonly string[], encoding: RespEncoding = 'latin1'): string {
+  let text = `*${words.length}\r\n`;
+  for (const word of words) {
+    text += `$${encoding === 'latin1' ? word.length : Buffer.byteLength(word)}\r\n${word}\r\n`;
+  }
+  return text;
+}
 
 /** A small RESP2 client for our own commands: one connection, replies in order. */
 export class RespClient {
@@ -12,6 +44,8 @@ export class RespClient {
   readonly #waiting: ((value: RespValue) => void)[] = [];
   readonly #parser: RespParser;
   #closed: Error | undefined;
+  /** Calls that are made together share one write. */
+  #unsent = '';
   /** Runs once when the connection is lost or closed. */
   onClose: (error: Error | undefined) => void = () => undefined;
 
@@ -35,39 +69,28 @@ export class RespClient {
     });
   }
 
-  /** Over TLS when `security` is given. `signal` aborts connecting. */
-  static open(
-    { host, port, lookup }: Address & { readonly lookup?: LookupFunction },
+  /** See `openSocket`. */
+  static async open(
+    endpoint: Endpoint,
     security?: ConnectionOptions,
     encoding: RespEncoding = 'utf8',
     signal?: AbortSignal,
   ): Promise<RespClient> {
-    return new Promise((resolve, reject) => {
-      const secure = security !== undefined;
-      // Hosted servers choose their certificate by SNI, which Node does not send by default.
-      const name = isIP(host) === 0 && { servername: host };
-      const to = { host, port, ...(lookup && { lookup, autoSelectFamily: true }) };
-      const socket = secure ? connectSecure({ ...name, ...security, ...to }) : connect(to);
-      socket.once('error', reject);
-      signal?.addEventListener('abort', () => socket.destroy(signal.reason));
-      socket.once(secure ? 'secureConnect' : 'connect', () => {
-        socket.off('error', reject);
-        resolve(new RespClient(socket, encoding));
-      });
-    });
+    return new RespClient(await openSocket(endpoint, security, signal), encoding);
   }
 
   /** Sends one command. Error replies reject. */
   call(...words: readonly string[]): Promise<RespValue> {
     if (this.#closed !== undefined) return Promise.reject(this.#closed);
-    const parts = words.map((word) => `$${Buffer.byteLength(word, this.#encoding)}\r\n${word}\r\n`);
-    this.#socket.write(`*${words.length}\r\n${parts.join('')}`, this.#encoding);
+    if (this.#unsent === '') process.nextTick(this.#flush);
+    this.#unsent += encodeCall(words, this.#encoding);
     return new Promise((resolve, reject) => {
       this.#waiting.push((value) => (value instanceof Error ? reject(value) : resolve(value)));
     });
   }
 
   close(): void {
+    this.#flush();
     this.#socket.end();
   }
 
@@ -75,6 +98,11 @@ export class RespClient {
   destroy(): void {
     this.#socket.destroy();
   }
+
+  readonly #flush = (): void => {
+    if (this.#socket.writable && this.#unsent) this.#socket.write(this.#unsent, this.#encoding);
+    this.#unsent = '';
+  };
 
   #receive(chunk: Buffer): void {
     for (const reply of this.#parser.push(chunk)) this.#waiting.shift()?.(reply);

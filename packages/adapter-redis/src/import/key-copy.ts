@@ -1,18 +1,13 @@
 import type { ByteString } from '@lockstep/model';
 import { ErrorReply, type RespClient } from '../client/resp-client.ts';
-import {
-  isTooLarge,
-  LeftOut,
-  measureKey,
-  readKey,
-  type SourceKey,
-  TYPES,
-} from './redis-key-read.ts';
-import type { RedisSource } from './redis-source.ts';
+import { isTooLarge, LeftOut, measureKey, readKey, type SourceKey, TYPES } from './key-read.ts';
+import { bytesOf, type RedisSource } from './source.ts';
 
 /** Items of a collection per command, and commands in flight for one key. */
 const PAGE = 200;
 const PIPELINED = 16;
+/** Also the approximate number of keys in flight. */
+const KEYS_PER_PAGE = '500';
 /** A collection is built under this prefix and renamed when it is complete. */
 const UNFINISHED = 'lockstep-import:';
 /** Limits the items in one command. A single larger item is sent alone. */
@@ -23,25 +18,59 @@ const SMALL = { items: 128, bytes: 64 * 1024 } as const;
 /** `gone`: the key has vanished from the source. `there`: it already exists in the target. */
 export type Outcome = 'imported' | 'there' | 'gone';
 
+/**
+ * What happens to a key that the target has. `unseen`: the target began empty and no client can see
+ * it, so keys are written in place.
+ */
+export type CopyMode = 'keep' | 'replace' | 'unseen';
+export type CopyTarget = Pick<RespClient, 'call'>;
+
+export interface CopyReport {
+  count(outcome: Outcome): void;
+  /** It may throw to end the copy. */
+  leaveOut(why: string, key: ByteString): void;
+}
+
 type Write = readonly [command: string, ...items: ByteString[]];
 
 /** Copies keys with their types and TTLs. */
 export class KeyCopier {
   readonly #source: RedisSource;
-  readonly #target: RespClient;
-  readonly #replace: boolean;
+  readonly #target: CopyTarget;
+  readonly #mode: CopyMode;
   #lastLarge: Promise<unknown> = Promise.resolve();
 
-  constructor(source: RedisSource, target: RespClient, replace: boolean) {
+  constructor(source: RedisSource, target: CopyTarget, mode: CopyMode) {
     this.#source = source;
     this.#target = target;
-    this.#replace = replace;
+    this.#mode = mode;
+  }
+
+  /** Copies the keys of the source's selected database. */
+  async copyAll(pattern: string | undefined, report: CopyReport): Promise<void> {
+    const match = pattern === undefined ? [] : ['MATCH', bytesOf(pattern)];
+    let cursor = '0';
+    do {
+      const reply = await this.#source.call('SCAN', cursor, ...match, 'COUNT', KEYS_PER_PAGE);
+      const [next, found] = reply as [string, ByteString[]];
+      cursor = next;
+      // SCAN may return a key twice.
+      const copying = [...new Set(found)].map(async (key) => {
+        try {
+          report.count(await this.#copy(key));
+        } catch (error) {
+          if (!(error instanceof LeftOut)) throw error;
+          report.leaveOut(error.message, key);
+        }
+      });
+      await Promise.all(copying);
+    } while (cursor !== '0');
   }
 
   /** Rejects with LeftOut when this key cannot be copied. */
-  async copy(key: ByteString): Promise<Outcome> {
+  async #copy(key: ByteString): Promise<Outcome> {
     if (key.startsWith(UNFINISHED)) throw new LeftOut(`with the reserved prefix ${UNFINISHED}`);
-    if (!this.#replace && (await this.#target.call('EXISTS', key)) === 1) return 'there';
+    if (this.#mode === 'keep' && (await this.#target.call('EXISTS', key)) === 1) return 'there';
     const measured = await measureKey(this.#source, key).catch(sourceRefusal);
     if (measured === undefined) return 'gone';
     const { type, size } = measured;
@@ -56,13 +85,36 @@ export class KeyCopier {
   }
 
   async #write(key: ByteString, read: SourceKey): Promise<Outcome> {
-    if (read.type !== 'string') return this.#writeCollection(key, read);
+    if (read.type !== 'string') {
+      const isUnseen = this.#mode === 'unseen';
+      return isUnseen ? this.#writeInPlace(key, read) : this.#writeCollection(key, read);
+    }
     const value = read.value as ByteString;
     if (isTooLarge(value.length, key)) throw tooLarge('a value');
     const left = msLeft(read);
     if (left === 0) return 'gone';
-    const options = [...(left ? ['PX', String(left)] : []), ...(this.#replace ? [] : ['NX'])];
+    const options = left ? ['PX', String(left)] : [];
+    if (this.#mode !== 'replace') options.push('NX');
     return (await this.#target.call('SET', key, value, ...options)) === null ? 'there' : 'imported';
+  }
+
+  /** Sends the last writes together with `then`, and resolves to its reply. */
+  async #fill(name: ByteString, writes: readonly Write[], then: () => Write): Promise<unknown> {
+    const send = ([command, ...items]: Write) => this.#target.call(command, name, ...items);
+    let sent = [send(['DEL'])];
+    for (const write of writes) {
+      if (sent.push(send(write)) < PIPELINED) continue;
+      await Promise.all(sent);
+      sent = [];
+    }
+    return (await Promise.all([send(then()), ...sent]))[0];
+  }
+
+  async #writeInPlace(key: ByteString, read: SourceKey): Promise<Outcome> {
+    const expires = read.expiresAtMs !== undefined;
+    const expiry = (): Write => (expires ? ['PEXPIRE', String(msLeft(read))] : ['PERSIST']);
+    await this.#fill(key, [...writesOf(key, read)], expiry);
+    return 'imported';
   }
 
   /** Writes under a temporary name, so that an interrupted import leaves no partial key. */
@@ -71,14 +123,8 @@ export class KeyCopier {
     const unfinished = UNFINISHED + key;
     let outcome: Outcome = 'gone';
     try {
-      let sent = [target.call('DEL', unfinished)];
-      for (const [command, ...items] of [...writesOf(key, read)]) {
-        sent.push(target.call(command, unfinished, ...items));
-        if (sent.length < PIPELINED) continue;
-        await Promise.all(sent);
-        sent = [];
-      }
-      const [size] = await Promise.all([target.call(TYPES[read.type].size, unfinished), ...sent]);
+      const writes = [...writesOf(key, read)];
+      const size = await this.#fill(unfinished, writes, () => [TYPES[read.type].size]);
       if (size !== sizeOf(read)) throw new LeftOut('that another client changed during the copy');
       outcome = await this.#publish(unfinished, key, msLeft(read));
       return outcome;
@@ -92,7 +138,7 @@ export class KeyCopier {
     if (left !== undefined) await this.#target.call('PEXPIRE', unfinished, String(left));
     try {
       const renamed = await this.#target.call(
-        this.#replace ? 'RENAME' : 'RENAMENX',
+        this.#mode === 'replace' ? 'RENAME' : 'RENAMENX',
         unfinished,
         key,
       );

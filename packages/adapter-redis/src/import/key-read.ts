@@ -2,7 +2,7 @@
 // versions, and might never finish for a key that keeps changing.
 import { type ByteString, LIMITS } from '@lockstep/model';
 import { ErrorReply, type RespValue } from '../client/resp-client.ts';
-import type { RedisSource, Words } from './redis-source.ts';
+import type { RedisSource, Words } from './source.ts';
 
 /** A key that is not imported. The report prints the message after the word "keys". */
 export class LeftOut extends Error {

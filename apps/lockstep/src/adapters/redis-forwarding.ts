@@ -1,0 +1,126 @@
+// The admin port's side of forwarding to an old Redis: its routes and its alarms.
+import {
+  FORWARDING_LEVEL,
+  type ForwardingOperator,
+  ForwardingRefusal,
+} from '@lockstep/adapter-redis';
+import { type ApiCall, ApiError, type ApiRoute } from '@lockstep/admin';
+import type { Alarm } from '@lockstep/admin/api';
+import { readIndex } from '@lockstep/replica';
+import { levelError } from '@lockstep/state-machine';
+import { describeForwarding, FORWARDING_PATH } from '../client/redis-forwarding.ts';
+import { formatAddress, parseAddress } from '../settings/option-value.ts';
+
+/** How old the list of the old server's clients may be, for a request and for the alarm. */
+const REQUEST_AGE_MS = 1000;
+const ALARM_AGE_MS = 5000;
+const TIMEOUT_MS = { default: 5000, min: 100, max: 600_000 } as const;
+
+type Body = ApiCall['body'];
+
+function text(body: Body, name: string): string | undefined {
+  const value = body[name];
+  if (value === undefined || typeof value === 'string') return value;
+  throw new ApiError(400, `\`${name}\` must be text`);
+}
+
+function whole(body: Body, name: string, min: number, max: number): number | undefined {
+  const value = body[name] as number | undefined;
+  if (value === undefined || (Number.isInteger(value) && value >= min && value <= max))
+    return value;
+  throw new ApiError(400, `\`${name}\` must be a whole number from ${min} to ${max}`);
+}
+
+/** `hasLogins` says whether the Redis port has a password or users. */
+export function forwardingRoutes(
+  operator: ForwardingOperator,
+  hasLogins: () => boolean,
+): ApiRoute[] {
+  const { replica } = operator.forwarder;
+  const caughtUp = () => new Promise((reached, failed) => readIndex(replica, { reached, failed }));
+
+  async function change({ body, audit }: ApiCall): Promise<object> {
+    const address = parseAddress(text(body, 'address') ?? '');
+    if (address === undefined) throw new ApiError(400, '`address` must be HOST:PORT');
+    const login = { user: text(body, 'user') ?? '', password: text(body, 'password') ?? '' };
+    const act = { subject: formatAddress(address), reason: text(body, 'reason') };
+    const force = body.force === true;
+    await caughtUp();
+    if (replica.state.featureLevel < FORWARDING_LEVEL) {
+      const { message, hint } = levelError(replica.state, FORWARDING_LEVEL);
+      throw new ApiError(409, message, hint);
+    }
+    switch (body.action) {
+      case 'forward': {
+        const master = text(body, 'sentinel');
+        const server = {
+          host: address.host,
+          port: address.port,
+          tls: body.tls === true ? { ca: text(body, 'ca') } : undefined,
+          sentinel: master === undefined ? undefined : { master, others: [] },
+        };
+        const [cert, key] = [text(body, 'cert'), text(body, 'key')];
+        const secrets = { cert, key, sentinelPassword: text(body, 'sentinelPassword') };
+        await operator.forward(server, secrets, login, hasLogins());
+        audit({ action: 'forward Redis clients to', ...act });
+        await operator.listClients(0);
+        return operator.view;
+      }
+      case 'log-in':
+        await operator.logIn(address, login);
+        return operator.view;
+      case 'cut-over': {
+        const plan = {
+          match: text(body, 'match'),
+          database: whole(body, 'db', 0, 15),
+          keepWritable: body.keepWritable === true,
+          acceptRisks: body.acceptRisks === true,
+          timeoutMs: whole(body, 'timeoutMs', TIMEOUT_MS.min, TIMEOUT_MS.max) ?? TIMEOUT_MS.default,
+        };
+        const start = await operator.cutOver(address, login, plan, force);
+        if (start.attempt !== undefined) audit({ action: 'cut over from Redis', ...act });
+        return start;
+      }
+      case 'stop':
+        await operator.stop(address, login, force);
+        audit({ action: 'stop forwarding to Redis', ...act });
+        return operator.view;
+      default:
+        throw new ApiError(400, '`action` must be forward, log-in, cut-over or stop');
+    }
+  }
+
+  /** Without `linearizable`, it answers without a quorum too. */
+  async function show({ query }: ApiCall): Promise<object> {
+    await (query.has('linearizable') ? caughtUp() : operator.listClients(REQUEST_AGE_MS));
+    return operator.view;
+  }
+
+  const refused = (error: unknown): never => {
+    throw error instanceof ForwardingRefusal ? new ApiError(409, error.message) : error;
+  };
+  return [
+    { method: 'GET', path: FORWARDING_PATH, answer: show },
+    { method: 'POST', path: FORWARDING_PATH, answer: (call) => change(call).catch(refused) },
+  ];
+}
+
+export function forwardingAlarms(operator: ForwardingOperator): Alarm[] {
+  void operator.listClients(ALARM_AGE_MS);
+  const { view } = operator;
+  const reason = describeForwarding(view);
+  if (reason === undefined) return [];
+  const { address, needsLogin, fenced = [], problem } = view;
+  const alarm = (id: string, level: Alarm['level'], remedy: string, flag: string): Alarm[] => [
+    { id, level, reason, remedy, command: `lockstep import redis ${address} ${flag}` },
+  ];
+  if (needsLogin === true || fenced.length > 0 || problem !== undefined) {
+    const remedy =
+      'Check that the old server runs. Repeat --forward with its password if that has changed, ' +
+      'or if all members have restarted: they keep it only in memory.';
+    const level = fenced.length > 0 ? 'error' : 'warning';
+    return alarm('redis-old-server', level, remedy, '--forward');
+  }
+  const remedy = 'Point its clients at Lockstep, then cut over (docs/guides/from-redis-locks.md).';
+  return alarm('redis-forwarding', 'warning', remedy, '--cut-over');
+}

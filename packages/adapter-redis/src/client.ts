@@ -1,0 +1,9 @@
+// For programs that talk to a Redis. Importing it does not load the server.
+export {
+  ErrorReply,
+  RespClient,
+  type RespEncoding,
+  type RespValue,
+} from './client/resp-client.ts';
+export { KeyCopier, type Outcome } from './import/key-copy.ts';
+export { bytesOf, FORWARDED_NAME, logInAt, RedisSource } from './import/source.ts';

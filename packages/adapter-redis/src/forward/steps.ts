@@ -1,0 +1,28 @@
+import { type Replica, readIndex } from '@lockstep/replica';
+import type { CommandOutcome } from '@lockstep/state-machine';
+import { encodeStep, type Step } from '../procedures/forwarding.ts';
+
+/** An operator's request that cannot be carried out. The message has the cause and next step. */
+export class ForwardingRefusal extends Error {
+  override name = 'ForwardingRefusal';
+}
+
+export const caughtUp = (replica: Replica): Promise<unknown> =>
+  new Promise((reached, failed) => readIndex(replica, { reached, failed }));
+
+export async function resultOf(replica: Replica, command: Uint8Array): Promise<unknown> {
+  const outcome = await new Promise<CommandOutcome>((applied, failed) =>
+    replica.submit(command, { applied, failed }),
+  );
+  if (outcome.kind === 'done') return outcome.result;
+  const causes: Readonly<Record<string, string>> = {
+    'no-space': 'the quota or memory limit of Lockstep is reached',
+    budget: 'a write exceeds the cluster option transaction-steps',
+  };
+  throw new ForwardingRefusal(causes[outcome.reason] ?? `not applied: ${outcome.reason}`);
+}
+
+export async function takeStep(replica: Replica, step: Step): Promise<void> {
+  const refusal = await resultOf(replica, encodeStep(step));
+  if (typeof refusal === 'string') throw new ForwardingRefusal(refusal);
+}

@@ -1,0 +1,115 @@
+// The replicated state of a move from an old Redis. See docs/decisions/0021-redis-cut-over.md.
+import { type MemberId, utf8Bytes, utf8Text } from '@lockstep/model';
+import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
+import { FORWARDING_ACCESS_TABLE, FORWARDING_TABLE } from './keyspace-numbers.ts';
+
+export const FORWARDING_LEVEL = 4;
+
+export interface Address {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface OldServer extends Address {
+  /** The administrator gave a user or password, which is not stored. */
+  readonly hasLogin?: boolean;
+  /** Without `ca`, the system's CAs are trusted. */
+  readonly tls?: { readonly ca?: string | undefined } | undefined;
+  /** Given if the address is a Sentinel's. `others` are the Sentinels that it knew. */
+  readonly sentinel?: { readonly master: string; readonly others: readonly Address[] } | undefined;
+}
+
+/** What a member needs to forward after a restart. */
+export interface ConnectionSecrets {
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
+  readonly sentinelPassword?: string | undefined;
+}
+
+export interface CutOverPlan {
+  readonly match?: string | undefined;
+  readonly database?: number | undefined;
+  readonly keepWritable: boolean;
+  readonly acceptRisks: boolean;
+  readonly timeoutMs: number;
+}
+
+export interface FencedServer extends Address {
+  /** The settings before the fence, by directive. */
+  readonly former: Readonly<Record<string, string>>;
+}
+
+export interface CutOverResult {
+  /** The attempt that began the cut-over. */
+  readonly attempt: number;
+  /** Why it was undone. */
+  readonly failure?: string;
+  readonly copied?: number;
+  /** Keys of the old server that the plan did not select. */
+  readonly leftBehind?: number;
+  readonly risks?: readonly string[];
+}
+
+export interface Forwarding {
+  readonly phase: 'forwarding' | 'holding' | 'undoing' | 'switched' | 'stopped';
+  readonly server: OldServer;
+  /** Rises with each start of forwarding, each cut-over and each undo. */
+  readonly attempt: number;
+  /** The attempt at which this forwarding started. */
+  readonly since: number;
+  /** Present while holding. `held` has the members without requests in flight. */
+  readonly cutOver?: {
+    readonly plan: CutOverPlan;
+    readonly isClaimed: boolean;
+    readonly held: readonly MemberId[];
+  };
+  readonly result?: CutOverResult;
+}
+
+export interface OldServerAccess {
+  readonly secrets: ConnectionSecrets;
+  /** Servers that may refuse writes. Each is listed before its fence is sent. */
+  readonly fenced: readonly FencedServer[];
+}
+
+/** One record, at the empty key. */
+function recordKeyspace<V>(id: number, name: string): KeyspaceDefinition<V> {
+  return {
+    id,
+    name,
+    since: FORWARDING_LEVEL,
+    unnumbered: true,
+    history: false,
+    ordered: false,
+    codec: {
+      encode: (writer, value) => void writer.bytes(utf8Bytes(JSON.stringify(value))),
+      decode: (reader) => JSON.parse(utf8Text(reader.bytes())) as V,
+      sizeBytes: (value) => JSON.stringify(value).length,
+    },
+  };
+}
+
+export const forwardingKeyspace = recordKeyspace<Forwarding>(FORWARDING_TABLE, 'redis/forwarding');
+
+export const accessKeyspace: KeyspaceDefinition<OldServerAccess> = {
+  ...recordKeyspace(FORWARDING_ACCESS_TABLE, 'redis/forwarding-access'),
+  leftByRestore: true,
+};
+
+export const forwardingOf = (reader: StateReader): Forwarding | undefined =>
+  reader.get(forwardingKeyspace, '')?.value;
+
+export const accessOf = (reader: StateReader): OldServerAccess =>
+  reader.get(accessKeyspace, '')?.value ?? { secrets: {}, fenced: [] };
+
+/** Whether the old server is the authority. */
+export const isActive = (record: Forwarding | undefined): boolean =>
+  record !== undefined && record.phase !== 'switched' && record.phase !== 'stopped';
+
+export const isForwarding = (reader: StateReader): boolean => isActive(forwardingOf(reader));
+
+export const addressText = ({ host, port }: Address): string =>
+  host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+
+export const isSameAddress = (a: Address, b: Address): boolean =>
+  a.host === b.host && a.port === b.port;
