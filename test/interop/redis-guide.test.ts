@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -38,16 +38,10 @@ const evaluate = (code: string, variables: Record<string, unknown> = {}) =>
     ...Object.values(variables),
   );
 
-const SQL = [
-  'Once',
-  'Before you read, so that the previous holder cannot write after your read',
-  'To write',
-];
-
 it('every snippet has a test', () => {
   const titles = [...PROGRAMS, REDISSON].map(({ title }) => title);
   const others = ['Redlock with several servers', 'GUARD with ioredis', 'GUARD with redis-py'];
-  expect(new Set(SNIPPETS.keys())).toEqual(new Set([...titles, ...others, ...SQL]));
+  expect(new Set(SNIPPETS.keys())).toEqual(new Set([...titles, ...others]));
   expect(blocksIn('sh')).toHaveLength(2);
 });
 
@@ -276,12 +270,14 @@ attempt("GUARD after a reconnect:", guarded)`;
   );
 
   it('SQL: the previous holder cannot write after the new one has read', () => {
-    const [once, beforeRead, write] = SQL.map(snippet) as [string, string, string];
+    const page = readFileSync(join(ROOT, 'docs/guides/fencing.md'), 'utf8');
+    const statements = page.slice(page.indexOf('## One row')).match(/^(ALTER|UPDATE) .*;/gm);
+    const [once, beforeRead, write] = statements as [string, string, string];
     const database = new sqlite.Database(':memory:');
     onTestFinished(() => database.close());
-    database.exec(`CREATE TABLE report (id, body); INSERT INTO report VALUES (7, ''); ${once}`);
+    database.exec(`CREATE TABLE stock (id, books); INSERT INTO stock VALUES (7, 0); ${once}`);
     const writeAs = (token: number) =>
-      database.run(write, { ':id': 7, ':token': token, ':body': `by ${token}` }).changes;
+      database.run(write, { ':id': 7, ':token': token, ':books': token }).changes;
     expect(writeAs(9)).toBe(1);
     expect(database.run(beforeRead, { ':id': 7, ':token': 10 }).changes).toBe(1);
     expect([writeAs(9), writeAs(10)]).toEqual([0, 1]);
@@ -289,7 +285,9 @@ attempt("GUARD after a reconnect:", guarded)`;
 });
 
 describe('commands', () => {
-  const [example, importing] = blocksIn('sh') as [string, string];
+  const [example] = blocksIn('sh') as [string];
+  const page = readFileSync(join(ROOT, 'docs/operations/redis-cut-over.md'), 'utf8');
+  const [importing] = /^lockstep import .*$/m.exec(page)!;
 
   it.runIf(isLong)('the example', async () => {
     const { stdout } = await run('sh', ['-c', example], { cwd: ROOT });
