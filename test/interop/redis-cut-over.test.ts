@@ -176,7 +176,10 @@ describe.runIf(testsWith('redis-server'))('import redis', () => {
             // Its command arrives only after a later attempt has switched.
             leader.signal('SIGSTOP');
             await command.ended;
-            await until(async () => (await move('--cut-over').ended).code === 0, WITHIN_MS);
+            await until(
+              async () => (await move('--cut-over', '--force').ended).code === 0,
+              WITHIN_MS,
+            );
             leader.signal('SIGCONT');
           }
           caught.release();

@@ -315,7 +315,10 @@ describe.runIf(testsWith('redis-server'))('forwarding', () => {
   });
 
   it('needs a login at both servers, and lends clients no rights', async () => {
-    const lines = ['user mover on >admin ~* +@read +@connection +@transaction +info +config +client +function|list', 'user default on >both ~job +@all -config'];
+    const lines = [
+      'user mover on >admin ~* +@read +@connection +@transaction +info +config +client +function|list',
+      'user default on >both ~job +@all -config',
+    ];
     const old = await startOld({
       lines: [...lines, 'user only-old on >old ~* +@all'],
       password: 'both',
