@@ -8,6 +8,7 @@ import { type ApiCall, ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Alarm } from '@lockstep/admin/api';
 import { readIndex } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
+import { shellWord } from '../client/output.ts';
 import { describeForwarding, FORWARDING_PATH } from '../client/redis-forwarding.ts';
 import { formatAddress, parseAddress } from '../settings/option-value.ts';
 
@@ -110,17 +111,17 @@ export function forwardingAlarms(operator: ForwardingOperator): Alarm[] {
   const { view } = operator;
   const reason = describeForwarding(view);
   if (reason === undefined) return [];
-  const { address, needsLogin, fenced = [], problem } = view;
-  const alarm = (id: string, level: Alarm['level'], remedy: string, flag: string): Alarm[] => [
-    { id, level, reason, remedy, command: `lockstep import redis ${address} ${flag}` },
-  ];
+  const server = shellWord(view.address ?? '');
+  const { needsLogin, fenced = [], problem } = view;
   if (needsLogin === true || fenced.length > 0 || problem !== undefined) {
     const remedy =
-      'Check that the old server runs. Repeat --forward with its password if that has changed, ' +
-      'or if all members have restarted: they keep it only in memory.';
+      'Check that the old server runs. Repeat --forward with all its flags if the password has ' +
+      'changed, or if all members have restarted: they keep it only in memory.';
     const level = fenced.length > 0 ? 'error' : 'warning';
-    return alarm('redis-old-server', level, remedy, '--forward');
+    const command = `lockstep import redis ${server} --forward`;
+    return [{ id: 'redis-old-server', level, reason, remedy, command }];
   }
   const remedy = 'Point its clients at Lockstep, then cut over (docs/guides/from-redis-locks.md).';
-  return alarm('redis-forwarding', 'warning', remedy, '--cut-over');
+  const command = `lockstep import redis ${server} --cut-over`;
+  return [{ id: 'redis-forwarding', level: 'warning', reason, remedy, command }];
 }

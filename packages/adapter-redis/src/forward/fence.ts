@@ -155,6 +155,8 @@ export async function survey(
     if (!canRewrite) risk('cannot rewrite a configuration file, so a restart makes it writable');
     return { ...surveyed, former: former as FencedServer['former'], canRewrite };
   };
+  // Until a failover has ended, Sentinel lists the former master only here.
+  add(await connector.known('MASTER'));
   add(await connector.known('REPLICAS'));
   const master = await inspect(addresses[0]!, client);
   const all = [master];

@@ -140,9 +140,10 @@ export class Connector {
   }
 
   /** The servers that Sentinel knows, even those that are down. Empty without a Sentinel. */
-  async known(kind: 'REPLICAS' | 'SENTINELS'): Promise<Address[]> {
+  async known(kind: 'MASTER' | 'REPLICAS' | 'SENTINELS'): Promise<Address[]> {
     if (this.server.sentinel === undefined) return [];
-    const servers = ((await this.#askSentinel(kind)) as RespValue[]).map(fieldsOf);
+    const reply = await this.#askSentinel(kind);
+    const servers = (kind === 'MASTER' ? [reply] : (reply as RespValue[])).map(fieldsOf);
     return servers.map(({ ip = '', port }) => ({ host: ip, port: Number(port) }));
   }
 
