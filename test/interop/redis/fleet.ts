@@ -100,8 +100,6 @@ export class Fleet {
     const ask = async (operation: string): Promise<boolean> => {
       const askedMs = performance.now();
       const answer = await client.ask(`${operation} ${LOCK} ${this.#leaseMs}`);
-      // After its release, Redisson's program looks at the key, which may be a string by then.
-      if (operation === 'release' && /WRONGTYPE.*HEXISTS/i.test(answer)) return true;
       if (answer === 'yes') validUntilMs = askedMs + 0.9 * this.#leaseMs;
       else if (operation !== 'acquire') this.failures.push(`${worker.library.name}: ${answer}`);
       return answer === 'yes';

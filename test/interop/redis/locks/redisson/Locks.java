@@ -57,7 +57,7 @@ public class Locks {
       case "release": {
         RLock lock = client.getLock(words[1]);
         if (!lock.isHeldByCurrentThread()) return false;
-        while (lock.isHeldByCurrentThread()) lock.unlock();
+        for (int holds = lock.getHoldCount(); holds > 0; holds--) lock.unlock();
         return true;
       }
       default:
