@@ -107,7 +107,9 @@ async function readOnce(
   if (!isSteady || first - last > answeredAtMs - askedAtMs + 1) return 'changed';
   const read = { type, value, expiresAtMs: last < 0 ? undefined : answeredAtMs + last };
   if (type === 'stream') return withStreamInfo(read, info as RespValue[]);
-  if (type === 'hash') await refuseExpiringFields(source, key, value as ByteString[]);
+  if (type === 'hash' && source.mayExpireFields) {
+    await refuseExpiringFields(source, key, value as ByteString[]);
+  }
   return read;
 }
 
@@ -132,7 +134,8 @@ async function refuseExpiringFields(
     const fields = pairs.slice(at, at + 2 * FIELDS_PER_CALL).filter((_, i) => i % 2 === 0);
     const left = await source.attempt('HPTTL', key, 'FIELDS', String(fields.length), ...fields);
     if (left instanceof Error) {
-      if (isWrongType(left) || /^ERR unknown command/i.test(left.message)) return;
+      if (/^ERR unknown command/i.test(left.message)) source.mayExpireFields = false;
+      if (isWrongType(left) || !source.mayExpireFields) return;
       if (!left.message.startsWith('NOPERM')) throw left;
       throw new LeftOut('of type hash: the source user may not run HPTTL to see if fields expire');
     }

@@ -33,6 +33,8 @@ export async function logInAt(client: RespClient, { user, password }: Login): Pr
 export class RedisSource {
   /** Reasons why the import may be incomplete. */
   readonly warnings: string[] = [];
+  /** False once the server has not known HPTTL. */
+  mayExpireFields = true;
   readonly #client: RespClient;
   #hasTransactions = false;
   #database = 0;
