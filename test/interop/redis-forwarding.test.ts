@@ -242,6 +242,12 @@ describe.runIf(testsWith('redis-server'))('forwarding', () => {
     expect(await (await member.connect()).call('KEYS', '*')).toEqual(['lock:a']);
   });
 
+  it.runIf(isLong)('is undone by a hash whose only field expires', async () => {
+    const { old, member } = await forwarding({ program: programs[1]! });
+    await old.call('HSETEX', 'hash', 'EX', 600, 'FIELDS', 1, 'field', 'value');
+    expect((await member.cutOver()).failure).toMatch(/fields that expire/);
+  });
+
   it('is undone when it stalls', async () => {
     const { old, link, member } = await forwardingWithKey();
     void link.catch(STEPS.copy);

@@ -1,6 +1,14 @@
 import type { ByteString } from '@lockstep/model';
 import { ErrorReply, type RespClient } from '../client/resp-client.ts';
-import { isTooLarge, LeftOut, measureKey, readKey, type SourceKey, TYPES } from './key-read.ts';
+import {
+  isTooLarge,
+  LeftOut,
+  measureKey,
+  readKey,
+  readLocks,
+  type SourceKey,
+  TYPES,
+} from './key-read.ts';
 import { bytesOf, type RedisSource } from './source.ts';
 
 /** Items of a collection per command, and commands in flight for one key. */
@@ -49,27 +57,37 @@ export class KeyCopier {
   /** Copies the keys of the source's selected database. */
   async copyAll(pattern: string | undefined, report: CopyReport): Promise<void> {
     const match = pattern === undefined ? [] : ['MATCH', bytesOf(pattern)];
+    const isUnseen = this.#mode === 'unseen';
     let cursor = '0';
+    let writing: Promise<unknown> = Promise.resolve();
     do {
       const reply = await this.#source.call('SCAN', cursor, ...match, 'COUNT', KEYS_PER_PAGE);
       const [next, found] = reply as [string, ByteString[]];
       cursor = next;
       // SCAN may return a key twice.
-      const copying = [...new Set(found)].map(async (key) => {
+      const keys = [...new Set(found)];
+      const locks = isUnseen && keys.length > 0 ? await readLocks(this.#source, keys) : [];
+      const copying = keys.map(async (key, at) => {
         try {
-          report.count(await this.#copy(key));
+          report.count(await this.#copy(key, locks[at]));
         } catch (error) {
           if (!(error instanceof LeftOut)) throw error;
           report.leaveOut(error.message, key);
         }
       });
-      await Promise.all(copying);
+      const [before, page] = [writing, Promise.all(copying)];
+      writing = page;
+      page.catch(() => undefined);
+      // Keys that are written in place let the next page be read meanwhile.
+      await (isUnseen ? before : page);
     } while (cursor !== '0');
+    await writing;
   }
 
   /** Rejects with LeftOut when this key cannot be copied. */
-  async #copy(key: ByteString): Promise<Outcome> {
+  async #copy(key: ByteString, known: SourceKey | undefined): Promise<Outcome> {
     if (key.startsWith(UNFINISHED)) throw new LeftOut(`with the reserved prefix ${UNFINISHED}`);
+    if (known !== undefined) return this.#write(key, known).catch(targetRefusal);
     if (this.#mode === 'keep' && (await this.#target.call('EXISTS', key)) === 1) return 'there';
     const measured = await measureKey(this.#source, key).catch(sourceRefusal);
     if (measured === undefined) return 'gone';

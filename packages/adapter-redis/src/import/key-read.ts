@@ -63,6 +63,42 @@ export async function measureKey(
   return { type: type as KeyType, size: Number(size) || 0 };
 }
 
+/** For each key, its value if it is a short string or a hash of one lasting field, and its PTTL. */
+const READ_LOCKS = `
+local found, mayExpire = {}, true
+for at, key in ipairs(KEYS) do
+  local kind, value = redis.call('TYPE', key).ok, false
+  if kind == 'string' and redis.call('STRLEN', key) <= 1024 then
+    value = redis.call('GET', key)
+  elseif kind == 'hash' and redis.call('HLEN', key) == 1 then
+    value = redis.call('HGETALL', key)
+    local left = mayExpire and redis.pcall('HPTTL', key, 'FIELDS', 1, value[1])
+    if left and left.err and left.err:find('Unknown') then mayExpire, left = false, false end
+    if #value[1] + #value[2] > 1024 or (left and left[1] ~= -1) then value = false end
+  end
+  found[2 * at - 1], found[2 * at] = value, redis.call('PTTL', key)
+end
+return found`;
+
+/**
+ * Reads the keys that look like locks with one command, since clients wait during a cut-over. The
+ * others are undefined. So are all, if the source refuses the script.
+ */
+export async function readLocks(
+  source: RedisSource,
+  keys: readonly ByteString[],
+): Promise<(SourceKey | undefined)[]> {
+  const found = await source.attempt('EVAL', READ_LOCKS, String(keys.length), ...keys);
+  const answeredAtMs = performance.now();
+  if (!Array.isArray(found)) return [];
+  return keys.map((_, at) => {
+    const [value = null, left] = [found[2 * at], Number(found[2 * at + 1])];
+    if (value === null || left === GONE) return undefined;
+    const expiresAtMs = left < 0 ? undefined : answeredAtMs + left;
+    return { type: typeof value === 'string' ? 'string' : 'hash', value, expiresAtMs };
+  });
+}
+
 /** Undefined when the key is gone. `likely` is its type when it was measured. */
 export async function readKey(
   source: RedisSource,
