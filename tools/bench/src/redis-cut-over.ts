@@ -9,7 +9,7 @@ import { loadReleaseScript, RespConnection, redisLockClient, respCommand } from 
 // Each group of servers adds a listener.
 process.setMaxListeners(0);
 
-const BASE_PORT = 24_500;
+const BASE_PORT = 25_300;
 const OLD_PORT = BASE_PORT + 50;
 
 const { values } = parseArgs({

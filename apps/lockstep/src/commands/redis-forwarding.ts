@@ -15,7 +15,7 @@ export interface ForwardingRequest {
 }
 
 const CLIENTS_POLL_MS = 1000;
-const RESULT_POLL_MS = 50;
+const RESULT_POLL_MS = 200;
 /** How long the command waits for the result beyond the cut-over's own timeout. */
 const PATIENCE_MS = 60_000;
 
