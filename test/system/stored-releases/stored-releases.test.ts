@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { lockstepJson } from '../../../apps/lockstep/test/run-command.ts';
 import { AUTH } from '../../../packages/adapter-etcd/src/wire/api.ts';
 import { Cluster, Member } from '../../support/cluster.ts';
 import { freePorts } from '../../support/ports.ts';
@@ -104,4 +105,18 @@ describe.each(RELEASES)('what release $version stored', ({ version, featureLevel
     onTestFinished(() => cluster.stop());
     await expectWhole(cluster.members[0], golden(`${version}.snapshot.json`), featureLevel);
   });
+});
+
+it('an archive of format 1 opens whole, and replays to the recorded state hashes', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'lockstep-stored-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const input = brotliDecompressSync(golden('archive-1.tar.br'));
+  execFileSync('tar', ['-x', '-f', '-', '-C', directory], { input });
+  const archive = join(directory, 'archive');
+  const { clusters } = await lockstepJson('backup', 'list', archive);
+  expect(clusters).toMatchObject([{ gaps: [], deletions: [{ keys: 10, keysBefore: 10 }] }]);
+  const source = restoring(archive, '--decrypt-with', join(directory, 'key'));
+  const cluster = await Cluster.start(1, [CONSUL], source);
+  onTestFinished(() => cluster.stop());
+  await expectWhole(cluster.members[0], golden('archive-1.json'), 3);
 });
