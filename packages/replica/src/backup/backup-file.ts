@@ -42,10 +42,16 @@ export function readBackup(read: (offset: number, length: number) => Buffer): Ch
   const first = BACKUP_HEAD.length;
   let at = first;
   return {
-    next(_bytes, done) {
-      const chunk = chunkAt(read, at);
-      if (chunk.length > 0) at += 4 + chunk.length;
-      done(undefined, decodeChunk(chunk) as { key: Uint8Array; value: Uint8Array }[]);
+    next(bytes, done) {
+      // A restore syncs each page, so a page holds as many chunks as were asked for.
+      const page: { key: Uint8Array; value: Uint8Array }[] = [];
+      for (const start = at; at === start || at - start < bytes; ) {
+        const chunk = chunkAt(read, at);
+        if (chunk.length === 0) break;
+        at += 4 + chunk.length;
+        page.push(...(decodeChunk(chunk) as typeof page));
+      }
+      done(undefined, page);
     },
     seek() {
       at = first;
