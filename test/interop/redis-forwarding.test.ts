@@ -2,7 +2,8 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Driver } from '../../packages/adapter-redis/src/forward/driver.ts';
 import { ForwardingOperator } from '../../packages/adapter-redis/src/index.ts';
 import { encodeStep } from '../../packages/adapter-redis/src/procedures/forwarding.ts';
 import type { CutOverPlan, OldServer } from '../../packages/adapter-redis/src/state/forwarding.ts';
@@ -290,6 +291,26 @@ describe.runIf(testsWith('redis-server'))('forwarding', () => {
     expect((await member.cutOver()).failure).toBeUndefined();
     await undo.deliverLate();
     expect(await old.takesWrites()).toBe(false);
+  });
+
+  it('does not take a master that an undo has missed for one that stays writable', async () => {
+    const { old, link, member } = await forwardingWithKey();
+    const [copying, done] = [link.catch(STEPS.copy), member.cutOver()];
+    const copy = await copying;
+    const undoing = link.catch(STEPS.undo);
+    copy.cut();
+    const undo = await undoing;
+    // Without its driver, the member does not try the undo again.
+    const paused = vi.spyOn(Driver.prototype, 'look').mockReturnValue();
+    onTestFinished(() => paused.mockRestore());
+    undo.cut();
+    await done;
+    const plan = { keepWritable: true, acceptRisks: true };
+    await expect(member.begin(plan)).rejects.toThrow(/still refuses writes/);
+    paused.mockRestore();
+    await until(() => member.operator.view.fenced?.length === 0, WITHIN_MS);
+    expect(await member.cutOver(plan)).toMatchObject({ copied: 1 });
+    expect(await old.takesWrites()).toBe(true);
   });
 
   it('ignores the switch of an attempt that was undone', async () => {

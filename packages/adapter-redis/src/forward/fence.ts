@@ -116,6 +116,12 @@ export async function survey(
   const risks: string[] = [];
   if (keepWritable) {
     risks.push('The old server stays writable, so a client that still uses it can take any lock.');
+    // The switch ends all further tries of the undo.
+    for (const one of fenced) {
+      const text = `${addressText(one)} still refuses writes since a cut-over that was undone`;
+      if (isSameAddress(one, addresses[0]!)) throw new ForwardingRefusal(`${text}; try again soon`);
+      risks.push(`${text}; run CONFIG SET ${REPLICAS} ${one.former[REPLICAS]} there.`);
+    }
     const master = { ...addresses[0]!, client, isMaster: true, canRewrite: false };
     return { master: { ...master, former: undefined }, servers: [], risks };
   }

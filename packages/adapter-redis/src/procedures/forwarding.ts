@@ -4,8 +4,10 @@ import {
   BinaryWriter,
   type ByteString,
   ProcedureFamily,
+  UnknownFormatError,
   utf8Bytes,
   utf8Text,
+  whole,
   writeCommandHead,
 } from '@lockstep/model';
 import {
@@ -35,6 +37,7 @@ import {
   isSameAddress,
   type OldServer,
 } from '../state/forwarding.ts';
+import { DATABASES } from '../state/keyspace-numbers.ts';
 import { redisKeyspaces } from '../state/keyspaces.ts';
 import { normalizeNotifyFlags, notifyKeyspaceEvents } from '../state/notification.ts';
 import { REDIS_NAMES } from '../state/tenant-names.ts';
@@ -54,6 +57,8 @@ export type Step =
   | { readonly kind: 'forward'; readonly server: OldServer; readonly secrets: ConnectionSecrets }
   | { readonly kind: 'script'; readonly body: ByteString; readonly isLoaded: boolean }
   | (AttemptStep & { readonly attempt: number });
+
+const STEP_KINDS = 'forward script stop begin claim held fence switch undo restored'.split(' ');
 
 export const SUPERSEDED = 'the state of forwarding has changed meanwhile; see `lockstep status`';
 
@@ -146,14 +151,17 @@ export const forwardingStep: Procedure<Step, string | undefined> = {
   since: FORWARDING_LEVEL,
   name: 'redis.forwardingStep',
   readOnly: false,
-  decode(reader) {
+  decode: whole((reader) => {
     const text = utf8Text(reader.bytes());
+    let step: Step | null;
     try {
-      return JSON.parse(text) as Step;
+      step = JSON.parse(text);
     } catch {
       throw new BinaryFormatError('a step of forwarding is not JSON');
     }
-  },
+    if (step !== null && STEP_KINDS.includes(step.kind)) return step;
+    throw new UnknownFormatError('a step of forwarding is of an unknown kind');
+  }),
   run(tx, step) {
     if (step.kind === 'script') {
       remember(executionOf(tx), sha1(step.body), step.body, step.isLoaded);
@@ -186,15 +194,16 @@ export const forwardingCopy: Procedure<CopyBatch, Reply[]> = {
   since: FORWARDING_LEVEL,
   name: 'redis.forwardingCopy',
   readOnly: false,
-  decode(reader) {
+  decode: whole((reader) => {
     const list = <T>(read: () => T): T[] => {
       const items: T[] = [];
       for (let left = reader.varint(); left > 0; left--) items.push(read());
       return items;
     };
     const [attempt, db] = [reader.varint(), reader.u8()];
+    if (db >= DATABASES) throw new UnknownFormatError(`Redis database ${db} is unknown`);
     return { attempt, db, commands: list(() => list(() => reader.byteString())) };
-  },
+  }),
   run(tx, { attempt, db, commands }) {
     const record = forwardingOf(tx);
     if (record?.phase !== 'holding' || record.attempt !== attempt) {

@@ -1,5 +1,5 @@
 // The replicated state of a move from an old Redis. See docs/decisions/0021-redis-cut-over.md.
-import { type MemberId, utf8Bytes, utf8Text } from '@lockstep/model';
+import { type MemberId, UnknownFormatError, utf8Bytes, utf8Text, whole } from '@lockstep/model';
 import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
 import { FORWARDING_ACCESS_TABLE, FORWARDING_TABLE } from './keyspace-numbers.ts';
 
@@ -50,8 +50,10 @@ export interface CutOverResult {
   readonly risks?: readonly string[];
 }
 
+const PHASES = ['forwarding', 'holding', 'undoing', 'switched', 'stopped'] as const;
+
 export interface Forwarding {
-  readonly phase: 'forwarding' | 'holding' | 'undoing' | 'switched' | 'stopped';
+  readonly phase: (typeof PHASES)[number];
   readonly server: OldServer;
   /** Rises with each start of forwarding, each cut-over and each undo. */
   readonly attempt: number;
@@ -73,7 +75,11 @@ export interface OldServerAccess {
 }
 
 /** One record, at the empty key. */
-function recordKeyspace<V>(id: number, name: string): KeyspaceDefinition<V> {
+function recordKeyspace<V>(
+  id: number,
+  name: string,
+  isKnown = (_: V): boolean => true,
+): KeyspaceDefinition<V> {
   return {
     id,
     name,
@@ -83,13 +89,21 @@ function recordKeyspace<V>(id: number, name: string): KeyspaceDefinition<V> {
     ordered: false,
     codec: {
       encode: (writer, value) => void writer.bytes(utf8Bytes(JSON.stringify(value))),
-      decode: (reader) => JSON.parse(utf8Text(reader.bytes())) as V,
+      decode: whole((reader) => {
+        const value = JSON.parse(utf8Text(reader.bytes())) as V;
+        if (isKnown(value)) return value;
+        throw new UnknownFormatError(`the record of ${name} is unknown`);
+      }),
       sizeBytes: (value) => JSON.stringify(value).length,
     },
   };
 }
 
-export const forwardingKeyspace = recordKeyspace<Forwarding>(FORWARDING_TABLE, 'redis/forwarding');
+export const forwardingKeyspace = recordKeyspace<Forwarding>(
+  FORWARDING_TABLE,
+  'redis/forwarding',
+  ({ phase }) => PHASES.includes(phase),
+);
 
 export const accessKeyspace: KeyspaceDefinition<OldServerAccess> = {
   ...recordKeyspace(FORWARDING_ACCESS_TABLE, 'redis/forwarding-access'),
