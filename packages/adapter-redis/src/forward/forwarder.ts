@@ -24,6 +24,8 @@ const TICK_MS = 500;
 const HELD_TICKS_MAX = 20;
 const SCRIPT_BYTES_MAX = 512 * 1024;
 const SEEN_BYTES_MAX = 8 * 1024 * 1024;
+/** No client waits for these writes, so nothing else slows them. A short script counts as `min`. */
+const STORING_BYTES = { min: 16 * 1024, max: 4 * 1024 * 1024 } as const;
 
 /** One member's part in forwarding: it follows the record, and owns the relays and the driver. */
 export class Forwarder implements RelayHost {
@@ -36,6 +38,7 @@ export class Forwarder implements RelayHost {
   /** Scripts that this member has stored, and whether as loaded ones. */
   readonly #seen = new Map<ByteString, boolean>();
   #seenBytes = 0;
+  #storingBytes = 0;
   readonly #unsubscribe: () => void;
   #core: RedisServer | undefined;
   #record: Forwarding | undefined;
@@ -106,10 +109,17 @@ export class Forwarder implements RelayHost {
   keepScript(body: ByteString, isLoaded: boolean): void {
     const seen = this.#seen.get(body);
     if (seen === true || seen === isLoaded || body.length > SCRIPT_BYTES_MAX) return;
+    const bytes = Math.max(body.length, STORING_BYTES.min);
+    if (this.#storingBytes + bytes > STORING_BYTES.max) return;
+    this.#storingBytes += bytes;
     this.#seenBytes += body.length + 100;
     if (this.#seenBytes > SEEN_BYTES_MAX) this.#forgetScripts();
     this.#seen.set(body, isLoaded);
-    takeStep(this.replica, { kind: 'script', body, isLoaded }).catch(() => this.#seen.delete(body));
+    void takeStep(this.replica, { kind: 'script', body, isLoaded })
+      .catch(() => this.#seen.delete(body))
+      .finally(() => {
+        this.#storingBytes -= bytes;
+      });
   }
 
   settled(relay: Relay): void {
