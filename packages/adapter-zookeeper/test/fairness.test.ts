@@ -206,10 +206,15 @@ test('a session whose first reply is held back does not expire', () => {
     const now = world.time.monotonicMs.bind(world.time);
     let spentMs = 0;
     world.time.monotonicMs = () => now() + spentMs;
-    vi.spyOn(world.time, 'post').mockImplementationOnce((given) => void (dispatch = given));
+    vi.spyOn(world.time, 'post').mockImplementationOnce((given) => {
+      dispatch = given;
+    });
     const other = { protocol: 'other', host: '127.0.0.2', describe: () => ({}), close() {} };
     const busy = world.replica.clients.connect(other);
-    times(3, () => busy.newFlow().run(() => void (spentMs += 5)));
+    const spend = () => {
+      spentMs += 5;
+    };
+    times(3, () => busy.newFlow().run(spend));
   };
   const transaction = vi.fn().mockImplementationOnce(() => world.time.post(occupyLoop));
   world.replica.subscribe({ transaction, skipped() {}, changed() {} });

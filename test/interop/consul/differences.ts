@@ -79,7 +79,7 @@ export const DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
-    reason: 'A URL may name any key, and a write ignores the options of reads, as in release 0.3.0.',
+    reason: 'A URL may name any key, and a write ignores the options of reads.',
     cases: [
       [UNPRINTABLE, 'status', /^400 $/, /^(200 true|404 )$/],
       [/^PUT kv\S+stale&consistent/, 'status', /^400 Cannot specify/, /^200 true$/],
