@@ -33,8 +33,10 @@ describe('lockstep config', () => {
       '127.0.0.1:6380',
       '--zoo-cfg',
       zooCfg,
+      '--backup-to',
+      GONE,
     );
-    expect([code, existsSync(pathOf('data'))]).toEqual([0, false]);
+    expect([code, existsSync(pathOf('data')), existsSync(GONE)]).toEqual([0, false, false]);
   });
 
   it.each([
@@ -56,9 +58,27 @@ describe('lockstep config', () => {
     [['--listen-redis', '192.0.2.1:6379'], /not an address of this machine/],
     [['--listen-etcd', `unix://${GONE}/socket`], /directory does not exist/],
     [['--data-dir', join(own.cert, 'data')], /is not a directory/],
+    [['--backup-to', 'gs://bucket'], /--backup-to/],
+    [['--backup-to', pathOf('data/archive')], /it is in --data-dir/],
+    [['--backup-encrypt-to', 'age1'], /needs --backup-to/],
+    [['--backup-to', GONE, '--backup-encrypt-to', 'backup.key'], /not an age public key/],
   ])('refuses %j', async (flags, message) => {
     await expect(config(...flags)).rejects.toThrow(message);
   });
+
+  it.each([
+    ['--backup-encrypt-to', 'AGE-SECRET-KEY-1HUSH'],
+    ['--backup-to', 's3://user:HUSH@bucket'],
+  ])(
+    'hides a secret that was put in %s',
+    (...mistake) => {
+      const words = [MAIN, 'config', '--data-dir', pathOf('data'), '--backup-to', GONE, ...mistake];
+      const { status, stdout, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' });
+      expect(stdout + stderr).not.toContain('HUSH');
+      expect([status, stderr]).toEqual([2, expect.stringContaining(mistake[0])]);
+    },
+    60_000,
+  );
 
   it.each([
     ['clientport=2181', 'did you mean clientPort?'],

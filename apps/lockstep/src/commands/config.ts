@@ -6,6 +6,11 @@ import { readServeSettings } from '../settings/sources.ts';
 import { checkStart } from './start-check.ts';
 
 const SECRET = /(password|secret|digests?)$/;
+/** A secret key, or a URL with a password or a query, that was put in a backup flag by mistake. */
+const MISPLACED_SECRET = /AGE-SECRET-KEY-|:\/\/.*[@?]/i;
+
+const isSecret = (name: string, value: string): boolean =>
+  SECRET.test(name) ? value !== '' : name.startsWith('backup-') && MISPLACED_SECRET.test(value);
 
 /**
  * Prints the settings that `lockstep serve` would have with these flags, and their sources. Then
@@ -23,7 +28,7 @@ export async function printConfig(
   const values: Readonly<Record<string, string>> = settings;
   const rows = (OPTIONS as readonly Option[]).map(({ name, scope }) => ({
     name,
-    value: SECRET.test(name) && values[name] !== '' ? '(hidden)' : values[name]!,
+    value: isSecret(name, values[name]!) ? '(hidden)' : values[name]!,
     source: origins.get(name) ?? 'default',
     scope,
   }));

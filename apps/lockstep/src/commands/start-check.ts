@@ -7,6 +7,7 @@ import { bind, endpointOf } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import { portOf } from '../adapters/port.ts';
 import { ADAPTERS, portsOf } from '../adapters/registry.ts';
+import { prepareBackup } from '../member/backup.ts';
 import { checkMemberData } from '../member/data.ts';
 import { checkForForeignData } from '../member/foreign-data.ts';
 import { isUnspecified } from '../member/initial-cluster.ts';
@@ -25,6 +26,7 @@ export async function checkStart(read: ServeSettings, log: SettingsLog): Promise
   const { settings, zoo } = read;
   refuseZooMistakes(zoo);
   optionSeeds(settings);
+  await prepareBackup(settings, log);
   const security = openSecurity(settings, log);
   for (const name of ['etcd', 'consul', 'metrics', 'admin'] as const) {
     listenAddressesOf(settings, `listen-${name}`, security);

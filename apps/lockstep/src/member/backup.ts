@@ -5,8 +5,8 @@ import type { ArchiverOptions, ArchiverStatus } from '@lockstep/backup';
 import { LockstepError } from '@lockstep/model';
 import { type MemberReplica, memberName } from '@lockstep/replica';
 import type { AnyKeyspace } from '@lockstep/state-machine';
-import type { Logger } from 'pino';
 import { parseDuration, parseList } from '../settings/option-value.ts';
+import type { SettingsLog } from '../settings/secret-file.ts';
 import type { Settings } from '../settings/settings.ts';
 import { expandHome } from '../settings/text-file.ts';
 import { nodeClock } from './node-ports.ts';
@@ -24,7 +24,7 @@ const SILENCE_MS_MAX = 10_000;
 /** Checks the flags and loads the libraries. It does not use the target, which may be down. */
 export async function prepareBackup(
   settings: Settings,
-  log: Logger,
+  log: SettingsLog,
 ): Promise<StartBackup | undefined> {
   const url = expandHome(settings['backup-to'].trim());
   const recipients = parseList(settings['backup-encrypt-to']);
