@@ -1,10 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ForwardingView } from '@lockstep/adapter-redis';
 import type { Contender, Lock, LockDetail, LockList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
 import type { LockRow } from '@lockstep/state-machine';
 import { askAny, askLocks, pathWith } from '../client/admin-client.ts';
 import { AdminFailure } from '../client/admin-failure.ts';
 import { exitWhenOutputCloses, formatMs, printJson } from '../client/output.ts';
+import { describeForwarding, FORWARDING_PATH } from '../client/redis-forwarding.ts';
 import { cut, renderTable, terminalWidth } from '../client/table.ts';
 import { CLIENT_COLUMN, warnOfMissing, whoText } from '../client/who.ts';
 
@@ -31,7 +33,16 @@ export async function printLocks(
     const { locks, missing } = await readLocks(addresses, filter);
     console.log(renderLocks(await withHoldersAndWaiters(addresses, locks), filter));
     warnOfMissing(missing);
+    if (locks.length === 0) await warnOfForwarding(addresses);
   }
+}
+
+/** Until the cut-over, an empty list does not mean that the Redis locks are free. */
+async function warnOfForwarding(addresses: readonly string[]): Promise<void> {
+  const view = await askAny<ForwardingView>(addresses, FORWARDING_PATH).catch(() => undefined);
+  if (view?.address === undefined || describeForwarding(view) === undefined) return;
+  const where = printable(view.address);
+  console.error(`warning: Redis locks are not listed, because they are still at ${where}`);
 }
 
 /** A member names the clients of this many locks. */

@@ -31,7 +31,7 @@ import { openArchivePoint } from './backup/archive-source.ts';
 import { type ArchiveFlags, isArchive } from './backup/open-archive.ts';
 import type { RestoreSource } from './restore-source.ts';
 import { isDirectory, openZooKeeperData, type ZooKeeperSettings } from './restore-zookeeper.ts';
-import { SnapshotFile } from './snapshot-file.ts';
+import { checkExists, SnapshotFile } from './snapshot-file.ts';
 
 const CHECKPOINT = 'image-1';
 const LOG = 'wal';
@@ -95,6 +95,7 @@ async function openSource(
   flags: ArchiveFlags,
 ): Promise<RestoreSource> {
   if (isArchive(path)) return openArchivePoint(path, flags);
+  checkExists(path);
   if ((flags.wanted ?? flags.cluster) !== undefined) {
     const why = 'it holds no continuous backup, which --at, --at-* and --cluster need';
     throw new LockstepError('INVALID_OPTION', 'archive', `'${path}'`, why);

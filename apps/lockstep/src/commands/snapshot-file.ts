@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { closeSync, createReadStream, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, createReadStream, fstatSync, openSync, readSync, statSync } from 'node:fs';
 import { BoltReader } from '@lockstep/adapter-etcd';
 import { AGE_HEAD, DecryptionError, HeldBytes, isEncrypted } from '@lockstep/backup';
 import { BACKUP_HEAD } from '@lockstep/replica';
@@ -13,6 +13,15 @@ const ZOOKEEPER_FILE = /\b(snapshot|log)\.[0-9a-f]+(\.gz|\.snappy)?$/;
 const PIECE_BYTES = 1024 * 1024;
 
 type Content = Pick<HeldBytes, 'sizeBytes' | 'read' | 'close'>;
+
+export function checkExists(path: string): void {
+  try {
+    statSync(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    throw new Error(`${path} does not exist; check the path`);
+  }
+}
 
 function openContent(path: string): Content {
   const file = openSync(path, 'r');
@@ -56,6 +65,7 @@ export class SnapshotFile {
 
   /** An encrypted file is decrypted into memory. */
   static async open(path: string, keyFile?: string): Promise<SnapshotFile> {
+    checkExists(path);
     const content = openContent(path);
     if (!isEncrypted(content.read(0, AGE_HEAD.length))) return new SnapshotFile(path, content);
     content.close();

@@ -227,7 +227,7 @@ export const OPTIONS = [
     type: closable,
     default: 'none',
     scope: 'member',
-    doc: "Address for Consul's HTTP API: keys, sessions and locks. Clients expect port 8500.",
+    doc: "Address for Consul's keys, sessions, locks and TTL checks. Clients expect port 8500.",
   },
   {
     name: 'consul-datacenter',

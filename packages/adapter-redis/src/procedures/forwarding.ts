@@ -78,7 +78,9 @@ export function forwardRefusal(reader: StateReader, server: OldServer): string |
   }
   const keys = redisKeyspaces.reduce((sum, keyspace) => sum + reader.size(keyspace), 0);
   if (keys > 0) {
-    return `forwarding would hide Lockstep's own Redis keys (${keys}); delete them first`;
+    const advice =
+      record?.phase === 'switched' ? 'a cut-over is already done' : 'delete them first';
+    return `forwarding would hide Lockstep's own Redis keys (${keys}); ${advice}`;
   }
   const tables = new Set(redisKeyspaces.map(({ id }) => id));
   if (bindingsOf(reader).some(({ places }) => places.some((one) => tables.has(one.keyspace)))) {

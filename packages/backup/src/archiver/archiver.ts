@@ -221,7 +221,7 @@ export class Archiver {
       });
       if (!this.#uploads) return;
       if (found.end === undefined) await this.#enter(found.timeline);
-      say('info', `Backing up to ${target.url}, in timeline ${found.timeline}.`);
+      say('info', `Backing up to ${target.url}, as cluster ${found.timeline}.`);
       this.#progress = found;
       this.#seesArchive = true;
       this.#journal.stored(found.end?.last ?? 0);

@@ -26,7 +26,7 @@ function rowsOf(backup: BackupView): [label: string, text: string][] {
   const { target, encrypted, timeline, uploader, oldest, snapshot, newest } = backup;
   return [
     ['Target', `${target} (${encrypted ? 'encrypted' : 'not encrypted'})`],
-    ['Timeline', timeline ?? 'not known yet'],
+    ['Cluster', timeline ?? 'not known yet'],
     ['Uploaded by', uploader],
     ['Would be lost', lossOf(backup)],
     ['Oldest point', describe(oldest)],
