@@ -67,9 +67,9 @@ describe.runIf(testsWith('redis-server'))('import redis', () => {
   });
 
   afterAll(async () => {
+    await fleet?.stop();
     link.close();
     await Promise.all([cluster.stop(), old.close()]);
-    await fleet?.stop();
   });
 
   it('moves a fleet one process at a time, and loses no update', async () => {
