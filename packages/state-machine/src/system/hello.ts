@@ -84,12 +84,13 @@ function runHello(tx: MachineTransaction, hello: Hello): HelloOutcome {
   if (hello.featureLevel < store.meta.featureLevel) return 'too-old';
   openIncarnation(tx, hello.member, hello.incarnation);
   const { name, version, featureLevel, heldLevel, dataDirectory, addresses, incarnation } = hello;
+  const { heldLevel: _former, ...kept } = record;
   setMember(tx, row, {
-    ...record,
+    ...kept,
     name: name === '' ? record.name : name,
     version,
     featureLevel,
-    heldLevel,
+    ...(heldLevel !== undefined && { heldLevel }),
     dataDirectory,
     addresses,
     incarnation,
