@@ -9,7 +9,14 @@ import { blockOf, canRunService, Machine } from '../support/service.ts';
 import { ZooKeeper } from '../support/zookeeper.ts';
 
 const INSTALL = blockOf('install.md', 'systemctl enable');
-const RESTORE = blockOf('operations/backup.md', 'systemctl stop');
+// The page says that a file can take the place of the archive.
+const RESTORE = blockOf('operations/backup.md', 'systemctl stop')
+  .replace(/s3:\S+ --at ".*?"/, 'backup.snap')
+  .replace(/\\\n +/, '');
+const save = (machine: Machine): string =>
+  blockOf('operations/backup.md', 'snapshot save')
+    .replace('age1…', /age1\w+/.exec(machine.shell('lockstep backup keygen backup.key'))![0])
+    .replace(/backup\.(snap|key)/g, `${machine.root}/$&`);
 const RECOVER = `${blockOf('operations/recovery.md', 'lockstep recover').trim()} --yes`;
 
 /** The command in backquotes that a refused start prints. */
@@ -29,7 +36,7 @@ describe.runIf(canRunService)('a member from `lockstep init`', () => {
     machine.shell('cp -r lockstep-cluster/n1 .');
     await machine.follow(INSTALL);
     admin('put k saved');
-    admin('snapshot save backup.snap');
+    machine.shell(save(machine).replace(/^lockstep/gm, 'lockstep-cluster/admin/run $&'));
   });
   afterAll(() => machine.remove());
 
@@ -177,11 +184,11 @@ describe.runIf(canRunService && isLong)('three machines', () => {
   afterAll(() => Promise.all([office, ...Object.values(machines)].map((one) => one.remove())));
 
   it('back up and restore', async () => {
-    administer(blockOf('operations/backup.md', 'snapshot save'));
+    administer(save(office));
     administer('lockstep put k later');
     for (const machine of Object.values(machines)) await machine.stop();
     for (const machine of Object.values(machines)) {
-      cpSync(join(office.root, 'lockstep-cluster/backup.snap'), join(machine.root, 'backup.snap'));
+      machine.shell(`cp ${office.root}/backup.* .`);
       await machine.follow(RESTORE);
     }
     await isWell('n1', 'n2', 'n3');
