@@ -1,9 +1,9 @@
 import { ascending, type LeaseHandle, mapSliced, type Sliced, sortSliced } from '@lockstep/model';
-import type { Adapter, Replica } from '@lockstep/replica';
+import { type Adapter, caughtUp, type Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { Lease, LeaseList } from './api.ts';
 import { type Identify, identifyNone, missingOf, withClients } from './clients/identify.ts';
-import { caughtUp, inSlices, wholeNumber } from './replica-calls.ts';
+import { inSlices, wholeNumber } from './replica-calls.ts';
 import { ApiError, type ApiRoute } from './route.ts';
 import { sendHeaders, sendSliced } from './send.ts';
 import { ownClients, type TenantCaller } from './tenants/tenant-scope.ts';

@@ -1,23 +1,7 @@
-import type { ClusterTimeMs, Sliced } from '@lockstep/model';
-import { type Replica, readIndex } from '@lockstep/replica';
-import type { CommandOutcome } from '@lockstep/state-machine';
+import type { Sliced } from '@lockstep/model';
 import { runFor } from './clients/admin-client.ts';
 import { type ApiCall, ApiError } from './route.ts';
 import { settled } from './slicer.ts';
-
-/** Waits for a read index, and resolves to the cluster time. */
-export function caughtUp(replica: Replica): Promise<ClusterTimeMs> {
-  return new Promise((resolve, failed) => {
-    readIndex(replica, {
-      reached: ({ clusterMs }) => resolve(Math.max(clusterMs, replica.state.time)),
-      failed,
-    });
-  });
-}
-
-export function submitted(replica: Replica, command: Uint8Array): Promise<CommandOutcome> {
-  return new Promise((applied, failed) => replica.submit(command, { applied, failed }));
-}
 
 /** Runs long work in slices, and abandons it when the caller disconnects. */
 export function inSlices<T>({ response }: Pick<ApiCall, 'response'>, work: Sliced<T>): Promise<T> {

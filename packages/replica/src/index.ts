@@ -42,6 +42,7 @@ export {
   type RestoredStart,
   type Tuning,
 } from './options.ts';
+export { caughtUp, submitted } from './promises.ts';
 export { POSITION, type Position, readPosition } from './recovery/position-message.ts';
 export { type MemberReplica, openReplica } from './replica.ts';
 export { LATENCY_BOUNDS_MS, NOT_TIMED, RequestMeter } from './request-meter.ts';

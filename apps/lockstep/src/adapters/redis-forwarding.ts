@@ -6,7 +6,7 @@ import {
 } from '@lockstep/adapter-redis';
 import { type ApiCall, ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Alarm } from '@lockstep/admin/api';
-import { readIndex } from '@lockstep/replica';
+import { caughtUp } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import { shellWord } from '../client/output.ts';
 import { describeForwarding, FORWARDING_PATH } from '../client/redis-forwarding.ts';
@@ -38,7 +38,6 @@ export function forwardingRoutes(
   hasLogins: () => boolean,
 ): ApiRoute[] {
   const { replica } = operator.forwarder;
-  const caughtUp = () => new Promise((reached, failed) => readIndex(replica, { reached, failed }));
 
   async function change({ body, audit }: ApiCall): Promise<object> {
     const address = parseAddress(text(body, 'address') ?? '');
@@ -46,7 +45,7 @@ export function forwardingRoutes(
     const login = { user: text(body, 'user') ?? '', password: text(body, 'password') ?? '' };
     const act = { subject: formatAddress(address), reason: text(body, 'reason') };
     const force = body.force === true;
-    await caughtUp();
+    await caughtUp(replica);
     if (replica.state.featureLevel < FORWARDING_LEVEL) {
       const { message, hint } = levelError(replica.state, FORWARDING_LEVEL);
       throw new ApiError(409, message, hint);
@@ -93,7 +92,7 @@ export function forwardingRoutes(
 
   /** Without `linearizable`, it answers without a quorum too. */
   async function show({ query }: ApiCall): Promise<object> {
-    await (query.has('linearizable') ? caughtUp() : operator.listClients(REQUEST_AGE_MS));
+    await (query.has('linearizable') ? caughtUp(replica) : operator.listClients(REQUEST_AGE_MS));
     return operator.view;
   }
 

@@ -1,5 +1,5 @@
 // Makes the old server and its replicas refuse writes, and undoes that.
-import type { Replica } from '@lockstep/replica';
+import { caughtUp, type Replica } from '@lockstep/replica';
 import type { RespClient } from '../client/resp-client.ts';
 import type { Login } from '../import/source.ts';
 import { SUPERSEDED } from '../procedures/forwarding.ts';
@@ -22,7 +22,7 @@ import {
   isSentinel,
   OWN_NAME,
 } from './old-server.ts';
-import { caughtUp, ForwardingRefusal } from './steps.ts';
+import { ForwardingRefusal } from './steps.ts';
 
 const REPLICAS = 'min-replicas-to-write';
 /** No server has that many replicas. A lag of 0 would turn the check off. */

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ByteString } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { caughtUp, type Replica } from '@lockstep/replica';
 import type { RedisServer } from '../session/server.ts';
 import type { Session } from '../session/session.ts';
 import {
@@ -17,7 +17,7 @@ import { Driver } from './driver.ts';
 import { Connector } from './old-server.ts';
 import { Relay, type RelayHost } from './relay.ts';
 import { SharedLogin } from './shared-login.ts';
-import { caughtUp, takeStep } from './steps.ts';
+import { takeStep } from './steps.ts';
 
 const TICK_MS = 500;
 /** A member that holds requests and has no quorum gives up its clients after this many ticks. */

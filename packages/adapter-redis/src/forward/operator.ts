@@ -1,5 +1,7 @@
 // What an administrator can ask of forwarding.
+
 import { printable } from '@lockstep/model';
+import { caughtUp } from '@lockstep/replica';
 import type { RespClient } from '../client/resp-client.ts';
 import { FORWARDED_NAME, type Login } from '../import/source.ts';
 import { forwardRefusal } from '../procedures/forwarding.ts';
@@ -29,7 +31,7 @@ import {
   within,
 } from './old-server.ts';
 import { ANONYMOUS } from './shared-login.ts';
-import { caughtUp, ForwardingRefusal, takeStep } from './steps.ts';
+import { ForwardingRefusal, takeStep } from './steps.ts';
 
 const CHECK_MS_MAX = 10_000;
 const LOOK_MS_MAX = 2000;

@@ -1,5 +1,4 @@
-import { type Replica, readIndex } from '@lockstep/replica';
-import type { CommandOutcome } from '@lockstep/state-machine';
+import { type Replica, submitted } from '@lockstep/replica';
 import { encodeStep, type Step } from '../procedures/forwarding.ts';
 
 /** An operator's request that cannot be carried out. The message has the cause and next step. */
@@ -7,13 +6,8 @@ export class ForwardingRefusal extends Error {
   override name = 'ForwardingRefusal';
 }
 
-export const caughtUp = (replica: Replica): Promise<unknown> =>
-  new Promise((reached, failed) => readIndex(replica, { reached, failed }));
-
 export async function resultOf(replica: Replica, command: Uint8Array): Promise<unknown> {
-  const outcome = await new Promise<CommandOutcome>((applied, failed) =>
-    replica.submit(command, { applied, failed }),
-  );
+  const outcome = await submitted(replica, command);
   if (outcome.kind === 'done') return outcome.result;
   const causes: Readonly<Record<string, string>> = {
     'no-space': 'the quota or memory limit of Lockstep is reached',

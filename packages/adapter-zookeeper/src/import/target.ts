@@ -1,6 +1,6 @@
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { BinaryFormatError, BinaryReader, type Revision } from '@lockstep/model';
-import { type Replica, readIndex } from '@lockstep/replica';
+import { caughtUp, type Replica } from '@lockstep/replica';
 import { encodeAdvanceRevision, levelError } from '@lockstep/state-machine';
 import {
   clearTreeCommand,
@@ -128,7 +128,7 @@ export class ReplicaImportTarget implements ImportTarget {
   }
 
   #catchUp(): Promise<unknown> {
-    return new Promise((reached, failed) => readIndex(this.#replica, { reached, failed }));
+    return caughtUp(this.#replica);
   }
 
   #submit(command: Uint8Array): Promise<unknown> {

@@ -1,6 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
-import { keyBytes, keyText } from '@lockstep/replica';
+import { caughtUp, keyBytes, keyText, type Replica, submitted } from '@lockstep/replica';
 import {
   Allowance,
   allowancesOf,
@@ -17,7 +16,6 @@ import {
 } from '@lockstep/state-machine';
 import type { Bridge, BridgeChangeReply, BridgeKey, BridgeList } from '../api.ts';
 import { onceLevelRises, requireLevel } from '../feature-level.ts';
-import { caughtUp, submitted } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { isLiteral, mayCross } from './alarms.ts';
 import type { BridgeMonitor } from './bridge-monitor.ts';

@@ -1,6 +1,14 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import type { Adapter, KeyStore, KeyWrite, Replica } from '@lockstep/replica';
-import { keyBytes, keyText } from '@lockstep/replica';
+import {
+  type Adapter,
+  caughtUp,
+  type KeyStore,
+  type KeyWrite,
+  keyBytes,
+  keyText,
+  type Replica,
+  submitted,
+} from '@lockstep/replica';
 import type {
   KeyChangeReply,
   KeyEntry,
@@ -10,7 +18,7 @@ import type {
   ProtocolList,
 } from '../api.ts';
 import { clientOf } from '../clients/admin-client.ts';
-import { caughtUp, inSlices, submitted, wholeNumber } from '../replica-calls.ts';
+import { inSlices, wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
 import { mayReadKey } from '../tenants/tenant-scope.ts';

@@ -1,7 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import type { ClusterTimeMs } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
-import { caughtUp } from '../replica-calls.ts';
+import { caughtUp, type Replica } from '@lockstep/replica';
 
 /** Cluster time stops without a quorum, and so does the estimate after this long. */
 const EXTRAPOLATED_MS_MAX = 1500;

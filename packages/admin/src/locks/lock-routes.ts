@@ -1,8 +1,9 @@
 import { mapSliced, type Sliced } from '@lockstep/model';
+import { caughtUp } from '@lockstep/replica';
 import type { Lock, LockDetail, LockList } from '../api.ts';
 import { missingOf, wantedOf, withClients } from '../clients/identify.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
-import { caughtUp, inSlices } from '../replica-calls.ts';
+import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
 import { ownClients } from '../tenants/tenant-scope.ts';

@@ -1,8 +1,9 @@
 import type { ByteString } from '@lockstep/model';
+import { caughtUp, submitted } from '@lockstep/replica';
 import { FORCED_RELEASE_LEVEL, levelHold } from '@lockstep/state-machine';
 import type { Lock, UnlockReply } from '../api.ts';
 import { requireLevel } from '../feature-level.ts';
-import { caughtUp, submitted, wholeNumber } from '../replica-calls.ts';
+import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { requireSource } from './lock-query.ts';

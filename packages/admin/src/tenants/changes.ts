@@ -1,6 +1,6 @@
 import { isTrustRestricted } from '@lockstep/listener';
 import { type Clock, LockstepError, type Random } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { caughtUp, type Replica, submitted } from '@lockstep/replica';
 import {
   belowUse,
   type Credential,
@@ -22,7 +22,7 @@ import {
 import { type AdministrativeAct, reasonOf } from '../audit.ts';
 import { requireLevel } from '../feature-level.ts';
 import { isTrustedUnnamed, NAME_ADMINISTRATORS } from '../guard.ts';
-import { caughtUp, inSlices, submitted } from '../replica-calls.ts';
+import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantReply } from './api.ts';
 import { isOwnUser } from './local-user.ts';

@@ -1,8 +1,7 @@
 import { isTrustRestricted } from '@lockstep/listener';
-import { memberName } from '@lockstep/replica';
+import { caughtUp, memberName } from '@lockstep/replica';
 import { gateOf, tenantsOf, unknownTenant } from '@lockstep/tenants';
 import type { MemberCalls } from '../clients/member-calls.ts';
-import { caughtUp } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import type { AuthStatus, ClientGroup, ClientGroups, TenantDetail, TenantList } from './api.ts';
 import { type ChangeOptions, errorOf, TenantChanges } from './changes.ts';

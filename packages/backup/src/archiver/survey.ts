@@ -1,7 +1,7 @@
 // Finds where the backup continues, when no running member knows.
 import { createHash } from 'node:crypto';
 import { BinaryFormatError, entryStamps, UnknownFormatError } from '@lockstep/model';
-import { type Replica, readIndex } from '@lockstep/replica';
+import { caughtUp, type Replica } from '@lockstep/replica';
 import {
   MEMBERS_PREFIX,
   memberFileName,
@@ -43,7 +43,7 @@ export async function survey(parts: Surveyed): Promise<Progress> {
   const found = begunMs !== undefined && (await read(parts, timelineName(cluster, begunMs)));
   if (found) return found;
   // A member that is cut off must not begin a timeline of its own.
-  await catchUp(replica);
+  await caughtUp(replica);
   return { timeline: timelineName(cluster, Math.max(replica.state.wall, (begunMs ?? 0) + 1)) };
 }
 
@@ -91,13 +91,10 @@ async function compareHistory(
   { last }: NamedPiece,
   summary: Summary | undefined,
 ): Promise<'own' | 'other' | 'unknown'> {
-  if (last > replica.state.appliedIndex) await catchUp(replica);
+  if (last > replica.state.appliedIndex) await caughtUp(replica);
   if (last > replica.state.appliedIndex) return 'other';
   if (summary === undefined || !journal.has(last)) return 'unknown';
   const [entry] = (await journal.pages(last, last).next()).value!;
   const isSame = entry!.term === summary.term && entryStamps(entry!.data).wall === summary.wall;
   return isSame ? 'own' : 'other';
 }
-
-const catchUp = (replica: Replica): Promise<unknown> =>
-  new Promise((reached, failed) => readIndex(replica, { reached, failed }));
