@@ -123,6 +123,11 @@ const NOISES = {
     times(300, () => connect()).map(({ write }) => forever((done) => write('lock', 7, done))),
   '300 connections repeat a costly read': ({ connect }) =>
     times(300, () => connect()).map(({ read }) => forever((done) => read(7, done))),
+  '1,000 connections repeat a command that is just light': ({ connect, runFor }) => {
+    const all = times(1000, () => connect());
+    for (const { write } of all) forever((done) => write('batch', 0.8, done));
+    runFor(10_000);
+  },
   '300 connections pipeline cheap commands': ({ connect }) =>
     times(300, () => connect()).map(({ write }) =>
       times(100, () => forever((done) => write('set', 0.02, done))),
@@ -168,6 +173,56 @@ describe('the scheduler', () => {
     member.worstOf((done) => quiet.write('lock', 0.5, done));
     NOISES['300 connections repeat a script'](member);
     expect(member.worstOf((done) => quiet.write('lock', 1.5, done))).toBeLessThan(250);
+  });
+
+  it('gives newcomers their turns among light clients that have earned trust', () => {
+    const member = openMember();
+    const all = times(200, () => member.connect());
+    for (const { write } of all) forever((done) => write('batch', 0.5, done));
+    member.runFor(5000);
+    const late = times(50, () => member.connect());
+    for (const { write } of late) forever((done) => write('batch', 0.5, done));
+    member.runFor(5000);
+    // An equal share is 40 answers.
+    expect(Math.min(...late.map(({ answers }) => answers.length))).toBeGreaterThan(10);
+  });
+
+  it('does not let light clients wait for what others used of the express lane', () => {
+    const member = openMember();
+    const all = times(60, () => member.connect());
+    NOISES['one connection pipelines 1,000 scripts'](member);
+    member.replica.clients.slowDown(60_000);
+    for (const { write } of all) forever((done) => write('batch', 0.3, done));
+    member.runFor(3000);
+    for (const { answers } of all) answers.length = 0;
+    member.runFor(3000);
+    expect(Math.min(...all.map(({ answers }) => answers.length))).toBeGreaterThan(10);
+  });
+
+  it.each(['write', 'read'])('does not make a slow client pay for a pause in its %s', (kind) => {
+    const member = openMember();
+    const request = (client, ms, done) =>
+      kind === 'write' ? client.write('lock', ms, done) : client.read(ms, done);
+    const slow = member.connect();
+    member.worstOf((done) => request(slow, 1.2, done));
+    for (const one of times(100, () => member.connect())) forever((done) => request(one, 2, done));
+    member.runFor(2000);
+    let requests = 0;
+    // A round of the others takes 200 ms, and the pause is worth 50 of them.
+    const worstMs = member.worstOf((done) => request(slow, ++requests === 20 ? 100 : 1.2, done));
+    expect(worstMs).toBeLessThan(750);
+  });
+
+  it('admits less of a pipeline whose commands cost far more than their apply', () => {
+    const member = openMember();
+    const quiet = member.connect();
+    const lock = (done) => quiet.write('lock', 0.05, done);
+    member.worstOf(lock);
+    const { write, answers } = member.connect();
+    times(5000, () => forever((done) => write('set', 0.02, () => (member.work(0.2), done()))));
+    const waits = times(4, () => member.worstOf(lock));
+    expect(Math.max(...waits)).toBeLessThan(60);
+    expect(answers.length).toBeGreaterThan(5000);
   });
 
   it('keeps serving a busy client while others open a connection for each request', () => {

@@ -22,9 +22,14 @@ function voidReply(reason: string, cause: string | undefined): Reply {
   return textReply(500, `The request was not applied (${reason}). Retry it.`);
 }
 
+/** Parsing and answering an operation costs the member as much as this many bytes of a value. */
+const OPERATION_BYTES = 1000;
+
 export interface Write<R> {
   /** Commands of one kind cost about the same to apply. */
   readonly kind: string;
+  /** Default: 1. */
+  readonly operations?: number;
   /** Runs when the log has room. The command's head must have the principal. */
   encode(principal: Principal | undefined): Uint8Array;
   applied(result: R): void;
@@ -33,7 +38,8 @@ export interface Write<R> {
 /** Submits a command in the call's flow, unless the client leaves. An error fails the call. */
 export function submit<R>({ queries }: Context, call: Call, write: Write<R>): void {
   const flow = queries.flowOf(call);
-  flow.write(write.kind, call.path.length + call.body.length, () => {
+  const bytes = call.path.length + call.body.length + (write.operations ?? 1) * OPERATION_BYTES;
+  flow.write(write.kind, bytes, () => {
     if (call.isAbandoned) return;
     flow.submit(write.encode(call.principal), {
       applied(outcome) {
@@ -75,6 +81,7 @@ export function submitTxn(
   const insists = tries > YIELDING_TRIES;
   submit<TxnResult>(context, call, {
     kind: kindOf(operations),
+    operations: operations.length,
     encode(principal) {
       const { revision, time, appliedTerm: term } = context.replica.state;
       return encodeTxn({ seen: { revision, time, term }, operations, insists }, principal);

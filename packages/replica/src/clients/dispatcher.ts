@@ -1,6 +1,7 @@
 import type { Clock, Scheduler } from '@lockstep/model';
 import { Costs } from './costs.ts';
 import { GroupShare, Lane, type LaneLimits, type QueueName, Resource } from './resource.ts';
+import { Window } from './window.ts';
 
 /** Limits on the clients' work in one iteration of the event loop. */
 const LOOP_MS: LaneLimits = { light: 10, new: 2, rested: 10, shared: 4 };
@@ -12,8 +13,6 @@ const UNLIMITED: LaneLimits = {
   rested: Infinity,
   shared: Infinity,
 };
-/** The shared limit while another member applies more slowly than this one. */
-const LOG_SLOWED_MS = 2;
 const KINDS_MAX = 1024;
 
 export interface SchedulerPorts {
@@ -37,6 +36,7 @@ export interface Group {
 export class Dispatcher {
   readonly loop: Resource<Waiting>;
   readonly log: Resource<Waiting>;
+  readonly window: Window;
   readonly unlimited = new Lane(Number.POSITIVE_INFINITY);
   readonly costs = new Costs(KINDS_MAX);
   readonly clock: SchedulerPorts['clock'];
@@ -50,11 +50,11 @@ export class Dispatcher {
   chargedMs = 0;
   readonly #scheduler: Scheduler;
   #isPosted = false;
-  #slowedUntilMs = 0;
 
   constructor({ clock, scheduler }: SchedulerPorts, isFair: boolean) {
     this.loop = new Resource(isFair ? LOOP_MS : UNLIMITED);
     this.log = new Resource(isFair ? LOG_MS : UNLIMITED);
+    this.window = new Window(this.log);
     this.clock = clock;
     this.isFair = isFair;
     this.#scheduler = scheduler;
@@ -66,9 +66,7 @@ export class Dispatcher {
 
   /** Admits fewer heavy commands for a while. */
   slowDown(ms: number): void {
-    if (!this.isFair) return;
-    this.#slowedUntilMs = this.clock.monotonicMs() + ms;
-    this.log.shared.limitMs = LOG_SLOWED_MS;
+    if (this.isFair) this.window.slowDown(ms, this.clock.monotonicMs());
   }
 
   /** Call after any use of the loop, and when the log has room again. */
@@ -86,10 +84,7 @@ export class Dispatcher {
     loop.new.usedMs = 0;
     loop.rested.usedMs = 0;
     loop.shared.usedMs = 0;
-    if (this.#slowedUntilMs !== 0 && this.clock.monotonicMs() >= this.#slowedUntilMs) {
-      this.#slowedUntilMs = 0;
-      log.shared.limitMs = LOG_MS.shared;
-    }
+    this.window.update(this.clock.monotonicMs());
     this.#serve('rested');
     this.#serve('shared');
     if (log.isDue || loop.hasWaiting) this.wake();

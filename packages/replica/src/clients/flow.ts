@@ -17,6 +17,7 @@ const STRIKES_MAX = 32;
 /** A flow is new until it has run this often, and a kind of command until it was measured. */
 const NEW_RUNS = 8;
 const NEW_SAMPLES = 2;
+const USUAL_DECAY = 0.9;
 const KINDS_MAX = 16;
 /** A flow is rested after this long without work, as a holder is between renewals. */
 const REST_MS = 250;
@@ -55,9 +56,13 @@ export class Flow implements Waiting {
   #bytesIn = 0;
   #restedRuns = 0;
   #lastRunMs = 0;
+  /** The longest of its recent runs. One run can double it at most, so a pause counts little. */
+  #usualRunMs = 0;
   /** Expected cost of the commands that were submitted and are not yet applied. */
   #inFlightMs = 0;
   #inFlight = 0;
+  /** When it submitted its last command, if no other was in flight. */
+  #aloneSinceMs: number | undefined;
   /** What it may still submit, after it has waited for room in the log. */
   #grantedMs = 0;
   #turn: QueueName = 'shared';
@@ -116,7 +121,9 @@ export class Flow implements Waiting {
     const isRested = this.#restedRuns > 0 && this.#inFlight === 0 && ms <= RESTED_COMMAND_MS;
     const granted = this.#turn === 'shared' || isRested ? log[this.#turn] : undefined;
     const isGranted = this.#grantedMs > 0 && granted?.hasRoom === true;
-    let lane: Lane | undefined = isGranted ? granted : log.laneFor(this.client.group.log, weight);
+    let lane: Lane | undefined = isGranted
+      ? granted
+      : log.laneFor(this.client.group.log, weight, ms);
     if (isRested && log.rested.isFree) lane ??= log.rested;
     // Without a leader nothing leaves the log's window, and each client must still get its error.
     if (isLeaderless && this.#inFlight === 0) lane = unlimited;
@@ -127,13 +134,14 @@ export class Flow implements Waiting {
     // A lock holder's first renewal may be a script that this member has never run.
     const isTrusted = this.#logTrust.isEarned || (cost.samples === 0 && this.#wasLight);
     const isExcused = isTrusted && certainMs < QUANTUM_MS;
-    this.#refused = { weight, isExcused, restedMs: isRested ? ms : undefined };
+    const usualMs = this.#inFlight === 0 && cost.samples >= NEW_SAMPLES ? ms : undefined;
+    this.#refused = { weight, isExcused, restedMs: isRested ? ms : undefined, usualMs };
     return false;
   }
 
   /** `Replica.submit`, charged to this flow. It never waits, so ask `maySubmit` first. */
   submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence {
-    const { log } = this.#dispatcher;
+    const { log, window } = this.#dispatcher;
     const lane = this.#lane ?? log.shared;
     const bytesMs = costOfBytes(command.length);
     const expectedMs = (this.#cost?.expectedMs ?? 0) + bytesMs;
@@ -141,10 +149,11 @@ export class Flow implements Waiting {
     const submitted = new Submitted(this, waiter, lane, share, this.#cost, expectedMs, bytesMs);
     this.#lane = undefined;
     this.#cost = undefined;
-    this.#inFlight++;
+    this.#aloneSinceMs = this.#inFlight++ === 0 ? this.#nowMs : undefined;
     this.#inFlightMs += expectedMs;
     this.#grantedMs -= expectedMs;
     lane.usedMs += expectedMs;
+    if (lane === log.light) window.admitted(this.#nowMs);
     log.charge(share, expectedMs, this.#nowMs);
     return this.#host.submit(command, submitted, unhurried);
   }
@@ -186,6 +195,10 @@ export class Flow implements Waiting {
     dispatcher.isLeaderless = error?.code === 'NO_LEADER' || error?.code === 'UNKNOWN_OUTCOME';
     if (dispatcher.log.isDue) dispatcher.wake();
     if (error !== undefined) return;
+    const isQuiet = lane === dispatcher.log.light && this.#inFlight + this.backlog === 0;
+    if (isQuiet && this.#aloneSinceMs !== undefined) {
+      dispatcher.window.observe(this.#aloneSinceMs, this.#nowMs);
+    }
     const applyMs = this.#host.applyMs();
     cost?.add(applyMs);
     this.#logTrust.observe(applyMs + bytesMs, this.client.group.log.heavy.roundMs);
@@ -212,7 +225,8 @@ export class Flow implements Waiting {
       probe('flow waits for the event loop');
       this.#state = 'waits-for-loop';
       const restedMs = isRested ? this.#lastRunMs : undefined;
-      const claim: Claim = { weight, isExcused: this.#loopTrust.isEarned, restedMs };
+      const usualMs = this.#runs < NEW_RUNS ? undefined : this.#usualRunMs;
+      const claim: Claim = { weight, isExcused: this.#loopTrust.isEarned, restedMs, usualMs };
       loop.wait(this.#loopShare, group, claim, nowMs);
       this.client.held(nowMs);
     }
@@ -284,6 +298,8 @@ export class Flow implements Waiting {
     const strikes = this.#strikes + (ms >= QUANTUM_MS ? STRIKES_PER_QUANTUM : -1);
     this.#strikes = Math.min(STRIKES_MAX, Math.max(0, strikes));
     this.#loopTrust.observe(ms, this.client.group.loop.heavy.roundMs);
+    const countedMs = this.#runs < NEW_RUNS ? ms : Math.min(ms, 2 * this.#usualRunMs);
+    this.#usualRunMs = Math.max(countedMs, this.#usualRunMs * USUAL_DECAY);
     if (this.#runs < NEW_RUNS) this.#runs++;
     if (this.#restedRuns > 0 && this.#refused === undefined) this.#restedRuns--;
     this.#lastRunMs = ms;

@@ -2,6 +2,8 @@ import { Share } from './share.ts';
 
 /** A group loses the express lane when it has used this much more than a group that waits. */
 const LEAD_MS_MAX = 20;
+/** A light request leaves this many times its cost free in the lane, for cheaper ones. */
+const HEADROOM = 4;
 /** Use is charged only this long after a flow last waited. Without contention it harms nobody. */
 const CONTENTION_MS = 100;
 /** Among rested flows the cheapest goes first. Waiting this long makes up for 1 ms of cost. */
@@ -48,6 +50,8 @@ export interface Claim {
   readonly isExcused: boolean;
   /** The expected cost, if the flow may use the lane for rested flows. */
   readonly restedMs: number | undefined;
+  /** What its requests cost without pauses of the process, if that is known. */
+  readonly usualMs: number | undefined;
 }
 
 /** The part of one tenant or address, which it divides equally between the weights. */
@@ -95,26 +99,30 @@ export class Resource<T> {
   }
 
   /** The lane that a request may use at once. Undefined if it has to wait. */
-  laneFor(group: GroupShare<T>, weight: Weight): Lane | undefined {
-    const express = weight === 'light' ? this.light : weight === 'new' ? this.new : undefined;
-    if (express?.hasRoom === true && group.all.leadMs < LEAD_MS_MAX) return express;
+  laneFor(group: GroupShare<T>, weight: Weight, costMs = 0): Lane | undefined {
+    const { light } = this;
+    const isLight = weight === 'light' && light.usedMs + HEADROOM * costMs < light.limitMs;
+    const express = isLight ? light : weight === 'new' && this.new.hasRoom ? this.new : undefined;
+    if (express !== undefined && group.all.leadMs < LEAD_MS_MAX) return express;
     return this.shared.isFree ? this.shared : undefined;
   }
 
   wait(flow: Share<T>, group: GroupShare<T>, claim: Claim, nowMs: number): void {
-    const { weight, isExcused, restedMs } = claim;
+    const { weight, isExcused, restedMs, usualMs } = claim;
     if (restedMs !== undefined) flow.restartAt(group.rested, restedMs + nowMs / AGING_MS);
     // Only heavy flows pay for their past.
     else if (weight !== 'heavy' || isExcused) flow.restartAt(group[weight]);
     // Without the delay, a stream of new flows would keep the virtual time from advancing.
     else if (!flow.isBelow(group.heavy)) flow.restartAt(group.heavy, group.heavy.lastTag);
-    flow.wait(isExcused);
+    if (restedMs === undefined && usualMs !== undefined) flow.forgiveAbove(usualMs);
+    // Light flows all have the same tag, so those that are not excused would never get a turn.
+    flow.wait(isExcused && weight !== 'light');
     this.#contendedUntilMs = nowMs + CONTENTION_MS;
   }
 
-  /** Who pays for the use of a lane. */
+  /** Who pays for the use of a lane. Light flows that wait owe nothing for the express lanes. */
   payer(lane: Lane, flow: Share<T>, group: GroupShare<T>): Share<T> {
-    return lane === this.shared ? flow : lane === this.rested ? group.rested : group.light;
+    return lane === this.shared ? flow : lane === this.rested ? group.rested : group.all;
   }
 
   charge(share: Share<T>, ms: number, nowMs: number): void {

@@ -53,6 +53,11 @@ export class Share<T> {
     this.#tag = Math.max(tag, parent.#virtualTime);
   }
 
+  /** Forgets what a leaf that is not waiting has used beyond `ms` more than its siblings. */
+  forgiveAbove(ms: number): void {
+    this.#tag = Math.min(this.#tag, this.#parent!.#virtualTime + ms);
+  }
+
   isBelow(parent: Share<T>): boolean {
     return this.#parent === parent;
   }
