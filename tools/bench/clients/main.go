@@ -6,6 +6,9 @@
 // It connects and prints one line. Each input line "SETTLE_MS MEASURE_MS" then runs one turn and
 // prints the result as JSON. The first failed operation ends the program.
 // With BENCH_SECRET in the environment, the clients log in as the tenant "bench".
+// With BENCH_CA, etcd clients use TLS and trust the CA in that file.
+//
+// In place of a workload, the first argument may name one of the helpers.
 package main
 
 import (
@@ -77,8 +80,16 @@ func turn(operations []func(), settle, measure time.Duration) result {
 	return result{float64(len(latencies)) / measure.Seconds(), percentileMs(50), percentileMs(99), total}
 }
 
+// Each takes three or more arguments.
+var helpers = map[string]func(args []string){"relay": relay, "fill": fill, "await": await}
+
 func main() {
 	log.SetFlags(0)
+	if len(os.Args) >= 5 && helpers[os.Args[1]] != nil {
+		log.SetPrefix(os.Args[1] + ": ")
+		helpers[os.Args[1]](os.Args[2:])
+		return
+	}
 	if len(os.Args) < 5 || workloads[os.Args[1]] == nil {
 		log.Fatal("usage: clients WORKLOAD CLIENTS VALUE_BYTES ADDRESS...")
 	}

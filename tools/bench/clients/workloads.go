@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"log"
 	"os"
@@ -25,6 +27,7 @@ const tenant = "bench"
 
 var (
 	secret = os.Getenv("BENCH_SECRET")
+	caFile = os.Getenv("BENCH_CA")
 	ctx    = context.Background()
 	acl    = zk.WorldACL(zk.PermAll)
 	// Each function ends one session, so that it does not expire during a later measurement.
@@ -37,6 +40,10 @@ func (c client) etcd() *clientv3.Client {
 	config := clientv3.Config{Endpoints: []string{c.address}, Logger: zap.NewNop()}
 	if secret != "" {
 		config.Username, config.Password = tenant, secret
+	}
+	if caFile != "" {
+		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+		expect(config.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(caFile))), "BENCH_CA has no certificate")
 	}
 	return must(clientv3.New(config))
 }
@@ -64,21 +71,43 @@ func expect(holds bool, problem string) {
 	}
 }
 
+func (c client) etcdMutex(name string) func() {
+	session := must(concurrency.NewSession(c.etcd()))
+	sessions = append(sessions, func() { check(session.Close()) })
+	mutex := concurrency.NewMutex(session, name)
+	return func() {
+		check(mutex.Lock(ctx))
+		check(mutex.Unlock(ctx))
+	}
+}
+
+func (c client) zookeeperLock(name string) func() {
+	connection := c.zookeeper()
+	if _, err := connection.Create("/"+name, nil, 0, acl); err != zk.ErrNodeExists {
+		check(err)
+	}
+	lock := zk.NewLock(connection, "/"+name, acl)
+	return func() {
+		check(lock.Lock())
+		check(lock.Unlock())
+	}
+}
+
 // Each workload connects one client and returns its operation.
 var workloads = map[string]func(client) func(){
 	"etcd-put": func(c client) func() {
 		etcd, value := c.etcd(), string(c.value)
 		return func() { must(etcd.Put(ctx, c.own, value)) }
 	},
-	"etcd-mutex": func(c client) func() {
-		session := must(concurrency.NewSession(c.etcd()))
-		sessions = append(sessions, func() { check(session.Close()) })
-		mutex := concurrency.NewMutex(session, c.shared)
-		return func() {
-			check(mutex.Lock(ctx))
-			check(mutex.Unlock(ctx))
-		}
+	"etcd-get": func(c client) func() {
+		etcd := c.etcd()
+		must(etcd.Put(ctx, c.own, string(c.value)))
+		return func() { expect(len(must(etcd.Get(ctx, c.own)).Kvs) == 1, "the key was not read") }
 	},
+	"etcd-mutex":         func(c client) func() { return c.etcdMutex(c.shared) },
+	"etcd-own-mutex":     func(c client) func() { return c.etcdMutex(c.own) },
+	"zookeeper-lock":     func(c client) func() { return c.zookeeperLock(c.shared) },
+	"zookeeper-own-lock": func(c client) func() { return c.zookeeperLock(c.own) },
 	"zookeeper-set": func(c client) func() {
 		connection := c.zookeeper()
 		path := must(connection.Create("/"+c.own, nil, 0, acl))
@@ -88,17 +117,6 @@ var workloads = map[string]func(client) func(){
 		connection := c.zookeeper()
 		prefix := must(connection.Create("/"+c.own, nil, 0, acl)) + "/n-"
 		return func() { must(connection.Create(prefix, c.value, zk.FlagSequence, acl)) }
-	},
-	"zookeeper-lock": func(c client) func() {
-		connection := c.zookeeper()
-		if _, err := connection.Create("/"+c.shared, nil, 0, acl); err != zk.ErrNodeExists {
-			check(err)
-		}
-		lock := zk.NewLock(connection, "/"+c.shared, acl)
-		return func() {
-			check(lock.Lock())
-			check(lock.Unlock())
-		}
 	},
 	"redis-set": func(c client) func() {
 		connection := c.redis()

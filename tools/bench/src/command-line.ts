@@ -1,12 +1,23 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
-import { pickRows, ROWS } from './headline/rows.ts';
+import { pickRows, RESTART_ROWS, ROWS } from './headline/rows.ts';
+import { FIRST_PORT } from './headline/run.ts';
 
 const DETAILED = ['core', 'ceilings', 'etcd', 'zookeeper', 'redis', 'hand-over'] as const;
 export const PARTS = ['headline', ...DETAILED] as const;
 const DETAILED_OPTIONS = ['clients', 'only', 'leases', 'one-member', 'no-rival', 'history'];
-const HEADLINE_OPTIONS = ['rows', 'turns', 'against', 'tenants', 'chart', 'each-turn'];
+const HEADLINE_OPTIONS = [
+  'rows',
+  'turns',
+  'against',
+  'tenants',
+  'chart',
+  'each-turn',
+  'keys',
+  'restarts',
+  'port',
+];
 
 const USAGE = `npm run bench -- [options] [PART …]
   PART              headline (default), all, or a detailed part:
@@ -24,6 +35,9 @@ Headline:
   --tenants N       our cluster has N tenants, and its clients log in as one of them
   --each-turn       also print the rates of each turn
   --chart FILE      draw the ratios as SVG
+  --keys N          keys or znodes of the restart rows (default 1000000)
+  --restarts N      measured restarts of each side (default 3)
+  --port N          the first of 400 ports on loopback (default ${FIRST_PORT})
 
 Detailed parts (without a PART, these options run all of them):
   --clients A,B     how many at a time (default 1,10,100,500; Redis also 50)
@@ -34,7 +48,7 @@ Detailed parts (without a PART, these options run all of them):
   --history FILE    records what Lockstep's clients see, for npm run check-history; one part only
 
 Rows:
-${ROWS.map(({ id, title }) => `  ${id.padEnd(27)}${title}`).join('\n')}
+${[...ROWS, ...RESTART_ROWS].map(({ id, title }) => `  ${id.padEnd(27)}${title}`).join('\n')}
 `;
 
 const OPTIONS = {
@@ -56,6 +70,9 @@ const OPTIONS = {
   tenants: { type: 'string', default: '0' },
   'each-turn': { type: 'boolean', default: false },
   chart: { type: 'string' },
+  keys: { type: 'string', default: '1000000' },
+  restarts: { type: 'string', default: '3' },
+  port: { type: 'string', default: String(FIRST_PORT) },
   help: { type: 'boolean', default: false },
 } as const;
 
@@ -104,7 +121,10 @@ export function readCommandLine() {
     if (values.history !== undefined && parts.length !== 1) {
       throw new Error('--history records one part; name one of etcd, zookeeper, redis');
     }
-    if (!/^[1-9]\d*$/.test(values.turns)) throw new Error('--turns is a whole number above 0');
+    for (const name of ['turns', 'keys', 'restarts', 'port'] as const) {
+      if (!/^[1-9]\d*$/.test(values[name])) throw new Error(`--${name} is a whole number above 0`);
+    }
+    if (Number(values.port) > 65_000) throw new Error('--port is at most 65000');
     if (!/^\d+$/.test(values.tenants)) throw new Error('--tenants is a whole number');
     if (Number(seconds) === 0) throw new Error('--seconds is a number above 0');
     if (values.against !== undefined && !existsSync(values.against)) {
@@ -113,7 +133,7 @@ export function readCommandLine() {
     if (values.chart !== undefined && !existsSync(dirname(values.chart))) {
       throw new Error(`--chart: there is no directory '${dirname(values.chart)}'`);
     }
-    return { values, parts, rows: pickRows(values.rows) };
+    return { values, parts, ...pickRows(values.rows) };
   } catch (error) {
     console.error(`bench: ${(error as Error).message}; --help shows the options`);
     return process.exit(2);

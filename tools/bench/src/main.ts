@@ -25,7 +25,7 @@ import { printHeader, printLine } from './report.ts';
 import { measureFanOut } from './zookeeper-fan-out.ts';
 import { type ZooKeeperLoad, zookeeperClient } from './zookeeper-loads.ts';
 
-const { values, parts, rows } = readCommandLine();
+const { values, parts, rows, restartRows } = readCommandLine();
 const countsOf = (text: string): number[] => text.split(',').map(Number);
 const counts = countsOf(values.clients ?? '1,10,100,500');
 const lockCounts = countsOf(values.clients ?? '1,10,50,100,500');
@@ -320,6 +320,8 @@ if (wants('headline')) {
     tenants: Number(values.tenants),
     chart: values.chart,
     printsTurns: values['each-turn'],
+    port: Number(values.port),
+    restart: { rows: restartRows, keys: Number(values.keys), restarts: Number(values.restarts) },
   }).catch((error: Error) => {
     console.error(`bench: ${error.message}`);
     process.exit(1);

@@ -25,8 +25,32 @@ export function cpuMsOf(pid: number | undefined): number {
   }
 }
 
-class ServerGroup {
-  readonly directory = mkdtempSync(join(tmpdir(), 'lockstep-bench-'));
+/** How the members of a cluster reach each other. */
+export interface Network {
+  /** The port at which the other members reach the one that listens on `peerPort`. */
+  reach(peerPort: number): number;
+  /** Files for TLS between members and on the etcd port. Only Lockstep and etcd use them. */
+  readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
+}
+
+export const LOOPBACK: Network = { reach: (peerPort) => peerPort };
+
+/** Each member of a cluster has ten ports, of which the first is for replication. */
+export const peerPorts = (base: number): number[] => [base, base + 10, base + 20];
+
+/** Lockstep and etcd have the same flags. Members present certificates, and clients do not. */
+function tlsFlags({ tls }: Network): string[] {
+  if (tls === undefined) return [];
+  return [
+    ...['--cert-file', tls.cert, '--key-file', tls.key],
+    ...['--peer-cert-file', tls.cert, '--peer-key-file', tls.key],
+    ...['--peer-trusted-ca-file', tls.ca, '--peer-client-cert-auth'],
+  ];
+}
+
+/** Processes that share a temporary directory. */
+export class ServerGroup {
+  readonly directory: string = mkdtempSync(join(tmpdir(), 'lockstep-bench-'));
   readonly #children: ChildProcess[] = [];
 
   constructor() {
@@ -36,7 +60,12 @@ class ServerGroup {
     });
   }
 
-  start(command: string, args: readonly string[], env: Record<string, string> = {}): void {
+  /** Returns the process id. */
+  start(
+    command: string,
+    args: readonly string[],
+    env: Record<string, string> = {},
+  ): number | undefined {
     const child = spawn(command, args, {
       stdio: ['ignore', 'ignore', 'pipe'],
       env: { ...process.env, ...env },
@@ -52,13 +81,15 @@ class ServerGroup {
     });
     child.on('error', (error) => console.error(`${command}: ${error.message}`));
     this.#children.push(child);
+    return child.pid;
   }
 
   cpuMs(): number {
     return this.#children.reduce((sum, { pid }) => sum + cpuMsOf(pid), 0);
   }
 
-  async stop(): Promise<void> {
+  /** Ends the processes and keeps their files. */
+  async halt(): Promise<void> {
     await Promise.all(
       this.#children.map(
         (child) =>
@@ -71,6 +102,10 @@ class ServerGroup {
           }),
       ),
     );
+  }
+
+  async stop(): Promise<void> {
+    await this.halt();
     rmSync(this.directory, { recursive: true, force: true });
   }
 }
@@ -114,11 +149,13 @@ export async function startLockstep(
   flags: readonly string[] = [],
   main: string = LOCKSTEP,
   opensConsul = false,
+  network: Network = LOOPBACK,
 ): Promise<LockstepServers> {
   const group = new ServerGroup();
   const port = (member: number, offset: number): number => base + member * 10 + offset;
   const members = [0, 1, 2];
-  const cluster = members.map((m) => `n${m + 1}=127.0.0.1:${port(m, 0)}`).join(',');
+  const peer = (member: number): string => `127.0.0.1:${network.reach(port(member, 0))}`;
+  const cluster = members.map((m) => `n${m + 1}=${peer(m)}`).join(',');
   for (const m of members) {
     const listeners = ['peer', 'etcd', 'zookeeper', 'redis', 'admin'].flatMap((name, i) => [
       `--listen-${name}`,
@@ -129,7 +166,7 @@ export async function startLockstep(
     const where = ['--name', name, '--data-dir', join(group.directory, name)];
     group.start(process.execPath, [
       ...[...nodeArgs, main, 'serve', ...where, '--initial-cluster', cluster, ...listeners],
-      ...['--log-level', 'warn', ...flags],
+      ...['--advertise-peer', peer(m), ...tlsFlags(network), '--log-level', 'warn', ...flags],
     ]);
   }
   const portsOf = (offset: number): number[] => members.map((m) => port(m, offset));
@@ -161,17 +198,24 @@ async function waitForHealth(admin: readonly number[]): Promise<void> {
   }
 }
 
-export async function startEtcd(base: number, program: string = 'etcd'): Promise<Servers> {
+/** Each member serves its metrics without TLS, on the port after its client port. */
+export async function startEtcd(
+  base: number,
+  program: string = 'etcd',
+  network: Network = LOOPBACK,
+): Promise<Servers> {
   const group = new ServerGroup();
   const members = [0, 1, 2];
-  const cluster = members.map((m) => `e${m}=http://127.0.0.1:${base + m * 10}`).join(',');
+  const url = (port: number): string => `${network.tls ? 'https' : 'http'}://127.0.0.1:${port}`;
+  const peer = (member: number): string => url(network.reach(base + member * 10));
+  const cluster = members.map((m) => `e${m}=${peer(m)}`).join(',');
   for (const m of members) {
-    const peer = `http://127.0.0.1:${base + m * 10}`;
-    const client = `http://127.0.0.1:${base + m * 10 + 1}`;
+    const client = url(base + m * 10 + 1);
     group.start(program, [
       ...['--name', `e${m}`, '--data-dir', join(group.directory, `e${m}`)],
-      ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
+      ...['--listen-peer-urls', url(base + m * 10), '--initial-advertise-peer-urls', peer(m)],
       ...['--listen-client-urls', client, '--advertise-client-urls', client],
+      ...['--listen-metrics-urls', `http://127.0.0.1:${base + m * 10 + 2}`, ...tlsFlags(network)],
       ...['--initial-cluster', cluster, '--log-level', 'error'],
     ]);
   }
@@ -181,16 +225,18 @@ export async function startEtcd(base: number, program: string = 'etcd'): Promise
   return { name: 'etcd', ports, cpuMs: () => group.cpuMs(), stop: () => group.stop() };
 }
 
-export async function startZooKeeper(base: number): Promise<Servers> {
+export async function startZooKeeper(base: number, network: Network = LOOPBACK): Promise<Servers> {
   const group = new ServerGroup();
   const members = [0, 1, 2];
   for (const m of members) {
     const directory = join(group.directory, `z${m}`);
     mkdirSync(directory, { recursive: true });
     writeFileSync(join(directory, 'myid'), String(m + 1));
-    const servers = members.map(
-      (each) => `server.${each + 1}=127.0.0.1:${base + each * 10}:${base + each * 10 + 1}`,
-    );
+    // A server listens where its own line says, so each has its own view of the ensemble.
+    const servers = peerPorts(base).map((port, each) => {
+      const quorumPort = each === m ? port : network.reach(port);
+      return `server.${each + 1}=127.0.0.1:${quorumPort}:${port + 1}`;
+    });
     const lines = ['tickTime=2000', 'initLimit=10', 'syncLimit=5', 'maxClientCnxns=0'];
     lines.push(`dataDir=${directory}`, `clientPort=${base + m * 10 + 2}`);
     lines.push('clientPortAddress=127.0.0.1', 'admin.enableServer=false', ...servers);
@@ -236,17 +282,26 @@ export async function startConsul(base: number, program: string): Promise<Server
   return { name: 'consul', ports: bases, cpuMs: () => group.cpuMs(), stop: () => group.stop() };
 }
 
-/** One server with room for a million znodes, as the source of an import. */
+/** Configures one server with room for a million znodes. Returns the arguments of `java`. */
+export function standaloneZooKeeperArgs(directory: string, port: number): string[] {
+  const config = join(directory, 'zoo.cfg');
+  const lines = [
+    `dataDir=${join(directory, 'data')}`,
+    `clientPort=${port}`,
+    'clientPortAddress=127.0.0.1',
+  ];
+  writeFileSync(config, `${[...lines, 'admin.enableServer=false'].join('\n')}\n`);
+  const main = 'org.apache.zookeeper.server.ZooKeeperServerMain';
+  return ['-Xmx2g', '-cp', '/usr/share/java/zookeeper.jar', main, config];
+}
+
+/** The source of an import. */
 export async function startStandaloneZooKeeper(
   port: number,
 ): Promise<Servers & { readonly dataDirectory: string }> {
   const group = new ServerGroup();
   const dataDirectory = join(group.directory, 'data');
-  const config = join(group.directory, 'zoo.cfg');
-  const lines = [`dataDir=${dataDirectory}`, `clientPort=${port}`, 'clientPortAddress=127.0.0.1'];
-  writeFileSync(config, `${[...lines, 'admin.enableServer=false'].join('\n')}\n`);
-  const main = 'org.apache.zookeeper.server.ZooKeeperServerMain';
-  group.start('java', ['-Xmx2g', '-cp', '/usr/share/java/zookeeper.jar', main, config]);
+  group.start('java', standaloneZooKeeperArgs(group.directory, port));
   await waitForPort(port);
   const cpuMs = (): number => group.cpuMs();
   return { name: 'zookeeper', ports: [port], dataDirectory, cpuMs, stop: () => group.stop() };

@@ -1,17 +1,12 @@
-import { spawn, spawnSync } from 'node:child_process';
-import { join } from 'node:path';
+import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
-import { type Members, PROTOCOL_OF, type Workload } from './rows.ts';
-import { type Side, TOOLS } from './sides.ts';
+import { PROGRAM } from './program.ts';
+import { type Clients, PROTOCOL_OF } from './rows.ts';
+import type { Side } from './sides.ts';
 
-const PROGRAM = join(TOOLS, 'bench-clients');
 const SETTLE_MS = 100;
 
-export interface Load {
-  readonly workload: Workload;
-  readonly clients: number;
-  readonly members: Members;
+export interface Load extends Clients {
   readonly valueBytes: number;
 }
 
@@ -29,22 +24,18 @@ export interface Generator {
   close(): Promise<void>;
 }
 
-export function buildGenerator(): void {
-  const { status } = spawnSync('go', ['build', '-trimpath', '-o', PROGRAM, '.'], {
-    cwd: fileURLToPath(new URL('../../clients', import.meta.url)),
-    env: { ...process.env, CGO_ENABLED: '0' },
-    stdio: 'inherit',
-  });
-  if (status !== 0) throw new Error('could not build tools/bench/clients; it needs Go 1.26');
-}
-
 export async function startGenerator(side: Side, load: Load): Promise<Generator> {
   const protocol = PROTOCOL_OF[load.workload];
   const ports = await side.ports(protocol);
-  const used = { leader: ports.slice(0, 1), follower: ports.slice(-1), spread: ports };
+  const used = {
+    leader: ports.slice(0, 1),
+    follower: ports.slice(-1),
+    followers: ports.slice(1),
+    spread: ports,
+  };
   const addresses = used[load.members].map((port) => `127.0.0.1:${port}`);
   const args = [load.workload, String(load.clients), String(load.valueBytes), ...addresses];
-  const env = { ...process.env, BENCH_SECRET: side.secret ?? '' };
+  const env = { ...process.env, BENCH_SECRET: side.secret ?? '', BENCH_CA: side.ca ?? '' };
   const child = spawn(PROGRAM, args, { env, stdio: ['pipe', 'pipe', 'inherit'] });
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const read = async (): Promise<string> => {

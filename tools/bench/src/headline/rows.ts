@@ -1,14 +1,18 @@
 export type Protocol = 'etcd' | 'zookeeper' | 'redis' | 'consul';
 export type Baseline = Protocol | 'floor';
-export type Members = 'leader' | 'follower' | 'spread';
+export type Members = 'leader' | 'follower' | 'followers' | 'spread';
+export type NetworkName = 'loopback' | 'zones' | 'tls';
 
 /** The workloads of the Go program in clients/. */
 export const PROTOCOL_OF = {
   'etcd-put': 'etcd',
+  'etcd-get': 'etcd',
   'etcd-mutex': 'etcd',
+  'etcd-own-mutex': 'etcd',
   'zookeeper-set': 'zookeeper',
   'zookeeper-create': 'zookeeper',
   'zookeeper-lock': 'zookeeper',
+  'zookeeper-own-lock': 'zookeeper',
   'redis-set': 'redis',
   'redis-lock': 'redis',
   'lock-acquire': 'redis',
@@ -18,16 +22,30 @@ export const PROTOCOL_OF = {
 } as const satisfies Record<string, Protocol>;
 export type Workload = keyof typeof PROTOCOL_OF;
 
-export interface Row {
-  /** What `--rows` matches. */
-  readonly id: string;
-  readonly title: string;
+export interface Clients {
   readonly workload: Workload;
   readonly clients: number;
   readonly members: Members;
+}
+
+export interface Row extends Clients {
+  /** What `--rows` matches. */
+  readonly id: string;
+  readonly title: string;
   readonly baseline: Baseline;
   /** The baseline's workload, if it does not support the row's. */
   readonly recipe?: Workload;
+  /** Loopback, unless it is given. */
+  readonly network?: NetworkName;
+  /** Other clients that run at the same time, and get a line of their own. */
+  readonly beside?: Clients & { readonly title: string };
+}
+
+export interface RestartRow {
+  readonly id: string;
+  readonly title: string;
+  readonly protocol: 'etcd' | 'zookeeper';
+  readonly noun: string;
 }
 
 function many(id: string, title: string, workload: Workload, clients: number): Row {
@@ -47,16 +65,50 @@ function acquire(recipe: Workload, name: string): Row {
   return { ...many(`acquire-${baseline}`, title, 'lock-acquire', 50), baseline, recipe };
 }
 
+function contended(id: string, title: string, workload: Workload): Row {
+  return { ...many(id, title, workload, 50), title: `${title}, 50 on one lock` };
+}
+
+function over(network: 'zones' | 'tls', row: Row): Row {
+  const title = `${network === 'tls' ? 'TLS' : 'Zones'}: ${row.title}`;
+  return { ...row, network, id: `${network}-${row.id}`, title };
+}
+
+/** Linearizable reads at the followers, while other clients write at all members. */
+function mixed(network: 'zones' | 'loopback', readers: number, writers: number): Row {
+  const label = network === 'zones' ? 'Zones: ' : '';
+  return {
+    ...many('', '', 'etcd-get', readers),
+    id: `mixed-${network}`,
+    title: `${label}etcd get, ${readers} at followers beside ${writers} writers`,
+    members: 'followers',
+    network,
+    beside: {
+      title: `${label}etcd put, ${writers} clients beside ${readers} readers`,
+      workload: 'etcd-put',
+      clients: writers,
+      members: 'spread',
+    },
+  };
+}
+
 /** Creates come last in their group, because their nodes stay in memory. */
 export const ROWS: readonly Row[] = [
+  over('zones', many('etcd-put', 'etcd put', 'etcd-put', 3)),
+  over('zones', many('etcd-lock', 'etcd Mutex', 'etcd-own-mutex', 3)),
+  over('zones', contended('etcd-lock', 'etcd Mutex', 'etcd-mutex')),
+  mixed('zones', 4, 3),
+  over('zones', many('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-own-lock', 3)),
+  over('zones', contended('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock')),
   single('etcd-lock', 'etcd Mutex', 'etcd-mutex', 'leader'),
   single('etcd-lock', 'etcd Mutex', 'etcd-mutex', 'follower'),
-  many('etcd-lock', 'etcd Mutex', 'etcd-mutex', 50),
+  contended('etcd-lock', 'etcd Mutex', 'etcd-mutex'),
   acquire('etcd-mutex', 'etcd Mutex'),
   many('etcd-put', 'etcd put', 'etcd-put', 100),
+  mixed('loopback', 20, 10),
   single('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock', 'leader'),
   single('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock', 'follower'),
-  many('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock', 50),
+  contended('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock'),
   acquire('zookeeper-lock', 'ZooKeeper lock'),
   many('zookeeper-set', 'ZooKeeper set', 'zookeeper-set', 100),
   many('zookeeper-create', 'ZooKeeper create', 'zookeeper-create', 100),
@@ -64,6 +116,13 @@ export const ROWS: readonly Row[] = [
   single('redis-lock', 'Redis lock', 'redis-lock', 'follower'),
   many('redis-lock', 'Redis lock', 'redis-lock', 500),
   { ...single('floor', 'SET against the floor', 'redis-set', 'leader'), baseline: 'floor' },
+  over('tls', contended('etcd-lock', 'etcd Mutex', 'etcd-mutex')),
+  over('tls', many('etcd-put', 'etcd put', 'etcd-put', 100)),
+];
+
+export const RESTART_ROWS: readonly RestartRow[] = [
+  { id: 'restart-etcd', title: 'Restart with etcd keys', protocol: 'etcd', noun: 'etcd keys' },
+  { id: 'restart-zookeeper', title: 'Restart with znodes', protocol: 'zookeeper', noun: 'znodes' },
 ];
 
 const consulRows = (workload: Workload, title: string): Row[] => [
@@ -80,9 +139,11 @@ export const CONSUL_ROWS: readonly Row[] = [
 ];
 
 /** The rows whose id starts with one of the comma-separated prefixes. */
-export function pickRows(list: string): Row[] {
+export function pickRows(list: string): { rows: Row[]; restartRows: RestartRow[] } {
   const prefixes = list.split(',');
-  const unknown = prefixes.find((prefix) => !ROWS.some(({ id }) => id.startsWith(prefix)));
+  const ids = [...ROWS, ...RESTART_ROWS].map(({ id }) => id);
+  const unknown = prefixes.find((prefix) => !ids.some((id) => id.startsWith(prefix)));
   if (unknown !== undefined) throw new Error(`--rows: no row starts with '${unknown}'`);
-  return ROWS.filter(({ id }) => prefixes.some((prefix) => id.startsWith(prefix)));
+  const isPicked = ({ id }: { id: string }) => prefixes.some((prefix) => id.startsWith(prefix));
+  return { rows: ROWS.filter(isPicked), restartRows: RESTART_ROWS.filter(isPicked) };
 }

@@ -3,10 +3,21 @@
 import { writeFileSync } from 'node:fs';
 import { LOCKSTEP } from '../processes.ts';
 import { drawChart } from './chart.ts';
-import { buildGenerator, type Generator, type Load, startGenerator } from './generator.ts';
-import type { Row } from './rows.ts';
+import { type Generator, type Load, startGenerator, type Turn } from './generator.ts';
+import { type OpenNetwork, openNetwork } from './networks.ts';
+import { buildProgram } from './program.ts';
+import { measureRestarts } from './restart.ts';
+import type { Baseline, RestartRow, Row } from './rows.ts';
 import { type Side, startBaseline, startLockstepSide } from './sides.ts';
-import { formatResult, formatTurns, HEADER, type Pair, type Result } from './table.ts';
+import {
+  COST_HEADER,
+  type Cost,
+  formatCost,
+  formatResult,
+  formatTurns,
+  HEADER,
+  type Result,
+} from './table.ts';
 import { addTenants } from './tenants.ts';
 
 export interface HeadlineOptions {
@@ -23,14 +34,22 @@ export interface HeadlineOptions {
   readonly tenants?: number;
   readonly chart: string | undefined;
   readonly printsTurns: boolean;
+  /** The first of the 400 ports that a run may use. */
+  readonly port?: number;
+  readonly restart?: {
+    readonly rows: readonly RestartRow[];
+    readonly keys: number;
+    readonly restarts: number;
+  };
 }
 
-const OUR_PORTS = 25_000;
-const BASELINE_PORTS = 25_100;
+export const FIRST_PORT = 25_000;
 const WARM_UP_CLIENTS = 50;
 const ROW_WARM_UP_MS = 2000;
 
 type Both<T> = readonly [ours: T, baseline: T];
+
+const basesOf = ({ port = FIRST_PORT }: HeadlineOptions): Both<number> => [port, port + 100];
 
 function loadsOf(row: Row, { valueBytes, against }: HeadlineOptions): Both<Load> {
   const ours = { workload: row.workload, clients: row.clients, members: row.members, valueBytes };
@@ -53,57 +72,111 @@ async function warmUp(sides: Both<Side>, rows: readonly Row[], options: Headline
   }
 }
 
-async function measure(sides: Both<Side>, row: Row, options: HeadlineOptions): Promise<Result> {
+/** Runs the generators of one side at once. They share its servers, and so the CPU figure. */
+async function turnOf(generators: readonly Generator[], ms: number): Promise<Turn[]> {
+  const turns = await Promise.all(generators.map((generator) => generator.turn(ms)));
+  const cpuMicros = 1 / turns.reduce((sum, turn) => sum + 1 / turn.cpuMicros, 0);
+  return turns.map((turn) => ({ ...turn, cpuMicros }));
+}
+
+async function measure(sides: Both<Side>, row: Row, options: HeadlineOptions): Promise<Result[]> {
   const loads = loadsOf(row, options);
-  const ours = await startGenerator(sides[0], loads[0]);
-  const baseline = await startGenerator(sides[1], loads[1]);
-  const inOrder = async (first: Generator, second: Generator, ms: number) =>
-    [await first.turn(ms), await second.turn(ms)] as const;
-  if (options.warmUpMs > 0) {
-    await inOrder(ours, baseline, Math.min(ROW_WARM_UP_MS, options.warmUpMs));
-  }
-  const pairs: Pair[] = [];
+  const beside = row.beside ? [{ ...row.beside, valueBytes: options.valueBytes }] : [];
+  const start = (side: 0 | 1): Promise<Generator[]> =>
+    Promise.all([loads[side], ...beside].map((load) => startGenerator(sides[side], load)));
+  const [ours, baseline] = [await start(0), await start(1)];
+  const inOrder = async (ms: number): Promise<Both<Turn[]>> => [
+    await turnOf(ours, ms),
+    await turnOf(baseline, ms),
+  ];
+  if (options.warmUpMs > 0) await inOrder(Math.min(ROW_WARM_UP_MS, options.warmUpMs));
+  const pairs: Both<Turn[]>[] = [];
   // Alternate strictly, so that each side inherits the other's background work equally often.
-  while (pairs.length < options.turns) pairs.push(await inOrder(ours, baseline, options.turnMs));
-  await Promise.all([ours.close(), baseline.close()]);
-  return { title: row.title, pairs };
+  while (pairs.length < options.turns) pairs.push(await inOrder(options.turnMs));
+  await Promise.all([...ours, ...baseline].map((generator) => generator.close()));
+  return [row, ...beside].map(({ title }, index) => ({
+    title,
+    pairs: pairs.map((pair) => [pair[0][index]!, pair[1][index]!]),
+  }));
+}
+
+async function startSides(
+  baseline: Baseline,
+  network: OpenNetwork,
+  options: HeadlineOptions,
+): Promise<Both<Side>> {
+  const { against, nodeArgs, flags, tenants = 0 } = options;
+  const bases = basesOf(options);
+  const other =
+    against === undefined
+      ? await startBaseline(baseline, bases[1], network)
+      : await startLockstepSide(bases[1], [], [], against, false, network);
+  const opensConsul = baseline === 'consul';
+  const ours = await startLockstepSide(bases[0], nodeArgs, flags, LOCKSTEP, opensConsul, network);
+  const login = tenants > 0 && { secret: await addTenants(ours.admin[0]!, tenants) };
+  const trust = network.tls && { ca: network.tls.ca };
+  return [
+    { ...ours, ...trust, ...login },
+    { ...other, ...trust },
+  ];
+}
+
+/** Rows with the same baseline and network share their clusters. */
+function groupsOf(rows: readonly Row[]): Row[][] {
+  const keyOf = ({ baseline, network = 'loopback' }: Row): string => `${baseline} ${network}`;
+  return [...new Set(rows.map(keyOf))].map((key) => rows.filter((row) => keyOf(row) === key));
+}
+
+async function benchRates(options: HeadlineOptions): Promise<Result[]> {
+  if (options.rows.length === 0) return [];
+  console.log(
+    `node ${process.version}, ${options.valueBytes}-byte values, medians of ${options.turns} ` +
+      `turns of ${options.turnMs / 1000} s, as Lockstep / ${options.against ?? 'baseline'}\n\n${HEADER}`,
+  );
+  const results: Result[] = [];
+  const notes: string[] = [];
+  for (const rows of groupsOf(options.rows)) {
+    const { baseline, network: name = 'loopback' } = rows[0]!;
+    const network = await openNetwork(name, basesOf(options));
+    if (network.note !== undefined) notes.push(network.note);
+    const sides = await startSides(baseline, network, options);
+    try {
+      await warmUp(sides, rows, options);
+      for (const row of rows) {
+        for (const result of await measure(sides, row, options)) {
+          console.log(formatResult(result));
+          if (options.printsTurns) console.log(formatTurns(result));
+          results.push(result);
+        }
+      }
+    } finally {
+      await Promise.all(sides.map((side) => side.stop()));
+      await network.close();
+    }
+  }
+  if (notes.length > 0) console.log(`\n${notes.join('\n')}`);
+  return results;
+}
+
+async function benchRestarts(options: HeadlineOptions): Promise<Cost[]> {
+  const { restart, against = 'baseline' } = options;
+  if (restart === undefined || restart.rows.length === 0) return [];
+  console.log(
+    `\n100-byte values, medians of ${restart.restarts} restarts, as Lockstep / ${against}; ` +
+      `less is better\n\n${COST_HEADER}`,
+  );
+  const costs: Cost[] = [];
+  for (const row of restart.rows) {
+    for (const cost of await measureRestarts(row, basesOf(options), { ...options, ...restart })) {
+      console.log(formatCost(cost));
+      costs.push(cost);
+    }
+  }
+  return costs;
 }
 
 export async function benchHeadline(options: HeadlineOptions): Promise<void> {
-  const { against, nodeArgs, flags } = options;
-  buildGenerator();
-  console.log(
-    `node ${process.version}, ${options.valueBytes}-byte values, medians of ${options.turns} ` +
-      `turns of ${options.turnMs / 1000} s, as Lockstep / ${against ?? 'baseline'}\n\n${HEADER}`,
-  );
-  const results: Result[] = [];
-  for (const baseline of new Set(options.rows.map((row) => row.baseline))) {
-    const rows = options.rows.filter((row) => row.baseline === baseline);
-    const other =
-      against === undefined
-        ? await startBaseline(baseline, BASELINE_PORTS)
-        : await startLockstepSide(BASELINE_PORTS, [], [], against);
-    const ours = await startLockstepSide(
-      OUR_PORTS,
-      nodeArgs,
-      flags,
-      LOCKSTEP,
-      baseline === 'consul',
-    );
-    try {
-      const { tenants = 0 } = options;
-      const login = tenants > 0 && { secret: await addTenants(ours.admin[0]!, tenants) };
-      const sides = [{ ...ours, ...login }, other] as const;
-      await warmUp(sides, rows, options);
-      for (const row of rows) {
-        const result = await measure(sides, row, options);
-        console.log(formatResult(result));
-        if (options.printsTurns) console.log(formatTurns(result));
-        results.push(result);
-      }
-    } finally {
-      await Promise.all([ours.stop(), other.stop()]);
-    }
-  }
-  if (options.chart !== undefined) writeFileSync(options.chart, drawChart(results));
+  buildProgram();
+  const [results, costs] = [await benchRates(options), await benchRestarts(options)];
+  if (options.chart !== undefined) writeFileSync(options.chart, drawChart(results, costs));
 }

@@ -6,7 +6,9 @@ import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import {
+  LOOPBACK,
   type LockstepServers,
+  type Network,
   type Servers,
   startConsul,
   startEtcd,
@@ -20,16 +22,22 @@ import type { Baseline, Protocol } from './rows.ts';
 export interface Side extends Pick<Servers, 'name' | 'cpuMs' | 'stop'> {
   /** The secret of the tenant `bench`, as which the clients log in. */
   readonly secret?: string;
+  /** The file of the CA that etcd clients trust, if they use TLS. */
+  readonly ca?: string;
   /** The client ports of all members, the leader's first. */
   ports(protocol: Protocol): Promise<readonly number[]>;
 }
 
 export type LockstepSide = Side & Pick<LockstepServers, 'admin'>;
 
-export const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
+const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
 const BUILD_ETCD = fileURLToPath(
   new URL('../../../../test/interop/build-etcd.sh', import.meta.url),
 );
+
+/** Builds the current etcd, unless it is there. */
+export const etcdProgram = (): string =>
+  execFileSync('bash', [BUILD_ETCD], { encoding: 'utf8' }).split('\n')[0]!;
 
 async function leadsZooKeeper(port: number): Promise<boolean> {
   const socket = connect(port, '127.0.0.1');
@@ -38,7 +46,7 @@ async function leadsZooKeeper(port: number): Promise<boolean> {
 }
 
 async function leadsEtcd(port: number): Promise<boolean> {
-  const metrics = await fetch(`http://127.0.0.1:${port}/metrics`);
+  const metrics = await fetch(`http://127.0.0.1:${port + 1}/metrics`);
   return /^etcd_server_is_leader 1$/m.test(await metrics.text());
 }
 
@@ -76,18 +84,20 @@ export async function startLockstepSide(
   };
 }
 
-export async function startBaseline(baseline: Baseline, base: number): Promise<Side> {
+export async function startBaseline(
+  baseline: Baseline,
+  base: number,
+  network: Network = LOOPBACK,
+): Promise<Side> {
   const side = (servers: Servers, leads?: (port: number) => Promise<boolean>): Side => ({
     ...servers,
     ports: async () => rotate(servers.ports, leads ? await findLeader(servers.ports, leads) : 0),
   });
   switch (baseline) {
-    case 'etcd': {
-      const [program] = execFileSync('bash', [BUILD_ETCD], { encoding: 'utf8' }).split('\n');
-      return side(await startEtcd(base, program), leadsEtcd);
-    }
+    case 'etcd':
+      return side(await startEtcd(base, etcdProgram(), network), leadsEtcd);
     case 'zookeeper':
-      return side(await startZooKeeper(base), leadsZooKeeper);
+      return side(await startZooKeeper(base, network), leadsZooKeeper);
     case 'redis':
       return side(await startRedis(base));
     case 'consul':

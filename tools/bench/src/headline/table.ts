@@ -8,24 +8,46 @@ export interface Result {
   readonly pairs: readonly Pair[];
 }
 
+/** A figure of which less is better, for Lockstep and the baseline in each turn. */
+export interface Cost {
+  readonly title: string;
+  readonly unit: 's' | 'MiB';
+  readonly pairs: readonly (readonly [ours: number, baseline: number])[];
+}
+
+export interface Ratio {
+  readonly median: number;
+  readonly min: number;
+  readonly max: number;
+}
+
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
 }
 
-/** Lockstep's rate divided by the baseline's, pair by pair. */
-export function ratioOf({ pairs }: Result): { median: number; min: number; max: number } {
-  const ratios = pairs.map(([ours, baseline]) => ours.perSecond / baseline.perSecond);
+function summarize(ratios: readonly number[]): Ratio {
   return { median: median(ratios), min: Math.min(...ratios), max: Math.max(...ratios) };
 }
 
-export const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
-const COLUMNS = ['Ratio', 'Range', 'Per second', 'p50 ms', 'p99 ms', 'CPU µs'];
+/** Lockstep's rate divided by the baseline's, pair by pair. */
+export function ratioOf({ pairs }: Result): Ratio {
+  return summarize(pairs.map(([ours, baseline]) => ours.perSecond / baseline.perSecond));
+}
 
-export const HEADER = [
-  line(['Workload', ...COLUMNS]),
-  line(['---', ...COLUMNS.map(() => '---:')]),
-].join('\n');
+export function costRatioOf({ pairs }: Cost): Ratio {
+  return summarize(pairs.map(([ours, baseline]) => ours / baseline));
+}
+
+export const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
+
+function header(first: string, figures: readonly string[]): string {
+  const columns = ['Ratio', 'Range', ...figures];
+  return `${line([first, ...columns])}\n${line(['---', ...columns.map(() => '---:')])}`;
+}
+
+export const HEADER: string = header('Workload', ['Per second', 'p50 ms', 'p99 ms', 'CPU µs']);
+export const COST_HEADER: string = header('One member', ['Median']);
 
 function format(value: number, digits: number): string {
   if (Number.isNaN(value)) return '-';
@@ -33,16 +55,29 @@ function format(value: number, digits: number): string {
   return value.toLocaleString('en-US', options);
 }
 
+function ratioCells({ median, min, max }: Ratio): string[] {
+  return [`${format(median, 2)} ×`, `${format(min, 2)} to ${format(max, 2)}`];
+}
+
+export function formatCost(cost: Cost): string {
+  const medians = ([0, 1] as const).map((side) =>
+    format(median(cost.pairs.map((pair) => pair[side])), cost.unit === 's' ? 1 : 0),
+  );
+  return line([
+    cost.title,
+    ...ratioCells(costRatioOf(cost)),
+    `${medians.join(' / ')} ${cost.unit}`,
+  ]);
+}
+
 export function formatResult(result: Result): string {
   const both = (figure: keyof Turn, digits: number): string =>
     ([0, 1] as const)
       .map((side) => format(median(result.pairs.map((pair) => pair[side][figure])), digits))
       .join(' / ');
-  const ratio = ratioOf(result);
   return line([
     result.title,
-    `${format(ratio.median, 2)} ×`,
-    `${format(ratio.min, 2)} to ${format(ratio.max, 2)}`,
+    ...ratioCells(ratioOf(result)),
     ...[both('perSecond', 0), both('p50Ms', 1), both('p99Ms', 1), both('cpuMicros', 0)],
   ]);
 }

@@ -1,0 +1,18 @@
+import { spawnSync } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+
+/** The Go program in clients/. It is kept with this build, so that two clones do not share one. */
+export const PROGRAM: string = fileURLToPath(new URL('../clients', import.meta.url));
+
+export function buildProgram(): void {
+  const { status } = spawnSync(
+    'go',
+    ['build', '-trimpath', '-buildvcs=false', '-o', PROGRAM, '.'],
+    {
+      cwd: fileURLToPath(new URL('../../clients', import.meta.url)),
+      env: { ...process.env, CGO_ENABLED: '0' },
+      stdio: 'inherit',
+    },
+  );
+  if (status !== 0) throw new Error('could not build tools/bench/clients; it needs Go 1.26');
+}

@@ -1,0 +1,131 @@
+// One server of each side holds the same keys. They restart in turns, and only one runs at a time.
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { LOCKSTEP, ServerGroup, standaloneZooKeeperArgs, waitForPort } from '../processes.ts';
+import { PROGRAM } from './program.ts';
+import type { RestartRow } from './rows.ts';
+import { etcdProgram } from './sides.ts';
+import type { Cost } from './table.ts';
+
+/** Memory is read this long after the last key was served. */
+const SETTLE_MS = 1000;
+
+export interface RestartOptions {
+  readonly keys: number;
+  readonly restarts: number;
+  readonly nodeArgs: readonly string[];
+  readonly flags: readonly string[];
+  readonly against: string | undefined;
+}
+
+interface Server {
+  readonly group: ServerGroup;
+  readonly port: number;
+  readonly command: string;
+  readonly args: readonly string[];
+}
+
+interface Restart {
+  readonly seconds: number;
+  readonly residentMiB: number;
+}
+
+type Protocol = RestartRow['protocol'];
+
+/** `program` is main.js, after any options of Node.js. */
+function lockstep(
+  protocol: Protocol,
+  base: number,
+  program: string[],
+  flags: readonly string[],
+): Server {
+  const group = new ServerGroup();
+  const offsets = { peer: 0, etcd: 1, zookeeper: 2, redis: 3, admin: 4 };
+  const listeners = Object.entries(offsets).flatMap(([name, offset]) => [
+    `--listen-${name}`,
+    `127.0.0.1:${base + offset}`,
+  ]);
+  const args = [...program, 'serve', ...listeners, '--log-level', 'warn', ...flags];
+  args.push('--data-dir', join(group.directory, 'data'));
+  return { group, port: base + offsets[protocol], command: process.execPath, args };
+}
+
+function baseline(protocol: Protocol, port: number): Server {
+  const group = new ServerGroup();
+  if (protocol === 'zookeeper') {
+    return { group, port, command: 'java', args: standaloneZooKeeperArgs(group.directory, port) };
+  }
+  const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`];
+  const args = [
+    ...['--data-dir', join(group.directory, 'data'), '--log-level', 'error'],
+    ...['--listen-client-urls', client, '--advertise-client-urls', client],
+    ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
+    ...['--initial-cluster', `default=${peer}`],
+  ];
+  return { group, port, command: etcdProgram(), args };
+}
+
+/** NaN on systems other than Linux. */
+function residentMiB(pid: number | undefined): number {
+  if (process.platform !== 'linux') return Number.NaN;
+  return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
+}
+
+async function fill({ group, port, command, args }: Server, data: string[]): Promise<void> {
+  group.start(command, args);
+  await waitForPort(port);
+  await promisify(execFile)(PROGRAM, ['fill', ...data, `127.0.0.1:${port}`]);
+  await group.halt();
+}
+
+async function restart({ group, port, command, args }: Server, data: string[]): Promise<Restart> {
+  const reader = spawn(PROGRAM, ['await', ...data, `127.0.0.1:${port}`], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  const served = once(reader.stdout, 'data').then(() => performance.now());
+  const exited = once(reader, 'close');
+  const startedAtMs = performance.now();
+  const pid = group.start(command, args);
+  const [code] = await exited;
+  if (code !== 0) throw new Error(`the server on port ${port} did not serve its last key`);
+  const seconds = ((await served) - startedAtMs) / 1000;
+  await sleep(SETTLE_MS);
+  const result = { seconds, residentMiB: residentMiB(pid) };
+  await group.halt();
+  return result;
+}
+
+/** The row's restart time and resident memory. `bases` are the first ports of the two sides. */
+export async function measureRestarts(
+  { protocol, noun }: RestartRow,
+  bases: readonly [number, number],
+  { keys, restarts, nodeArgs, flags, against }: RestartOptions,
+): Promise<Cost[]> {
+  const ours = lockstep(protocol, bases[0], [...nodeArgs, LOCKSTEP], flags);
+  const other =
+    against === undefined
+      ? baseline(protocol, bases[1])
+      : lockstep(protocol, bases[1], [against], []);
+  const data = [protocol, String(keys)];
+  const pairs: (readonly [Restart, Restart])[] = [];
+  try {
+    // The first restart replays a log whose length depends on the batches of the fill, so it does
+    // not count. Nothing is measured yet, so both sides may run at once.
+    await Promise.all([ours, other].map((one) => fill(one, data).then(() => restart(one, data))));
+    while (pairs.length < restarts) {
+      pairs.push([await restart(ours, data), await restart(other, data)]);
+    }
+  } finally {
+    await Promise.all([ours.group.stop(), other.group.stop()]);
+  }
+  const cost = (what: string, unit: Cost['unit'], figure: keyof Restart): Cost => ({
+    title: `${keys.toLocaleString('en-US')} ${noun}: ${what}`,
+    unit,
+    pairs: pairs.map((pair) => [pair[0][figure], pair[1][figure]]),
+  });
+  return [cost('restart time', 's', 'seconds'), cost('resident memory', 'MiB', 'residentMiB')];
+}
