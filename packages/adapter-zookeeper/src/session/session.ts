@@ -13,7 +13,7 @@ import { ConnectionStatistics } from '../local/statistics.ts';
 import type { WatchEvent, Watcher } from '../local/watches.ts';
 import { needsOf, type Request, readRequest } from '../requests/codec.ts';
 import { commandOf } from '../requests/commands.ts';
-import { ConnectionIdentities, type Proof } from '../requests/connection-identities.ts';
+import { ConnectionIdentities } from '../requests/connection-identities.ts';
 import { QUEUED_READS_MAX, readCostOf, writeKindOf } from '../requests/costs.ts';
 import { joinsLongQueue } from '../requests/long-queue.ts';
 import { type AclAuthor, type Identity, permits } from '../state/acl.ts';
@@ -24,8 +24,9 @@ import { FrameAssembler } from '../wire/frame-assembler.ts';
 import { type FrameWriter, JuteError, JuteReader } from '../wire/jute.ts';
 import { Permission, Xid } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
-import { Access, type TenantLogin } from './access.ts';
+import { Access } from './access.ts';
 import { Handshake } from './handshake.ts';
+import { Logins } from './logins.ts';
 import { Output } from './output.ts';
 import { reconfigure } from './reconfiguration.ts';
 import { type Then, writeReply } from './replies.ts';
@@ -42,8 +43,6 @@ type Phase = 'handshake' | 'opening' | 'open' | 'closing' | 'finished' | 'closed
 const LINGER_MS = 5000;
 /** A connection that the scheduler holds back is not read beyond this. */
 const READ_AHEAD_BYTES = 64 * 1024;
-/** Limit on the requests that wait for a login. */
-const EARLY_BYTES_MAX = 1024 * 1024;
 
 /**
  * One connection. Its requests run in its flow, and are answered strictly in order. A write does
@@ -74,13 +73,7 @@ export class Session implements Watcher, AclAuthor {
   #command: CommandSession = { lease: 0, epoch: 0 };
   readonly #identities: ConnectionIdentities;
   readonly #access: Access;
-  /** A tenant's login that is under way. Once it has a result, this is the step that answers it. */
-  #login: 'waiting' | (() => void) | undefined;
-  /** Some clients restore their watches before they log in again. Those requests wait here. */
-  readonly #early: [RequestHead, Request][] = [];
-  #earlyBytes = 0;
-  /** Monotonic time by which a client that must log in has to do so, or lose its session. */
-  #logInByMs = Number.POSITIVE_INFINITY;
+  readonly #logins: Logins;
   #phase: Phase = 'handshake';
   readonly #handshake: Handshake;
   readonly #input: FrameAssembler;
@@ -117,6 +110,9 @@ export class Session implements Watcher, AclAuthor {
       close: () => this.close(),
     });
     this.#access = new Access(this, this.#identities);
+    this.#logins = new Logins(this, this.#access, this.#identities, (head, request) =>
+      this.#admit(head, request),
+    );
     this.flow = this.client.newFlow();
     this.output = new Output(this, () => {
       if (this.#paused || this.#waitsForClient) this.#postPump();
@@ -182,7 +178,7 @@ export class Session implements Watcher, AclAuthor {
     this.#postPump();
   }
 
-  /** The majority is back. */
+  /** The majority is back, or a login has its result. */
   resume(): void {
     this.#postPump();
   }
@@ -276,27 +272,15 @@ export class Session implements Watcher, AclAuthor {
 
   /** Whether anything is left to read or to start. */
   get #hasRequests(): boolean {
-    return (
-      this.#input.length > 0 ||
-      this.queue.startable !== undefined ||
-      this.#early.length > 0 ||
-      typeof this.#login === 'function'
-    );
+    return this.#input.length > 0 || this.queue.startable !== undefined || this.#logins.hasWork;
   }
 
   /** False if there is no frame to read now. */
   #readFrame(): boolean {
-    if (typeof this.#login === 'function') {
-      this.#login();
-      return true;
-    }
+    if (this.#logins.answer()) return true;
     if (this.#isBlocked() || (this.#phase === 'handshake' && this.#answerWord())) return false;
     // A reply follows all earlier events.
-    if (this.output.events.writeSome()) return true;
-    if (this.#early.length > 0 && !this.#access.mustLogIn) {
-      this.#admit(...this.#early.shift()!);
-      return true;
-    }
+    if (this.output.events.writeSome() || this.#logins.admitEarly()) return true;
     const frame = this.#input.next();
     if (frame === 'incomplete') return false;
     if (frame === 'oversized') {
@@ -320,7 +304,7 @@ export class Session implements Watcher, AclAuthor {
     return (
       (this.#isRenewed && this.server.outage.isOn) ||
       output.isCutOff ||
-      this.#login !== undefined ||
+      this.#logins.isUnderWay ||
       queue.count >= LIMITS.connectionRequestsInFlightMax ||
       queue.bytes >= LIMITS.connectionBytesInFlightMax ||
       queue.readCost >= QUEUED_READS_MAX ||
@@ -400,7 +384,7 @@ export class Session implements Watcher, AclAuthor {
   }
 
   #beginRequests(): void {
-    this.#logInByMs = this.server.settings.clock.monotonicMs() + this.timeoutMs;
+    this.#logins.dueAtMs = this.server.settings.clock.monotonicMs() + this.timeoutMs;
     if (this.#access.enterByCertificate()) this.#postPump();
     else this.close();
   }
@@ -426,8 +410,7 @@ export class Session implements Watcher, AclAuthor {
     const arrivedMs = this.server.settings.clock.monotonicMs();
     const head = { xid, type, bytes: frame.length, arrivedMs, heldMs: this.client.heldMs };
     if (!this.#identities.allows(type)) {
-      this.frames.begin().int(xid).long(0).int(ErrorCode.SessionClosedRequiresAuth).end();
-      this.#identify(ErrorCode.SessionClosedRequiresAuth);
+      this.#logins.reply(xid, ErrorCode.SessionClosedRequiresAuth);
       return;
     }
     let request: Request;
@@ -437,52 +420,7 @@ export class Session implements Watcher, AclAuthor {
       if (!(error instanceof JuteError)) throw error;
       request = { kind: 'refused', error: ErrorCode.Marshalling };
     }
-    if (this.#hasMissedLogin(request, arrivedMs)) {
-      if (this.lease !== 0) this.server.barredSessions.add(this.lease);
-      this.close();
-    } else if (request.kind === 'auth' || request.kind === 'sasl') this.#authenticate(xid, request);
-    else if (request.kind === 'setWatches' && this.#access.mustLogIn) {
-      this.#early.push([head, request]);
-      this.#earlyBytes += head.bytes;
-      const isFull = this.#early.length > LIMITS.connectionRequestsInFlightMax;
-      if (isFull || this.#earlyBytes > EARLY_BYTES_MAX) this.close();
-    } else {
-      // No login came first, so the waiting requests are refused before this one is answered.
-      if (this.#early.length > 0 && request.kind !== 'ping') {
-        for (const early of this.#early.splice(0)) this.#admit(...early);
-      }
-      this.#admit(head, request);
-    }
-  }
-
-  /** Pings need no login, so such a client would otherwise keep its session for ever. */
-  #hasMissedLogin(request: Request, nowMs: number): boolean {
-    if (nowMs < this.#logInByMs || !this.#access.mustLogIn) return false;
-    return this.#access.loginOf(request) === undefined;
-  }
-
-  #authenticate(xid: number, request: Proof): void {
-    const login = this.#access.loginOf(request);
-    if (login !== undefined) this.#logIn(xid, login);
-    else {
-      this.#identify(this.#identities.answer(this.frames, xid, request));
-      this.#access.noteIdentities();
-      if (!this.isUnproven) this.server.awaitedLogins.loggedIn(this);
-    }
-  }
-
-  #logIn(xid: number, login: TenantLogin): void {
-    this.#login = 'waiting';
-    this.#access.verify(login, (principal) => {
-      this.#login = () => {
-        this.#login = undefined;
-        const error = this.#access.logIn(login, principal) ? ErrorCode.Ok : ErrorCode.AuthFailed;
-        if (error === ErrorCode.Ok) this.server.awaitedLogins.loggedIn(this);
-        this.frames.begin().int(xid).long(0).int(error).end();
-        this.#identify(error);
-      };
-      this.#postPump();
-    });
+    this.#logins.accept(head, request);
   }
 
   #admit(head: RequestHead, asked: Request): void {
@@ -511,15 +449,6 @@ export class Session implements Watcher, AclAuthor {
     if (request.kind !== 'closeSession') return;
     this.#phase = 'closing';
     this.#input.clear();
-  }
-
-  /** Sends an authentication reply outside the request order, and closes on an error. */
-  #identify(error: number): void {
-    this.countSent();
-    this.output.sendSoon();
-    if (error === ErrorCode.Ok) return;
-    this.server.statistics.authFailures++;
-    this.finish();
   }
 
   /** Submits the command or asks for the read index. Does nothing while the log has no room. */
