@@ -55,7 +55,7 @@ import { SessionLease } from './session-lease.ts';
 import { LoggedSlot, NO_COMMAND, ReadBatch, ReadSlot, Slot, type SlotOwner } from './slot.ts';
 import { recordAnswer } from './slow-commands.ts';
 import { Subscriptions } from './subscriptions.ts';
-import { needsSlicedKeys, slicedKeys } from './tenant-keys.ts';
+import { listKeysInSlices, needsSlicedKeys } from './tenant-keys.ts';
 
 /** Members below this feature level cannot decode a client identity with a library name. */
 const LIBRARY_LEVEL = 2;
@@ -345,10 +345,16 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     return true;
   }
 
-  #logInAgain(spec: SessionCommand, argv: readonly ByteString[], size: number): void {
+  /** No later request starts until the returned slot is settled. */
+  #block(spec: SessionCommand, size: number): Slot {
     const slot = new Slot(this.#base(spec, size));
     this.#replies.push(slot);
     this.#blocking = slot;
+    return slot;
+  }
+
+  #logInAgain(spec: SessionCommand, argv: readonly ByteString[], size: number): void {
+    const slot = this.#block(spec, size);
     const retry = (): void => {
       const reply = runLocal(this, spec, argv);
       if (reply === WRONG_PASSWORD) recordDeniedLogin(this, argv);
@@ -365,18 +371,8 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   #listKeys(spec: SessionCommand, request: Request, size: number): boolean {
     if (this.#logged > 0 || this.#reading > 0) return false;
     this.lastCommand = spec.name;
-    const slot = new Slot(this.#base(spec, size));
-    this.#replies.push(slot);
-    this.#blocking = slot;
-    const work = slicedKeys(this, request.argv()[1]!);
-    readIndex(this.server.replica, {
-      reached: () => this.flow.slice(work, (reply) => this.#settle(slot, reply)),
-      failed: (failure) => {
-        const reply = replyOf(failure);
-        if (reply === undefined) this.destroy();
-        else this.#settle(slot, reply);
-      },
-    });
+    const slot = this.#block(spec, size);
+    listKeysInSlices(this, request.argument(1), (reply) => this.#settle(slot, reply));
     return true;
   }
 

@@ -1,11 +1,12 @@
 // A tenant's KEYS in a database that is too large to read at once, perhaps through others' keys.
 import type { ByteString, Sliced } from '@lockstep/model';
+import { type Flow, readIndex } from '@lockstep/replica';
 import { KEYS_MAX } from '../commands/keys.ts';
 import type { ClientSession } from '../local/client-session.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import type { ScanIndex } from '../state/scan.ts';
 import { REDIS_NAMES } from '../state/tenant-names.ts';
-import { OVER_BUDGET } from '../wire/errors.ts';
+import { OVER_BUDGET, replyOf } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { error, type Reply } from '../wire/reply.ts';
 
@@ -15,8 +16,24 @@ const TOO_MANY = error(`ERR KEYS reads at most ${KEYS_MAX} keys of a tenant: use
 export const needsSlicedKeys = ({ tenant, server, db }: ClientSession): boolean =>
   tenant !== undefined && server.replica.state.size(keyspaceOf(db)) > KEYS_MAX;
 
+/** Waits for a read index, then lists the keys in the session's flow. */
+export function listKeysInSlices(
+  session: ClientSession & { readonly flow: Flow },
+  pattern: ByteString,
+  answer: (reply: Reply) => void,
+): void {
+  readIndex(session.server.replica, {
+    reached: () => session.flow.slice(slicedKeys(session, pattern), answer),
+    failed: (failure) => {
+      const reply = replyOf(failure);
+      if (reply === undefined) session.destroy();
+      else answer(reply);
+    },
+  });
+}
+
 /** Like a full SCAN, it may miss or include keys that are written meanwhile. */
-export function* slicedKeys(session: ClientSession, pattern: ByteString): Sliced<Reply> {
+function* slicedKeys(session: ClientSession, pattern: ByteString): Sliced<Reply> {
   const found: ByteString[] = [];
   let [from, own] = [0, 0];
   do {
