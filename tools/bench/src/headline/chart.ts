@@ -20,6 +20,7 @@ function drawSection({ title, subtitle, bars }: Section, top: number): string[] 
   const most = Math.max(1, ...bars.map(({ max }) => max).filter(Number.isFinite));
   const x = (ratio: number): number => Math.round(LEFT + (Math.min(ratio, most) / most) * PLOT);
   const first = top + HEADING;
+  const bottom = first + bars.length * STEP;
   return [
     `<text x="16" y="${top + 26}" font-size="15" font-weight="600">${title}</text>`,
     `<text x="16" y="${top + 45}" fill="#59636e">${subtitle}</text>`,
@@ -33,7 +34,7 @@ function drawSection({ title, subtitle, bars }: Section, top: number): string[] 
         `<text x="${WIDTH - 12}" y="${y + 4}" text-anchor="end">${median.toFixed(2)} ×</text>`,
       ];
     }),
-    `<path d="M${x(1)} ${first - 2}V${first + bars.length * STEP}" stroke="#59636e" stroke-dasharray="3 3"/>`,
+    `<path d="M${x(1)} ${first - 2}V${bottom}" stroke="#59636e" stroke-dasharray="3 3"/>`,
     `<text x="${x(1)}" y="${first - 7}" text-anchor="middle" fill="#59636e">baseline</text>`,
   ];
 }
@@ -42,7 +43,8 @@ export function drawChart(results: readonly Result[], costs: readonly Cost[]): s
   const rates: Section = {
     title: "Lockstep's operations per second, divided by the baseline's",
     subtitle:
-      'Median and range of alternating turns. Three members on each side, but only one Redis server.',
+      'Median and range of alternating turns. ' +
+      'Three members on each side, but only one Redis server.',
     bars: results.map((result) => {
       const ratio = ratioOf(result);
       return { ...ratio, title: result.title, isAhead: ratio.median >= 1 };

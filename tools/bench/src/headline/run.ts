@@ -131,8 +131,9 @@ async function benchRates(options: HeadlineOptions): Promise<Result[]> {
   if (options.rows.length === 0) return [];
   console.log(
     `node ${process.version}, ${options.valueBytes}-byte values, medians of ${options.turns} ` +
-      `turns of ${options.turnMs / 1000} s, as Lockstep / ${options.against ?? 'baseline'}\n\n${HEADER}`,
+      `turns of ${options.turnMs / 1000} s, as Lockstep / ${options.against ?? 'baseline'}`,
   );
+  console.log(`\n${HEADER}`);
   const results: Result[] = [];
   const notes: string[] = [];
   for (const rows of groupsOf(options.rows)) {
