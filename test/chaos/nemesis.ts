@@ -68,7 +68,7 @@ export class Nemesis {
       if (fault === undefined || stopping()) break;
       log(fault);
       this.counts.set(fault, (this.counts.get(fault) ?? 0) + 1);
-      await this.#strike(fault, random);
+      await this.strike(fault, random);
     }
   }
 
@@ -99,7 +99,8 @@ export class Nemesis {
     for (const member of cluster.members) if (member.main !== MAIN) await this.#upgrade(member);
   }
 
-  async #strike(fault: Fault, random: Random): Promise<void> {
+  /** Injects one fault, and repairs it. */
+  async strike(fault: Fault, random: Random): Promise<void> {
     const { cluster, network, smallDisks, slowDisks } = this.#field;
     // What another fault holds up for longer strikes anybody.
     const leader = await cluster.leader(5000).catch(() => random.pick(cluster.members));
