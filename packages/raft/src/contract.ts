@@ -74,6 +74,7 @@ interface Addressed {
 export type Message =
   | AppendRequest
   | AppendResponse
+  | DurableNotice
   | HeartbeatRequest
   | HeartbeatResponse
   | VoteRequest
@@ -101,6 +102,15 @@ export interface AppendResponse extends Addressed {
   /** Rejected: where the follower's log could match (term hint both ways, etcd's fast back-up). */
   readonly hintIndex: Index;
   readonly hintTerm: Term;
+}
+
+/**
+ * The leader has its log on disk up to `index`, and forms a quorum with the receiver. So the
+ * receiver may commit those entries once its own disk has them. See `RaftConfig.takesNotices`.
+ */
+export interface DurableNotice extends Addressed {
+  readonly kind: 'durable';
+  readonly index: Index;
 }
 
 export interface HeartbeatRequest extends Addressed {
@@ -256,6 +266,12 @@ export interface RaftConfig {
    * `DeferringRaft`. By default every member gets everything at once.
    */
   readonly isIdle?: ((id: MemberId) => boolean) | undefined;
+  /**
+   * Whether a leader may send that member a `DurableNotice`. By default none is sent. With notices,
+   * a read index can name an entry that is never committed. The driver must then ask again for the
+   * reads above its commit index whenever a new leader appears.
+   */
+  readonly takesNotices?: ((id: MemberId) => boolean) | undefined;
   /**
    * Called before handling a leader's message that is impossible unless a disk lost synced data.
    * The driver stops the member by throwing. Otherwise Raft continues.

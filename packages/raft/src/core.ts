@@ -52,6 +52,8 @@ export class Core {
   roundAnswered = 0;
   /** Newest index whose acknowledgement was given or waits for the disk, in this term. */
   promisedIndex = 0;
+  /** Newest index in a durable notice of this term's leader. */
+  leaderDurable = 0;
   #term: Term;
   #vote: MemberId;
   #leader: MemberId = NO_MEMBER;
@@ -98,6 +100,7 @@ export class Core {
     this.#leaderOfTerm = NO_MEMBER;
     this.roundAnswered = 0;
     this.promisedIndex = 0;
+    this.leaderDurable = 0;
   }
 
   /** Votes once per term (Raft §5.2). */

@@ -46,10 +46,7 @@ export function chooseQuorum(core: Core, leadership: Leadership): void {
 function mayDefer({ config, log, membership }: Core, leadership: Leadership): boolean {
   if (config.isIdle === undefined || leadership.releasing) return false;
   if (leadership.leaving || leadership.transferTarget !== NO_MEMBER) return false;
-  if (log.applied < leadership.termStart || log.applied < leadership.configurationIndex) {
-    return false;
-  }
-  return membership.configuration.votersOutgoing.length === 0;
+  return leadership.isSettled(log.applied) && membership.configuration.votersOutgoing.length === 0;
 }
 
 function mayWait({ config, log, membership }: Core, peer: Progress): boolean {
@@ -72,7 +69,7 @@ export function expedite(leadership: Leadership, id: MemberId, index: Index): vo
   const peer = leadership.of(id);
   if (peer === undefined || index <= peer.awaited) return;
   peer.awaited = index;
-  if (leadership.deferring && peer.commitSent < index) leadership.appendsDue = true;
+  if (peer.commitSent < index) leadership.appendsDue = true;
 }
 
 /** Records a deferral. What was sent so far must be answered by the next `releaseDeferred`. */

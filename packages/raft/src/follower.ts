@@ -51,8 +51,7 @@ export function handleAppend(core: Core, message: AppendRequest): void {
   }
   if (prevIndex < log.commit) {
     probe('append below the commit index');
-    // An old or early message. What is committed here is certainly in the leader's log.
-    acceptUpTo(core, message.from, log.commit);
+    handleOverlap(core, message);
     return;
   }
   if (prevIndex > log.lastIndex || log.term(prevIndex) !== prevTerm) {
@@ -71,6 +70,20 @@ export function handleAppend(core: Core, message: AppendRequest): void {
   const known = entries.length === 0 && verified <= core.promisedIndex;
   if (known && (committed || verified > log.stableIndex)) return;
   acceptUpTo(core, message.from, verified);
+}
+
+/** An append starts below the commit index: it is old, or a notice was committed meanwhile. */
+function handleOverlap(core: Core, message: AppendRequest): void {
+  const { commit } = core.log;
+  const known = commit - message.prevIndex;
+  if (known >= message.entries.length) {
+    // What is committed here is certainly in the leader's log.
+    acceptUpTo(core, message.from, commit);
+    return;
+  }
+  const prevTerm = message.entries[known - 1]!.term;
+  const entries = message.entries.slice(known);
+  handleAppend(core, { ...message, prevIndex: commit, prevTerm, entries });
 }
 
 /** A gap inside a message would become a gap in the log; no correct leader sends one. */

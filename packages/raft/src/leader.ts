@@ -6,6 +6,7 @@ import type { Core } from './core.ts';
 import { chooseQuorum, noteDeferred } from './deferral.ts';
 import { becomeFollower } from './follower.ts';
 import { Leadership } from './leadership.ts';
+import { commitBound } from './notice.ts';
 import type { Progress } from './progress.ts';
 import {
   advanceCommit,
@@ -154,12 +155,13 @@ export function readOnLeader(
     leadership.reads.hold(context, from);
     return;
   }
+  const index = commitBound(core, leadership);
   // The forwarder was in this term after the read began, which is all that a round would prove.
   if (from !== core.id && leadership.isQuorumWith(from)) {
-    answerRead(core, context, from, core.log.commit);
+    answerRead(core, context, from, index);
     return;
   }
-  leadership.reads.add(context, from, core.log.commit);
+  leadership.reads.add(context, from, index);
   // A single voter needs no confirmation.
   if (core.membership.voters.size === 1) answerReads(core, leadership);
 }

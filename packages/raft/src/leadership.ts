@@ -15,6 +15,8 @@ export class Leadership {
   peers: readonly Progress[] = [];
   /** Newest configuration entry proposed in this term. */
   configurationIndex: Index = 0;
+  /** Highest index sent in a durable notice. A follower may have committed it already. */
+  noticed: Index = 0;
   /** Something changed that may allow an append. Checked once per `Ready`. */
   appendsDue = true;
   /** `deferring`: messages are held back from idle followers. `releasing`: send them now. */
@@ -71,6 +73,11 @@ export class Leadership {
 
   of(id: MemberId): Progress | undefined {
     return this.#progress.get(id);
+  }
+
+  /** Whether this term's first entry, and every configuration entry in the log, is applied. */
+  isSettled(applied: Index): boolean {
+    return applied >= this.termStart && applied >= this.configurationIndex;
   }
 
   /** Greatest index that a quorum has on disk; this member counts only once its own disk has it. */

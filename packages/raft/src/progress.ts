@@ -25,7 +25,7 @@ export class Progress {
   #wasActive = false;
   /** The entries needed must first come from disk. */
   awaitingLog = false;
-  /** Newest commit index sent to this member. */
+  /** Newest commit index, or durable notice, sent to this member. */
   commitSent: Index = 0;
   /** Newest read round sent to, and confirmed by, this member. */
   roundSent = 0;

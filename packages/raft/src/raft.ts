@@ -24,6 +24,7 @@ import {
   readOnLeader,
   tickLeader,
 } from './leader.ts';
+import { commitNoticed } from './notice.ts';
 import { Readiness } from './ready.ts';
 import { step } from './step.ts';
 import { beginTransfer, forwardTransfer } from './transfer.ts';
@@ -178,6 +179,8 @@ class Member implements DeferringRaft {
       );
     } else if (core.role !== 'follower') becomeFollower(core, core.term, NO_MEMBER);
     installSnapshot(core, meta);
+    // The sender may have committed entries of this term on a notice.
+    leadership?.committed(log.commit);
     if (leadership !== undefined) followConfiguration(core, leadership);
     this.#readiness.applied(meta.index);
   }
@@ -192,6 +195,7 @@ class Member implements DeferringRaft {
 
   appendDone(sequence: number): void {
     this.#readiness.appendDone(sequence);
+    commitNoticed(this.#core);
   }
 
   appliedTo(index: Index): void {

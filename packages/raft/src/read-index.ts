@@ -4,7 +4,7 @@ import type { ReadContext } from './contract.ts';
 export interface PendingRead {
   readonly context: ReadContext;
   readonly from: MemberId;
-  /** Commit index when the read arrived. */
+  /** The highest index that any member could have committed when the read arrived. */
   readonly index: Index;
   readonly round: number;
 }

@@ -4,6 +4,7 @@ import type { AppendResponse, Entry, HeartbeatResponse, ReadContext } from './co
 import type { Core } from './core.ts';
 import { expedite } from './deferral.ts';
 import type { Leadership } from './leadership.ts';
+import { sendNotice } from './notice.ts';
 import type { Progress } from './progress.ts';
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -26,6 +27,7 @@ export function sendAppends(core: Core, leadership: Leadership): boolean {
       if (!sendAppend(core, leadership, peer)) break;
     }
     if (peer.state !== 'replicate' || peer.paused) continue;
+    sendNotice(core, leadership, peer);
     const commitKnown = Math.min(core.log.commit, peer.next - 1);
     if (peer.checkDue || commitKnown > peer.commitSent) sendAppend(core, leadership, peer);
   }
@@ -52,7 +54,9 @@ function sendAppend(core: Core, leadership: Leadership, peer: Progress): boolean
   }
   let bytes = 0;
   for (let i = 0; i < entries.length; i++) bytes += entryBytes(entries[i]!);
-  peer.commitSent = Math.min(log.commit, prevIndex + entries.length);
+  const commitSent = Math.min(log.commit, prevIndex + entries.length);
+  // An earlier notice still counts, unless the member may have lost it.
+  if (commitSent > peer.commitSent || peer.state === 'probe') peer.commitSent = commitSent;
   peer.roundSent = leadership.reads.round;
   core.outbox.send({
     kind: 'append',
@@ -102,6 +106,8 @@ export function handleAppendResponse(
   const moved = peer.acknowledge(message.index);
   if (peer.id === core.id) {
     if (moved) advanceCommit(core, leadership);
+    // A durable notice may be due.
+    leadership.appendsDue = true;
     return;
   }
   if (peer.state === 'probe') {

@@ -12,6 +12,7 @@ import {
   refuseRead,
 } from './follower.ts';
 import { readOnLeader, stepLeader } from './leader.ts';
+import { handleNotice } from './notice.ts';
 import { beginTransfer } from './transfer.ts';
 
 /**
@@ -76,6 +77,9 @@ function stepInTerm(core: Core, message: Message): void {
     case 'append-response':
     case 'heartbeat-response':
       if (leadership !== undefined) stepLeader(core, leadership, message);
+      return;
+    case 'durable':
+      if (leadership === undefined) handleNotice(core, message);
       return;
     case 'read-index':
       if (leadership !== undefined) readOnLeader(core, leadership, message.context, message.from);

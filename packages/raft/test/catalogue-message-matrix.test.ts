@@ -30,6 +30,7 @@ describe('every message in every role', () => {
     },
     { kind: 'read-index', from: 2, to: 1, term, context },
     { kind: 'read-index-response', from: 2, to: 1, term, context, index: 1 },
+    { kind: 'durable', from: 2, to: 1, term, index: 1 },
     { kind: 'transfer', from: 2, to: 1, term, target: 3 },
     { kind: 'timeout-now', from: 2, to: 1, term },
   ];

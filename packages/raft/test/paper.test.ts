@@ -263,8 +263,8 @@ describe('§5.5 follower crashes', () => {
     const first = only(member.step(request), 'append-response');
     const second = only(member.step(request), 'append-response');
     expect(first).toMatchObject([{ index: 2 }]);
-    // What is committed counts as acknowledged; the rest is found by going on from there.
-    expect(second).toMatchObject([{ index: 1, reject: false }]);
+    // The committed entry is skipped, and the other is found in the log.
+    expect(second).toMatchObject([{ index: 2, reject: false }]);
     expect(termsOf(member)).toEqual([1, 1]);
   });
 });

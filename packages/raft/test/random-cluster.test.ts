@@ -66,7 +66,9 @@ function run(seed: number, reconfiguring: boolean): Simulation {
   const configuration = configurationOf(voters, learners);
   const members = [...voters, ...learners];
   const priorities = shape.chance(30) ? { priorityOf: (id: number) => id % 3 } : {};
-  const settings = shape.chance(30) ? { ...priorities, applyLagMax: 2 } : priorities;
+  const limits = shape.chance(30) ? { applyLagMax: 2 } : {};
+  const notices = shape.chance(70) ? { takesNotices: () => true } : {};
+  const settings = { ...priorities, ...limits, ...notices };
   const traced = seed % 4 === 0;
   const world = new Simulation({ seed, configuration, members, settings, traced });
   for (let i = 0; i < STEPS; i++) disturb(world, reconfiguring);

@@ -54,6 +54,8 @@ function details(message: Message): string {
     case 'append-response':
       if (!message.reject) return ` up to ${message.index}`;
       return ` REJECTS ${message.index} hint ${message.hintIndex}/${message.hintTerm}`;
+    case 'durable':
+      return ` up to ${message.index}`;
     case 'heartbeat':
       return ` commit ${message.commit} round ${message.readRound}`;
     case 'heartbeat-response':

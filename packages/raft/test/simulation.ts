@@ -19,7 +19,7 @@ export interface SimulationOptions {
   readonly seed: number;
   readonly configuration: Configuration;
   readonly members: readonly number[];
-  readonly settings?: Pick<RaftConfig, 'priorityOf' | 'applyLagMax'>;
+  readonly settings?: Pick<RaftConfig, 'priorityOf' | 'applyLagMax' | 'takesNotices'>;
   /** Every step of every member is judged by `TraceCheck`. */
   readonly traced?: boolean;
 }

@@ -1,6 +1,7 @@
 import {
   type FileError,
   type Incarnation,
+  type Index,
   type LeaseHandle,
   LockstepError,
   type MemberId,
@@ -46,6 +47,8 @@ import { SnapshotTransfer } from './snapshot/snapshot-transfer.ts';
 export interface MemberReplica extends Replica {
   /** Read-only access to Raft, for the simulator's invariants. */
   readonly raft: Pick<Raft, 'role' | 'leader' | 'term' | 'commit' | 'lastIndex' | 'status'>;
+  /** The highest index for which a read waits, or 0. Also for the simulator's invariants. */
+  readonly awaitedReadIndex?: Index;
   /**
    * First step of an orderly stop: a leader tries to transfer leadership while the adapters are
    * still open. Their requests wait meanwhile, and go to the new leader.
@@ -164,6 +167,10 @@ class Member implements MemberReplica {
 
   get raft(): MemberReplica['raft'] {
     return this.#loop.raft;
+  }
+
+  get awaitedReadIndex(): Index {
+    return this.#loop.reader.awaitedIndex;
   }
 
   get incarnation(): Incarnation {

@@ -40,11 +40,25 @@ describe('barriers', () => {
     reader.state({ context: asked[1]!, index: 1 }, TIMES);
     reader.applied(1);
     expect(reached).toEqual(['a', 'b']);
-    reader.retry();
+    reader.leaderAppeared(1);
     ask();
     reader.state({ context: asked[3]!, index: 1 }, TIMES);
     reader.applied(1);
     expect(reached).toEqual(['a', 'b', 'c', 'd']);
+  });
+
+  it.each([[[]], [['d']]])('above the commit index ask a new leader again, before %j', (later) => {
+    const { reader, asked, reached, ask } = inTurns('a', 'b', 'c', ...later);
+    for (const [at, index] of [5, 8, 9].entries()) {
+      reader.state({ context: asked[at]!, index }, TIMES);
+    }
+    reader.leaderAppeared(5);
+    reader.applied(5);
+    expect(reached).toEqual(['a']);
+    ask();
+    reader.state({ context: asked[3]!, index: 6 }, TIMES);
+    reader.applied(6);
+    expect(reached).toEqual(['a', 'b', 'c', ...later]);
   });
 
   it('may be more than a call takes arguments when their leader is lost', () => {
@@ -58,7 +72,7 @@ describe('barriers', () => {
     reader.ask(raft);
     reader.drop(asked[0]!);
     expect(reader.count).toBe(count);
-    reader.retry();
+    reader.leaderAppeared(1);
     reader.ask(raft);
     expect(asked).toHaveLength(2);
     reader.abandon();

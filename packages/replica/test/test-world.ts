@@ -134,6 +134,8 @@ export interface WorldOptions {
   readonly formation?: (member: MemberId) => readonly Uint8Array[];
   /** Level that every member says it knows; left out: this software's. */
   readonly featureLevel?: number;
+  /** Level that every handshake announces; left out: none. */
+  readonly handshakeLevel?: number | undefined;
   readonly levels?: (member: MemberId) => TestMember['levels'];
   /** Beside that of the journal. */
   readonly extensions?: readonly Extension[];
@@ -317,9 +319,11 @@ export class World {
   #markedNetwork(member: TestMember): Network {
     const network = member.network!;
     const start = network.start.bind(network);
+    const { handshakeLevel: featureLevel } = this.options;
+    const level = featureLevel === undefined ? {} : { featureLevel };
     network.start = (handler) =>
       start({
-        linkUp: (link) => this.runAs(member, () => handler.linkUp(link)),
+        linkUp: (link) => this.runAs(member, () => handler.linkUp({ ...link, ...level })),
         linkDown: (link) => this.runAs(member, () => handler.linkDown(link)),
         frame: (link, frame, channel) =>
           this.runAs(member, () => handler.frame(link, frame, channel)),

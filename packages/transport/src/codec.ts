@@ -27,6 +27,8 @@ const Tag = {
   Clock: 10,
   Times: 11,
   SnapshotChunk: 12,
+  /** From feature level 4. Older versions close the connection on it. */
+  Durable: 13,
   Rare: 255,
 } as const;
 
@@ -92,6 +94,9 @@ function writeMessage(writer: BinaryWriter, m: PeerMessage): void {
         .varint(m.index)
         .u8(m.reject ? 1 : 0);
       writer.varint(m.hintIndex).varint(m.hintTerm);
+      break;
+    case 'durable':
+      writeAddress(writer, Tag.Durable, m).varint(m.index);
       break;
     case 'heartbeat':
       writeAddress(writer, Tag.Heartbeat, m).varint(m.commit).varint(m.readRound);
@@ -175,6 +180,7 @@ function readMessage(reader: BinaryReader): PeerMessage {
     case Tag.Append:
       return readAppend(reader);
     case Tag.AppendResponse:
+    case Tag.Durable:
     case Tag.Heartbeat:
     case Tag.HeartbeatResponse:
     case Tag.ReadIndex:
@@ -196,6 +202,8 @@ function readAddressed(reader: BinaryReader, tag: number): PeerMessage {
       const hintTerm = reader.varint();
       return { kind: 'append-response', from, to, term, index, reject, hintIndex, hintTerm };
     }
+    case Tag.Durable:
+      return { kind: 'durable', from, to, term, index: reader.varint() };
     case Tag.Heartbeat: {
       const commit = reader.varint();
       return { kind: 'heartbeat', from, to, term, commit, readRound: reader.varint() };

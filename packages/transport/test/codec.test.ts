@@ -69,6 +69,7 @@ const samples: PeerMessage[] = [
   { kind: 'snapshot-installed', stream: 1, index: 5 },
   { kind: 'snapshot-failed', stream: 1, reason: 'no room' },
   { kind: 'snapshot-request', from: 2 },
+  { kind: 'durable', ...address, index: 70_000 },
   { kind: 'state-hash', index: 300, hash: '0123456789abcdef' },
 ];
 
@@ -117,6 +118,9 @@ describe('a peer frame', () => {
     );
     expect(Buffer.from(encodeFrame(samples.slice(8, 9))).toString('hex')).toBe(
       '01ff0f9601a87472616e7366657201020703',
+    );
+    expect(Buffer.from(encodeFrame(samples.slice(-2, -1))).toString('hex')).toBe(
+      '010d010207f0a204',
     );
     expect(Buffer.from(encodeFrame(samples.slice(10, 13))).toString('hex')).toBe(
       '01070203 0a 02 0161 00 08 03 00 09 02 03 04 03 01 ac02 f0a204'.replaceAll(' ', ''),

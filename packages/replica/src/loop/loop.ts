@@ -270,6 +270,11 @@ export class Loop implements NetworkHandler {
     return this.#links.get(member)?.link ?? 0;
   }
 
+  /** The newest feature level that the connected process of that member supports, or 0. */
+  levelOf(member: MemberId): number {
+    return this.#links.get(member)?.featureLevel ?? 0;
+  }
+
   start(): void {
     if (this.checkpointLost) this.applier.hold(true);
     this.repair.start();
@@ -477,7 +482,9 @@ export class Loop implements NetworkHandler {
       if (this.snapshots === undefined) this.raft.reportSnapshot(member, false);
       else this.snapshots.needed(member);
     }
-    if (ready.soft !== undefined && ready.soft.leader !== NO_MEMBER) this.reader.retry();
+    if (ready.soft !== undefined && ready.soft.leader !== NO_MEMBER) {
+      this.reader.leaderAppeared(this.raft.commit);
+    }
   }
 
   #flush(nowMs: number): void {

@@ -1,4 +1,4 @@
-import { probe } from '@lockstep/model';
+import { type MemberId, probe } from '@lockstep/model';
 import type { Contradiction, Entry, RaftConfig } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LeaderHealth } from '../leader/leader-health.ts';
@@ -6,6 +6,9 @@ import { priorityOf } from '../leader/leader-preference.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
 import type { Recovered } from '../recovery/recovery.ts';
 import type { Attention } from '../requests/attention.ts';
+
+/** The first feature level whose members can decode a durable notice. */
+const NOTICE_LEVEL = 4;
 
 export function raftConfigOf(
   options: ReplicaOptions,
@@ -17,6 +20,7 @@ export function raftConfigOf(
     readonly machine: StateMachine;
     readonly attention: Pick<Attention, 'isIdle'>;
     readonly positions: { contradicted(contradiction: Contradiction): void };
+    levelOf(member: MemberId): number;
   },
   termStart: (last: Entry | undefined, transferred: boolean) => Uint8Array,
 ): RaftConfig {
@@ -49,6 +53,8 @@ export function raftConfigOf(
     priorityOf: (id) => priorityOf(state.machine, id),
     applyLagMax: 10_000,
     isIdle: settings.deferralMs ? (id) => state.attention.isIdle(id) : undefined,
+    takesNotices: (id) =>
+      state.machine.featureLevel >= NOTICE_LEVEL && state.levelOf(id) >= NOTICE_LEVEL,
     contradicted: (contradiction) => state.positions.contradicted(contradiction),
     mayVote: () => recovered.trust.mayVote,
   };

@@ -4,6 +4,7 @@ import {
   LIMITS,
   LockstepError,
   type MemberId,
+  probe,
 } from '@lockstep/model';
 import type { Raft, ReadContext, ReadState } from '@lockstep/raft';
 import type { ReadIndexWaiter } from '../contract.ts';
@@ -59,6 +60,11 @@ export class Reader {
     return count;
   }
 
+  /** The highest read index that apply has yet to reach, or 0. */
+  get awaitedIndex(): Index {
+    return this.#reached.at(-1)?.index ?? 0;
+  }
+
   /** False when too many wait. */
   add(waiter: ReadIndexWaiter, deadlineMs: number): boolean {
     if (this.#gathered.length >= LIMITS.memberCommandsPendingMax) return false;
@@ -94,13 +100,16 @@ export class Reader {
     if (!this.#isOpen(context)) return;
     const reads = this.#asked.get(context.counter)!;
     this.#asked.delete(context.counter);
-    const next = [...this.#asked].find(([counter]) => counter > context.counter);
+    if (!this.#askAgain(reads, context.counter)) this.#paused = true;
+  }
+
+  /** Adds the reads to the first open request after `counter`. False if they need a new one. */
+  #askAgain(reads: readonly Read[], counter: number): boolean {
+    const next = [...this.#asked].find(([later]) => later > counter);
     // Use concat, not spread: there may be more reads than a call takes arguments.
     if (next !== undefined) this.#asked.set(next[0], reads.concat(next[1]));
-    else {
-      this.#gathered = reads.concat(this.#gathered);
-      this.#paused = true;
-    }
+    else this.#gathered = reads.concat(this.#gathered);
+    return next !== undefined;
   }
 
   #isOpen({ member, incarnation, counter }: ReadContext): boolean {
@@ -117,8 +126,17 @@ export class Reader {
     }
   }
 
-  retry(): void {
+  /**
+   * The former leader's read indexes may name entries that the new leader lacks. Those reads would
+   * wait for unrelated writes, so they are asked again. Every open request is newer than they are.
+   */
+  leaderAppeared(commit: Index): void {
     this.#paused = false;
+    const first = this.#reached.findIndex(({ index }) => index > commit);
+    if (first < 0) return;
+    probe('read above the commit index is asked again');
+    const reads = this.#reached.splice(first).flatMap((reached) => reached.reads);
+    this.#askAgain(reads, 0);
   }
 
   tick(nowMs: number): void {
@@ -133,7 +151,7 @@ export class Reader {
       ...reached,
       reads: this.#expire(reached.reads, nowMs),
     }));
-    this.retry();
+    this.#paused = false;
   }
 
   #expire<T extends readonly Read[]>(reads: T, nowMs: number): T | Read[] {
