@@ -7,6 +7,7 @@ import { ELECTIONS } from './catalogue/elections.ts';
 import { LOCKS } from './catalogue/locks.ts';
 import { LOG_MUTANTS } from './catalogue/log.ts';
 import { MEMBERSHIP } from './catalogue/membership.ts';
+import { NOTICES } from './catalogue/notices.ts';
 import { READS } from './catalogue/reads.ts';
 import { SHARING } from './catalogue/sharing.ts';
 import { SNAPSHOTS } from './catalogue/snapshots.ts';
@@ -22,6 +23,7 @@ export const MUTANTS: readonly Mutant[] = [
   LOG_MUTANTS,
   READS,
   DEFERRAL_MUTANTS,
+  NOTICES,
   MEMBERSHIP,
   SNAPSHOTS,
   STORAGE,

@@ -17,6 +17,7 @@ import { History } from './invariants/history.ts';
 import { Incarnations } from './invariants/incarnations.ts';
 import { Logs } from './invariants/logs.ts';
 import { MachineWatch } from './invariants/machines.ts';
+import { Notices } from './invariants/notices.ts';
 import { watchObservers } from './invariants/observers.ts';
 import { Promises } from './invariants/promises.ts';
 import { Streams } from './invariants/streams.ts';
@@ -53,6 +54,7 @@ export class Oracle implements Observer {
   readonly cores: Cores;
   readonly contacts: Contacts;
   readonly deferrals: Deferrals;
+  readonly notices: Notices;
   readonly #world: World;
   readonly #settings: Settings;
   readonly #stream;
@@ -69,6 +71,7 @@ export class Oracle implements Observer {
     this.contacts = new Contacts(world, settings);
     this.cores = new Cores(world, this.logs, this.configurations, this.contacts);
     this.deferrals = new Deferrals(world, this.history, settings);
+    this.notices = new Notices(world, this.logs);
     this.commands = new Commands(world, this.history, settings);
     this.tokens = new Tokens(world, this.history);
     this.streams = new Streams(world, this.history);

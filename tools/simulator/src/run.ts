@@ -87,6 +87,7 @@ class Run {
     wires.sending = (from, frame) => {
       oracle.logs.sends(from, frame);
       oracle.deferrals.sends(from, frame);
+      oracle.notices.sends(from, frame);
     };
     wires.delivered = (to, from) => oracle.contacts.heard(to, from);
     const cluster: Cluster = { world, wires, settings, observer: oracle, defects };
@@ -124,7 +125,9 @@ class Run {
     this.#nemesis.plan(this.#script);
     world.afterEvent = (owner) => {
       const node = this.#nodeOf(owner);
-      if (node !== undefined) oracle.cores.touched(node);
+      if (node === undefined) return;
+      oracle.cores.touched(node);
+      oracle.notices.touched(node);
     };
   }
 

@@ -21,7 +21,7 @@ const STALLED_DEFERRALS = 5;
 
 /** What the leader has sent to one follower. Times are on the leader's clock. */
 class Follower {
-  /** Newest commit index sent to it, and newest index that one of its clients waits for. */
+  /** Newest commit index or notice sent to it, and newest index that a client there waits for. */
   told: Index = 0;
   awaited: Index = 0;
   awaitedIterations = 0;
@@ -92,9 +92,12 @@ export class Deferrals {
     for (const message of decodeFrame(frame)) {
       if (!('term' in message) || message.term !== reign.term) continue;
       if (message.kind === 'read-index-response') awaits(reign, message.to, message.index);
-      if (message.kind !== 'append') continue;
+      if (message.kind !== 'append' && message.kind !== 'durable') continue;
       const follower = followerOf(reign, message.to);
-      const told = Math.min(message.commit, message.prevIndex + message.entries.length);
+      const told =
+        message.kind === 'durable'
+          ? message.index
+          : Math.min(message.commit, message.prevIndex + message.entries.length);
       follower.told = Math.max(follower.told, told);
       follower.held = undefined;
     }

@@ -75,6 +75,8 @@ export class Logs {
   readonly #leaders = new Map<Term, MemberId>();
   readonly #ballots: Ballots;
   readonly #rateMax: number;
+  /** The newest entry that a follower committed first. No member may have applied it yet. */
+  #followerCommit = { index: 0, term: 0 };
   /** The minimum of entry time / rate − proposal time over the canonical entries so far. */
   #timeFloorMs = Number.POSITIVE_INFINITY;
 
@@ -116,6 +118,11 @@ export class Logs {
     const log = this.#of(node.id);
     const { written } = log;
     log.leading = term;
+    const known = this.#followerCommit;
+    if (known.term < term && !written.holds(known.index, known.term)) {
+      const what = `entry ${known.index} of term ${known.term}, which a follower has committed`;
+      this.#fail('LeaderCompleteness', `leader ${node.id} of term ${term} lacks ${what}`);
+    }
     for (let index = written.base + 1; index <= this.#history.lastIndex; index++) {
       const committed = this.#history.termAt(index)!;
       if (committed >= term) break;
@@ -145,6 +152,27 @@ export class Logs {
     if (configurations.some((each) => isQuorumOf(each, holders))) return;
     const what = `entry ${index} of term ${term}, durable on ${[...holders].join()} only`;
     this.#fail('DurableQuorum', `leader ${node.id} commits ${what}`);
+  }
+
+  /** DurableQuorum, for a follower that commits before its leader. Returns the entry's term. */
+  followerCommits(node: SimNode, index: Index): Term {
+    const term = this.#of(node.id).written.terms[index] ?? 0;
+    const holders = this.#holders(index, term);
+    if (!this.isDurable(node.id, index, term) || !this.#configurations.isQuorum(holders)) {
+      const what = `entry ${index} of term ${term}, durable on ${[...holders].join()} only`;
+      this.#fail('DurableQuorum', `follower ${node.id} commits ${what}`);
+    }
+    this.#followerCommit = { index, term };
+    return term;
+  }
+
+  isDurable(member: MemberId, index: Index, term: Term): boolean {
+    return this.#of(member).durable.holds(index, term);
+  }
+
+  /** Index of the last configuration entry that the member has written, or 0. */
+  lastChange(member: MemberId): Index {
+    return this.#of(member).changes.at(-1) ?? 0;
   }
 
   /** A corrupted log still counts, because its member does not vote until it has caught up. */
