@@ -87,6 +87,7 @@ describe.runIf(testsWithS3)('a continuous backup to S3', () => {
 
   it('says that the target is full, serves clients meanwhile, and then catches up', async () => {
     const front = await fillable(s3.env.AWS_ENDPOINT_URL!);
+    front.isFull = true;
     const archive = `${s3.url}/full`;
     const flags = ['--backup-to', archive, '--backup-encrypt-to', publicKey];
     const cluster = await Cluster.start(1, [...flags, '--max-feature-level', '3'], {
@@ -101,7 +102,11 @@ describe.runIf(testsWithS3)('a continuous backup to S3', () => {
         PATIENCE_MS,
         () => member.output,
       );
-    await reaches(({ backup }) => backup?.newest);
+    const empty = await lockstep('backup', 'status', ...admin);
+    expect(empty.output).toMatch(/Would be lost +possibly everything/);
+    expect(empty.code).not.toBe(0);
+    front.isFull = false;
+    await reaches(({ backup, alarms }) => backup?.newest && alarms.length === 0);
 
     front.isFull = true;
     await redisCall(member, 'MSET', 'a', 1, 'b', 2);
@@ -123,11 +128,13 @@ describe.runIf(testsWithS3)('a continuous backup to S3', () => {
 
     front.isFull = false;
     await reaches(({ backup, alarms }) => backup?.behindMs === 0 && alarms.length === 0);
-    const [caughtUp, verified, listed] = await Promise.all([
+    const [caughtUp, verified, listed, misnamed] = await Promise.all([
       lockstep('backup', 'status', ...admin),
       lockstep('backup', 'verify', archive, '--decrypt-with', keyFile),
       lockstep('backup', 'list', archive),
+      lockstep('backup', 'restore', archive, '--at', 'newest'),
     ]);
+    expect(misnamed).toEqual({ code: 2, output: expect.stringMatching(/snapshot restore/) });
     expect(caughtUp).toEqual({ code: 0, output: expect.stringMatching(/Would be lost +nothing/) });
     expect(verified.code, verified.output).toBe(0);
     expect(listed.output).toMatch(/Large deletions.*redis\/0/s);

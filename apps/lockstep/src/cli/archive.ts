@@ -96,4 +96,7 @@ export function declareBackup(program: Command): void {
       const { writeKeyFile } = await import('../commands/backup/keys.ts');
       await writeKeyFile(expandHome(file), json === true);
     });
+
+  // Set last, so that the subcommands do not inherit it.
+  backup.showHelpAfterError('To restore an archive, use `lockstep snapshot restore`.');
 }

@@ -13,7 +13,9 @@ export async function printBackupStatus(
   const { self, backup, alarms } = report;
   if (backup === undefined || alarms.some(({ level }) => level === 'error')) {
     process.exitCode = EXIT_CODES.failure.code;
-  } else if (alarms.length > 0) process.exitCode = EXIT_CODES.warning.code;
+  } else if (alarms.length > 0 || backup.newest === undefined) {
+    process.exitCode = EXIT_CODES.warning.code;
+  }
   if (json) return printJson(report);
   const lines = backup
     ? rowsOf(backup).map(([label, text]) => `${label.padEnd(16)}${text}`)
