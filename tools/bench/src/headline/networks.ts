@@ -16,18 +16,20 @@ import type { NetworkName } from './rows.ts';
 import { median } from './table.ts';
 
 const ZONES_ROUND_TRIP_MS = 2;
+/** Waking the relay takes time, which is taken off its delay. A busy machine would overstate it. */
+const CORRECTION_MS_MAX = 0.4;
 const RELAY_OFFSET = 200;
 /** The echo server's port, counted from the first cluster's base. */
 const ECHO_OFFSET = 90;
 const PROBES = 200;
 
 export interface OpenNetwork extends Network {
-  /** A sentence to print below the table. */
+  /** What was measured about it, to print below the table. */
   readonly note?: string;
   close(): Promise<void>;
 }
 
-/** The times that one byte takes to `port` and back. */
+/** The times that one byte takes to `port` and back, shortest first. */
 async function roundTripsMs(port: number): Promise<number[]> {
   const socket = connect({ port, host: '127.0.0.1', noDelay: true });
   const times: number[] = [];
@@ -38,34 +40,33 @@ async function roundTripsMs(port: number): Promise<number[]> {
     times.push(performance.now() - sentAtMs);
   }
   socket.destroy();
-  return times;
-}
-
-async function describeRelay(echoPort: number): Promise<string> {
-  const echo = createServer({ noDelay: true }, (socket) => {
-    socket.on('error', () => socket.destroy()).pipe(socket);
-  });
-  await once(echo.listen(echoPort, '127.0.0.1'), 'listening');
-  await waitForPort(echoPort + RELAY_OFFSET);
-  const direct = median(await roundTripsMs(echoPort));
-  const relayed = (await roundTripsMs(echoPort + RELAY_OFFSET)).sort((a, b) => a - b);
-  echo.close();
-  const [p50, p99] = [median(relayed), relayed[Math.floor(PROBES * 0.99)]!];
-  return (
-    `Zones: a round trip through the relay took ${p50.toFixed(2)} ms ` +
-    `(p99 ${p99.toFixed(2)} ms), and ${direct.toFixed(2)} ms without it.`
-  );
+  return times.sort((a, b) => a - b);
 }
 
 /** One relay serves both clusters, so that both get the same delay. */
 async function openZones(bases: readonly number[]): Promise<OpenNetwork> {
   const group = new ServerGroup();
+  const reach = (port: number): number => port + RELAY_OFFSET;
   const echoPort = bases[0]! + ECHO_OFFSET;
-  const ports = [...bases.flatMap(peerPorts), echoPort];
-  const routes = ports.map((port) => `${port + RELAY_OFFSET}=${port}`);
-  group.start(PROGRAM, ['relay', String(ZONES_ROUND_TRIP_MS * 1000), ...routes]);
-  const note = await describeRelay(echoPort);
-  return { note, reach: (port) => port + RELAY_OFFSET, close: () => group.stop() };
+  const routes = [...bases.flatMap(peerPorts), echoPort].map((port) => `${reach(port)}=${port}`);
+  const echo = createServer({ noDelay: true }, (socket) => {
+    socket.on('error', () => socket.destroy()).pipe(socket);
+  });
+  await once(echo.listen(echoPort, '127.0.0.1'), 'listening');
+  const directMs = median(await roundTripsMs(echoPort));
+  /** Starts the relay anew, and returns what it adds to each probe. */
+  const addedMs = async (delayMs: number): Promise<number[]> => {
+    await group.halt();
+    group.start(PROGRAM, ['relay', String(Math.round(delayMs * 1000)), ...routes]);
+    await waitForPort(reach(echoPort));
+    return (await roundTripsMs(reach(echoPort))).map((ms) => ms - directMs);
+  };
+  const excessMs = median(await addedMs(ZONES_ROUND_TRIP_MS)) - ZONES_ROUND_TRIP_MS;
+  const added = await addedMs(ZONES_ROUND_TRIP_MS - Math.min(excessMs, CORRECTION_MS_MAX));
+  echo.close();
+  const [p50, p99] = [median(added), added[Math.floor(PROBES * 0.99)]!].map((ms) => ms.toFixed(2));
+  const note = `the relay added a median of ${p50} ms to a round trip; p99 ${p99} ms.`;
+  return { note, reach, close: () => group.stop() };
 }
 
 function openTls(): OpenNetwork {

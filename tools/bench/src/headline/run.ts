@@ -139,7 +139,7 @@ async function benchRates(options: HeadlineOptions): Promise<Result[]> {
   for (const rows of groupsOf(options.rows)) {
     const { baseline, network: name = 'loopback' } = rows[0]!;
     const network = await openNetwork(name, basesOf(options));
-    if (network.note !== undefined) notes.push(network.note);
+    if (network.note !== undefined) notes.push(`With ${baseline}, ${network.note}`);
     const sides = await startSides(baseline, network, options);
     try {
       await warmUp(sides, rows, options);
