@@ -243,6 +243,15 @@ export class BinaryReader {
     return value;
   }
 
+  /** The next byte, without reading it; undefined at the end. */
+  peek(): number | undefined {
+    return this.#at < this.#end ? this.#buffer[this.#at] : undefined;
+  }
+
+  skip(count: number): void {
+    this.#advance(count);
+  }
+
   /** A view of the next bytes: valid as long as the input is. Copy what is kept. */
   raw(count: number): Uint8Array {
     const at = this.#advance(count);
@@ -255,7 +264,11 @@ export class BinaryReader {
   }
 
   byteString(): ByteString {
-    const count = this.varint();
+    return this.text(this.varint());
+  }
+
+  /** The next bytes as a byte string. Copies. */
+  text(count: number): ByteString {
     const at = this.#advance(count);
     // Decode directly: an intermediate view would cost more than the string.
     return readByteString(this.#buffer, at, at + count);

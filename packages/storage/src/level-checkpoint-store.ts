@@ -8,6 +8,7 @@ import type {
 } from '@lockstep/model';
 import { EMPTY_BYTES, invariant } from '@lockstep/model';
 import type { ClassicLevel, Iterator as LevelIterator } from 'classic-level';
+import { type Row, TableScan } from './level-scan.ts';
 import { syncDirectory } from './node-file-system.ts';
 import { settlePromise } from './promise-edge.ts';
 
@@ -21,6 +22,8 @@ const CHANGES_PER_ITERATION = 1000;
 
 const SPACE_RETRY_MS = 1000;
 
+const TABLES_PROPERTY = 'leveldb.sstables';
+
 /**
  * A checkpoint on classic-level. One write is in flight at a time, because LevelDB merges writes by
  * blocking pool threads that file operations need too. Reads are serialized as well: clients can
@@ -29,6 +32,8 @@ const SPACE_RETRY_MS = 1000;
 export class LevelCheckpointStore implements CheckpointStore {
   readonly #database: LevelDatabase;
   #isWriting = false;
+  /** Opening moves LevelDB's log into a table, so the tables hold all rows until a write. */
+  #isAllInTables = true;
   #isClosed = false;
   #reads: Promise<unknown> = Promise.resolve();
   /** Reads that wait for the database to be reopened. */
@@ -46,6 +51,7 @@ export class LevelCheckpointStore implements CheckpointStore {
     invariant(!this.#isClosed, `write to the closed checkpoint ${this.#database.location}`);
     invariant(!this.#isWriting, `a second write to ${this.#database.location} in flight`);
     this.#isWriting = true;
+    this.#isAllInTables = false;
     this.#write(changes, sync, done);
   }
 
@@ -129,7 +135,8 @@ export class LevelCheckpointStore implements CheckpointStore {
   }
 
   snapshot(): CheckpointSnapshot {
-    return this.#waiting === undefined ? new LevelCheckpointSnapshot(this.#database) : NO_SNAPSHOT;
+    if (this.#waiting !== undefined) return NO_SNAPSHOT;
+    return new LevelCheckpointSnapshot(this.#database, this.#isAllInTables);
   }
 
   close(done: Done): void {
@@ -154,45 +161,73 @@ class LevelCheckpointSnapshot implements CheckpointSnapshot {
   readonly #snapshot: ReturnType<LevelDatabase['snapshot']>;
   #iterator: LevelIterator<LevelDatabase, Uint8Array, Uint8Array> | undefined;
   #from: Uint8Array = EMPTY_BYTES;
+  /** Used instead of the iterator until a seek. `pin` keeps compaction from deleting its files. */
+  #direct: { readonly scan: TableScan; readonly pin: { close(): Promise<void> } } | undefined;
   #isClosed = false;
 
-  constructor(database: LevelDatabase) {
+  constructor(database: LevelDatabase, isAllInTables: boolean) {
     this.#database = database;
     this.#snapshot = database.snapshot();
+    while (isAllInTables && this.#direct === undefined) {
+      const listing = database.getProperty(TABLES_PROPERTY);
+      this.#direct = { scan: new TableScan(database.location, listing), pin: database.keys() };
+      // If a compaction has just ended, the iterator may hold other files than those listed.
+      if (listing !== database.getProperty(TABLES_PROPERTY)) this.#endDirect();
+    }
   }
 
-  next(
-    bytes: number,
-    done: (error: FileError | undefined, records: { key: Uint8Array; value: Uint8Array }[]) => void,
-  ): void {
+  next(bytes: number, done: (error: FileError | undefined, records: Row[]) => void): void {
     invariant(!this.#isClosed, `read of a closed snapshot of ${this.#database.location}`);
+    settlePromise(this.#page(bytes), (error, rows) => {
+      if (!this.#isClosed) done(error, error === undefined ? rows : []);
+    });
+  }
+
+  async #page(bytes: number): Promise<Row[]> {
+    if (this.#direct !== undefined) {
+      const { scan } = this.#direct;
+      try {
+        // Most pages need no I/O, and must not keep the event loop to themselves.
+        await nextIteration();
+        const rows = await scan.next(bytes, PAGE_RECORDS_MAX);
+        const last = rows.at(-1);
+        if (last !== undefined) this.#from = Buffer.concat([last.key], last.key.length + 1);
+        return rows;
+      } catch {
+        // LevelDB continues after the last row, and decides whether the fault is damage.
+        this.#endDirect();
+        if (this.#isClosed) return [];
+      }
+    }
     this.#iterator ??= this.#database.iterator({
       gte: this.#from,
       snapshot: this.#snapshot,
       highWaterMarkBytes: bytes,
       fillCache: false,
     });
-    settlePromise(this.#iterator.nextv(PAGE_RECORDS_MAX), (error, pairs) => {
-      if (this.#isClosed) return;
-      if (error !== undefined) done(error, []);
-      else
-        done(
-          undefined,
-          pairs.map(([key, value]) => ({ key, value })),
-        );
-    });
+    const pairs = await this.#iterator.nextv(PAGE_RECORDS_MAX);
+    // At its end, the iterator answers without I/O.
+    if (pairs.length === 0) await nextIteration();
+    return pairs.map(([key, value]) => ({ key, value }));
+  }
+
+  #endDirect(): void {
+    if (this.#direct !== undefined) settlePromise(this.#direct.pin.close(), () => {});
+    this.#direct = undefined;
   }
 
   seek(key: Uint8Array): void {
     const former = this.#iterator;
     this.#iterator = undefined;
     this.#from = key;
+    this.#endDirect();
     if (former !== undefined) settlePromise(former.close(), () => {});
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#endDirect();
     // Closing aborts a running read. It cannot fail, so nothing waits for it.
     settlePromise(this.#release(), () => {});
   }

@@ -1,4 +1,4 @@
-import { BinaryReader } from '@lockstep/model';
+import { BinaryFormatError, BinaryReader } from '@lockstep/model';
 import { maskedChecksum } from './level-log-file.ts';
 import { uncompress } from './snappy.ts';
 
@@ -8,7 +8,8 @@ const MAGIC = 0xdb4775248b80fb57n;
 /** Follows each block: its compression type and a checksum. */
 const TRAILER_BYTES = 5;
 const SNAPPY = 1;
-const INDEX_BYTES_MAX = 64 * 1024 * 1024;
+/** A block ends with its first row that exceeds 4 KiB, and no row comes near this size. */
+const BLOCK_BYTES_MAX = 256 * 1024 * 1024;
 
 /**
  * Verifies the checksum of every block of a table. LevelDB reads blocks unverified, and aborts the
@@ -23,17 +24,39 @@ export function isTableWhole(table: Buffer): boolean {
   return meta !== undefined && index !== undefined && holds(table, meta) && holds(table, index);
 }
 
-/** Verifies all blocks that an index lists. */
-function holds(table: Buffer, index: Buffer): boolean {
-  const restarts = index.readUInt32LE(index.length - 4);
-  const entries = new BinaryReader(index, 0, index.length - 4 * (restarts + 1));
+/** A table's data blocks, as uncompressed copies. Their checksums are not verified. */
+export function* dataBlocks(table: Buffer): Generator<Buffer> {
+  const handles = new BinaryReader(table.subarray(-FOOTER_BYTES));
+  handles.varint();
+  handles.varint();
+  const index = block(table, handles);
+  if (index === undefined) throw new BinaryFormatError('the index of a table is damaged');
+  for (const [offset, size] of blockHandles(index)) yield contents(table, offset, size);
+}
+
+/** A reader of a block's entries, without the list of restart points that follows them. */
+export function blockEntries(bytes: Buffer): BinaryReader {
+  const restarts = bytes.readUInt32LE(bytes.length - 4);
+  return new BinaryReader(bytes, 0, bytes.length - 4 * (restarts + 1));
+}
+
+/** The offset and size of each block that an index lists. */
+function* blockHandles(index: Buffer): Generator<[number, number]> {
+  const entries = blockEntries(index);
   while (entries.remaining > 0) {
     entries.varint();
     const keyBytes = entries.varint();
     const valueBytes = entries.varint();
-    entries.raw(keyBytes);
+    entries.skip(keyBytes);
     const value = new BinaryReader(entries.raw(valueBytes));
-    if (!isBlockWhole(table, value.varint(), value.varint())) return false;
+    yield [value.varint(), value.varint()];
+  }
+}
+
+/** Verifies all blocks that an index lists. */
+function holds(table: Buffer, index: Buffer): boolean {
+  for (const [offset, size] of blockHandles(index)) {
+    if (!isBlockWhole(table, offset, size)) return false;
   }
   return true;
 }
@@ -41,9 +64,12 @@ function holds(table: Buffer, index: Buffer): boolean {
 /** The block that a handle names, uncompressed; undefined when it is damaged. */
 function block(table: Buffer, handle: BinaryReader): Buffer | undefined {
   const [offset, size] = [handle.varint(), handle.varint()];
-  if (!isBlockWhole(table, offset, size)) return undefined;
+  return isBlockWhole(table, offset, size) ? contents(table, offset, size) : undefined;
+}
+
+function contents(table: Buffer, offset: number, size: number): Buffer {
   const bytes = table.subarray(offset, offset + size);
-  return table[offset + size] === SNAPPY ? uncompress(bytes, INDEX_BYTES_MAX) : bytes;
+  return table[offset + size] === SNAPPY ? uncompress(bytes, BLOCK_BYTES_MAX) : Buffer.from(bytes);
 }
 
 function isBlockWhole(table: Buffer, offset: number, size: number): boolean {
