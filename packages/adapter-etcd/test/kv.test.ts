@@ -41,6 +41,30 @@ describe('revisions and headers', () => {
     expect(again.kvs).toMatchObject([{ createRevision: 5, modRevision: 5, version: 1 }]);
   });
 
+  it('keeps any bytes of short and long values, with a lease or without, and sorts by them', async () => {
+    const { ID } = await server.call(LEASE.grant, { TTL: 3600 });
+    const values = [0, 1, 255, 512, 513, 2000].flatMap((length) =>
+      [0, 1].map((n) => Buffer.from(Array.from({ length }, (_, at) => length + 7 * at + 128 * n))),
+    );
+    for (const [i, value] of values.entries()) {
+      await server.call(KV.put, { key: b(`k${i}`), value, lease: i % 2 === 0 ? 0n : ID });
+    }
+    const sorted = [...values].sort(Buffer.compare);
+    const all = {
+      key: b('k'),
+      rangeEnd: b('l'),
+      sortTarget: Target.VALUE,
+      sortOrder: Order.ASCEND,
+    };
+    expect((await server.call(KV.range, all)).kvs.map(({ value }) => value)).toEqual(sorted);
+    for (const i of values.keys()) {
+      await server.call(KV.put, { key: b(`k${i}`), ignoreValue: true, lease: i % 2 ? 0n : ID });
+    }
+    const { kvs } = await server.call(KV.range, all);
+    expect(kvs.map(({ value }) => value)).toEqual(sorted);
+    expect(kvs.filter(({ lease }) => lease === ID)).toHaveLength(values.length / 2);
+  });
+
   it('takes no revision for deleting nothing', async () => {
     await put('a');
     const { header, deleted } = await server.call(KV.deleteRange, { key: b('zzz') });

@@ -69,7 +69,7 @@ export { CHECK_BYTES, Table } from './records/checkpoint-rows.ts';
 export { LOCK_WAITER_KIND, type LockClaim, type Sender } from './records/lock-claim.ts';
 export { MEMORY_LIMIT_LEVEL, recordMemory } from './records/memory-cost.ts';
 export { PartedMap } from './records/parted-map.ts';
-export { RECORD_OVERHEAD_BYTES, withValue } from './records/record.ts';
+export { RECORD_OVERHEAD_BYTES, storedText, withValue } from './records/record.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, LATE_REQUESTS_LEVEL } from './store/feature-level.ts';
 export { type LevelHold, levelError, levelHold } from './store/level-hold.ts';
 export { ENSEMBLE_LEVEL } from './store/member-table.ts';

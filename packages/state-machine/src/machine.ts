@@ -16,6 +16,7 @@ import {
   probe,
   type Run,
   type Sequence,
+  type Sliced,
   type Term,
 } from '@lockstep/model';
 import { bridgedLock } from './bridge/bindings.ts';
@@ -47,10 +48,10 @@ import { liftAfterElection, renewGroups } from './lease/renewal.ts';
 import { LOCK_WAITER } from './lock/lock-waiter.ts';
 import { dropStaleNote, setLockNote, wakeQueue } from './lock/note-writes.ts';
 import { CHECK_BYTES } from './records/checkpoint-rows.ts';
-import { Slot } from './records/keyspace.ts';
 import { LockNoteRow } from './records/lock-note.ts';
 import { MEMORY_LIMIT_LEVEL } from './records/memory-cost.ts';
 import { decodeRecord } from './records/record.ts';
+import { Slot } from './records/slot.ts';
 import { hashText } from './records/state-hash.ts';
 import { LeaseRow } from './store/lease-table.ts';
 import { TRANSACTION_STEPS_OPTION } from './store/option-table.ts';
@@ -456,6 +457,10 @@ class Machine extends StoreReader implements StateMachine {
     invariant(!this.#hasState, 'a checkpoint is loaded into a machine that has applied entries');
     this.#loader ??= new CheckpointLoader(this.store);
     this.#loader.row(key, value);
+  }
+
+  *buildIndexes(): Sliced<void> {
+    if (this.#loader !== undefined) yield* this.#loader.buildIndexes();
   }
 
   loaded(): void {

@@ -90,6 +90,26 @@ describe('history', () => {
     ]);
   });
 
+  test('keeps the versions of keys that are deleted and put in one transaction, or undone', () => {
+    const driver = new Driver();
+    driver.do(put('a', '1'), put('b', '1'), put('c', '1'), put('d', '1'));
+    driver.do(remove('b'), remove('d'));
+    const churn = ['a', 'b', 'e'].flatMap((key) => [put(key, 'x'), remove(key), put(key, 'y')]);
+    const { memoryBytes } = driver.machine;
+    const tooCostly = () => driver.do(...churn, remove('c'), { do: 'spend', steps: 1e12 });
+    expect(tooCostly).toThrow('budget');
+    expect([driver.machine.revision, driver.machine.memoryBytes]).toEqual([3, memoryBytes]);
+    expect(at(driver, 3)).toEqual(['a=1', 'c=1']);
+    driver.do(...churn, remove('c'));
+    for (const one of [driver, driver.reloaded()]) {
+      expect(at(one, 2)).toEqual(['a=1', 'b=1', 'c=1', 'd=1']);
+      expect(at(one, 2, 'b', 'd')).toEqual(['b=1', 'c=1']);
+      expect(at(one, 3)).toEqual(['a=1', 'c=1']);
+      expect(at(one, one.machine.revision)).toEqual(['a=y', 'b=y', 'e=y']);
+      expect(one.machine.memoryBytes).toBe(driver.machine.memoryBytes);
+    }
+  });
+
   test('refuses a damaged row', () => {
     const driver = new Driver();
     driver.do(put('a', '1'));

@@ -1,4 +1,4 @@
-import { copyBytes, LeaseKind, NO_LEASE } from '@lockstep/model';
+import { LeaseKind, NO_LEASE } from '@lockstep/model';
 import type { Procedure, StateReader, Transaction } from '@lockstep/state-machine';
 import type { Access } from '../state/auth/access.ts';
 import { accessOf } from '../state/auth/keyspaces.ts';
@@ -37,7 +37,7 @@ export function applyPut(tx: Transaction, put: PutOperation): PutResult {
   const needed = put.ignoreValue || put.ignoreLease || put.previous;
   const before = needed ? tx.get(ETCD, put.key) : undefined;
   const leaseId = put.ignoreLease ? valueLeaseId(before!.value) : put.leaseId;
-  const bytes = put.ignoreValue ? valueBytes(before!.value) : copyBytes(put.value);
+  const bytes = put.ignoreValue ? valueBytes(before!.value) : put.value;
   const lease = put.ignoreLease ? before!.lease : handleOf(tx, put.leaseId);
   admitPut(tx, put.key, leaseId);
   const record = tx.put(ETCD, put.key, etcdValue(bytes, leaseId), { lease });

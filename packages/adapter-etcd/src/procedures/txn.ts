@@ -10,7 +10,7 @@ import {
 import type { Access } from '../state/auth/access.ts';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { refuseTxn } from '../state/auth/operation-access.ts';
-import { ETCD, valueBytes } from '../state/keyspace.ts';
+import { ETCD, valueLength } from '../state/keyspace.ts';
 import { mayBeLockKey } from '../state/locks/recognize.ts';
 import {
   CompareResult,
@@ -111,7 +111,7 @@ function checkPut(
 
 function previousCost(reader: StateReader, key: ByteString): number {
   const record = reader.get(ETCD, key);
-  return record === undefined ? 0 : bytesCost(valueBytes(record.value).length);
+  return record === undefined ? 0 : bytesCost(valueLength(record));
 }
 
 function spendDeletion(reader: StateReader, step: DeleteOperation, work: Work): void {
@@ -122,8 +122,8 @@ function spendDeletion(reader: StateReader, step: DeleteOperation, work: Work): 
     return;
   }
   if (to !== undefined && to <= from) return;
-  reader.range(ETCD, from, to, (_key, { value }) => {
-    work.spend(COST.deletion + (step.previous ? bytesCost(valueBytes(value).length) : 0));
+  reader.range(ETCD, from, to, (_key, record) => {
+    work.spend(COST.deletion + (step.previous ? bytesCost(valueLength(record)) : 0));
     return undefined;
   });
 }

@@ -11,7 +11,7 @@ import {
 } from '../gen/rpc.ts';
 import type { DeleteResult } from '../procedures/delete-range.ts';
 import type { OperationResult, TxnResult } from '../procedures/txn.ts';
-import { valueBytes } from '../state/keyspace.ts';
+import { valueLength } from '../state/keyspace.ts';
 import type { Row, Selection } from '../state/selection.ts';
 import { encodeMessage, type MessageCodec, SlicedMessage } from '../wire/rpc.ts';
 import { innerHeader, keyValue, responseOp } from './replies.ts';
@@ -24,7 +24,7 @@ const ROW_OVERHEAD_BYTES = 32;
 const FIELD = { responses: 3, range: 1, delete: 3, txn: 4 } as const;
 
 export const rowBytes = ({ key, record }: Row): number =>
-  ROW_OVERHEAD_BYTES + key.length + (record === undefined ? 0 : valueBytes(record.value).length);
+  ROW_OVERHEAD_BYTES + key.length + (record === undefined ? 0 : valueLength(record));
 
 const keyOnlyBytes = ({ key }: Row): number => ROW_OVERHEAD_BYTES + key.length;
 const sizerOf = ({ operation }: Selection) => (operation.keysOnly ? keyOnlyBytes : rowBytes);

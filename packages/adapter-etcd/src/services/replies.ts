@@ -12,7 +12,7 @@ import type { EtcdServer } from '../local/server.ts';
 import type { DeleteResult } from '../procedures/delete-range.ts';
 import type { PutResult } from '../procedures/put.ts';
 import type { OperationResult, TxnResult } from '../procedures/txn.ts';
-import { type EtcdRecord, valueBytes, valueLeaseId } from '../state/keyspace.ts';
+import { type EtcdRecord, recordLeaseId, valueBytes } from '../state/keyspace.ts';
 import { complete, type Selection } from '../state/selection.ts';
 import { type Call, type Done, rpcError } from '../wire/call.ts';
 import { etcdErrorOf } from '../wire/errors.ts';
@@ -30,7 +30,7 @@ export function keyValue(key: ByteString, record: EtcdRecord, keysOnly = false):
     modRevision: record.modRevision,
     version: record.version,
     value: keysOnly ? NO_BYTES : (valueBytes(record.value) as Buffer),
-    lease: valueLeaseId(record.value),
+    lease: recordLeaseId(record),
   };
 }
 

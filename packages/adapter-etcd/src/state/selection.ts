@@ -1,7 +1,7 @@
-import { type ByteString, compareBytes } from '@lockstep/model';
+import type { ByteString } from '@lockstep/model';
 import type { HistoryReference, LiveRecord, StateReader } from '@lockstep/state-machine';
 import { isEmptyRange, type KeyRange, keyRange } from '../wire/key-range.ts';
-import { ETCD, type EtcdRecord, type EtcdValue, valueBytes } from './keyspace.ts';
+import { compareValues, ETCD, type EtcdRecord, type EtcdValue, valueLength } from './keyspace.ts';
 import { type RangeOperation, SortOrder, SortTarget } from './operation.ts';
 import { bytesCost, COST, FREE_SCANS_LEVEL, UNCOUNTED, type Work } from './work.ts';
 
@@ -147,7 +147,7 @@ function keyCost(reader: StateReader, { length }: ByteString): number {
 function valueCost(reader: StateReader, operation: RangeOperation, record: EtcdRecord): number {
   const isUnused = operation.keysOnly && operation.sortTarget !== SortTarget.Value;
   if (isUnused && reader.featureLevel >= FREE_SCANS_LEVEL) return 0;
-  return bytesCost(valueBytes(record.value).length);
+  return bytesCost(valueLength(record));
 }
 
 const rowCostOf = (operation: RangeOperation): number =>
@@ -200,6 +200,5 @@ const COMPARERS: Readonly<Record<number, (a: Row, b: Row) => number>> = {
   [SortTarget.Version]: (a, b) => a.record!.version - b.record!.version,
   [SortTarget.Create]: (a, b) => a.record!.createRevision - b.record!.createRevision,
   [SortTarget.Mod]: (a, b) => a.record!.modRevision - b.record!.modRevision,
-  [SortTarget.Value]: (a, b) =>
-    compareBytes(valueBytes(a.record!.value), valueBytes(b.record!.value)),
+  [SortTarget.Value]: (a, b) => compareValues(a.record!, b.record!),
 };

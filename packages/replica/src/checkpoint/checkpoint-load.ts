@@ -4,6 +4,7 @@ import {
   equalBytes,
   type FileError,
   InvariantError,
+  type Sliced,
   UnknownFormatError,
 } from '@lockstep/model';
 import type { StateMachine } from '@lockstep/state-machine';
@@ -14,6 +15,8 @@ import { type CheckpointPosition, decodePosition, POSITION_KEY } from './checkpo
 const PAGE_BYTES = 256 * 1024;
 /** Loading this many records takes a few seconds. */
 const RECORDS_PER_REPORT = 500_000;
+/** Steps of `buildIndexes` in one iteration of the event loop. */
+const STEPS_PER_PAGE = 4;
 
 export type LoadOutcome =
   | { readonly kind: 'loaded'; readonly position: CheckpointPosition }
@@ -37,6 +40,7 @@ export function loadCheckpoint(
   const snapshot = store.snapshot();
   let read = 0;
   let position: CheckpointPosition | undefined;
+  let verifying: Sliced<LoadOutcome> | undefined;
   const finish = (outcome: LoadOutcome) => {
     snapshot.close();
     done(outcome);
@@ -55,7 +59,12 @@ export function loadCheckpoint(
           if (equalBytes(key, POSITION_KEY)) position = decodePosition(value);
           else machine.load(key, value);
         }
-        if (records.length === 0) outcome = verify(machine, position);
+        // Reading past the end returns to the event loop, so a running member keeps serving.
+        if (records.length === 0) verifying ??= verify(machine, position);
+        for (let i = 0; verifying !== undefined && i < STEPS_PER_PAGE; i++) {
+          const step = verifying.next();
+          if (step.done === true) [outcome, verifying] = [step.value, undefined];
+        }
         const reports = Math.floor(read / RECORDS_PER_REPORT);
         read += records.length;
         if (Math.floor(read / RECORDS_PER_REPORT) > reports) progress?.(read);
@@ -69,8 +78,12 @@ export function loadCheckpoint(
   page();
 }
 
-function verify(machine: StateMachine, position: CheckpointPosition | undefined): LoadOutcome {
+function* verify(
+  machine: StateMachine,
+  position: CheckpointPosition | undefined,
+): Sliced<LoadOutcome> {
   if (position === undefined) return { kind: 'empty' };
+  if (machine.buildIndexes !== undefined) yield* machine.buildIndexes();
   machine.loaded();
   if (machine.appliedIndex !== position.index) {
     const reason = `records are at ${machine.appliedIndex}, position at ${position.index}`;

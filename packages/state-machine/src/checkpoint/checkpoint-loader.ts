@@ -4,14 +4,18 @@ import {
   byteStringFrom,
   InvariantError,
   invariant,
+  runWhole,
+  type Sliced,
   toByteString,
   UnknownFormatError,
 } from '@lockstep/model';
+import type { LiveRecord } from '../contract.ts';
 import { CHECK_BYTES, RowWriter, type SystemRow, Table } from '../records/checkpoint-rows.ts';
 import { Generation, type KeyspaceTable } from '../records/keyspace.ts';
 import { decodeLockNote, LockNoteRow, noteBytes } from '../records/lock-note.ts';
 import { recordMemory } from '../records/memory-cost.ts';
 import { decodeRecord } from '../records/record.ts';
+import { Slot, VersionedSlot } from '../records/slot.ts';
 import { hashText } from '../records/state-hash.ts';
 import { decodeWaiter } from '../records/wait-queue.ts';
 import { decodeDuplicate } from '../store/duplicate-table.ts';
@@ -22,9 +26,12 @@ import { decodeOption } from '../store/option-table.ts';
 import { decodeRemoved } from '../store/removed-table.ts';
 import { CHECKPOINT_FORMAT, MetaRow, type Store } from '../store/store.ts';
 import { recordBytes, setSlotHash } from '../transaction/record-change.ts';
+import { inKeyOrder } from './key-order.ts';
 
 /** The keyspace and generation numbers before a record's key. */
 const PREFIX_BYTES = 6;
+/** The keyspace number, revision and sub-revision. */
+const VERSION_KEY_BYTES = 14;
 
 /** Verifies the checksum of a row of any table. */
 export function checkRow(store: Store, keyBytes: Uint8Array, value: Uint8Array): void {
@@ -48,6 +55,8 @@ export class CheckpointLoader {
   readonly #store: Store;
   /** Keys of cleared generations that were not fully freed, by prefix. */
   readonly #stale = new Map<ByteString, ByteString[]>();
+  /** The slots of ordered keyspaces, whose trees are built at the end. */
+  readonly #unordered = new Map<KeyspaceTable, Slot[]>();
   #meta = false;
 
   constructor(store: Store) {
@@ -149,7 +158,7 @@ export class CheckpointLoader {
   #keyspaceRow(table: number, keyBytes: Uint8Array, value: Uint8Array): void {
     const space = this.#space(table);
     if (space.history !== undefined) {
-      this.#version(space, byteStringFrom(keyBytes, 2), value);
+      this.#version(space, keyBytes, value);
       return;
     }
     const { generation } = space;
@@ -165,51 +174,96 @@ export class CheckpointLoader {
     const { checkpoint } = this.#store;
     const reader = checkpoint.open(table, name, value);
     const { a, b } = checkpoint.hasher;
-    const slot = space.addSlot(name);
+    const slot = this.#add(space, new Slot(name, generation));
     setSlotHash(slot, a, b);
     slot.record = decodeRecord(reader, space.definition.codec);
     generation.liveBytes += recordBytes(slot, slot.record);
+    generation.memoryBytes += recordMemory(space.definition, name, slot.record);
+    this.#attach(slot, slot.record);
   }
 
   /** A version of a keyspace with history; the newest live one of a key becomes its record. */
-  #version(space: KeyspaceTable, position: ByteString, value: Uint8Array): void {
+  #version(space: KeyspaceTable, position: Uint8Array, value: Uint8Array): void {
     const { checkpoint } = this.#store;
     const history = space.history!;
-    const { generation } = space;
-    const revision = numberOf(position);
-    const sub = numberOf(position.slice(8), 4);
+    const { generation, definition } = space;
+    invariant(position.length === VERSION_KEY_BYTES, 'checkpoint key of a version is malformed');
+    const revision = numberAt(position, 2, 10);
+    const sub = numberAt(position, 10, VERSION_KEY_BYTES);
     const reader = new BinaryReader(value, CHECK_BYTES);
     const key = reader.byteString();
-    checkpoint.open(space.definition.id, key, value);
+    checkpoint.verify(definition.id, key, value);
     const { a, b } = checkpoint.hasher;
     const live = reader.u8() === 1;
     const size = reader.varint();
-    history.load(history.ofKey(key), revision, sub, live, size);
+    // Deleted keys stay among the slots until the end.
+    const known = generation.slots.get(key) as VersionedSlot | undefined;
+    const slot = known ?? this.#add(space, new VersionedSlot(key, generation));
+    history.load(slot, revision, sub, live, size);
     generation.liveBytes += size;
-    const present = generation.slots.get(key);
-    if (present !== undefined) generation.sum.subtract(present.a, present.b);
+    generation.sum.subtract(slot.a, slot.b);
+    generation.memoryBytes -= recordMemory(definition, key, known?.record);
     if (!live) {
-      if (present !== undefined) space.dropSlot(present);
+      setSlotHash(slot, 0, 0);
+      slot.record = undefined;
       return;
     }
-    const slot = present ?? space.addSlot(key);
+    const record = decodeRecord(reader, definition.codec);
     setSlotHash(slot, a, b);
-    slot.record = decodeRecord(reader, space.definition.codec);
+    slot.record = record;
+    slot.shrink(record);
+    generation.memoryBytes += recordMemory(definition, key, record);
   }
 
-  /** Attaches records to their leases, deadlines and indexes, and verifies the state hash. */
+  #add<S extends Slot>(space: KeyspaceTable, slot: S): S {
+    space.generation.slots.add(slot);
+    if (!space.definition.ordered) return slot;
+    const slots = this.#unordered.get(space);
+    if (slots === undefined) this.#unordered.set(space, [slot]);
+    else slots.push(slot);
+    return slot;
+  }
+
+  /** Attaches a record to its lease, deadline and index. Indexes are fastest in key order. */
+  #attach(slot: Slot, record: LiveRecord): void {
+    const store = this.#store;
+    store.moveLease(slot, 0, record.lease);
+    store.setSlotDeadline(slot, record.deadline);
+    slot.generation.table.index?.changed(slot.key, undefined, record);
+  }
+
+  /** Builds a keyspace's trees. Only now is it known which version of a key is its record. */
+  *#order({ generation, history }: KeyspaceTable, slots: Slot[]): Sliced<void> {
+    const keys = new Array<ByteString>(slots.length);
+    const deleted: VersionedSlot[] = [];
+    let count = 0;
+    yield* inKeyOrder(slots, (slot) => {
+      const { key, record } = slot;
+      if (record === undefined) {
+        deleted.push(slot as VersionedSlot);
+        generation.slots.delete(key);
+        return;
+      }
+      keys[count] = key;
+      slots[count++] = slot;
+      if (history !== undefined) this.#attach(slot, record);
+    });
+    keys.length = count;
+    slots.length = count;
+    generation.ordered!.load(keys, slots);
+    history?.loadDeleted(deleted);
+  }
+
+  *buildIndexes(): Sliced<void> {
+    for (const [space, slots] of this.#unordered) yield* this.#order(space, slots);
+    this.#unordered.clear();
+  }
+
+  /** Builds any remaining indexes, and verifies the state hash. */
   finish(): void {
     const store = this.#store;
     invariant(this.#meta, 'checkpoint has no meta row');
-    for (const table of store.tables) {
-      for (const slot of table.generation.slots.values()) {
-        const record = slot.record!;
-        table.generation.memoryBytes += recordMemory(table.definition, slot.key, record);
-        store.moveLease(slot, 0, record.lease);
-        store.setSlotDeadline(slot, record.deadline);
-        table.index?.changed(slot.key, undefined, record);
-      }
-    }
+    runWhole(this.buildIndexes());
     for (const [prefix, keys] of this.#stale) {
       store.garbage.push({ keys: keys.values(), prefix, generation: undefined });
     }
@@ -226,6 +280,13 @@ export class CheckpointLoader {
 function startsWith(bytes: Uint8Array, prefix: ByteString): boolean {
   for (let i = 0; i < prefix.length; i++) if (bytes[i] !== prefix.charCodeAt(i)) return false;
   return true;
+}
+
+/** Reads the big-endian number from `start` up to `end`. */
+function numberAt(bytes: Uint8Array, start: number, end: number): number {
+  let value = 0;
+  for (let i = start; i < end; i++) value = value * 256 + bytes[i]!;
+  return value;
 }
 
 /** Reads `width` big-endian bytes from the front of a key. */

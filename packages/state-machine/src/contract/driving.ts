@@ -8,6 +8,7 @@ import type {
   RenewalGroup,
   Revision,
   Sequence,
+  Sliced,
   Term,
 } from '@lockstep/model';
 import type { AppliedTransaction } from './event.ts';
@@ -116,6 +117,8 @@ export interface StateMachine extends StateView {
   load(key: Uint8Array, value: Uint8Array): void;
   /** Throws InvariantError with both hashes if the loaded state does not match its state hash. */
   loaded(): void;
+  /** Does most of the work of `loaded` beforehand, in short steps. Run it to its end. */
+  buildIndexes?(): Sliced<void>;
   /** Verifies a checkpoint row's checksum without loading the row. Throws InvariantError or
    * BinaryFormatError if it is damaged. */
   checkRow(key: Uint8Array, value: Uint8Array): void;

@@ -150,6 +150,12 @@ export class RowWriter {
    * `hasher`. Throws InvariantError with the table and key.
    */
   open(table: number, key: ByteString, value: Uint8Array): BinaryReader {
+    this.verify(table, key, value);
+    return new BinaryReader(value, CHECK_BYTES);
+  }
+
+  /** Like `open`, without the reader. */
+  verify(table: number, key: ByteString, value: Uint8Array): void {
     invariant(value.length >= CHECK_BYTES, () => `checkpoint row of table ${table} is cut`);
     const { a } = this.hasher.start(table).text(key).finish(value, CHECK_BYTES);
     const check = value[0]! | (value[1]! << 8) | (value[2]! << 16) | (value[3]! << 24);
@@ -159,6 +165,5 @@ export class RowWriter {
         `checkpoint row of table ${table}, key ${hex}: check ${check} is not ${a}`,
       );
     }
-    return new BinaryReader(value, CHECK_BYTES);
   }
 }

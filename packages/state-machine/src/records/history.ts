@@ -7,76 +7,14 @@ import {
 } from '@lockstep/model';
 import type { AnyKeyspace, HistoryReference } from '../contract.ts';
 import { versionKey } from './checkpoint-rows.ts';
+import type { KeyspaceTable } from './keyspace.ts';
 import { MEMORY_COST } from './memory-cost.ts';
 import { OrderedMap } from './ordered-map.ts';
 import { RevisionIndex } from './revision-index.ts';
-
-const SIZE_RANGE = 2 ** 26;
-
-/**
- * The versions of one key, as two numbers each to avoid an object per version. The first is the
- * revision. The second is (sub × 2^26 + size in bytes) × 2 + live.
- */
-export class KeyHistory {
-  readonly key: ByteString;
-  #versions: number[] = [];
-  /** Dropped numbers at the front. They are cut off lazily, because a cut copies the list. */
-  #head = 0;
-
-  constructor(key: ByteString) {
-    this.key = key;
-  }
-
-  push(revision: Revision, sub: number, live: boolean, sizeBytes: number): void {
-    const mark = (sub * SIZE_RANGE + sizeBytes) * 2 + (live ? 1 : 0);
-    // Most keys have one version. A literal allocates two slots, whereas `push` allocates 17.
-    if (this.#versions.length === 0) this.#versions = [revision, mark];
-    else this.#versions.push(revision, mark);
-  }
-
-  get count(): number {
-    return (this.#versions.length - this.#head) / 2;
-  }
-
-  revision(at: number): Revision {
-    return this.#versions[this.#head + at * 2]!;
-  }
-
-  sub(at: number): number {
-    return Math.floor(this.#versions[this.#head + at * 2 + 1]! / (2 * SIZE_RANGE));
-  }
-
-  live(at: number): boolean {
-    return this.#versions[this.#head + at * 2 + 1]! % 2 === 1;
-  }
-
-  sizeBytes(at: number): number {
-    return Math.floor(this.#versions[this.#head + at * 2 + 1]! / 2) % SIZE_RANGE;
-  }
-
-  /** Drops the oldest version. */
-  shift(): void {
-    this.#head += 2;
-    if (this.#head < 32 || this.#head * 2 < this.#versions.length) return;
-    this.#versions = this.#versions.slice(this.#head);
-    this.#head = 0;
-  }
-
-  /** Position of the newest version at or below `revision`; −1 when there is none. */
-  find(revision: Revision): number {
-    let low = 0;
-    let high = this.count;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.revision(middle) <= revision) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
-  }
-}
+import { SIZE_RANGE, type VersionedSlot } from './slot.ts';
 
 /** The memory that a key's newest version adds. */
-function lastVersionMemory({ key, count }: KeyHistory): number {
+function lastVersionMemory({ key, count }: VersionedSlot): number {
   if (count === 1) return MEMORY_COST.version + MEMORY_COST.historyKey + key.length;
   return MEMORY_COST.version + (count === 2 ? MEMORY_COST.versionList : 0);
 }
@@ -93,7 +31,9 @@ export interface CompactionSink {
  */
 export class HistoryTable {
   readonly #definition: AnyKeyspace;
-  readonly #keys = new OrderedMap<KeyHistory>();
+  readonly #table: KeyspaceTable;
+  /** Deleted keys that still have versions. Ranges of live keys must not have to skip them. */
+  readonly #deleted = new OrderedMap<VersionedSlot>();
   readonly #index = new RevisionIndex();
   compacted: Revision = 0;
   memoryBytes = 0;
@@ -103,38 +43,74 @@ export class HistoryTable {
   #scanRevision: Revision = 0;
   #scanSub = 0;
 
-  constructor(definition: AnyKeyspace) {
-    this.#definition = definition;
+  constructor(table: KeyspaceTable) {
+    this.#table = table;
+    this.#definition = table.definition;
   }
 
   checkpointKey(revision: Revision, sub: number): ByteString {
     return versionKey(this.#definition.id, revision, sub);
   }
 
-  ofKey(key: ByteString): KeyHistory {
-    let history = this.#keys.get(key);
-    if (history === undefined) {
-      history = new KeyHistory(key);
-      this.#keys.set(key, history);
-    }
-    return history;
+  keepDeleted(slot: VersionedSlot): void {
+    this.#deleted.set(slot.key, slot);
   }
 
-  /** Drops a key that has no version, after its first put was undone. */
-  forget(history: KeyHistory): void {
-    this.#keys.delete(history.key);
+  /** At load: the deleted keys, in order. */
+  loadDeleted(slots: VersionedSlot[]): void {
+    const keys = slots.map(({ key }) => key);
+    this.#deleted.load(keys, slots);
   }
 
-  append(key: KeyHistory, revision: Revision, sub: number, live: boolean, sizeBytes: number): void {
+  /** Takes a key out of the deleted ones, and returns its slot if it was there. */
+  revive(key: ByteString): VersionedSlot | undefined {
+    const slot = this.#deleted.get(key);
+    if (slot !== undefined) this.#deleted.delete(key);
+    return slot;
+  }
+
+  /** Drops a deleted key that has no version. */
+  forget(slot: VersionedSlot): void {
+    this.#deleted.delete(slot.key);
+  }
+
+  /** The slot of a live or deleted key. */
+  slotOf(key: ByteString): VersionedSlot | undefined {
+    const live = this.#table.generation.slots.get(key) as VersionedSlot | undefined;
+    return live ?? this.#deleted.get(key);
+  }
+
+  /** Visits live and deleted keys in order. */
+  #scan(
+    from: ByteString,
+    to: ByteString | undefined,
+    visit: (slot: VersionedSlot) => boolean | undefined,
+  ): void {
+    const live = this.#table.generation.ordered as OrderedMap<VersionedSlot>;
+    live.scanWith(this.#deleted, from, to, visit);
+  }
+
+  append(
+    key: VersionedSlot,
+    revision: Revision,
+    sub: number,
+    live: boolean,
+    sizeBytes: number,
+  ): void {
     invariant(sizeBytes < SIZE_RANGE, () => `version of ${sizeBytes} bytes`);
-    if (key.count === 0) this.#keys.set(key.key, key);
     key.push(revision, sub, live, sizeBytes);
     this.memoryBytes += lastVersionMemory(key);
     this.#index.append(revision, sub, live, key);
   }
 
   /** Like `append`, at load. Versions that the scan has passed are not added to the index. */
-  load(key: KeyHistory, revision: Revision, sub: number, live: boolean, sizeBytes: number): void {
+  load(
+    key: VersionedSlot,
+    revision: Revision,
+    sub: number,
+    live: boolean,
+    sizeBytes: number,
+  ): void {
     key.push(revision, sub, live, sizeBytes);
     this.memoryBytes += lastVersionMemory(key);
     if (revision < this.#scanRevision) return;
@@ -148,7 +124,7 @@ export class HistoryTable {
     revision: Revision,
     visit: (reference: HistoryReference) => boolean | undefined,
   ): void {
-    this.#keys.scan(from, to, (_, history) => {
+    this.#scan(from, to, (history) => {
       const at = history.find(revision);
       if (at === -1 || !history.live(at)) return true;
       return visit(this.#reference(history, at));
@@ -175,7 +151,7 @@ export class HistoryTable {
    * scan has not dropped it yet. */
   versionBefore(key: ByteString, revision: Revision): HistoryReference | undefined {
     if (revision <= this.compacted) return undefined;
-    const history = this.#keys.get(key);
+    const history = this.slotOf(key);
     if (history === undefined) return undefined;
     const at = history.find(revision - 1);
     if (at === -1 || !history.live(at)) return undefined;
@@ -183,16 +159,16 @@ export class HistoryTable {
   }
 
   keyBytes(from: ByteString, visit: (key: ByteString, bytes: number) => boolean): void {
-    this.#keys.scan(from, undefined, (key, history) => {
+    this.#scan(from, undefined, (history) => {
       let bytes = 0;
       for (let at = 0; at < history.count; at++) bytes += history.sizeBytes(at);
-      return visit(key, bytes);
+      return visit(history.key, bytes);
     });
   }
 
   /** The kept versions of a key before `revision`, newest first, tombstones included. */
   versionsBefore(key: ByteString, revision: Revision, limit: number): HistoryReference[] {
-    const history = this.#keys.get(key);
+    const history = this.slotOf(key);
     const versions: HistoryReference[] = [];
     if (history === undefined || revision <= this.compacted) return versions;
     for (let at = history.find(revision - 1); at >= 0 && versions.length < limit; at--) {
@@ -203,7 +179,7 @@ export class HistoryTable {
     return versions;
   }
 
-  #reference(history: KeyHistory, at: number): HistoryReference {
+  #reference(history: VersionedSlot, at: number): HistoryReference {
     return {
       keyspace: this.#definition,
       key: history.key,
@@ -259,7 +235,7 @@ export class HistoryTable {
   }
 
   /** Drops a key's versions before (revision, sub), which supersedes them. */
-  #dropBefore(history: KeyHistory, revision: Revision, sub: number, sink: CompactionSink): void {
+  #dropBefore(history: VersionedSlot, revision: Revision, sub: number, sink: CompactionSink): void {
     while (history.count > 0) {
       const oldest = history.revision(0);
       if (oldest > revision || (oldest === revision && history.sub(0) >= sub)) return;
@@ -269,15 +245,15 @@ export class HistoryTable {
 
   /** Drops the oldest version if it is a tombstone, or if the next version is at or below the
    * compacted revision. The oldest version must be below the compacted revision. */
-  #dropSuperseded(history: KeyHistory, sink: CompactionSink): void {
+  #dropSuperseded(history: VersionedSlot, sink: CompactionSink): void {
     invariant(history.count > 0, 'key in the revision index without a version');
     const followed = history.count > 1 && history.revision(1) <= this.compacted;
     if (!followed && history.live(0)) return;
     this.#drop(history, sink);
-    if (history.count === 0) this.#keys.delete(history.key);
+    if (history.count === 0) this.forget(history);
   }
 
-  #drop(history: KeyHistory, sink: CompactionSink): void {
+  #drop(history: VersionedSlot, sink: CompactionSink): void {
     sink.dropped(history.revision(0), history.sub(0), history.sizeBytes(0));
     this.memoryBytes -= lastVersionMemory(history);
     history.shift();

@@ -1,58 +1,13 @@
-import {
-  type BinaryWriter,
-  type ByteString,
-  type ClusterTimeMs,
-  NameMap,
-  type Revision,
-} from '@lockstep/model';
-import type { AnyKeyspace, Keyspace, KeyspaceIndex, LiveRecord } from '../contract.ts';
+import { type BinaryWriter, type ByteString, NameMap, type Revision } from '@lockstep/model';
+import type { AnyKeyspace, Keyspace, KeyspaceIndex } from '../contract.ts';
 import { SystemRow, Table, u16Key, u32Key } from './checkpoint-rows.ts';
-import { NOT_TIMED, type Timed } from './deadline-index.ts';
-import { HistoryTable, type KeyHistory } from './history.ts';
+import { HistoryTable } from './history.ts';
+import { KeyTable } from './key-table.ts';
 import type { LockNoteRow } from './lock-note.ts';
 import { OrderedMap } from './ordered-map.ts';
-import { PartedMap } from './parted-map.ts';
+import { Slot, VersionedSlot } from './slot.ts';
 import { HashSum } from './state-hash.ts';
 import type { KeyQueue } from './wait-queue.ts';
-
-/**
- * A key's entry in a keyspace. A put replaces its record, and the slot lasts until a delete. There
- * may be millions of slots, so they store nothing that can be derived.
- */
-export class Slot implements Timed {
-  readonly key: ByteString;
-  readonly generation: Generation;
-  record: LiveRecord | undefined = undefined;
-  /** Hash of the record as last committed. */
-  a = 0;
-  b = 0;
-  /** The deadline in the deadline index, or 0. */
-  deadline: ClusterTimeMs = 0;
-  position = NOT_TIMED;
-
-  constructor(key: ByteString, generation: Generation) {
-    this.key = key;
-    this.generation = generation;
-  }
-
-  get table(): number {
-    return this.generation.table.definition.id;
-  }
-
-  get id(): ByteString {
-    return this.key;
-  }
-}
-
-/** A slot in a keyspace with history. */
-export class VersionedSlot extends Slot {
-  readonly history: KeyHistory;
-
-  constructor(key: ByteString, generation: Generation, history: KeyHistory) {
-    super(key, generation);
-    this.history = history;
-  }
-}
 
 /** Orders by (keyspace, key), the order in which a lease's records are deleted. */
 export function compareSlots(x: Slot, y: Slot): number {
@@ -67,7 +22,7 @@ export class Generation {
   readonly number: number;
   /** The prefix of its records' checkpoint keys. */
   readonly prefix: ByteString;
-  readonly slots = new PartedMap<Slot>();
+  readonly slots = new KeyTable<Slot>();
   readonly ordered: OrderedMap<Slot> | undefined;
   readonly sum = new HashSum();
   /** Slots attached to a lease, which a clear must detach at once. */
@@ -98,7 +53,7 @@ export class KeyspaceTable implements Keyspace {
   constructor(definition: AnyKeyspace) {
     this.definition = definition;
     this.row = new KeyspaceRow(this);
-    this.history = definition.history ? new HistoryTable(definition) : undefined;
+    this.history = definition.history ? new HistoryTable(this) : undefined;
     this.generation = new Generation(this, 1);
   }
 
@@ -107,26 +62,29 @@ export class KeyspaceTable implements Keyspace {
     this.index = this.definition.index?.(this);
   }
 
+  /** Adds the slot of a key that has no record. A deleted key with versions gets its slot back. */
   addSlot(key: ByteString): Slot {
     const { generation, history } = this;
     const slot =
       history === undefined
         ? new Slot(key, generation)
-        : new VersionedSlot(key, generation, history.ofKey(key));
-    generation.slots.set(key, slot);
-    generation.ordered?.set(key, slot);
+        : (history.revive(key) ?? new VersionedSlot(key, generation));
+    generation.slots.add(slot);
+    generation.ordered?.set(slot.key, slot);
     return slot;
   }
 
   /** Puts a slot back that an undone delete took out. */
   restoreSlot(slot: Slot): void {
-    slot.generation.slots.set(slot.key, slot);
+    this.history?.revive(slot.key);
+    slot.generation.slots.add(slot);
     slot.generation.ordered?.set(slot.key, slot);
   }
 
   dropSlot(slot: Slot): void {
     slot.generation.slots.delete(slot.key);
     slot.generation.ordered?.delete(slot.key);
+    this.history?.keepDeleted(slot as VersionedSlot);
   }
 }
 

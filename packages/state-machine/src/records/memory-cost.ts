@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord } from '../contract.ts';
+import { storedText } from './record.ts';
 
 /** From this feature level on, members publish a memory limit and apply enforces the lowest. */
 export const MEMORY_LIMIT_LEVEL = 3;
@@ -32,6 +33,8 @@ export function recordMemory(
   record: LiveRecord | undefined,
 ): number {
   if (record === undefined) return 0;
+  const text = codec.plain?.memoryBytes && storedText(record);
+  if (text !== undefined) return MEMORY_COST.record + key.length + codec.plain!.memoryBytes!(text);
   const { value } = record;
   return MEMORY_COST.record + key.length + (codec.memoryBytes?.(value) ?? codec.sizeBytes(value));
 }

@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import sortedBTree from 'sorted-btree';
+import { bulkLoad } from 'sorted-btree/extended/bulkLoad.js';
 
 // sorted-btree is CommonJS. Node.js imports its exports object, with the class as `default`.
 // Bundlers and test runners import the class itself.
@@ -9,9 +10,14 @@ const BTree: BTreeClass =
 
 const compare = (a: ByteString, b: ByteString): number => (a < b ? -1 : a > b ? 1 : 0);
 
-/** Keys in byte order, in a B+ tree. Callers keep a Map beside it for fast exact lookups. */
+/** Keys in byte order, in a B+ tree. Callers keep a hash table beside it for fast exact lookups. */
 export class OrderedMap<T> {
-  readonly #tree = new BTree<ByteString, T>(undefined, compare);
+  #tree = new BTree<ByteString, T>(undefined, compare);
+
+  /** Replaces the contents, many times faster than `set` would. The keys must be in order. */
+  load(keys: ByteString[], items: T[]): void {
+    this.#tree = bulkLoad(keys, items, this.#tree.maxNodeSize, compare, 1);
+  }
 
   get(key: ByteString): T | undefined {
     return this.#tree.get(key);
@@ -34,6 +40,25 @@ export class OrderedMap<T> {
     for (const pair of this.#tree.entries(from, [])) {
       if (to !== undefined && pair[0] >= to) return;
       if (visit(pair[0], pair[1]) === false) return;
+    }
+  }
+
+  /** Like `scan`, over two maps that share no key. */
+  scanWith(
+    other: OrderedMap<T>,
+    from: ByteString,
+    to: ByteString | undefined,
+    visit: (item: T) => boolean | undefined,
+  ): void {
+    const [ours, theirs] = [this.#tree.entries(from, []), other.#tree.entries(from, [])];
+    let x: [ByteString, T] | undefined = ours.next().value;
+    let y: [ByteString, T] | undefined = theirs.next().value;
+    for (;;) {
+      const pair = y === undefined || (x !== undefined && x[0] < y[0]) ? x : y;
+      if (pair === undefined || (to !== undefined && pair[0] >= to)) return;
+      if (visit(pair[1]) === false) return;
+      if (pair === x) x = ours.next().value;
+      else y = theirs.next().value;
     }
   }
 }

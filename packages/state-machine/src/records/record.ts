@@ -38,6 +38,42 @@ class StoredRecord<V> implements LiveRecord<V> {
   }
 }
 
+/** A `StoredRecord` that stores only its value's string. */
+class StoredText<V> implements LiveRecord<V> {
+  readonly text: ByteString;
+  readonly plain: Pick<Plain<V>, 'valueOf'>;
+  readonly createRevision: Revision;
+  readonly modRevision: Revision;
+  readonly version: number;
+  readonly token: Token;
+  readonly lease: LeaseHandle;
+  readonly deadline: ClusterTimeMs;
+
+  constructor(
+    text: ByteString,
+    plain: Pick<Plain<V>, 'valueOf'>,
+    createRevision: Revision,
+    modRevision: Revision,
+    version: number,
+    token: Token,
+    lease: LeaseHandle,
+    deadline: ClusterTimeMs,
+  ) {
+    this.text = text;
+    this.plain = plain;
+    this.createRevision = createRevision;
+    this.modRevision = modRevision;
+    this.version = version;
+    this.token = token;
+    this.lease = lease;
+    this.deadline = deadline;
+  }
+
+  get value(): V {
+    return this.plain.valueOf(this.text);
+  }
+}
+
 /**
  * A record that has had one put and has no lease. Most records stay like this, so it saves memory
  * by deriving the other fields from its revision.
@@ -112,14 +148,63 @@ export function makeRecord<V>(
   lease: LeaseHandle,
   deadline: ClusterTimeMs,
 ): LiveRecord<V> {
-  const isFirst = version === 1 && modRevision === createRevision && token === createRevision;
-  if (isFirst && lease === 0) {
-    const text = plain?.textOf(value);
-    return text === undefined
-      ? new FirstValue(value, createRevision, deadline)
-      : new FirstText(text, plain!.variantOf?.(value) ?? plain!, createRevision, deadline);
+  const text = plain?.textOf(value);
+  if (text !== undefined) {
+    const variant = plain!.variantOf?.(value) ?? plain!;
+    return textRecord(variant, text, createRevision, modRevision, version, token, lease, deadline);
   }
-  return new StoredRecord(value, createRevision, modRevision, version, token, lease, deadline);
+  return isFirst(createRevision, modRevision, version, token, lease)
+    ? new FirstValue(value, createRevision, deadline)
+    : new StoredRecord(value, createRevision, modRevision, version, token, lease, deadline);
+}
+
+function textRecord<V>(
+  plain: Pick<Plain<V>, 'valueOf'>,
+  text: ByteString,
+  createRevision: Revision,
+  modRevision: Revision,
+  version: number,
+  token: Token,
+  lease: LeaseHandle,
+  deadline: ClusterTimeMs,
+): LiveRecord<V> {
+  return isFirst(createRevision, modRevision, version, token, lease)
+    ? new FirstText(text, plain, createRevision, deadline)
+    : new StoredText(text, plain, createRevision, modRevision, version, token, lease, deadline);
+}
+
+function isFirst(
+  createRevision: Revision,
+  modRevision: Revision,
+  version: number,
+  token: Token,
+  lease: LeaseHandle,
+): boolean {
+  return version === 1 && modRevision === createRevision && token === createRevision && lease === 0;
+}
+
+/** The string that a record stores instead of its value, if any. Reading it builds no value. */
+export function storedText(record: LiveRecord): ByteString | undefined {
+  return (record as { readonly text?: ByteString }).text;
+}
+
+/** The record of a key that was created at `revision` with a plain value, and nothing else. */
+export function firstText<V>(
+  codec: ValueCodec<V>,
+  text: ByteString,
+  revision: Revision,
+): LiveRecord<V> {
+  return new FirstText(text, codec.plain!, revision, 0);
+}
+
+/** The string from which `firstText` rebuilds this record, if there is one. */
+export function onlyText<V>(
+  codec: ValueCodec<V>,
+  record: LiveRecord<V>,
+  revision: Revision,
+): ByteString | undefined {
+  if (!(record instanceof FirstText) || record.plain !== codec.plain) return undefined;
+  return record.createRevision === revision && record.deadline === 0 ? record.text : undefined;
 }
 
 /** The same record with another value. */
@@ -168,15 +253,11 @@ export function decodeRecord<V>(reader: BinaryReader, codec: ValueCodec<V>): Liv
   const token = createRevision + ((flags & HAS_TOKEN) === 0 ? 0 : reader.varint());
   const lease = (flags & HAS_LEASE) === 0 ? 0 : reader.varint();
   const deadline = (flags & HAS_DEADLINE) === 0 ? 0 : reader.f64();
+  const { plain } = codec;
+  const text = plain?.decode?.(reader);
+  if (text !== undefined) {
+    return textRecord(plain!, text, createRevision, modRevision, version, token, lease, deadline);
+  }
   const value = codec.decode(reader);
-  return makeRecord(
-    codec.plain,
-    value,
-    createRevision,
-    modRevision,
-    version,
-    token,
-    lease,
-    deadline,
-  );
+  return makeRecord(plain, value, createRevision, modRevision, version, token, lease, deadline);
 }

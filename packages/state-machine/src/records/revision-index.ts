@@ -1,5 +1,5 @@
 import type { Revision } from '@lockstep/model';
-import type { KeyHistory } from './history.ts';
+import type { VersionedSlot } from './slot.ts';
 
 const CHUNK = 1024;
 
@@ -7,7 +7,7 @@ interface Chunk {
   readonly revisions: Float64Array;
   /** Sub-revision × 2, + 1 for a live version. */
   readonly marks: Uint32Array;
-  readonly keys: KeyHistory[];
+  readonly keys: VersionedSlot[];
   count: number;
   /** The number of items that are the first of their revision. */
   starts: number;
@@ -24,13 +24,13 @@ export class RevisionIndex {
   #firstChunk = 0;
   #last: Revision = 0;
 
-  append(revision: Revision, sub: number, live: boolean, key: KeyHistory): void {
+  append(revision: Revision, sub: number, live: boolean, key: VersionedSlot): void {
     let chunk = this.#chunks[this.#chunks.length - 1];
     if (chunk === undefined || chunk.count === CHUNK) {
       chunk = {
         revisions: new Float64Array(CHUNK),
         marks: new Uint32Array(CHUNK),
-        keys: new Array<KeyHistory>(CHUNK),
+        keys: new Array<VersionedSlot>(CHUNK),
         count: 0,
         starts: 0,
       };
@@ -45,7 +45,7 @@ export class RevisionIndex {
   }
 
   /** The oldest change; undefined when there is none. */
-  first(): { revision: Revision; sub: number; key: KeyHistory } | undefined {
+  first(): { revision: Revision; sub: number; key: VersionedSlot } | undefined {
     const chunk = this.#chunks[this.#firstChunk];
     if (chunk === undefined || this.#head >= chunk.count) return undefined;
     return {
@@ -97,7 +97,12 @@ export class RevisionIndex {
   scan(
     first: Revision,
     last: Revision,
-    visit: (key: KeyHistory, revision: Revision, sub: number, live: boolean) => boolean | undefined,
+    visit: (
+      key: VersionedSlot,
+      revision: Revision,
+      sub: number,
+      live: boolean,
+    ) => boolean | undefined,
   ): void {
     for (let c = this.#chunkOf(first); c < this.#chunks.length; c++) {
       const chunk = this.#chunks[c]!;

@@ -13,7 +13,8 @@ import {
 import type { Lease, TenantId } from '../contract.ts';
 import { SystemRow, Table, u64Key } from '../records/checkpoint-rows.ts';
 import { DeadlineEntry } from '../records/deadline-index.ts';
-import { compareSlots, type Slot } from '../records/keyspace.ts';
+import { compareSlots } from '../records/keyspace.ts';
+import type { Slot } from '../records/slot.ts';
 
 /** A lease and its checkpoint row. The deadline has a separate row, so a renewal rewrites twelve
  * bytes and not the payload. */

@@ -22,9 +22,10 @@ import type {
 } from '../contract.ts';
 import { RowWriter, SystemRow, Table } from '../records/checkpoint-rows.ts';
 import { DeadlineEntry, DeadlineIndex } from '../records/deadline-index.ts';
-import { type Generation, KeyspaceTable, type Slot } from '../records/keyspace.ts';
+import { type Generation, KeyspaceTable } from '../records/keyspace.ts';
 import type { LockNoteRow } from '../records/lock-note.ts';
 import { MEMORY_COST } from '../records/memory-cost.ts';
+import type { Slot } from '../records/slot.ts';
 import { type WaiterRow, WaitQueues } from '../records/wait-queue.ts';
 import { DuplicateTable } from './duplicate-table.ts';
 import { FEATURE_LEVEL } from './feature-level.ts';

@@ -1,5 +1,6 @@
 import type { SystemRow } from '../records/checkpoint-rows.ts';
-import type { Generation, Slot } from '../records/keyspace.ts';
+import type { Generation } from '../records/keyspace.ts';
+import type { Slot } from '../records/slot.ts';
 import { LeaseRow } from '../store/lease-table.ts';
 import { rowCharge } from './charges.ts';
 

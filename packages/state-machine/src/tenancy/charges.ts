@@ -2,9 +2,9 @@
 import type { ByteString } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord, NamedRecords, NameSpace } from '../contract.ts';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
-import type { Slot } from '../records/keyspace.ts';
 import { LockNoteRow, noteBytes } from '../records/lock-note.ts';
 import { MEMORY_COST, recordMemory } from '../records/memory-cost.ts';
+import type { Slot } from '../records/slot.ts';
 import { WaiterRow } from '../records/wait-queue.ts';
 import { FenceRow } from '../store/fence-table.ts';
 import { LeaseRow } from '../store/lease-table.ts';

@@ -16,7 +16,8 @@ import type {
 } from '../contract.ts';
 import { TENANTS_SHARE } from '../contract.ts';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
-import { type KeyspaceTable, Slot } from '../records/keyspace.ts';
+import type { KeyspaceTable } from '../records/keyspace.ts';
+import { Slot } from '../records/slot.ts';
 import { LeaseRow } from '../store/lease-table.ts';
 import type { StoreReader } from '../store/state-reader.ts';
 import type { Store } from '../store/store.ts';

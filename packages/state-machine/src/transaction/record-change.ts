@@ -1,9 +1,9 @@
 import type { ByteString, Revision } from '@lockstep/model';
 import type { AnyKeyspace, ChangeEvent, LiveRecord, LockNote } from '../contract.ts';
 import type { HistoryTable } from '../records/history.ts';
-import type { Slot, VersionedSlot } from '../records/keyspace.ts';
 import { recordMemory } from '../records/memory-cost.ts';
 import { encodeRecord, RECORD_OVERHEAD_BYTES } from '../records/record.ts';
+import type { Slot, VersionedSlot } from '../records/slot.ts';
 import type { Store } from '../store/store.ts';
 
 /** A change of a record: the event that subscribers see, and what commit and undo need. */
@@ -44,8 +44,9 @@ export function commitChange(store: Store, change: RecordChange): void {
   const { generation } = slot;
   const { table } = generation;
   table.lastRevision = change.revision;
+  generation.memoryBytes -= recordMemory(change.keyspace, slot.key, previous);
   const memory = recordMemory(change.keyspace, slot.key, record);
-  generation.memoryBytes += memory - recordMemory(change.keyspace, slot.key, previous);
+  generation.memoryBytes += memory;
   store.uncheckedBytes += memory;
   store.changesInEntry++;
   if (table.history !== undefined) {
@@ -98,7 +99,7 @@ function commitVersion(store: Store, history: HistoryTable, change: RecordChange
   const { generation } = slot;
   const { codec } = generation.table.definition;
   const { checkpoint } = store;
-  const versions = (slot as VersionedSlot).history;
+  const versions = slot as VersionedSlot;
   let { sub } = change;
   let row = revision;
   generation.sum.subtract(slot.a, slot.b);
@@ -125,4 +126,5 @@ function commitVersion(store: Store, history: HistoryTable, change: RecordChange
   const bytes = checkpoint.seal(slot.table, key);
   if (record !== undefined) setSlotHash(slot, checkpoint.hasher.a, checkpoint.hasher.b);
   checkpoint.set(history.checkpointKey(row, sub), bytes);
+  if (record !== undefined) versions.shrink(record);
 }

@@ -1,7 +1,8 @@
 import { type ByteString, invariant, NameMap, type Revision, type Token } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord, PutOptions } from '../contract.ts';
-import { Generation, type KeyspaceTable, type Slot, VersionedSlot } from '../records/keyspace.ts';
+import { Generation, type KeyspaceTable } from '../records/keyspace.ts';
 import { makeRecord } from '../records/record.ts';
+import { type Slot, VersionedSlot } from '../records/slot.ts';
 import { RecordChange } from './record-change.ts';
 import type { MachineTransaction } from './transaction.ts';
 
@@ -133,8 +134,8 @@ export class RecordWrites {
     else if (record === undefined) table.restoreSlot(slot);
     slot.record = previous;
     this.#follow(table, slot, record, previous);
-    if (previous === undefined && slot instanceof VersionedSlot && slot.history.count === 0) {
-      table.history?.forget(slot.history);
+    if (previous === undefined && slot instanceof VersionedSlot && slot.count === 0) {
+      table.history?.forget(slot);
     }
   }
 

@@ -4,7 +4,7 @@ import type { ChangeEvent } from '@lockstep/state-machine';
 import type { Event } from '../../gen/kv.ts';
 import { type WatchRequest, WatchResponse } from '../../gen/rpc.ts';
 import type { EtcdServer } from '../../local/server.ts';
-import { type EtcdRecord, valueBytes } from '../../state/keyspace.ts';
+import { type EtcdRecord, valueLength } from '../../state/keyspace.ts';
 import { rpcError, type StreamCall } from '../../wire/call.ts';
 import { encodeLongReply, STEP_ITEMS } from '../long-reply.ts';
 import { eventBytes, fragments } from './fragment.ts';
@@ -21,7 +21,7 @@ const NOTICES_MAX = 1000;
 let last: WatchResponse | undefined;
 
 const storedBytes = (record: unknown): number =>
-  record === undefined ? 0 : valueBytes((record as EtcdRecord).value).length;
+  record === undefined ? 0 : valueLength(record as EtcdRecord);
 
 /**
  * The responses of one watch stream. They are encoded in order in the watching connection's flow,
