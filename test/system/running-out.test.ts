@@ -58,7 +58,7 @@ describe('a member whose stdout takes nothing', () => {
 describe('the heap of a member', () => {
   const launch = new URL('../../apps/lockstep/dist/member/launch.js', import.meta.url);
   const MIB = 2 ** 20;
-  const half = Math.min(totalmem(), process.constrainedMemory() || totalmem()) / 2;
+  const total = Math.min(totalmem(), process.constrainedMemory() || totalmem());
 
   /** Launches a program that prints its heap limit and pid, and exits with 7. */
   function probe(...flags: string[]) {
@@ -77,8 +77,8 @@ describe('the heap of a member', () => {
     return limit;
   }
 
-  it('is about half of the memory, in the process that was started', () => {
-    expect(probe()).toBeGreaterThan(0.8 * half);
+  it('is most of the memory, in the process that was started', () => {
+    expect(probe()).toBeGreaterThan(0.6 * total);
   });
 
   it('is what --max-old-space-size says', () => {

@@ -12,10 +12,20 @@ const facts = (total: number, heap: number, isExplicit = false) => ({
 });
 
 describe('memory sizing', () => {
-  it('raises the heap to half of the memory unless the operator chose one', () => {
-    expect(largerHeapBytes(facts(32_768, 4096))).toBe(16_384 * MIB);
+  it('raises the heap to most of the memory unless the operator chose one', () => {
+    expect(largerHeapBytes(facts(32_768, 4096))).toBeCloseTo((32_768 * MIB * 6) / 7);
     expect(largerHeapBytes(facts(32_768, 4096, true))).toBeUndefined();
-    expect(largerHeapBytes(facts(2048, 950))).toBeUndefined();
+    expect(largerHeapBytes(facts(1024, 480))).toBe(768 * MIB);
+    expect(largerHeapBytes(facts(512, 240))).toBeUndefined();
+  });
+
+  it.each([2048, 4096, 32_768])('gives data a third of %i MiB, from level 4 on', (total) => {
+    const heapBytes = largerHeapBytes(facts(total, Math.min(total / 2, 4096)))!;
+    const launched = facts(total, heapBytes / MIB);
+    expect(dataLimitBytes(launched, 4)).toBeGreaterThan((total * MIB) / 3);
+    expect(2 * dataLimitBytes(launched, 4)).toBeLessThan(0.8 * heapBytes);
+    // What 0.3.0 allows, with half of the memory as its heap.
+    expect(dataLimitBytes(launched, 3)).toBe(Math.floor((total / 2 - 40) * 0.4) * MIB);
   });
 
   it.each([
@@ -24,7 +34,7 @@ describe('memory sizing', () => {
     ['an explicit heap beyond the container', facts(1024, 4096, true), 291],
     ['a heap with no room at all', facts(1024, 32, true), 2],
   ])('limits data for %s', (_, given, mebibytes) => {
-    expect(dataLimitBytes(given)).toBe(mebibytes * MIB);
+    for (const level of [3, 4]) expect(dataLimitBytes(given, level)).toBe(mebibytes * MIB);
   });
 
   it('reads the last heap option in any spelling', () => {

@@ -6,8 +6,12 @@ import { cgroupMemoryBytes } from './cgroup-memory.ts';
 export const MIB = 1024 * 1024;
 
 /** The rest is for what lies outside the heap: log entries, LevelDB, sockets, the page cache. */
-const HEAP_SHARE = 0.5;
-/** The memory that an explicit heap size must leave outside the heap. */
+const HEAP_SHARE = 6 / 7;
+/** The heap's share in a small container, and in release 0.3.0. */
+const HEAP_SHARE_MIN = 0.5;
+/** Below this feature level, the data must fit the heap of a member that is rolled back. */
+export const LARGE_HEAP_LEVEL = 4;
+/** The memory that a heap above the minimum share must leave outside it. */
 const OUTSIDE_HEAP_BYTES = 256 * MIB;
 /** Code, connections and requests in flight. */
 const HEAP_WITHOUT_DATA_BYTES = 40 * MIB;
@@ -54,14 +58,20 @@ export function oldSpaceOption(options: string): number | undefined {
  * Node uses half of the memory, but never more than 2 or 4 GiB.
  */
 export function largerHeapBytes(facts: MemoryFacts): number | undefined {
-  const wanted = facts.totalBytes * HEAP_SHARE;
+  const wanted = heapRoomBytes(facts.totalBytes, HEAP_SHARE);
   return !facts.isExplicit && wanted > 1.25 * facts.heapBytes ? wanted : undefined;
 }
 
+function heapRoomBytes(totalBytes: number, share: number): number {
+  const room = Math.min(totalBytes * share, totalBytes - OUTSIDE_HEAP_BYTES);
+  return Math.max(totalBytes * HEAP_SHARE_MIN, room);
+}
+
 /** How much state, by the state machine's estimate, a member can hold safely. */
-export function dataLimitBytes({ totalBytes, heapBytes, isExplicit }: MemoryFacts): number {
-  const share = totalBytes * HEAP_SHARE;
-  const available = isExplicit ? Math.max(share, totalBytes - OUTSIDE_HEAP_BYTES) : share;
+export function dataLimitBytes(facts: MemoryFacts, featureLevel: number): number {
+  const { totalBytes, heapBytes, isExplicit } = facts;
+  const share = featureLevel >= LARGE_HEAP_LEVEL ? HEAP_SHARE : HEAP_SHARE_MIN;
+  const available = heapRoomBytes(totalBytes, isExplicit ? 1 : share);
   const bytes = (Math.min(heapBytes, available) - HEAP_WITHOUT_DATA_BYTES) * DATA_SHARE;
   return Math.max(DATA_BYTES_MIN, Math.floor(bytes / MIB) * MIB);
 }

@@ -3,7 +3,7 @@ import type { Replica } from '@lockstep/replica';
 import { encodeSetMemoryLimit, MEMORY_LIMIT_LEVEL, QUOTA_OPTION } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
 import type { Settings } from '../settings/settings.ts';
-import { dataLimitBytes, MIB, readMemoryFacts } from './memory-size.ts';
+import { dataLimitBytes, LARGE_HEAP_LEVEL, MIB, readMemoryFacts } from './memory-size.ts';
 
 const CHECK_MS = 250;
 /** A store at its limit may fill and free constantly, so changes are logged at most this often. */
@@ -11,16 +11,22 @@ const CHECKS_BETWEEN_LINES = 8;
 
 const mebibytes = (bytes: number): string => `${Number((bytes / MIB).toFixed(1))} MiB`;
 
-/** This member's memory limit for data; 0 is none. */
-export function memoryLimitOf(settings: Settings, log: Logger): number {
+/** This member's memory limit for data at a feature level; 0 is none. */
+export type MemoryLimit = (featureLevel: number) => number;
+
+export function memoryLimitOf(settings: Settings, log: Logger): MemoryLimit {
   const facts = readMemoryFacts();
   const given = Number(settings['memory-limit-bytes']);
-  const limit = given === 0 ? dataLimitBytes(facts) : Math.max(0, given);
+  const limitAt: MemoryLimit = (level) =>
+    given === 0 ? dataLimitBytes(facts, level) : Math.max(0, given);
+  const [limit, lower] = [limitAt(LARGE_HEAP_LEVEL), limitAt(LARGE_HEAP_LEVEL - 1)];
+  const until =
+    lower < limit ? ` (${mebibytes(lower)} below feature level ${LARGE_HEAP_LEVEL})` : '';
   log.info(
     `Memory: ${mebibytes(facts.totalBytes)} in all, heap limit ${mebibytes(facts.heapBytes)}, ` +
-      `limit for data ${limit === 0 ? 'none' : mebibytes(limit)}.`,
+      `limit for data ${limit === 0 ? 'none' : mebibytes(limit)}${until}.`,
   );
-  return limit;
+  return limitAt;
 }
 
 /** Publishes this member's memory limit, and logs when memory, quota or disk run out. */
@@ -28,7 +34,7 @@ export class SpaceMonitor {
   readonly #replica: Replica;
   readonly #clock: Clock;
   readonly #log: Pick<Logger, 'info' | 'warn' | 'error'>;
-  readonly #limitBytes: number;
+  readonly #limitAt: MemoryLimit;
   #timer: Timer | undefined;
   #isPublishing = false;
   #isDiskFull = false;
@@ -40,18 +46,22 @@ export class SpaceMonitor {
     replica: Replica,
     clock: Clock,
     log: Pick<Logger, 'info' | 'warn' | 'error'>,
-    limitBytes: number,
+    limitAt: MemoryLimit,
   ) {
     this.#replica = replica;
     this.#clock = clock;
     this.#log = log;
-    this.#limitBytes = limitBytes;
+    this.#limitAt = limitAt;
     this.#check();
   }
 
   close(done: () => void): void {
     this.#timer?.cancel();
     done();
+  }
+
+  get #limitBytes(): number {
+    return this.#limitAt(this.#replica.state.featureLevel);
   }
 
   #check(): void {
