@@ -8,6 +8,8 @@ import type { Session } from './session.ts';
 
 /** A long run of events is sent in writes of this size. */
 const WRITE_BYTES = 128 * 1024;
+/** The scheduler's charge for a command covers sending a reply of this size. */
+const PAID_BYTES_MAX = 1024;
 
 /** What a connection has to send. It has its own flow, so it never waits for room in the log. */
 export class Output implements Consumer {
@@ -22,6 +24,8 @@ export class Output implements Consumer {
   readonly #flow: Flow;
   readonly #flushed: () => void;
   #isDue = false;
+  /** Everything that is due answers a command. */
+  #isPaid = true;
 
   constructor(session: Session, flushed: () => void) {
     this.#session = session;
@@ -63,7 +67,8 @@ export class Output implements Consumer {
   }
 
   /** Sends after the current callback, so that many frames share one write. */
-  sendSoon(): void {
+  sendSoon(answersCommand = false): void {
+    if (!answersCommand) this.#isPaid = false;
     if (this.#isDue) return;
     this.#isDue = true;
     this.#session.server.markDirty(this);
@@ -71,6 +76,12 @@ export class Output implements Consumer {
 
   /** For the server. */
   send(): void {
+    const isPaid = this.#isPaid && this.frames.length <= PAID_BYTES_MAX;
+    this.#isPaid = true;
+    if (isPaid && this.events.bytes === 0 && this.#session.isOpen) {
+      this.#step();
+      return;
+    }
     this.#flow.run(this.#step);
     if (this.#session.isHeld) this.#session.server.renewals.follow(this.#session);
   }

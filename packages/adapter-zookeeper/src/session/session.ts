@@ -527,7 +527,7 @@ export class Session implements Watcher, AclAuthor {
     settings.meter?.observe(latencyMs);
     statistics.answered(latencyMs, needs === 'log', bytes);
     this.statistics.answered(head.type, head.xid, zxid, nowMs, latencyMs);
-    this.output.sendSoon();
+    this.output.sendSoon(needs === 'log');
     if (then === 'finish') this.finish();
     else if (then === 'close' || this.#watchesTooMuch()) this.close();
     else this.server.backlogs.grew(this.output);
