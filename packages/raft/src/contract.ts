@@ -386,7 +386,7 @@ export interface Raft {
    */
   leaderLinkLost(ticks: number): void;
   reportUnreachable(id: MemberId): void;
-  /** The snapshot stream to `id` has ended. `ok`: the follower installed it. */
+  /** The snapshot stream to `id` has ended. Whatever `ok` says, the leader probes that log anew. */
   reportSnapshot(id: MemberId, ok: boolean): void;
   /**
    * The driver has installed the state of `meta`, whose index must be above the applied index. A

@@ -158,12 +158,13 @@ class Member implements DeferringRaft {
     }
   }
 
-  reportSnapshot(id: MemberId, ok: boolean): void {
+  reportSnapshot(id: MemberId): void {
     const { leadership, log } = this.#core;
     const peer = leadership?.of(id);
     if (peer?.state !== 'snapshot') return;
-    // After a successful snapshot, probe at the start of our log. Otherwise start over.
-    peer.becomeProbe(ok ? log.firstIndex : peer.match + 1);
+    // Probe at the start of our log, also after a failure: a member whose acknowledgements were
+    // lost may have applied that much already, and then refuses every snapshot.
+    peer.becomeProbe(log.firstIndex);
     // Wait for its acknowledgement. If that is lost, a heartbeat response resumes probing.
     peer.probeSent = true;
   }

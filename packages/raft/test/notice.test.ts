@@ -70,6 +70,20 @@ describe('a leader', () => {
     expect(leader.raft.propose([large])).toBe('ok');
   });
 
+  test('probes a follower that refuses a snapshot, since it may have committed unheard', () => {
+    const leader = leaderOf();
+    leader.propose('a');
+    leader.acknowledge(2, 2);
+    leader.log.setApplied(2, configurationOf([1, 2, 3]));
+    leader.log.compact(2);
+    leader.raft.reportUnreachable(3);
+    const alive = { kind: 'heartbeat-response', from: 3, to: 1, term: 1, readRound: 0 } as const;
+    leader.step(alive);
+    leader.raft.reportSnapshot(3, false);
+    expect(leader.step(alive)).toMatchObject([{ kind: 'append', to: 3, prevIndex: 2 }]);
+    expect(leader.snapshotsNeeded).toEqual([3]);
+  });
+
   test.each([
     ['two voters', configurationOf([1, 2]), [2]],
     ['three voters and a learner', configurationOf([1, 2, 3], { learners: [4] }), [2, 3]],
