@@ -154,6 +154,7 @@ export class Oracle implements Observer {
     this.probes.set(name, (this.probes.get(name) ?? 0) + 1);
     if (node === undefined) return;
     this.#world.trace(() => `n${node.id} probe: ${name}`);
+    if (name === 'follower commits on a notice') this.notices.used(node);
     // ImageWhole: on an undamaged disk, checkpoint and log are consistent after any crash.
     if (name !== 'image set aside' || node.damaged || node.isWiped) return;
     this.#world.fail(

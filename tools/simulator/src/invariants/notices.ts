@@ -20,8 +20,8 @@ interface Seen {
 /**
  * Commits at a follower (docs/decisions/0023-follower-commits.md). A notice is true (NoticeDurable)
  * and allowed (NoticeQuorum, NoticeSettled, NoticeLevel). A follower that is the first to commit an
- * entry has a notice for it (CommitNoticed) and an intact log (DamagedWaits). ReadNotStranded: no
- * read keeps waiting for a former leader's uncommitted entry.
+ * entry has a notice for it (CommitNoticed), and a damaged one uses none (DamagedWaits).
+ * ReadNotStranded: no read keeps waiting for a former leader's uncommitted entry.
  */
 export class Notices {
   readonly #world: World;
@@ -58,7 +58,7 @@ export class Notices {
     if (seen?.replica !== replica) this.#seen.set(node.id, { replica, term, leader });
     else {
       const follows = leader !== node.id && seen.leader !== node.id;
-      if (follows && commit > this.#commit) this.#checkCommit(node, replica, commit);
+      if (follows && commit > this.#commit) this.#checkCommit(node, commit);
       if (leader !== 0 && (leader !== seen.leader || term !== seen.term)) {
         this.#checkReads(node, replica);
       }
@@ -66,6 +66,12 @@ export class Notices {
       seen.leader = leader;
     }
     this.#commit = Math.max(this.#commit, commit);
+  }
+
+  /** Call when this member commits on a notice, whether or not it is the first to commit. */
+  used(node: SimNode): void {
+    if (!node.damaged || node.replica?.status().health !== 'damaged log') return;
+    this.#world.fail('DamagedWaits', `member ${node.id} commits on a notice with a damaged log`);
   }
 
   #checkNotice({ raft, state }: MemberReplica, { from, to, term, index }: DurableNotice): void {
@@ -85,14 +91,11 @@ export class Notices {
     }
   }
 
-  #checkCommit(node: SimNode, replica: MemberReplica, index: Index): void {
+  #checkCommit(node: SimNode, index: Index): void {
     const term = this.#logs.followerCommits(node, index);
     const what = `member ${node.id} is the first to commit entry ${index} of term ${term}`;
     if ((this.#noticed.get(`${node.id}:${term}`) ?? 0) < index) {
       this.#world.fail('CommitNoticed', `${what}, without a notice of that term`);
-    }
-    if (replica.status().health === 'damaged log') {
-      this.#world.fail('DamagedWaits', `${what}, with a damaged log`);
     }
   }
 
