@@ -27,7 +27,7 @@ var (
 	directory   = flag.String("directory", "", "holds the clients' reports and persisted.json")
 	endpoints   = flag.String("endpoints", "", "HOST:PORT of each member, separated by commas")
 	trafficName = flag.String("traffic", "", "a name in the table of workloads")
-	isBusy      = flag.Bool("busy", false, "do not require etcd's minimal request rate")
+	isBusy      = flag.Bool("busy", false, "require no request rate, and wait longer for responses")
 )
 
 var workloads = map[string]struct {
@@ -56,6 +56,8 @@ func TestTraffic(t *testing.T) {
 	require.Truef(t, ok, "unknown -traffic %q", *trafficName)
 	if *isBusy {
 		workload.rate.MinimalQPS = 0
+		// Each write that times out has an unknown outcome, and multiplies the checker's search.
+		traffic.RequestTimeout = time.Second
 	}
 	cluster := &e2e.EtcdProcessCluster{}
 	for endpoint := range strings.SplitSeq(*endpoints, ",") {
