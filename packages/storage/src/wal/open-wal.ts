@@ -1,5 +1,4 @@
 import type { Clock, Done, FileError, FileHandle, FileSystem, Scheduler } from '@lockstep/model';
-import { EMPTY_BYTES } from '@lockstep/model';
 import type { LogState, LogStoreHandlers, OpenLog } from '../contract.ts';
 import { runSteps, tolerate } from '../steps.ts';
 import { ANCHOR_BYTES, Anchor } from './anchor.ts';
@@ -92,7 +91,7 @@ function stateOf(recovered: Recovered): LogState {
 class Opening {
   readonly #files: SegmentFiles;
   readonly #settings: Settings;
-  #recovered: Recovered;
+  readonly #recovered: Recovered;
   readonly #identity: WalStart['identity'];
   #writer: SegmentWriter;
   #segments: WalStart['segments'];
@@ -171,11 +170,9 @@ class Opening {
    * torn record and restores the zeros after it.
    */
   #rewriteLast(done: Done): void {
-    const { last, lastBytes, end } = this.#recovered;
+    const { last, takeLastBytes, end } = this.#recovered;
     const { sizeBytes } = last!.header;
-    // Release the bytes: they may be a whole segment, and the open log keeps this object alive.
-    this.#recovered = { ...this.#recovered, lastBytes: EMPTY_BYTES };
-    this.#replace(last!.segment, lastBytes, sizeBytes, end.offset, end.crc, done);
+    this.#replace(last!.segment, takeLastBytes(), sizeBytes, end.offset, end.crc, done);
   }
 
   #replace(

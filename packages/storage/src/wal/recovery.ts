@@ -45,8 +45,8 @@ export interface Recovered {
   /** Live segments, with the offset after their last record. */
   readonly segments: readonly { readonly segment: number; readonly endOffset: number }[];
   readonly last: SegmentFile | undefined;
-  /** Good bytes of the last segment. */
-  readonly lastBytes: Uint8Array;
+  /** Good bytes of the last segment. Only the first call returns them. */
+  takeLastBytes(): Uint8Array;
   readonly highestSegment: number;
   /** Segments older than the live ones, and unfinished files. */
   readonly leftovers: readonly string[];
@@ -347,7 +347,12 @@ class Recovery {
       end: this.#end,
       segments: this.#segments,
       last: this.#last,
-      lastBytes: this.#lastBytes,
+      takeLastBytes: () => {
+        // They may be a whole segment, and the open log keeps this object alive.
+        const bytes = this.#lastBytes;
+        this.#lastBytes = new Uint8Array(0);
+        return bytes;
+      },
       highestSegment: Math.max(
         0,
         ...this.#names.map((name) => segmentNumber(name) ?? 0),
