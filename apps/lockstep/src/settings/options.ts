@@ -372,7 +372,7 @@ export const OPTIONS = [
     scope: 'member',
     doc:
       'Memory for data. The lowest limit among the voters applies. 0 ' +
-      'means 40 % of the heap, -1 no limit.',
+      'means up to 40 % of the heap, -1 no limit.',
   },
   {
     name: 'auto-compaction-mode',
