@@ -127,6 +127,7 @@ export const ETCD: KeyspaceDefinition<EtcdValue> = {
       return VALUE_MEMORY + heldIn(value).length;
     },
     plain: {
+      always: true,
       textOf,
       valueOf: bytesOf,
       decode(reader: BinaryReader): ByteString | undefined {

@@ -32,6 +32,7 @@ import { inKeyOrder } from './key-order.ts';
 const PREFIX_BYTES = 6;
 /** The keyspace number, revision and sub-revision. */
 const VERSION_KEY_BYTES = 14;
+const ATTACHED_PER_STEP = 1024;
 
 /** Verifies the checksum of a row of any table. */
 export function checkRow(store: Store, keyBytes: Uint8Array, value: Uint8Array): void {
@@ -57,6 +58,8 @@ export class CheckpointLoader {
   readonly #stale = new Map<ByteString, ByteString[]>();
   /** The slots of ordered keyspaces, whose trees are built at the end. */
   readonly #unordered = new Map<KeyspaceTable, Slot[]>();
+  /** Slots with history to attach at the end, because an old version's lease may have ended. */
+  readonly #unattached = new Set<Slot>();
   #meta = false;
 
   constructor(store: Store) {
@@ -212,6 +215,7 @@ export class CheckpointLoader {
     setSlotHash(slot, a, b);
     slot.record = record;
     slot.shrink(record);
+    if (record.lease !== 0 || record.deadline !== 0 || space.index) this.#unattached.add(slot);
     generation.memoryBytes += recordMemory(definition, key, record);
   }
 
@@ -232,21 +236,20 @@ export class CheckpointLoader {
     slot.generation.table.index?.changed(slot.key, undefined, record);
   }
 
-  /** Builds a keyspace's trees. Only now is it known which version of a key is its record. */
+  /** Builds a keyspace's trees of live and of deleted keys. */
   *#order({ generation, history }: KeyspaceTable, slots: Slot[]): Sliced<void> {
     const keys = new Array<ByteString>(slots.length);
     const deleted: VersionedSlot[] = [];
     let count = 0;
     yield* inKeyOrder(slots, (slot) => {
-      const { key, record } = slot;
-      if (record === undefined) {
+      const { key } = slot;
+      if (slot.isEmpty) {
         deleted.push(slot as VersionedSlot);
         generation.slots.delete(key);
         return;
       }
       keys[count] = key;
       slots[count++] = slot;
-      if (history !== undefined) this.#attach(slot, record);
     });
     keys.length = count;
     slots.length = count;
@@ -257,6 +260,12 @@ export class CheckpointLoader {
   *buildIndexes(): Sliced<void> {
     for (const [space, slots] of this.#unordered) yield* this.#order(space, slots);
     this.#unordered.clear();
+    let count = 0;
+    for (const slot of this.#unattached) {
+      if (!slot.isEmpty) this.#attach(slot, slot.record!);
+      if (++count % ATTACHED_PER_STEP === 0) yield;
+    }
+    this.#unattached.clear();
   }
 
   /** Builds any remaining indexes, and verifies the state hash. */

@@ -48,6 +48,8 @@ export interface ValueCodec<V> {
     valueOf(text: ByteString): V;
     /** Another `valueOf`, for a value that the default one would not rebuild from its string. */
     variantOf?(value: V): { valueOf(text: ByteString): V } | undefined;
+    /** If true, records that were rewritten or have a lease also store only the string. */
+    readonly always?: boolean;
     /** A shortcut for `textOf(decode(reader))`. If it returns undefined, it must read nothing. */
     decode?(reader: BinaryReader): ByteString | undefined;
     /** A shortcut for `memoryBytes(valueOf(text))`. */

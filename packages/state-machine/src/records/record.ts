@@ -148,12 +148,13 @@ export function makeRecord<V>(
   lease: LeaseHandle,
   deadline: ClusterTimeMs,
 ): LiveRecord<V> {
-  const text = plain?.textOf(value);
+  const first = isFirst(createRevision, modRevision, version, token, lease);
+  const text = first || plain?.always === true ? plain?.textOf(value) : undefined;
   if (text !== undefined) {
     const variant = plain!.variantOf?.(value) ?? plain!;
     return textRecord(variant, text, createRevision, modRevision, version, token, lease, deadline);
   }
-  return isFirst(createRevision, modRevision, version, token, lease)
+  return first
     ? new FirstValue(value, createRevision, deadline)
     : new StoredRecord(value, createRevision, modRevision, version, token, lease, deadline);
 }

@@ -33,6 +33,11 @@ export class Slot implements Timed {
     this.held = record;
   }
 
+  /** True if it has no record. */
+  get isEmpty(): boolean {
+    return this.held === undefined;
+  }
+
   get table(): number {
     return this.generation.table.definition.id;
   }
