@@ -3,7 +3,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { cgroupMemoryBytes } from '../src/member/cgroup-memory.ts';
-import { dataLimitBytes, largerHeapBytes, MIB, oldSpaceOption } from '../src/member/memory-size.ts';
+import {
+  dataLimitBytes,
+  isOperatorsHeap,
+  largerHeapBytes,
+  MIB,
+  oldSpaceOption,
+} from '../src/member/memory-size.ts';
 
 const facts = (total: number, heap: number, isExplicit = false) => ({
   totalBytes: total * MIB,
@@ -21,7 +27,10 @@ describe('memory sizing', () => {
 
   it.each([2048, 4096, 32_768])('gives data a third of %i MiB, from level 4 on', (total) => {
     const heapBytes = largerHeapBytes(facts(total, Math.min(total / 2, 4096)))!;
-    const launched = facts(total, heapBytes / MIB);
+    const flag = (mebibytes: number) => `--max-old-space-size=${Math.floor(mebibytes)}`;
+    const isExplicit = isOperatorsHeap(flag(heapBytes / MIB), total * MIB);
+    expect(isOperatorsHeap(flag(total / 2), total * MIB)).toBe(true);
+    const launched = facts(total, heapBytes / MIB, isExplicit);
     expect(dataLimitBytes(launched, 4)).toBeGreaterThan((total * MIB) / 3);
     expect(2 * dataLimitBytes(launched, 4)).toBeLessThan(0.8 * heapBytes);
     // What 0.3.0 allows, with half of the memory as its heap.

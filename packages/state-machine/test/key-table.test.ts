@@ -1,4 +1,3 @@
-import { runWhole } from '@lockstep/model';
 import { expect, test } from 'vitest';
 import { inKeyOrder } from '../src/checkpoint/key-order.ts';
 import { hashOf, type Keyed, KeyTable } from '../src/records/key-table.ts';
@@ -61,16 +60,17 @@ test('a walk of a changing key table visits what stays once, and nothing after i
 test.each([
   ['ascending', (n: number) => n],
   ['descending', (n: number) => 99_999 - n],
+  ['alternating', (n: number) => (n % 4) * 100_000 + n],
   ['scattered', (n: number) => (n * 7919) % 100_003],
 ])('%s keys are put in order, in several steps', (_, numberOf) => {
-  const keys = Array.from({ length: 9000 }, (_, n) => String(numberOf(n)).padStart(6, '0'));
+  const keys = Array.from({ length: 40_000 }, (_, n) => String(numberOf(n)).padStart(6, '0'));
   const visited: string[] = [];
   const work = inKeyOrder(
     keys.map((key) => ({ key })),
     ({ key }) => visited.push(key),
   );
-  while (visited.length === 0) work.next();
-  expect(visited.length).toBeLessThan(keys.length / 2);
-  runWhole(work);
+  for (let before = 0; work.next().done !== true; before = visited.length) {
+    expect(visited.length - before).toBeLessThan(keys.length / 2);
+  }
   expect(visited).toEqual(keys.sort());
 });

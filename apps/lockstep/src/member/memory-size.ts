@@ -43,8 +43,15 @@ export function readMemoryFacts(): MemoryFacts {
   return {
     totalBytes,
     heapBytes: mebibytes ? Math.min(mebibytes * MIB, reported) : reported * OLD_GENERATION_SHARE,
-    isExplicit: /--max[-_](old[-_]space|heap)[-_]size/.test(options),
+    isExplicit: isOperatorsHeap(options, totalBytes),
   };
+}
+
+/** Whether the options set a heap size other than the one that `launchMember` passes on. */
+export function isOperatorsHeap(options: string, totalBytes: number): boolean {
+  const launched = Math.floor(heapRoomBytes(totalBytes, HEAP_SHARE) / MIB);
+  const isSet = /--max[-_](old[-_]space|heap)[-_]size/.test(options);
+  return isSet && oldSpaceOption(options) !== launched;
 }
 
 /** The MiB of the last --max-old-space-size, which is the one that V8 uses. */

@@ -1,5 +1,5 @@
 import type { Sliced } from '@lockstep/model';
-import type { Keyed } from '../records/key-table.ts';
+import { hashOf, type Keyed } from '../records/key-table.ts';
 
 /** About this many items are sorted in one step. They fit the processor's cache. */
 const GROUP_ITEMS = 2048;
@@ -16,7 +16,10 @@ export function* inKeyOrder<T extends Keyed>(
   visit: (item: T) => void,
 ): Sliced<void> {
   const bounds: string[] = [];
-  for (let at = GROUP_ITEMS; at < items.length; at += GROUP_ITEMS) bounds.push(items[at]!.key);
+  for (let at = GROUP_ITEMS; at < items.length; at += GROUP_ITEMS) {
+    // At fixed distances, all samples could come from one of several prefixes that alternate.
+    bounds.push(items[at - ((hashOf(items[at]!.key) >>> 0) % GROUP_ITEMS)]!.key);
+  }
   bounds.sort();
   const groups = Array.from({ length: bounds.length + 1 }, (): T[] => []);
   let group = 0;

@@ -63,7 +63,7 @@ export class KeyTable<T extends Keyed> {
     this.#size--;
   }
 
-  /** In no promised order. The table may change meanwhile: an item that stays is visited once. */
+  /** In no promised order. The table may change meanwhile: no item that stays is left out. */
   *values(): Generator<T> {
     for (const part of this.#parts) {
       if (part === undefined) continue;
@@ -71,6 +71,7 @@ export class KeyTable<T extends Keyed> {
       for (const item of part.list()) {
         if (part.deletions === deletions || this.get(item.key) === item) yield item;
       }
+      yield* part.spilled();
     }
   }
 
@@ -122,9 +123,14 @@ class Part<T extends Keyed> {
     if (length > 2 * CELLS_MIN && 12 * this.#used < length) this.#resize(length / 2);
   }
 
+  /** A copy of the items that have a cell. */
   list(): T[] {
-    const items = this.#items.filter((item) => typeof item !== 'number');
-    return this.#overflow === undefined ? items : [...items, ...this.#overflow.values()];
+    return this.#items.filter((item) => typeof item !== 'number');
+  }
+
+  /** Not a copy, because similar long keys can all be here. */
+  spilled(): Iterable<T> {
+    return this.#overflow?.values() ?? [];
   }
 
   #find(key: ByteString, hash: number): number {
@@ -180,6 +186,8 @@ class Part<T extends Keyed> {
     const mask = cells.length - 1;
     let gap = cell;
     for (let next = (gap + 2) & mask; cells[next] !== FREE; next = (next + 2) & mask) {
+      // No later item can belong in the gap. Chosen keys could make this run as long as the part.
+      if (((next - gap) & mask) >= 2 * PROBES_MAX) break;
       if (((next - (cells[next]! << 1)) & mask) < ((next - gap) & mask)) continue;
       cells[gap] = cells[next]!;
       cells[gap + 1] = cells[next + 1]!;
