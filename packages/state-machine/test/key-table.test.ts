@@ -58,6 +58,23 @@ test('a walk of a changing key table visits what stays once, and nothing after i
 });
 
 test.each([
+  ['short', ''],
+  ['long', 'x'.repeat(300)],
+])('a walk of a key table visits %s keys that are deleted and added again meanwhile', (_, end) => {
+  const table = new KeyTable<Keyed>();
+  const keys = Array.from({ length: 1000 }, (_, n) => `${n}${end}`);
+  for (const key of keys) table.add({ key });
+  const visited = new Set<string>();
+  for (const item of table.values()) {
+    expect(item).toBe(table.get(item.key));
+    if (visited.size === visited.add(item.key).size || visited.size % 100 !== 1) continue;
+    for (const key of keys) table.delete(key);
+    for (const key of keys) table.add({ key });
+  }
+  expect(visited).toEqual(new Set(keys));
+});
+
+test.each([
   ['ascending', (n: number) => n],
   ['descending', (n: number) => 99_999 - n],
   ['alternating', (n: number) => (n % 4) * 100_000 + n],

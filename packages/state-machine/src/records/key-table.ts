@@ -63,13 +63,14 @@ export class KeyTable<T extends Keyed> {
     this.#size--;
   }
 
-  /** In no promised order. The table may change meanwhile: no item that stays is left out. */
+  /** In no promised order. Items may change meanwhile, or be deleted and added again. */
   *values(): Generator<T> {
     for (const part of this.#parts) {
       if (part === undefined) continue;
       const { deletions } = part;
       for (const item of part.list()) {
-        if (part.deletions === deletions || this.get(item.key) === item) yield item;
+        const current = part.deletions === deletions ? item : this.get(item.key);
+        if (current !== undefined) yield current;
       }
       yield* part.spilled();
     }
@@ -99,7 +100,8 @@ class Part<T extends Keyed> {
 
   get(key: ByteString, hash: number): T | undefined {
     const cell = this.#find(key, hash);
-    return cell === NONE ? this.#overflow?.get(key) : (this.#items[this.#cells[cell + 1]!] as T);
+    if (cell !== NONE) return this.#items[this.#cells[cell + 1]!] as T;
+    return this.#overflow?.size ? this.#overflow.get(key) : undefined;
   }
 
   add(item: T, hash: number): void {
@@ -114,7 +116,6 @@ class Part<T extends Keyed> {
     const cell = this.#find(key, hash);
     if (cell === NONE) {
       this.#overflow!.delete(key);
-      if (this.#overflow!.size === 0) this.#overflow = undefined;
       return;
     }
     this.#release(this.#cells[cell + 1]!);
