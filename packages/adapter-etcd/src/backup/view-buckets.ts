@@ -130,6 +130,8 @@ async function readState(view: CheckpointSnapshot, extension: Extension): Promis
   await load(EMPTY_BYTES, ETCD.id);
   const last = Math.max(...tables);
   if (last > ETCD.id) await load(tableKey(ETCD.id + 1), last + 1);
+  // Range reads need the indexes. `loaded` would refuse a part of a checkpoint.
+  for (const _ of state.buildIndexes?.() ?? []) await nextIteration();
   return state;
 }
 
