@@ -116,9 +116,10 @@ class WatchStream {
     if (options.startRevision > present) this.#early.add(watcher);
     this.#connection.client.watches++;
     this.#server.hub.add(watcher);
-    this.#output.notice(id, { created: true });
     if (!watcher.live) this.#reader.add(watcher);
     if (options.progressNotify) this.#startProgressTimer();
+    // Last, because sending it can let the next request in, such as one for progress.
+    this.#output.notice(id, { created: true });
   }
 
   #freeId(): bigint {
