@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { relative, sep } from 'node:path';
+import { basename, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 import { applyEdits, type Mutant } from './mutant.ts';
@@ -22,7 +22,9 @@ function editing(mutant: Mutant, edited: Set<string>): Plugin {
   return {
     name: `mutant ${mutant.name}`,
     setup: ({ onLoad }) => {
-      onLoad({ filter: /\.ts$/ }, ({ path }) => {
+      // Each match is a call from esbuild's process, so the filter names the files.
+      const names = [...files].map((file) => basename(file));
+      onLoad({ filter: new RegExp(`(${names.join('|')})$`) }, ({ path }) => {
         const file = relative(ROOT, path).split(sep).join('/');
         if (!files.has(file)) return undefined;
         edited.add(file);

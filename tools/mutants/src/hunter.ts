@@ -17,7 +17,7 @@ export class Hunter {
   readonly #directory = mkdtempSync(join(tmpdir(), 'lockstep-mutants-'));
   /** Whether a seed fails without any mutant. Such a seed proves nothing about a mutant. */
   readonly #failing = new Map<number, Promise<boolean>>();
-  #clean: Promise<string> | undefined;
+  readonly #bundles = new Map<Mutant | undefined, Promise<string>>();
 
   constructor() {
     symlinkSync(join(ROOT, 'node_modules'), join(this.#directory, 'node_modules'));
@@ -50,9 +50,8 @@ export class Hunter {
   #failsAnyway(seed: number): Promise<boolean> {
     const known = this.#failing.get(seed);
     if (known !== undefined) return known;
-    this.#clean ??= this.#bundle(undefined);
     const once = { first: seed, last: seed, cpuSeconds: Number.POSITIVE_INFINITY };
-    const answer = this.#clean
+    const answer = this.#bundle(undefined)
       .then((file) => run(file, once))
       .then((result) => {
         if (result.kind === 'missed') return false;
@@ -63,10 +62,11 @@ export class Hunter {
     return answer;
   }
 
-  async #bundle(mutant: Mutant | undefined): Promise<string> {
+  #bundle(mutant: Mutant | undefined): Promise<string> {
     const file = join(this.#directory, `${mutant?.name ?? 'none'}.mjs`);
-    await bundle(file, mutant);
-    return file;
+    const bundled = this.#bundles.get(mutant) ?? bundle(file, mutant).then(() => file);
+    this.#bundles.set(mutant, bundled);
+    return bundled;
   }
 }
 
