@@ -225,6 +225,19 @@ describe('the scheduler', () => {
     expect(answers.length).toBeGreaterThan(5000);
   });
 
+  it('leaves a pipeline of writes its share when costly reads cause the delay', () => {
+    const member = openMember();
+    const quiet = member.connect();
+    const lock = (done) => quiet.write('lock', 0.05, done);
+    member.worstOf(lock);
+    times(40, () => member.connect()).map(({ read }) => forever((done) => read(25, done)));
+    const { write, answers } = member.connect();
+    times(10_000, () => write('script', 1));
+    forever(lock);
+    member.runFor(5000);
+    expect(answers.length).toBeGreaterThan(1000);
+  });
+
   it('keeps serving a busy client while others open a connection for each request', () => {
     const member = openMember();
     const { write, answers } = member.connect();

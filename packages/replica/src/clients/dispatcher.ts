@@ -80,6 +80,7 @@ export class Dispatcher {
     const { loop, log } = this;
     this.#isPosted = false;
     this.iteration++;
+    this.window.overran(loop.shared.usedMs - loop.shared.limitMs);
     loop.light.usedMs = 0;
     loop.new.usedMs = 0;
     loop.rested.usedMs = 0;

@@ -28,6 +28,9 @@ export class Window {
   #periodEndMs = Number.NEGATIVE_INFINITY;
   #fastestMs = Number.POSITIVE_INFINITY;
   #fastestBeforeMs = Number.POSITIVE_INFINITY;
+  #overrunMs = 0;
+  /** The lower of the last two overruns, which a pause of the process does not raise. */
+  #floorMs = 0;
 
   constructor(log: Resource<unknown>) {
     this.#log = log;
@@ -67,11 +70,20 @@ export class Window {
     this.#limitMs = Math.max(LIMIT_MS_MIN, this.#limitMs / 2);
   }
 
+  /**
+   * Requests that cannot be sliced took this much more than their lane in the last iteration. They
+   * cause delay that a smaller limit does not remove, so commands get as much room.
+   */
+  overran(ms: number): void {
+    this.#floorMs = Math.min(ms, this.#overrunMs);
+    this.#overrunMs = ms;
+  }
+
   /** Call once in each iteration, before waiting flows are served. */
   update(nowMs: number): void {
     const { shared } = this.#log;
     const elapsedMs = Math.max(0, nowMs - this.#updatedMs);
-    const grownMs = this.#limitMs + elapsedMs * GROWTH_PER_MS;
+    const grownMs = Math.max(this.#floorMs, this.#limitMs + elapsedMs * GROWTH_PER_MS);
     this.#limitMs = Math.min(this.#limitMsMax, grownMs);
     this.#updatedMs += elapsedMs;
     if (nowMs < this.#slowedUntilMs) shared.limitMs = LIMIT_MS_MIN;

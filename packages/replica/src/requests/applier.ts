@@ -5,6 +5,7 @@ import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 
 /** Under steady load the queue never empties, so its consumed part is trimmed at this length. */
 const QUEUE_TRIM = 1024;
+const SLICE_MS_MAX = 25;
 
 export interface ApplierOptions {
   readonly clock: Clock;
@@ -36,6 +37,8 @@ export class Applier {
   #held = false;
   #startedMs = 0;
   #chargedMs = 0;
+  /** The total of clients' work when the last slice ended, if that slice left entries over. */
+  #chargedAtPauseMs: number | undefined;
 
   constructor(machine: StateMachine, configuration: Configuration, options: ApplierOptions) {
     this.#machine = machine;
@@ -69,18 +72,25 @@ export class Applier {
     this.#held = held;
   }
 
-  /** Runs one slice. Returns true when there is more to do at once. */
+  /**
+   * Runs one slice. Returns true when there is more to do at once. While entries are left over, a
+   * slice is as long as clients' work since the last one, so that costly reads cannot starve apply.
+   */
   run(): boolean {
     const { clock, backlogBytesMax, chargedMs } = this.#options;
     this.#startedMs = clock.monotonicMs();
-    const endMs = this.#startedMs + LIMITS.applySliceMs;
+    const clientsMs = Math.min(SLICE_MS_MAX, chargedMs() - (this.#chargedAtPauseMs ?? chargedMs()));
+    const endMs = this.#startedMs + Math.max(LIMITS.applySliceMs, clientsMs);
+    this.#chargedAtPauseMs = undefined;
     for (;;) {
       if (this.#entry === undefined && !this.#beginNext(backlogBytesMax)) return false;
       this.#chargedMs = chargedMs();
       if (!this.#machine.next()) this.#finish();
       // Check after every transaction, since any one may use its whole budget.
       this.#startedMs = clock.monotonicMs();
-      if (this.#startedMs >= endMs) return true;
+      if (this.#startedMs < endMs) continue;
+      this.#chargedAtPauseMs = chargedMs();
+      return true;
     }
   }
 
