@@ -212,6 +212,8 @@ export function withCareless(settings: Settings): Settings {
     requestTimeoutMs: 7000,
     faultsMs: CALM_MS + Math.ceil(settings.faultsMs / 2),
     tuning: { deferralMs, imageFlushIntervalsMax },
+    // Real segments have 4 MiB or more. With tiny ones, most commits wait for a new file.
+    segmentBytes: 131_072,
     weather: { ...settings.weather, ...perfect, meanUs: Math.min(settings.weather.meanUs, 500) },
     diskMeanUs: Math.min(settings.diskMeanUs, 500),
     preferredLeaders: '',
