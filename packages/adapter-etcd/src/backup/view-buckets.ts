@@ -123,8 +123,9 @@ async function readState(view: CheckpointSnapshot, extension: Extension): Promis
   };
   const load = async (from: Uint8Array, end: number): Promise<void> => {
     for await (const page of checkpointRows(view, from)) {
-      for (const row of page.filter(wanted)) state.load(row.key, row.value);
-      if (page.some((row) => tableOf(row) >= end)) return;
+      const rows = page.filter((row) => tableOf(row) < end);
+      for (const row of rows.filter(wanted)) state.load(row.key, row.value);
+      if (rows.length < page.length) return;
     }
   };
   await load(EMPTY_BYTES, ETCD.id);
