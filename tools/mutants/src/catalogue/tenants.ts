@@ -5,6 +5,13 @@ const SOURCES = 'packages/state-machine/src';
 /** The simulator's first seed that can have tenants. */
 const firstSeed = 5_000_000;
 
+/** etcd's procedures refuse another tenant's lease too, which would hide a fault of the guard. */
+const ETCD_FINDS_ANY_LEASE = {
+  file: 'packages/adapter-etcd/src/state/auth/operation-access.ts',
+  find: 'access.tenant === undefined || access.tenant.owns(lease) ? lease : undefined',
+  replace: 'lease',
+};
+
 export const TENANTS: readonly Mutant[] = [
   {
     name: 'tenant-writes-anywhere',
@@ -30,6 +37,7 @@ export const TENANTS: readonly Mutant[] = [
         find: 'lease !== undefined && lease.tenant !== tenant.id',
         replace: 'false',
       },
+      ETCD_FINDS_ANY_LEASE,
     ],
   },
   {
@@ -43,6 +51,7 @@ export const TENANTS: readonly Mutant[] = [
         find: 'if (row instanceof LeaseRow) return row.tenant === tenant.id;',
         replace: 'if (row instanceof LeaseRow || row instanceof LeaseDeadlineRow) return true;',
       },
+      ETCD_FINDS_ANY_LEASE,
     ],
   },
   {
