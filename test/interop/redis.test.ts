@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
+import { isLong } from '../support/rounds.ts';
 import { expectPayloadsToGo } from './redis/payloads.ts';
 import { randomCommands, randomStreamCommands } from './redis/random-commands.ts';
 import { isAlike, pipeline, replyOf, transcript } from './redis/transcript.ts';
@@ -75,9 +76,10 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
 
   it.each(scripts)('for the commands of %s', async (name) => {
     const lines = readFileSync(new URL(name, folder), 'utf8').split('\n').slice(0, -1);
-    // RESP2 at every member, RESP3 at one.
+    // RESP3 at one member. RESP2 at every member in the long run, and else at each in turn.
+    const members = isLong ? ours : [ours[scripts.indexOf(name) % ours.length]!];
     for (const [target, protocol] of [
-      ...ours.map((one) => [one, 2] as const),
+      ...members.map((one) => [one, 2] as const),
       [ours[0]!, 3],
     ] as const) {
       const [expected, actual] = await Promise.all([

@@ -40,11 +40,13 @@ describe.each(['3.8', '3.9'] as const)('beside ZooKeeper %s', (version) => {
 
   afterAll(() => real?.stop());
 
-  /** Runs the same beside the real server and on each member, which may be in use already. */
+  /** Runs the same beside the real server and on the members, which may be in use already. */
   async function compare(run: (address: string, root: string) => Promise<Operation[]>) {
     const theirs = await run(real.address, `/${TAG}`);
     const runs: Comparison[] = [];
     for (const [at, address] of addresses.entries()) {
+      // The short run divides the members between the two versions.
+      if (!isLong && addresses.length > 1 && (at === 0) !== (version === '3.8')) continue;
       const root = `/${TAG}-${version}-${at}`;
       const ours = (await run(address, root)).map(({ request, answers }) => ({
         request,
