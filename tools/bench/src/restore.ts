@@ -61,9 +61,16 @@ async function withMember(
   try {
     const health = `http://127.0.0.1:${ADMIN}/health`;
     await until('the member', async () => member.exitCode !== null || (await fetch(health)).ok);
-    const redis = new RespConnection(REDIS);
+    let redis = new RespConnection(REDIS);
     const ask = (...command: string[]): Promise<string> => redis.ask(respCommand(command));
-    await until('the log to be applied', async () => member.exitCode !== null || ask('DBSIZE'));
+    // A member that is far behind can close the connection of a waiting read.
+    const reconnect = (): void => {
+      redis.close();
+      redis = new RespConnection(REDIS);
+    };
+    const isApplied = async (): Promise<unknown> =>
+      member.exitCode !== null || ask('DBSIZE').catch(reconnect);
+    await until('the log to be applied', isApplied);
     await use(ask).finally(() => redis.close());
     return (performance.now() - started) / 1000;
   } finally {
