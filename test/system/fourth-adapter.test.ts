@@ -4,12 +4,13 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
+import { Redis } from '../support/redis.ts';
 import { until } from '../support/until.ts';
 
 let cluster: Cluster;
 let ports: number[];
-const send = async (port, request) => (await text(connect(port, '127.0.0.1').end(request))).trim();
-const ask = (member, request) => send(ports[member], `${request}\n`);
+const ask = async (member, request) =>
+  (await text(connect(ports[member], '127.0.0.1').end(`${request}\n`))).trim();
 
 beforeAll(async () => {
   ports = await freePorts(3);
@@ -27,8 +28,10 @@ it('shares the token counter, the lock list and the member records with the buil
   const [first, second] = cluster.members;
   const token = Number((await ask(0, 'ACQUIRE job alice 60000')).split(' ')[1]);
   expect(await ask(1, 'ACQUIRE job bob 60000')).toBe('BUSY alice');
-  const redis = await send(first.ports.redis, 'SET other me NX PX 60000 FENCE\r\n');
-  expect(redis).toBe(`:${token + 1}`);
+  // It stays open: after a stall, a member drops the lock requests of half-closed connections.
+  const redis = await Redis.open(first.ports.redis);
+  expect(await redis.call('SET', 'other', 'me', 'NX', 'PX', 60_000, 'FENCE')).toBe(token + 1);
+  redis.close();
   expect((await second.locks()).locks).toMatchObject([
     { door: 'line', name: 'job', holder: 'alice', token },
     { door: 'redis', name: 'other', holder: 'me', token: token + 1 },
