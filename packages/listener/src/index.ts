@@ -1,3 +1,4 @@
+export { AcceptFirst } from './accept-first.ts';
 export { type AdministrativeAct, type Audit, protocolCaller } from './audit.ts';
 export { BACKLOG_LIMITS, Backlogs, type Consumer } from './backlogs.ts';
 export { commonNameOf, distinguishedNameOf } from './certificate-name.ts';
@@ -16,6 +17,7 @@ export {
   type ListenOptions,
   listen,
   listenAll,
+  observeAccepts,
   type SecureAddress,
 } from './listener.ts';
 export { type BudgetHolder, MemoryBudget } from './memory-budget.ts';

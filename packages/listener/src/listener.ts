@@ -54,6 +54,13 @@ export function listen(
  */
 const BACKLOG = 4096;
 
+const acceptObservers = new Set<() => void>();
+
+/** Reports each connection that a bound server of this process accepts, before any handshake. */
+export function observeAccepts(observer: () => void): void {
+  acceptObservers.add(observer);
+}
+
 /** Binds a server to an address. Fails as `listen` does; later errors are the caller's. */
 export function bind(
   server: Server,
@@ -70,6 +77,9 @@ export function bind(
     return;
   }
   if ('path' in endpoint) trustUnixServer(server);
+  server.on('connection', () => {
+    for (const observer of acceptObservers) observer();
+  });
   const start = (): void => {
     server.once('error', failed);
     server.listen({ ...endpoint, backlog: BACKLOG }, () => {

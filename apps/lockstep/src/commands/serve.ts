@@ -8,7 +8,7 @@ import {
   protocolMetrics,
   serveStartupProbes,
 } from '@lockstep/admin';
-import { restrictTrust } from '@lockstep/listener';
+import { AcceptFirst, observeAccepts, restrictTrust } from '@lockstep/listener';
 import { type FileError, LockstepError } from '@lockstep/model';
 import {
   hasJoined,
@@ -265,6 +265,8 @@ function openMember(
   const extensions = adapters.map(({ adapter }) => adapter.extension);
   const joins = ids !== undefined;
   const { restoredIndex, restoredAbove } = data.directory.identity;
+  const scheduler = new AcceptFirst({ clock: nodeClock, scheduler: nodeScheduler });
+  observeAccepts(scheduler.accepted);
   return new Promise((resolve, reject) => {
     openReplica(
       {
@@ -276,7 +278,7 @@ function openMember(
         peers: others.map(({ id, dialAddress }) => ({ id, address: dialAddress })),
         clock: nodeClock,
         random: nodeRandom,
-        scheduler: nodeScheduler,
+        scheduler,
         network: mesh,
         openLog: openWal(data.fileSystem, {
           scheduler: nodeScheduler,
