@@ -125,16 +125,31 @@ func awaitSession(address string) *zk.Conn {
 		connection, events, err := zk.Connect(
 			[]string{address}, 30*time.Second, zk.WithDialer(dial), zk.WithLogger(log.New(io.Discard, "", 0)))
 		check(err)
-		for event := range events {
-			if event.State == zk.StateHasSession {
-				return connection
-			}
-			if event.State == zk.StateDisconnected {
-				break
-			}
+		if getsSession(events) {
+			return connection
 		}
 		go connection.Close()
 	}
 	log.Fatal("no session in ", restartPatience)
 	return nil
+}
+
+// A starting ZooKeeper may accept a connection and never answer it, and the library would wait for minutes.
+func getsSession(events <-chan zk.Event) bool {
+	var silence <-chan time.Time
+	for {
+		select {
+		case event := <-events:
+			switch event.State {
+			case zk.StateConnected:
+				silence = time.After(time.Second)
+			case zk.StateHasSession:
+				return true
+			case zk.StateDisconnected:
+				return false
+			}
+		case <-silence:
+			return false
+		}
+	}
 }

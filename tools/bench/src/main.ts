@@ -25,9 +25,6 @@ import { printHeader, printLine } from './report.ts';
 import { measureFanOut } from './zookeeper-fan-out.ts';
 import { type ZooKeeperLoad, zookeeperClient } from './zookeeper-loads.ts';
 
-// Each group of servers adds a listener.
-process.setMaxListeners(0);
-
 const { values, parts, rows, restartRows } = readCommandLine();
 const countsOf = (text: string): number[] => text.split(',').map(Number);
 const counts = countsOf(values.clients ?? '1,10,100,500');

@@ -48,17 +48,16 @@ function tlsFlags({ tls }: Network): string[] {
   ];
 }
 
+const running = new Set<ChildProcess>();
+// Kill the servers even if the benchmark fails, or they would disturb the next run.
+process.once('exit', () => {
+  for (const child of running) child.kill('SIGKILL');
+});
+
 /** Processes that share a temporary directory. */
 export class ServerGroup {
   readonly directory: string = mkdtempSync(join(tmpdir(), 'lockstep-bench-'));
   readonly #children: ChildProcess[] = [];
-
-  constructor() {
-    // Kill the servers even if the benchmark fails, or they would disturb the next run.
-    process.once('exit', () => {
-      for (const child of this.#children) child.kill('SIGKILL');
-    });
-  }
 
   /** Returns the process id. */
   start(
@@ -76,11 +75,13 @@ export class ServerGroup {
       tail = (tail + chunk.toString()).slice(-2000);
     });
     child.on('exit', (code) => {
+      running.delete(child);
       // Java exits with 143 on SIGTERM, which is not a failure.
       if (code && !child.killed) console.error(`${command} exited with ${code}: ${tail}`);
     });
     child.on('error', (error) => console.error(`${command}: ${error.message}`));
     this.#children.push(child);
+    running.add(child);
     return child.pid;
   }
 

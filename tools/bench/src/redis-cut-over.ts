@@ -6,9 +6,6 @@ import { drive, type LoadClient, type LoadResult } from './load.ts';
 import { LOCKSTEP, startLockstep, startRedis } from './processes.ts';
 import { loadReleaseScript, RespConnection, redisLockClient, respCommand } from './redis-client.ts';
 
-// Each group of servers adds a listener.
-process.setMaxListeners(0);
-
 const BASE_PORT = 25_300;
 const OLD_PORT = BASE_PORT + 50;
 

@@ -20,9 +20,8 @@ export interface ApplierOptions {
 }
 
 /**
- * Applies committed entries in order, in slices of 5 ms, so that heartbeats pass between the
- * transactions of a large entry. Raft hands over only what this member's own log
- * holds durable.
+ * Applies committed entries in order, in slices, so that heartbeats pass between the transactions
+ * of a large entry. Raft hands over only what this member's own log holds durable.
  */
 export class Applier {
   readonly #options: ApplierOptions;

@@ -6,8 +6,10 @@ const QUERIES = 200;
 
 const repeating =
   (request: (name: string) => Parameters<ConsulConnection['ask']>): Noise['open'] =>
-  (port, name) => {
+  async (port, name) => {
     const connection = new ConsulConnection(port);
+    // Connects. Otherwise the first of two clients would have a head start in the accept queue.
+    await connection.ask('GET', 'status/leader');
     const words = request(name);
     return { send: () => connection.ask(...words), close: () => connection.close() };
   };
