@@ -338,6 +338,19 @@ describe('the scheduler', () => {
     expect(shareOf([second], [first])).toBeCloseTo(0.5, 1);
   });
 
+  it('gives half to a pool of connections that has rested, beside one that has not', () => {
+    const { connect, runFor, time, work } = openMember();
+    const rested = times(200, () => connect());
+    for (const { write } of rested) write('report', 2);
+    time.settle();
+    work(1000);
+    const fresh = times(200, () => connect());
+    for (const { client } of rested) client.workMs = 0;
+    for (const { write } of [...rested, ...fresh]) forever((done) => write('report', 2, done));
+    runFor(4000);
+    expect(Math.abs(shareOf(rested, fresh) - 0.5)).toBeLessThan(0.1);
+  });
+
   it.each(['address', 'tenant'])('gives 100 connections of one %s no more than one', (by) => {
     const { connect, runFor } = openMember();
     const many = times(100, (i) => connect(by === 'address' ? '10.0.0.2' : `10.0.1.${i}`));

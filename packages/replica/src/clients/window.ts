@@ -20,6 +20,7 @@ const CROWDED_MS = 250;
 export class Window {
   readonly #log: Resource<unknown>;
   readonly #limitMsMax: number;
+  readonly #restedMsMin: number;
   #limitMs: number;
   #updatedMs = 0;
   #cutMs = Number.NEGATIVE_INFINITY;
@@ -35,6 +36,7 @@ export class Window {
   constructor(log: Resource<unknown>) {
     this.#log = log;
     this.#limitMsMax = log.shared.limitMs;
+    this.#restedMsMin = log.rested.limitMs;
     this.#limitMs = log.shared.limitMs;
   }
 
@@ -81,12 +83,14 @@ export class Window {
 
   /** Call once in each iteration, before waiting flows are served. */
   update(nowMs: number): void {
-    const { shared } = this.#log;
+    const { shared, rested } = this.#log;
     const elapsedMs = Math.max(0, nowMs - this.#updatedMs);
     const grownMs = Math.max(this.#floorMs, this.#limitMs + elapsedMs * GROWTH_PER_MS);
     this.#limitMs = Math.min(this.#limitMsMax, grownMs);
     this.#updatedMs += elapsedMs;
     if (nowMs < this.#slowedUntilMs) shared.limitMs = LIMIT_MS_MIN;
     else shared.limitMs = nowMs < this.#crowdedUntilMs ? this.#limitMsMax : this.#limitMs;
+    // A pool of connections that wakes up waits in the rested lane, and must not get less there.
+    rested.limitMs = Math.max(this.#restedMsMin, shared.limitMs);
   }
 }
