@@ -260,6 +260,16 @@ describe('the scheduler', () => {
     expect(member.worstOf((done) => quiet.write(`kind ${kinds++}`, 0.05, done))).toBeLessThan(250);
   });
 
+  it('serves a client with no record of light work first, beside far costlier ones', () => {
+    const member = openMember();
+    const [quiet, ...crowd] = times(41, () => member.connect());
+    // On a slow machine even a lock takes more than a quantum.
+    times(3, () => member.timeOf((done) => quiet.write('lock', 1.5, done)));
+    for (const { write } of crowd) forever((done) => write('value', 10, done));
+    member.runFor(100);
+    expect(member.worstOf((done) => quiet.write('lock', 1.5, done))).toBeLessThan(150);
+  });
+
   it('serves a holder that renews now and then, while crowds of every weight wait', () => {
     const member = openMember();
     const holder = member.connect();

@@ -20,6 +20,10 @@ const TRUST_LOST = 3;
 const TRUST_NEEDED = 8;
 const LIGHT_SHARE_MAX = 1 / 3;
 
+/** On a slow machine even a lock takes a quantum, so it is also compared with the heavy work. */
+export const isLightBeside = (ms: number, heavyMs: number): boolean =>
+  ms < Math.max(QUANTUM_MS, heavyMs * LIGHT_SHARE_MAX);
+
 /**
  * On a busy machine, pauses can make a quiet flow look heavy several times in a row. It would then
  * wait for a round of all heavy flows. So a record of light work keeps it at their front.
@@ -31,10 +35,8 @@ export class Trust {
     return this.#points >= TRUST_NEEDED;
   }
 
-  /** On a slow machine even a lock takes a quantum, so it is also compared with the heavy work. */
   observe(ms: number, heavyMs: number): void {
-    const isLight = ms < Math.max(QUANTUM_MS, heavyMs * LIGHT_SHARE_MAX);
-    const points = this.#points + (isLight ? 1 : -TRUST_LOST);
+    const points = this.#points + (isLightBeside(ms, heavyMs) ? 1 : -TRUST_LOST);
     this.#points = Math.min(TRUST_MAX, Math.max(0, points));
   }
 }

@@ -1,7 +1,7 @@
 import { type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Client, ClientHost } from './client.ts';
-import { type Cost, Costs, costOfBytes, QUANTUM_MS, Trust } from './costs.ts';
+import { type Cost, Costs, costOfBytes, isLightBeside, QUANTUM_MS, Trust } from './costs.ts';
 import type { Dispatcher, Waiting } from './dispatcher.ts';
 import type { Claim, Lane, QueueName } from './resource.ts';
 import { Share } from './share.ts';
@@ -133,8 +133,10 @@ export class Flow implements Waiting {
     if (lane !== undefined) return true;
     // A lock holder's first renewal may be a script that this member has never run.
     const isTrusted = this.#logTrust.isEarned || (cost.samples === 0 && this.#wasLight);
-    const isExcused = isTrusted && certainMs < QUANTUM_MS;
     const usualMs = this.#inFlight === 0 && cost.samples >= NEW_SAMPLES ? ms : undefined;
+    const { roundMs } = this.client.group.log.heavy;
+    const isCheap = weight === 'heavy' && usualMs !== undefined && isLightBeside(ms, roundMs);
+    const isExcused = (isTrusted || isCheap) && certainMs < QUANTUM_MS;
     this.#refused = { weight, isExcused, restedMs: isRested ? ms : undefined, usualMs };
     return false;
   }
