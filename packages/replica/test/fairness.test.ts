@@ -302,6 +302,39 @@ describe('the scheduler', () => {
     expect(member.timeOf((done) => holder.write('lock', 1.5, done))).toBeLessThan(250);
   });
 
+  /** A crowd that has only logged in begins to read, just before the holder renews. */
+  function renewalBehindCrowd(member, renewalsBefore) {
+    const [holder, ...crowd] = times(1000, () => member.connect());
+    for (let renewals = 0; renewals <= renewalsBefore; renewals++) {
+      member.timeOf((done) => holder.read(0.7, done));
+      member.work(1000);
+    }
+    for (const { read } of crowd) read(0.1);
+    member.time.settle();
+    member.work(1000);
+    return () => {
+      for (const { read } of crowd) forever((done) => read(0.3, done));
+      return member.timeOf((done) => holder.read(0.7, done));
+    };
+  }
+
+  it('serves a holder that has renewed before ahead of a cheaper crowd that wakes up', () => {
+    expect(renewalBehindCrowd(openMember(), 1)()).toBeLessThan(50);
+  });
+
+  it('works off a crowd that wakes up as fast as other long work, for a first renewal', () => {
+    const member = openMember();
+    const renew = renewalBehindCrowd(member, 0);
+    // As the scripts of another member's clients, which this one only applies.
+    forever((done) =>
+      member.time.post(() => {
+        member.work(50);
+        done();
+      }),
+    );
+    expect(renew()).toBeLessThan(5000);
+  });
+
   it('serves that holder before the events of watchers that have rested too', () => {
     const member = openMember();
     const [holder, ...watchers] = times(2000, () => member.connect());

@@ -13,6 +13,8 @@ const UNLIMITED: LaneLimits = {
   rested: Infinity,
   shared: Infinity,
 };
+/** While rested flows are left waiting, they get as much time as all else took, up to this. */
+const RESTED_MS_MAX = 50;
 const KINDS_MAX = 1024;
 
 export interface SchedulerPorts {
@@ -50,6 +52,8 @@ export class Dispatcher {
   chargedMs = 0;
   readonly #scheduler: Scheduler;
   #isPosted = false;
+  /** When the last iteration left rested flows waiting, if it did. */
+  #restedLeftMs: number | undefined;
 
   constructor({ clock, scheduler }: SchedulerPorts, isFair: boolean) {
     this.loop = new Resource(isFair ? LOOP_MS : UNLIMITED);
@@ -85,11 +89,20 @@ export class Dispatcher {
     loop.new.usedMs = 0;
     loop.rested.usedMs = 0;
     loop.shared.usedMs = 0;
-    this.window.update(this.clock.monotonicMs());
-    this.#serve('rested');
+    const nowMs = this.clock.monotonicMs();
+    this.window.update(nowMs);
+    this.#serveRested(nowMs);
     this.#serve('shared');
     if (log.isDue || loop.hasWaiting) this.wake();
   };
+
+  #serveRested(nowMs: number): void {
+    const { rested } = this.loop;
+    const othersMs = Math.min(RESTED_MS_MAX, nowMs - (this.#restedLeftMs ?? nowMs));
+    rested.limitMs = Math.max(LOOP_MS.rested, othersMs);
+    this.#serve('rested');
+    this.#restedLeftMs = rested.queue.hasWaiting ? this.clock.monotonicMs() : undefined;
+  }
 
   #serve(turn: QueueName): void {
     const loop = this.loop[turn];

@@ -55,6 +55,8 @@ export class Flow implements Waiting {
   /** What the client had sent by then. */
   #bytesIn = 0;
   #restedRuns = 0;
+  /** After its previous rest, it needed few runs before it rested again. */
+  #isRegular = false;
   #lastRunMs = 0;
   /** The longest of its recent runs. One run can double it at most, so a pause counts little. */
   #usualRunMs = 0;
@@ -226,7 +228,9 @@ export class Flow implements Waiting {
       }
       probe('flow waits for the event loop');
       this.#state = 'waits-for-loop';
-      const restedMs = isRested ? this.#lastRunMs : undefined;
+      // One run says little about the next, so a regular flow goes first whatever its last one took.
+      const expectedMs = this.#isRegular ? 0 : this.#lastRunMs;
+      const restedMs = isRested ? expectedMs : undefined;
       const usualMs = this.#runs < NEW_RUNS ? undefined : this.#usualRunMs;
       const claim: Claim = { weight, isExcused: this.#loopTrust.isEarned, restedMs, usualMs };
       loop.wait(this.#loopShare, group, claim, nowMs);
@@ -238,7 +242,10 @@ export class Flow implements Waiting {
   #wakeAt(nowMs: number): boolean {
     const { bytesIn } = this.client;
     const wasIdle = nowMs - this.#nowMs >= REST_MS && this.#runs > 0 && this.#inFlight === 0;
-    if (wasIdle) this.#restedRuns = bytesIn === this.#bytesIn ? 0 : RESTED_RUNS;
+    if (wasIdle) {
+      this.#isRegular = this.#restedRuns > 0;
+      this.#restedRuns = bytesIn === this.#bytesIn ? 0 : RESTED_RUNS;
+    }
     this.#bytesIn = bytesIn;
     this.#nowMs = nowMs;
     return this.#restedRuns > 0;
