@@ -198,30 +198,48 @@ test('time held back does not count against the handshake', () => {
   expect(client.readAnswer().timeoutMs).toBeGreaterThan(0);
 });
 
+/** Other clients use up an iteration, and the next one does not come. Returns what ends that. */
+function occupyLoop(): () => void {
+  let dispatch: (() => void) | undefined;
+  const now = world.time.monotonicMs.bind(world.time);
+  let spentMs = 0;
+  world.time.monotonicMs = () => now() + spentMs;
+  vi.spyOn(world.time, 'post').mockImplementationOnce((given) => {
+    dispatch = given;
+  });
+  const other = { protocol: 'other', host: '127.0.0.2', describe: () => ({}), close() {} };
+  const busy = world.replica.clients.connect(other);
+  const spend = () => {
+    spentMs += 5;
+  };
+  times(3, () => busy.newFlow().run(spend));
+  return () => dispatch!();
+}
+
+test('a ping that is held back is answered before kazoo gives up', () => {
+  const client = world.connect({ timeoutMs: 4000 });
+  client.create('/held', '', 1);
+  occupyLoop();
+  client.send(OpCode.Ping, undefined, Xid.Ping);
+  expect(client.take()).toEqual([]);
+  // kazoo waits a third of the timeout, less up to 0.4 s.
+  times(9, () => world.time.advance(100));
+  expect(summary(client.take())).toEqual(['-2 ok']);
+});
+
 test('a session whose first reply is held back does not expire', () => {
   const client = world.dial();
-  let dispatch: (() => void) | undefined;
-  // As the session opens, other clients use up an iteration, and the next one does not come.
-  const occupyLoop = () => {
-    const now = world.time.monotonicMs.bind(world.time);
-    let spentMs = 0;
-    world.time.monotonicMs = () => now() + spentMs;
-    vi.spyOn(world.time, 'post').mockImplementationOnce((given) => {
-      dispatch = given;
-    });
-    const other = { protocol: 'other', host: '127.0.0.2', describe: () => ({}), close() {} };
-    const busy = world.replica.clients.connect(other);
-    const spend = () => {
-      spentMs += 5;
-    };
-    times(3, () => busy.newFlow().run(spend));
-  };
-  const transaction = vi.fn().mockImplementationOnce(() => world.time.post(occupyLoop));
+  let free: (() => void) | undefined;
+  const transaction = vi.fn().mockImplementationOnce(() =>
+    world.time.post(() => {
+      free = occupyLoop();
+    }),
+  );
   world.replica.subscribe({ transaction, skipped() {}, changed() {} });
   client.bytes(connectFrame({ timeoutMs: 4000 }));
   times(10, () => world.time.advance(2000));
   expect([client.writes, client.closed]).toEqual([0, undefined]);
-  dispatch!();
+  free!();
   world.settle();
   expect(client.readAnswer().timeoutMs).toBe(4000);
 });

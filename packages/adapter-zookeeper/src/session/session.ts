@@ -534,18 +534,21 @@ export class Session implements Watcher, AclAuthor {
   }
 
   /**
-   * A client that hears nothing for a third of its timeout sends a ping, and later gives up. That
-   * ping waits behind the requests that are held back, so this sends its reply in advance.
+   * A client's ping waits behind the requests that are held back, so this sends its reply in
+   * advance. kazoo gives up first: under a third of its timeout after a ping.
    */
   answerUnreadPing(): void {
     const atMs = this.server.settings.clock.monotonicMs();
     const { sent: count } = this.statistics;
     if (count !== this.#lastSent.count) this.#lastSent = { count, atMs };
-    const isSilent = atMs - this.#lastSent.atMs >= this.timeoutMs / 3;
+    // While kazoo logs in, it fails on any other reply. Such a client has no lock yet, and can wait.
+    const isPastLogin = this.statistics.lastType !== undefined;
+    const isSilent = atMs - this.#lastSent.atMs >= this.timeoutMs / (isPastLogin ? 12 : 3);
     if (!isSilent || this.output.isInReply || this.server.outage.isOn) return;
     this.frames.begin().int(Xid.Ping).long(-1).int(ErrorCode.Ok).end();
     this.countSent();
-    this.output.sendSoon();
+    if (isPastLogin) this.output.flush();
+    else this.output.sendSoon();
   }
 
   #watchesTooMuch(): boolean {
