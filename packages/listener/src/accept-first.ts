@@ -20,7 +20,7 @@ export class AcceptFirst implements Scheduler {
   #holdUntilMs = 0;
   #releasedMs = Number.NEGATIVE_INFINITY;
 
-  /** The event loop must poll its sockets before `scheduler` runs what its callbacks have posted. */
+  /** What a callback posts to `scheduler` must run in the next iteration of the event loop. */
   constructor(ports: {
     readonly clock: Pick<Clock, 'monotonicMs'>;
     readonly scheduler: Scheduler;

@@ -541,7 +541,7 @@ export class Session implements Watcher, AclAuthor {
     const atMs = this.server.settings.clock.monotonicMs();
     const { sent: count } = this.statistics;
     if (count !== this.#lastSent.count) this.#lastSent = { count, atMs };
-    // While kazoo logs in, it fails on any other reply. Such a client has no lock yet, and can wait.
+    // While kazoo logs in, it fails on any other reply. Such a client can wait longer.
     const isPastLogin = this.statistics.lastType !== undefined;
     const isSilent = atMs - this.#lastSent.atMs >= this.timeoutMs / (isPastLogin ? 12 : 3);
     if (!isSilent || this.output.isInReply || this.server.outage.isOn) return;

@@ -228,7 +228,7 @@ export class Flow implements Waiting {
       }
       probe('flow waits for the event loop');
       this.#state = 'waits-for-loop';
-      // One run says little about the next, so a regular flow goes first whatever its last one took.
+      // A regular flow goes first whatever its last run took, since that varies widely.
       const expectedMs = this.#isRegular ? 0 : this.#lastRunMs;
       const restedMs = isRested ? expectedMs : undefined;
       const usualMs = this.#runs < NEW_RUNS ? undefined : this.#usualRunMs;
