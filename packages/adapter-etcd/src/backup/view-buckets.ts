@@ -48,7 +48,7 @@ export async function writeBuckets(
   sink: BucketSink,
   pause: () => Promise<void>,
 ): Promise<void> {
-  const state = await readState(view, extension);
+  const state = await readState(view, extension, pause);
   const keys = sink.bucket('key');
   // Without their queue, the mirrors of bridged locks would hold those locks for ever.
   const mirrors = new Set<string>();
@@ -97,12 +97,23 @@ export async function* versionPages(
   view: CheckpointSnapshot,
   checker: Pick<StateMachine, 'checkRow'>,
 ): AsyncGenerator<readonly VersionRow<EtcdValue>[], void> {
-  for await (const page of checkpointRows(view, tableKey(ETCD.id))) {
-    const rows = page.filter((row) => tableOf(row) === ETCD.id);
+  for await (const rows of pagesBelow(view, tableKey(ETCD.id), ETCD.id + 1)) {
     yield rows.map(({ key, value }) => {
       checker.checkRow(key, value);
       return readVersionRow(ETCD, key, value);
     });
+  }
+}
+
+/** The rows from the key `from` to the last table below `end`. */
+async function* pagesBelow(
+  view: CheckpointSnapshot,
+  from: Uint8Array,
+  end: number,
+): AsyncGenerator<readonly CheckpointRow[], void> {
+  for await (const page of checkpointRows(view, from)) {
+    const rows = page.filter((row) => tableOf(row) < end);
+    yield rows;
     if (rows.length < page.length) return;
   }
 }
@@ -110,7 +121,11 @@ export async function* versionPages(
 const tableKey = (table: number): Uint8Array => Uint8Array.of(table >>> 8, table & 255);
 
 /** Loads the view's small tables into a state machine, without the versions of keys. */
-async function readState(view: CheckpointSnapshot, extension: Extension): Promise<StateMachine> {
+async function readState(
+  view: CheckpointSnapshot,
+  extension: Extension,
+  pause: () => Promise<void>,
+): Promise<StateMachine> {
   const state = emptyState(extension);
   const keyspaces = [...extension.keyspaces, ...tenantsExtension.keyspaces];
   const tables = new Set(keyspaces.map(({ id }) => id).filter((id) => id !== ETCD.id));
@@ -122,10 +137,9 @@ async function readState(view: CheckpointSnapshot, extension: Extension): Promis
     return id === ETCD.id || tables.has(id);
   };
   const load = async (from: Uint8Array, end: number): Promise<void> => {
-    for await (const page of checkpointRows(view, from)) {
-      const rows = page.filter((row) => tableOf(row) < end);
+    for await (const rows of pagesBelow(view, from, end)) {
       for (const row of rows.filter(wanted)) state.load(row.key, row.value);
-      if (rows.length < page.length) return;
+      await pause();
     }
   };
   await load(EMPTY_BYTES, ETCD.id);
