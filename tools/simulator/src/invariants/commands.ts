@@ -233,9 +233,10 @@ export class Commands {
       incarnation === last.incarnation
         ? sequence === last.sequence + 1
         : incarnation > last.incarnation && sequence === 1;
-    // A removed member's hello can be answered repeatedly, and changes nothing.
+    // The hello of a removed member, or of too old a release, changes nothing and can be repeated.
     const isHello = sequence === 1 && incarnation === last.incarnation;
-    if (!follows && !(isHello && this.removed.has(member))) {
+    const isTooOld = outcome.kind === 'done' && outcome.result === 'too-old';
+    if (!follows && !(isHello && (isTooOld || this.removed.has(member)))) {
       const what = `${key} applies behind ${last.incarnation}/${last.sequence}`;
       this.#world.fail('OnceAndInOrder', what);
     }
