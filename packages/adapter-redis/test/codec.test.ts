@@ -41,6 +41,32 @@ describe('the request parser', () => {
     );
   });
 
+  it('gives the same large requests however the bytes are cut', () => {
+    const text = Array.from({ length: 30_000 }, (_, i) => i).join(' ');
+    const long = fc.oneof(
+      word,
+      fc.integer({ min: 1, max: text.length }).map((length) => text.slice(-length)),
+    );
+    const requests = fc.array(fc.array(long, { minLength: 1, maxLength: 3 }), { maxLength: 3 });
+    fc.assert(
+      fc.property(requests, fc.array(fc.nat(), { maxLength: 60, size: 'max' }), (sent, cuts) => {
+        const bytes = Buffer.concat(sent.map(encode));
+        // Also around the end of the last bulk.
+        const ends = [3, 2, 1].map((back) => Math.max(0, bytes.length - back));
+        expect(parseAll(split(bytes, [...cuts, ends[cuts.length % 3]]))).toEqual(sent);
+      }),
+    );
+  });
+
+  it('counts all of a large request that is not complete', () => {
+    const parser = new RequestParser();
+    const bytes = encode(['SET', 'key', 'x'.repeat(1_000_000)]);
+    for (let end = 50_000; end < bytes.length; end += 50_000) {
+      parser.append(bytes.subarray(end - 50_000, end));
+      expect([parser.next(), parser.buffered]).toEqual([undefined, end]);
+    }
+  });
+
   it('never throws on random bytes, and says the same whole or byte by byte', () => {
     const alphabet = fc.constantFrom(...'*$:\r\n0123-" \'\\xabGET'.split(''));
     const text = fc.oneof(

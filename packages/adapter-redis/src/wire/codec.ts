@@ -44,6 +44,8 @@ const ARGUMENTS_MAX = 1024 * 1024;
 const UNAUTHENTICATED_ARGUMENTS_MAX = 10;
 const UNAUTHENTICATED_BULK_BYTES_MAX = 16_384;
 const BUFFER_BYTES_MIN = 16 * 1024;
+/** A shorter chunk is copied at once, since keeping it would cost more than its bytes. */
+const PART_BYTES_MIN = 1024;
 const CR = 0x0d;
 const LF = 0x0a;
 const STAR = 0x2a;
@@ -66,10 +68,13 @@ export class RequestParser {
   #start = 0;
   #argumentsLeft = 0;
   #bulkLength = -1;
+  /** Chunks from the middle of a large bulk. They are copied once, when its end arrives. */
+  readonly #parts: Buffer[] = [];
+  #partsBytes = 0;
 
   /** Bytes received and not yet parsed. */
   get buffered(): number {
-    return this.#end - this.#start;
+    return this.#end - this.#start + this.#partsBytes;
   }
 
   /** Free bytes at the end of the buffer. */
@@ -84,14 +89,23 @@ export class RequestParser {
       this.#adopt(chunk, chunk.length, false);
       return;
     }
-    if (!this.#owned || this.#end + chunk.length > this.#buffer.length) {
-      const capacity = Math.max(BUFFER_BYTES_MIN, 2 * (kept + chunk.length));
-      const buffer = Buffer.allocUnsafeSlow(capacity);
+    const added = this.#partsBytes + chunk.length;
+    if (!this.#owned || added > this.room) {
+      const isInBulk = this.#end + added < this.#at + this.#bulkLength + 2;
+      if (isInBulk && chunk.length >= PART_BYTES_MIN) {
+        this.#parts.push(chunk);
+        this.#partsBytes = added;
+        return;
+      }
+      const endsLargeBulk = this.#partsBytes > kept && !isInBulk;
+      const capacity = endsLargeBulk ? kept + added : 2 * (kept + added);
+      const buffer = Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES_MIN, capacity));
       this.#buffer.copy(buffer, 0, this.#start, this.#end);
       this.#adopt(buffer, kept, true);
+      for (const part of this.#parts.splice(0)) this.#end += part.copy(buffer, this.#end);
+      this.#partsBytes = 0;
     }
-    chunk.copy(this.#buffer, this.#end);
-    this.#end += chunk.length;
+    this.#end += chunk.copy(this.#buffer, this.#end);
   }
 
   #adopt(buffer: Buffer, end: number, owned: boolean): void {
