@@ -2,6 +2,7 @@ import { type ClientHttp2Session, connect } from 'node:http2';
 import { runWhole } from '@lockstep/model';
 import type { Client } from '@lockstep/replica';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';
 import { etcdAdapter } from '../src/index.ts';
 import { AUTH, ELECTION, KV, LEASE, WATCH } from '../src/wire/api.ts';
 import { encodeMessage, type Rpc } from '../src/wire/rpc.ts';
@@ -110,6 +111,37 @@ it.each([
     expect(await writes.statuses).toEqual(['0']);
   },
 );
+
+it("a holder's keep-alive does not wait for a turn on the event loop", async () => {
+  const { ID } = await server.call(LEASE.grant, { TTL: 600 });
+  const stream = server.stream(LEASE.keepAlive);
+  stream.send({ ID });
+  await stream.next();
+  await new Promise(setImmediate);
+  // Others use up every lane of an iteration, and the next one does not come.
+  const post = vi.spyOn(nodeScheduler, 'post').mockImplementation(() => {});
+  const other = { protocol: 'other', host: '127.0.0.2', describe: () => ({}), close() {} };
+  const busy = server.replica.clients!.connect(other);
+  const flows = Array.from({ length: 4 }, () => busy.newFlow());
+  for (const flow of [...Array(8).fill(flows[0]), flows[3]]) flow.run(() => {});
+  const spend = () => {
+    server.clock.aheadMs += 20;
+  };
+  for (const flow of flows.slice(0, 3)) flow.run(spend);
+  server.clock.aheadMs += 1000;
+  busy.bytesIn++;
+  flows[3].run(spend);
+  const held = post.mock.calls.map(([callback]) => callback);
+  post.mockRestore();
+  try {
+    stream.send({ ID });
+    expect((await stream.next()).TTL).toBe(600);
+  } finally {
+    busy.end();
+    for (const callback of held) callback();
+    stream.cancel();
+  }
+});
 
 it('the events of many watches are sent after the write is answered, in order', async () => {
   const stream = server.stream(WATCH.watch);

@@ -199,7 +199,7 @@ test('time held back does not count against the handshake', () => {
 });
 
 /** Other clients use up an iteration, and the next one does not come. Returns what ends that. */
-function occupyLoop(): () => void {
+function occupyLoop(alsoRested = false): () => void {
   let dispatch: (() => void) | undefined;
   const now = world.time.monotonicMs.bind(world.time);
   let spentMs = 0;
@@ -212,9 +212,25 @@ function occupyLoop(): () => void {
   const spend = () => {
     spentMs += 5;
   };
+  const rested = busy.newFlow();
+  rested.run(() => {});
   times(3, () => busy.newFlow().run(spend));
+  if (alsoRested) {
+    spentMs += 300;
+    busy.bytesIn++;
+    times(3, () => rested.run(spend));
+  }
   return () => dispatch!();
 }
+
+test("an idle client's ping does not wait for the work of others", () => {
+  const client = world.connect({ timeoutMs: 4000 });
+  client.create('/held', '', 1);
+  world.time.advance(1000);
+  occupyLoop(true);
+  client.send(OpCode.Ping, undefined, Xid.Ping);
+  expect(summary(client.take())).toEqual(['-2 ok']);
+});
 
 test('a ping that is held back is answered before kazoo gives up', () => {
   const client = world.connect({ timeoutMs: 4000 });
@@ -245,7 +261,8 @@ test('a session whose first reply is held back does not expire', () => {
 });
 
 test('a close request that is held back still ends the session when its client leaves', () => {
-  careless.create('/lock', '', 1);
+  // After a cheap command, its next one would not be held back.
+  careless.create('/lock', 'x'.repeat(200_000), 1);
   occupyLog();
   careless.send(OpCode.CloseSession);
   expect(careless.take()).toEqual([]);

@@ -110,7 +110,10 @@ const NOISES = {
     let scripts = 0;
     const once = (done) => {
       const { write, client } = connect();
-      write(`script ${scripts++}`, 7, () => (client.end(), done()));
+      write(`script ${scripts++}`, 7, () => {
+        client.end();
+        done();
+      });
     };
     times(300, () => forever(once));
   },
@@ -219,7 +222,12 @@ describe('the scheduler', () => {
     const lock = (done) => quiet.write('lock', 0.05, done);
     member.worstOf(lock);
     const { write, answers } = member.connect();
-    times(5000, () => forever((done) => write('set', 0.02, () => (member.work(0.2), done()))));
+    const set = (done) =>
+      write('set', 0.02, () => {
+        member.work(0.2);
+        done();
+      });
+    times(5000, () => forever(set));
     const waits = times(4, () => member.worstOf(lock));
     expect(Math.max(...waits)).toBeLessThan(60);
     expect(answers.length).toBeGreaterThan(5000);
@@ -333,6 +341,45 @@ describe('the scheduler', () => {
       }),
     );
     expect(renew()).toBeLessThan(5000);
+  });
+
+  it('serves a client with a record of light work ahead of a crowd that wakes up', () => {
+    const member = openMember();
+    const [quiet, ...crowd] = times(1000, () => member.connect());
+    member.worstOf((done) => quiet.read(0.3, done));
+    for (const { read } of crowd) read(0.1);
+    member.time.settle();
+    // Two pauses make it heavy, and a third one makes it rested.
+    times(2, () => member.timeOf((done) => quiet.read(20, done)));
+    member.work(300);
+    for (const { read } of crowd) forever((done) => read(2, done));
+    expect(member.timeOf((done) => quiet.read(0.3, done))).toBeLessThan(100);
+  });
+
+  it('runs what may be a renewal at once after a rest, but not without limit', () => {
+    const member = openMember();
+    const [holder, ...crowd] = times(1000, () => member.connect());
+    for (const { read } of [holder, ...crowd]) read(0.1);
+    member.time.settle();
+    member.work(1000);
+    for (const { read } of crowd.splice(500)) read(0.5);
+    const renew = ({ flow }) => flow.run(() => void member.work(0.5), true);
+    renew(holder);
+    expect(holder.flow.backlog).toBe(0);
+    times(20, () => renew(holder));
+    expect(holder.flow.isHeld).toBe(true);
+    crowd.forEach(renew);
+    expect(crowd.filter(({ flow }) => flow.isHeld).length).toBeGreaterThan(400);
+  });
+
+  it("does not hold a quiet client's slow command until a large one is applied", () => {
+    const member = openMember();
+    const [quiet, careless] = times(2, () => member.connect());
+    member.worstOf((done) => quiet.write('lock', 0.5, done));
+    times(3, () => member.timeOf((done) => quiet.write('lock', 1.5, done)));
+    careless.flow.submit(new Uint8Array(3_000_000));
+    quiet.write('lock', 1.5);
+    expect(quiet.flow.isHeld).toBe(false);
   });
 
   it('serves that holder before the events of watchers that have rested too', () => {
@@ -476,7 +523,12 @@ describe('the scheduler', () => {
     times(1000, () => write('script', 3));
     runFor(50);
     const inFlight = () =>
-      Math.max(...times(6, () => (time.step(), replica.status().pendingCommands)));
+      Math.max(
+        ...times(6, () => {
+          time.step();
+          return replica.status().pendingCommands;
+        }),
+      );
     expect(inFlight()).toBeGreaterThan(3);
     replica.clients.slowDown(100);
     runFor(30);

@@ -1,5 +1,5 @@
 import { ANONYMOUS, type ByteString, type LeaseHandle, type Principal } from '@lockstep/model';
-import type { Client, Flow } from '@lockstep/replica';
+import type { Client, Flow, Task } from '@lockstep/replica';
 import { FairGate } from './fair-gate.ts';
 
 /** Large replies that are being made for one connection, or that its client has not read. */
@@ -11,6 +11,8 @@ const SMALL_WRITE_BYTES_MAX = 65_535;
 const WRITE_OVERHEAD_BYTES = 128;
 /** For transports that cannot stop reading. Further writes are refused. */
 const WAITING_BYTES_MAX = 256 * 1024 * 1024;
+/** Room for a keep-alive with the headers of a new call. */
+const RENEWAL_BYTES_MAX = 1024;
 const LEASES_PRUNED_MIN = 64;
 
 /**
@@ -68,6 +70,11 @@ export class ClientConnection {
   get replies(): FairGate {
     this.#replies ??= new FairGate(REPLY_BYTES_MAX);
     return this.#replies;
+  }
+
+  /** Runs `task` in `calls`, to read input that may be a keep-alive. Give its size if known. */
+  read(task: Task, bytes = 0): void {
+    this.calls.run(task, bytes <= RENEWAL_BYTES_MAX && this.#leases !== undefined);
   }
 
   /** Counts a request, or one message of a stream. */

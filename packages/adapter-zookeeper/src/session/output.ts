@@ -24,7 +24,7 @@ export class Output implements Consumer {
   readonly #flow: Flow;
   readonly #flushed: () => void;
   #isDue = false;
-  /** Everything that is due answers a command. */
+  /** Everything that is due answers a command or a ping. */
   #isPaid = true;
 
   constructor(session: Session, flushed: () => void) {
@@ -67,8 +67,8 @@ export class Output implements Consumer {
   }
 
   /** Sends after the current callback, so that many frames share one write. */
-  sendSoon(answersCommand = false): void {
-    if (!answersCommand) this.#isPaid = false;
+  sendSoon(isPaid = false): void {
+    if (!isPaid) this.#isPaid = false;
     if (this.#isDue) return;
     this.#isDue = true;
     this.#session.server.markDirty(this);

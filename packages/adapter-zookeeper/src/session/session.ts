@@ -22,7 +22,7 @@ import { ZOOKEEPER_PROTOCOL } from '../state/events.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { FrameAssembler } from '../wire/frame-assembler.ts';
 import { type FrameWriter, JuteError, JuteReader } from '../wire/jute.ts';
-import { Permission, Xid } from '../wire/opcodes.ts';
+import { OpCode, Permission, Xid } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
 import { Access } from './access.ts';
 import { Handshake } from './handshake.ts';
@@ -43,6 +43,8 @@ type Phase = 'handshake' | 'opening' | 'open' | 'closing' | 'finished' | 'closed
 const LINGER_MS = 5000;
 /** A connection that the scheduler holds back is not read beyond this. */
 const READ_AHEAD_BYTES = 64 * 1024;
+/** A frame of a length, an xid and a type. */
+const PING_BYTES = 12;
 
 /**
  * One connection. Its requests run in its flow, and are answered strictly in order. A write does
@@ -166,7 +168,7 @@ export class Session implements Watcher, AclAuthor {
     if (this.#isOver || this.#phase === 'closing') return;
     this.client.bytesIn += chunk.length;
     this.#input.push(chunk);
-    this.#pump();
+    this.#pump(this.#input.length === PING_BYTES);
   }
 
   /** The client has read some of what was written. */
@@ -229,11 +231,11 @@ export class Session implements Watcher, AclAuthor {
   }
 
   /** Gives the flow whatever can be done now. */
-  #pump(): void {
+  #pump(mayBePing = false): void {
     if (this.#isOver) return;
     if (!this.#isWorking) {
       this.#isWorking = true;
-      this.flow.run(this.#task);
+      this.flow.run(this.#task, mayBePing);
     }
     if (!this.#isWorking) return;
     if (this.isHeld) this.server.renewals.follow(this);
@@ -527,7 +529,7 @@ export class Session implements Watcher, AclAuthor {
     settings.meter?.observe(latencyMs);
     statistics.answered(latencyMs, needs === 'log', bytes);
     this.statistics.answered(head.type, head.xid, zxid, nowMs, latencyMs);
-    this.output.sendSoon(needs === 'log');
+    this.output.sendSoon(needs === 'log' || head.type === OpCode.Ping);
     if (then === 'finish') this.finish();
     else if (then === 'close' || this.#watchesTooMuch()) this.close();
     else this.server.backlogs.grew(this.output);

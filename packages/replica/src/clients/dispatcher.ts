@@ -13,8 +13,11 @@ const UNLIMITED: LaneLimits = {
   rested: Infinity,
   shared: Infinity,
 };
-/** While rested flows are left waiting, they get as much time as all else took, up to this. */
+/** While rested flows are left waiting, they get this part of what all else took, up to a limit. */
+const RESTED_SHARE = 0.25;
 const RESTED_MS_MAX = 50;
+/** Per iteration. Renewals beyond it wait like other work. */
+const RENEWALS_MS = 25;
 const KINDS_MAX = 1024;
 
 export interface SchedulerPorts {
@@ -39,6 +42,7 @@ export class Dispatcher {
   readonly loop: Resource<Waiting>;
   readonly log: Resource<Waiting>;
   readonly window: Window;
+  readonly renewals = new Lane(RENEWALS_MS);
   readonly unlimited = new Lane(Number.POSITIVE_INFINITY);
   readonly costs = new Costs(KINDS_MAX);
   readonly clock: SchedulerPorts['clock'];
@@ -89,6 +93,7 @@ export class Dispatcher {
     loop.new.usedMs = 0;
     loop.rested.usedMs = 0;
     loop.shared.usedMs = 0;
+    this.renewals.usedMs = 0;
     const nowMs = this.clock.monotonicMs();
     this.window.update(nowMs);
     this.#serveRested(nowMs);
@@ -98,8 +103,8 @@ export class Dispatcher {
 
   #serveRested(nowMs: number): void {
     const { rested } = this.loop;
-    const othersMs = Math.min(RESTED_MS_MAX, nowMs - (this.#restedLeftMs ?? nowMs));
-    rested.limitMs = Math.max(LOOP_MS.rested, othersMs);
+    const othersMs = nowMs - (this.#restedLeftMs ?? nowMs);
+    rested.limitMs = Math.max(LOOP_MS.rested, Math.min(RESTED_MS_MAX, RESTED_SHARE * othersMs));
     this.#serve('rested');
     this.#restedLeftMs = rested.queue.hasWaiting ? this.clock.monotonicMs() : undefined;
   }

@@ -4,25 +4,16 @@ import type { Client, ClientHost } from './client.ts';
 import { type Cost, Costs, costOfBytes, isLightBeside, QUANTUM_MS, Trust } from './costs.ts';
 import type { Dispatcher, Waiting } from './dispatcher.ts';
 import type { Claim, Lane, QueueName } from './resource.ts';
+import { REST_MS, RunHistory } from './run-history.ts';
 import { Share } from './share.ts';
 import type { CommandWaiter } from './submitter.ts';
 
 /** Charged for a step at least, so that a slice also ends where the clock does not advance. */
 const STEP_MS_MIN = 1 / 1024;
-/** A run of a whole quantum adds this many strikes, and a shorter run removes one. */
-const STRIKES_PER_QUANTUM = 8;
-/** One pause of the process must not make a flow heavy: it takes two long runs close together. */
-const HEAVY_STRIKES = 12;
-const STRIKES_MAX = 32;
-/** A flow is new until it has run this often, and a kind of command until it was measured. */
-const NEW_RUNS = 8;
+/** A kind of command is new until it was measured this often. */
 const NEW_SAMPLES = 2;
-const USUAL_DECAY = 0.9;
 const KINDS_MAX = 16;
-/** A flow is rested after this long without work, as a holder is between renewals. */
-const REST_MS = 250;
-/** It stays so for this many runs, and for commands that are expected to cost at most this. */
-const RESTED_RUNS = 6;
+/** The log's rested lane is for commands that are expected to cost at most this. */
 const RESTED_COMMAND_MS = 4;
 
 /** One step of a client's work. It returns true to be called again. It must not throw. */
@@ -44,22 +35,14 @@ export class Flow implements Waiting {
   #next = 0;
   #state: 'idle' | 'running' | 'waits-for-loop' | 'waits-for-log' = 'idle';
   #isClosed = false;
-  readonly #loopTrust = new Trust();
+  readonly #runs = new RunHistory();
   readonly #logTrust = new Trust();
-  #strikes = 0;
-  #runs = 0;
   #iteration = -1;
   #iterationMs = 0;
   /** When it last ran, waited or had a command applied. */
   #nowMs = 0;
   /** What the client had sent by then. */
   #bytesIn = 0;
-  #restedRuns = 0;
-  /** After its previous rest, it needed few runs before it rested again. */
-  #isRegular = false;
-  #lastRunMs = 0;
-  /** The longest of its recent runs. One run can double it at most, so a pause counts little. */
-  #usualRunMs = 0;
   /** Expected cost of the commands that were submitted and are not yet applied. */
   #inFlightMs = 0;
   #inFlight = 0;
@@ -91,11 +74,14 @@ export class Flow implements Waiting {
     return this.#tasks.length - this.#next;
   }
 
-  /** Runs the task after the flow's earlier ones: before this returns, unless it has to wait. */
-  run(task: Task): void {
+  /**
+   * Runs the task after the flow's earlier ones: before this returns, unless it has to wait. Set
+   * `mayRenew` if it reads a few bytes that may be a renewal. After a rest, these do not wait.
+   */
+  run(task: Task, mayRenew = false): void {
     if (this.#isClosed) return;
     this.#tasks.push(task);
-    if (this.#state === 'idle') this.#proceed();
+    if (this.#state === 'idle') this.#proceed(mayRenew);
   }
 
   /** Runs long work step by step. `done` is not called once `isCancelled` is true. */
@@ -120,12 +106,11 @@ export class Flow implements Waiting {
     const certainMs = this.#inFlightMs + costOfBytes(bytes);
     const ms = certainMs + cost.typicalMs;
     const weight = ms >= QUANTUM_MS ? 'heavy' : cost.samples < NEW_SAMPLES ? 'new' : 'light';
-    const isRested = this.#restedRuns > 0 && this.#inFlight === 0 && ms <= RESTED_COMMAND_MS;
+    const isRested = this.#runs.isRested && this.#inFlight === 0 && ms <= RESTED_COMMAND_MS;
     const granted = this.#turn === 'shared' || isRested ? log[this.#turn] : undefined;
     const isGranted = this.#grantedMs > 0 && granted?.hasRoom === true;
-    let lane: Lane | undefined = isGranted
-      ? granted
-      : log.laneFor(this.client.group.log, weight, ms);
+    const group = this.client.group.log;
+    let lane: Lane | undefined = isGranted ? granted : log.laneFor(group, weight, ms);
     if (isRested && log.rested.isFree) lane ??= log.rested;
     // Without a leader nothing leaves the log's window, and each client must still get its error.
     if (isLeaderless && this.#inFlight === 0) lane = unlimited;
@@ -136,9 +121,11 @@ export class Flow implements Waiting {
     // A lock holder's first renewal may be a script that this member has never run.
     const isTrusted = this.#logTrust.isEarned || (cost.samples === 0 && this.#wasLight);
     const usualMs = this.#inFlight === 0 && cost.samples >= NEW_SAMPLES ? ms : undefined;
-    const { roundMs } = this.client.group.log.heavy;
+    const { roundMs } = group.heavy;
     const isCheap = weight === 'heavy' && usualMs !== undefined && isLightBeside(ms, roundMs);
     const isExcused = (isTrusted || isCheap) && certainMs < QUANTUM_MS;
+    if (isExcused && weight === 'heavy') this.#lane = log.laneFor(group, 'light', ms);
+    if (this.#lane !== undefined) return true;
     this.#refused = { weight, isExcused, restedMs: isRested ? ms : undefined, usualMs };
     return false;
   }
@@ -186,7 +173,7 @@ export class Flow implements Waiting {
     this.#turn = turn;
     if (this.#state === 'waits-for-log') this.#grantedMs = QUANTUM_MS;
     this.#runFor(this.#dispatcher.loop[turn]);
-    this.#proceed();
+    this.#proceed(false);
   }
 
   /** For `Submitted`. */
@@ -211,44 +198,30 @@ export class Flow implements Waiting {
     this.client.workMs += applyMs + bytesMs;
   }
 
-  #proceed(): void {
-    const { loop, clock, iteration } = this.#dispatcher;
+  #proceed(mayRenew: boolean): void {
+    const { loop, renewals, clock, iteration } = this.#dispatcher;
+    const runs = this.#runs;
     while (this.#state === 'idle' && this.backlog > 0) {
       const nowMs = clock.monotonicMs();
-      const isRested = this.#wakeAt(nowMs);
+      const { bytesIn, group } = this.client;
+      if (nowMs - this.#nowMs >= REST_MS && this.#inFlight === 0) {
+        runs.wake(mayRenew || bytesIn !== this.#bytesIn);
+      }
+      this.#bytesIn = bytesIn;
+      this.#nowMs = nowMs;
       if (this.#iteration !== iteration) this.#iterationMs = 0;
-      const isHeavy = this.#strikes >= HEAVY_STRIKES;
-      const weight = isHeavy ? 'heavy' : this.#runs < NEW_RUNS ? 'new' : 'light';
-      const group = this.client.group.loop;
-      let lane = loop.laneFor(group, this.#iterationMs < QUANTUM_MS ? weight : 'heavy');
-      if (isRested && loop.rested.isFree) lane ??= loop.rested;
+      let lane = loop.laneFor(group.loop, this.#iterationMs < QUANTUM_MS ? runs.weight : 'heavy');
+      if (runs.isRested && mayRenew && renewals.hasRoom) lane = renewals;
+      else if (runs.isRested && loop.rested.isFree) lane ??= loop.rested;
       if (lane !== undefined) {
         this.#runFor(lane);
         continue;
       }
       probe('flow waits for the event loop');
       this.#state = 'waits-for-loop';
-      // A regular flow goes first whatever its last run took, since that varies widely.
-      const expectedMs = this.#isRegular ? 0 : this.#lastRunMs;
-      const restedMs = isRested ? expectedMs : undefined;
-      const usualMs = this.#runs < NEW_RUNS ? undefined : this.#usualRunMs;
-      const claim: Claim = { weight, isExcused: this.#loopTrust.isEarned, restedMs, usualMs };
-      loop.wait(this.#loopShare, group, claim, nowMs);
+      loop.wait(this.#loopShare, group.loop, runs.claim, nowMs);
       this.client.held(nowMs);
     }
-  }
-
-  /** Returns whether it is rested. Events, which the client did not just ask for, do not count. */
-  #wakeAt(nowMs: number): boolean {
-    const { bytesIn } = this.client;
-    const wasIdle = nowMs - this.#nowMs >= REST_MS && this.#runs > 0 && this.#inFlight === 0;
-    if (wasIdle) {
-      this.#isRegular = this.#restedRuns > 0;
-      this.#restedRuns = bytesIn === this.#bytesIn ? 0 : RESTED_RUNS;
-    }
-    this.#bytesIn = bytesIn;
-    this.#nowMs = nowMs;
-    return this.#restedRuns > 0;
   }
 
   /** Runs tasks for one quantum, or until one has to wait for the log. */
@@ -304,14 +277,7 @@ export class Flow implements Waiting {
     const { loop, iteration } = dispatcher;
     this.#iterationMs = ms + (this.#iteration === iteration ? this.#iterationMs : 0);
     this.#iteration = iteration;
-    const strikes = this.#strikes + (ms >= QUANTUM_MS ? STRIKES_PER_QUANTUM : -1);
-    this.#strikes = Math.min(STRIKES_MAX, Math.max(0, strikes));
-    this.#loopTrust.observe(ms, this.client.group.loop.heavy.roundMs);
-    const countedMs = this.#runs < NEW_RUNS ? ms : Math.min(ms, 2 * this.#usualRunMs);
-    this.#usualRunMs = Math.max(countedMs, this.#usualRunMs * USUAL_DECAY);
-    if (this.#runs < NEW_RUNS) this.#runs++;
-    if (this.#restedRuns > 0 && this.#refused === undefined) this.#restedRuns--;
-    this.#lastRunMs = ms;
+    this.#runs.add(ms, this.client.group.loop.heavy.roundMs, this.#refused !== undefined);
     this.client.workMs += ms;
     lane.usedMs += ms;
     loop.charge(loop.payer(lane, this.#loopShare, this.client.group.loop), ms, this.#nowMs);

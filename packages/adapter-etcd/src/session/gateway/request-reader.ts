@@ -75,7 +75,7 @@ export class RequestReader implements RequestFlow {
   #read(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
-    this.#connection.calls.run(() => {
+    this.#connection.read(() => {
       this.#isScheduled = this.#step();
       return this.#isScheduled;
     });

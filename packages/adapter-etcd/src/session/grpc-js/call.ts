@@ -130,7 +130,7 @@ export class GrpcJsCall implements MethodCall {
 
   /** Runs in the connection's flow, unless the call has ended. */
   #enqueue(work: () => void): void {
-    this.connection.calls.run(() => {
+    this.connection.read(() => {
       if (this.cancelled) return;
       try {
         work();
