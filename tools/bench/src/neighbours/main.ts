@@ -18,6 +18,7 @@ const BASE_PORT = 14_000 + (process.pid % 100) * 50;
 const USAGE = `npm run bench:neighbours -- [options]
   --noises A,B        these noises, or those whose id starts so (default: all)
   --targets A,B       of ${TARGETS.join(', ')} (default: all)
+  --warm-up N         seconds for each new cluster (default 20)
   --seconds N         of each noise (default 4)
   --share-seconds N   of two careless clients together (default 2; 0 skips them)
   --at MEMBER         leader or follower, instead of the noise's own choice
@@ -45,6 +46,7 @@ function readOptions() {
     options: {
       noises: text(''),
       targets: text(TARGETS.join()),
+      'warm-up': text('20'),
       seconds: text('4'),
       'share-seconds': text('2'),
       at: { type: 'string' },
@@ -72,6 +74,7 @@ function readOptions() {
   if (rows.length === 0) throw new Error('none of these noises exists on these targets');
   return {
     rows,
+    warmUpMs: numberOf('warm-up', values['warm-up'], 0, 600) * 1000,
     noiseMs: numberOf('seconds', values.seconds, 0.1, 600) * 1000,
     sharesMs: numberOf('share-seconds', values['share-seconds'], 0, 600) * 1000,
     main: resolve(values.main),

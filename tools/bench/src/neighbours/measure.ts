@@ -14,12 +14,11 @@ import type { QuietReport } from './quiet-process.ts';
 const SINGLES = 5;
 /** A request is far slower until its code is compiled, which would loosen the target for p99. */
 const SINGLES_WARM_UP_MS = 2000;
-const WARM_UP_MS = 1000;
 const FINISH_MS_MAX = 60_000;
 /** The first client's connections come first in each round, so shares need several rounds. */
-const SHARED_REQUESTS_MIN = 20;
-const SHARED_ROUNDS_MIN = 3;
-const SHARES_EXTRA_MS_MAX = 20_000;
+const SHARED_REQUESTS_MIN = 60;
+const SHARED_ROUNDS_MIN = 5;
+const SHARES_EXTRA_MS_MAX = 90_000;
 
 export interface Measurement {
   readonly singleMs: number;
@@ -32,6 +31,8 @@ export interface Measurement {
 }
 
 export interface Durations {
+  /** The quiet client runs alone for this long, while the servers compile their code. */
+  readonly warmUpMs: number;
   readonly noiseMs: number;
   readonly sharesMs: number;
 }
@@ -41,7 +42,7 @@ export async function measure(
   side: Side,
   protocols: readonly Protocol[],
   noise: Noise,
-  { noiseMs, sharesMs }: Durations,
+  { warmUpMs, noiseMs, sharesMs }: Durations,
 ): Promise<Measurement> {
   const portOf = async (protocol: Protocol): Promise<number> =>
     (await side.ports(protocol))[noise.at === 'follower' ? 1 : 0]!;
@@ -50,7 +51,7 @@ export async function measure(
   const child = fork(new URL('./quiet-process.js', import.meta.url), words);
   try {
     await nextMessage(child);
-    const warm = sleep(WARM_UP_MS);
+    const warm = sleep(warmUpMs);
     await noise.prepare?.(port);
     const singleMs = await costliestRequestMs(noise, port);
     const careless = await CarelessClient.open(noise, port);
