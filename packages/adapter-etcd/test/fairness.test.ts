@@ -8,6 +8,7 @@ import { AUTH, ELECTION, KV, LEASE, WATCH } from '../src/wire/api.ts';
 import { encodeMessage, type Rpc } from '../src/wire/rpc.ts';
 import { b, createWatch, EtcdFixture } from './etcd-fixture.ts';
 import { answer, framed, open } from './raw-call.ts';
+import { newConnection } from './scheduled.ts';
 
 let server: EtcdFixture;
 const sessions: ClientHttp2Session[] = [];
@@ -215,4 +216,24 @@ it("one client's many wrong passwords delay no other login", async () => {
   await server.call(AUTH.authenticate, { name: 'root', password: 'right' });
   expect(logins.answered).toBeLessThan(90);
   expect(await logins.statuses).toEqual([expect.stringMatching(/^3 .*authentication.+failed/)]);
+});
+
+it.each([
+  { isHolder: true, bytes: 100, waits: false },
+  { isHolder: true, bytes: 60_000, waits: true },
+  { isHolder: false, bytes: 100, waits: true },
+])('only short input of a holder passes the queues: %o', ({ isHolder, bytes, waits }) => {
+  let nowMs = 0;
+  const connection = newConnection({ post() {} }, () => nowMs);
+  if (isHolder) connection.noteRenewal(1, () => true);
+  const spend = () => {
+    nowMs += 20;
+  };
+  for (const flow of [connection.calls, connection.reads]) flow.run(() => {});
+  for (const flow of [connection.writes, connection.events]) flow.run(spend);
+  nowMs += 1000;
+  connection.count(1);
+  connection.reads.run(spend);
+  connection.read(bytes, () => {});
+  expect(connection.calls.isHeld).toBe(waits);
 });

@@ -223,11 +223,13 @@ function occupyLoop(alsoRested = false): () => void {
   return () => dispatch!();
 }
 
-test("an idle client's ping does not wait for the work of others", () => {
+test("an idle client's ping does not wait for the work of others, but a read does", () => {
   const client = world.connect({ timeoutMs: 4000 });
   client.create('/held', '', 1);
   world.time.advance(1000);
   occupyLoop(true);
+  quiet.send(OpCode.Exists, body.read('/'));
+  expect(quiet.take()).toEqual([]);
   client.send(OpCode.Ping, undefined, Xid.Ping);
   expect(summary(client.take())).toEqual(['-2 ok']);
 });
@@ -261,8 +263,7 @@ test('a session whose first reply is held back does not expire', () => {
 });
 
 test('a close request that is held back still ends the session when its client leaves', () => {
-  // After a cheap command, its next one would not be held back.
-  careless.create('/lock', 'x'.repeat(200_000), 1);
+  careless.create('/lock', '', 1);
   occupyLog();
   careless.send(OpCode.CloseSession);
   expect(careless.take()).toEqual([]);

@@ -370,6 +370,34 @@ describe('the scheduler', () => {
     expect(holder.flow.isHeld).toBe(true);
     crowd.forEach(renew);
     expect(crowd.filter(({ flow }) => flow.isHeld).length).toBeGreaterThan(400);
+    member.time.settle();
+    member.work(1000);
+    for (const { read } of crowd) read(0.5);
+    renew(holder);
+    expect(holder.flow.backlog).toBe(0);
+  });
+
+  it('does not hold the work of its earlier days against a client that wakes up', () => {
+    const member = openMember();
+    const [holder, ...crowd] = times(300, () => member.connect());
+    for (let days = 0; days < 20; days++) {
+      member.work(1000);
+      times(6, () => member.timeOf((done) => holder.read(1.2, done)));
+    }
+    for (const { read } of crowd) read(3);
+    member.time.settle();
+    member.work(1000);
+    for (const { read } of crowd) forever((done) => read(3, done));
+    expect(member.timeOf((done) => holder.read(1.2, done))).toBeLessThan(100);
+  });
+
+  it('holds a new script while the log is full, also after a cheap command', () => {
+    const member = openMember();
+    const [mixed, careless] = times(2, () => member.connect());
+    member.timeOf((done) => mixed.write('set', 0.05, done));
+    careless.flow.submit(new Uint8Array(3_000_000));
+    mixed.write('new script', 20);
+    expect(mixed.flow.isHeld).toBe(true);
   });
 
   it("does not hold a quiet client's slow command until a large one is applied", () => {

@@ -185,7 +185,7 @@ export class Http2Connection implements BudgetHolder {
     this.#socket.pause();
   }
 
-  readonly #readOn = (): void => this.#connection.read(this.#step, this.#input?.length);
+  readonly #readOn = (): void => this.#connection.read(this.#input?.length ?? 0, this.#step);
 
   readonly #step = (): boolean => {
     if (!this.#connection.mayRead(this.#readOn)) return false;

@@ -72,8 +72,8 @@ export class ClientConnection {
     return this.#replies;
   }
 
-  /** Runs `task` in `calls`, to read input that may be a keep-alive. Give its size if known. */
-  read(task: Task, bytes = 0): void {
+  /** Runs `task` in `calls`, to read input of this size. Short input may be a keep-alive. */
+  read(bytes: number, task: Task): void {
     this.calls.run(task, bytes <= RENEWAL_BYTES_MAX && this.#leases !== undefined);
   }
 

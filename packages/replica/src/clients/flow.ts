@@ -124,7 +124,7 @@ export class Flow implements Waiting {
     const { roundMs } = group.heavy;
     const isCheap = weight === 'heavy' && usualMs !== undefined && isLightBeside(ms, roundMs);
     const isExcused = (isTrusted || isCheap) && certainMs < QUANTUM_MS;
-    if (isExcused && weight === 'heavy') this.#lane = log.laneFor(group, 'light', ms);
+    if (isExcused && usualMs !== undefined) this.#lane = log.laneFor(group, 'light', ms);
     if (this.#lane !== undefined) return true;
     this.#refused = { weight, isExcused, restedMs: isRested ? ms : undefined, usualMs };
     return false;

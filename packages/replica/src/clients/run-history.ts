@@ -22,7 +22,8 @@ export class RunHistory {
   #restedRuns = 0;
   /** After its previous rest, it needed few runs before it rested again. */
   #isRegular = false;
-  /** Its last run, or while it is rested, all runs from the last one before the rest. */
+  #lastMs = 0;
+  /** Its last run before it rested, and all runs since. */
   #recentMs = 0;
   /** The longest of its recent runs. One run can double it at most, so a pause counts little. */
   #usualMs = 0;
@@ -54,6 +55,7 @@ export class RunHistory {
   wake(hasSpoken: boolean): void {
     if (this.#runs === 0) return;
     this.#isRegular = this.isRested;
+    this.#recentMs = this.#lastMs;
     this.#restedRuns = hasSpoken ? RESTED_RUNS : 0;
   }
 
@@ -64,7 +66,8 @@ export class RunHistory {
     this.#trust.observe(ms, heavyMs);
     const countedMs = this.#runs < NEW_RUNS ? ms : Math.min(ms, 2 * this.#usualMs);
     this.#usualMs = Math.max(countedMs, this.#usualMs * USUAL_DECAY);
-    this.#recentMs = this.isRested ? this.#recentMs + ms : ms;
+    this.#lastMs = ms;
+    this.#recentMs += ms;
     if (this.#runs < NEW_RUNS) this.#runs++;
     if (this.isRested && !isRepeated) this.#restedRuns--;
   }

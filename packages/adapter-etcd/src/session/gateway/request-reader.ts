@@ -27,6 +27,8 @@ export class RequestReader implements RequestFlow {
   readonly #listener: RequestListener;
   readonly #splitter = new JsonSplitter();
   #isPaused = false;
+  /** Since the last request. */
+  #pushedBytes = 0;
   #isScheduled = false;
   #hasAllInput = false;
   #isStopped = false;
@@ -46,6 +48,7 @@ export class RequestReader implements RequestFlow {
   push(chunk: Buffer): void {
     if (this.#isStopped) return;
     this.#splitter.push(chunk);
+    this.#pushedBytes += chunk.length;
     this.#read();
   }
 
@@ -75,7 +78,7 @@ export class RequestReader implements RequestFlow {
   #read(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
-    this.#connection.read(() => {
+    this.#connection.read(this.#pushedBytes, () => {
       this.#isScheduled = this.#step();
       return this.#isScheduled;
     });
@@ -103,6 +106,7 @@ export class RequestReader implements RequestFlow {
       if (bytes > bytesMax) return { error: refusals.size(bytes, bytesMax) };
       if (object !== undefined) {
         this.#connection.count(bytes);
+        this.#pushedBytes = 0;
         return { request: fromJson(type, parseJson(object.toString(), valuesMax)) };
       }
       if (this.#hasAllInput && bytes > 0) throw new JsonFormatError('unexpected EOF');

@@ -54,6 +54,8 @@ export class GrpcJsCall implements MethodCall {
   #isEnded = false;
   #isPaused = false;
   #isReadScheduled = false;
+  /** The size of a stream's last request stands in for that of the next, which is not known. */
+  #lastBytes = 0;
 
   constructor(surface: Surface, method: Method, context: CallContext) {
     this.#surface = surface;
@@ -79,19 +81,20 @@ export class GrpcJsCall implements MethodCall {
   runBidi(stream: ServerDuplexStream<Buffer, Buffer>): void {
     this.#stream = stream;
     this.#requests = stream;
-    this.#enqueue(() => this.#method.run(this, undefined));
+    this.#enqueue(0, () => this.#method.run(this, undefined));
     stream.on('readable', () => this.#scheduleRead());
     stream.on('end', () => this.#scheduleRead());
   }
 
   #runWith(bytes: Buffer): void {
-    this.#enqueue(() => this.#decode(bytes, (request) => this.#method.run(this, request)));
+    const run = (request: unknown): void => this.#method.run(this, request);
+    this.#enqueue(bytes.length, () => this.#decode(bytes, run));
   }
 
   #scheduleRead(): void {
     if (this.#isReadScheduled) return;
     this.#isReadScheduled = true;
-    this.#enqueue(() => {
+    this.#enqueue(this.#lastBytes, () => {
       this.#isReadScheduled = false;
       this.#read();
     });
@@ -103,6 +106,7 @@ export class GrpcJsCall implements MethodCall {
     if (requests === undefined || this.#isPaused) return;
     const bytes: Buffer | null = requests.read();
     if (bytes !== null) {
+      this.#lastBytes = bytes.length;
       this.#decode(bytes, (request) => this.#request?.(request));
       this.#scheduleRead();
     } else if (requests.readableEnded) {
@@ -129,8 +133,8 @@ export class GrpcJsCall implements MethodCall {
   }
 
   /** Runs in the connection's flow, unless the call has ended. */
-  #enqueue(work: () => void): void {
-    this.connection.read(() => {
+  #enqueue(bytes: number, work: () => void): void {
+    this.connection.read(bytes, () => {
       if (this.cancelled) return;
       try {
         work();
