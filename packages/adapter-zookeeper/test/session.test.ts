@@ -323,10 +323,16 @@ describe('session life', () => {
     expect(left()).toBe(0);
   });
 
-  test('answers to very many clients leave in parts', () => {
+  test.each([
+    ['clients', 0, 32],
+    // These also have the lanes for renewals and for rested flows.
+    ['idle clients', 1000, 64],
+  ])('answers to very many %s leave in parts', (_, idleMs, partMs) => {
     const clients = Array.from({ length: 100 }, () => world.connect());
+    world.time.advance(idleMs);
+    const startMs = world.time.monotonicMs();
     let busyMs = 0;
-    vi.spyOn(world.time, 'monotonicMs').mockImplementation(() => busyMs);
+    vi.spyOn(world.time, 'monotonicMs').mockImplementation(() => startMs + busyMs);
     for (const one of clients) {
       const write = one.write.bind(one);
       one.write = (chunks) => {
@@ -337,7 +343,7 @@ describe('session life', () => {
     }
     world.time.step();
     expect(busyMs).toBeGreaterThan(0);
-    expect(busyMs).toBeLessThanOrEqual(32);
+    expect(busyMs).toBeLessThanOrEqual(partMs);
     for (const one of clients) expect(summary(one.take())).toEqual(['-2 ok']);
   });
 

@@ -11,6 +11,8 @@ const WRITE_BYTES = 128 * 1024;
 /** The scheduler's charge for a command covers sending a reply of this size. */
 const PAID_BYTES_MAX = 1024;
 
+type Answers = 'command' | 'ping' | 'other';
+
 /** What a connection has to send. It has its own flow, so it never waits for room in the log. */
 export class Output implements Consumer {
   /** Encoded replies and events that are not written to the socket yet. */
@@ -24,8 +26,8 @@ export class Output implements Consumer {
   readonly #flow: Flow;
   readonly #flushed: () => void;
   #isDue = false;
-  /** Everything that is due answers a command or a ping. */
-  #isPaid = true;
+  /** What is due answers only commands, only commands and pings, or anything. */
+  #answers: Answers = 'command';
 
   constructor(session: Session, flushed: () => void) {
     this.#session = session;
@@ -67,8 +69,8 @@ export class Output implements Consumer {
   }
 
   /** Sends after the current callback, so that many frames share one write. */
-  sendSoon(isPaid = false): void {
-    if (!isPaid) this.#isPaid = false;
+  sendSoon(answers: Answers = 'other'): void {
+    if (answers !== 'command' && this.#answers !== 'other') this.#answers = answers;
     if (this.#isDue) return;
     this.#isDue = true;
     this.#session.server.markDirty(this);
@@ -76,13 +78,14 @@ export class Output implements Consumer {
 
   /** For the server. */
   send(): void {
-    const isPaid = this.#isPaid && this.frames.length <= PAID_BYTES_MAX;
-    this.#isPaid = true;
-    if (isPaid && this.events.bytes === 0 && this.#session.isOpen) {
+    const isShort = this.frames.length <= PAID_BYTES_MAX && this.events.bytes === 0;
+    const answers = isShort && this.#session.isOpen ? this.#answers : 'other';
+    this.#answers = 'command';
+    if (answers === 'command') {
       this.#step();
       return;
     }
-    this.#flow.run(this.#step);
+    this.#flow.run(this.#step, answers === 'ping');
     if (this.#session.isHeld) this.#session.server.renewals.follow(this.#session);
   }
 

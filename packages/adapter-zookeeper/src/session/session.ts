@@ -529,7 +529,8 @@ export class Session implements Watcher, AclAuthor {
     settings.meter?.observe(latencyMs);
     statistics.answered(latencyMs, needs === 'log', bytes);
     this.statistics.answered(head.type, head.xid, zxid, nowMs, latencyMs);
-    this.output.sendSoon(needs === 'log' || head.type === OpCode.Ping);
+    if (needs === 'log') this.output.sendSoon('command');
+    else this.output.sendSoon(head.type === OpCode.Ping ? 'ping' : 'other');
     if (then === 'finish') this.finish();
     else if (then === 'close' || this.#watchesTooMuch()) this.close();
     else this.server.backlogs.grew(this.output);

@@ -76,7 +76,8 @@ export class Flow implements Waiting {
 
   /**
    * Runs the task after the flow's earlier ones: before this returns, unless it has to wait. Set
-   * `mayRenew` if it reads a few bytes that may be a renewal. After a rest, these do not wait.
+   * `mayRenew` if it reads a few bytes that may be a renewal, or answers one. After a rest, these
+   * have a lane of their own.
    */
   run(task: Task, mayRenew = false): void {
     if (this.#isClosed) return;
