@@ -245,6 +245,19 @@ test('a ping that is held back is answered before kazoo gives up', () => {
   expect(summary(client.take())).toEqual(['-2 ok']);
 });
 
+test('a ping that is held back is not answered in advance after the member stood still', () => {
+  const client = world.connect({ timeoutMs: 4000 });
+  client.create('/held', '', 1);
+  occupyLoop();
+  client.send(OpCode.Ping, undefined, Xid.Ping);
+  world.time.advance(300);
+  vi.spyOn(world.replica, 'renew').mockImplementation(() => {});
+  const now = world.time.monotonicMs.bind(world.time);
+  world.time.monotonicMs = () => now() + 3000;
+  world.time.advance(300);
+  expect(client.take()).toEqual([]);
+});
+
 test('a session whose first reply is held back does not expire', () => {
   const client = world.dial();
   let free: (() => void) | undefined;

@@ -1,3 +1,4 @@
+import { LockstepError } from '@lockstep/model';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { OpCode, Xid } from '../src/wire/opcodes.ts';
 import { body, connectFrame, type MultiOperation, readStat } from './frames.ts';
@@ -53,7 +54,7 @@ describe('order on one connection', () => {
 
   test('a write behind a sync keeps its place, and so does the read behind it', () => {
     client.segment(() => {
-      client.send(OpCode.Sync, body.path('/'));
+      client.send(OpCode.Sync, (frames) => frames.string('/'));
       client.send(OpCode.Create, body.create('/n', 'x'));
       client.send(OpCode.GetData, body.read('/n'));
     });
@@ -63,9 +64,9 @@ describe('order on one connection', () => {
   test('a read between a sync and a write does not see that write', () => {
     client.segment(() => {
       client.send(OpCode.Create, body.create('/n'));
-      client.send(OpCode.Sync, body.path('/'));
+      client.send(OpCode.Sync, (frames) => frames.string('/'));
       client.send(OpCode.Exists, body.read('/n'));
-      client.send(OpCode.Sync, body.path('/'));
+      client.send(OpCode.Sync, (frames) => frames.string('/'));
       client.send(OpCode.Delete, body.version('/n'));
       client.send(OpCode.Exists, body.read('/n'));
     });
@@ -77,7 +78,7 @@ describe('order on one connection', () => {
 
   test('a closeSession behind a sync waits for it and is answered', () => {
     client.segment(() => {
-      client.send(OpCode.Sync, body.path('/'));
+      client.send(OpCode.Sync, (frames) => frames.string('/'));
       client.send(OpCode.Create, body.create('/n'));
       client.send(OpCode.CloseSession);
     });
@@ -362,12 +363,65 @@ describe('session life', () => {
 
   test('a ping is not answered while a renewal is outstanding in the last third', () => {
     world.replica.renew = () => undefined;
-    world.time.advance(7000);
+    world.time.advance(6600);
     client.ask(OpCode.Ping);
-    world.time.advance(2500);
+    world.time.advance(100);
     client.send(OpCode.Ping);
     expect(client.closed).toBe('destroy');
     expect(client.take()).toEqual([]);
+  });
+
+  describe.each([
+    ['a ping', OpCode.Ping, undefined],
+    ['a read', OpCode.Exists, body.read('/')],
+    ['a sync', OpCode.Sync, (frames) => frames.string('/')],
+  ])('%s after a silence of over two thirds of the timeout', (_name, type, write) => {
+    let renewals = [];
+
+    beforeEach(() => {
+      renewals = [];
+      world.replica.renew = (_lease, waiter) => renewals.push(waiter);
+      world.time.advance(7000);
+      client.send(type, write);
+      client.send(type, write);
+      world.time.advance(1000);
+    });
+
+    test('is answered once the session is renewed', () => {
+      expect(client.take()).toEqual([]);
+      expect(renewals).toHaveLength(1);
+      renewals[0].renewed(true);
+      expect(summary(client.take())).toEqual(['1 ok', '2 ok']);
+      expect(client.closed).toBeUndefined();
+    });
+
+    test('is not answered if the session had expired', () => {
+      renewals[0].renewed(false);
+      expect(client.take()).toEqual([]);
+      expect(client.closed).toBe('destroy');
+    });
+
+    test('is not answered if the renewal fails', () => {
+      renewals[0].failed(new LockstepError('UNKNOWN_OUTCOME'));
+      expect(client.take()).toEqual([]);
+      expect(client.closed).toBe('destroy');
+    });
+  });
+
+  test('a session lives for ever on pings that come late', () => {
+    for (let round = 0; round < 20; round++) {
+      world.time.advance(9900);
+      expect(client.ask(OpCode.Ping).error).toBe(0);
+    }
+  });
+
+  test('a write and a ping after a long silence are both answered', () => {
+    world.time.advance(7000);
+    client.segment(() => {
+      client.send(OpCode.Create, body.create('/n'));
+      client.send(OpCode.Ping, undefined, Xid.Ping);
+    });
+    expect(summary(client.take())).toEqual(['1 ok', '-2 ok']);
   });
 
   test('a session that its member learns of when it may be over already is not opened', () => {

@@ -63,7 +63,7 @@ export class Outage {
     const { renewals, settings } = this.#server;
     for (const session of sessions.splice(-SESSIONS_PER_ROUND)) {
       // The member itself may have stalled for longer than the session's timeout.
-      if (renewals.isUncertain(session.confirmedAtMs, session.timeoutMs)) session.close();
+      if (renewals.mayHaveExpired(session)) session.close();
       else session.resume();
     }
     if (sessions.length > 0) settings.scheduler.post(() => this.#goOn(sessions));

@@ -1,5 +1,6 @@
 import type { Clock, LockstepError, Timer } from '@lockstep/model';
 import type { RenewalWaiter, Replica } from '@lockstep/replica';
+import type { Pending } from './request-queue.ts';
 import type { Session } from './session.ts';
 
 /**
@@ -12,7 +13,8 @@ import type { Session } from './session.ts';
  * While the scheduler holds a connection's requests back, its pings are not read. The session is
  * then renewed as if they were.
  *
- * A connection is closed if its renewals are unconfirmed for two thirds of the timeout.
+ * A connection is closed if its renewals are unconfirmed for two thirds of the timeout. A client
+ * that was silent for that long is answered only after its renewal.
  */
 export class Renewals {
   readonly #replica: Replica;
@@ -51,8 +53,39 @@ export class Renewals {
   }
 
   /** Whether a renewal sent at `askedAtMs` is too old to rely on, even if it was applied. */
-  isUncertain(askedAtMs: number, timeoutMs: number): boolean {
-    return this.#clock.monotonicMs() - askedAtMs > (timeoutMs * 2) / 3;
+  isUncertain(askedAtMs: number, timeoutMs: number, nowMs = this.#clock.monotonicMs()): boolean {
+    return nowMs - askedAtMs > (timeoutMs * 2) / 3;
+  }
+
+  mayHaveExpired({ confirmedAtMs, timeoutMs }: Session, nowMs?: number): boolean {
+    return this.isUncertain(confirmedAtMs, timeoutMs, nowMs);
+  }
+
+  /**
+   * Whether the client was silent for so long that its session's expiry may be in the log already.
+   * Any reply would tell a holder that wakes from a pause that it still has its lock.
+   */
+  hasLapsed(session: Session, nowMs?: number): boolean {
+    const { renewing, renewedAtMs, confirmedAtMs } = session;
+    return !renewing && renewedAtMs === confirmedAtMs && this.mayHaveExpired(session, nowMs);
+  }
+
+  /**
+   * Renews a session that has lapsed. The renewal passes through the log, so it also serves as a
+   * read index. It does not count as unconfirmed meanwhile, because nothing is answered.
+   */
+  confirm(session: Session, waiter: Pending): void {
+    const sentAtMs = this.#clock.monotonicMs();
+    session.renewing = true;
+    this.#replica.renew(session.lease, {
+      renewed(alive: boolean): void {
+        session.renewing = false;
+        session.renewedAtMs = session.confirmedAtMs = sentAtMs;
+        if (alive) waiter.reached();
+        else session.close();
+      },
+      failed: (error) => waiter.failed(error),
+    });
   }
 
   #isDue(session: Session): boolean {
@@ -65,21 +98,20 @@ export class Renewals {
    * expires, which would happen as soon as the log advances. Without a leader, the session may
    * already have expired.
    */
-  isInDoubt(session: Session): boolean {
-    const { renewedAtMs, confirmedAtMs, timeoutMs } = session;
-    if (renewedAtMs === confirmedAtMs && this.#replica.inContact) return false;
-    return this.isUncertain(confirmedAtMs, timeoutMs);
+  #isInDoubt(session: Session): boolean {
+    if (session.renewedAtMs === session.confirmedAtMs && this.#replica.inContact) return false;
+    return this.mayHaveExpired(session);
   }
 
   #sweep(): void {
     this.#timer = undefined;
     for (const session of [...this.#touched]) {
-      if (this.isInDoubt(session)) {
+      if (this.#isInDoubt(session)) {
         session.close();
         continue;
       }
       const { isHeld } = session;
-      if (isHeld) session.answerUnreadPing();
+      if (isHeld && !this.mayHaveExpired(session)) session.answerUnreadPing();
       if (session.renewing || !this.#isDue(session)) continue;
       if (!isHeld) this.#touched.delete(session);
       this.#renew(session);

@@ -60,7 +60,7 @@ export function writeReply(session: Session, pending: Pending): Then | Sliced<Th
       head(frames, xid, -1, ErrorCode.Unimplemented).end();
       return 'finish';
     case 'ping':
-      if (!session.readOnly && server.renewals.isInDoubt(session)) return 'close';
+      if (!session.readOnly && server.renewals.mayHaveExpired(session)) return 'close';
       head(frames, xid, server.zxid, ErrorCode.Ok).end();
       return 'go-on';
     case 'read':

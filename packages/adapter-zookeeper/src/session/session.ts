@@ -427,9 +427,7 @@ export class Session implements Watcher, AclAuthor {
 
   #admit(head: RequestHead, asked: Request): void {
     const request = this.#access.admit(head.type, asked);
-    const needs = this.readOnly
-      ? undefined
-      : needsOf(request, this.server.settings.linearizableReads);
+    const needs = this.#needsOf(request, head);
     const pending = new Pending(this, head, request, needs);
     if (needs === undefined && request.kind !== 'ping') this.server.settings.replica.attend?.();
     if (needs === undefined && this.queue.isEmpty) {
@@ -453,6 +451,13 @@ export class Session implements Watcher, AclAuthor {
     this.#input.clear();
   }
 
+  #needsOf(request: Request, { arrivedMs }: RequestHead): Pending['needs'] {
+    if (this.readOnly) return undefined;
+    const { settings, renewals } = this.server;
+    const needs = needsOf(request, settings.linearizableReads);
+    return needs ?? (renewals.hasLapsed(this, arrivedMs) ? 'read-index' : undefined);
+  }
+
   /** Submits the command or asks for the read index. Does nothing while the log has no room. */
   #start(pending: Pending): void {
     const { replica } = this.server.settings;
@@ -460,6 +465,7 @@ export class Session implements Watcher, AclAuthor {
     if (command === undefined) {
       this.queue.markStarted(pending);
       if (request.kind === 'reconfig') reconfigure(this, request, pending);
+      else if (this.server.renewals.hasLapsed(this)) this.server.renewals.confirm(this, pending);
       else readIndex(replica, pending);
       return;
     }
