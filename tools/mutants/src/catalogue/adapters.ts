@@ -49,6 +49,23 @@ export const ADAPTERS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'ping-answered-after-pause',
+    title: 'a ping after a long silence is answered before its session is renewed',
+    killedBy: ['LeaseNeverEarly'],
+    edits: [
+      {
+        file: 'packages/adapter-zookeeper/src/session/session.ts',
+        find: 'renewals.hasLapsed(this, arrivedMs)',
+        replace: 'false',
+      },
+      {
+        file: 'packages/adapter-zookeeper/src/session/replies.ts',
+        find: '!session.readOnly &&',
+        replace: '!session.readOnly && !server.renewals.hasLapsed(session) &&',
+      },
+    ],
+  },
+  {
     name: 'watch-fires-twice',
     title: 'a one-shot watch stays when it has fired',
     edits: [

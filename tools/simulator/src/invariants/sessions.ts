@@ -15,6 +15,7 @@ export class Sessions {
   /** Keys by the handle of their lease. */
   readonly #leased = new Map<number, Set<string>>();
   readonly #ended = new Map<string, Revision>();
+  readonly #awaited = new Map<string, () => void>();
   ends = 0;
 
   constructor(world: World, history: History) {
@@ -24,6 +25,11 @@ export class Sessions {
 
   hasEnded(kind: LeaseKind, id: bigint): boolean {
     return this.#ended.has(`${kind}:${id}`);
+  }
+
+  /** Calls `run` when the first member applies the lease's end. Other members may lag behind. */
+  whenEnded(kind: LeaseKind, id: bigint, run: () => void): void {
+    this.#awaited.set(`${kind}:${id}`, run);
   }
 
   #transaction({ events, revision }: AppliedTransaction): void {
@@ -60,6 +66,8 @@ export class Sessions {
   ): void {
     this.ends += 1;
     this.#ended.set(`${kind}:${id}`, revision);
+    this.#awaited.get(`${kind}:${id}`)?.();
+    this.#awaited.delete(`${kind}:${id}`);
     const left = this.#leased.get(handle);
     if (left !== undefined && left.size > 0) {
       this.#fail(`lease ${kind}:${id} ends at ${revision} without ${[...left].join(', ')}`);

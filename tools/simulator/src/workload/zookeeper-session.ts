@@ -109,6 +109,7 @@ export abstract class ZooKeeperSession extends ProtocolClient {
     const view = known?.view ?? new TreeView(oracle.promises.views, `${name}/${++this.#sessions}`);
     if (known === undefined) {
       this.session = { ...given, view, witness: { name, seen: -1 } };
+      oracle.promises.sessions.whenEnded(LeaseKind.ZooKeeper, given.id, () => this.#wake());
     } else {
       if (known.id !== given.id) this.#fail(`asked for ${known.id}, got ${given.id}`);
       this.count('zookeeper session reattached');
@@ -160,15 +161,26 @@ export abstract class ZooKeeperSession extends ProtocolClient {
 
   /** Pings every third of the timeout on the client's clock, while there is a session. */
   #ping(): void {
-    const { session, connection } = this;
+    const { session } = this;
     this.#pinging = session !== undefined && !this.stopped;
     if (session === undefined || this.stopped) return;
     const { world } = this.context;
     const delayMs = session.timeoutMs / 3 / this.#clockRate;
     const untilUs = Math.max(world.nowUs + delayMs * 1000, this.pausedUntilUs);
     world.at(untilUs, undefined, 'client', () => this.#ping());
-    if (connection?.isOpen !== true || world.nowUs < this.pausedUntilUs) return;
-    const sentUs = world.nowUs;
+    if (world.nowUs >= this.pausedUntilUs) this.#sendPing();
+  }
+
+  /** A paused client pings at the worst time: its session is over, and its member may not know. */
+  #wake(): void {
+    const isPaused = this.context.world.nowUs < this.pausedUntilUs;
+    if (isPaused && this.connection?.isOpen === true) this.later(0, () => this.#sendPing());
+  }
+
+  #sendPing(): void {
+    const { session, connection } = this;
+    if (session === undefined || connection?.isOpen !== true) return;
+    const sentUs = this.context.world.nowUs;
     const { id, timeoutMs } = session;
     connection.ask(
       OpCode.Ping,
@@ -185,13 +197,12 @@ export abstract class ZooKeeperSession extends ProtocolClient {
   /**
    * Records how long an answered ping guarantees the session. A member answers before the renewal
    * commits, unless the last confirmed renewal is older than two thirds of the timeout. The rest of
-   * the timeout is guaranteed, less clock drift and one sweep, if the client has pinged regularly.
+   * the timeout is guaranteed, less clock drift and one sweep, however long the client was silent.
    */
   #promised(id: bigint, timeoutMs: number, sentUs: number): void {
-    const { world, oracle } = this.context;
+    const { oracle } = this.context;
     const since = this.#heardUs;
     this.#heardUs = sentUs;
-    if (world.nowUs - since > timeoutMs * 500) return;
     // A suspended machine underestimates the age of its last confirmed renewal. That renewal may be
     // almost a timeout older than the previous ping.
     const awakeSinceUs = this.#adapters?.node.clock.awakeSinceUs ?? 0;
