@@ -75,9 +75,13 @@ describe('clients of all doors while a cluster is broken', () => {
     it.skipIf(missing !== undefined)(
       missing === undefined ? title : `${title} (left out: ${missing})`,
       async () => {
-        expect(
-          await play({ ...scenario, seed, seconds, ...(main !== undefined && { main }) }),
-        ).toBe(true);
+        const wrong = await play({
+          ...scenario,
+          seed,
+          seconds,
+          ...(main !== undefined && { main }),
+        });
+        expect(wrong, wrong.join('\n')).toEqual([]);
       },
       seconds * 2000 + 300_000,
     );

@@ -53,9 +53,9 @@ export interface Scenario {
 
 /**
  * Breaks a cluster of three while clients of all doors run, and judges what they saw. Prints what
- * happened; gives whether all of it holds.
+ * happened, and returns what went wrong.
  */
-export async function play(scenario: Scenario): Promise<boolean> {
+export async function play(scenario: Scenario): Promise<string[]> {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-chaos-'));
   const network = new PeerNetwork();
   const smallDisks = scenario.smallDisks ? new SmallDisks() : undefined;
@@ -75,7 +75,7 @@ export async function play(scenario: Scenario): Promise<boolean> {
   const log = (line: string): void => {
     report.push(`${((performance.now() - startedAt) / 1000).toFixed(1)} s: ${line}`);
   };
-  let good = false;
+  let wrong: string[] | undefined;
   try {
     const stopping = (): boolean => stage.stopping;
     const ids = new Map(cluster.members.map((member, i) => [member, i + 1]));
@@ -102,10 +102,17 @@ export async function play(scenario: Scenario): Promise<boolean> {
       `stale guarded writes refused: ${listed(refusalsOf(operations))}`,
       ...untested.map((what) => `NOT TESTED: ${what}`),
     );
-    good = holds(verdicts) && lost === 0 && failures === 0 && hashes.size === 1;
-    good &&= untested.length === 0;
+    const violated = verdicts.filter(({ violations }) => violations.length > 0);
+    wrong = [
+      ...violated.flatMap(tell),
+      ...(violated.length > 0 || holds(verdicts) ? [] : ['the history is empty']),
+      ...(lost === 0 ? [] : [`${lost} acknowledged keys are lost`]),
+      ...(failures === 0 ? [] : [`${failures} members stopped by themselves`]),
+      ...(hashes.size === 1 ? [] : ['the states differ']),
+      ...untested.map((what) => `not tested: ${what}`),
+    ];
   } finally {
-    if (!good) report.push(keep(scenario, cluster, recorder));
+    if (wrong?.length !== 0) report.push(keep(scenario, cluster, recorder));
     await Promise.all(cluster.members.map((member) => member.stop()));
     smallDisks?.unmount();
     await cluster.stop();
@@ -114,7 +121,7 @@ export async function play(scenario: Scenario): Promise<boolean> {
     const { name, seconds, seed } = scenario;
     console.log([`${name}, ${seconds} s, seed ${seed}`, ...report].join('\n'));
   }
-  return good;
+  return wrong;
 }
 
 /** All clients and the nemesis for that long; afterwards everything serves and is quiet. */
