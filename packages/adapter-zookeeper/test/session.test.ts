@@ -54,7 +54,7 @@ describe('order on one connection', () => {
 
   test('a write behind a sync keeps its place, and so does the read behind it', () => {
     client.segment(() => {
-      client.send(OpCode.Sync, (frames) => frames.string('/'));
+      client.send(OpCode.Sync, body.path('/'));
       client.send(OpCode.Create, body.create('/n', 'x'));
       client.send(OpCode.GetData, body.read('/n'));
     });
@@ -64,9 +64,9 @@ describe('order on one connection', () => {
   test('a read between a sync and a write does not see that write', () => {
     client.segment(() => {
       client.send(OpCode.Create, body.create('/n'));
-      client.send(OpCode.Sync, (frames) => frames.string('/'));
+      client.send(OpCode.Sync, body.path('/'));
       client.send(OpCode.Exists, body.read('/n'));
-      client.send(OpCode.Sync, (frames) => frames.string('/'));
+      client.send(OpCode.Sync, body.path('/'));
       client.send(OpCode.Delete, body.version('/n'));
       client.send(OpCode.Exists, body.read('/n'));
     });
@@ -78,7 +78,7 @@ describe('order on one connection', () => {
 
   test('a closeSession behind a sync waits for it and is answered', () => {
     client.segment(() => {
-      client.send(OpCode.Sync, (frames) => frames.string('/'));
+      client.send(OpCode.Sync, body.path('/'));
       client.send(OpCode.Create, body.create('/n'));
       client.send(OpCode.CloseSession);
     });
@@ -374,7 +374,7 @@ describe('session life', () => {
   describe.each([
     ['a ping', OpCode.Ping, undefined],
     ['a read', OpCode.Exists, body.read('/')],
-    ['a sync', OpCode.Sync, (frames) => frames.string('/')],
+    ['a sync', OpCode.Sync, body.path('/')],
   ])('%s after a silence of over two thirds of the timeout', (_name, type, write) => {
     let renewals = [];
 
