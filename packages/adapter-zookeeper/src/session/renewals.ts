@@ -13,8 +13,8 @@ import type { Session } from './session.ts';
  * While the scheduler holds a connection's requests back, its pings are not read. The session is
  * then renewed as if they were.
  *
- * A connection is closed if its renewals are unconfirmed for two thirds of the timeout. A client
- * that was silent for that long is answered only after its renewal.
+ * A connection is closed if its renewals are unconfirmed for two thirds of the timeout. After a
+ * silence of that length, a ping, read or sync that comes first waits for its renewal.
  */
 export class Renewals {
   readonly #replica: Replica;
@@ -98,7 +98,7 @@ export class Renewals {
    * expires, which would happen as soon as the log advances. Without a leader, the session may
    * already have expired.
    */
-  #isInDoubt(session: Session): boolean {
+  isInDoubt(session: Session): boolean {
     if (session.renewedAtMs === session.confirmedAtMs && this.#replica.inContact) return false;
     return this.mayHaveExpired(session);
   }
@@ -106,7 +106,7 @@ export class Renewals {
   #sweep(): void {
     this.#timer = undefined;
     for (const session of [...this.#touched]) {
-      if (this.#isInDoubt(session)) {
+      if (this.isInDoubt(session)) {
         session.close();
         continue;
       }
