@@ -10,7 +10,7 @@ import type { BackupReport } from '../../packages/admin/src/api.ts';
 import { newKeyPair } from '../../packages/backup/src/index.ts';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
-import { previousBuild } from '../support/previous-build.ts';
+import { previousBuild, RELEASES } from '../support/previous-build.ts';
 import { memberEnvironment } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
 import { restoring } from '../support/restore.ts';
@@ -244,9 +244,9 @@ describe.runIf(testsWithS3)('a continuous backup to S3', () => {
 });
 
 it.runIf(isLong)(
-  'the first upgraded member backs up a cluster of the last release',
+  'the first upgraded member backs up a cluster of a release without backups',
   async (test) => {
-    const { main, missing } = previousBuild();
+    const { main, missing } = previousBuild(RELEASES[2]);
     if (main === undefined) return test.skip(missing);
     const archive = join(directory, 'mixed');
     const env = (name: string) => (name === 'n3' ? { LOCKSTEP_BACKUP_TO: archive } : {});

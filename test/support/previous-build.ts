@@ -18,6 +18,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.1.0', commit: '59ea6a8', featureLevel: 1 },
   { version: '0.2.0', commit: 'e1a3074', featureLevel: 2 },
   { version: '0.3.0', commit: '398e866', featureLevel: 3 },
+  { version: '0.4.0', commit: '137f542', featureLevel: 4 },
 ];
 
 const LATEST = RELEASES.at(-1)!;
@@ -33,23 +34,17 @@ export type PreviousBuild =
   | { readonly main?: undefined; readonly missing: string };
 
 /**
- * A release, built once into the cache of tools (LOCKSTEP_TOOLS). A clone without the
- * history cannot have it, and says so; that it cannot be built is an error where CI is set.
+ * A release, built once into the cache of tools (LOCKSTEP_TOOLS). If the clone lacks its commit or
+ * the build fails, `missing` says why. Where CI is set, that is an error.
  */
 export function previousBuild(release: Release = LATEST): PreviousBuild {
   const directory = join(TOOLS, `previous-${release.version}`);
   const main = join(directory, 'apps/lockstep/dist/main.js');
   if (existsSync(main)) return { main };
-  const commit = commitOf(release);
-  if (commit === undefined) {
-    return {
-      missing: `neither tag v${release.version} nor commit ${release.commit} is in this clone`,
-    };
-  }
   // Another process may be building it too: whoever is done first gives it its name.
   const draft = `${directory}.${process.pid}`;
   try {
-    build(commit, draft);
+    build(commitOf(release), draft);
     try {
       renameSync(draft, directory);
     } catch (error) {
@@ -78,7 +73,7 @@ function build(commit: string, directory: string): void {
   run('npx', 'tsc', '-b', 'apps/lockstep');
 }
 
-function commitOf({ version, commit }: Release): string | undefined {
+function commitOf({ version, commit }: Release): string {
   for (const name of [`v${version}`, commit]) {
     try {
       const args = ['rev-parse', '--verify', '--quiet', `${name}^{commit}`];
@@ -87,5 +82,7 @@ function commitOf({ version, commit }: Release): string | undefined {
       // Try the next name.
     }
   }
-  return undefined;
+  throw new Error(
+    `neither tag v${version} nor commit ${commit} is in this clone; run \`git fetch --unshallow\``,
+  );
 }

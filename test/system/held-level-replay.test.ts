@@ -2,13 +2,7 @@
 // simulator's clients and faults produce the entries, frames and checkpoints.
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import {
-  EntryKind,
-  encodeEntry,
-  type LogEntry,
-  type Network,
-  ProcedureFamily,
-} from '@lockstep/model';
+import { EntryKind, encodeEntry, type LogEntry, type Network } from '@lockstep/model';
 import {
   createStateMachine,
   type Extension,
@@ -25,6 +19,7 @@ import {
   type Settings,
   withBridge,
   withConsul,
+  withTenants,
   withUpgrade,
 } from '../../tools/simulator/src/settings.ts';
 import { previousBuild, RELEASES } from '../support/previous-build.ts';
@@ -65,8 +60,7 @@ it.runIf(isHoldable)('whatever the last release does not know needs a higher lev
   for (const { name, since = 0 } of machine.options().map(({ option }) => option)) {
     if (!options.has(name) && since <= HELD) ungated.push(`option ${name}`);
   }
-  // The command that sets a new cluster's level. No leader writes it at a held level.
-  expect(ungated).toEqual([`procedure ${ProcedureFamily.System + 4}.2`]);
+  expect(ungated).toEqual([]);
 
   // A restore is not in the log, but a restored cluster can be held and rolled back too.
   const restored = encodeRestored({ clusterId: 2n, members: [{ ...members[0]!, id: 2 }] });
@@ -98,8 +92,13 @@ it.runIf(isHoldable)(
     for (let seed = 1; seed <= SEEDS || (compared < 300 && seed < 20); seed++) {
       let settings: Settings;
       const adjust = (drawn: Settings): Settings => {
-        const all = withUpgrade(withConsul(withBridge(drawn)));
-        settings = { ...all, scriptClients: 1, faultsMs: isLong ? drawn.faultsMs : 4000 };
+        const all = withUpgrade(withTenants(withConsul(withBridge(drawn))));
+        settings = {
+          ...all,
+          oldLevel: HELD,
+          scriptClients: 1,
+          faultsMs: isLong ? drawn.faultsMs : 4000,
+        };
         return settings;
       };
       const differences: string[] = [];

@@ -83,11 +83,7 @@ describe.skipIf(OLD === undefined || HELD === FEATURE_LEVEL)('a held upgrade', (
     written = await contentsAt(n1);
     const { ask, doctor, alarm } = operatorAt(n1);
     await until(async () => (await alarm('level-held'))?.reason.includes('n3') === true, 60_000);
-    const [status, findings, tenant] = await Promise.all([
-      lockstep('status'),
-      doctor(),
-      lockstep('tenant', 'add', 'shop'),
-    ]);
+    const [status, findings] = await Promise.all([lockstep('status'), doctor()]);
     expect(status.stdout).toContain(
       `feature level ${HELD}, held at ${HELD} by --max-feature-level on n1, n2, n3; ` +
         `\`lockstep upgrade finalize\` raises it to ${FEATURE_LEVEL}`,
@@ -95,11 +91,6 @@ describe.skipIf(OLD === undefined || HELD === FEATURE_LEVEL)('a held upgrade', (
     expect(findings('level-held')).toMatchObject([
       { level: 'warning', command: expect.stringContaining('lockstep upgrade finalize') },
     ]);
-    const refusal = `needs feature level 4, but --max-feature-level holds the cluster at ${HELD}`;
-    expect(tenant.stderr).toMatch(new RegExp(`${refusal}.*lockstep upgrade finalize`, 's'));
-    const allow = { action: 'allow', name: 'bridged', literal: true };
-    expect((await ask('/api/bridges', allow)).error).toContain(refusal);
-    expect((await ask('/api/auth', { action: 'enable' })).error).toContain(refusal);
     await expect
       .poll(async () => (await ask('/api/clients')).missing, { timeout: 60_000 })
       .toEqual([]);
@@ -152,7 +143,6 @@ describe.skipIf(OLD === undefined || HELD === FEATURE_LEVEL)('a held upgrade', (
     expect((await n3.status())?.self).not.toHaveProperty('levelHold');
     expect(await finalize()).toEqual({ status: 200, featureLevel: FEATURE_LEVEL, changed: false });
     expect(await contentsAt(n1)).toEqual(before);
-    expect((await lockstep('tenant', 'add', 'shop')).code).toBe(0);
     expect(cluster.members.map(({ failures }) => failures)).toEqual([0, 0, 0]);
   });
 
@@ -182,4 +172,22 @@ describe.skipIf(OLD === undefined || HELD === FEATURE_LEVEL)('a held upgrade', (
     await Promise.all(fresh.members.map((member) => restartAs(member, OLD!, 'SIGKILL')));
     expect(await contentsAt(first)).toEqual(contents);
   });
+});
+
+it('a held level refuses the features of a later one until it is finalized', async () => {
+  const cluster = await Cluster.start(1, ['--max-feature-level=3']);
+  onTestFinished(() => cluster.stop());
+  await until(async () => (await levelAt(cluster.members[0])) === 3, 60_000);
+  const { ask, lockstep } = operatorAt(cluster.members[0]);
+  const refusal = 'needs feature level 4, but --max-feature-level holds the cluster at 3';
+  const { stderr } = await lockstep('tenant', 'add', 'shop');
+  expect(stderr).toMatch(new RegExp(`${refusal}.*lockstep upgrade finalize`, 's'));
+  expect(await ask('/api/bridges', { action: 'add', name: 'bridged' })).toMatchObject({
+    status: 200,
+  });
+  const allow = { action: 'allow', name: 'bridged', literal: true };
+  expect((await ask('/api/bridges', allow)).error).toContain(refusal);
+  expect((await ask('/api/auth', { action: 'enable' })).error).toContain(refusal);
+  expect(await ask('/api/upgrade/finalize', {})).toMatchObject({ changed: true });
+  expect((await lockstep('tenant', 'add', 'shop')).code).toBe(0);
 });

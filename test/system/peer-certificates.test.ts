@@ -7,10 +7,10 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN, Member } from '../support/cluster.ts';
 import { issue, Scratch, type Shape } from '../support/pki.ts';
-import { previousBuild } from '../support/previous-build.ts';
+import { previousBuild, RELEASES } from '../support/previous-build.ts';
 import { until } from '../support/until.ts';
 
-const previous = previousBuild();
+const previous = previousBuild(RELEASES[2]);
 const authority = new TestAuthority();
 let cluster: Cluster;
 
@@ -47,7 +47,7 @@ describe.runIf(previous.main !== undefined)('members whose CA also signs clients
     const flags = [
       ...[...flagsOf('', 'member'), '--trusted-ca-file', authority.ca],
       ...['--peer-trusted-ca-file', authority.ca],
-      // The last release ignores these, so nobody had to make that certificate name a host.
+      // Release 0.3.0 ignores these, so nobody had to make that certificate name a host.
       ...flagsOf('peer-client-', 'outgoing'),
     ];
     const env = (name: string): NodeJS.ProcessEnv => {

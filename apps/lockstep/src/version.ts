@@ -13,10 +13,11 @@ const unreleased = existsSync(changesets) && readdirSync(changesets).some((f) =>
 export const VERSION: string = unreleased ? `${version}+dev` : version;
 
 /**
- * The release that a member runs. Release 0.2.0 reports itself as 0.1.0, at feature level 2, and
- * release 0.3.0 as 0.2.0+dev.
+ * The release that a member runs. Release 0.2.0 reports itself as 0.1.0, at feature level 2.
+ * Release 0.3.0 reports 0.2.0+dev, and release 0.4.0 reports 0.3.0+dev.
  */
 export function releaseOf(member: { version: string; featureLevel: number }): string {
+  if (member.version === '0.3.0+dev') return '0.4.0';
   if (member.version === '0.2.0+dev') return '0.3.0';
   return member.version === '0.1.0' && member.featureLevel === 2 ? '0.2.0' : member.version;
 }

@@ -19,12 +19,14 @@ export async function connect({ ports }: Member, consulPort: number) {
     const headers = { 'content-type': 'application/json' };
     const answer = await fetch(`http://127.0.0.1:${port}${path}`, { method, headers, body });
     if (!answer.ok) throw new Error(`${path}: ${answer.status} ${await answer.text()}`);
-    return answer.json();
+    return JSON.parse((await answer.text()) || 'null');
   };
   const consul = (method: string, path: string, body?: string) =>
     http(consulPort, method, `/v1/${path}`, body);
   const bridges = (change?: object) =>
     http(ports.admin, change ? 'POST' : 'GET', '/api/bridges', JSON.stringify(change));
+  const tenants = (change?: object) =>
+    http(ports.admin, change ? 'POST' : 'GET', '/api/tenants', JSON.stringify(change));
   const etcd = new Etcd(ports.etcd);
   const redis = await Redis.open(ports.redis);
   const zookeeper = await ZooKeeper.attach(ports.zookeeper, 40_000);
@@ -38,7 +40,7 @@ export async function connect({ ports }: Member, consulPort: number) {
     if (reply instanceof RedisError) throw new Error(`${line}: ${reply.message}`);
     return reply;
   };
-  return { etcd, redis, zookeeper, consul, bridges, call, close };
+  return { etcd, redis, zookeeper, consul, bridges, tenants, call, close };
 }
 
 export type Clients = Awaited<ReturnType<typeof connect>>;
@@ -67,9 +69,16 @@ export async function writeKeys(clients: Clients, part: string, level: number) {
   await call(`XADD ${part}:stream 1-1 a 1`);
   if (level < 3) return;
   await consul('PUT', `kv/${part}/config?flags=7`, 'Größe');
+  if (level < 4) return;
+  const Check = { TTL: '24h', Status: 'passing' };
+  const service = { ID: part, Name: 'web', Tags: ['Größe'], Address: '192.0.2.1', Port: 80, Check };
+  await consul('PUT', 'agent/service/register', JSON.stringify(service));
 }
 
-export async function writeLockAndUsers({ etcd, consul, bridges, call }: Clients, level: number) {
+export async function writeLockAndUsers(
+  { etcd, consul, bridges, tenants, call }: Clients,
+  level: number,
+) {
   const token = await call(`LOCK ACQUIRE ${LOCK} worker-1 EX ${LEASE_SECONDS}`);
   await call(`GUARD HIGH invoices ${token} SET invoice:7 paid`);
   if (level < 2) return;
@@ -82,6 +91,9 @@ export async function writeLockAndUsers({ etcd, consul, bridges, call }: Clients
   await consul('PUT', `kv/${CONSUL_LOCK}?acquire=${ID}`, 'worker-1');
   await bridges({ action: 'add', name: BRIDGED });
   await call(`SET ${BRIDGED} worker-1 NX EX ${LEASE_SECONDS}`);
+  if (level < 4) return;
+  await tenants({ action: 'add', name: 'team', quotaBytes: 2 ** 20 });
+  await call('SET team:key counted');
 }
 
 const READ_BY_TYPE = {
@@ -94,7 +106,10 @@ const READ_BY_TYPE = {
 };
 
 /** Everything that clients can list, as plain JSON. */
-export async function readAll({ etcd, zookeeper, consul, bridges, call }: Clients, level: number) {
+export async function readAll(
+  { etcd, zookeeper, consul, bridges, tenants, call }: Clients,
+  level: number,
+) {
   const { kvs } = await etcd.range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]) });
   const etcdKeys = kvs.map(
     (kv) =>
@@ -130,5 +145,11 @@ export async function readAll({ etcd, zookeeper, consul, bridges, call }: Client
   const bound = (await bridges()).bridges.flatMap(({ name, places }) =>
     places.map(({ protocol, location }) => `${name} ${protocol} ${location}`),
   );
-  return { ...all, consulKeys, sessions, bound };
+  if (level < 4) return { ...all, consulKeys, sessions, bound };
+  const services = (await consul('GET', 'health/service/web')).map(({ Service, Checks }) => ({
+    ...Service,
+    checks: Checks.map(({ CheckID, Status }) => `${CheckID} ${Status}`),
+  }));
+  const teams = (await tenants()).tenants;
+  return { ...all, consulKeys, sessions, bound, services, teams };
 }

@@ -1,32 +1,40 @@
-// Writes golden/archive-VERSION.* with this build, whose archive format has that version:
+// Writes golden/VERSION.archive.* with that release's own build:
 //   npx tsx test/system/stored-releases/generate-archive.ts VERSION
-// Run it once for each new format. Never regenerate the files of an older one.
+// Run it once for each new release. Never regenerate the files of an older one.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { brotliCompressSync } from 'node:zlib';
-import { Cluster, MAIN } from '../../support/cluster.ts';
+import { Cluster } from '../../support/cluster.ts';
 import { closedAddress, freePort } from '../../support/ports.ts';
-import { RELEASES } from '../../support/previous-build.ts';
+import { previousBuild, RELEASES } from '../../support/previous-build.ts';
 import { until } from '../../support/until.ts';
 import { connect, readAll, writeKeys, writeLockAndUsers } from './contents.ts';
 
-const golden = (ending: string) =>
-  new URL(`golden/archive-${Number(process.argv[2])}.${ending}`, import.meta.url);
-const lockstep = (...words: string[]) =>
-  JSON.parse(execFileSync(process.execPath, [MAIN, ...words, '--json'], { encoding: 'utf8' }));
+const release = RELEASES.find(({ version }) => version === process.argv[2]);
+if (release === undefined) throw new Error('name a version from RELEASES in previous-build.ts');
+const { main, missing } = previousBuild(release);
+if (main === undefined) throw new Error(missing);
 
-/** The state hashes of a level that is not released yet could still change. */
-const level = RELEASES.at(-1)!.featureLevel;
+const golden = (ending: string) =>
+  new URL(`golden/${release.version}.archive.${ending}`, import.meta.url);
+const lockstep = (...words: string[]) =>
+  JSON.parse(execFileSync(process.execPath, [main, ...words, '--json'], { encoding: 'utf8' }));
+
+const level = release.featureLevel;
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-sample-'));
 const archive = join(directory, 'archive');
 const { publicKey } = lockstep('backup', 'keygen', join(directory, 'key'));
 const consulPort = await freePort();
-const cluster = await Cluster.start(1, [
-  ...['--backup-to', archive, '--backup-encrypt-to', publicKey],
-  ...['--max-feature-level', `${level}`, '--listen-consul', `127.0.0.1:${consulPort}`],
-]);
+const cluster = await Cluster.start(
+  1,
+  [
+    ...['--backup-to', archive, '--backup-encrypt-to', publicKey],
+    ...['--listen-consul', `127.0.0.1:${consulPort}`],
+  ],
+  { main },
+);
 try {
   const member = cluster.members[0]!;
   const admin = ['--admin', `127.0.0.1:${member.ports.admin}`];

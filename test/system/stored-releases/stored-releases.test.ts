@@ -107,10 +107,16 @@ describe.each(RELEASES)('what release $version stored', ({ version, featureLevel
   });
 });
 
-it('an archive of format 1 opens whole, and replays to the recorded state hashes', async () => {
+const ARCHIVES = [
+  // Of a cluster that was held at the level before the first release with backups.
+  { name: 'archive-1', featureLevel: 3 },
+  ...RELEASES.slice(3).map((release) => ({ ...release, name: `${release.version}.archive` })),
+];
+
+it.each(ARCHIVES)('$name opens whole, to its recorded hashes', async ({ name, featureLevel }) => {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-stored-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const input = brotliDecompressSync(golden('archive-1.tar.br'));
+  const input = brotliDecompressSync(golden(`${name}.tar.br`));
   execFileSync('tar', ['-x', '-f', '-', '-C', directory], { input });
   const archive = join(directory, 'archive');
   const { clusters } = await lockstepJson('backup', 'list', archive);
@@ -118,5 +124,5 @@ it('an archive of format 1 opens whole, and replays to the recorded state hashes
   const source = restoring(archive, '--decrypt-with', join(directory, 'key'));
   const cluster = await Cluster.start(1, [CONSUL], source);
   onTestFinished(() => cluster.stop());
-  await expectWhole(cluster.members[0], golden('archive-1.json'), 3);
+  await expectWhole(cluster.members[0], golden(`${name}.json`), featureLevel);
 });

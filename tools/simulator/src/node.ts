@@ -30,7 +30,7 @@ import { SimDisk } from './disk.ts';
 import type { Greeting, SimNetwork, Wires } from './network.ts';
 import type { Observer } from './observer.ts';
 import { observersOf, type Settings } from './settings.ts';
-import { CURRENT, OLDER, type Software } from './software.ts';
+import { CURRENT, isOlder, type Software } from './software.ts';
 import { chargeWork } from './work.ts';
 import { beginLife, type Life, type World } from './world.ts';
 
@@ -305,7 +305,7 @@ export class SimNode {
     const { world, settings, observer } = this.#cluster;
     world.trace(() => `n${this.id} stops: ${reason}`);
     this.stopped = reason;
-    if (this.software === OLDER && reason.includes('feature level')) {
+    if (isOlder(this.software) && reason.includes('feature level')) {
       observer.outgrown?.(this);
       return;
     }

@@ -67,6 +67,8 @@ export interface Settings {
   readonly hasTenants?: boolean;
   /** An operator upgrades members with the level held, rolls them back, and finalizes. */
   readonly hasUpgrade?: boolean;
+  /** The level of the release that the upgrade starts from. See `oldLevelOf`. */
+  readonly oldLevel?: number;
   /** How often a backup is restored into a new cluster, after the run. Default: never. */
   readonly restores?: number;
 }
@@ -79,7 +81,8 @@ export const observersOf = ({ members, observers = 0 }: Settings): number[] =>
 
 export function drawSettings(world: World): Settings {
   const hasTenants = world.seed >= TENANTS_FROM && world.stream('tenants').chance(1 / 3);
-  const drawn = { ...drawBasics(world), hasTenants, restores: drawRestores(world) };
+  const oldLevel = world.seed < LEVEL_4_UPGRADES_FROM ? 3 : world.stream('old level').pick([3, 4]);
+  const drawn = { ...drawBasics(world), hasTenants, oldLevel, restores: drawRestores(world) };
   if (world.seed >= UPGRADES_FROM && world.stream('upgrade').chance(1 / 3)) {
     return withUpgrade(drawn);
   }
@@ -164,6 +167,8 @@ const CARELESS_FROM = 5_000_000;
 const TENANTS_FROM = 5_000_000;
 /** Lower seeds have no upgrades and no restores, so that their runs do not change. */
 const UPGRADES_FROM = 6_000_000;
+/** Lower seeds upgrade only from level 3, so that their runs do not change. */
+const LEVEL_4_UPGRADES_FROM = 7_000_000;
 const CALM_MS = 10_000;
 
 function drawClients(world: World, kind: string, narrow: boolean): number {
@@ -180,6 +185,8 @@ export const withRestores = (settings: Settings): Settings => ({
   ...settings,
   restores: settings.restores || 3,
 });
+
+export const oldLevelOf = ({ oldLevel = 3 }: Settings): number => oldLevel;
 
 /** Varied bridges are left out, because only level 4 refuses their unknown recipes. */
 export function withUpgrade(settings: Settings): Settings {

@@ -6,9 +6,9 @@ export interface Software {
   readonly heldLevel?: number;
 }
 
-export const OLD_LEVEL = FEATURE_LEVEL - 1;
-
 export const CURRENT: Software = { featureLevel: FEATURE_LEVEL };
-export const HOLDING: Software = { featureLevel: FEATURE_LEVEL, heldLevel: OLD_LEVEL };
-/** This code, announcing the previous level and stopping at a higher one. */
-export const OLDER: Software = { featureLevel: OLD_LEVEL };
+
+export const holding = (heldLevel: number): Software => ({ ...CURRENT, heldLevel });
+
+/** An older release is this code, announcing a lower level and stopping at a higher one. */
+export const isOlder = ({ featureLevel }: Software): boolean => featureLevel < FEATURE_LEVEL;

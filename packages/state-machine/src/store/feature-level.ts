@@ -13,13 +13,15 @@
  *    undoing of transactions that grow a full store; deadlines on dropped Redis collections;
  *    subscriber counts; free scans in etcd transactions; observers, peer address hints and
  *    ZooKeeper's server lines in member records. docs/internals/formats.md has the list.
- * 4. Not released yet. Bridged locks queue or refuse whatever could be a claim.
+ * 4. Bridged locks queue or refuse whatever could be a claim; tenants; Consul's services; Redis
+ *    forwarding; durable notices.
+ * 5. Not released yet.
  *
  * A new procedure, version of a procedure or option names its level as `since`, a command of Redis
  * as `level`. Code that writes other new things (kinds of entries, frames, checkpoint rows)
  * checks `StateView.featureLevel` first.
  */
-export const FEATURE_LEVEL = 4;
+export const FEATURE_LEVEL = 5;
 
 /** Oldest level at which this software can take part. */
 export const FEATURE_LEVEL_OLDEST = 1;

@@ -6,7 +6,7 @@ import type { SimNode } from '../node.ts';
 import type { Oracle } from '../oracle.ts';
 import type { Stream } from '../seed.ts';
 import type { Settings } from '../settings.ts';
-import { CURRENT, HOLDING, OLDER, type Software } from '../software.ts';
+import { CURRENT, holding, isOlder, type Software } from '../software.ts';
 import type { Battlefield } from './nemesis.ts';
 
 /** Virtual time in which a healed cluster must accept a finalize. */
@@ -26,6 +26,8 @@ export class Upgrade {
   readonly #field: Battlefield;
   readonly #oracle: Oracle;
   readonly #level: HeldLevel;
+  readonly #older: Software;
+  readonly #holding: Software;
   readonly #stream: Stream;
   readonly #ending: 'finalize' | 'roll back' | 'stay';
   /** The operator mostly removes flags and restarts members, so that a single member holds. */
@@ -43,6 +45,8 @@ export class Upgrade {
     this.#field = field;
     this.#oracle = oracle;
     this.#level = level;
+    this.#older = { featureLevel: level.held };
+    this.#holding = holding(level.held);
     this.#stream = stream;
     this.#ending = stream.pick(['finalize', 'roll back', 'stay'] as const);
     this.#removesFlags = stream.chance(1 / 3);
@@ -60,13 +64,16 @@ export class Upgrade {
     const unflagged = this.#stream.chance(0.4) ? Math.floor((this.#voters - 1) / 2) : 0;
     for (const [at, node] of this.#stream.shuffled(nodes).entries()) {
       if (at < unflagged) this.#install(node, CURRENT);
-      else this.#install(node, this.#stream.chance(olderShare) ? OLDER : HOLDING);
+      else this.#install(node, this.#stream.chance(olderShare) ? this.#older : this.#holding);
     }
     this.#field.later(this.#beginMs, () => this.#next());
   }
 
   join(node: SimNode): void {
-    this.#install(node, !this.#level.hasRisen && this.#stream.chance(0.3) ? OLDER : HOLDING);
+    this.#install(
+      node,
+      !this.#level.hasRisen && this.#stream.chance(0.3) ? this.#older : this.#holding,
+    );
   }
 
   /** Call it when the faults end. Healing starts the members again. */
@@ -74,7 +81,7 @@ export class Upgrade {
     if (this.#ending === 'stay' || this.#level.hasRisen) return;
     this.#oracle.count(`upgrade ends: ${this.#ending}`);
     for (const node of this.#field.nodes) {
-      const software = this.#ending === 'roll back' ? OLDER : this.#newerOf(node);
+      const software = this.#ending === 'roll back' ? this.#older : this.#newerOf(node);
       if (node.software === software) continue;
       node.crash(false);
       this.#install(node, software);
@@ -123,7 +130,7 @@ export class Upgrade {
   #next(): void {
     this.#field.later(this.#stream.exponential(this.#meanMs), () => {
       const { nodes } = this.#field;
-      const older = nodes.filter(({ software, retired }) => software === OLDER && !retired);
+      const older = nodes.filter(({ software, retired }) => isOlder(software) && !retired);
       this.#act(this.#stream.pick(older.length > 0 && this.#stream.chance(0.6) ? older : nodes));
       this.#next();
     });
@@ -137,10 +144,10 @@ export class Upgrade {
       // The flag is now below the cluster's level.
       if (draw < 30) this.#restart(node, node.software);
       else if (draw < 40) this.#finalize(node);
-    } else if (node.software === OLDER) this.#restart(node, this.#newerOf(node));
+    } else if (isOlder(node.software)) this.#restart(node, this.#newerOf(node));
     else if (draw < 30) {
-      if (draw < 15) this.#restart(node, OLDER);
-      else this.#field.wires.silently(() => this.#restart(node, OLDER));
+      if (draw < 15) this.#restart(node, this.#older);
+      else this.#field.wires.silently(() => this.#restart(node, this.#older));
       // The member's record, and perhaps its connections, still show the new release.
       for (const asked of nodes) this.#finalize(asked);
     } else if (draw < 60) {
@@ -148,14 +155,14 @@ export class Upgrade {
       const mayDrop = this.#oracle.history.lastIndex > 0 && (!isPatient || holders.length > 1);
       this.#restart(node, mayDrop ? CURRENT : node.software);
     } else if (draw < 70) node.replica?.submit(encodeAuth('disable'));
-    else if (!isPatient || nodes.some(({ software }) => software === OLDER)) this.#finalize(node);
+    else if (!isPatient || nodes.some(({ software }) => isOlder(software))) this.#finalize(node);
   }
 
   #finalize(node: SimNode, done?: (result: FinalizeResult) => void): void {
     const { world, nodes } = this.#field;
     const { replica, life } = node;
-    if (!node.isUp || node.software === OLDER) return;
-    const attempt = { older: new Set(nodes.filter(({ software }) => software === OLDER)) };
+    if (!node.isUp || isOlder(node.software)) return;
+    const attempt = { older: new Set(nodes.filter(({ software }) => isOlder(software))) };
     this.#attempts.add(attempt);
     world.trace(() => `n${node.id} is asked to finalize`);
     replica?.finalizeLevel?.((result) => {
@@ -170,11 +177,11 @@ export class Upgrade {
   }
 
   #newerOf(node: SimNode): Software {
-    return this.#unflagged.has(node) ? CURRENT : HOLDING;
+    return this.#unflagged.has(node) ? CURRENT : this.#holding;
   }
 
   #restart(node: SimNode, software: Software): void {
-    if (software === OLDER) this.#oracle.count('members rolled back');
+    if (isOlder(software)) this.#oracle.count('members rolled back');
     const forMs = this.#stream.pick([5, 300, 2500]) * (0.5 + this.#stream.fraction());
     this.#field.down(node, this.#stream.chance(0.3), forMs);
     this.#install(node, software);
@@ -184,12 +191,12 @@ export class Upgrade {
     this.#field.world.trace(() => `n${node.id} gets ${JSON.stringify(software)}`);
     node.software = software;
     if (software === CURRENT) this.#unflagged.add(node);
-    if (software !== OLDER) for (const { older } of this.#attempts) older.delete(node);
+    if (!isOlder(software)) for (const { older } of this.#attempts) older.delete(node);
   }
 
   /** A rollback that raced with the rise came too late. */
   #upgradeTheRest(): void {
-    for (const node of this.#field.nodes.filter(({ software }) => software === OLDER)) {
+    for (const node of this.#field.nodes.filter(({ software }) => isOlder(software))) {
       const wasRunning = node.life.alive;
       this.#oracle.count('members rolled back too late');
       // Callbacks of the crash may start the node at once.

@@ -9,19 +9,21 @@ import {
 } from '@lockstep/state-machine';
 import type { OpenLog } from '@lockstep/storage';
 import { EXTENSIONS, makeStateMachine } from '../node.ts';
-import type { Settings } from '../settings.ts';
-import { OLD_LEVEL } from '../software.ts';
+import { oldLevelOf, type Settings } from '../settings.ts';
 import type { Life, World } from '../world.ts';
 
-const INITIAL_LEVEL = encodeInitialFeatureLevel(FEATURE_LEVEL);
+/** The command that sets a new cluster's level, by that level. */
+const INITIAL_LEVELS = Array.from({ length: FEATURE_LEVEL + 1 }, (_, level) =>
+  encodeInitialFeatureLevel(level),
+);
 
 const keyspacesOf = ({ keyspaces, uses = [] }: Extension): Extension['keyspaces'] => [
   ...keyspaces,
   ...uses.flatMap(keyspacesOf),
 ];
 
-const NEWER_KEYSPACES = new Set(
-  EXTENSIONS.flatMap(keyspacesOf).flatMap(({ id, since = 0 }) => (since > OLD_LEVEL ? id : [])),
+const KEYSPACE_LEVELS = new Map(
+  EXTENSIONS.flatMap(keyspacesOf).map(({ id, since }) => [id, since]),
 );
 
 /**
@@ -30,6 +32,7 @@ const NEWER_KEYSPACES = new Set(
  * does not know, and no checkpoint has a row of a newer keyspace.
  */
 export class HeldLevel {
+  readonly held: number;
   hasRisen = false;
   /** Why the level must not rise now, if it must not. */
   objection: () => string | undefined = () => 'every member holds it';
@@ -39,6 +42,7 @@ export class HeldLevel {
   readonly #registry: StateMachine;
 
   constructor(world: World, settings: Settings) {
+    this.held = oldLevelOf(settings);
     this.#world = world;
     this.#registry = makeStateMachine({ set: () => {} }, settings);
   }
@@ -74,14 +78,15 @@ export class HeldLevel {
     const machine = make({
       set: (prefix, key, value) => {
         const table = prefix.charCodeAt(0) * 256 + prefix.charCodeAt(1);
-        if (life.alive && NEWER_KEYSPACES.has(table)) this.#stores(member, `keyspace ${table}`);
+        if (life.alive && (KEYSPACE_LEVELS.get(table) ?? 0) > this.held)
+          this.#stores(member, `keyspace ${table}`);
         checkpoint.set(prefix, key, value);
       },
     });
     const next = machine.next.bind(machine);
     machine.next = () => {
       const more = next();
-      if (life.alive && machine.featureLevel > OLD_LEVEL) this.rises(member);
+      if (life.alive && machine.featureLevel > this.held) this.rises(member);
       return more;
     };
     return machine;
@@ -90,7 +95,8 @@ export class HeldLevel {
   #checkEntry(member: number, { type, index, data }: Entry): void {
     if (this.hasRisen || type === EntryType.Configuration) return;
     for (const command of decodeEntry(data).runs.flatMap(({ commands }) => commands)) {
-      if (this.#registry.levelWanted(command) > OLD_LEVEL || equalBytes(command, INITIAL_LEVEL)) {
+      const initial = INITIAL_LEVELS.findIndex((each) => equalBytes(command, each));
+      if (Math.max(this.#registry.levelWanted(command), initial) > this.held) {
         this.#stores(member, `command ${Buffer.from(command).toString('hex', 0, 3)} at ${index}`);
       }
     }

@@ -9,7 +9,7 @@ import { Wires } from '../network.ts';
 import { SimNode } from '../node.ts';
 import type { Stream } from '../seed.ts';
 import type { Settings } from '../settings.ts';
-import { CURRENT, HOLDING } from '../software.ts';
+import { CURRENT, holding } from '../software.ts';
 import type { World } from '../world.ts';
 import { type Backup, BackupJob } from './backup.ts';
 import type { RestoredState } from './restored-disk.ts';
@@ -67,7 +67,7 @@ export class RestoredCluster {
         wallOffsetMs + this.#stream.between(-SKEW_MS, SKEW_MS),
       );
       const node = new SimNode(id, cluster, clock, { joins: false, configuration });
-      node.software = watch.heldLevel === undefined ? CURRENT : HOLDING;
+      node.software = watch.heldLevel === undefined ? CURRENT : holding(watch.heldLevel.held);
       state.writeTo(world, node);
       return node;
     });

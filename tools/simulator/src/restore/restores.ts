@@ -4,8 +4,7 @@ import { RestoredWatch } from '../invariants/restored.ts';
 import type { SimNode } from '../node.ts';
 import type { Oracle } from '../oracle.ts';
 import type { Stream } from '../seed.ts';
-import type { Settings } from '../settings.ts';
-import { OLD_LEVEL } from '../software.ts';
+import { oldLevelOf, type Settings } from '../settings.ts';
 import { World } from '../world.ts';
 import { type Backup, BackupJob } from './backup.ts';
 import { RestoredCluster, SKEW_MS } from './restored-cluster.ts';
@@ -85,7 +84,7 @@ export class Restores {
       world.fail('BackupWhole', `the backup at index ${appliedIndex} is not the cluster's state`);
     }
     const watch = new RestoredWatch(world, revision, this.#issued);
-    if (featureLevel <= OLD_LEVEL && stream.chance(0.5))
+    if (featureLevel <= oldLevelOf(settings) && stream.chance(0.5))
       watch.heldLevel = new HeldLevel(world, settings);
     state.convert(stream.pick([1, 3, 3]), bump, watch.sink('the restore'));
     if (world.violation !== undefined) return;
