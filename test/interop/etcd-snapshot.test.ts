@@ -105,12 +105,16 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot saved from
     }
   });
 
-  it('gives a restored cluster of ours its tenants, with their ZooKeeper nodes', async () => {
+  it('gives a restored cluster of ours its tenants and their nodes, and renews no lease', async () => {
     const restored = await Cluster.start(1, [], restoring(file('0.db')));
     onTestFinished(() => restored.stop());
     const client = await LOG_IN.zookeeper(restored.members[0]!.ports.zookeeper, 'pay', secret);
     await client.put('x', '1');
     client.close();
+    const etcd = new Etcd(restored.members[0]!.ports.etcd);
+    onTestFinished(() => etcd.close());
+    expect((await etcd.timeToLive(lease)).grantedTTL).toBe(500);
+    expect((await etcd.keepAlive(lease)).TTL).toBe(0);
   });
 
   const expectSameData = async (port: number): Promise<void> => {
@@ -158,6 +162,7 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot of etcd', 
       expect((await ours.timeToLive(lease)).grantedTTL).toBe(500);
       const endpoint = `127.0.0.1:${cluster.members[0]!.ports.etcd}`;
       expect(showReader(endpoint)).toBe(showReader(reference.endpoints));
+      expect((await ours.keepAlive(lease)).TTL).toBe(500);
       await ours.revoke(lease);
       expect((await ours.prefix('leased')).count).toBe(0);
       expect(new Set(await cluster.stateHashes()).size).toBe(1);

@@ -1,4 +1,4 @@
-import { encodeAdvanceRevision } from '@lockstep/state-machine';
+import { encodeAdvanceRevision, encodeForceNewCluster } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { BlockingQueries } from '../src/local/blocking-queries.ts';
 import { encodeTxn, NEVER_OUTDATED } from '../src/procedures/txn.ts';
@@ -177,6 +177,18 @@ describe('a blocking query', () => {
     await expect.poll(queries).toBe(2);
     for (const key of ['a', 'b']) await ask(`PUT kv/${key}`, 'v');
     expect(await Promise.all(waiting)).toMatchObject([{ index: 1_000_001 }, { index: 1_000_002 }]);
+  });
+
+  it('ends at once if a recovery kept an uncommitted write with the index of its client', async () => {
+    const { ask, queries, replica } = await openPort();
+    await ask('PUT kv/a');
+    const recovery = { member: 1, clusterId: 9n, peerAddress: '', committed: 1 };
+    await apply(replica, encodeForceNewCluster(recovery));
+    const { index } = await ask('GET kv/a?index=2');
+    const waiting = ask(`GET kv/a?index=${index}`);
+    await expect.poll(queries).toBe(1);
+    await ask('PUT kv/a', 'v');
+    expect(await waiting).toMatchObject({ index: index + 1 });
   });
 
   it('is not even looked at for the write of another key, with 10,000 open', async () => {

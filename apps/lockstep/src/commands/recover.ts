@@ -110,13 +110,15 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
         },
       }),
     bootstrap: configurationOf(bootstrap.members),
-    command: encodeForceNewCluster({
-      member: identity.member,
-      clusterId: initial.clusterId,
-      peerAddress: keepsAddress ? '' : (initial.self?.peerAddress ?? ''),
-      bump: flags.bumpRevision ?? 0,
-      floorFollows: true,
-    }),
+    command: (committed) =>
+      encodeForceNewCluster({
+        committed,
+        member: identity.member,
+        clusterId: initial.clusterId,
+        peerAddress: keepsAddress ? '' : (initial.self?.peerAddress ?? ''),
+        bump: flags.bumpRevision ?? 0,
+        floorFollows: true,
+      }),
     clock: nodeClock,
   });
   copyFileSync(join(dataDir, 'identity.json'), join(dataDir, formerIdentityFile(identity.cluster)));
@@ -171,7 +173,8 @@ function introduction(
     'reaches furthest. What the others had acknowledged and this member never received is lost.',
     '  - Every entry of its log takes effect, including those that were not known to be committed.',
     '  - The cluster gets a new id: members of the former one can no longer join it.',
-    '  - Revisions and tokens jump to a floor derived from the clock; leases keep what was left.',
+    '  - Revisions and tokens jump to a floor derived from the clock.',
+    '  - Leases keep what was left, but clients of etcd and Consul cannot renew them.',
     '  - Nothing is deleted: the former identity, log and checkpoint stay in the directory.',
   ].join('\n');
 }

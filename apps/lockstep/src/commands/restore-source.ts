@@ -10,6 +10,8 @@ export interface RestoreSource {
   readonly sizeBytes: number;
   fill(checkpoint: BootstrapCheckpoint, progress: Progress): Promise<void>;
   close(): void;
+  /** Whether clients may go on renewing their etcd leases. Called after `fill`. */
+  keepsLeases?(): boolean;
   /** The highest revision known to be issued, if that can be later than the restored state. */
   readonly highest?: { readonly revision: Revision; readonly wall: WallTimeMs };
   /** Further lines for the command's output, and further fields for its JSON. */

@@ -2,6 +2,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { BoltReader, importCommands } from '@lockstep/adapter-etcd';
+import { isWrittenByEtcd } from '@lockstep/adapter-etcd/internal';
 import { LockstepError } from '@lockstep/model';
 import { type BootstrapCheckpoint, type Restored, readBackup, restore } from '@lockstep/replica';
 import { createStateMachine, encodeRestored } from '@lockstep/state-machine';
@@ -35,6 +36,8 @@ import { checkExists, SnapshotFile } from './snapshot-file.ts';
 
 const CHECKPOINT = 'image-1';
 const LOG = 'wal';
+/** Part of the cluster id. Raise it when a restore makes a different state from the same source. */
+const STATE_VERSION = 2;
 
 /**
  * `lockstep snapshot restore`: creates the data directory of one initial member of a new cluster
@@ -108,6 +111,7 @@ async function openSource(
     sizeBytes: file.sizeBytes,
     fill: (checkpoint, progress) => fill(checkpoint, file, path, progress),
     close: () => file.close(),
+    keepsLeases: () => !file.isOwn && isWrittenByEtcd(new BoltReader(file.read)),
   };
 }
 
@@ -130,7 +134,7 @@ async function restoreLocked(
   const { highest } = file;
   // A different snapshot, token or bump gives a different cluster id, so members cannot mix.
   const source = `${file.fingerprint}${bump === 0 ? '' : `+${bump}`} ${given.token}`;
-  const origin = createHash('sha256').update(source).digest('hex');
+  const origin = createHash('sha256').update(`${STATE_VERSION} ${source}`).digest('hex');
   const token = `restored-${origin.slice(0, 32)}`;
   const { clusterId, members } = parseInitialCluster(given.text, token, name);
   const fileSystem = new NodeFileSystem(directory);
@@ -152,7 +156,13 @@ async function restoreLocked(
     founders(state) {
       ids.push(...members.map((_, i) => state.lastMember + 1 + i));
       const numbered = members.map((member, i) => ({ ...member, id: ids[i]! }));
-      const command = encodeRestored({ clusterId, members: numbered, bump, floorFollows: true });
+      const command = encodeRestored({
+        clusterId,
+        members: numbered,
+        bump,
+        floorFollows: true,
+        keepsLeases: file.keepsLeases?.() ?? false,
+      });
       const own = numbered.find((member) => member.name === name)!;
       return { member: own.id, ...configurationOf(numbered), command };
     },

@@ -8,9 +8,10 @@ import {
   readIndex,
 } from '@lockstep/replica';
 import type { AnyKeyspace, AppliedTransaction, StateView, TenantId } from '@lockstep/state-machine';
+import { undoneUntil } from '@lockstep/state-machine/internal';
 import { gateOf, tenantOf } from '@lockstep/tenants';
 import type { Indexes } from '../state/indexes.ts';
-import { ENTRIES, RESTORES } from '../state/keyspaces.ts';
+import { ENTRIES } from '../state/keyspaces.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
 import { failureReply } from '../wire/errors.ts';
 import type { ReadOptions } from '../wire/read-options.ts';
@@ -168,7 +169,7 @@ export class BlockingQueries {
     const prefixes = read.prefixes?.(this.#replica.state) ?? [];
     this.scan(call, { keyspace: read.keyspace, prefixes }, (listings) => {
       const { state } = this.#replica;
-      const indexes = read.indexes(state, listings);
+      const indexes = unambiguous(state, read.indexes(state, listings));
       const hasWaited = endsAtMs !== undefined;
       if (this.#isDraining || endsAtMs === 0 || isNews(state, indexes, options, hasWaited)) {
         const contact = this.contact.headers(options.consistency);
@@ -307,6 +308,12 @@ function waitMsOf(call: Call, { consistency, waitMs }: ReadOptions): number {
   return endsEarly ? Math.min(waitMs, UNREPEATABLE_WAIT_MS) : waitMs;
 }
 
+/** A recovery keeps uncommitted writes. A client may know their indexes for other results. */
+function unambiguous(state: StateView, indexes: Indexes): Indexes {
+  const index = undoneUntil(state, indexes.index);
+  return index === undefined ? indexes : { ...indexes, index };
+}
+
 /** As in Consul, a new query does not wait if its index is behind, even without a change. */
 function isNews(
   state: StateView,
@@ -317,6 +324,6 @@ function isNews(
   // Clients that have seen nothing yet send the index 1.
   if (options.index <= 1) return index > options.index;
   // A restore has dropped whatever the client saw after the backup.
-  if (options.index < state.lastRevision(RESTORES)) return index !== options.index;
+  if (options.index < (state.lastJump ?? 0)) return index !== options.index;
   return (hasWaited ? changedAt : index) > options.index;
 }

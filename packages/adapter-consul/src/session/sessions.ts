@@ -1,6 +1,7 @@
 import { type ByteString, NO_LEASE, type Random } from '@lockstep/model';
 import { readIndex } from '@lockstep/replica';
-import type { LiveRecord, StateView } from '@lockstep/state-machine';
+import type { LiveRecord, StateReader, StateView } from '@lockstep/state-machine';
+import { isInherited } from '@lockstep/state-machine/internal';
 import type { Listing } from '../local/prefix-scans.ts';
 import {
   type CreateResult,
@@ -123,6 +124,15 @@ export function destroySession(context: Context, call: Call, id: ByteString): vo
   });
 }
 
+/**
+ * A renewal has no index, so it cannot show that a restore undid none of the session's locks. A
+ * session without a TTL is exempt: if its client gave it up, its locks would never be released.
+ */
+function mustRunOut(state: StateReader, id: ByteString): boolean {
+  const { handle, ttlMs } = state.lease(leaseOfSession(state, id)!)!;
+  return ttlMs > 0 && isInherited(state, handle);
+}
+
 export function renewSession(context: Context, call: Call, id: ByteString): void {
   const { replica } = context;
   required(id, 'session');
@@ -130,6 +140,7 @@ export function renewSession(context: Context, call: Call, id: ByteString): void
   const renew = (otherwise: () => void): void => {
     const record = sessionFor(context, call, id);
     if (record === undefined) otherwise();
+    else if (mustRunOut(replica.state, id)) notFound();
     else {
       const lease = leaseOfSession(replica.state, id)!;
       call.renews?.(lease);

@@ -184,7 +184,7 @@ const holds = (id: number, name: string, tenants: NamedRecords): KeyspaceDefinit
 export const NAMED_HOLDS = holds(FIRST_TABLE + 3, 'consul/named-holds', BY_LOCK_NAME);
 export const KEY_HOLDS = holds(FIRST_TABLE + 4, 'consul/key-holds', BY_KEY);
 
-/** Never written. A restore touches every keyspace, so this one records the last restore. */
+/** Never written or read. Stored data has its row, in which 0.4.0 finds the last restore. */
 export const RESTORES: KeyspaceDefinition<undefined> = {
   ...TABLE,
   id: FIRST_TABLE + 5,

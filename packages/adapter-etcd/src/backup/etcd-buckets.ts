@@ -18,7 +18,7 @@ export function* stateBuckets(
   return {
     alarm: [],
     ...authBuckets(state),
-    // The restoring cluster decides its own version.
+    // The restoring cluster decides its own version. `isWrittenByEtcd` relies on the empty bucket.
     cluster: [],
     lease: yield* leaseRows(state),
     ...tenantBuckets(state),

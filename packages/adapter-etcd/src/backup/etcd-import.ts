@@ -45,6 +45,9 @@ export function etcdContents(file: BoltReader): EtcdContents {
   return { revision, keys: positions.size, leases: [...file.rows('lease')].length };
 }
 
+/** etcd stores its version in this bucket, and Lockstep leaves the bucket empty. */
+export const isWrittenByEtcd = (file: BoltReader): boolean => [...file.rows('cluster')].length > 0;
+
 function findNewest(file: BoltReader): Newest {
   const newest = new Map<ByteString, number>();
   let position = 0;

@@ -2,6 +2,7 @@
 import { type LockstepError, type Revision, sortSliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { HistoryReference, LiveRecord, StateReader } from '@lockstep/state-machine';
+import { undoneUntil } from '@lockstep/state-machine/internal';
 import { ETCD, type EtcdRecord } from '../state/keyspace.ts';
 import type { RangeOperation } from '../state/operation.ts';
 import {
@@ -26,7 +27,9 @@ export const keepsFewRows = ({ countOnly, limit }: RangeOperation): boolean =>
 
 export function refuseRevision(state: StateReader, revision: Revision): EtcdErrorName | undefined {
   if (revision > state.revision) return 'FUTURE_REVISION';
-  return revision > 0 && revision < state.compactedRevision(ETCD) ? 'COMPACTED' : undefined;
+  if (revision <= 0) return undefined;
+  const isUndone = undoneUntil(state, revision) !== undefined;
+  return isUndone || revision < state.compactedRevision(ETCD) ? 'COMPACTED' : undefined;
 }
 
 /** Gives the same selection as `select` and `complete`. The range must not be a single key. */

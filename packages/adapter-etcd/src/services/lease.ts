@@ -6,6 +6,7 @@ import {
   type Sliced,
 } from '@lockstep/model';
 import { listLeaseKeys, listLeases, type StateView } from '@lockstep/state-machine';
+import { isInherited } from '@lockstep/state-machine/internal';
 import {
   type LeaseGrantRequest,
   type LeaseGrantResponse,
@@ -247,7 +248,8 @@ class KeepAliveStream {
       return true;
     }
     const lease = leaseOf(access, replica.state, id);
-    if (lease === undefined) return false;
+    // A keep-alive has no revision, so it cannot show that a restore undid none of its locks.
+    if (lease === undefined || isInherited(replica.state, lease.handle)) return false;
     this.#call.connection?.noteRenewal(lease.handle, this.#server.hasLease);
     replica.renew(lease.handle, {
       renewed: (alive) => answer(alive ? Math.trunc(lease.ttlMs / 1000) : 0),

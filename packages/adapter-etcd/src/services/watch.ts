@@ -1,8 +1,10 @@
 import type { Revision, Timer } from '@lockstep/model';
 import type { ChangeEvent } from '@lockstep/state-machine';
+import { undoneUntil } from '@lockstep/state-machine/internal';
 import type { Event } from '../gen/kv.ts';
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';
+import { ETCD } from '../state/keyspace.ts';
 import type { StreamCall } from '../wire/call.ts';
 import type { ClientConnection } from '../wire/connection.ts';
 import { ETCD_ERRORS, rpcErrorText, WATCH_REASONS } from '../wire/errors.ts';
@@ -73,8 +75,12 @@ class WatchStream {
 
   compacted(watcher: Watcher, compactRevision: Revision): void {
     this.#remove(watcher);
+    this.#sendCompacted(watcher.id, compactRevision);
+  }
+
+  #sendCompacted(id: bigint, compactRevision: Revision): void {
     const header = this.#server.header(0);
-    this.#output.notice(watcher.id, { header, canceled: true, compactRevision });
+    this.#output.notice(id, { header, canceled: true, compactRevision });
   }
 
   #request(request: WatchRequest): void {
@@ -110,6 +116,7 @@ class WatchStream {
       return;
     }
     const id = request.watchId === 0n ? this.#freeId() : request.watchId;
+    if (this.#endIfUndone(id, options.startRevision)) return;
     const present = this.#server.replica.state.revision;
     const watcher = new Watcher(id, options, present, this);
     this.#watchers.set(id, watcher);
@@ -120,6 +127,16 @@ class WatchStream {
     if (options.progressNotify) this.#startProgressTimer();
     // Last, because sending it can let the next request in, such as one for progress.
     this.#output.notice(id, { created: true });
+  }
+
+  /** A client that resumes after an undone revision must list again, as after a compaction. */
+  #endIfUndone(id: bigint, startRevision: Revision): boolean {
+    const { state } = this.#server.replica;
+    const continuesAt = undoneUntil(state, startRevision - 1) ?? 0;
+    if (startRevision >= continuesAt) return false;
+    this.#output.notice(id, { created: true });
+    this.#sendCompacted(id, Math.max(continuesAt, state.compactedRevision(ETCD)));
+    return true;
   }
 
   #freeId(): bigint {

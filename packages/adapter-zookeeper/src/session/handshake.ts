@@ -23,6 +23,7 @@ import {
 } from '../requests/records.ts';
 import { JuteError, JuteReader } from '../wire/jute.ts';
 import type { Session } from './session.ts';
+import { hasSeenUndone } from './undone-session.ts';
 
 const PASSWORD_BYTES = 16;
 const COMMAND_BYTES = 48;
@@ -89,12 +90,14 @@ export class Handshake implements CommandWaiter {
    * long as its connection, and a client with a session may read under it. A client that does not
    * allow read-only mode is disconnected and tries another member.
    */
-  #openReadOnly({ readOnly, lastZxidSeen, sessionId, password, timeoutMs }: ConnectRequest): void {
+  #openReadOnly(request: ConnectRequest): void {
+    const { readOnly, lastZxidSeen, sessionId, password, timeoutMs } = request;
     const session = this.#session;
     const { state, zxid, settings } = session.server;
     const lease = state.leaseById(LeaseKind.ZooKeeper, sessionId);
     const own = lease !== undefined && equalBytes(lease.payload, password);
-    if (readOnly !== true || lastZxidSeen > zxid || (sessionId !== 0n && !own)) {
+    const hasSeenMore = lastZxidSeen > zxid || hasSeenUndone(state, request);
+    if (readOnly !== true || hasSeenMore || (sessionId !== 0n && !own)) {
       session.close();
       return;
     }
@@ -128,7 +131,10 @@ export class Handshake implements CommandWaiter {
       statistics.connectionRequests++;
       flow.submit(openSessionCommand(this.#arguments), this);
     } else if (server.barredSessions.has(this.#seen(request.sessionId)?.lease ?? 0)) this.#refuse();
-    else {
+    else if (hasSeenUndone(server.state, request)) {
+      // The result has no lease, so the client is refused once its ephemeral nodes are gone.
+      flow.submit(closeSessionCommand(this.#seen(request.sessionId)!), this);
+    } else {
       this.#arguments = { id: request.sessionId, timeoutMs, password: request.password };
       statistics.revalidations++;
       flow.submit(attachSessionCommand(this.#arguments, this.#seen(request.sessionId)), this);

@@ -40,8 +40,11 @@ export interface ForceNewClusterOptions extends BootstrapCheckpointOptions {
   readonly joined?: boolean;
   /** Used if the log holds no configuration. */
   readonly bootstrap: Configuration;
-  /** Encoded command that converts the state to the new cluster. */
-  readonly command: Uint8Array;
+  /**
+   * Encoded command that converts the state to the new cluster. A function gets the last revision
+   * that is known to be committed.
+   */
+  readonly command: Uint8Array | ((committed: Revision) => Uint8Array);
 }
 
 export interface ForcedCluster {
@@ -84,13 +87,14 @@ async function forceFrom(
   const { openLog, cluster, member, command } = options;
   const [checkpoint, position] = await beginWithCheckpoint(options, state);
   const { machine } = checkpoint;
-  await replay(checkpoint, former, state, position);
+  const committed = await replay(checkpoint, former, state, position);
   const [members, revisionBefore] = [machine.members(), machine.revision];
   const lastIndex = machine.appliedIndex;
   const lastTerm = former.log.term(lastIndex) ?? position?.term ?? 0;
   const term = Math.max(state.hardState.term, lastTerm) + 1;
   const configuration = onlyVoters([member]);
-  const outcome = checkpoint.command(command, term, configuration);
+  const encoded = typeof command === 'function' ? command(committed) : command;
+  const outcome = checkpoint.command(encoded, term, configuration);
   if (outcome?.kind !== 'done' || outcome.result === 0) {
     throw new LockstepError('NOT_ON_RECORD', member);
   }
@@ -135,18 +139,20 @@ async function copyCheckpoint(
   }
 }
 
+/** Returns the last revision that is known to be committed. */
 async function replay(
   checkpoint: BootstrapCheckpoint,
   former: OpenedLog,
   state: LogState,
   position: CheckpointPosition | undefined,
-): Promise<void> {
+): Promise<Revision> {
   const { firstIndex, lastIndex } = state;
   const from = checkpoint.machine.appliedIndex + 1;
   if (from <= lastIndex && from < firstIndex) {
     throw new Error(`the checkpoint is at index ${from - 1}, but the log begins at ${firstIndex}`);
   }
   const { configuration } = position ?? state;
+  let committed = checkpoint.machine.revision;
   for (let next = from; next <= lastIndex; ) {
     const entries = former.log.entries(next, lastIndex + 1, PAGE_BYTES);
     if (entries === 'compacted') throw new Error(`entry ${next} is not in the log`);
@@ -158,8 +164,10 @@ async function replay(
     }
     for (const { index, term, data } of entries) {
       checkpoint.apply({ index, term, configuration }, decodeEntry(data));
+      if (index <= state.hardState.commit) committed = checkpoint.machine.revision;
     }
     next += entries.length;
     await checkpoint.room();
   }
+  return committed;
 }

@@ -63,6 +63,8 @@ export interface StateReader {
   ): void;
   /** Last revision that changed this keyspace (or, given a kind, opened or closed its sessions). */
   lastRevision(keyspace: AnyKeyspace, sessions?: LeaseKind): Revision;
+  /** The revision to which a restore, recovery or import last jumped; 0 if none did. */
+  readonly lastJump?: Revision;
 
   lease(handle: LeaseHandle): Lease | undefined;
   leaseById(kind: LeaseKind, id: bigint): Lease | undefined;

@@ -106,6 +106,11 @@ export class StoreReader implements StateReader {
     }
   }
 
+  /** A jump sets the revision of every lease kind, and no lease has the kind 0. */
+  get lastJump(): Revision {
+    return this.store.meta.sessionRevisions[0]!;
+  }
+
   lastRevision(keyspace: AnyKeyspace, sessions?: LeaseKind): Revision {
     return this.store.lastRevision(keyspace, sessions);
   }

@@ -20,6 +20,7 @@ import {
   steppedRevision,
   writeRevisionStep,
 } from './revision-floor.ts';
+import { recordInheritedLeases, recordUndone } from './undone.ts';
 
 const FORCE_NEW_CLUSTER = ProcedureFamily.System + 32;
 
@@ -29,6 +30,11 @@ export interface ForceNewCluster extends RevisionStep {
   readonly clusterId: bigint;
   /** The address at which later members reach it. '' keeps the recorded address. */
   readonly peerAddress: string;
+  /**
+   * The last revision known to be committed. The lost majority may have given the later ones to
+   * other writes. Default, or 0: the state's revision.
+   */
+  readonly committed?: Revision;
 }
 
 /**
@@ -39,12 +45,15 @@ export function encodeForceNewCluster({
   member,
   clusterId,
   peerAddress,
+  committed = 0,
   ...step
 }: ForceNewCluster): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(64), FORCE_NEW_CLUSTER, 1)
     .varint(member)
     .i64(clusterId);
-  return writeRevisionStep(writer.bytes(utf8Bytes(peerAddress)), step).take();
+  return writeRevisionStep(writer.bytes(utf8Bytes(peerAddress)), step)
+    .varint(committed)
+    .take();
 }
 
 /** Result: the new cluster's first revision, or 0 if the member is unknown. */
@@ -59,15 +68,18 @@ export const forceNewClusterProcedure: Procedure<ForceNewCluster, Revision> = {
     clusterId: BigInt.asUintN(64, reader.i64()),
     peerAddress: utf8Text(reader.bytes()),
     ...readRevisionStep(reader),
+    committed: reader.varint(),
   }),
   run(
     transaction: Transaction,
-    { member, clusterId, peerAddress, ...step }: ForceNewCluster,
+    { member, clusterId, peerAddress, committed, ...step }: ForceNewCluster,
   ): Revision {
     const tx = transaction as MachineTransaction;
     const { members, meta } = tx.store;
     const own = members.get(member);
     if (own === undefined) return 0;
+    recordUndone(tx, committed || tx.revision);
+    recordInheritedLeases(tx);
     const others = [...members.keys()].filter((id) => id !== member).sort((a, b) => a - b);
     for (const id of others) forgetMember(tx, id);
     const changes = { learner: false, ...(peerAddress !== '' && { peerAddress }) };

@@ -18,24 +18,36 @@ import {
   steppedRevision,
   writeRevisionStep,
 } from './revision-floor.ts';
+import { recordInheritedLeases, recordUndone } from './undone.ts';
 
 const RESTORED = ProcedureFamily.System + 33;
 
 /** The new cluster that starts from a backup. */
-export type RestoredCluster = Pick<Bootstrap, 'clusterId' | 'members'> & RevisionStep;
+export type RestoredCluster = Pick<Bootstrap, 'clusterId' | 'members'> &
+  RevisionStep & {
+    /** Clients may go on renewing the leases, as after a migration from etcd. */
+    readonly keepsLeases?: boolean;
+  };
 
 /**
  * Turns a backup's state into that of a new cluster, whose member ids were never used before. Never
  * proposed: each new member applies it to the backup, outside the log.
  */
-export function encodeRestored({ clusterId, members, ...step }: RestoredCluster): Uint8Array {
+export function encodeRestored({
+  clusterId,
+  members,
+  keepsLeases,
+  ...step
+}: RestoredCluster): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(256), RESTORED, 1);
   writer.i64(clusterId).varint(members.length);
   for (const { id, name, etcdId, peerAddress, observer } of members) {
     writer.varint(id).bytes(utf8Bytes(name)).i64(etcdId).bytes(utf8Bytes(peerAddress));
     writer.u8(observer ? 1 : 0);
   }
-  return writeRevisionStep(writer, step).take();
+  return writeRevisionStep(writer, step)
+    .u8(keepsLeases ? 1 : 0)
+    .take();
 }
 
 /**
@@ -58,11 +70,16 @@ export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
       peerAddress: utf8Text(reader.bytes()),
       observer: reader.u8() === 1,
     }));
-    return { clusterId, members, ...readRevisionStep(reader) };
+    return { clusterId, members, ...readRevisionStep(reader), keepsLeases: reader.u8() === 1 };
   },
-  run(transaction: Transaction, { clusterId, members, ...step }: RestoredCluster): Revision {
+  run(
+    transaction: Transaction,
+    { clusterId, members, keepsLeases, ...step }: RestoredCluster,
+  ): Revision {
     const tx = transaction as MachineTransaction;
     const { store } = tx;
+    recordUndone(tx, tx.revision);
+    if (!keepsLeases) recordInheritedLeases(tx);
     const former = [...store.members.keys()].sort((a, b) => a - b);
     for (const id of former) forgetMember(tx, id);
     for (const member of members) {
