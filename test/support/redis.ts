@@ -1,101 +1,155 @@
+// The Redis client of the tests and benchmarks. `RawClient` is the connection, and `Redis` decodes
+// its replies.
+import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import {
+  type Decoded,
+  decodeReply,
+  encodeCommand,
+  ReplySplitter,
+  type Words,
+} from '../../tools/simulator/src/wire/resp.ts';
 
-export type Reply = string | number | null | Reply[] | RedisError;
+export const CLOSED = '<closed>';
+
+/** Each character is one byte. */
+export const encode = (words: Words): Buffer => encodeCommand(words, 'latin1');
+
+/** A connection that returns each reply as RESP text, with one character for each byte. */
+export class RawClient {
+  readonly socket: Socket;
+  readonly #input = new ReplySplitter();
+  readonly #waiting: ((reply: string) => void)[] = [];
+  readonly #closing: Promise<void>;
+  closed = false;
+  /** Takes the replies that no `next` waits for. Without it they stay unread. */
+  onPush: ((reply: string) => void) | undefined;
+
+  private constructor(socket: Socket) {
+    this.socket = socket;
+    socket.on('data', (chunk) => {
+      this.#input.push(chunk);
+      this.#dispatch();
+    });
+    socket.on('error', () => {});
+    this.#closing = new Promise((resolve) => {
+      socket.on('close', () => {
+        this.closed = true;
+        this.#dispatch();
+        resolve();
+      });
+    });
+  }
+
+  static async open(port: number, host = '127.0.0.1'): Promise<RawClient> {
+    const socket = connect({ port, host, noDelay: true });
+    await once(socket, 'connect');
+    return new RawClient(socket);
+  }
+
+  write(bytes: string | Buffer): void {
+    this.socket.write(bytes, 'latin1');
+  }
+
+  send(...words: Words): void {
+    this.write(encode(words));
+  }
+
+  /** The next reply, or `CLOSED`. */
+  next(): Promise<string> {
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve);
+      // A loop that keeps asking a closed connection must not starve the event loop.
+      if (this.closed) setImmediate(() => this.#dispatch());
+      else this.#dispatch();
+    });
+  }
+
+  call(...words: Words): Promise<string> {
+    this.send(...words);
+    return this.next();
+  }
+
+  whenClosed(): Promise<void> {
+    return this.#closing;
+  }
+
+  /** Stops taking bytes from the operating system. */
+  pause(): void {
+    this.socket.pause();
+  }
+
+  resume(): void {
+    this.socket.resume();
+  }
+
+  /** Closes its half: replies still arrive. */
+  end(): void {
+    this.socket.end();
+  }
+
+  close(): void {
+    this.socket.destroy();
+  }
+
+  get unread(): string {
+    return this.#input.unread.toString('latin1');
+  }
+
+  #dispatch(): void {
+    while (this.#waiting.length > 0 || this.onPush !== undefined) {
+      const reply = this.#input.next();
+      if (reply === undefined) break;
+      (this.#waiting.shift() ?? this.onPush)!(reply.toString('latin1'));
+    }
+    if (this.closed) for (const resolve of this.#waiting.splice(0)) resolve(CLOSED);
+  }
+}
 
 export class RedisError extends Error {
   override name = 'RedisError';
 }
 
-/** A plain RESP2 connection that shows replies as they are: error replies are values. */
+export type Reply = Decoded<RedisError>;
+
+/** A RESP2 connection whose strings are UTF-8. Error replies are values. */
 export class Redis {
-  readonly #socket: Socket;
-  #rest: Buffer = Buffer.alloc(0);
-  #waiting: { resolve: (reply: Reply) => void; reject: (error: Error) => void }[] = [];
-  closed = false;
+  readonly #raw: RawClient;
 
-  private constructor(socket: Socket) {
-    this.#socket = socket;
-    socket.on('data', (chunk) => this.#receive(chunk));
-    socket.on('error', () => undefined);
-    socket.on('close', () => {
-      this.closed = true;
-      for (const { reject } of this.#waiting.splice(0)) reject(new Error('connection closed'));
-    });
+  private constructor(raw: RawClient) {
+    this.#raw = raw;
+    raw.onPush = () => {};
   }
 
-  static open(port: number): Promise<Redis> {
-    return new Promise((resolve, reject) => {
-      const socket = connect({ port, host: '127.0.0.1', noDelay: true });
-      socket.once('error', reject);
-      socket.once('connect', () => resolve(new Redis(socket)));
-    });
+  static async open(port: number): Promise<Redis> {
+    return new Redis(await RawClient.open(port));
   }
 
-  call(...words: readonly (string | number)[]): Promise<Reply> {
-    return this.pipeline([words])[0] ?? Promise.resolve(null);
+  get closed(): boolean {
+    return this.#raw.closed;
+  }
+
+  call(...words: Words): Promise<Reply> {
+    return this.pipeline([words])[0]!;
   }
 
   /** All commands in one write. */
-  pipeline(commands: readonly (readonly (string | number)[])[]): Promise<Reply>[] {
-    const replies = commands.map(
-      () => new Promise<Reply>((resolve, reject) => this.#waiting.push({ resolve, reject })),
-    );
+  pipeline(commands: readonly Words[]): Promise<Reply>[] {
+    const replies = commands.map(() => this.next());
     // A reply that nobody awaits yet must not count as unhandled when the connection breaks.
     for (const reply of replies) reply.catch(() => undefined);
-    this.#socket.write(Buffer.concat(commands.map(encode)));
+    this.#raw.write(Buffer.concat(commands.map((words) => encodeCommand(words))));
     return replies;
   }
 
   /** The next message that comes without a request; ask for it before it can arrive. */
-  next(): Promise<Reply> {
-    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
+  async next(): Promise<Reply> {
+    const reply = await this.#raw.next();
+    if (reply === CLOSED) throw new Error('connection closed');
+    return decodeReply(Buffer.from(reply, 'latin1'), 'utf8', RedisError);
   }
 
   close(): void {
-    this.#socket.destroy();
+    this.#raw.close();
   }
-
-  #receive(chunk: Buffer): void {
-    this.#rest = Buffer.concat([this.#rest, chunk]);
-    for (;;) {
-      const parsed = parse(this.#rest, 0);
-      if (parsed === undefined) return;
-      this.#rest = this.#rest.subarray(parsed.end);
-      this.#waiting.shift()?.resolve(parsed.reply);
-    }
-  }
-}
-
-function encode(words: readonly (string | number)[]): Buffer {
-  const parts = words.map((word) => {
-    const text = String(word);
-    return `$${Buffer.byteLength(text)}\r\n${text}\r\n`;
-  });
-  return Buffer.from(`*${words.length}\r\n${parts.join('')}`);
-}
-
-function parse(bytes: Buffer, at: number): { reply: Reply; end: number } | undefined {
-  const lineEnd = bytes.indexOf('\r\n', at);
-  if (lineEnd < 0) return undefined;
-  const kind = String.fromCharCode(bytes[at] ?? 0);
-  const line = bytes.toString('utf8', at + 1, lineEnd);
-  const next = lineEnd + 2;
-  if (kind === '+') return { reply: line, end: next };
-  if (kind === '-') return { reply: new RedisError(line), end: next };
-  if (kind === ':') return { reply: Number(line), end: next };
-  const length = Number(line);
-  if (length < 0) return { reply: null, end: next };
-  if (kind === '$') {
-    if (bytes.length < next + length + 2) return undefined;
-    return { reply: bytes.toString('utf8', next, next + length), end: next + length + 2 };
-  }
-  const items: Reply[] = [];
-  let end = next;
-  for (let i = 0; i < length; i++) {
-    const item = parse(bytes, end);
-    if (item === undefined) return undefined;
-    items.push(item.reply);
-    end = item.end;
-  }
-  return { reply: items, end };
 }

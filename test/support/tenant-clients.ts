@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { Redis, RedisError } from './redis.ts';
-import { body, Op, ZooKeeper } from './zookeeper.ts';
+import { body, Op, requestFrame, ZooKeeper } from './zookeeper.ts';
 
 export const PROTOCOLS = ['etcd', 'zookeeper', 'redis', 'consul'] as const;
 export type Protocol = (typeof PROTOCOLS)[number];
@@ -70,18 +70,14 @@ async function etcd(port: number, tenant: string, secret: string): Promise<Tenan
   };
 }
 
-const AUTH = 100;
 const AUTH_XID = -4;
 const EPHEMERAL = 1;
 const NODE_EXISTS = -110;
 
 async function zookeeper(port: number, tenant: string, secret: string): Promise<TenantClient> {
   const client = await ZooKeeper.attach(port, 40_000);
-  const credentials = [Buffer.alloc(4), body.path('digest'), body.path(`${tenant}:${secret}`)];
-  const { frame } = client.encode(AUTH, Buffer.concat(credentials));
-  frame.writeInt32BE(AUTH_XID, 4);
   const answer = client.reply(AUTH_XID);
-  client.write(frame);
+  client.write(requestFrame(AUTH_XID, Op.auth, body.auth('digest', `${tenant}:${secret}`)));
   check((await answer).error === 0, `error ${(await answer).error}`);
   const path = (name: string): string => `/${tenant}/${name}`;
   async function call(op: number, bytes: Buffer, tolerated = 0): Promise<number> {

@@ -1,94 +1,118 @@
+// The ZooKeeper client of the tests and benchmarks. `SocketClient` is the connection, and `ZooKeeper`
+// keeps a session on it.
+import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
+import {
+  type Body,
+  BodyReader,
+  body,
+  type ConnectAnswer,
+  type ConnectOptions,
+  connectFrame,
+  EVENT_XID,
+  type Frame,
+  FrameSplitter,
+  isReassurance,
+  type Message,
+  Op,
+  PING_XID,
+  readConnectAnswer,
+  readFrame,
+  readMessage,
+  requestFrame,
+} from '../../tools/simulator/src/wire/zookeeper.ts';
 
-export const Op = {
-  create: 1,
-  delete: 2,
-  exists: 3,
-  getData: 4,
-  setData: 5,
-  getChildren: 8,
-  sync: 9,
-  ping: 11,
-  check: 13,
-  multi: 14,
-  addWatch: 106,
-  closeSession: -11,
-} as const;
+export * from '../../tools/simulator/src/wire/zookeeper.ts';
 
-/** A frame as it came: a reply (xid > 0), a ping (−2) or a watch event (−1). */
-export interface Frame {
-  readonly xid: number;
-  readonly zxid: bigint;
-  readonly error: number;
-  readonly body: Buffer;
-}
+/** A connection from which a test takes the frames one by one. */
+export class SocketClient {
+  readonly socket: Socket;
+  /** Resolves when the server has closed the connection. */
+  readonly closed: Promise<void>;
+  /** All bytes received. A test may clear them. */
+  received: Buffer = Buffer.alloc(0);
+  readonly #input = new FrameSplitter();
+  #onFrame: ((payload: Buffer) => void) | undefined;
+  #wake: (() => void) | undefined;
+  #isClosed = false;
+  #xid = 0;
 
-const int = (value: number): Buffer => {
-  const bytes = Buffer.alloc(4);
-  bytes.writeInt32BE(value);
-  return bytes;
-};
-const buffer = (bytes: Buffer): Buffer => Buffer.concat([int(bytes.length), bytes]);
-const text = (value: string): Buffer => buffer(Buffer.from(value));
-const flag = (value: boolean): Buffer => Buffer.from([value ? 1 : 0]);
-const OPEN_ACL = Buffer.concat([int(1), int(31), text('world'), text('anyone')]);
-
-const multiHeader = (op: number, done = false): Buffer =>
-  Buffer.concat([int(op), flag(done), int(-1)]);
-
-/** Request bodies, without header. */
-export const body = {
-  create: (path: string, data: string, flags = 0): Buffer =>
-    Buffer.concat([text(path), text(data), OPEN_ACL, int(flags)]),
-  delete: (path: string, version = -1): Buffer => Buffer.concat([text(path), int(version)]),
-  read: (path: string, watch = false): Buffer => Buffer.concat([text(path), flag(watch)]),
-  setData: (path: string, data: string, version = -1): Buffer =>
-    Buffer.concat([text(path), text(data), int(version)]),
-  /** A multi that writes only while the holder's node is there. */
-  guardedSetData: (held: string, path: string, data: string): Buffer =>
-    Buffer.concat([
-      ...[multiHeader(Op.check), text(held), int(-1)],
-      ...[multiHeader(Op.setData), body.setData(path, data)],
-      multiHeader(-1, true),
-    ]),
-  path: (path: string): Buffer => text(path),
-  /** Mode 1: everything at and below the path, again and again. */
-  addWatch: (path: string, mode = 1): Buffer => Buffer.concat([text(path), int(mode)]),
-  none: (): Buffer => Buffer.alloc(0),
-};
-
-/** Reads what replies carry. */
-export class BodyReader {
-  readonly #bytes: Buffer;
-  #at = 0;
-
-  constructor(bytes: Buffer) {
-    this.#bytes = bytes;
+  private constructor(socket: Socket) {
+    this.socket = socket;
+    this.closed = new Promise((resolve) => {
+      socket.on('close', () => {
+        this.#isClosed = true;
+        this.#wake?.();
+        resolve();
+      });
+    });
+    socket.on('error', () => {});
+    socket.on('data', (chunk) => {
+      this.#input.push(chunk);
+      if (this.#onFrame === undefined) this.received = Buffer.concat([this.received, chunk]);
+      else this.passFramesTo(this.#onFrame);
+      this.#wake?.();
+    });
   }
 
-  int(): number {
-    this.#at += 4;
-    return this.#bytes.readInt32BE(this.#at - 4);
+  static async dial(address: string, tls?: ConnectionOptions): Promise<SocketClient> {
+    const [host = '', port = ''] = address.split(':');
+    const socket = tls ? connectTls(Number(port), host, tls) : connect(Number(port), host);
+    await once(socket.setNoDelay(true), tls ? 'secureConnect' : 'connect');
+    return new SocketClient(socket);
   }
 
-  long(): bigint {
-    this.#at += 8;
-    return this.#bytes.readBigInt64BE(this.#at - 8);
+  /** The answer to a four-letter word. */
+  static async word(address: string, word: string | Buffer): Promise<string> {
+    const client = await SocketClient.dial(address);
+    client.socket.write(word);
+    await client.closed;
+    return client.received.toString();
   }
 
-  text(): string {
-    const length = this.int();
-    if (length < 0) return '';
-    this.#at += length;
-    return this.#bytes.toString('utf8', this.#at - length, this.#at);
+  /** From now on, `onFrame` gets each frame as it arrives, and nothing is kept. */
+  passFramesTo(onFrame: (payload: Buffer) => void): void {
+    this.#onFrame = onFrame;
+    for (const payload of this.#input.take()) onFrame(payload);
   }
 
-  skip(length: number): void {
-    this.#at += length;
+  /** The payload of the next frame. */
+  async frame(): Promise<Buffer> {
+    for (;;) {
+      const [frame] = this.#input.take();
+      if (frame !== undefined) return frame;
+      if (this.#isClosed) throw new Error('the server closed the connection');
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
   }
 
-  texts(): string[] {
-    return Array.from({ length: Math.max(0, this.int()) }, () => this.text());
+  async handshake(options: ConnectOptions = {}): Promise<ConnectAnswer> {
+    this.socket.write(connectFrame(options));
+    return readConnectAnswer(await this.frame());
+  }
+
+  async message(): Promise<Message> {
+    return readMessage(await this.frame());
+  }
+
+  async messages(count: number): Promise<Message[]> {
+    const messages: Message[] = [];
+    while (messages.length < count) messages.push(await this.message());
+    return messages;
+  }
+
+  /** All messages up to and with the reply to a request. */
+  async ask(type: number, write?: Body, xid = ++this.#xid) {
+    this.socket.write(requestFrame(xid, type, write));
+    const events: Message[] = [];
+    for (;;) {
+      const message = await this.message();
+      if (message.kind === 'reply' && message.xid === xid) return { reply: message, events };
+      events.push(message);
+    }
   }
 }
 
@@ -97,61 +121,47 @@ const PINGS_FROM_MS = 20_000;
 
 /** One session over raw frames, so that order on the wire can be seen. */
 export class ZooKeeper {
-  readonly #socket: Socket;
-  #rest: Buffer = Buffer.alloc(0);
+  readonly socket: Socket;
   #xid = 0;
   #idle: NodeJS.Timeout | undefined;
   /** Automatic pings without a reply yet. Tests see neither. */
   #ownPings = 0;
-  #connected: ((frame: Buffer) => void) | undefined;
   #waiting = new Map<number, { resolve: (f: Frame) => void; reject: (e: Error) => void }>();
   /** Every frame after the handshake, in the order received. */
   readonly frames: Frame[] = [];
-  sessionId = 0n;
-  password: Buffer = Buffer.alloc(16);
-  timeoutMs = 0;
+  sessionId: bigint;
+  password: Buffer;
+  readonly timeoutMs: number;
   lastZxid = 0n;
   closed = false;
   onClose: () => void = () => undefined;
   /** A watch event, before whatever comes behind it on the wire. */
   onEvent: (event: Frame) => void = () => undefined;
 
-  private constructor(socket: Socket) {
-    this.#socket = socket;
-    socket.on('data', (chunk) => this.#receive(chunk));
-    socket.on('error', () => undefined);
-    socket.on('close', () => {
+  private constructor(connection: SocketClient, answer: ConnectAnswer) {
+    this.socket = connection.socket;
+    this.sessionId = answer.sessionId;
+    this.password = answer.password;
+    this.timeoutMs = answer.timeoutMs;
+    if (this.timeoutMs >= PINGS_FROM_MS) this.#pingWhenIdle();
+    connection.passFramesTo((payload) => this.#take(readFrame(payload)));
+    void connection.closed.then(() => {
       this.closed = true;
       clearTimeout(this.#idle);
       for (const { reject } of this.#waiting.values()) reject(new Error('connection closed'));
       this.#waiting.clear();
-      this.#connected?.(Buffer.alloc(0));
       this.onClose();
     });
   }
 
   /** Opens a session, or attaches to the one of `former` on another member. */
-  static open(port: number, timeoutMs = 10_000, former?: ZooKeeper): Promise<ZooKeeper> {
-    return new Promise((resolve, reject) => {
-      const socket = connect({ port, host: '127.0.0.1', noDelay: true });
-      socket.once('error', reject);
-      socket.once('connect', () => {
-        const client = new ZooKeeper(socket);
-        client.#connected = (frame) => {
-          client.#connected = undefined;
-          if (frame.length === 0) {
-            reject(new Error('closed during the handshake'));
-            return;
-          }
-          client.timeoutMs = frame.readInt32BE(4);
-          client.sessionId = frame.readBigInt64BE(8);
-          client.password = frame.subarray(20, 36);
-          if (client.timeoutMs >= PINGS_FROM_MS) client.#pingWhenIdle();
-          resolve(client);
-        };
-        socket.write(handshake(timeoutMs, former));
-      });
+  static async open(port: number, timeoutMs = 10_000, former?: FormerSession): Promise<ZooKeeper> {
+    const connection = await SocketClient.dial(`127.0.0.1:${port}`);
+    connection.socket.write(handshake(timeoutMs, former));
+    const payload = await connection.frame().catch((cause) => {
+      throw new Error('closed during the handshake', { cause });
     });
+    return new ZooKeeper(connection, readConnectAnswer(payload));
   }
 
   /** Opens or attaches as client libraries do: again and again until a member takes the session. */
@@ -173,15 +183,14 @@ export class ZooKeeper {
   }
 
   /** Encodes a request with the next xid (pings have their own). */
-  encode(op: number, bytes: Buffer): { frame: Buffer; xid: number } {
-    const xid = op === Op.ping ? -2 : ++this.#xid;
-    const frame = Buffer.concat([int(8 + bytes.length), int(xid), int(op), bytes]);
-    return { frame, xid };
+  encode(op: number, bytes: Body): { frame: Buffer; xid: number } {
+    const xid = op === Op.ping ? PING_XID : ++this.#xid;
+    return { frame: requestFrame(xid, op, bytes), xid };
   }
 
   write(bytes: Buffer): void {
     this.#idle?.refresh();
-    this.#socket.write(bytes);
+    this.socket.write(bytes);
   }
 
   /** The reply to a request written before. */
@@ -190,7 +199,7 @@ export class ZooKeeper {
     return new Promise((resolve, reject) => this.#waiting.set(xid, { resolve, reject }));
   }
 
-  async call(op: number, bytes: Buffer): Promise<Frame> {
+  async call(op: number, bytes: Body): Promise<Frame> {
     const { frame, xid } = this.encode(op, bytes);
     const reply = this.reply(xid);
     this.write(frame);
@@ -200,7 +209,7 @@ export class ZooKeeper {
   async children(path: string): Promise<string[]> {
     const { error, body: bytes } = await this.call(Op.getChildren, body.read(path));
     if (error !== 0) throw new Error(`getChildren ${path}: ${error}`);
-    return new BodyReader(bytes).texts();
+    return new BodyReader(bytes).strings();
   }
 
   /** Data and czxid; undefined when the node is not there. */
@@ -213,14 +222,14 @@ export class ZooKeeper {
   }
 
   close(): void {
-    this.#socket.destroy();
+    this.socket.destroy();
   }
 
   /** The bare socket, for a client that stops reading; frames are no longer taken. */
   takeSocket(): Socket {
     clearTimeout(this.#idle);
-    this.#socket.removeAllListeners('data');
-    return this.#socket;
+    this.socket.removeAllListeners('data');
+    return this.socket;
   }
 
   #pingWhenIdle(): void {
@@ -230,32 +239,15 @@ export class ZooKeeper {
     }, this.timeoutMs / 4).unref();
   }
 
-  #receive(chunk: Buffer): void {
-    this.#rest = Buffer.concat([this.#rest, chunk]);
-    while (this.#rest.length >= 4) {
-      const length = this.#rest.readInt32BE(0);
-      if (this.#rest.length < 4 + length) return;
-      const frame = this.#rest.subarray(4, 4 + length);
-      this.#rest = this.#rest.subarray(4 + length);
-      if (this.#connected !== undefined) this.#connected(frame);
-      else this.#take(frame);
-    }
-  }
-
-  #take(bytes: Buffer): void {
-    const frame: Frame = {
-      xid: bytes.readInt32BE(0),
-      zxid: bytes.readBigInt64BE(4),
-      error: bytes.readInt32BE(12),
-      body: bytes.subarray(16),
-    };
-    if (frame.xid === -2 && this.#ownPings > 0) {
+  #take(frame: Frame): void {
+    if (isReassurance(frame)) return;
+    if (frame.xid === PING_XID && this.#ownPings > 0) {
       this.#ownPings--;
       return;
     }
     if (frame.zxid > this.lastZxid) this.lastZxid = frame.zxid;
     this.frames.push(frame);
-    if (frame.xid === -1) this.onEvent(frame);
+    if (frame.xid === EVENT_XID) this.onEvent(frame);
     const waiting = this.#waiting.get(frame.xid);
     this.#waiting.delete(frame.xid);
     waiting?.resolve(frame);
@@ -266,13 +258,7 @@ export class ZooKeeper {
 export type FormerSession = Pick<ZooKeeper, 'sessionId' | 'password' | 'lastZxid'>;
 
 export function handshake(timeoutMs: number, former: FormerSession | undefined): Buffer {
-  const bytes = Buffer.alloc(4 + 45);
-  bytes.writeInt32BE(45, 0);
-  bytes.writeInt32BE(0, 4);
-  bytes.writeBigInt64BE(former?.lastZxid ?? 0n, 8);
-  bytes.writeInt32BE(timeoutMs, 16);
-  bytes.writeBigInt64BE(former?.sessionId ?? 0n, 20);
-  bytes.writeInt32BE(16, 28);
-  former?.password.copy(bytes, 32);
-  return bytes;
+  if (former === undefined) return connectFrame({ timeoutMs });
+  const { sessionId, password, lastZxid } = former;
+  return connectFrame({ timeoutMs, sessionId, password, lastZxidSeen: lastZxid });
 }

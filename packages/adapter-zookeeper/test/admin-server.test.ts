@@ -7,7 +7,7 @@ import { type OpenServer, openServer } from './open-server.ts';
 import { SocketClient } from './socket-client.ts';
 
 /** Paths are bytes on the wire. */
-const PATH = Buffer.from('/höhe').toString('latin1');
+const PATH = '/höhe';
 const MEMBER_METRICS = `process_open_fds 7
 nodejs_heap_size_used_bytes 11
 nodejs_heap_space_size_used_bytes{space="old"} 9

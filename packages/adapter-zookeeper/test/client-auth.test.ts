@@ -3,9 +3,8 @@ import { connect } from 'node:tls';
 import { Credentials } from '@lockstep/listener';
 import { afterAll, expect, test } from 'vitest';
 import { TestAuthority } from '../../../test/support/certificates.ts';
-import { FrameAssembler } from '../src/wire/frame-assembler.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { connectFrame, requestFrame } from './frames.ts';
+import { connectFrame, FrameSplitter, requestFrame } from './frames.ts';
 import { openServer } from './open-server.ts';
 
 const [trusted, foreign] = [new TestAuthority(), new TestAuthority()];
@@ -20,14 +19,12 @@ function identityOf(address: string, files?: { cert: string; key: string }): Pro
   const port = Number(address.split(':')[1]);
   const socket = connect({ host: '127.0.0.1', port, ca: readFileSync(trusted.ca), ...own });
   socket.write(Buffer.concat([connectFrame({}), requestFrame(1, OpCode.WhoAmI)]));
-  const input = new FrameAssembler(1024);
+  const input = new FrameSplitter();
   const frames: string[] = [];
   return new Promise<string>((resolve) => {
     socket.on('data', (chunk) => {
       input.push(chunk);
-      for (let one = input.next(); typeof one !== 'string'; one = input.next()) {
-        frames.push(one.toString('latin1'));
-      }
+      for (const one of input.take()) frames.push(one.toString('latin1'));
       if (frames.length === 2) resolve(/CN=[a-z=\\]+/.exec(frames[1]!)?.[0] ?? 'anonymous');
     });
     socket.on('error', () => {});

@@ -62,7 +62,6 @@ function check(request: Request | undefined): void {
 const payload = (type: number, write: Body): Buffer => requestFrame(1, type, write).subarray(12);
 
 const path = fc.oneof(fc.constantFrom('/a', '/', '', '/a//b', 'x', '/zookeeper'), fc.string());
-const latin1 = path.map((text) => Buffer.from(text).toString('latin1'));
 const data = fc.option(fc.string());
 const version = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 });
 const acl = fc.option(
@@ -77,15 +76,15 @@ const acl = fc.option(
 );
 const operation: fc.Arbitrary<readonly [number, Body]> = fc.oneof(
   fc
-    .tuple(latin1, data, fc.integer({ min: -2, max: 8 }), acl)
+    .tuple(path, data, fc.integer({ min: -2, max: 8 }), acl)
     .map(([p, d, flags, rows]) => [OpCode.Create2, body.create(p, d, flags, rows)] as const),
   fc
-    .tuple(latin1, fc.maxSafeInteger(), fc.integer({ min: 0, max: 7 }))
+    .tuple(path, fc.maxSafeInteger(), fc.integer({ min: 0, max: 7 }))
     .map(([p, ttl, flags]) => [OpCode.CreateTtl, body.createTtl(p, ttl, flags)] as const),
-  fc.tuple(latin1, version).map(([p, v]) => [OpCode.Delete, body.version(p, v)] as const),
-  fc.tuple(latin1, version).map(([p, v]) => [OpCode.Check, body.version(p, v)] as const),
+  fc.tuple(path, version).map(([p, v]) => [OpCode.Delete, body.version(p, v)] as const),
+  fc.tuple(path, version).map(([p, v]) => [OpCode.Check, body.version(p, v)] as const),
   fc
-    .tuple(latin1, data, version)
+    .tuple(path, data, version)
     .map(([p, d, v]) => [OpCode.SetData, body.setData(p, d, v)] as const),
 );
 
@@ -93,7 +92,7 @@ describe('requests', () => {
   test('every change comes out of the log as it went in', () => {
     fc.assert(fc.property(operation, ([type, write]) => check(decode(type, payload(type, write)))));
     fc.assert(
-      fc.property(fc.tuple(latin1, acl, version), ([p, rows, v]) =>
+      fc.property(fc.tuple(path, acl, version), ([p, rows, v]) =>
         check(decode(OpCode.SetAcl, payload(OpCode.SetAcl, body.setAcl(p, rows, v)))),
       ),
     );

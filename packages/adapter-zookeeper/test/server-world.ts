@@ -7,15 +7,15 @@ import { resolveSettings, type ZookeeperServerOptions } from '../src/local/setti
 import { zookeeperExtension } from '../src/procedures/extension.ts';
 import type { Server } from '../src/session/server.ts';
 import type { Session } from '../src/session/session.ts';
-import { FrameAssembler } from '../src/wire/frame-assembler.ts';
-import type { FrameWriter } from '../src/wire/jute.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
 import type { Wire } from '../src/wire/wire.ts';
 import {
+  type Body,
   body,
   type ConnectAnswer,
   type ConnectOptions,
   connectFrame,
+  FrameSplitter,
   type Message,
   readConnectAnswer,
   readMessage,
@@ -110,7 +110,7 @@ export class Client implements Wire {
   stalled = false;
   #unsent = 0;
   #unread: Buffer[] = [];
-  #input = new FrameAssembler(64 * 1024 * 1024);
+  #input = new FrameSplitter();
   #xid = 0;
   #segment: Buffer[] | undefined;
 
@@ -183,14 +183,14 @@ export class Client implements Wire {
 
   /** Takes the answer to a handshake off the wire. */
   readAnswer(): ConnectAnswer {
-    const frame = this.#input.next();
-    if (typeof frame === 'string') throw new Error(`no answer to the handshake: ${frame}`);
+    const [frame] = this.#input.take();
+    if (frame === undefined) throw new Error('no answer to the handshake');
     this.answer = readConnectAnswer(frame);
     return this.answer;
   }
 
   /** Sends a request without waiting; returns its xid. */
-  send(type: number, write?: (frames: FrameWriter) => void, xid = ++this.#xid): number {
+  send(type: number, write?: Body, xid = ++this.#xid): number {
     this.bytes(requestFrame(xid, type, write));
     return xid;
   }
@@ -203,15 +203,11 @@ export class Client implements Wire {
 
   /** Like `take`, but nothing runs first. */
   arrived(): Message[] {
-    const messages: Message[] = [];
-    for (let frame = this.#input.next(); typeof frame !== 'string'; frame = this.#input.next()) {
-      messages.push(readMessage(Buffer.from(frame)));
-    }
-    return messages;
+    return Array.from(this.#input.take(), readMessage);
   }
 
   /** Sends a request and returns its reply, the only message expected. */
-  ask(type: number, write?: (frames: FrameWriter) => void): Message & { kind: 'reply' } {
+  ask(type: number, write?: Body): Message & { kind: 'reply' } {
     const xid = this.send(type, write);
     const messages = this.take();
     const [first] = messages;

@@ -1,9 +1,8 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, test } from 'vitest';
-import { FrameAssembler } from '../src/wire/frame-assembler.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { body, connectFrame, type MultiOperation, requestFrame } from './frames.ts';
+import { body, connectFrame, FrameSplitter, type MultiOperation, requestFrame } from './frames.ts';
 import { openServer } from './open-server.ts';
 import { ServerWorld } from './server-world.ts';
 
@@ -12,11 +11,11 @@ const watchAll = (frames) => frames.string('/').int(1);
 /** A client on a real socket that only counts the frames it receives. */
 async function countingClient(address: string) {
   const socket = connect(Number(address.split(':')[1]), '127.0.0.1');
-  const input = new FrameAssembler(1 << 26);
+  const input = new FrameSplitter();
   let count = 0;
   socket.on('data', (chunk) => {
     input.push(chunk);
-    while (typeof input.next() !== 'string') count++;
+    count += [...input.take()].length;
     socket.emit('counted');
   });
   socket.on('error', () => {}).on('close', () => socket.emit('counted'));

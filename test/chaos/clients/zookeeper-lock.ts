@@ -1,7 +1,7 @@
 import { pass } from '../../support/until.ts';
-import { BodyReader, body, Op, ZooKeeper } from '../../support/zookeeper.ts';
+import { BodyReader, body, Op, readStat, ZooKeeper } from '../../support/zookeeper.ts';
 import { type Told, within } from '../stage.ts';
-import { NO_NODE, readStat, SessionActor } from './zookeeper-session.ts';
+import { NO_NODE, SessionActor } from './zookeeper-session.ts';
 
 export const LOCK = '/chaos/lock';
 export const RESOURCE = '/chaos/resource';

@@ -1,6 +1,6 @@
-import { BodyReader, body, Op } from '../../support/zookeeper.ts';
+import { BodyReader, body, Op, readStat, type Stat } from '../../support/zookeeper.ts';
 import { Refused, type Told } from '../stage.ts';
-import { BAD_VERSION, NO_NODE, readStat, SessionActor, type Stat } from './zookeeper-session.ts';
+import { BAD_VERSION, NO_NODE, SessionActor } from './zookeeper-session.ts';
 
 export const NODES = 4;
 export const nodeOf = (i: number): string => `/chaos/r${i}`;

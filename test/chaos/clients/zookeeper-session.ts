@@ -1,6 +1,6 @@
 import { monotonicNs } from '../../../tools/checker/src/index.ts';
 import { pass } from '../../support/until.ts';
-import { type BodyReader, type Frame, Op, ZooKeeper } from '../../support/zookeeper.ts';
+import { type Frame, Op, ZooKeeper } from '../../support/zookeeper.ts';
 import { Actor, within } from '../stage.ts';
 
 export const NO_NODE = -101;
@@ -12,20 +12,6 @@ const SESSION_MS = 4000;
  * promises is less by both.
  */
 const PROMISED_MS = (SESSION_MS * 3) / 4 - 1000;
-
-/** The fields of a Stat that matter here. */
-export interface Stat {
-  readonly czxid: number;
-  readonly mzxid: number;
-  readonly version: number;
-}
-
-export function readStat(reader: BodyReader): Stat {
-  const [czxid, mzxid] = [Number(reader.long()), Number(reader.long())];
-  reader.long();
-  reader.long();
-  return { czxid, mzxid, version: reader.int() };
-}
 
 /** A client with a session that outlives its connections, and moves between members. */
 export abstract class SessionActor extends Actor {

@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { FrameWriter } from '../../../packages/adapter-zookeeper/src/wire/jute.ts';
 import { OpCode, Xid } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import {
   type Body,
@@ -62,8 +61,8 @@ const raw =
 const PATH = `/${'x'.repeat(100_000)}`;
 const both =
   (...parts: Body[]): Body =>
-  (frames: FrameWriter) => {
-    for (const part of parts) part(frames);
+  (frames) => {
+    for (const part of parts) frames.append(part);
   };
 
 /** What comes after a handshake: bytes of a frame, or a request. */

@@ -9,9 +9,7 @@ import { isLong } from '../../support/rounds.ts';
 import { runProgram } from './program.ts';
 import { hasZooKeeper, RealZooKeeper } from './real-zookeeper.ts';
 
-const NAMES = ['/größe', '/€', '/замок', '/日本'].map((name) =>
-  Buffer.from(name).toString('latin1'),
-);
+const NAMES = ['/größe', '/€', '/замок', '/日本'];
 const OWNER = 'zoë:pä';
 const status = (...words: string[]) =>
   runProgram(process.execPath, [MAIN, 'snapshot', 'status', ...words]);

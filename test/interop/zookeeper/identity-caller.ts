@@ -1,7 +1,10 @@
 import type { ConnectionOptions } from 'node:tls';
-import type { JuteReader } from '../../../packages/adapter-zookeeper/src/wire/jute.ts';
 import { OpCode, Xid } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
-import { type Body, body } from '../../../packages/adapter-zookeeper/test/frames.ts';
+import {
+  type Body,
+  type BodyReader,
+  body,
+} from '../../../packages/adapter-zookeeper/test/frames.ts';
 import {
   type SaslManner,
   saslLogin,
@@ -10,7 +13,6 @@ import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-cl
 
 const CLOSED = 'closed';
 const SEQUENTIAL = 2;
-const textOf = (reader: JuteReader): string => Buffer.from(reader.buffer() ?? []).toString();
 
 /** One connection. Each method describes the server's answer, also an error or a closed socket. */
 export class Caller {
@@ -33,7 +35,7 @@ export class Caller {
     this.#client?.socket.destroy();
   }
 
-  async #ask(type: number, write: Body, read = (_: JuteReader) => 'ok', xid?: number) {
+  async #ask(type: number, write: Body, read = (_: BodyReader) => 'ok', xid?: number) {
     const answer = await this.#client?.ask(type, write, xid).catch(() => undefined);
     if (answer === undefined) return CLOSED;
     return answer.reply.error === 0 ? read(answer.reply.body) : `error ${answer.reply.error}`;
@@ -80,17 +82,19 @@ export class Caller {
 
   #create(...entries: readonly string[]): Promise<string> {
     const acl = entries.map((entry) => {
-      const [scheme = '', ...id] = Buffer.from(entry).toString('latin1').split(':');
+      const [scheme = '', ...id] = entry.split(':');
       return { perms: 31, scheme, id: id.join(':') };
     });
-    return this.#ask(OpCode.Create, body.create('/node-', '', SEQUENTIAL, acl), textOf);
+    return this.#ask(OpCode.Create, body.create('/node-', '', SEQUENTIAL, acl), (reader) =>
+      reader.text(),
+    );
   }
 }
 
 /** Sorted, because ZooKeeper keeps identities in a hash set. */
-function listOf(reader: JuteReader, hasPermissions: boolean): string {
+function listOf(reader: BodyReader, hasPermissions: boolean): string {
   const entries = Array.from({ length: reader.int() }, () =>
-    [...(hasPermissions ? [reader.int()] : []), textOf(reader), textOf(reader)].join(':'),
+    [...(hasPermissions ? [reader.int()] : []), reader.text(), reader.text()].join(':'),
   );
   return entries.sort().join(' | ');
 }

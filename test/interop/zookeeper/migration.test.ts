@@ -27,7 +27,7 @@ const READABLE = { perms: 1, scheme: 'world', id: 'anyone' };
 const LOGIN = ['--source-user', 'ann', '--source-password', 'pass:wörd'];
 const DAY_MS = 86_400_000;
 const SESSION_MS = 600_000;
-const UMLAUT = Buffer.from('/app/größe').toString('latin1');
+const UMLAUT = '/app/größe';
 
 const SERVERS = [
   ['3.9', 'snappy'],

@@ -94,8 +94,8 @@ async function creation({ recorder, at }: Part): Promise<void> {
   await recorder.ask('a', OpCode.Create, body.create('relative'));
   await recorder.ask('a', OpCode.Create, body.create('/'));
   for (const flags of [4, 5, 7, -1]) await create(`/c/flag${flags}`, '', flags);
-  await create(`/c/${Buffer.from('höhe 日本').toString('latin1')}`);
-  await create(`/c/${Buffer.from('😀').toString('latin1')}`);
+  await create('/c/höhe 日本');
+  await create('/c/😀');
 }
 
 async function changes({ recorder, at }: Part): Promise<void> {

@@ -1,12 +1,13 @@
-import type { Stat } from '../../../packages/adapter-zookeeper/src/state/tree.ts';
-import { FrameWriter, type JuteReader } from '../../../packages/adapter-zookeeper/src/wire/jute.ts';
 import { OpCode, Xid } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import {
   type Body,
+  type BodyReader,
+  BodyWriter,
   type Message,
   readMulti,
   readStat,
   requestFrame,
+  type Stat,
 } from '../../../packages/adapter-zookeeper/test/frames.ts';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
 
@@ -33,11 +34,7 @@ interface Line {
 
 /** Names and texts in a request, without the numbers between them. */
 function shown(write: Body): string {
-  const frames = new FrameWriter();
-  frames.begin();
-  write(frames);
-  frames.end();
-  const bytes = Buffer.concat(frames.take()).subarray(4);
+  const bytes = new BodyWriter().append(write).bytes();
   return (bytes.toString('latin1').match(/[!-~]{2,}/g) ?? []).join(' ').slice(0, 200);
 }
 
@@ -145,7 +142,7 @@ export class Recorder {
     });
   }
 
-  #body(type: number, body: JuteReader, stats: Stat[]): string {
+  #body(type: number, body: BodyReader, stats: Stat[]): string {
     const stat = () => {
       stats.push(readStat(body));
       return `{stat ${stats.length - 1}}`;
@@ -192,7 +189,7 @@ export class Recorder {
     }
   }
 
-  #triples(body: JuteReader): string {
+  #triples(body: BodyReader): string {
     const rows = Array.from(
       { length: body.int() },
       () => `${body.int()}:${body.string()}:${body.string()}`,
@@ -200,7 +197,7 @@ export class Recorder {
     return rows.join(' ');
   }
 
-  #multi(body: JuteReader, stats: Stat[]): string {
+  #multi(body: BodyReader, stats: Stat[]): string {
     const rows = readMulti(body).map(({ type, error, path, stat, data, children }) => {
       if (stat !== undefined) stats.push(stat);
       const shownStat = stat === undefined ? undefined : `{stat ${stats.length - 1}}`;

@@ -1,9 +1,8 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { readConnectRequest } from '../../../packages/adapter-zookeeper/src/requests/records.ts';
-import { FrameAssembler } from '../../../packages/adapter-zookeeper/src/wire/frame-assembler.ts';
-import { JuteReader } from '../../../packages/adapter-zookeeper/src/wire/jute.ts';
 import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import {
+  BodyReader,
+  FrameSplitter,
   type Message,
   readConnectAnswer,
   readMessage,
@@ -20,7 +19,8 @@ const VERSIONED: ReadonlySet<number> = new Set([OpCode.SetData, OpCode.Delete, O
 const PATHLESS: ReadonlySet<number> = new Set([
   ...[OpCode.Auth, OpCode.Sasl, OpCode.SetWatches, OpCode.SetWatches2, OpCode.Reconfig],
 ]);
-const FRAME_BYTES_MAX = 64 * 1024 * 1024;
+/** In the handshake, after the protocol version, the last zxid and the timeout. */
+const SESSION_ID_OFFSET = 16;
 
 /** A request, or one operation of a multi. */
 export interface Step {
@@ -86,10 +86,7 @@ export class WireTap {
 
   #join(client: Socket, server: Socket): void {
     const connection = new TappedConnection(server, this.#listeners);
-    const [asked, answered] = [
-      new FrameAssembler(FRAME_BYTES_MAX),
-      new FrameAssembler(FRAME_BYTES_MAX),
-    ];
+    const [asked, answered] = [new FrameSplitter(), new FrameSplitter()];
     let isWord: boolean | undefined;
     client.on('data', (chunk) => {
       isWord ??= chunk[0] !== 0;
@@ -124,7 +121,7 @@ class TappedConnection {
   fromClient(frame: Buffer): void {
     const session = this.#session;
     if (this.#handshake === undefined) {
-      const { sessionId } = readConnectRequest(new JuteReader(frame));
+      const sessionId = frame.readBigInt64BE(SESSION_ID_OFFSET);
       this.#handshake = { sessionId, call: monotonicNs() };
       this.#send(frame);
     } else if (session === undefined) this.#early.push(frame);
@@ -164,7 +161,7 @@ class TappedConnection {
   }
 
   #ask(session: string, frame: Buffer): void {
-    const reader = new JuteReader(frame);
+    const reader = new BodyReader(frame);
     const [xid, type] = [reader.int(), reader.int()];
     if (type !== OpCode.Ping) {
       const request = { session, type, steps: stepsOf(type, reader), call: monotonicNs() };
@@ -181,14 +178,12 @@ class TappedConnection {
   }
 }
 
-function* framesOf(input: FrameAssembler, chunk: Buffer): Generator<Buffer> {
-  input.push(Buffer.from(chunk));
-  for (let frame = input.next(); typeof frame !== 'string'; frame = input.next()) {
-    yield Buffer.from(frame);
-  }
+function framesOf(input: FrameSplitter, chunk: Buffer): Iterable<Buffer> {
+  input.push(chunk);
+  return input.take();
 }
 
-function stepsOf(type: number, reader: JuteReader): Step[] {
+function stepsOf(type: number, reader: BodyReader): Step[] {
   if (type !== OpCode.Multi && type !== OpCode.MultiRead) return [stepOf(type, reader)];
   const steps: Step[] = [];
   for (;;) {
@@ -198,7 +193,7 @@ function stepsOf(type: number, reader: JuteReader): Step[] {
   }
 }
 
-function stepOf(type: number, reader: JuteReader): Step {
+function stepOf(type: number, reader: BodyReader): Step {
   const path = PATHLESS.has(type) || reader.remaining === 0 ? '' : (reader.string() ?? '');
   if (READS.has(type)) return { type, path, watch: reader.bool() };
   if (type === OpCode.SetData) reader.buffer();

@@ -1,7 +1,7 @@
 // Runs every case of a file with a Redis server and prints what it gives.
-// Usage: node redis-capture.mjs PORT cases.lua > cases.txt
+// Usage: node --import tsx redis-capture.mjs PORT cases.lua > cases.txt
 import { readFileSync } from 'node:fs';
-import { createConnection } from 'node:net';
+import { RawClient } from '../../../../test/support/redis.ts';
 
 const [port, file] = process.argv.slice(2);
 const cases = readFileSync(file, 'latin1').replace(/\n+$/, '').split('\n\n');
@@ -32,32 +32,9 @@ local chunk, message = loadstring(ARGV[1], "=case")
 if chunk == nil then return "? " .. show(message) end
 return line(pcall(chunk))`;
 
-function command(...args) {
-  return Buffer.from(
-    `*${args.length}\r\n${args.map((a) => `$${a.length}\r\n${a}\r\n`).join('')}`,
-    'latin1',
-  );
+const client = await RawClient.open(Number(port));
+for (const source of cases) {
+  const reply = await client.call('EVAL', wrap(source), '0', source);
+  process.stdout.write(`${reply.replace(/^\$\d+\r\n|\r\n$/g, '')}\n`, 'latin1');
 }
-
-const socket = createConnection({ host: '127.0.0.1', port: Number(port) });
-for (const source of cases) socket.write(command('EVAL', wrap(source), '0', source));
-let received = '';
-let answered = 0;
-socket.on('data', (data) => {
-  received += data.toString('latin1');
-  for (;;) {
-    const head = /^([$+-])([^\r]*)\r\n/.exec(received);
-    if (head === null) return;
-    let end = head[0].length;
-    let text = head[0].trimEnd();
-    if (head[1] === '$') {
-      const length = Number(head[2]);
-      if (received.length < end + length + 2) return;
-      text = received.slice(end, end + length);
-      end += length + 2;
-    }
-    process.stdout.write(`${text}\n`, 'latin1');
-    received = received.slice(end);
-    if (++answered === cases.length) socket.end();
-  }
-});
+client.close();

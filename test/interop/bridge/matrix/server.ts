@@ -193,7 +193,7 @@ export class Server {
     for (;;) {
       const changed = new Promise<void>((resolve) => this.#watchers.set(parent, resolve));
       const reply = await zookeeper.call(Op.getChildren, body.read(parent, true));
-      if (recipe.holds(path.slice(parent.length + 1), new BodyReader(reply.body).texts())) break;
+      if (recipe.holds(path.slice(parent.length + 1), new BodyReader(reply.body).strings())) break;
       await changed;
     }
     return { release: () => zookeeper.call(Op.delete, body.delete(path)) };

@@ -1,5 +1,6 @@
 import type { MemberAdapters } from '../adapters/member-adapters.ts';
 import type { ClientEnd, SimSocket } from '../adapters/socket.ts';
+import { decodeReply, encodeCommand, ReplySplitter } from '../wire/resp.ts';
 
 export class RespError {
   readonly text: string;
@@ -14,66 +15,6 @@ export type RespValue = string | number | null | RespError | readonly RespValue[
 /** Receives undefined if the connection closed before the reply. */
 export type RespReply = (value: RespValue | undefined) => void;
 
-/** Reads RESP2 replies from bytes that may be split anywhere. */
-class RespReader {
-  #text = '';
-  #at = 0;
-
-  push(chunk: Buffer): void {
-    this.#text = this.#text.slice(this.#at) + chunk.toString('latin1');
-    this.#at = 0;
-  }
-
-  /** The next complete reply, or undefined if more bytes are needed. */
-  next(): RespValue | undefined {
-    const start = this.#at;
-    const value = this.#value();
-    if (value === undefined) this.#at = start;
-    return value;
-  }
-
-  #value(): RespValue | undefined {
-    const end = this.#text.indexOf('\r\n', this.#at);
-    if (end < 0) return undefined;
-    const mark = this.#text[this.#at]!;
-    const line = this.#text.slice(this.#at + 1, end);
-    this.#at = end + 2;
-    switch (mark) {
-      case '+':
-        return line;
-      case '-':
-        return new RespError(line);
-      case ':':
-        return Number(line);
-      case '$':
-        return this.#bulk(Number(line));
-      case '*':
-        return this.#list(Number(line));
-      default:
-        return new RespError(`no reply begins with ${mark}`);
-    }
-  }
-
-  #bulk(bytes: number): RespValue | undefined {
-    if (bytes < 0) return null;
-    if (this.#at + bytes + 2 > this.#text.length) return undefined;
-    const value = this.#text.slice(this.#at, this.#at + bytes);
-    this.#at += bytes + 2;
-    return value;
-  }
-
-  #list(count: number): RespValue | undefined {
-    if (count < 0) return null;
-    const list: RespValue[] = [];
-    for (let i = 0; i < count; i++) {
-      const value = this.#value();
-      if (value === undefined) return undefined;
-      list.push(value);
-    }
-    return list;
-  }
-}
-
 export interface RedisListener {
   closed(): void;
   /** Receives pushed messages. Set only on connections that subscribe. */
@@ -87,7 +28,7 @@ export class RedisConnection implements ClientEnd {
   readonly socket: SimSocket;
   readonly adapters: MemberAdapters;
   readonly #listener: RedisListener;
-  readonly #reader = new RespReader();
+  readonly #input = new ReplySplitter();
   readonly #waiting: RespReply[] = [];
 
   constructor(adapters: MemberAdapters, listener: RedisListener) {
@@ -107,22 +48,18 @@ export class RedisConnection implements ClientEnd {
 
   ask(words: readonly string[], reply: RespReply): void {
     this.#waiting.push(reply);
-    this.#send(encode(words));
+    this.socket.send(encode(words));
   }
 
   /** Several requests in one segment. */
   pipeline(requests: readonly { words: readonly string[]; reply: RespReply }[]): void {
     for (const { reply } of requests) this.#waiting.push(reply);
-    this.#send(requests.map(({ words }) => encode(words)).join(''));
+    this.socket.send(Buffer.concat(requests.map(({ words }) => encode(words))));
   }
 
   /** Sends a request without expecting a reply, such as SUBSCRIBE. */
   tell(words: readonly string[]): void {
-    this.#send(encode(words));
-  }
-
-  #send(text: string): void {
-    this.socket.send(Buffer.from(text, 'latin1'));
+    this.socket.send(encode(words));
   }
 
   /** Closes without calling the listener or the pending callbacks. */
@@ -132,8 +69,9 @@ export class RedisConnection implements ClientEnd {
   }
 
   bytes(chunk: Buffer): void {
-    this.#reader.push(chunk);
-    for (let value = this.#reader.next(); value !== undefined; value = this.#reader.next()) {
+    this.#input.push(chunk);
+    for (let bytes = this.#input.next(); bytes !== undefined; bytes = this.#input.next()) {
+      const value = decodeReply(bytes, 'latin1', RespError);
       if (this.#listener.push !== undefined && Array.isArray(value)) this.#listener.push(value);
       else {
         const reply = this.#waiting.shift();
@@ -150,8 +88,4 @@ export class RedisConnection implements ClientEnd {
   }
 }
 
-function encode(words: readonly string[]): string {
-  let text = `*${words.length}\r\n`;
-  for (const word of words) text += `$${word.length}\r\n${word}\r\n`;
-  return text;
-}
+const encode = (words: readonly string[]): Buffer => encodeCommand(words, 'latin1');

@@ -1,6 +1,15 @@
-import { FrameAssembler, FrameWriter, JuteReader, Xid } from '@lockstep/adapter-zookeeper';
 import type { MemberAdapters } from '../adapters/member-adapters.ts';
 import type { ClientEnd, SimSocket } from '../adapters/socket.ts';
+import {
+  type Body,
+  connectFrame,
+  FrameSplitter,
+  isReassurance,
+  type Reply,
+  readConnectAnswer,
+  readMessage,
+  requestFrame,
+} from '../wire/zookeeper.ts';
 
 /** The session fields of the handshake, in both request and response. */
 export interface Credentials {
@@ -9,13 +18,9 @@ export interface Credentials {
   readonly timeoutMs: number;
 }
 
-export interface ZooKeeperReply {
-  readonly zxid: number;
-  readonly error: number;
-  readonly body: JuteReader;
-}
+export type { Body };
+export type ZooKeeperReply = Reply;
 
-export type Body = (frames: FrameWriter) => void;
 /** Receives undefined if the connection closed before the reply. */
 export type Answer = (reply: ZooKeeperReply | undefined) => void;
 
@@ -28,14 +33,12 @@ export interface ZooKeeperListener {
   wrong(what: string): void;
 }
 
-const FRAME_BYTES_MAX = 4 * 1024 * 1024;
-
 /** A client's connection to the ZooKeeper adapter. Replies must come in request order. */
 export class ZooKeeperConnection implements ClientEnd {
   readonly socket: SimSocket;
   readonly #listener: ZooKeeperListener;
-  readonly #input = new FrameAssembler(FRAME_BYTES_MAX);
-  readonly #frames = new FrameWriter();
+  readonly #input = new FrameSplitter();
+  readonly #unsent: Buffer[] = [];
   readonly #waiting: { readonly xid: number; readonly answer: Answer }[] = [];
   #xid = 0;
   #isAttached = false;
@@ -49,9 +52,7 @@ export class ZooKeeperConnection implements ClientEnd {
     this.#listener = listener;
     this.socket = adapters.connectZooKeeper(this);
     const { id, password, timeoutMs } = credentials;
-    const frames = this.#frames.begin().int(0).long(zxidSeen).int(timeoutMs).id(id);
-    frames.buffer(password).bool(false).end();
-    this.#send();
+    this.socket.send(connectFrame({ sessionId: id, password, timeoutMs, lastZxidSeen: zxidSeen }));
   }
 
   /** False until the handshake is answered. No request, not even a ping, is sent before that. */
@@ -62,23 +63,16 @@ export class ZooKeeperConnection implements ClientEnd {
   /** Appends a request; `flush` sends all of them as one segment. */
   request(type: number, body: Body, answer: Answer, xid = ++this.#xid): void {
     this.#waiting.push({ xid, answer });
-    const frames = this.#frames.begin().int(xid).int(type);
-    body(frames);
-    frames.end();
+    this.#unsent.push(requestFrame(xid, type, body));
   }
 
   flush(): void {
-    this.#send();
+    this.socket.send(Buffer.concat(this.#unsent.splice(0)));
   }
 
   ask(type: number, body: Body, answer: Answer, xid?: number): void {
-    if (xid === undefined) this.request(type, body, answer);
-    else this.request(type, body, answer, xid);
-    this.#send();
-  }
-
-  #send(): void {
-    this.socket.send(Buffer.concat(this.#frames.take()));
+    this.request(type, body, answer, xid);
+    this.flush();
   }
 
   /** Closes without calling the listener or the pending callbacks. */
@@ -89,49 +83,32 @@ export class ZooKeeperConnection implements ClientEnd {
 
   bytes(chunk: Buffer): void {
     this.#input.push(chunk);
-    for (;;) {
-      const frame = this.#input.next();
-      if (frame === 'incomplete') return;
-      if (frame === 'oversized') {
-        this.#listener.wrong('gets an oversized frame');
-        return;
+    try {
+      for (const payload of this.#input.take()) {
+        this.#frame(payload);
+        if (this.socket.isOver) return;
       }
-      try {
-        this.#frame(new JuteReader(Buffer.from(frame)));
-      } catch (error) {
-        this.#listener.wrong(`cannot read a frame: ${(error as Error).message}`);
-      }
-      if (this.socket.isOver) return;
+    } catch (error) {
+      this.#listener.wrong(`cannot read a frame: ${(error as Error).message}`);
     }
   }
 
-  #frame(reader: JuteReader): void {
+  #frame(payload: Buffer): void {
     if (!this.#isAttached) {
       this.#isAttached = true;
-      reader.int();
-      const timeoutMs = reader.int();
-      const id = reader.id();
-      const password = Buffer.from(reader.buffer() ?? []);
+      const { sessionId: id, timeoutMs, password } = readConnectAnswer(payload);
       this.#listener.attached({ id, timeoutMs, password });
       return;
     }
-    const xid = reader.int();
-    const zxid = reader.long();
-    const error = reader.int();
-    if (xid === Xid.Notification) {
-      const type = reader.int();
-      reader.int();
-      this.#listener.event(type, reader.string() ?? '', zxid);
-      return;
-    }
-    // The member reassures a client that it holds back with ping replies that have no zxid.
-    if (xid === Xid.Ping && zxid === -1) return;
+    const message = readMessage(payload);
+    if (message.kind === 'event') this.#listener.event(message.type, message.path, message.zxid);
+    else if (!isReassurance(message)) this.#reply(message);
+  }
+
+  #reply(reply: Reply): void {
     const head = this.#waiting.shift();
-    if (head?.xid !== xid) {
-      this.#listener.wrong(`gets the reply to ${xid}, due was ${head?.xid ?? 'none'}`);
-      return;
-    }
-    head.answer({ zxid, error, body: reader });
+    if (head?.xid === reply.xid) head.answer(reply);
+    else this.#listener.wrong(`gets the reply to ${reply.xid}, due was ${head?.xid ?? 'none'}`);
   }
 
   closed(): void {

@@ -125,10 +125,10 @@ export class ZooKeeperLockClient extends ZooKeeperSession {
     const resource = `/guarded${lock}`;
     const { oracle } = this.context;
     const invoked = oracle.promises.realTime.invoke();
-    const body = bodies.multi([
+    const body = bodies.multi(
       [OpCode.Check, bodies.delete(path, -1)],
       [OpCode.SetData, bodies.setData(resource, text, -1)],
-    ]);
+    );
     const then = (
       reply: ZooKeeperReply,
       _view: TreeView,

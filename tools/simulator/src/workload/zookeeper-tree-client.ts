@@ -157,11 +157,11 @@ export class ZooKeeperTreeClient extends ZooKeeperSession {
     const done = (): void => this.done();
     const { oracle } = this.context;
     const invoked = oracle.promises.realTime.invoke();
-    const body = bodies.multi([
+    const body = bodies.multi(
       [OpCode.Check, bodies.delete(checked, -1)],
       [OpCode.SetData, bodies.setData(set, text, -1)],
       [OpCode.Create, bodies.create(`${checked}/c-`, text, Flags.EphemeralSequential)],
-    ]);
+    );
     const then = (
       reply: ZooKeeperReply,
       _view: TreeView,
@@ -218,7 +218,12 @@ export class ZooKeeperTreeClient extends ZooKeeperSession {
         }
         done();
       };
-      this.ask(OpCode.CreateTtl, bodies.createTtl(path, this.unique(), ttlMs), then, done);
+      this.ask(
+        OpCode.CreateTtl,
+        bodies.createTtl(path, ttlMs, Flags.Ttl, this.unique()),
+        then,
+        done,
+      );
     }
   }
 
@@ -232,7 +237,7 @@ export class ZooKeeperTreeClient extends ZooKeeperSession {
       return;
     }
     this.count('zookeeper session closed');
-    connection.ask(OpCode.CloseSession, bodies.nothing, (reply) => {
+    connection.ask(OpCode.CloseSession, bodies.none(), (reply) => {
       if (reply !== undefined) session.view.reply(reply.zxid);
       connection.close();
       done();
