@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it } from 'vitest';
 import { hasZooKeeper, RealZooKeeper } from '../interop/zookeeper/real-zookeeper.ts';
 import { Cluster } from '../support/cluster.ts';
+import { reportFigure } from '../support/figures.ts';
 import { cpuSeconds, residentMebibytes } from '../support/process-figures.ts';
 import { isLong } from '../support/rounds.ts';
 import { pass, until } from '../support/until.ts';
