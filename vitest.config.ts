@@ -1,6 +1,9 @@
+import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { defineConfig, type TestUserConfig } from 'vitest/config';
 import { fromBuild } from './test/support/from-build.ts';
+import { NOT_QUICK_UNIT, QUICK_SIMULATION, QUICK_SYSTEM } from './test/support/quick.ts';
 import { SpreadingSequencer } from './test/support/sequencer.ts';
 
 const isOneProject = process.argv.filter((word) => word.startsWith('--project')).length === 1;
@@ -9,12 +12,11 @@ const isPooled = !isOneProject && process.env.LOCKSTEP_LONG !== '1';
 
 // Node gets these too, so `import` is not listed: `require` would load packages' ES modules.
 const conditions = ['node', 'default'];
-const exclude = ['**/dist/**', '**/node_modules/**'];
 
 /** A project that imports the packages' TypeScript: the condition picks `src` over `dist`. */
 function onSource(test: TestUserConfig) {
   const resolve = { conditions: ['@lockstep/source', ...conditions] };
-  return { resolve, ssr: { resolve }, test: { exclude, ...test } };
+  return { resolve, ssr: { resolve }, test };
 }
 
 /** A project that imports the build, which is faster. */
@@ -26,7 +28,7 @@ function onBuild(test: TestUserConfig) {
     resolve,
     ssr: { resolve },
     plugins: [fromBuild],
-    test: { exclude, ...test, server, globalSetup },
+    test: { ...test, server, globalSetup },
   };
 }
 
@@ -56,28 +58,68 @@ const processes = (alone: number): TestUserConfig => ({
   env: { ETCDCTL_API: '3', ETCDCTL_DIAL_TIMEOUT: '30s', ETCDCTL_COMMAND_TIMEOUT: '60s' },
 });
 
-const LOADING = ['test/chaos/**/*.test.ts', 'test/memory/**/*.test.ts'];
+const SIMULATION = ['tools/simulator/test/**/*.test.ts'];
+const INTEROP = ['test/interop/**/*.test.ts'];
+const LOAD = ['test/{chaos,memory}/**/*.test.ts'];
+/** The command's tests that start processes, or change their own. Its others are unit tests. */
+const COMMAND = [
+  'admin-client',
+  'config-check',
+  'deadline',
+  'mistakes',
+  'output',
+  'printed-commands',
+  'tenant-change',
+  'typed-settings',
+].map((name) => `apps/lockstep/test/${name}.test.ts`);
+
+for (const file of [...COMMAND, ...NOT_QUICK_UNIT, ...QUICK_SIMULATION, ...QUICK_SYSTEM]) {
+  if (!existsSync(join(import.meta.dirname, file))) {
+    throw new Error(`${file} does not exist; update vitest.config.ts or test/support/quick.ts`);
+  }
+}
+
+/**
+ * A project's files in this mode. `quick` is `npm test` and `rest` is its complement, so a project
+ * lists only one of the two. Any other mode runs all files.
+ */
+function files(
+  mode: string,
+  include: readonly string[],
+  except: readonly string[],
+  listed: { quick?: readonly string[]; rest?: readonly string[] },
+): TestUserConfig {
+  const exclude = ['**/dist/**', '**/node_modules/**', '.*/**', ...except];
+  if (mode !== 'quick' && mode !== 'rest') return { include: [...include], exclude };
+  const others = listed[mode === 'quick' ? 'rest' : 'quick'] ?? [];
+  return { include: [...(listed[mode] ?? include)], exclude: [...exclude, ...others] };
+}
+
+const QUICK_NOTE =
+  'Slow tests, and those that need other programs or the git history, run with `npm run test:all`.';
 
 // The S3 client must never look for a cloud machine's credentials.
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
 
 const report = process.env.LOCKSTEP_TEST_REPORT;
 
-export default defineConfig({
+export default defineConfig(({ mode }) => ({
   test: {
-    reporters: report ? ['default', ['json', { outputFile: report }]] : ['default'],
+    reporters: [
+      'default',
+      ...(report ? ['json'] : []),
+      ...(mode === 'quick' ? [{ onTestRunEnd: () => console.log(QUICK_NOTE) }] : []),
+    ],
+    ...(report && { outputFile: report }),
     sequence: { sequencer: SpreadingSequencer },
     projects: [
       // By themselves the unit tests need no build, and watch mode and coverage see the source.
       (isOneProject ? onSource : onBuild)({
         name: 'unit',
-        include: [
-          'packages/*/test/**/*.test.ts',
-          'apps/console/test/**/*.test.ts',
-          'tools/checker/test/**/*.test.ts',
-          'tools/mutants/test/**/*.test.ts',
-          'tools/tidy/test/**/*.test.ts',
-        ],
+        // Every file that no other project has.
+        ...files(mode, ['**/*.test.ts'], ['test/**', ...SIMULATION, ...COMMAND], {
+          rest: NOT_QUICK_UNIT,
+        }),
         ...computing,
         // Far beyond what any of them takes alone; two busy cores must not fail one.
         testTimeout: 180_000,
@@ -85,18 +127,19 @@ export default defineConfig({
       }),
       onBuild({
         name: 'simulation',
-        include: ['tools/simulator/test/**/*.test.ts'],
+        ...files(mode, SIMULATION, [], { quick: QUICK_SIMULATION }),
         ...computing,
         testTimeout: 600_000,
       }),
       onBuild({
         name: 'system',
-        include: ['test/**/*.test.ts', 'apps/lockstep/test/**/*.test.ts'],
-        exclude: [...exclude, 'test/interop/**', ...LOADING],
+        ...files(mode, ['test/**/*.test.ts', ...COMMAND], [...INTEROP, ...LOAD], {
+          quick: QUICK_SYSTEM,
+        }),
         ...processes(2),
       }),
-      onBuild({ name: 'interop', include: ['test/interop/**/*.test.ts'], ...processes(1) }),
-      onBuild({ name: 'load', include: LOADING, ...processes(1) }),
+      onBuild({ name: 'interop', ...files(mode, INTEROP, [], { quick: [] }), ...processes(1) }),
+      onBuild({ name: 'load', ...files(mode, LOAD, [], { quick: [] }), ...processes(1) }),
     ],
   },
-});
+}));

@@ -5,7 +5,8 @@
 #
 # `go install …@version` is refused because those modules' go.mod have replace directives, so the
 # programs are built from a throw-away module that only requires them. The result is kept under
-# ~/.cache/lockstep-tools and reused.
+# ~/.cache/lockstep-tools and reused. With ETCD_UNOPTIMIZED=1 the caller's GOFLAGS apply; a later
+# call without it builds the programs again, so that no benchmark measures a slowed etcd.
 set -euo pipefail
 
 version="${1:-${ETCD_VERSION:-v3.7.4}}"
@@ -15,6 +16,12 @@ declare -A modules=(
   [etcdctl]="go.etcd.io/etcd/etcdctl/v3@$version"
   [etcdutl]="go.etcd.io/etcd/etcdutl/v3@$version"
 )
+
+unoptimized=$tools/unoptimized-etcd-$version
+if [ -z "${ETCD_UNOPTIMIZED:-}" ]; then
+  GOFLAGS=
+  [ ! -e "$unoptimized" ] || rm -f "$tools/"{etcd,etcdctl,etcdutl}"-$version" "$unoptimized"
+fi
 
 missing=()
 for program in "${!modules[@]}"; do
@@ -26,7 +33,8 @@ if [ "${#missing[@]}" -gt 0 ]; then
   trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT
   mkdir -p "$tools"
   cd "$work"
-  export GOFLAGS=-mod=mod CGO_ENABLED=0
+  [ -z "${ETCD_UNOPTIMIZED:-}" ] || touch "$unoptimized"
+  export GOFLAGS="-mod=mod ${GOFLAGS:-}" CGO_ENABLED=0
   {
     go mod init lockstep.invalid/etcd
     go get "${modules[@]}"

@@ -12,7 +12,12 @@ const cache = `${filename}.cache`;
 const cachedData = existsSync(cache) ? readFileSync(cache) : undefined;
 const script = new Script(readFileSync(filename, 'latin1'), { filename, cachedData });
 if (cachedData === undefined) {
+  // V8 rejects a cache that was written after a flag had changed.
+  require('node:v8').setFlagsFromString = () => {};
   process.once('exit', () => writeFileSync(cache, script.createCachedData()));
+}
+if (process.env.TEST_CHECK_CODE_CACHE && script.cachedDataRejected !== false) {
+  throw new Error(`V8 rejects ${cache}, so every start would compile the bundle again`);
 }
 
 const bundle = { exports: {} };

@@ -43,7 +43,7 @@ const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).
 
 /**
  * V8 optimizes 150 functions even in an idle member, which costs as much as the start. With these
- * flags of V8 11 it waits for hotter ones, until the process has used 3 seconds of processor time.
+ * flags of V8 11 it waits for hotter ones, until the process has used 8 seconds of processor time.
  * They are set after loading, because they invalidate code caches. Long runs measure speed, so they
  * keep the defaults.
  */
@@ -53,7 +53,7 @@ const OPTIMIZE_LATER =
         '--ticks-before-optimization=' + ticks + ' --max-bytecode-size-for-early-opt=' + bytes);
       setImmediate(() => optimize(20, 0));
       const untilBusy = setInterval(() => {
-        if (process.cpuUsage().user < 3e6) return;
+        if (process.cpuUsage().user < 8e6) return;
         clearInterval(untilBusy);
         optimize(3, 81);
       }, 1000).unref();`
@@ -76,12 +76,13 @@ export async function bundle(main: string, directory: string): Promise<string> {
   const ascii = outputFiles[0]!.text.replace(/[\x80-\uffff]/g, escaped).replace(/^#!.*/, '');
   writeFileSync(
     join(directory, 'bundle.cjs'),
-    `(function (module, require) {${ascii};{${OPTIMIZE_LATER}}})`,
+    `(function (module, require) {${ascii};if (process.argv[2] === 'serve') {${OPTIMIZE_LATER}}})`,
   );
   const start = join(directory, 'main.js');
   copyFileSync(LOADER, start);
   // The first run writes the code cache, and `config` loads nearly all that a member does.
   execFileSync(process.execPath, [start, 'config'], { cwd: directory, env: {} });
+  execFileSync(process.execPath, [start, '--version'], { env: { TEST_CHECK_CODE_CACHE: '1' } });
   return start;
 }
 

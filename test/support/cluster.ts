@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import type { ClusterStatus, LockTable, MemberStatus } from '../../packages/admin/src/index.ts';
 import { freePorts } from './ports.ts';
 import { memberEnvironment, spawnTied } from './processes.ts';
+import { tally } from './tally.ts';
 import { until } from './until.ts';
 
 /** This build; as bundled by bundle.ts when the tests have done that. */
@@ -66,6 +67,7 @@ export class Member {
   }
 
   start(): void {
+    tally('member');
     const child = spawnTied(process.execPath, [this.main, ...this.args], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...memberEnvironment(), ...this.#env },
@@ -177,6 +179,7 @@ export class Cluster {
     flags: readonly string[] = [],
     surroundings: Surroundings = {},
   ): Promise<Cluster> {
+    tally('cluster');
     const { peerProxy, dataDirectory, env, main = MAIN } = surroundings;
     const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
     const ports = await freePorts(count * 5);

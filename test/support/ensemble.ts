@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Member } from './cluster.ts';
 import { freePorts } from './ports.ts';
+import { tally } from './tally.ts';
 import { until } from './until.ts';
 
 /** Members that are configured as ZooKeeper servers are: each by its own zoo.cfg and myid. */
@@ -12,6 +13,7 @@ export class Ensemble {
   readonly #electionPorts = new Map<number, number>();
 
   static async of(ids: readonly number[]): Promise<Ensemble> {
+    tally('cluster');
     const ensemble = new Ensemble();
     for (const id of ids) await ensemble.#add(id);
     return ensemble;

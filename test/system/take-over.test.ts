@@ -14,13 +14,13 @@ async function guardedSet(client: ZooKeeper, held: string, data: string): Promis
   return reply.body.readInt32BE(5);
 }
 
-describe('take-over of one Redis name', () => {
-  let cluster: Cluster;
-  beforeAll(async () => {
-    cluster = await Cluster.start();
-  });
-  afterAll(() => cluster?.stop());
+let cluster: Cluster;
+beforeAll(async () => {
+  cluster = await Cluster.start();
+});
+afterAll(() => cluster?.stop());
 
+describe('take-over of one Redis name', () => {
   it('gives rising tokens whatever way the owner changes, and GUARD refuses all earlier', async () => {
     let redis = await Redis.open((await cluster.leader()).ports.redis);
     const tokens: number[] = [];
@@ -136,12 +136,6 @@ describe('take-over of one Redis name', () => {
 });
 
 describe('one name, two kinds of Redis lock', () => {
-  let cluster: Cluster;
-  beforeAll(async () => {
-    cluster = await Cluster.start();
-  });
-  afterAll(() => cluster?.stop());
-
   it('SET NX PX and LOCK ACQUIRE exclude each other', async () => {
     const [a, b] = await Promise.all(
       [0, 2].map((m) => Redis.open(cluster.members[m]?.ports.redis ?? 0)),

@@ -21,7 +21,12 @@ export async function compileJava(
   classPath: readonly string[],
   into: string,
 ): Promise<void> {
-  const options = ['-J-XX:TieredStopAtLevel=1', '-proc:none', '-cp', classPath.join(':')];
+  const options = [
+    ...JVM_FLAGS.map((flag) => `-J${flag}`),
+    '-proc:none',
+    '-cp',
+    classPath.join(':'),
+  ];
   await promisify(execFile)('javac', [...options, '-d', into, ...sources.map(here)]);
 }
 

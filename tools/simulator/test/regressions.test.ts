@@ -9,8 +9,10 @@ describe('a run that once broke a promise', () => {
   for (const name of readdirSync(FOLDER).sort()) {
     if (!name.endsWith('.json')) continue;
     const replay = readReplay(`${FOLDER}/${name}`);
-    it(`keeps it now: ${name}, ${replay.note}`, () => {
-      const { violation } = runSeed(optionsOf(replay));
+    it(`keeps it now: ${name}, ${replay.note}`, ({ task }) => {
+      const { violation, digest } = runSeed(optionsOf(replay));
+      // CI compares it between versions of Node.js.
+      Object.assign(task.meta, { digest });
       const command = `npm run simulate -- --replay tools/simulator/regressions/${name} --verbose`;
       expect(violation, command).toBe(undefined);
     });

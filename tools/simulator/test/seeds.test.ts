@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { runSeed } from '../src/index.ts';
+import { rounds } from '../../../test/support/rounds.ts';
+import { type RunResult, runSeed } from '../src/index.ts';
 import {
   type Settings,
   withBridge,
@@ -10,8 +11,7 @@ import {
   withUpgrade,
 } from '../src/settings.ts';
 
-const SEEDS = Number(process.env.SIMULATOR_SEEDS ?? 10);
-const GROUP = 10;
+const SEEDS = Number(process.env.SIMULATOR_SEEDS ?? rounds(4, 10));
 
 /**
  * Runs seeds until one run reaches all the wanted counts and probes; none may break a promise. Any
@@ -30,13 +30,21 @@ function expectOneRunToReach(wanted: string[], adjust: (settings: Settings) => S
   expect(missing).toEqual([]);
 }
 
+const firstRuns = new Map<number, RunResult>();
+
+/** Runs a seed as it is drawn, once for all tests. */
+function firstRun(seed: number): RunResult {
+  if (!firstRuns.has(seed)) firstRuns.set(seed, runSeed({ seed }));
+  return firstRuns.get(seed)!;
+}
+
 describe('a simulated cluster', () => {
-  for (let first = 1; first <= SEEDS; first += GROUP) {
-    it(`keeps every promise under the faults of seeds ${first} to ${first + GROUP - 1}`, () => {
-      for (let seed = first; seed < first + GROUP; seed++) {
-        const { violation } = runSeed({ seed });
-        expect(violation, `npm run simulate -- --seed ${seed} --verbose`).toBe(undefined);
-      }
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    it(`keeps every promise under the faults of seed ${seed}`, ({ task }) => {
+      const { violation, digest } = firstRun(seed);
+      // CI compares it between versions of Node.js.
+      Object.assign(task.meta, { digest });
+      expect(violation, `npm run simulate -- --seed ${seed} --verbose`).toBe(undefined);
     });
   }
 
@@ -61,6 +69,7 @@ describe('a simulated cluster', () => {
   it('repairs the damage that bit rot does to one member', () => {
     let [damaged, setAside] = [0, 0];
     for (let seed = 1; seed <= 12; seed++) {
+      if (seed > rounds(2, 12) && damaged > 0 && setAside > 0) break;
       const { violation, counts, marks } = runSeed({ seed, kinds: ['bit rot', 'power loss'] });
       const replay = `npm run simulate -- --seed ${seed} --only 'bit rot,power loss' --verbose`;
       expect(violation, replay).toBe(undefined);
@@ -161,8 +170,8 @@ describe('a simulated cluster', () => {
   });
 
   it('is one history for one seed', () => {
-    for (const seed of [3, 8, 9]) {
-      const [one, two] = [runSeed({ seed }), runSeed({ seed })];
+    for (const seed of [3, 8, 9].slice(0, rounds(1, 3))) {
+      const [one, two] = [firstRun(seed), runSeed({ seed })];
       expect(two.digest).toBe(one.digest);
       expect(two.events).toBe(one.events);
       expect([...two.counts]).toEqual([...one.counts]);
@@ -170,6 +179,6 @@ describe('a simulated cluster', () => {
   });
 
   it('is another history for another seed', () => {
-    expect(runSeed({ seed: 8 }).digest).not.toBe(runSeed({ seed: 9 }).digest);
+    expect(firstRun(2).digest).not.toBe(firstRun(3).digest);
   });
 });

@@ -1,5 +1,6 @@
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { JVM_FLAGS } from '../../../support/java.ts';
 import { TOOLS, which } from '../../../support/tools.ts';
 import { PYTHON } from '../lock-client.ts';
 
@@ -126,7 +127,7 @@ const java = (libraries: string, acquire: string): Runner => ({
       }`;
     const file = join(directory, 'Snippet.java');
     writeFileSync(file, source);
-    return ['java', '-XX:TieredStopAtLevel=1', '-cp', join(TOOLS, libraries, '*'), file];
+    return ['java', ...JVM_FLAGS, '-cp', join(TOOLS, libraries, '*'), file];
   },
 });
 

@@ -1,0 +1,61 @@
+// Sums up the reports that `.ci/run` has collected in a folder, and checks what no single part can.
+// The last line is "N passed, N failed".
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+
+const [folder, ...parts] = process.argv.slice(2);
+const failures = [];
+
+/** Returns the test files of one part, and notes its failures. */
+function readPart(part) {
+  const path = join(folder, `${part}.json`);
+  const results = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')).testResults : [];
+  const before = failures.length;
+  const files = results.map((file) => {
+    const name = `${relative('.', file.name)} (${part})`;
+    const tests = file.assertionResults;
+    const failed = tests.filter(({ status }) => status === 'failed');
+    for (const { fullName, failureMessages } of failed) {
+      failures.push(`${name}: ${fullName}\n    ${failureMessages[0]?.slice(0, 600)}`);
+    }
+    if (file.status === 'failed' && failed.length === 0) failures.push(`${name}: ${file.message}`);
+    return { part, name, tests, seconds: (file.endTime - file.startTime) / 1000 };
+  });
+  const hasPassed = files.length > 0 && existsSync(join(folder, `${part}.passed`));
+  if (!hasPassed && failures.length === before) failures.push(`${part}: see its output above`);
+  return files;
+}
+
+const files = parts.flatMap(readPart);
+const tests = files.flatMap(({ part, tests }) => tests.map((test) => ({ ...test, part })));
+const passed = tests.filter(({ status }) => status === 'passed');
+const skipped = tests.filter(({ status }) => status !== 'passed' && status !== 'failed');
+
+for (const { fullName } of skipped.filter(({ part }) => part === 'quick')) {
+  failures.push(`npm test must skip nothing (see test/support/quick.ts), but skipped: ${fullName}`);
+}
+
+// The simulation tests attach the digest of each run to their result.
+const digests = new Map();
+for (const { fullName, meta } of tests.filter(({ meta }) => meta?.digest !== undefined)) {
+  digests.set(fullName, [...(digests.get(fullName) ?? []), meta.digest]);
+}
+if (digests.size === 0) failures.push('no simulation test reported a digest');
+for (const [name, [on20, on24]] of digests) {
+  if (on20 !== on24) failures.push(`digests ${on20} and ${on24} on Node.js 20 and 24: ${name}`);
+}
+
+console.log('The slowest files, from their first test to their last:');
+for (const { name, seconds } of files.sort((a, b) => b.seconds - a.seconds).slice(0, 20)) {
+  console.log(`${seconds.toFixed(0).padStart(5)} s  ${name}`);
+}
+const starts = readdirSync(join(folder, 'tally'));
+const count = (kind) => starts.filter((name) => name.startsWith(`${kind}-`)).length;
+console.log(
+  `Started ${count('cluster')} clusters, ${count('member')} member processes and ${count('jvm')} JVMs.`,
+);
+console.log(`Compared the digests of ${digests.size} simulator runs between Node.js 20 and 24.`);
+for (const failure of failures) console.log(`FAILED ${failure}`);
+console.log(`${skipped.length} skipped`);
+console.log(`${passed.length} passed, ${failures.length} failed`);
+process.exitCode = failures.length === 0 ? 0 : 1;
