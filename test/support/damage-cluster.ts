@@ -101,7 +101,12 @@ export class DamageCluster {
       new LevelImageDirectory(join(path, 'images'), { writeBufferBytes: 64 * 1024 }),
     );
     const network = this.hub.join(id, incarnation);
-    const openLog = openWal(files, { scheduler: nodeScheduler, clock: nodeClock, ...WAL_SIZES });
+    const openLog = openWal(files, {
+      scheduler: nodeScheduler,
+      clock: nodeClock,
+      owner: directory,
+      ...WAL_SIZES,
+    });
     await new Promise<void>((resolve) => {
       openReplica(
         {

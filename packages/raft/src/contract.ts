@@ -431,3 +431,12 @@ export interface DeferringRaft extends Raft {
   /** A client of that member waits for the entries proposed so far. */
   awaitedBy(id: MemberId): void;
 }
+
+/** The additional method for a driver whose log can lose its term and vote. */
+export interface RecoveringRaft extends DeferringRaft {
+  /**
+   * Enters `term`, which is at least the current one, as a member that may already have voted in
+   * it. Call it before the first message or tick.
+   */
+  abstainThrough(term: Term): void;
+}

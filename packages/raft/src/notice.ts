@@ -34,7 +34,7 @@ export function commitBound(core: Core, leadership: Leadership): Index {
 }
 
 export function handleNotice(core: Core, notice: DurableNotice): void {
-  // A damaged log may have lost a later term.
+  // A damaged log may lack entries that the leader has counted.
   if (!core.mayVote) return;
   core.leaderDurable = Math.max(core.leaderDurable, notice.index);
   commitNoticed(core);

@@ -2,7 +2,6 @@ import { type Index, invariant, type MemberId, NO_MEMBER, type Term } from '@loc
 import type {
   ConfChange,
   Configuration,
-  DeferringRaft,
   Entry,
   Message,
   ProposeResult,
@@ -10,6 +9,7 @@ import type {
   RaftStatus,
   ReadContext,
   Ready,
+  RecoveringRaft,
   Role,
   SnapshotMeta,
 } from './contract.ts';
@@ -30,12 +30,12 @@ import { step } from './step.ts';
 import { beginTransfer, forwardTransfer } from './transfer.ts';
 
 /** Creates a member from its log. It starts as a follower (Raft §5.2). */
-export function createRaft(config: RaftConfig): DeferringRaft {
+export function createRaft(config: RaftConfig): RecoveringRaft {
   return new Member(config);
 }
 
 /** Checks arguments and dispatches to the current role. */
-class Member implements DeferringRaft {
+class Member implements RecoveringRaft {
   readonly #core: Core;
   readonly #readiness: Readiness;
 
@@ -171,6 +171,8 @@ class Member implements DeferringRaft {
 
   snapshotInstalled(meta: SnapshotMeta): void {
     const core = this.#core;
+    // A snapshot travels outside of Raft, so it can be the first news of a later term.
+    if (meta.term > core.term) becomeFollower(core, meta.term, NO_MEMBER);
     const { leadership, log } = core;
     if (leadership !== undefined) {
       const held = log.term(meta.index);
@@ -184,6 +186,15 @@ class Member implements DeferringRaft {
     leadership?.committed(log.commit);
     if (leadership !== undefined) followConfiguration(core, leadership);
     this.#readiness.applied(meta.index);
+  }
+
+  abstainThrough(term: Term): void {
+    const core = this.#core;
+    const { role, leader } = core;
+    invariant(role === 'follower' && leader === NO_MEMBER, `${role} of ${leader} abstains`);
+    core.enterTerm(term);
+    // A vote for itself refuses every candidate, and elects no one: a campaign begins a new term.
+    if (core.vote === NO_MEMBER) core.voteFor(core.id);
   }
 
   restore(entries: readonly Entry[]): void {

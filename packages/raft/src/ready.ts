@@ -35,9 +35,10 @@ export class Readiness {
     this.#core = core;
     this.#config = core.config;
     this.#softTerm = core.term;
-    this.#term = core.term;
-    this.#vote = core.vote;
-    this.#commit = this.#config.log.initialState().hardState.commit;
+    const { term, vote, commit } = this.#config.log.initialState().hardState;
+    this.#term = term;
+    this.#vote = vote;
+    this.#commit = commit;
     this.#delivered = core.log.applied;
   }
 

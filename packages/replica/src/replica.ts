@@ -91,7 +91,7 @@ export function openReplica(
       if (loop === undefined) return;
       if (durable !== undefined) options.observer?.imageDurable(options.clock.wallMs());
       // A record written before the repair would discard the intact entries after the damage.
-      if (durable !== undefined && !loop.repair.pending) {
+      if (durable !== undefined && loop.pausedFor === undefined) {
         loop.compaction.advance(durable, loop.snapshots?.keepFrom ?? Number.POSITIVE_INFINITY);
       }
       // Resume work that waited for room in the backlog.

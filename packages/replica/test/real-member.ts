@@ -74,7 +74,11 @@ export function open(
         random: nodeRandom,
         scheduler: nodeScheduler,
         network: mesh,
-        openLog: openWal(new NodeFileSystem(path), { scheduler: nodeScheduler, clock: nodeClock }),
+        openLog: openWal(new NodeFileSystem(path), {
+          scheduler: nodeScheduler,
+          clock: nodeClock,
+          owner: directory,
+        }),
         images: new LevelCheckpointDirectory(join(path, 'images')),
         directory: memberDirectoryOf(directory),
         createStateMachine: (image) =>

@@ -362,7 +362,12 @@ export class World {
       network: this.#markedNetwork(member),
       openLog:
         this.options.wal === true
-          ? openWal(member.files.mount(), { scheduler, clock, ...WAL_SIZES })
+          ? openWal(member.files.mount(), {
+              scheduler,
+              clock,
+              owner: member.directory!,
+              ...WAL_SIZES,
+            })
           : openMemoryLog(scheduler, member.log),
       images: member.images.mount(),
       directory:

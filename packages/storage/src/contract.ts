@@ -28,6 +28,11 @@ export interface LogState {
   readonly damage?: { readonly file: string; readonly offset: number; readonly reason: string };
   /** Intact entries after the damage, if any. The first append discards them. */
   readonly salvage?: Salvage;
+  /**
+   * The damage may hide a later term or a vote, and no current copy of them exists. The member must
+   * learn a safe term before it answers a leader or appends anything.
+   */
+  readonly isTermLost?: boolean;
 }
 
 /**

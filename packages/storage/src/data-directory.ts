@@ -41,6 +41,8 @@ interface Contents extends DataIdentity {
   readonly format: 1;
   readonly incarnation: Incarnation;
   readonly image: string | null;
+  /** The incarnations that kept copies of the term. Releases up to 0.4.0 do not advance `to`. */
+  readonly termCopies?: { readonly from: Incarnation; readonly to: Incarnation };
 }
 
 const FILE = 'identity.json';
@@ -125,6 +127,12 @@ export class DataDirectory {
     return this.#contents.incarnation;
   }
 
+  /** A copy of the term from before this incarnation is stale: an older release has run since. */
+  get termCopiedSince(): Incarnation {
+    const { termCopies, incarnation } = this.#contents;
+    return termCopies?.to === incarnation ? termCopies.from : incarnation + 1;
+  }
+
   /** Name of the active checkpoint; `undefined` before the first. */
   get image(): string | undefined {
     return this.#contents.image ?? undefined;
@@ -146,7 +154,10 @@ export class DataDirectory {
   /** Takes the next incarnation; it is durable when `done` runs. */
   nextIncarnation(done: (error: FileError | undefined, incarnation: Incarnation) => void): void {
     this.#change(
-      (contents) => ({ ...contents, incarnation: contents.incarnation + 1 }),
+      (contents) => {
+        const to = contents.incarnation + 1;
+        return { ...contents, incarnation: to, termCopies: { from: this.termCopiedSince, to } };
+      },
       (error) => done(error, this.incarnation),
     );
   }

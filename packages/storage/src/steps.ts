@@ -12,6 +12,18 @@ export function runSteps(steps: readonly ((next: Done) => void)[], done: Done): 
   next(undefined);
 }
 
+/** Starts one or more steps at once. Reports the first error when all have ended. */
+export function runTogether(steps: readonly ((next: Done) => void)[], done: Done): void {
+  let running = steps.length;
+  let failure: FileError | undefined;
+  const ended: Done = (error) => {
+    failure ??= error;
+    running -= 1;
+    if (running === 0) done(failure);
+  };
+  for (const step of steps) step(ended);
+}
+
 /** Treats the error `code` as success. */
 export function tolerate(code: string, done: Done): Done {
   return (error) => done(error?.code === code ? undefined : error);

@@ -38,6 +38,10 @@ export class SimDisk {
   /** Wrong reads of the current process. `wrongReads` counts those of all processes. */
   misreads = 0;
   wrongReads = 0;
+  /** Calls for the copies of the term take no time, and the power does not fail during them. */
+  hasInstantCopies = false;
+  /** The current call, if it is one of those. */
+  #instant: FileOperation | undefined;
 
   constructor(world: World, node: number, speed: DiskSpeed, events: DiskEvents) {
     this.#world = world;
@@ -45,10 +49,9 @@ export class SimDisk {
     this.speed = speed;
     this.#life = beginLife(node);
     const random = world.stream(`crash:${node}`);
+    // Only calls without a delay are posted.
+    const scheduler = { post: (callback: () => void) => callback() };
     // Completions go to the running process. The disk itself drops those of dead processes.
-    const scheduler = {
-      post: (callback: () => void) => void world.after(2, this.#life, 'disk', callback),
-    };
     const clock = {
       setTimer: (delayMs: number, callback: () => void) => {
         const event = world.after(delayMs * 1000, this.#life, 'disk', callback);
@@ -68,14 +71,19 @@ export class SimDisk {
         },
       },
     });
-    this.files.delayMs = (operation) => this.#delayMs(operation.kind);
+    this.files.delayMs = (operation) => (this.#instant ? 0 : this.#delayMs(operation.kind));
     const count = () => {
       this.#callsLeft -= 1;
       if (this.#callsLeft > 0) return;
       this.#callsLeft = Number.POSITIVE_INFINITY;
       events.crash();
     };
-    this.files.before = (_operation: FileOperation) => count();
+    this.files.before = (operation) => {
+      // The sync of their directory follows the last rename.
+      const isForCopy = operation.path.startsWith('term-') || this.#instant?.kind === 'rename';
+      this.#instant = this.hasInstantCopies && isForCopy ? operation : undefined;
+      if (this.#instant === undefined) count();
+    };
     this.files.reading = (path, offset, bytes) => this.#reading(path, offset, bytes);
     this.checkpoints.before = count;
   }

@@ -135,6 +135,7 @@ export class SimNode {
     const speed = { meanUs: settings.diskMeanUs, slowUntilUs: 0, stuckUntilUs: 0 };
     const disk = new SimDisk(world, this.id, speed, { crash: () => this.crash(true) });
     disk.checkpoints.logBytesMax = settings.imageLogBytes ?? disk.checkpoints.logBytesMax;
+    disk.hasInstantCopies = !settings.losesTerms;
     return disk;
   }
 
@@ -334,6 +335,7 @@ export class SimNode {
       segmentBytes,
       firstSegmentBytes: Math.min(segmentBytes, 4096),
       cacheBytesMax: logCacheBytes,
+      owner: directory,
     });
     return {
       identity: { cluster: CLUSTER, member: this.id },

@@ -27,6 +27,8 @@ export interface Settings {
   /** Timers go off at whole multiples of this; 0: exactly. */
   readonly timerGranularityMs: number;
   readonly damage: Damage;
+  /** Faults destroy whole terms and files, and writing a term's copies takes time and can fail. */
+  readonly losesTerms?: boolean;
   readonly clientsPerNode: number;
   /** The number of clients of each kind that connect through the adapters. */
   readonly doorClients: number;
@@ -131,6 +133,7 @@ function drawBasics(world: World): Settings {
     preferredLeaders: world.seed < PREFERRING_FROM ? '' : drawPreferred(world, members),
     imageLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),
     bridgedClients: world.seed < BRIDGED_FROM ? 0 : drawClients(world, 'bridged clients', narrow),
+    losesTerms: world.seed >= LOST_TERMS_FROM,
     hasVariedBridges: world.seed >= VARIED_BRIDGES_FROM,
     consulClients: world.seed < CONSUL_FROM ? 0 : drawClients(world, 'consul clients', narrow),
     setsFirstLevel: world.seed >= FIRST_LEVEL_FROM && world.stream('first level').chance(0.75),
@@ -169,6 +172,8 @@ const TENANTS_FROM = 5_000_000;
 const UPGRADES_FROM = 6_000_000;
 /** Lower seeds upgrade only from level 3, so that their runs do not change. */
 const LEVEL_4_UPGRADES_FROM = 7_000_000;
+/** Lower seeds lose no terms, so that their runs do not change. */
+const LOST_TERMS_FROM = 8_000_000;
 const CALM_MS = 10_000;
 
 function drawClients(world: World, kind: string, narrow: boolean): number {

@@ -36,6 +36,7 @@ export const KEPT_NAMES: KeptNames = {
   'packages/adapter-zookeeper/src/admin': ['imageBytes'],
   'packages/adapter-zookeeper/src/local': ['imageCut', 'imageDurable', 'imageWrites'],
   'packages/adapter-zookeeper/src/session/server.ts': ["kind === 'door' && event.door"],
+  'packages/storage/src/wal/open-wal.ts': ['owner?.image'],
   'packages/replica/src': [
     'imageFlushIntervalsMax',
     'imageBacklogBytesMax',

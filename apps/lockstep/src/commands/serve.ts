@@ -284,6 +284,7 @@ function openMember(
           scheduler: nodeScheduler,
           clock: nodeClock,
           directory: data.directory.identity.log ?? 'wal',
+          owner: data.directory,
         }),
         images: data.checkpoints,
         directory: memberDirectoryOf(data.directory),

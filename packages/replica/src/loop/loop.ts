@@ -6,7 +6,7 @@ import {
   probe,
   type Timer,
 } from '@lockstep/model';
-import { type Configuration, createRaft, type DeferringRaft, type Ready } from '@lockstep/raft';
+import { type Configuration, createRaft, type Ready, type RecoveringRaft } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LogStore } from '@lockstep/storage';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
@@ -30,6 +30,7 @@ import { LogRepair } from '../recovery/log-repair.ts';
 import { PositionChecks } from '../recovery/position-checks.ts';
 import type { Recovered, Trust } from '../recovery/recovery.ts';
 import { Scrubber } from '../recovery/scrubber.ts';
+import { TermInquiry } from '../recovery/term-inquiry.ts';
 import { Applier } from '../requests/applier.ts';
 import { ApplyLag } from '../requests/apply-lag.ts';
 import { adapterSinkOf } from '../requests/apply-sink.ts';
@@ -58,7 +59,7 @@ const LEADER_LOST_MS = 200;
 export class Loop implements NetworkHandler {
   readonly options: ReplicaOptions;
   readonly settings: Settings;
-  readonly raft: DeferringRaft;
+  readonly raft: RecoveringRaft;
   readonly log: LogStore;
   readonly contact: Contact;
   readonly clusterClock: ClusterClock;
@@ -82,6 +83,7 @@ export class Loop implements NetworkHandler {
   stopped = false;
   readonly trust: Trust;
   readonly repair: LogRepair;
+  readonly inquiry: TermInquiry;
   readonly scrubber: Scrubber;
   readonly leaderHealth: LeaderHealth;
   readonly positions: PositionChecks;
@@ -161,6 +163,7 @@ export class Loop implements NetworkHandler {
     );
     // A finished installation replaces the log, so its position takes precedence.
     const start = recovered.installed ?? recovered.position;
+    if (start.term > this.raft.term) this.raft.abstainThrough(start.term);
     this.compaction = new LogCompaction(this.log, this.raft, settings, start);
     this.applier = new Applier(this.machine, start.configuration, {
       clock: options.clock,
@@ -179,6 +182,7 @@ export class Loop implements NetworkHandler {
       chargedMs: () => this.clients?.chargedMs ?? 0,
     });
     this.repair = new LogRepair(this, recovered);
+    this.inquiry = new TermInquiry(this, recovered.logState.isTermLost === true);
     this.scrubber = new Scrubber(this);
     this.#appender = new LogAppender(this.log, () => this.wake());
     this.leaderHealth = new LeaderHealth(this, this.#stalls, this.#appender);
@@ -192,6 +196,7 @@ export class Loop implements NetworkHandler {
       lastSequence: (origin, incarnation) => this.machine.lastSequence(origin, incarnation),
       subscribers: this.subscribers,
       repair: this.repair,
+      inquiry: this.inquiry,
       linkOf: (member) => this.linkOf(member),
       send: (to, message) => this.outbox.add(to, message),
       reset: (link, reason) => this.options.network.reset(link, reason),
@@ -229,6 +234,12 @@ export class Loop implements NetworkHandler {
   /** Marks the checkpoint as damaged. The state must not be used until `installState`. */
   discardCheckpoint(): void {
     this.#checkpointLost = true;
+  }
+
+  /** What a damaged log still needs from peers. Raft is paused until this is undefined. */
+  get pausedFor(): TermInquiry | LogRepair | undefined {
+    if (this.inquiry.pending) return this.inquiry;
+    return this.repair.pending ? this.repair : undefined;
   }
 
   get nowMs(): number {
@@ -377,9 +388,13 @@ export class Loop implements NetworkHandler {
     const { raft, nowMs } = this;
     this.#stepAppended();
     this.#input.step(nowMs);
-    if (this.repair.pending) {
+    const { pausedFor } = this;
+    if (pausedFor !== undefined) {
       // Write nothing: a write would discard the intact entries after the damage.
-      if (this.#tickDue) this.repair.tick(nowMs);
+      if (this.#tickDue) {
+        this.#expireRequests(nowMs);
+        pausedFor.tick(nowMs);
+      }
       this.#tickDue = false;
       this.#flush(nowMs);
       this.afterIteration();
@@ -392,6 +407,7 @@ export class Loop implements NetworkHandler {
     this.#gatherer.gather(nowMs);
     this.reader.ask(raft);
     this.#deferrals.release(nowMs);
+    if (!this.trust.mayVote) this.repair.checkCampaign();
     while (raft.hasReady()) this.#work(raft.ready(), nowMs);
     this.#gatherer.followLeader(nowMs);
     this.#flush(nowMs);
@@ -442,13 +458,11 @@ export class Loop implements NetworkHandler {
 
   #tick(nowMs: number): void {
     this.#tickDue = false;
-    const { raft, settings } = this;
+    const { raft } = this;
     raft.tick();
     this.#appender.tick();
     this.leaderHealth.tick();
-    this.forwarder.tick(nowMs, settings.electionMs);
-    this.renewals.tick(nowMs, settings.electionMs);
-    this.reader.tick(nowMs);
+    this.#expireRequests(nowMs);
     this.rollCall.tick(nowMs);
     this.snapshots?.tick(nowMs);
     this.scrubber.tick(nowMs);
@@ -461,6 +475,13 @@ export class Loop implements NetworkHandler {
     const { incarnation } = this.forwarder;
     const { machine, contact, clusterClock } = this;
     this.#duties.tick(raft, machine, this.#proposer, contact, incarnation, clusterClock.now, nowMs);
+  }
+
+  #expireRequests(nowMs: number): void {
+    const { electionMs } = this.settings;
+    this.forwarder.tick(nowMs, electionMs);
+    this.renewals.tick(nowMs, electionMs);
+    this.reader.tick(nowMs);
   }
 
   #work(ready: Ready, nowMs: number): void {

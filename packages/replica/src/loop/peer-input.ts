@@ -33,6 +33,7 @@ export interface PeerInputOptions {
     /** True when log repair keeps this message from Raft. */
     holds(from: MemberId, message: PeerMessage): boolean;
   };
+  readonly inquiry: { holds(from: MemberId, message: PeerMessage): boolean };
   /** Last number applied here of that member's incarnation; 0 when unknown. */
   lastSequence(member: MemberId, incarnation: Incarnation): Sequence;
   /** This member leads and can take commands. */
@@ -111,7 +112,7 @@ export class PeerInput {
   }
 
   #one(link: LinkInfo, message: PeerMessage, nowMs: number): void {
-    const { raft, contact, proposer, subscribers, repair } = this.#options;
+    const { raft, contact, proposer, subscribers, repair, inquiry } = this.#options;
     switch (message.kind) {
       case 'forward':
         this.#forward(link, message.run);
@@ -146,6 +147,7 @@ export class PeerInput {
         }
         return;
       default:
+        if (inquiry.holds(link.member, message)) return;
         if (repair.holds(link.member, message)) return;
         if (isSnapshotMessage(message)) this.#options.snapshot(link.member, message);
         else if (message.from === link.member) raft.step(message);

@@ -40,9 +40,9 @@ export function statusOf(loop: Loop): ReplicaStatus {
 }
 
 function healthOf(loop: Loop): string {
-  const { trust, checkpointLost } = loop;
+  const { trust, checkpointLost, pausedFor } = loop;
   if (loop.stopped) return 'stopped';
-  if (loop.repair.pending) return `log is being repaired: ${loop.repair.missing}`;
+  if (pausedFor !== undefined) return `log is being repaired: ${pausedFor.missing}`;
   if (!trust.mayVote) return 'damaged log';
   if (checkpointLost) return 'image is being replaced';
   if (loop.scrubber.checkpointDamage !== '')

@@ -127,7 +127,7 @@ async function openLocked(options: NodeMemberOptions): Promise<MemberReplica> {
           random: nodeRandom,
           scheduler: nodeScheduler,
           network: mesh,
-          openLog: openWal(files, { scheduler: nodeScheduler, clock: nodeClock }),
+          openLog: openWal(files, { scheduler: nodeScheduler, clock: nodeClock, owner: directory }),
           images: new LevelCheckpointDirectory(join(path, 'images')),
           directory: memberDirectoryOf(directory),
           createStateMachine: (image) => createStateMachine({ extensions, image, bootstrap }),

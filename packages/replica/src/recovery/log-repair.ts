@@ -12,6 +12,7 @@ import type { Entry, Message } from '@lockstep/raft';
 import type { Salvage } from '@lockstep/storage';
 import type { SnapshotMessage } from '@lockstep/transport';
 import type { Loop } from '../loop/loop.ts';
+import { isOnlyVoter } from '../membership/next-configuration.ts';
 import {
   decodeRepair,
   encodeRepair,
@@ -101,16 +102,22 @@ export class LogRepair {
 
   /** Once per tick while pending. */
   tick(nowMs: number): void {
-    const { settings, forwarder, renewals, reader } = this.#loop;
-    const { electionMs } = settings;
-    // Requests still time out, as they do without a leader.
-    forwarder.tick(nowMs, electionMs);
-    renewals.tick(nowMs, electionMs);
-    reader.tick(nowMs);
+    const { electionMs } = this.#loop.settings;
     if (this.#hasGivenUp(nowMs)) return;
     if (nowMs - this.#askedMs < electionMs / 2) return;
     this.#askedMs = nowMs;
     this.#ask();
+  }
+
+  /**
+   * Stops a member with a damaged log before it elects itself as the only voter. It learns only
+   * from its checkpoint or by applying its log that the other voters were removed.
+   */
+  checkCampaign(): void {
+    const { raft, configuration, settings } = this.#loop;
+    if (raft.role !== 'candidate' || !isOnlyVoter(configuration, settings.member)) return;
+    const { file = '?', offset = 0, reason = '?' } = this.#recovered.logState.damage ?? {};
+    throw new LockstepError('LOG_DAMAGED', file, offset, reason);
   }
 
   /** True if the message must be withheld from Raft. */

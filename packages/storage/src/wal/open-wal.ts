@@ -1,11 +1,13 @@
 import type { Clock, Done, FileError, FileHandle, FileSystem, Scheduler } from '@lockstep/model';
 import type { LogState, LogStoreHandlers, OpenLog } from '../contract.ts';
+import type { DataDirectory } from '../data-directory.ts';
 import { runSteps, tolerate } from '../steps.ts';
 import { ANCHOR_BYTES, Anchor } from './anchor.ts';
 import { ANCHOR_NAME, type Recovered, recover } from './recovery.ts';
 import { SegmentFiles } from './segment-files.ts';
 import { encodeHeader, HEADER_BYTES, segmentNumber } from './segment-header.ts';
 import { SegmentWriter } from './segment-writer.ts';
+import { NO_COPY, TermCopies } from './term-copies.ts';
 import { Wal, type WalStart } from './wal.ts';
 
 const REWRITE_NAME = 'rewrite';
@@ -15,6 +17,11 @@ export interface WalOptions {
   readonly clock: Pick<Clock, 'monotonicMs' | 'setTimer'>;
   /** Directory of the log below the file system's root. */
   readonly directory?: string;
+  /**
+   * The data directory at the file system's root. If given, the log keeps two copies of the term
+   * and vote there. A member must give it at every start or never; offline tools leave it out.
+   */
+  readonly owner?: DataDirectory;
   readonly segmentBytes?: number;
   /** The first segment is small, so that a fresh member starts at once. */
   readonly firstSegmentBytes?: number;
@@ -25,14 +32,14 @@ export interface WalOptions {
   readonly spaceRetryMs?: number;
 }
 
-type Settings = Required<WalOptions>;
+type Settings = Required<Omit<WalOptions, 'owner'>>;
 
 const MEBIBYTE = 1024 * 1024;
 
 /**
  * Opens the segmented write-ahead log. Fails on an I/O error, or with DATA_DIRECTORY_MISMATCH if
  * the log belongs to another member or cluster. Damage is not an error: the state reports it, and
- * nothing is written until the first append.
+ * no segment is written until the first append.
  */
 export function openWal(fileSystem: FileSystem, options: WalOptions): OpenLog {
   const settings: Settings = {
@@ -49,16 +56,35 @@ export function openWal(fileSystem: FileSystem, options: WalOptions): OpenLog {
     const { directory, cacheBytesMax } = settings;
     const files = new SegmentFiles(fileSystem, directory);
     const fail = (error: FileError): void => done(error, undefined as never, undefined as never);
-    const makeDirectory = [
+    const copies = options.owner && new TermCopies(fileSystem, options.owner);
+    let copied = NO_COPY;
+    const steps = [
       (next: Done) => fileSystem.makeDirectory(directory, tolerate('EEXIST', next)),
       (next: Done) => fileSystem.syncDirectory(parentOf(directory), next),
+      (next: Done) => {
+        if (copies === undefined) return next(undefined);
+        copies.read((error, found) => {
+          copied = found;
+          next(error);
+        });
+      },
     ];
-    runSteps(makeDirectory, (directoryError) => {
-      if (directoryError !== undefined) return fail(directoryError);
-      const input = { fileSystem, directory, identity, bootstrap, cacheBytesMax };
+    runSteps(steps, (stepError) => {
+      if (stepError !== undefined) return fail(stepError);
+      // The first checkpoint is activated only after the log was created.
+      const mustExist = options.owner?.image !== undefined;
+      const input = {
+        fileSystem,
+        directory,
+        identity,
+        bootstrap,
+        cacheBytesMax,
+        copied,
+        mustExist,
+      };
       recover(input, (error, recovered) => {
         if (error !== undefined) return fail(error);
-        const opening = new Opening(files, settings, recovered, identity);
+        const opening = new Opening(files, settings, recovered, identity, copies);
         opening.run(handlers, (openError, log) => {
           if (openError !== undefined) fail(openError);
           else done(undefined, log, stateOf(recovered));
@@ -74,7 +100,7 @@ function parentOf(directory: string): string {
 }
 
 function stateOf(recovered: Recovered): LogState {
-  const { view, health, damage, salvage } = recovered;
+  const { view, health, damage, salvage, isTermLost } = recovered;
   return {
     hardState: view.hardState,
     snapshotIndex: view.base.index,
@@ -85,6 +111,7 @@ function stateOf(recovered: Recovered): LogState {
     health,
     ...(damage === undefined ? {} : { damage }),
     ...(salvage === undefined ? {} : { salvage }),
+    ...(isTermLost ? { isTermLost } : {}),
   };
 }
 
@@ -93,6 +120,7 @@ class Opening {
   readonly #settings: Settings;
   readonly #recovered: Recovered;
   readonly #identity: WalStart['identity'];
+  readonly #copies: TermCopies | undefined;
   #writer: SegmentWriter;
   #segments: WalStart['segments'];
 
@@ -101,11 +129,13 @@ class Opening {
     settings: Settings,
     recovered: Recovered,
     identity: WalStart['identity'],
+    copies: TermCopies | undefined,
   ) {
     this.#files = files;
     this.#settings = settings;
     this.#recovered = recovered;
     this.#identity = identity;
+    this.#copies = copies;
     this.#writer = new SegmentWriter(files, undefined);
     this.#segments = recovered.segments;
   }
@@ -124,11 +154,17 @@ class Opening {
     // last, once the record that makes them obsolete is durable.
     const unfinished = remove(leftovers.filter((name) => !isSegment(name)));
     const dead = remove(leftovers.filter(isSegment));
-    runSteps([unfinished, prepare, dead], (error) => {
+    runSteps([unfinished, prepare, dead, (next) => this.#copyTerm(next)], (error) => {
       if (error !== undefined) return done(error, undefined as never);
       const log = new Wal(this.#settings, handlers, this.#start());
       log.start((startError) => done(startError, log));
     });
+  }
+
+  #copyTerm(done: Done): void {
+    const { view, isTermLost } = this.#recovered;
+    if (this.#copies === undefined) done(undefined);
+    else this.#copies.create({ ...view.hardState, isCurrent: !isTermLost }, done);
   }
 
   #start(): WalStart {
@@ -138,6 +174,7 @@ class Opening {
       files: this.#files,
       view,
       writer: this.#writer,
+      copies: this.#copies,
       nextSequence,
       segments: this.#segments,
       damage,

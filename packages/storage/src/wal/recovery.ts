@@ -19,6 +19,7 @@ import {
   segmentNumber,
 } from './segment-header.ts';
 import { type ScanResult, scanSegment } from './segment-scan.ts';
+import { type CopiedTerm, isAhead } from './term-copies.ts';
 
 export const ANCHOR_NAME = 'anchor';
 
@@ -28,6 +29,9 @@ export interface RecoveryInput {
   readonly identity: LogIdentity;
   readonly bootstrap: Configuration;
   readonly cacheBytesMax: number;
+  readonly copied: CopiedTerm;
+  /** A log was created here before, so its absence is damage. */
+  readonly mustExist: boolean;
 }
 
 /** The result of reading the log. Nothing has been written yet. */
@@ -39,6 +43,7 @@ export interface Recovered {
   readonly salvage: Salvage | undefined;
   /** The damage was found by this start, so no segment follows it yet. */
   readonly isFreshDamage: boolean;
+  readonly isTermLost: boolean;
   readonly nextSequence: number;
   /** End of the good chain. */
   readonly end: ChainEnd;
@@ -329,20 +334,25 @@ class Recovery {
   #report(): void {
     this.#judgeBadHeaders();
     this.#judgeAnchor();
+    const isMissing = this.#input.mustExist && this.#files.length === 0;
+    if (isMissing) this.#found(segmentName(1), 0, 'every segment is missing');
     const view = this.#replay?.view ?? this.#emptyView();
     if (this.#damage !== undefined) {
       for (const { header } of this.#files) this.#adoptTerm(header.hardState);
     }
+    this.#judgeCopies(view);
     const commit = Math.min(view.hardState.commit, view.lastIndex);
     view.hardState = { ...view.hardState, commit };
     const damage = this.#damage ?? this.#replay?.damage;
     const anchored = this.#anchor?.point.sequence ?? 0;
+    const hasLastRecord = damage === undefined || this.#salvage?.isComplete === true;
     this.#done(undefined, {
       view,
       health: damage !== undefined ? 'damaged' : this.#isTorn ? 'torn' : 'clean',
       damage,
       salvage: this.#salvage,
       isFreshDamage: this.#damage !== undefined,
+      isTermLost: !hasLastRecord && !this.#input.copied.isCurrent,
       nextSequence: Math.max(this.#nextSequence, anchored + 1),
       end: this.#end,
       segments: this.#segments,
@@ -386,6 +396,18 @@ class Recovery {
       `log ends at record ${this.#nextSequence - 1}, ` +
       `but record ${anchored.sequence} was durable`;
     this.#found(file, this.#end.offset, reason);
+  }
+
+  /** The copies are written after their record, so a log that is behind them has lost its end. */
+  #judgeCopies(view: LogView): void {
+    const { copied } = this.#input;
+    if (!isAhead(copied, view.hardState)) return;
+    probe('term taken from a copy');
+    const { term, vote } = copied;
+    const reason = `a record of term ${term} was durable, but the log ends before it`;
+    this.#found(segmentName(this.#end.segment || 1), this.#end.offset, reason);
+    view.hardState = { ...view.hardState, term, vote };
+    this.#salvage &&= { ...this.#salvage, isComplete: false };
   }
 
   #leftovers(): string[] {

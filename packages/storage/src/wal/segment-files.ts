@@ -16,7 +16,7 @@ export class SegmentFiles {
   }
 
   path(name: string): string {
-    return `${this.directory}/${name}`;
+    return this.directory === '' ? name : `${this.directory}/${name}`;
   }
 
   /**

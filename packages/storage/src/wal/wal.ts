@@ -3,6 +3,7 @@ import { invariant, probe } from '@lockstep/model';
 import type { AppendTask, Configuration, Entry, HardState } from '@lockstep/raft';
 import type { LogIdentity, LogStore, LogStoreHandlers } from '../contract.ts';
 import { type LogBase, type LogChange, mergeTasks } from '../log-change.ts';
+import { runSteps } from '../steps.ts';
 import type { Anchor } from './anchor.ts';
 import { AppendQueue, needsSync, type WaitingTask } from './append-queue.ts';
 import type { ChangePosition, LogView } from './log-view.ts';
@@ -15,6 +16,7 @@ import { HEADER_BYTES, segmentName } from './segment-header.ts';
 import { SegmentScrubber } from './segment-scrubber.ts';
 import { type SegmentWriter, segmentBytesFor } from './segment-writer.ts';
 import { SpareSegment } from './spare-segment.ts';
+import type { TermCopies } from './term-copies.ts';
 import { ViewedLog } from './viewed-log.ts';
 
 export interface WalSettings {
@@ -32,6 +34,7 @@ export interface WalStart {
   readonly files: SegmentFiles;
   readonly view: LogView;
   readonly writer: SegmentWriter;
+  readonly copies: TermCopies | undefined;
   readonly nextSequence: number;
   readonly segments: readonly { readonly segment: number; readonly endOffset: number }[];
   readonly damage: Damage | undefined;
@@ -50,6 +53,7 @@ export class Wal extends ViewedLog implements LogStore {
   readonly #identity: LogIdentity;
   readonly #files: SegmentFiles;
   readonly #writer: SegmentWriter;
+  readonly #copies: TermCopies | undefined;
   readonly #spare: SpareSegment;
   readonly #old: OldEntries;
   readonly #scrubber: SegmentScrubber;
@@ -81,6 +85,7 @@ export class Wal extends ViewedLog implements LogStore {
     this.#identity = start.identity;
     this.#files = start.files;
     this.#writer = start.writer;
+    this.#copies = start.copies;
     this.#nextSequence = start.nextSequence;
     this.#segments = start.segments.map((segment) => ({ ...segment }));
     this.#damage = start.damage;
@@ -196,8 +201,18 @@ export class Wal extends ViewedLog implements LogStore {
     this.#position(record, () => {
       this.#writer.commit((error, position) => {
         if (error !== undefined) return this.#fail(error);
-        if (this.#latched === undefined) this.#wrote(record, position, group);
+        if (this.#latched !== undefined) return;
+        if (this.#copies?.holds(record.hardState!) === false) this.#copy(record, position, group);
+        else this.#wrote(record, position, group);
       });
+    });
+  }
+
+  /** A record with a new term or vote counts as durable only once the copies are. */
+  #copy(record: LogRecord, position: ChangePosition, group: readonly WaitingTask[]): void {
+    this.#copies!.write(record.hardState!, (error) => {
+      if (error !== undefined) return this.#fail(error);
+      if (this.#latched === undefined) this.#wrote(record, position, group);
     });
   }
 
@@ -373,12 +388,9 @@ export class Wal extends ViewedLog implements LogStore {
       return;
     this.#finished = true;
     this.#spare.close(() => {
-      const closeWriter = (error: FileError | undefined): void => {
-        if (error !== undefined) done(error);
-        else this.#writer.close(done);
-      };
-      if (this.#anchor === undefined) closeWriter(undefined);
-      else this.#anchor.close(closeWriter);
+      const parts = [this.#anchor, this.#copies, this.#writer].filter((part) => part !== undefined);
+      const steps = parts.map((part) => (next: Done) => part.close(next));
+      runSteps(steps, done);
     });
   }
 }

@@ -58,8 +58,8 @@ export const STORAGE: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/storage/src/data-directory.ts',
-        find: '(contents) => ({ ...contents, incarnation: contents.incarnation + 1 }),',
-        replace: '(contents) => ({ ...contents, incarnation: Math.max(contents.incarnation, 1) }),',
+        find: 'const to = contents.incarnation + 1;',
+        replace: 'const to = Math.max(contents.incarnation, 1);',
       },
     ],
   },
