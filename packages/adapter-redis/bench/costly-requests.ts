@@ -1,4 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { encode as encodeCommand } from '../../../test/support/redis.ts';
+import { printRuntime } from '../../../tools/bench/src/runtime.ts';
 import { exchange, keepPinging, startMember } from './attacked-member.ts';
 import { type Attack, type Requests, SCENES } from './attacks.ts';
 
@@ -18,10 +20,7 @@ type Member = Awaited<ReturnType<typeof startMember>>;
 
 function encode(requests: Requests): Buffer {
   if (typeof requests === 'string') return Buffer.from(requests, 'latin1');
-  const bulk = (word: string) => `$${word.length}\r\n${word}\r\n`;
-  return encode(
-    requests.map((words) => `*${words.length}\r\n${words.map(bulk).join('')}`).join(''),
-  );
+  return Buffer.concat(requests.map(encodeCommand));
 }
 
 async function run(member: Member, { send, beside = [], waiting = [] }: Attack) {
@@ -49,6 +48,7 @@ async function run(member: Member, { send, beside = [], waiting = [] }: Attack) 
 const chosen = new RegExp(process.argv[2] ?? '');
 const column = (ms: number) => ms.toFixed(0).padStart(6);
 const turns: number[] = [];
+printRuntime();
 console.log('  turn  PING  (ms)');
 for (const [scene, { before, attacks }] of Object.entries(SCENES)) {
   const names = Object.keys(attacks).filter((name) => chosen.test(`${scene}: ${name}`));

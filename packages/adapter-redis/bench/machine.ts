@@ -8,7 +8,7 @@ import {
   FEATURE_LEVEL,
 } from '@lockstep/state-machine';
 import { redisExtension } from '../src/index.ts';
-import { encodeTransaction, encodeWords } from '../src/procedures/procedures.ts';
+import { encodeWords } from '../src/procedures/procedures.ts';
 
 const image = new ImageChanges();
 const machine = createStateMachine({
@@ -28,27 +28,16 @@ const sink: ApplySink = {
   transaction: () => {},
   result: (_origin, _incarnation, _sequence, outcome) => {
     if (outcome.kind === 'done') reply = outcome.result;
-    else undone += 1;
   },
   renewed: () => {},
 };
 /** Of the last command that was done. */
 export let reply: unknown;
-/** Commands so far that were not. */
-export let undone = 0;
 let index = 0;
 
 /** Applies the commands as one entry of the leader's own; returns the microseconds of each. */
 export function apply(rows: readonly (readonly string[])[]): number {
   return applyCommands(rows.map((words) => encodeWords(writer, ORIGIN, words)));
-}
-
-/** The same for one EXEC of them. */
-export function applyTogether(rows: readonly (readonly string[])[]): number {
-  const commands = rows.map((argv) => ({ db: 0, argv }));
-  return applyCommands([
-    encodeTransaction(writer, 0, { client: undefined, watched: [], commands }),
-  ]);
 }
 
 function applyCommands(commands: Uint8Array[], incarnation = 0): number {

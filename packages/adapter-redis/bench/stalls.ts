@@ -1,3 +1,5 @@
+import { printRuntime } from '../../../tools/bench/src/runtime.ts';
+
 /** What a transaction may take. */
 const STALL_MS = 40;
 /** What is too slow is tried again after all others: a machine is busy for seconds at a time. */
@@ -11,6 +13,7 @@ export type Case = readonly [name: string, applyUs: () => number];
  * another number of milliseconds from which to print.
  */
 export function reportStalls(cases: readonly Case[]): void {
+  printRuntime();
   const [, , chosen = '', fromMs = STALL_MS] = process.argv;
   const times = cases
     .filter(([name]) => new RegExp(chosen).test(name))

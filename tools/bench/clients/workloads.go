@@ -104,6 +104,11 @@ var workloads = map[string]func(client) func(){
 		must(etcd.Put(ctx, c.own, string(c.value)))
 		return func() { expect(len(must(etcd.Get(ctx, c.own)).Kvs) == 1, "the key was not read") }
 	},
+	"etcd-keep-alive": func(c client) func() {
+		etcd := c.etcd()
+		lease := must(etcd.Grant(ctx, 86400)).ID
+		return func() { must(etcd.KeepAliveOnce(ctx, lease)) }
+	},
 	"etcd-mutex":         func(c client) func() { return c.etcdMutex(c.shared) },
 	"etcd-own-mutex":     func(c client) func() { return c.etcdMutex(c.own) },
 	"zookeeper-lock":     func(c client) func() { return c.zookeeperLock(c.shared) },

@@ -2,11 +2,12 @@
 // happens to a console that stops reading.
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import type { StreamMessage } from '@lockstep/admin/api';
 import WebSocket from 'ws';
+import { RawClient } from '../../../test/support/redis.ts';
 import { startLockstep } from './processes.ts';
-import { RespConnection, respCommand } from './redis-client.ts';
+import { askRedis, expectReply } from './requests.ts';
+import { printRuntime } from './runtime.ts';
 
 const LOCKS = 100_000;
 const BATCH = 500;
@@ -18,12 +19,15 @@ const TURN_MS = 6000;
 const STALLED_MS_MAX = 60_000;
 const MIB = 1024 * 1024;
 
+printRuntime();
 const servers = await startLockstep(24_700, []);
 const admin = `127.0.0.1:${servers.admin[0]}`;
-const redis = new RespConnection(servers.redis[1]!);
-const sendMany = promisify(redis.sendMany.bind(redis));
+const redis = await RawClient.open(servers.redis[1]!);
 const OWNER = '3f1b4c2e-9d7a-5b6c-7d8e-9f0011223344';
-const take = (name: string): Buffer => respCommand(['SET', name, OWNER, 'NX', 'PX', '3600000']);
+const take = (name: string): Promise<void> =>
+  expectReply(askRedis(redis, ['SET', name, OWNER, 'NX', 'PX', '3600000']), '+OK');
+const release = (name: string): Promise<void> =>
+  expectReply(askRedis(redis, ['DELIFEQ', name, OWNER]), ':1');
 
 async function scrape() {
   const text = await (await fetch(`http://${admin}/metrics`)).text();
@@ -55,13 +59,10 @@ function startLoad(): NodeJS.Timeout {
   const startMs = performance.now();
   let cycles = 0;
   return setInterval(() => {
-    const commands: Buffer[] = [];
     for (; cycles < ((performance.now() - startMs) / TICK_MS) * CYCLES_PER_TICK; cycles++) {
-      commands.push(take(`busy:${cycles}`), respCommand(['DELIFEQ', `busy:${cycles}`, OWNER]));
+      // A failure ends the process, as an unhandled rejection.
+      void Promise.all([take(`busy:${cycles}`), release(`busy:${cycles}`)]);
     }
-    redis.sendMany(Buffer.concat(commands), commands.length, /^(\+OK|:1)$/, (error) => {
-      if (error !== undefined) throw error;
-    });
   }, TICK_MS);
 }
 
@@ -117,13 +118,14 @@ try {
   // Wait for the feature level that SET NX locks need.
   await sleep(2000);
   for (let first = 0; first < LOCKS; first += BATCH) {
-    const commands = Array.from({ length: BATCH }, (_, i) => take(`held:${first + i}`));
-    await sendMany(Buffer.concat(commands), BATCH, /^\+OK$/);
+    await Promise.all(Array.from({ length: BATCH }, (_, i) => take(`held:${first + i}`)));
   }
   const load = startLoad();
   await measureOpenConsole();
   await measureStalledConsole();
   clearInterval(load);
+  // Closing would fail the requests in flight.
+  await askRedis(redis, ['PING']);
 } finally {
   redis.close();
   await servers.stop();

@@ -15,7 +15,7 @@ export interface Servers {
 }
 
 /** A process's CPU time, from /proc. NaN on systems other than Linux. */
-export function cpuMsOf(pid: number | undefined): number {
+function cpuMsOf(pid: number | undefined): number {
   try {
     // Skip the name, which may contain anything. User and system time are in 1/100 s.
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
@@ -146,7 +146,7 @@ export interface LockstepServers extends Servers {
 /** Three members with data on disk. Extra node flags (`--cpu-prof`) go to every member. */
 export async function startLockstep(
   base: number,
-  nodeArgs: string[],
+  nodeArgs: readonly string[],
   flags: readonly string[] = [],
   main: string = LOCKSTEP,
   opensConsul = false,
@@ -202,7 +202,7 @@ async function waitForHealth(admin: readonly number[]): Promise<void> {
 /** Each member serves its metrics without TLS, on the port after its client port. */
 export async function startEtcd(
   base: number,
-  program: string = 'etcd',
+  program: string,
   network: Network = LOOPBACK,
 ): Promise<Servers> {
   const group = new ServerGroup();
@@ -311,9 +311,14 @@ export async function startStandaloneZooKeeper(
 /** Three processes that only replicate one record and write it durably. */
 export async function startFloor(port: number): Promise<Servers> {
   const group = new ServerGroup();
-  const script = fileURLToPath(new URL('./headline/floor.js', import.meta.url));
+  const script = fileURLToPath(new URL('./headline/floor.ts', import.meta.url));
   for (const ports of [[port + 1], [port + 2], [port, port + 1, port + 2]]) {
-    group.start(process.execPath, [script, ...ports.map(String)]);
+    group.start(process.execPath, [
+      '--import',
+      import.meta.resolve('tsx'),
+      script,
+      ...ports.map(String),
+    ]);
     await waitForPort(ports[0]!);
   }
   return { name: 'floor', ports: [port], cpuMs: () => group.cpuMs(), stop: () => group.stop() };

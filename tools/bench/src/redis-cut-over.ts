@@ -1,10 +1,15 @@
 // What forwarding adds to a lock cycle, and how long clients wait during a cut-over.
 // Usage: npm run bench:cut-over -- [--locks N] [--turns N]
 import { execFile } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs, promisify } from 'node:util';
-import { drive, type LoadClient, type LoadResult } from './load.ts';
+import { RawClient } from '../../../test/support/redis.ts';
+import { startGenerator, type Turn } from './headline/generator.ts';
+import { buildProgram } from './headline/program.ts';
+import { median } from './headline/table.ts';
 import { LOCKSTEP, startLockstep, startRedis } from './processes.ts';
-import { loadReleaseScript, RespConnection, redisLockClient, respCommand } from './redis-client.ts';
+import { askRedis, askRedisAt, expectReply, RELEASE } from './requests.ts';
+import { printRuntime } from './runtime.ts';
 
 const BASE_PORT = 25_300;
 const OLD_PORT = BASE_PORT + 50;
@@ -27,30 +32,12 @@ const SHAPES: Readonly<Record<string, (key: string) => string[][]>> = {
   ],
 };
 
-async function ask(port: number, commands: readonly string[][]): Promise<string | undefined> {
-  const connection = new RespConnection(port);
-  const replies = await Promise.all(commands.map((words) => connection.ask(respCommand(words))));
-  connection.close();
-  return replies.at(-1);
-}
-
-/** One operation is an acquisition and its release. */
-function cycleClient(port: number, id: number, sha: string): LoadClient {
-  const client = redisLockClient(port, id, sha, {});
-  return {
-    next: (done) => client.next((error) => (error ? done(error) : client.next(done))),
-    close: () => client.close(),
-  };
-}
-
-async function cycles(ports: readonly number[], count: number, ms: number): Promise<LoadResult> {
-  const sha = await loadReleaseScript(ports[0]!);
-  const clients = Array.from({ length: count }, (_, id) =>
-    cycleClient(ports[id % ports.length]!, id, sha),
+async function cycles(ports: readonly number[], clients: number, ms: number): Promise<Turn> {
+  const generator = await startGenerator(
+    { name: `port ${ports[0]}`, ports: async () => ports, cpuMs: () => Number.NaN },
+    { workload: 'redis-lock', clients, members: 'spread', valueBytes: 0 },
   );
-  const result = await drive(clients, 100, ms);
-  if (result.errors > 0) throw new Error(`${result.errors} operations failed`);
-  return result;
+  return generator.turn(ms).finally(() => generator.close());
 }
 
 /** Runs `work` with a new Redis, and a new cluster that forwards to it. */
@@ -63,7 +50,7 @@ async function whileForwarding<T>(
   const run = (...flags: string[]) =>
     promisify(execFile)(process.execPath, [...words, ...admin, ...flags]);
   try {
-    await ask(OLD_PORT, [['CONFIG', 'SET', 'appendonly', 'no']]);
+    await askRedisAt(OLD_PORT, [['CONFIG', 'SET', 'appendonly', 'no']]);
     await run('--forward');
     // The server has no configuration file.
     return await work(cluster.redis, () => run('--cut-over', '--accept-risks'));
@@ -72,20 +59,19 @@ async function whileForwarding<T>(
   }
 }
 
-const median = (all: readonly number[]): number =>
-  Number(all.toSorted((a, b) => a - b)[all.length >> 1]!.toFixed(3));
-
+printRuntime();
+buildProgram();
 await whileForwarding(async (ports) => {
   await cycles(ports, 50, 2000);
   for (const clients of [1, 50]) {
-    const results: Record<string, LoadResult[]> = { direct: [], forwarded: [] };
+    const results: Record<string, Turn[]> = { direct: [], forwarded: [] };
     for (let turn = 0; turn < turns; turn++) {
       results.direct!.push(await cycles([OLD_PORT], clients, 700));
       results.forwarded!.push(await cycles(ports, clients, 700));
     }
     for (const [way, all] of Object.entries(results)) {
       const rate = Math.round(median(all.map(({ perSecond }) => perSecond)));
-      const ms = median(all.map(({ p50Ms }) => p50Ms));
+      const ms = median(all.map(({ p50Ms }) => p50Ms)).toFixed(3);
       console.log(`${clients} clients, ${way}: ${ms} ms for a cycle, ${rate} cycles/s`);
     }
   }
@@ -95,18 +81,23 @@ for (const [shape, take] of Object.entries(SHAPES)) {
   const waits: number[] = [];
   for (let turn = 0; turn < turns; turn++) {
     const waitMs = await whileForwarding(async (ports, cutOver) => {
-      await ask(OLD_PORT, Array.from({ length: locks }, (_, i) => take(`held:${i}`)).flat());
-      const sha = await loadReleaseScript(ports[0]!);
+      await askRedisAt(OLD_PORT, Array.from({ length: locks }, (_, i) => take(`held:${i}`)).flat());
+      const [loaded] = await askRedisAt(ports[0]!, [['SCRIPT', 'LOAD', RELEASE]]);
+      const sha = loaded!.split('\r\n')[1]!;
       let [longestMs, isDone] = [0, false];
       const probing = ports.map(async (port, id) => {
-        const client = redisLockClient(port, id, sha, {});
-        // The last request follows the cut-over.
-        for (let isLast = false; !isLast; await new Promise((next) => setTimeout(next, 5))) {
-          isLast = isDone;
+        const client = await RawClient.open(port);
+        const timed = async (command: string[], wanted: string): Promise<void> => {
           const askedMs = performance.now();
-          const error = await new Promise((done) => client.next(done));
-          if (error !== undefined) throw error;
+          await expectReply(askRedis(client, command), wanted);
           longestMs = Math.max(longestMs, performance.now() - askedMs);
+          await sleep(5);
+        };
+        // The last request follows the cut-over.
+        for (let isLast = false; !isLast; ) {
+          isLast = isDone;
+          await timed(['SET', `probe:${id}`, 'me', 'NX', 'PX', '30000'], '+OK');
+          await timed(['EVALSHA', sha, '1', `probe:${id}`, 'me'], ':1');
         }
         client.close();
       });
@@ -114,7 +105,7 @@ for (const [shape, take] of Object.entries(SHAPES)) {
         isDone = true;
       });
       await Promise.all(probing);
-      const keys = Number((await ask(ports[0]!, [['DBSIZE']]))?.slice(1));
+      const keys = Number((await askRedisAt(ports[0]!, [['DBSIZE']]))[0]?.slice(1));
       if (!(keys >= locks)) throw new Error(`only ${keys} keys arrived`);
       return longestMs;
     });

@@ -7,8 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { RawClient } from '../../../test/support/redis.ts';
 import { LOCKSTEP } from './processes.ts';
-import { RespConnection, respCommand } from './redis-client.ts';
+import { askRedis, askRedisAt } from './requests.ts';
+import { printRuntime } from './runtime.ts';
 
 const [PEER, REDIS, ADMIN] = [24_400, 24_401, 24_402];
 const BATCH = 500;
@@ -26,6 +28,7 @@ if (![keys, commands].every((count) => Number.isInteger(count) && count > 0)) {
   process.exit(2);
 }
 
+printRuntime();
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-bench-'));
 process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
 const lockstep = (...words: string[]): string =>
@@ -61,17 +64,12 @@ async function withMember(
   try {
     const health = `http://127.0.0.1:${ADMIN}/health`;
     await until('the member', async () => member.exitCode !== null || (await fetch(health)).ok);
-    let redis = new RespConnection(REDIS);
-    const ask = (...command: string[]): Promise<string> => redis.ask(respCommand(command));
     // A member that is far behind can close the connection of a waiting read.
-    const reconnect = (): void => {
-      redis.close();
-      redis = new RespConnection(REDIS);
-    };
     const isApplied = async (): Promise<unknown> =>
-      member.exitCode !== null || ask('DBSIZE').catch(reconnect);
+      member.exitCode !== null || askRedisAt(REDIS, [['DBSIZE']]);
     await until('the log to be applied', isApplied);
-    await use(ask).finally(() => redis.close());
+    const redis = await RawClient.open(REDIS);
+    await use((...command) => askRedis(redis, command)).finally(() => redis.close());
     return (performance.now() - started) / 1000;
   } finally {
     member.kill('SIGTERM');
@@ -112,7 +110,7 @@ await withMember(['--backup-to=archive'], async (ask) => {
 rmSync(checkpoint, { recursive: true });
 renameSync(earlier, checkpoint);
 const memberSeconds = await withMember([], async (ask) => {
-  if ((await ask('GET', 'last')) !== 'done') throw new Error('the member lost the last write');
+  if ((await ask('EXISTS', 'last')) !== ':1') throw new Error('the member lost the last write');
 });
 
 const started = performance.now();

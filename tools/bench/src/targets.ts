@@ -5,6 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { printRuntime } from './runtime.ts';
 
 /** For each scenario file: the figures that it reports, and the value that each must stay below. */
 const TARGETS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
@@ -93,5 +94,6 @@ const rows = chosen.flatMap(([file, targets]) => {
     return { figure, worst: Number(worst.toPrecision(3)), below, verdict };
   });
 });
+printRuntime();
 console.table(rows);
 process.exitCode = rows.every(({ verdict }) => verdict === 'met') ? 0 : 1;

@@ -3,15 +3,16 @@
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';
 import { LOCKSTEP, startLockstep, startStandaloneZooKeeper } from './processes.ts';
-import { ZooKeeperConnection } from './zookeeper-client.ts';
+import { askZooKeeper, endSession, NODE_EXISTS } from './requests.ts';
+import { printRuntime } from './runtime.ts';
 
 const BASE_PORT = 24_300;
 /** An election on a busy machine would cost the load its connection. */
 const FLAGS = ['--election-timeout', '5s'];
-const CONNECTION_LOSS = -4;
+const SESSION_MS = 30_000;
 const LOSSES_MAX = 20;
 const CHILDREN = 1000;
 /** As many as one connection may have in flight. */
@@ -32,14 +33,7 @@ if (!Number.isInteger(nodes) || !Number.isInteger(valueBytes) || nodes < 1 || va
 }
 
 /** A server accepts connections before it grants sessions. */
-async function untilServing(port: number): Promise<void> {
-  for (let tries = 0; tries < 100; tries++) {
-    const connection = new ZooKeeperConnection(port);
-    if ((await new Promise<number>((resolve) => connection.end(resolve))) === 0) return;
-    await sleep(500);
-  }
-  throw new Error(`the server on port ${port} grants no session`);
-}
+const untilServing = (port: number): Promise<void> => ZooKeeper.attach(port).then(endSession);
 
 /** Creates the tree with pipelined requests, and resumes if its connection is lost. */
 async function load(port: number): Promise<void> {
@@ -48,29 +42,28 @@ async function load(port: number): Promise<void> {
     if (done === nodes) return;
     if (losses === LOSSES_MAX) throw new Error(`port ${port} keeps closing the connection`);
     console.log(`Lost the connection to port ${port} after ${done} znodes; resuming.`);
-    await untilServing(port);
   }
 }
 
 /** Resolves to the number of znodes that exist when its session ends. */
-function createFrom(port: number, first: number): Promise<number> {
-  const connection = new ZooKeeperConnection(port);
-  const data = Buffer.alloc(valueBytes, 'x');
-  let sent = first;
-  let done = first;
-  return new Promise((resolve, reject) => {
-    const answered = (error: number): void => {
-      if (error === CONNECTION_LOSS) resolve(done);
-      else if (error !== 0) reject(new Error(`create on port ${port} failed with ${error}`));
-      else if (++done === nodes) connection.end(() => resolve(done));
-      else if (sent < nodes) send();
-    };
-    const send = (): void => {
+async function createFrom(port: number, first: number): Promise<number> {
+  const session = await ZooKeeper.attach(port, SESSION_MS);
+  const data = 'x'.repeat(valueBytes);
+  let [sent, done] = [first, first];
+  const keepCreating = async (): Promise<void> => {
+    for (; sent < nodes; done++) {
       const [parent, child] = [Math.floor(sent / CHILDREN), sent++ % CHILDREN];
-      connection.create(`/parent-${parent}${child === 0 ? '' : `/node-${child}`}`, data, answered);
-    };
-    while (sent < Math.min(nodes, first + IN_FLIGHT)) send();
-  });
+      const path = `/parent-${parent}${child === 0 ? '' : `/node-${child}`}`;
+      await askZooKeeper(session, Op.create, body.create(path, data), NODE_EXISTS);
+    }
+  };
+  try {
+    await Promise.all(Array.from({ length: IN_FLIGHT }, keepCreating));
+    await endSession(session);
+  } catch (error) {
+    if (!session.closed) throw error;
+  }
+  return done;
 }
 
 /** Runs a command of `lockstep`. Resolves to its peak resident memory in MiB, known on Linux. */
@@ -108,6 +101,7 @@ async function measure(work: () => Promise<unknown>, cpuMs?: () => number): Prom
   };
 }
 
+printRuntime();
 const loaded = await startLockstep(BASE_PORT, [], FLAGS);
 await untilServing(loaded.zookeeper[0]!);
 const wire = await measure(() => load(loaded.zookeeper[0]!), loaded.cpuMs);

@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-/** The Go program in clients/. It is kept with this build, so that two clones do not share one. */
-export const PROGRAM: string = fileURLToPath(new URL('../clients', import.meta.url));
+/** The Go program in clients/. It is kept in this clone, so that two clones do not share one. */
+export const PROGRAM: string = fileURLToPath(new URL('../../dist/clients', import.meta.url));
 
 export function buildProgram(): void {
   const { status } = spawnSync(

@@ -19,7 +19,9 @@ export interface RestartOptions {
   readonly restarts: number;
   readonly nodeArgs: readonly string[];
   readonly flags: readonly string[];
+  /** Another build's main.js, which replaces every baseline. */
   readonly against: string | undefined;
+  readonly againstFlags: readonly string[];
 }
 
 interface Server {
@@ -103,13 +105,13 @@ async function restart({ group, port, command, args }: Server, data: string[]): 
 export async function measureRestarts(
   { protocol, noun }: RestartRow,
   bases: readonly [number, number],
-  { keys, restarts, nodeArgs, flags, against }: RestartOptions,
+  { keys, restarts, nodeArgs, flags, against, againstFlags }: RestartOptions,
 ): Promise<Cost[]> {
   const ours = lockstep(protocol, bases[0], [...nodeArgs, LOCKSTEP], flags);
   const other =
     against === undefined
       ? baseline(protocol, bases[1])
-      : lockstep(protocol, bases[1], [against], []);
+      : lockstep(protocol, bases[1], [against], againstFlags);
   const data = [protocol, String(keys)];
   const pairs: (readonly [Restart, Restart])[] = [];
   try {

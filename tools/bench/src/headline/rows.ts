@@ -7,6 +7,7 @@ export type NetworkName = 'loopback' | 'zones' | 'tls';
 export const PROTOCOL_OF = {
   'etcd-put': 'etcd',
   'etcd-get': 'etcd',
+  'etcd-keep-alive': 'etcd',
   'etcd-mutex': 'etcd',
   'etcd-own-mutex': 'etcd',
   'zookeeper-set': 'zookeeper',
@@ -92,6 +93,12 @@ function mixed(network: 'zones' | 'loopback', readers: number, writers: number):
   };
 }
 
+const consulRows = (workload: Workload, title: string): Row[] => [
+  single(workload, title, workload, 'leader'),
+  single(workload, title, workload, 'follower'),
+  many(workload, title, workload, 100),
+];
+
 /** Creates come last in their group, because their nodes stay in memory. */
 export const ROWS: readonly Row[] = [
   over('zones', many('etcd-put', 'etcd put', 'etcd-put', 3)),
@@ -106,6 +113,7 @@ export const ROWS: readonly Row[] = [
   acquire('etcd-mutex', 'etcd Mutex'),
   many('etcd-put', 'etcd put', 'etcd-put', 100),
   mixed('loopback', 20, 10),
+  single('etcd-keep-alive', 'etcd keep-alive', 'etcd-keep-alive', 'leader'),
   single('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock', 'leader'),
   single('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock', 'follower'),
   contended('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock'),
@@ -118,6 +126,9 @@ export const ROWS: readonly Row[] = [
   { ...single('floor', 'SET against the floor', 'redis-set', 'leader'), baseline: 'floor' },
   over('tls', contended('etcd-lock', 'etcd Mutex', 'etcd-mutex')),
   over('tls', many('etcd-put', 'etcd put', 'etcd-put', 100)),
+  ...consulRows('consul-put', 'Consul put'),
+  ...consulRows('consul-read', 'Consul consistent read'),
+  ...consulRows('consul-lock', 'Consul acquire and release'),
 ];
 
 export const RESTART_ROWS: readonly RestartRow[] = [
@@ -125,18 +136,9 @@ export const RESTART_ROWS: readonly RestartRow[] = [
   { id: 'restart-zookeeper', title: 'Restart with znodes', protocol: 'zookeeper', noun: 'znodes' },
 ];
 
-const consulRows = (workload: Workload, title: string): Row[] => [
-  single(workload, title, workload, 'leader'),
-  single(workload, title, workload, 'follower'),
-  many(workload, title, workload, 100),
-];
-
-/** The rows of `npm run bench:consul`. */
-export const CONSUL_ROWS: readonly Row[] = [
-  ...consulRows('consul-put', 'Consul put'),
-  ...consulRows('consul-read', 'Consul consistent read'),
-  ...consulRows('consul-lock', 'Consul acquire and release'),
-];
+export function withClients(rows: readonly Row[], clients: number): Row[] {
+  return rows.map((row) => ({ ...row, clients, title: `${row.id}, run with ${clients} clients` }));
+}
 
 /** The rows whose id starts with one of the comma-separated prefixes. */
 export function pickRows(list: string): { rows: Row[]; restartRows: RestartRow[] } {

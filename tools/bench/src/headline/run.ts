@@ -6,7 +6,7 @@ import { drawChart } from './chart.ts';
 import { type Generator, type Load, startGenerator, type Turn } from './generator.ts';
 import { type OpenNetwork, openNetwork } from './networks.ts';
 import { buildProgram } from './program.ts';
-import { measureRestarts } from './restart.ts';
+import { measureRestarts, type RestartOptions } from './restart.ts';
 import type { Baseline, RestartRow, Row } from './rows.ts';
 import { type Side, startBaseline, startLockstepSide } from './sides.ts';
 import {
@@ -20,36 +20,27 @@ import {
 } from './table.ts';
 import { addTenants } from './tenants.ts';
 
-export interface HeadlineOptions {
+export interface HeadlineOptions extends RestartOptions {
   readonly rows: readonly Row[];
+  readonly restartRows: readonly RestartRow[];
   readonly turns: number;
   readonly turnMs: number;
   readonly warmUpMs: number;
   readonly valueBytes: number;
-  readonly nodeArgs: string[];
-  readonly flags: readonly string[];
-  /** Another build's main.js, which replaces every baseline. */
-  readonly against: string | undefined;
   /** How many tenants our cluster has. Its clients log in as one of them. */
-  readonly tenants?: number;
+  readonly tenants: number;
   readonly chart: string | undefined;
   readonly printsTurns: boolean;
   /** The first of the 400 ports that a run may use. */
-  readonly port?: number;
-  readonly restart?: {
-    readonly rows: readonly RestartRow[];
-    readonly keys: number;
-    readonly restarts: number;
-  };
+  readonly port: number;
 }
 
-export const FIRST_PORT = 25_000;
 const WARM_UP_CLIENTS = 50;
 const ROW_WARM_UP_MS = 2000;
 
 type Both<T> = readonly [ours: T, baseline: T];
 
-const basesOf = ({ port = FIRST_PORT }: HeadlineOptions): Both<number> => [port, port + 100];
+const basesOf = ({ port }: HeadlineOptions): Both<number> => [port, port + 100];
 
 function loadsOf(row: Row, { valueBytes, against }: HeadlineOptions): Both<Load> {
   const ours = { workload: row.workload, clients: row.clients, members: row.members, valueBytes };
@@ -105,13 +96,13 @@ async function startSides(
   network: OpenNetwork,
   options: HeadlineOptions,
 ): Promise<Both<Side>> {
-  const { against, nodeArgs, flags, tenants = 0 } = options;
+  const { against, againstFlags, nodeArgs, flags, tenants } = options;
   const bases = basesOf(options);
+  const opensConsul = baseline === 'consul';
   const other =
     against === undefined
       ? await startBaseline(baseline, bases[1], network)
-      : await startLockstepSide(bases[1], [], [], against, false, network);
-  const opensConsul = baseline === 'consul';
+      : await startLockstepSide(bases[1], [], againstFlags, against, opensConsul, network);
   const ours = await startLockstepSide(bases[0], nodeArgs, flags, LOCKSTEP, opensConsul, network);
   const login = tenants > 0 && { secret: await addTenants(ours.admin[0]!, tenants) };
   const trust = network.tls && { ca: network.tls.ca };
@@ -130,7 +121,7 @@ function groupsOf(rows: readonly Row[]): Row[][] {
 async function benchRates(options: HeadlineOptions): Promise<Result[]> {
   if (options.rows.length === 0) return [];
   console.log(
-    `node ${process.version}, ${options.valueBytes}-byte values, medians of ${options.turns} ` +
+    `${options.valueBytes}-byte values, medians of ${options.turns} ` +
       `turns of ${options.turnMs / 1000} s, as Lockstep / ${options.against ?? 'baseline'}`,
   );
   console.log(`\n${HEADER}`);
@@ -160,15 +151,15 @@ async function benchRates(options: HeadlineOptions): Promise<Result[]> {
 }
 
 async function benchRestarts(options: HeadlineOptions): Promise<Cost[]> {
-  const { restart, against = 'baseline' } = options;
-  if (restart === undefined || restart.rows.length === 0) return [];
+  const { restartRows, restarts, against = 'baseline' } = options;
+  if (restartRows.length === 0) return [];
   console.log(
-    `\n100-byte values, medians of ${restart.restarts} restarts, as Lockstep / ${against}; ` +
+    `\n100-byte values, medians of ${restarts} restarts, as Lockstep / ${against}; ` +
       `less is better\n\n${COST_HEADER}`,
   );
   const costs: Cost[] = [];
-  for (const row of restart.rows) {
-    for (const cost of await measureRestarts(row, basesOf(options), { ...options, ...restart })) {
+  for (const row of restartRows) {
+    for (const cost of await measureRestarts(row, basesOf(options), options)) {
       console.log(formatCost(cost));
       costs.push(cost);
     }

@@ -46,7 +46,13 @@ function header(first: string, figures: readonly string[]): string {
   return `${line([first, ...columns])}\n${line(['---', ...columns.map(() => '---:')])}`;
 }
 
-export const HEADER: string = header('Workload', ['Per second', 'p50 ms', 'p99 ms', 'CPU µs']);
+export const HEADER: string = header('Workload', [
+  'Per second',
+  'p50 ms',
+  'p99 ms',
+  'CPU µs',
+  'CPU ratio',
+]);
 export const COST_HEADER: string = header('One member', ['Median']);
 
 function format(value: number, digits: number): string {
@@ -75,10 +81,12 @@ export function formatResult(result: Result): string {
     ([0, 1] as const)
       .map((side) => format(median(result.pairs.map((pair) => pair[side][figure])), digits))
       .join(' / ');
+  const cpuRatios = result.pairs.map(([ours, baseline]) => ours.cpuMicros / baseline.cpuMicros);
   return line([
     result.title,
     ...ratioCells(ratioOf(result)),
     ...[both('perSecond', 0), both('p50Ms', 1), both('p99Ms', 1), both('cpuMicros', 0)],
+    `${format(median(cpuRatios), 2)} ×`,
   ]);
 }
 

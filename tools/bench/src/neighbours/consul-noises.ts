@@ -1,4 +1,4 @@
-import { ConsulConnection } from '../consul-client.ts';
+import { ConsulConnection } from './consul-client.ts';
 import { inSequence, type Noise, times } from './noise.ts';
 
 const SETS_PER_TXN = 125;

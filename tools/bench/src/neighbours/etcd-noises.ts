@@ -1,11 +1,10 @@
-import { promisify } from 'node:util';
 import { encodeMessage, etcdApi } from '@lockstep/adapter-etcd';
-import { call, callFramed, EtcdConnections, field, grpcFrame, PATHS } from '../etcd-client.ts';
-import { fanOutClient } from '../etcd-streams.ts';
-import { GrpcConnection } from '../grpc-connection.ts';
-import { inSequence, type Noise, times } from './noise.ts';
+import { call, callFramed, field, grpcFrame } from './etcd-client.ts';
+import { GrpcConnection } from './grpc-connection.ts';
+import { Countdown, inSequence, type Noise, times } from './noise.ts';
 
-const { AUTH, KV, LEASE } = etcdApi;
+const { AUTH, KV, LEASE, WATCH } = etcdApi;
+const WATCHES = 2000;
 const PUTS_PER_TXN = 125;
 const TXNS_PER_LEASE = 80;
 const PUTS_PER_COMPACTION = 100;
@@ -24,7 +23,7 @@ function putMany(connection: GrpcConnection, prefix: string, lease?: bigint): Pr
     const put = putOf(`${prefix}/${i}`, Buffer.from('value'), lease);
     return field(2, field(2, encodeMessage(KV.put.request, put)));
   });
-  return callFramed(connection, PATHS.txn, grpcFrame(Buffer.concat(success)));
+  return callFramed(connection, KV.txn.path, grpcFrame(Buffer.concat(success)));
 }
 
 const repeating =
@@ -47,7 +46,7 @@ const ranges: Noise = {
     );
     connection.close();
   },
-  open: repeating(PATHS.get, () =>
+  open: repeating(KV.range.path, () =>
     Buffer.concat([field(1, Buffer.from('many/')), field(2, Buffer.from('many0'))]),
   ),
 };
@@ -60,7 +59,7 @@ export const ETCD_NOISES: readonly Noise[] = [
     protocol: 'etcd',
     title: 'keeps 2,000 small puts in flight on one connection',
     depth: 2000,
-    open: repeating(PATHS.put, (name) =>
+    open: repeating(KV.put.path, (name) =>
       encodeMessage(KV.put.request, putOf(name, Buffer.from('value'))),
     ),
   },
@@ -91,10 +90,18 @@ export const ETCD_NOISES: readonly Noise[] = [
     id: 'etcd-watches',
     protocol: 'etcd',
     title: 'puts 1 KB in a loop, under 2,000 watches on one connection',
-    open(port, name) {
-      const connections = new EtcdConnections([port], 1);
-      const { next } = fanOutClient(connections, 2000, Buffer.alloc(1000, 'v'), Buffer.from(name));
-      return { send: promisify<void>((done) => next(done)), close: () => connections.close() };
+    async open(port, name) {
+      const connection = new GrpcConnection(port);
+      const responses = new Countdown();
+      const create = grpcFrame(field(1, field(1, Buffer.from(name))));
+      const created = responses.expect(WATCHES);
+      times(WATCHES, () => connection.bidi(WATCH.watch.path, responses.count)(create));
+      await created;
+      const put = putOf(name, Buffer.alloc(1000, 'v'));
+      return {
+        send: () => Promise.all([responses.expect(WATCHES), call(connection, KV.put, put)]),
+        close: () => connection.close(),
+      };
     },
   },
   {

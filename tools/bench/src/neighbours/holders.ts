@@ -1,13 +1,15 @@
 import { encodeMessage, etcdApi } from '@lockstep/adapter-etcd';
-import { ConsulConnection } from '../consul-client.ts';
-import { call, grpcFrame } from '../etcd-client.ts';
-import { GrpcConnection } from '../grpc-connection.ts';
+import { RawClient } from '../../../../test/support/redis.ts';
+import { body, Op, ZooKeeper } from '../../../../test/support/zookeeper.ts';
 import type { Protocol } from '../headline/rows.ts';
-import { RELEASE, RespConnection, respCommand } from '../redis-client.ts';
-import { answered, ZooKeeperConnection } from '../zookeeper-client.ts';
+import { askRedis, askZooKeeper, expectReply, NODE_EXISTS, RELEASE } from '../requests.ts';
+import { ConsulConnection } from './consul-client.ts';
+import { call, grpcFrame } from './etcd-client.ts';
+import { GrpcConnection } from './grpc-connection.ts';
 
 const TTL_MS = 5000;
 const CONSUL_TTL_MS = 10_000;
+const EPHEMERAL = 1;
 const EXTEND =
   'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("pexpire",KEYS[1],ARGV[2]) end';
 
@@ -21,13 +23,9 @@ export interface Holder {
   release(): Promise<unknown>;
 }
 
-async function expectReply(reply: Promise<string>, wanted: string): Promise<void> {
-  if ((await reply) !== wanted) throw new Error(`${await reply} instead of ${wanted}`);
-}
-
 async function redisHolder(port: number): Promise<Holder> {
-  const connection = new RespConnection(port);
-  const ask = (...words: string[]) => connection.ask(respCommand(words));
+  const connection = await RawClient.open(port);
+  const ask = (...words: string[]) => askRedis(connection, words);
   const take = (key: string) => expectReply(ask('SET', key, 'me', 'NX', 'PX', `${TTL_MS}`), '+OK');
   await take('quiet:held');
   return {
@@ -64,16 +62,20 @@ async function etcdHolder(port: number): Promise<Holder> {
 }
 
 async function zookeeperHolder(port: number): Promise<Holder> {
-  const session = new ZooKeeperConnection(port, TTL_MS);
+  const session = await ZooKeeper.open(port, TTL_MS);
   const take = (path: string) =>
-    answered((done) => session.createEphemeral(path, Buffer.alloc(0), done));
+    askZooKeeper(session, Op.create, body.create(path, '', EPHEMERAL), NODE_EXISTS);
   await take('/quiet-held');
   return {
     // ZooKeeper's clients suspend a session after this much silence, or when the connection ends.
     patienceMs: (2 * TTL_MS) / 3,
-    renew: () => new Promise((resolve) => session.ping((error) => resolve(error === 0))),
+    renew: () =>
+      askZooKeeper(session, Op.ping).then(
+        () => true,
+        () => false,
+      ),
     acquire: () => take('/quiet-taken'),
-    release: () => answered((done) => session.delete('/quiet-taken', done)),
+    release: () => askZooKeeper(session, Op.delete, body.delete('/quiet-taken')),
   };
 }
 

@@ -1,10 +1,10 @@
 // What one careless client costs a quiet one, on Lockstep and on the original servers.
-import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { Protocol } from '../headline/rows.ts';
 import { startBaseline, startLockstepSide } from '../headline/sides.ts';
+import { countOf, existingPath, numberOf, text, wordsOf } from '../options.ts';
 import { LOCKSTEP } from '../processes.ts';
+import { printRuntime } from '../runtime.ts';
 import { measure } from './measure.ts';
 import type { Noise } from './noise.ts';
 import { NOISES, noisesNamed } from './noises.ts';
@@ -35,13 +35,7 @@ function oneOf<T extends string>(flag: string, choices: readonly T[], word: stri
   throw new Error(`--${flag}: '${word}' is not one of ${choices.join(', ')}`);
 }
 
-function numberOf(flag: string, word: string, min: number, max: number): number {
-  if (word.trim() !== '' && Number(word) >= min && Number(word) <= max) return Number(word);
-  throw new Error(`--${flag}: '${word}' is not a number from ${min} to ${max}`);
-}
-
 function readOptions() {
-  const text = (preset: string) => ({ type: 'string', default: preset }) as const;
   const { values } = parseArgs({
     options: {
       noises: text(''),
@@ -57,12 +51,11 @@ function readOptions() {
     },
   });
   if (values.help) return undefined;
-  if (!existsSync(values.main)) throw new Error(`--main: ${values.main} does not exist`);
   const { at, connections } = values;
   const changes: Partial<Noise> = {
     ...(at !== undefined && { at: oneOf('at', ['leader', 'follower'] as const, at) }),
     ...(connections !== undefined && {
-      connections: numberOf('connections', connections, 1, 1000),
+      connections: countOf('connections', connections, 1, 1000),
     }),
   };
   const targets = values.targets.split(',').map((word) => oneOf('targets', TARGETS, word));
@@ -77,13 +70,14 @@ function readOptions() {
     warmUpMs: numberOf('warm-up', values['warm-up'], 0, 600) * 1000,
     noiseMs: numberOf('seconds', values.seconds, 0.1, 600) * 1000,
     sharesMs: numberOf('share-seconds', values['share-seconds'], 0, 600) * 1000,
-    main: resolve(values.main),
-    nodeArgs: values['node-args'].split(' ').filter((word) => word !== ''),
+    main: existingPath('main', values.main),
+    nodeArgs: wordsOf(values['node-args']),
   };
 }
 
 async function bench(options: NonNullable<ReturnType<typeof readOptions>>): Promise<void> {
-  console.log(HEADER);
+  printRuntime();
+  console.log(`\n${HEADER}`);
   for (const { target, noise } of options.rows) {
     const side =
       target === 'lockstep'

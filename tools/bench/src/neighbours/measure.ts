@@ -3,11 +3,11 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdApi } from '@lockstep/adapter-etcd';
-import { call } from '../etcd-client.ts';
-import { GrpcConnection } from '../grpc-connection.ts';
 import type { Protocol } from '../headline/rows.ts';
 import type { Side } from '../headline/sides.ts';
 import { median } from '../headline/table.ts';
+import { call } from './etcd-client.ts';
+import { GrpcConnection } from './grpc-connection.ts';
 import { CarelessClient, inSequence, type Noise } from './noise.ts';
 import type { QuietReport } from './quiet-process.ts';
 
@@ -48,7 +48,7 @@ export async function measure(
     (await side.ports(protocol))[noise.at === 'follower' ? 1 : 0]!;
   const port = await portOf(noise.protocol);
   const words = await Promise.all(protocols.map(async (one) => `${one}=${await portOf(one)}`));
-  const child = fork(new URL('./quiet-process.js', import.meta.url), words);
+  const child = fork(new URL('./quiet-process.ts', import.meta.url), words);
   try {
     await nextMessage(child);
     const warm = sleep(warmUpMs);

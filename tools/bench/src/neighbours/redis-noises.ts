@@ -1,22 +1,20 @@
-import { RespConnection, respCommand } from '../redis-client.ts';
+import { encode, RawClient } from '../../../../test/support/redis.ts';
+import { askRedis, askRedisAt } from '../requests.ts';
 import { Countdown, inSequence, type Noise, times } from './noise.ts';
 
 const SCRIPT = 'for i = 1, 4000 do redis.call("INCR", KEYS[1]) end';
 const SUBSCRIBERS = 300;
 
 const repeating =
-  (words: (name: string) => (string | Buffer)[]): Noise['open'] =>
-  (port, name) => {
-    const connection = new RespConnection(port);
-    const command = respCommand(words(name));
-    return { send: () => connection.ask(command), close: () => connection.close() };
+  (words: (name: string) => string[]): Noise['open'] =>
+  async (port, name) => {
+    const connection = await RawClient.open(port);
+    const command = encode(words(name));
+    return { send: () => askRedis(connection, command), close: () => connection.close() };
   };
 
-async function askAll(port: number, commands: readonly string[][]): Promise<void> {
-  const connection = new RespConnection(port);
-  await inSequence(commands.length, (i) => connection.ask(respCommand(commands[i]!)));
-  connection.close();
-}
+const askAll = (port: number, commands: readonly string[][]): Promise<void> =>
+  inSequence(commands.length, (i) => askRedisAt(port, [commands[i]!]));
 
 const scripts: Noise = {
   id: 'redis-scripts',
@@ -47,7 +45,7 @@ export const REDIS_NOISES: readonly Noise[] = [
     id: 'redis-values',
     protocol: 'redis',
     title: 'writes values of 3 MB in a loop',
-    open: repeating((name) => ['SET', name, Buffer.alloc(3_000_000, 'v')]),
+    open: repeating((name) => ['SET', name, 'v'.repeat(3_000_000)]),
   },
   {
     id: 'redis-keys',
@@ -67,14 +65,14 @@ export const REDIS_NOISES: readonly Noise[] = [
     protocol: 'redis',
     title: `publishes 1 KB to ${SUBSCRIBERS} subscribers in a loop`,
     async open(port, name) {
-      const publisher = new RespConnection(port);
-      const subscribers = times(SUBSCRIBERS, () => new RespConnection(port));
+      const publisher = await RawClient.open(port);
+      const subscribers = await Promise.all(times(SUBSCRIBERS, () => RawClient.open(port)));
       const messages = new Countdown();
       for (const one of subscribers) one.onPush = messages.count;
-      await Promise.all(subscribers.map((one) => one.ask(respCommand(['SUBSCRIBE', name]))));
-      const publish = respCommand(['PUBLISH', name, 'm'.repeat(1000)]);
+      await Promise.all(subscribers.map((one) => askRedis(one, ['SUBSCRIBE', name])));
+      const publish = encode(['PUBLISH', name, 'm'.repeat(1000)]);
       return {
-        send: () => Promise.all([messages.expect(SUBSCRIBERS), publisher.ask(publish)]),
+        send: () => Promise.all([messages.expect(SUBSCRIBERS), askRedis(publisher, publish)]),
         close() {
           for (const one of [publisher, ...subscribers]) one.close();
         },
@@ -89,9 +87,9 @@ export const REDIS_NOISES: readonly Noise[] = [
     prepare: (port) => askAll(port, [['ACL', 'SETUSER', 'careless', 'on', '>password', '+ping']]),
     open: (port) => ({
       async send() {
-        const connection = new RespConnection(port);
-        await connection.ask(respCommand(['AUTH', 'careless', 'password']));
-        connection.reset();
+        const connection = await RawClient.open(port);
+        await askRedis(connection, ['AUTH', 'careless', 'password']);
+        connection.socket.resetAndDestroy();
       },
       close: () => undefined,
     }),

@@ -1,30 +1,35 @@
-import { answered, ZooKeeperConnection } from '../zookeeper-client.ts';
+import { BodyReader, body, multiError, Op, ZooKeeper } from '../../../../test/support/zookeeper.ts';
+import { askZooKeeper, endSession, NODE_EXISTS } from '../requests.ts';
 import { Countdown, inSequence, type Noise, times } from './noise.ts';
 
-const NOTHING = Buffer.alloc(0);
+const [PERSISTENT, EPHEMERAL] = [0, 1];
 const NODES_PER_MULTI = 500;
 const MULTIS_PER_SESSION = 20;
 const WATCHERS = 300;
 
-async function openAt(port: number, path: string): Promise<ZooKeeperConnection> {
-  const session = new ZooKeeperConnection(port);
-  session.batches = true;
-  await answered((done) => session.create(path, NOTHING, done));
+/** A session of this length pings by itself. */
+const openSession = (port: number): Promise<ZooKeeper> => ZooKeeper.open(port, 30_000);
+
+async function openAt(port: number, path: string): Promise<ZooKeeper> {
+  const session = await openSession(port);
+  await askZooKeeper(session, Op.create, body.create(path), NODE_EXISTS);
   return session;
 }
 
-function createMany(session: ZooKeeperConnection, prefix: string, isEphemeral: boolean) {
-  const paths = times(NODES_PER_MULTI, (i) => `${prefix}-${i}`);
-  return answered((done) => session.createAll(paths, isEphemeral, done));
+async function createMany(session: ZooKeeper, prefix: string, flags: number): Promise<void> {
+  const create = (i: number) => [Op.create, body.create(`${prefix}-${i}`, '', flags)] as const;
+  const request = body.multi(...times(NODES_PER_MULTI, create));
+  const error = multiError(new BodyReader((await askZooKeeper(session, Op.multi, request)).body));
+  if (error !== 0) throw new Error(`ZooKeeper error ${error}`);
 }
 
 const writing =
   (bytes: number): Noise['open'] =>
   async (port, name) => {
     const session = await openAt(port, `/${name}`);
-    const value = Buffer.alloc(bytes, 'v');
+    const request = body.setData(`/${name}`, 'v'.repeat(bytes));
     return {
-      send: () => answered((done) => session.setData(`/${name}`, value, done)),
+      send: () => askZooKeeper(session, Op.setData, request),
       close: () => session.close(),
     };
   };
@@ -52,13 +57,15 @@ export const ZOOKEEPER_NOISES: readonly Noise[] = [
     depth: 20,
     async prepare(port) {
       const session = await openAt(port, '/many');
-      await inSequence(40_000 / NODES_PER_MULTI, (i) => createMany(session, `/many/${i}`, false));
+      await inSequence(40_000 / NODES_PER_MULTI, (i) =>
+        createMany(session, `/many/${i}`, PERSISTENT),
+      );
       session.close();
     },
     async open(port) {
       const session = await openAt(port, '/many');
       return {
-        send: () => answered((done) => session.getChildren('/many', done)),
+        send: () => askZooKeeper(session, Op.getChildren, body.read('/many')),
         close: () => session.close(),
       };
     },
@@ -70,19 +77,20 @@ export const ZOOKEEPER_NOISES: readonly Noise[] = [
     async open(port, name) {
       const path = `/${name}`;
       const writer = await openAt(port, path);
-      const watchers = times(WATCHERS, () => new ZooKeeperConnection(port));
+      const watchers = await Promise.all(times(WATCHERS, () => openSession(port)));
       const events = new Countdown();
-      for (const one of watchers) one.onEvent = events.count;
-      await Promise.all(watchers.map((one) => answered((done) => one.addWatch(path, done))));
-      // Events do not keep a session alive.
-      const pings = setInterval(() => {
-        for (const one of watchers) one.ping(() => undefined);
-      }, 5000);
-      const write = () => answered((done) => writer.setData(path, NOTHING, done));
+      for (const one of watchers) {
+        one.onEvent = () => {
+          one.frames.length = 0;
+          events.count();
+        };
+      }
+      const watch = body.addWatch(path, PERSISTENT);
+      await Promise.all(watchers.map((one) => askZooKeeper(one, Op.addWatch, watch)));
+      const write = () => askZooKeeper(writer, Op.setData, body.setData(path, ''));
       return {
         send: () => Promise.all([events.expect(WATCHERS), write()]),
         close() {
-          clearInterval(pings);
           for (const one of [writer, ...watchers]) one.close();
         },
       };
@@ -98,12 +106,10 @@ export const ZOOKEEPER_NOISES: readonly Noise[] = [
       let sent = 0;
       return {
         async send() {
+          if (session.socket.destroyed) session = await openSession(port);
           if (++sent % (MULTIS_PER_SESSION + 1) !== 0) {
-            await createMany(session, `/${name}/${sent}`, true);
-            return;
-          }
-          await answered((done) => session.end(done));
-          session = new ZooKeeperConnection(port);
+            await createMany(session, `/${name}/${sent}`, EPHEMERAL);
+          } else await endSession(session);
         },
         close: () => session.close(),
       };
@@ -115,7 +121,7 @@ export const ZOOKEEPER_NOISES: readonly Noise[] = [
     title: 'opens and closes sessions, 100 at a time',
     connections: 100,
     open: (port) => ({
-      send: () => answered((done) => new ZooKeeperConnection(port).end(done)),
+      send: () => openSession(port).then(endSession),
       close: () => undefined,
     }),
   },
