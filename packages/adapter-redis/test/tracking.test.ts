@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { DoorSession } from '../src/local/client-session.ts';
+import type { ClientSession } from '../src/local/client-session.ts';
 import { type TrackingMode, TrackingTable } from '../src/local/tracking.ts';
 import type { PushReply } from '../src/wire/reply.ts';
 import { openServer } from './open-server.ts';
@@ -24,10 +24,10 @@ class Tracker {
   }
 }
 
-function open(sessions: Map<number, Tracker>, id: number, table: TrackingTable): DoorSession {
+function open(sessions: Map<number, Tracker>, id: number, table: TrackingTable): ClientSession {
   const tracker = new Tracker(id);
   sessions.set(id, tracker);
-  const session = tracker as unknown as DoorSession;
+  const session = tracker as unknown as ClientSession;
   table.changedMode(session);
   return session;
 }
@@ -35,12 +35,12 @@ function open(sessions: Map<number, Tracker>, id: number, table: TrackingTable):
 function close(sessions: Map<number, Tracker>, id: number, table: TrackingTable): void {
   const tracker = sessions.get(id)!;
   tracker.tracking = undefined;
-  table.changedMode(tracker as unknown as DoorSession);
+  table.changedMode(tracker as unknown as ClientSession);
   sessions.delete(id);
 }
 
 function tableOf(sessions: Map<number, Tracker>, keysMax?: number, bytesMax?: number) {
-  const seen = sessions as unknown as ReadonlyMap<number, DoorSession>;
+  const seen = sessions as unknown as ReadonlyMap<number, ClientSession>;
   return new TrackingTable(seen, keysMax, bytesMax);
 }
 

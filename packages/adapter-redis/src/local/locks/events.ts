@@ -24,6 +24,7 @@ import {
 } from '../../state/locks/recognize.ts';
 import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
 import type { RedisRecord } from '../../state/value.ts';
+import { keepsToken, wasLock } from './change.ts';
 import { type Loss, lossOf } from './removal.ts';
 import { RevisionClock } from './revision-clock.ts';
 
@@ -96,14 +97,12 @@ export class LockEvents {
   #change(key: string, event: ChangeEvent, transaction: AppliedTransaction, at: number): void {
     const previous = event.previous as RedisRecord | undefined;
     const record = event.record as RedisRecord | undefined;
-    const { previousNote } = event;
-    const isSameToken = record?.token === previous?.token;
-    const wasLock = previousNote !== undefined || isClientLock(previous);
-    if (wasLock && isSameToken) {
+    const wasHeld = wasLock(event);
+    if (wasHeld && keepsToken(event)) {
       this.#sameLock(key, event, transaction, at);
       return;
     }
-    if (wasLock) this.#end(key, ownersOf(previous!, previousNote), event, transaction);
+    if (wasHeld) this.#end(key, ownersOf(previous!, event.previousNote), event, transaction);
     if (record !== undefined && isClientLock(record)) {
       for (const owner of ownersOf(record, undefined)) {
         this.#observer.granted(key, owner, record.token, undefined);
@@ -168,12 +167,10 @@ export class LockEvents {
     // Only the first holder of a shared lock has held it since its token was issued.
     const isShared = note?.sharers !== undefined || (value.kind !== 'string' && owners.length > 1);
     const heldMs = note === undefined ? this.clock.ageOf(token, time) : time - note.acquiredAt;
-    const isReplaced = event.record !== undefined;
     const lapsed = note?.sharers?.filter(({ deadline }) => deadline <= time);
     const expired = lapsed && new Set(lapsed.map(({ owner }) => owner));
     for (const owner of owners) {
-      const lock = { key: event.key, owner, token, isReplaced };
-      const loss = expired?.has(owner) ? 'expire' : lossOf(transaction, lock);
+      const loss = expired?.has(owner) ? 'expire' : lossOf(transaction, event, owner);
       const ending = loss === 'unlock' ? commonEnding(transaction)! : ENDINGS[loss];
       this.#observer.ended(key, owner, token, isShared ? undefined : heldMs, ending);
     }

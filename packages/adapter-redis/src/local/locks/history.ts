@@ -1,10 +1,10 @@
 import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
 import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
-import { decodeLockDetails } from '../../state/lock-session.ts';
-import { isClientLock, lockKey } from '../../state/locks/recognize.ts';
+import { lockKey } from '../../state/locks/recognize.ts';
 import type { RedisRecord } from '../../state/value.ts';
 import { ownerOf } from '../../state/value.ts';
 import { Recent, RecentTable } from '../recent-table.ts';
+import { keepsToken, newOwnerOf, takerOf, wasLock } from './change.ts';
 import { lossOf, type Removal } from './removal.ts';
 
 /** How a lock changed hands. `disconnect`: the connection of a SESSION lock ended. */
@@ -163,7 +163,7 @@ export class LockHistory {
     transaction: AppliedTransaction,
     state: StateReader,
   ): void {
-    const { keyspace, key, record, previous } = event;
+    const { key, record, previous } = event;
     const after = ownerOf(record as RedisRecord | undefined);
     const before = ownerOf(previous as RedisRecord | undefined);
     if (after === undefined && before === undefined) return;
@@ -173,28 +173,20 @@ export class LockHistory {
     const flush = this.#flushOf(db, lock);
     if (flush !== undefined) lock.add(flush);
     const { wall: wallMs } = transaction;
-    const { client } = lock;
-    if (previous !== undefined && record?.token === previous.token) {
+    if (keepsToken(event)) {
       const owner = (after ?? before)!;
       const name = isShortened(event, owner, transaction) ? 'shorten' : 'extend';
-      this.#add(lock, { name, token: previous.token, owner, wallMs, client });
-    } else {
-      // Overwriting a cache key is not the loss of a lock.
-      if (before !== undefined && (after === undefined || wasLock(event))) {
-        const name = changeOf(event, before, transaction);
-        this.#add(lock, { name, token: previous!.token, owner: before, wallMs, client });
-      }
-      if (after !== undefined) {
-        const note = state.lockNote(keyspace, key);
-        const taker = (note && decodeLockDetails(note.meta).client?.address) ?? null;
-        this.#add(lock, {
-          name: 'acquire',
-          token: record!.token,
-          owner: after,
-          wallMs,
-          client: taker,
-        });
-      }
+      this.#add(lock, { name, token: previous!.token, owner, wallMs, client: lock.client });
+    } else if (before !== undefined && (after === undefined || wasLock(event))) {
+      // The condition leaves out an overwritten cache key, which is not the loss of a lock.
+      const loss = lossOf(transaction, event, before);
+      const name = loss === 'unlock' ? 'force' : loss;
+      this.#add(lock, { name, token: previous!.token, owner: before, wallMs, client: lock.client });
+    }
+    const owner = newOwnerOf(event);
+    if (owner !== undefined) {
+      const client = takerOf(state, event)?.address ?? null;
+      this.#add(lock, { name: 'acquire', token: record!.token, owner, wallMs, client });
     }
     this.#bytes += lock.bytes - bytes;
     while (this.#bytes > BYTES_MAX) this.#forget(this.#locks.oldest!);
@@ -250,18 +242,6 @@ export class LockHistory {
   }
 }
 
-const wasLock = ({ previous, previousNote }: ChangeEvent): boolean =>
-  previousNote !== undefined || isClientLock(previous as RedisRecord);
-
-function changeOf(
-  { key, record, previous }: ChangeEvent,
-  owner: ByteString,
-  transaction: AppliedTransaction,
-): ChangeName {
-  const loss = lossOf(transaction, { key, owner, token: previous!.token, isReplaced: !!record });
-  return loss === 'unlock' ? 'force' : loss;
-}
-
 /** Whether a request that did not name the owner brought a lock's expiry forward. */
 function isShortened(
   event: ChangeEvent,
@@ -271,6 +251,6 @@ function isShortened(
   const { deadline } = event.record!;
   if (deadline === 0 || deadline >= event.previous!.deadline || !wasLock(event)) return false;
   return (
-    event.previousNote?.sharers === undefined && changeOf(event, owner, transaction) === 'overwrite'
+    event.previousNote?.sharers === undefined && lossOf(transaction, event, owner) === 'overwrite'
   );
 }

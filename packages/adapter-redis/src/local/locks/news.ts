@@ -2,11 +2,10 @@ import type { ByteString, Clock, Token } from '@lockstep/model';
 import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
 import type { CommandSpec } from '../../state/command.ts';
 import { hasFlag } from '../../state/command.ts';
-import { decodeLockDetails } from '../../state/lock-session.ts';
 import type { RedisRecord } from '../../state/value.ts';
-import { ownerOf } from '../../state/value.ts';
 import type { ClientSession } from '../client-session.ts';
 import { LockAlarms } from './alarms.ts';
+import { keepsToken, newOwnerOf, takerOf } from './change.ts';
 
 /** CLIENT FENCE: the connection's writes succeed only while the lock has this token. */
 export interface Guard {
@@ -56,9 +55,8 @@ export class LockNews {
   changed(db: number, event: ChangeEvent, { time }: AppliedTransaction, state: StateReader): void {
     const { key, previous } = event;
     const record = event.record as RedisRecord | undefined;
-    const isTaken =
-      record !== undefined && record.token !== previous?.token && ownerOf(record) !== undefined;
-    const taker = isTaken ? takerOf(state, event) : undefined;
+    const isTaken = record !== undefined && newOwnerOf(event) !== undefined;
+    const taker = isTaken ? takerOf(state, event)?.id : undefined;
     for (const [session, alarms] of [...this.#listeners]) {
       if (session.protocol !== 3) continue;
       const { wantsTokens, wantsExpiry, guard } = session.lockInterest;
@@ -71,7 +69,7 @@ export class LockNews {
         alarms.changed(`${db}/${key}`, key, record, ttl, isOwn);
       }
       const isGuard = guard?.key === key && guard.db === db;
-      if (isGuard && previous?.token === guard.token && record?.token !== guard.token) {
+      if (isGuard && previous?.token === guard.token && !keepsToken(event)) {
         session.deliver({ kind: 'push', items: ['fenced', key, guard.token] }, true);
       }
     }
@@ -85,12 +83,6 @@ export class LockNews {
       session.deliver({ kind: 'push', items: ['fenced', guard.key, guard.token] }, true);
     }
   }
-}
-
-/** Id of the connection that acquired the lock with LOCK, possibly after waiting. */
-function takerOf(state: StateReader, { keyspace, key }: ChangeEvent): number | undefined {
-  const note = state.lockNote(keyspace, key);
-  return note && decodeLockDetails(note.meta).client?.id;
 }
 
 /** Lock commands, and commands that change scripts, users or options instead of keys. */

@@ -1,5 +1,5 @@
 import { type ByteString, NameMap, type Token } from '@lockstep/model';
-import { type AppliedTransaction, ForcedRelease } from '@lockstep/state-machine';
+import { type AppliedTransaction, type ChangeEvent, ForcedRelease } from '@lockstep/state-machine';
 import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
 
 /**
@@ -18,7 +18,7 @@ interface Exec {
 }
 
 /** A lock as it was before the request. */
-export interface RemovedLock {
+interface RemovedLock {
   readonly key: ByteString;
   readonly owner: ByteString;
   readonly token: Token;
@@ -30,10 +30,16 @@ export interface RemovedLock {
 export type Loss = Removal | 'disconnect' | 'expire' | 'unlock';
 
 /** How a holder lost its lock, for LOCK HISTORY and for the inspector. */
-export function lossOf(transaction: AppliedTransaction, lock: RemovedLock): Loss {
+export function lossOf(
+  transaction: AppliedTransaction,
+  event: ChangeEvent,
+  owner: ByteString,
+): Loss {
   if (transaction.events.length > 1 && search(transaction).endsLease) return 'disconnect';
   if (transaction.args instanceof ForcedRelease) return 'unlock';
-  return transaction.origin === 0 ? 'expire' : removalOf(transaction, lock);
+  if (transaction.origin === 0) return 'expire';
+  const { key, record, previous } = event;
+  return removalOf(transaction, { key, owner, token: previous!.token, isReplaced: !!record });
 }
 
 function removalOf(transaction: AppliedTransaction, lock: RemovedLock): Removal {
