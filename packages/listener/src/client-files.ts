@@ -27,7 +27,9 @@ export function keepFilesFree(server: Server): void {
     const clients = ports.get(server);
     if (clients === undefined) return;
     ports.set(server, clients + change);
-    if (share() < SPARE_FILES && change > 0) handshakes.makeRoom();
+    const left = filesLeft();
+    limitPorts(left);
+    if (left < SPARE_FILES && change > 0) handshakes.makeRoom();
   };
   server.on('listening', () => ports.set(server, 0));
   server.on('connection', (socket) => {
@@ -37,14 +39,17 @@ export function keepFilesFree(server: Server): void {
   server.on('close', () => ports.delete(server));
 }
 
-/** Lets each port use the descriptors that the others do not. Returns how many are left. */
-function share(): number {
+function filesLeft(): number {
   clientsMax ??= clientFilesMax();
   let left = clientsMax;
   for (const clients of ports.values()) left -= clients;
+  return left;
+}
+
+/** Lets each port use the descriptors that the others do not. */
+function limitPorts(left: number): void {
   // Node.js treats 0 as no limit.
   for (const [server, clients] of ports) server.maxConnections = Math.max(1, clients + left);
-  return left;
 }
 
 function clientFilesMax(): number {

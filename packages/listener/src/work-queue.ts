@@ -5,7 +5,8 @@ const SLICE_MS = 10;
 
 /**
  * Runs many short tasks in order, in slices, so that a burst does not delay heartbeats and other
- * clients. For one long task, use `TimeSlicer`.
+ * clients. For one long task, use `TimeSlicer`. That cannot pace a burst, because it starts a new
+ * slice for each task that finds it idle.
  */
 export class WorkQueue {
   readonly #clock: Clock;
