@@ -1,3 +1,5 @@
+// Restarts read checkpoints through this. The library snappyjs takes two to three times as long for
+// large values, and it pads a truncated block with zeros where this throws.
 import { BinaryFormatError, BinaryReader } from '@lockstep/model';
 
 /** Up to this size, a loop copies faster than a native call. */
