@@ -14,6 +14,7 @@ import { SNAPSHOTS } from './catalogue/snapshots.ts';
 import { STORAGE } from './catalogue/storage.ts';
 import { TENANTS } from './catalogue/tenants.ts';
 import { TIME } from './catalogue/time.ts';
+import { UNDONE } from './catalogue/undone.ts';
 import { UPGRADES } from './catalogue/upgrades.ts';
 import type { Mutant } from './mutant.ts';
 
@@ -36,4 +37,5 @@ export const MUTANTS: readonly Mutant[] = [
   SHARING,
   TENANTS,
   UPGRADES,
+  UNDONE,
 ].flat();

@@ -73,6 +73,8 @@ export interface Settings {
   readonly oldLevel?: number;
   /** How often a backup is restored into a new cluster, after the run. Default: never. */
   readonly restores?: number;
+  /** Clients live through the restores, and some clusters are recovered instead. */
+  readonly hasLastingClients?: boolean;
 }
 
 export const isCalm = (world: World, { calmMs = 0 }: Settings): boolean => world.nowMs < calmMs;
@@ -134,6 +136,7 @@ function drawBasics(world: World): Settings {
     imageLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),
     bridgedClients: world.seed < BRIDGED_FROM ? 0 : drawClients(world, 'bridged clients', narrow),
     losesTerms: world.seed >= LOST_TERMS_FROM,
+    hasLastingClients: world.seed >= LASTING_CLIENTS_FROM,
     hasVariedBridges: world.seed >= VARIED_BRIDGES_FROM,
     consulClients: world.seed < CONSUL_FROM ? 0 : drawClients(world, 'consul clients', narrow),
     setsFirstLevel: world.seed >= FIRST_LEVEL_FROM && world.stream('first level').chance(0.75),
@@ -174,6 +177,8 @@ const UPGRADES_FROM = 6_000_000;
 const LEVEL_4_UPGRADES_FROM = 7_000_000;
 /** Lower seeds lose no terms, so that their runs do not change. */
 const LOST_TERMS_FROM = 8_000_000;
+/** Lower seeds restore without clients, and never recover, so that their runs do not change. */
+const LASTING_CLIENTS_FROM = 7_000_000;
 const CALM_MS = 10_000;
 
 function drawClients(world: World, kind: string, narrow: boolean): number {
@@ -189,6 +194,7 @@ function drawRestores(world: World): number {
 export const withRestores = (settings: Settings): Settings => ({
   ...settings,
   restores: settings.restores || 3,
+  hasLastingClients: true,
 });
 
 export const oldLevelOf = ({ oldLevel = 3 }: Settings): number => oldLevel;

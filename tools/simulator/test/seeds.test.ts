@@ -163,9 +163,17 @@ describe('a simulated cluster', () => {
     expectOneRunToReach(wanted, (settings) => ({ ...withUpgrade(settings), ...few }));
   });
 
-  it('issues no token twice when it is restored, also from a restored cluster', () => {
+  it('issues no token twice when it is restored or recovered, and notifies its clients', () => {
     const few = { members: 3, clientsPerNode: 1, doorClients: 0, thinkMs: 100, faultsMs: 4000 };
-    const wanted = ['restored from the first cluster', 'restored from a restored cluster'];
+    const wanted = [
+      'restored from the first cluster',
+      'restored from a restored cluster',
+      'recovered from a survivor',
+      'ZooKeeper session continued in a new cluster',
+      ...['ZooKeeper session', 'etcd lease', 'etcd watch', 'Consul session'].map(
+        (kind) => `${kind} ended in a new cluster`,
+      ),
+    ];
     expectOneRunToReach(wanted, (settings) => ({ ...withRestores(settings), ...few }));
   });
 

@@ -6,7 +6,7 @@ import type { World } from '../world.ts';
 export type Backup = ReadonlyMap<ByteString, Uint8Array>;
 
 const RETRY_US = 300_000;
-const PAGE_BYTES = 20_000;
+export const PAGE_BYTES = 20_000;
 
 /** Saves one backup from a serving member, at `atMs` or as soon afterwards as one succeeds. */
 export class BackupJob {

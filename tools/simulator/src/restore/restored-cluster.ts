@@ -1,8 +1,10 @@
 import { ETCD, encodeMemberCompact } from '@lockstep/adapter-etcd';
 import { encodeWords } from '@lockstep/adapter-redis';
 import { BinaryWriter } from '@lockstep/model';
-import type { RestoredStart } from '@lockstep/replica';
+import type { Configuration } from '@lockstep/raft';
+import type { Replica, RestoredStart } from '@lockstep/replica';
 import { encodeAdvanceRevision, revisionFloor } from '@lockstep/state-machine';
+import { MemberAdapters } from '../adapters/member-adapters.ts';
 import { NodeClock } from '../clock.ts';
 import type { RestoredWatch } from '../invariants/restored.ts';
 import { Wires } from '../network.ts';
@@ -12,7 +14,9 @@ import type { Settings } from '../settings.ts';
 import { CURRENT, holding } from '../software.ts';
 import type { World } from '../world.ts';
 import { type Backup, BackupJob } from './backup.ts';
+import type { Host } from './lasting-client.ts';
 import type { RestoredState } from './restored-disk.ts';
+import { readSurvivor, type Survivor } from './survivor.ts';
 
 /** The first election and the first entry fall into this time. */
 const FAULTS_MS = 3000;
@@ -42,8 +46,11 @@ const startAfter = (index: number): RestoredStart => ({
 });
 
 /** New machines that start on a restored state, under crashes and partitions, and grant locks. */
-export class RestoredCluster {
-  readonly #world: World;
+export class RestoredCluster implements Host {
+  readonly world: World;
+  readonly #settings: Settings;
+  readonly #configuration: Configuration;
+  readonly #adapters = new WeakMap<Replica, MemberAdapters>();
   readonly #wires: Wires;
   readonly #stream: Stream;
   readonly #nodes: SimNode[];
@@ -54,7 +61,9 @@ export class RestoredCluster {
 
   constructor({ world, settings, state, watch, wallOffsetMs }: RestoredClusterOptions) {
     const { configuration, machine } = state;
-    this.#world = world;
+    this.world = world;
+    this.#settings = settings;
+    this.#configuration = configuration;
     this.#wires = new Wires(world, settings.weather);
     this.#stream = world.stream('restored cluster');
     const restored = startAfter(machine.appliedIndex);
@@ -78,9 +87,11 @@ export class RestoredCluster {
 
   /** Checks Progress, and returns a backup from the middle of the run. */
   run(): Backup | undefined {
-    const [world, stream, nodes] = [this.#world, this.#stream, this.#nodes];
+    const [world, stream, nodes] = [this.world, this.#stream, this.#nodes];
     this.#faultsEndMs = world.nowMs + FAULTS_MS;
-    const job = new BackupJob(world, nodes, world.nowMs + stream.below(FAULTS_MS));
+    // Lasting clients need time to open the sessions that the backup is to hold.
+    const backupMs = stream.below(this.#settings.hasLastingClients ? 2 * FAULTS_MS : FAULTS_MS);
+    const job = new BackupJob(world, nodes, world.nowMs + backupMs);
     for (const node of nodes) {
       this.#after(stream.pick([0, 0, 1500]), () => node.start());
       this.#acquire(node);
@@ -94,6 +105,33 @@ export class RestoredCluster {
     world.run(world.nowUs + REST_MS * 1000, isOver);
     if (!isOver()) world.fail('Progress', `${this.#granting.size} restored members grant locks`);
     return job.backup;
+  }
+
+  /**
+   * Cuts one member off, often the leader, while the others go on. Then all lose power, and only
+   * that member's disk is left.
+   */
+  loseMajority(): Survivor {
+    const [world, stream, nodes] = [this.world, this.#stream, this.#nodes];
+    const leader = nodes.find(({ replica }) => replica?.status().role === 'leader');
+    const survivor = leader !== undefined && stream.chance(0.6) ? leader : stream.pick(nodes);
+    for (const { id } of nodes.filter((node) => node !== survivor)) {
+      this.#wires.clog(id, survivor.id);
+      this.#wires.clog(survivor.id, id);
+    }
+    world.run(world.nowUs + stream.below(4 * this.#settings.electionMs) * 1000);
+    for (const node of nodes) node.retire();
+    return readSurvivor(world, survivor, this.#configuration);
+  }
+
+  pick(stream: Stream): MemberAdapters | undefined {
+    const node = stream.pick(this.#nodes);
+    const { replica } = node;
+    if (!node.isUp || replica === undefined) return undefined;
+    if (!this.#adapters.has(replica)) {
+      this.#adapters.set(replica, new MemberAdapters(this.world, this.#settings, node, replica));
+    }
+    return this.#adapters.get(replica);
   }
 
   #strike(node: SimNode): void {
@@ -121,7 +159,7 @@ export class RestoredCluster {
       replica.submit(encodeWords(new BinaryWriter(128), client, words), {
         applied: (outcome) => {
           const isGrant = outcome.kind === 'done' && typeof outcome.result === 'number';
-          if (isGrant && this.#world.nowMs > this.#faultsEndMs) this.#granting.add(node);
+          if (isGrant && this.world.nowMs > this.#faultsEndMs) this.#granting.add(node);
         },
         failed: () => {},
       });
@@ -129,6 +167,6 @@ export class RestoredCluster {
   }
 
   #after(ms: number, run: () => void): void {
-    this.#world.after(ms * 1000, undefined, 'restored', run);
+    this.world.after(ms * 1000, undefined, 'restored', run);
   }
 }

@@ -1,21 +1,31 @@
-// What `snapshot restore` does, with callbacks: production's promises cannot run on virtual time.
+// What `snapshot restore` and `recover` do. Production's promises cannot run on virtual time.
 import {
   type ByteString,
-  type CheckpointStore,
+  decodeEntry,
   EntryKind,
   fromByteString,
+  type MemberId,
+  type Revision,
+  type Term,
   toByteString,
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import { encodePosition, POSITION_KEY } from '@lockstep/replica/testing';
-import { type ApplySink, encodeRestored, type StateMachine } from '@lockstep/state-machine';
-import { DataDirectory, type LogStore, openWal } from '@lockstep/storage';
-import { schedulerOf } from '../clock.ts';
+import {
+  type ApplySink,
+  encodeForceNewCluster,
+  encodeRestored,
+  type StateMachine,
+} from '@lockstep/state-machine';
+import { DataDirectory } from '@lockstep/storage';
 import { CLUSTER, makeStateMachine, type SimNode } from '../node.ts';
 import type { Settings } from '../settings.ts';
-import { beginLife, type World } from '../world.ts';
+import type { World } from '../world.ts';
 import type { Backup } from './backup.ts';
+import { OfflineDisk } from './offline-disk.ts';
+import type { Survivor } from './survivor.ts';
 
+const UNHEARD: ApplySink = { wanted: () => false, result() {}, renewed() {}, transaction() {} };
 const POSITION = toByteString(POSITION_KEY);
 const IMAGE = 'image-1';
 
@@ -23,6 +33,7 @@ const IMAGE = 'image-1';
 export class RestoredState {
   readonly machine: StateMachine;
   readonly #rows: Map<ByteString, Uint8Array>;
+  #committed: Revision = 0;
   configuration!: Configuration;
 
   constructor(backup: Backup, settings: Settings) {
@@ -45,11 +56,35 @@ export class RestoredState {
       etcdId: BigInt(id),
       peerAddress: `n${id}:2380`,
     }));
-    const commands = [encodeRestored({ clusterId: 0xccn, members, bump, floorFollows: true })];
-    const runs = [{ origin: 0, incarnation: 0, first: 0, commands }];
-    const { time, wall, appliedIndex, appliedTerm } = machine;
+    const command = encodeRestored({ clusterId: 0xccn, members, bump, floorFollows: true });
+    this.#beginCluster(command, machine.appliedTerm + 1, voters, sink);
+  }
+
+  /** Applies the survivor's whole log to its checkpoint. */
+  replay({ entries, hardState }: Survivor): void {
+    const { machine } = this;
+    this.#committed = machine.revision;
+    for (const { index, term, data } of entries) {
+      if (index <= machine.appliedIndex) continue;
+      machine.begin(index, term, decodeEntry(data), UNHEARD);
+      while (machine.next());
+      if (index <= hardState.commit) this.#committed = machine.revision;
+    }
+  }
+
+  recover({ member, hardState }: Survivor, sink: ApplySink): void {
+    const cluster = { member, clusterId: 0xccn, peerAddress: '', floorFollows: true };
+    const command = encodeForceNewCluster({ ...cluster, committed: this.#committed });
+    const term = Math.max(hardState.term, this.machine.appliedTerm) + 1;
+    this.#beginCluster(command, term, [member], sink);
+  }
+
+  #beginCluster(command: Uint8Array, term: Term, voters: MemberId[], sink: ApplySink): void {
+    const { machine } = this;
+    const runs = [{ origin: 0, incarnation: 0, first: 0, commands: [command] }];
+    const { time, wall, appliedIndex } = machine;
     const entry = { kind: EntryKind.Commands, time, wall, renewals: [], runs };
-    machine.begin(appliedIndex + 1, appliedTerm + 1, entry, sink);
+    machine.begin(appliedIndex + 1, term, entry, sink);
     while (machine.next());
     const nobody = { votersOutgoing: [], learners: [], learnersNext: [] };
     this.configuration = { voters, ...nobody, autoLeave: false };
@@ -61,31 +96,12 @@ export class RestoredState {
     const position = { index: machine.appliedIndex, term: machine.appliedTerm, configuration };
     const rows = [...this.#rows].map(([key, value]) => ({ key: fromByteString(key), value }));
     rows.push({ key: POSITION_KEY, value: encodePosition(position) });
-    const life = beginLife(node.id);
-    node.disk.serve(life);
-    const files = node.disk.files.mount();
-    const step = <T>(run: (done: (error?: { message: string }, value?: T) => void) => void): T => {
-      const results: T[] = [];
-      run((error, value) => {
-        if (error !== undefined) throw new Error(`the restore fails: ${error.message}`);
-        results.push(value as T);
-      });
-      while (results.length === 0) {
-        if (!world.step(Number.POSITIVE_INFINITY)) throw new Error('the restore hangs');
-      }
-      return results[0]!;
-    };
-    const store = step<CheckpointStore>((done) =>
-      node.disk.checkpoints.mount().open(IMAGE, true, done),
-    );
-    step((done) => store.write(rows, true, done));
-    step((done) => store.close(done));
+    const disk = new OfflineDisk(world, node);
+    const store = disk.openCheckpoint(IMAGE, true);
+    disk.call((done) => store.write(rows, true, done));
+    disk.call((done) => store.close(done));
 
-    const identity = { cluster: CLUSTER, member: node.id };
-    const ports = { scheduler: schedulerOf(world, life), clock: node.clock.clockOf(life) };
-    const openLog = openWal(files, { ...ports, segmentBytes: 4096, firstSegmentBytes: 4096 });
-    const handlers = { failed: () => {}, available: () => {}, space: () => {} };
-    const log = step<LogStore>((done) => openLog(identity, configuration, handlers, done));
+    const [log] = disk.openLog(configuration);
     const hardState = { term: position.term, vote: 0, commit: position.index };
     const task = {
       sequence: 1,
@@ -95,11 +111,17 @@ export class RestoredState {
       mustSync: true,
       after: [],
     };
-    step((done) => log.append(task, () => done()));
-    step((done) => log.close(done));
+    disk.call((done) => log.append(task, () => done()));
+    disk.call((done) => log.close(done));
 
+    const identity = { cluster: CLUSTER, member: node.id };
     const owner = { ...identity, uuid: node.dataDirectory, name: `n${node.id}`, image: IMAGE };
-    step((done) => DataDirectory.create(files, owner, done));
-    life.alive = false;
+    const directory = disk.call<DataDirectory>((done) =>
+      DataDirectory.create(disk.files, owner, done),
+    );
+    // A survivor goes on counting its starts.
+    const { incarnation } = machine.members().find(({ id }) => id === node.id)!;
+    for (let i = 0; i < incarnation; i++) disk.call((done) => directory.nextIncarnation(done));
+    disk.close();
   }
 }
