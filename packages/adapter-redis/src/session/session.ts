@@ -1,77 +1,42 @@
 import type { Consumer } from '@lockstep/listener';
-import type { LockstepError } from '@lockstep/model';
 import { type ByteString, LIMITS, type Principal } from '@lockstep/model';
-import { type Flow, readIndex } from '@lockstep/replica';
-import type { CommandOutcome } from '@lockstep/state-machine';
+import type { Flow } from '@lockstep/replica';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { describeClient } from '../commands/client.ts';
-import type {
-  ClientSession,
-  OpenTransaction,
-  ServerContext,
-  SessionCommand,
-} from '../local/client-session.ts';
+import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import type { DeniedContext } from '../local/denied-log.ts';
 import { type LockInterest, NO_INTEREST } from '../local/locks/news.ts';
-import { showCommand } from '../local/monitor.ts';
 import type { SubscriptionKind } from '../local/pubsub.ts';
 import type { TrackingMode } from '../local/tracking.ts';
-import { CommandExecution, performRead } from '../procedures/execution.ts';
-import { encodeTransaction } from '../procedures/procedures.ts';
 import { monitorsOfProcess } from '../scripting/monitored.ts';
 import type { ClientIdentity, Refusal } from '../state/command.ts';
 import { REDIS_NAMES } from '../state/tenant-names.ts';
-import type { WatchedKey } from '../state/watched-key.ts';
-import { isProtocolError, type Request, RequestParser } from '../wire/codec.ts';
-import {
-  bridgedBecause,
-  LOGIN_LATER,
-  OVER_BUDGET,
-  outOfMemory,
-  replyOf,
-  TENANT_DENIED,
-  WRONG_PASSWORD,
-} from '../wire/errors.ts';
-import { error, isError, isQueued, NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import { RequestParser } from '../wire/codec.ts';
+import { isError, type Reply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
 import type { PortMode, Wire } from '../wire/wire.ts';
-import { mayRunScript, withAdminRight } from './administration.ts';
-import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
-import { Authentication, recordDeniedLogin } from './authentication.ts';
-import { kindOf, kindOfTransaction } from './command-kind.ts';
+import { Authentication } from './authentication.ts';
 import { connectionOf } from './connection.ts';
-import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
-import { HeldRun } from './held-run.ts';
-import { noteRefusedAttempt } from './lookups.ts';
+import { Dispatcher } from './dispatcher.ts';
+import { Input } from './input.ts';
 import type { Message } from './message-queue.ts';
 import { Multi } from './multi.ts';
 import { Preconditions } from './preconditions.ts';
-import type { ReadTimes } from './read-queue.ts';
-import { ReadQueue, type ReadQueueOwner } from './read-queue.ts';
 import { ReadTracking } from './read-tracking.ts';
 import { ReplyQueue } from './reply-queue.ts';
 import type { RedisServer } from './server.ts';
 import { SessionLease } from './session-lease.ts';
-import { LoggedSlot, NO_COMMAND, ReadBatch, ReadSlot, Slot, type SlotOwner } from './slot.ts';
+import { LoggedSlot, type Slot } from './slot.ts';
 import { recordAnswer } from './slow-commands.ts';
 import { Subscriptions } from './subscriptions.ts';
-import { listKeysInSlices, needsSlicedKeys } from './tenant-keys.ts';
 
 /** Members below this feature level cannot decode a client identity with a library name. */
 const LIBRARY_LEVEL = 2;
 /** The library name goes into the log with every LOCK command. */
 const LIBRARY_BYTES_MAX = 64;
-/** Many clients write a whole pipeline before they read, so pausing early would deadlock. */
-const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
-/** Read ahead while the scheduler holds the connection back. */
-const HELD_BYTES_MAX = 64 * 1024;
 
-/**
- * One connection. Replies go out in request order. A read waits for a read index, or goes through
- * the log if it follows a pending write. Later requests wait for a command that may block, and an
- * `exclusive` connection command waits for all earlier replies.
- */
-export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consumer {
+/** One client's state. `Input` reads its requests, and `Dispatcher` runs them. */
+export class Session implements ClientSession, Consumer {
   readonly id: number;
   readonly address: ByteString;
   readonly localAddress: ByteString;
@@ -91,42 +56,20 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   activeMs: number;
   lastCommand = 'NULL';
   closed = false;
-  /** The client has half-closed the connection. */
-  hasSentAll = false;
-  /** The current command changed subscriptions or killed a subscriber on another member. */
-  #hasAnnounced = false;
-  /** Number of replies that wait until the other members can see such a change. */
-  #withheld = 0;
   readonly #auth: Authentication;
   readonly #tracking: ReadTracking = new ReadTracking(this);
   readonly #preconditions: Preconditions;
   readonly #subscriptions: Subscriptions;
   readonly #lease: SessionLease;
   readonly #parser = new RequestParser();
+  readonly #input: Input;
+  readonly #dispatcher: Dispatcher;
   readonly #replies: ReplyQueue;
   readonly #core: RedisServer;
-  readonly #reads: ReadQueue;
   readonly #wire: Wire;
   readonly flow: Flow;
   /** Separate, because `flow` may wait for room in the log. */
   readonly #outputFlow: Flow;
-  /** Received, and not yet copied into the parser. */
-  #chunk: Buffer | undefined;
-  /** A parsed request that cannot start yet. */
-  #waiting: Request | undefined;
-  #gathered: ReadBatch | undefined;
-  #logged = 0;
-  #reading = 0;
-  #watching = 0;
-  /** No later request starts until this one is answered. */
-  #blocking: Slot | undefined;
-  /** The flow has the task that starts requests. */
-  #isScheduled = false;
-  /** The waiting request found no room in the log. */
-  #lacksRoom = false;
-  /** MONITOR has shown the waiting request. */
-  #isShown = false;
-  #paused = false;
 
   constructor(core: RedisServer, wire: Wire, id: number) {
     const server = core.context;
@@ -149,8 +92,17 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     const client = core.clients.connect(connectionOf(this));
     this.flow = client.newFlow();
     this.#outputFlow = client.newFlow();
-    this.#reads = new ReadQueue(this, this.flow);
     this.#replies = new ReplyQueue(this, wire, core.scheduler, server.statistics, this.#outputFlow);
+    this.#dispatcher = new Dispatcher(this, {
+      core,
+      parser: this.#parser,
+      replies: this.#replies,
+      auth: this.#auth,
+      tracking: this.#tracking,
+      preconditions: this.#preconditions,
+      lease: this.#lease,
+    });
+    this.#input = new Input(this, wire, this.#parser, this.#replies, this.#dispatcher);
     this.#auth.reset();
     this.#parser.limited = !this.authenticated;
   }
@@ -164,12 +116,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   }
 
   get blocked(): boolean {
-    return this.#blocking !== undefined;
-  }
-
-  /** The blocking command, if it went through the log. */
-  get #queued(): LoggedSlot | undefined {
-    return this.#blocking instanceof LoggedSlot ? this.#blocking : undefined;
+    return this.#dispatcher.blocking !== undefined;
   }
 
   /** Takes ownership of the chunk. */
@@ -178,10 +125,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.activeMs = this.server.clock.monotonicMs();
     this.#preconditions.received(this.activeMs);
     this.flow.client.bytesIn += chunk.length;
-    this.#chunk = chunk;
-    this.proceed();
-    this.#takeChunk();
-    this.#throttle();
+    this.#input.receive(chunk);
     if (this.closed || this.#parser.buffered <= LIMITS.connectionBytesInFlightMax) return;
     this.#core.backlogs.progressed(this);
     this.#core.backlogs.grew(this);
@@ -202,288 +146,16 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.proceed();
   }
 
-  /** Starts the requests that can start, as soon as the scheduler allows it. */
   proceed(): void {
-    if (this.#isScheduled || this.closed) return;
-    if (!this.#hasInput || !this.#mayStart()) {
-      this.#rest();
-      return;
-    }
-    this.#isScheduled = true;
-    this.flow.run(this.#step);
+    this.#input.proceed();
   }
 
-  get #hasInput(): boolean {
-    if (this.#chunk !== undefined || this.#waiting !== undefined) return true;
-    return this.#parser.buffered > 0 || this.hasSentAll;
-  }
-
-  #takeChunk(): void {
-    if (this.#chunk !== undefined) this.#parser.append(this.#chunk);
-    this.#chunk = undefined;
-  }
-
-  readonly #step = (): boolean => {
-    this.#takeChunk();
-    this.#lacksRoom = false;
-    if ((this.#mayStart() && this.#next() && this.#hasInput) || this.#lacksRoom) return true;
-    this.#isScheduled = false;
-    this.#rest();
-    return false;
-  };
-
-  /** Asks for room in the log. After false, the request is tried again when there is room. */
   maySubmit(kind: string, bytes: number): boolean {
-    this.#lacksRoom = !this.flow.maySubmit(kind, bytes);
-    return !this.#lacksRoom;
+    return this.#input.maySubmit(kind, bytes);
   }
 
-  #rest(): void {
-    this.#sendReads();
-    this.#throttle();
-    if (this.hasSentAll) this.#stopWaiting();
-  }
-
-  /** A half-closed client may be gone, so it must not wait in a queue or in CLIENT PAUSE. */
-  #stopWaiting(): void {
-    if (this.#core.waits.has(this.#blocking) || this.server.pause.waiting.has(this)) this.destroy();
-  }
-
-  #mayStart(): boolean {
-    if (this.closed || this.#replies.ending || this.#blocking !== undefined) return false;
-    return this.#replies.hasRoom && !this.#preconditions.isWaiting;
-  }
-
-  /** Starts one request. Returns false if there is none, or if it has to wait. */
-  #next(): boolean {
-    let request = this.#waiting;
-    if (request === undefined) {
-      const parsed = this.#parser.next();
-      if (parsed === undefined && this.hasSentAll) this.end();
-      if (parsed === undefined) return false;
-      if (isProtocolError(parsed)) {
-        // Requests before the error still get their replies first.
-        this.#answer(NO_COMMAND, error(parsed.text), 0);
-        this.end();
-        return false;
-      }
-      request = parsed;
-    }
-    const started = this.#start(request);
-    this.#waiting = started ? undefined : request;
-    if (!started) return false;
-    this.#preconditions.started();
-    this.#isShown = false;
-    return true;
-  }
-
-  /** Pauses the socket while no request can start and too much input is buffered. */
-  #throttle(): void {
-    const full = this.#parser.buffered > HELD_BYTES_MAX && this.#hasReadEnough();
-    if (full === this.#paused || this.closed) return;
-    this.#paused = full;
-    if (full) this.#wire.pause();
-    else this.#wire.resume();
-  }
-
-  #hasReadEnough(): boolean {
-    if (this.flow.isHeld) return true;
-    const readsAhead = !this.#parser.limited && this.#replies.isFull;
-    const bytesMax = readsAhead ? READ_AHEAD_BYTES_MAX : LIMITS.connectionBytesInFlightMax;
-    return !this.#mayStart() && this.#parser.buffered > bytesMax;
-  }
-
-  #start(request: Request): boolean {
-    const size = request.sizeBytes;
-    if (this.#preconditions.awaitsJoining(request)) return false;
-    const unwelcome = this.#auth.useCertificate();
-    if (unwelcome !== undefined) {
-      this.#answer(NO_COMMAND, unwelcome, size);
-      this.end();
-      return true;
-    }
-    if (this.#parser.limited && this.tenant !== undefined) this.#parser.limited = false;
-    const spec = admit(this, request, size, this.#core.simple);
-    if (spec === 'close') {
-      this.destroy();
-      return false;
-    }
-    if (isErrorReply(spec)) {
-      this.#answer(NO_COMMAND, this.#preconditions.failure ?? reject(this, request, spec), size);
-      return true;
-    }
-    if (this.#preconditions.delays(spec, request)) return false;
-    const { failure } = this.#preconditions;
-    if (failure !== undefined) {
-      this.#answer(spec, failure, size);
-      return true;
-    }
-    if (this.server.monitors.size > 0 && !this.#isShown) showCommand(this, spec, request);
-    this.#isShown = true;
-    if (spec.name === 'exec') return this.#exec(spec, size);
-    if (this.multi.open !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
-      this.#answer(spec, this.multi.hold(spec, request), size);
-      return true;
-    }
-    if (spec.local !== undefined) return this.#local(spec, request, size);
-    if (spec.name === 'keys' && needsSlicedKeys(this)) return this.#listKeys(spec, request, size);
-    return onlyReads(this, spec, request)
-      ? this.#read(spec, request, size)
-      : this.#write(spec, request, size);
-  }
-
-  #local(spec: SessionCommand, request: Request, size: number): boolean {
-    // Subscriptions in a pipeline share one commit.
-    const passed = this.#withheld > 0 && /^[ps]?subscribe$/.test(spec.name) ? this.#withheld : 0;
-    if (spec.exclusive === true && this.#replies.length > passed) return false;
-    this.lastCommand = spec.name;
-    const argv = request.argv();
-    const reply = runLocal(this, spec, argv);
-    if (reply === WRONG_PASSWORD) this.#logInAgain(spec, argv, size);
-    else this.#answer(spec, reply, size);
-    this.#parser.limited = !this.authenticated;
-    return true;
-  }
-
-  /** No later request starts until the returned slot is settled. */
-  #block(spec: SessionCommand, size: number): Slot {
-    const slot = new Slot(this.#base(spec, size));
-    this.#replies.push(slot);
-    this.#blocking = slot;
-    return slot;
-  }
-
-  #logInAgain(spec: SessionCommand, argv: readonly ByteString[], size: number): void {
-    const slot = this.#block(spec, size);
-    const retry = (): void => {
-      const reply = runLocal(this, spec, argv);
-      if (reply === WRONG_PASSWORD) recordDeniedLogin(this, argv);
-      this.#parser.limited = !this.authenticated;
-      this.#settle(slot, reply);
-    };
-    this.#auth.beforeRetry({
-      reached: () => this.flow.run(retry),
-      // Without a read index, the password is not known to be wrong.
-      failed: () => this.#settle(slot, LOGIN_LATER),
-    });
-  }
-
-  #listKeys(spec: SessionCommand, request: Request, size: number): boolean {
-    if (this.#logged > 0 || this.#reading > 0) return false;
-    this.lastCommand = spec.name;
-    const slot = this.#block(spec, size);
-    listKeysInSlices(this, request.argument(1), (reply) => this.#settle(slot, reply));
-    return true;
-  }
-
-  #read(spec: SessionCommand, request: Request, size: number): boolean {
-    if (this.#logged > 0 && !this.maySubmit(kindOf(spec, request), size)) return false;
-    if (spec.watches) this.#watching++;
-    if (this.#logged > 0) {
-      this.#submit(spec, request, size, true);
-      return true;
-    }
-    this.lastCommand = spec.name;
-    this.#gathered ??= new ReadBatch(this);
-    const slot = new ReadSlot(this.#base(spec, size), request.argv(), this.db);
-    this.#gathered.slots.push(slot);
-    this.#reading++;
-    this.#replies.push(slot);
-    return true;
-  }
-
-  #write(spec: SessionCommand, request: Request, size: number): boolean {
-    if (this.#reading > 0 || !this.maySubmit(kindOf(spec, request), size)) return false;
-    const slot = this.#submit(spec, request, size, false);
-    if (spec.blocks?.(slot.argv ?? []) === true) this.#blocking = slot;
-    return true;
-  }
-
-  #submit(spec: SessionCommand, request: Request, size: number, readOnly: boolean): LoggedSlot {
-    this.lastCommand = spec.name;
-    const base = this.#base(spec, size);
-    const again = spec.completed !== undefined || spec.blocks !== undefined || base.tracked;
-    const argv = again ? request.argv() : undefined;
-    const slot = new LoggedSlot(this, base, this.db, argv);
-    const identity = base.tracked ? this.#tracking.identity : this.identity;
-    const sender = mayRunScript(spec) ? withAdminRight(this, identity) : identity;
-    this.#enter(slot, encodeCommand(this, sender, this.#core.encoder, readOnly, spec, request));
-    return slot;
-  }
-
-  #enter(slot: LoggedSlot, command: Uint8Array): void {
-    this.#logged++;
-    this.#replies.push(slot);
-    slot.command = command;
-    slot.sequence = this.flow.submit(command, slot);
-  }
-
-  #exec(spec: SessionCommand, size: number): boolean {
-    // EXEC carries what WATCH saw, and a write waits for the reads before it.
-    if (this.#reading > 0 || this.#watching > 0) return false;
-    const { open: transaction, watched, dirty, hasData, runsAlone } = this.multi;
-    if (runsAlone && this.#replies.length > 0) return false;
-    this.lastCommand = spec.name;
-    if (transaction === undefined) {
-      this.#answer(spec, error('ERR EXEC without MULTI'), size);
-      return true;
-    }
-    const isLogged = hasData && !transaction.failed && !dirty;
-    if (isLogged && !this.maySubmit(kindOfTransaction(transaction), transaction.sizeBytes)) {
-      return false;
-    }
-    this.multi.discard();
-    if (transaction.failed) this.#answer(spec, error(EXEC_ABORT), size);
-    else if (dirty) this.#answer(spec, NULL_ARRAY, size);
-    else if (hasData) this.#submitTransaction(spec, transaction, watched);
-    else this.#answer(spec, new HeldRun(this, transaction.held).finish([]), size);
-    return true;
-  }
-
-  #submitTransaction(
-    spec: SessionCommand,
-    { held, posted, sizeBytes: size }: OpenTransaction,
-    watched: readonly WatchedKey[],
-  ): void {
-    const run = new HeldRun(this, held);
-    const slot = new LoggedSlot(this, this.#base(spec, size), this.db, undefined, run);
-    // Later requests must wait for the changes that EXEC makes to the connection.
-    if (run.hasOwn) this.#blocking = slot;
-    const { client, commands, turns } = run;
-    const args = { client, watched, posted, commands, turns };
-    this.#enter(slot, encodeTransaction(this.#core.encoder, this.principal, args));
-  }
-
-  #base(spec: SessionCommand, sizeBytes: number) {
-    const exempt = spec.name === 'client|reply';
-    const silent = !exempt && this.replyMode !== 'on';
-    if (!exempt && this.replyMode === 'skip-next') this.replyMode = 'on';
-    const tracked = this.#tracking.takeCaching(spec);
-    return { spec, sizeBytes, silent, tracked, startedMs: this.activeMs };
-  }
-
-  /** Answers a request whose reply is already known. */
-  #answer(spec: SessionCommand, reply: Reply, size: number): void {
-    const slot = new Slot(this.#base(spec, size));
-    this.#replies.push(slot);
-    this.#complete(slot, reply);
-  }
-
-  /** Withholds the reply to a subscription change until every member can see the change. */
-  #complete(slot: Slot, reply: Reply): void {
-    const { announcer } = this.#core;
-    // A Sentinel has to work without a quorum.
-    slot.isWithheld = this.#hasAnnounced && this.mode !== 'sentinel';
-    this.#hasAnnounced = false;
-    this.#replies.complete(slot, reply);
-    if (!slot.isWithheld) return;
-    this.#withheld++;
-    announcer.whenKnown((isKnown) => {
-      this.#withheld--;
-      slot.isWithheld = !isKnown;
-      if (isKnown) this.drained();
-      else this.destroy();
-    });
+  get hasSentAll(): boolean {
+    return this.#input.hasSentAll;
   }
 
   get libraryName(): ByteString {
@@ -500,7 +172,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
 
   /** The client has half-closed. Pending requests are answered, then the connection ends. */
   receivedAll(): void {
-    this.hasSentAll = true;
+    this.#input.hasSentAll = true;
     this.drained();
   }
 
@@ -511,7 +183,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
 
   /** Called when apply of this connection's EXEC reaches a connection command. */
   runLocalStep(results: readonly Reply[]): void {
-    this.#queued?.held?.runLocalStep(results);
+    this.#dispatcher.queued?.held?.runLocalStep(results);
   }
 
   // ---- its user ---------------------------------------------------------------------------
@@ -565,7 +237,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   }
 
   get isWithinRights(): boolean {
-    return this.#auth.stillAllows(this.#queued);
+    return this.#auth.stillAllows(this.#dispatcher.queued);
   }
 
   answered(slot: Slot, reply: Reply): void {
@@ -610,13 +282,13 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
   }
 
   #announce(): void {
-    this.#hasAnnounced = true;
+    this.#dispatcher.hasAnnounced = true;
     this.flow.client.watches = this.#subscriptions.size;
     this.#core.announcer.changedClient(this.id);
   }
 
   killElsewhere(id: number): void {
-    this.#hasAnnounced = true;
+    this.#dispatcher.hasAnnounced = true;
     this.#core.announcer.kill(id);
   }
 
@@ -651,82 +323,14 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.#lease.keep();
   }
 
-  // ---- callbacks of slots -----------------------------------------------------------------
-
-  applied(slot: LoggedSlot, outcome: CommandOutcome): void {
-    this.#logged--;
-    this.#core.audits.applied(slot.sequence, this);
-    this.#auth.ranCommand();
-    if (slot.spec.watches) this.#watching--;
-    if (slot.spec.identified === true || slot.held !== undefined) this.#lease.adopt();
-    if (slot.tracked) this.#tracking.applied(slot);
-    if (outcome.kind === 'void') {
-      if (outcome.reason === 'budget') this.#settle(slot, error(OVER_BUDGET));
-      else if (outcome.reason === 'bridged')
-        this.#settle(slot, error(bridgedBecause(outcome.cause)));
-      else if (outcome.reason === 'no-space') this.#settle(slot, error(outOfMemory(outcome.cause)));
-      else if (outcome.reason === 'denied') this.#settle(slot, TENANT_DENIED);
-      else this.destroy();
-      return;
-    }
-    const reply = outcome.result as Reply;
-    if (reply === null || reply === 0) noteRefusedAttempt(this.#core.awaited, slot, reply);
-    slot.hasWaited = isQueued(reply);
-    if (isQueued(reply)) this.#core.waits.add(slot, this);
-    else this.#settle(slot, this.closed ? reply : completedReply(this, slot, reply));
-    if (this.hasSentAll) this.#stopWaiting();
-  }
+  // ---- blocked commands -------------------------------------------------------------------
 
   leaveQueue(withError: boolean): boolean {
-    return this.#core.waits.leave(this.#blocking, withError);
+    return this.#core.waits.leave(this.#dispatcher.blocking, withError);
   }
 
   unblock(slot: LoggedSlot, reply: Reply): void {
-    this.#settle(slot, reply);
-  }
-
-  #settle(slot: Slot, reply: Reply): void {
-    if (this.closed) return;
-    if (this.#blocking === slot) this.#blocking = undefined;
-    this.#complete(slot, reply);
-    this.proceed();
-  }
-
-  read(batch: ReadBatch, times: ReadTimes): void {
-    this.#reads.push(batch, times);
-  }
-
-  answerRead(slot: ReadSlot, times: ReadTimes): void {
-    const { spec, argv, db } = slot;
-    this.#reading--;
-    this.#auth.ranCommand();
-    const options = this.#core.readOptions(this, db, times);
-    const execution = slot.tracked
-      ? this.#tracking.execution(options)
-      : new CommandExecution(options);
-    const reply = performRead(execution, spec, argv);
-    if (spec.watches) this.#watching--;
-    this.#complete(slot, completedReply(this, slot, reply));
-  }
-
-  failed(slots: readonly Slot[], failure: LockstepError): void {
-    const reply = replyOf(failure);
-    for (const slot of slots) {
-      if (slot instanceof LoggedSlot) this.#logged--;
-      else this.#reading--;
-      if (slot.spec.watches) this.#watching--;
-      if (this.#blocking === slot && reply !== undefined) this.#blocking = undefined;
-      if (reply !== undefined && !this.closed) this.#replies.complete(slot, reply);
-    }
-    if (reply === undefined) this.destroy();
-    this.proceed();
-  }
-
-  #sendReads(): void {
-    const batch = this.#gathered;
-    if (batch === undefined) return;
-    this.#gathered = undefined;
-    readIndex(this.server.replica, batch);
+    this.#dispatcher.settle(slot, reply);
   }
 
   // ---- out-of-band messages and closing ---------------------------------------------------
@@ -777,7 +381,7 @@ export class Session implements ClientSession, SlotOwner, ReadQueueOwner, Consum
     this.monitoring = false;
     this.server.watches.clear(this.multi);
     this.#lease.end();
-    this.#core.forget(this, this.#blocking);
+    this.#core.forget(this, this.#dispatcher.blocking);
     this.flow.close();
     this.#outputFlow.close();
     this.#leave();

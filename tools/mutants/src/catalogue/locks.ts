@@ -4,7 +4,7 @@ const RECORDS = 'packages/state-machine/src/transaction/record-writes.ts';
 const WAITER = 'packages/state-machine/src/lock/lock-waiter.ts';
 const LIFETIMES = 'packages/state-machine/src/lock/lock-lifetimes.ts';
 const TABLE = 'packages/state-machine/src/lock/lock-table.ts';
-const SESSION = 'packages/adapter-redis/src/session/session.ts';
+const DISPATCHER = 'packages/adapter-redis/src/session/dispatcher.ts';
 const FENCE = 'packages/adapter-redis/src/state/fence.ts';
 
 /** Locks, waiters, tokens and fences. */
@@ -162,8 +162,8 @@ export const LOCKS: readonly Mutant[] = [
     killedBy: ['SubscriptionCounts'],
     edits: [
       {
-        file: SESSION,
-        find: "slot.isWithheld = this.#hasAnnounced && this.mode !== 'sentinel';",
+        file: DISPATCHER,
+        find: "slot.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';",
         replace: '',
       },
     ],

@@ -1,0 +1,395 @@
+import type { ByteString, LockstepError } from '@lockstep/model';
+import { readIndex } from '@lockstep/replica';
+import type { CommandOutcome } from '@lockstep/state-machine';
+import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
+import { showCommand } from '../local/monitor.ts';
+import { CommandExecution, performRead } from '../procedures/execution.ts';
+import { encodeTransaction } from '../procedures/procedures.ts';
+import type { WatchedKey } from '../state/watched-key.ts';
+import type { Request, RequestParser } from '../wire/codec.ts';
+import {
+  bridgedBecause,
+  LOGIN_LATER,
+  OVER_BUDGET,
+  outOfMemory,
+  replyOf,
+  TENANT_DENIED,
+  WRONG_PASSWORD,
+} from '../wire/errors.ts';
+import { error, isQueued, NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import { mayRunScript, withAdminRight } from './administration.ts';
+import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
+import { type Authentication, recordDeniedLogin } from './authentication.ts';
+import { kindOf, kindOfTransaction } from './command-kind.ts';
+import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
+import { HeldRun } from './held-run.ts';
+import { noteRefusedAttempt } from './lookups.ts';
+import type { Preconditions } from './preconditions.ts';
+import type { ReadTimes } from './read-queue.ts';
+import { ReadQueue, type ReadQueueOwner } from './read-queue.ts';
+import type { ReadTracking } from './read-tracking.ts';
+import type { ReplyQueue } from './reply-queue.ts';
+import type { RedisServer } from './server.ts';
+import type { Session } from './session.ts';
+import type { SessionLease } from './session-lease.ts';
+import { LoggedSlot, NO_COMMAND, ReadBatch, ReadSlot, Slot, type SlotOwner } from './slot.ts';
+import { listKeysInSlices, needsSlicedKeys } from './tenant-keys.ts';
+
+/** The parts of a session that its commands use. */
+interface Parts {
+  readonly core: RedisServer;
+  readonly parser: RequestParser;
+  readonly replies: ReplyQueue;
+  readonly auth: Authentication;
+  readonly tracking: ReadTracking;
+  readonly preconditions: Preconditions;
+  readonly lease: SessionLease;
+}
+
+/**
+ * Runs one connection's commands. Replies go out in request order. A read waits for a read index,
+ * or goes through the log if it follows a pending write. Later requests wait for a command that may
+ * block, and an `exclusive` connection command waits for all earlier replies.
+ */
+export class Dispatcher implements SlotOwner, ReadQueueOwner {
+  /** The current command changed subscriptions or killed a subscriber on another member. */
+  hasAnnounced = false;
+  /** Number of replies that wait until the other members can see such a change. */
+  #withheld = 0;
+  #gathered: ReadBatch | undefined;
+  #logged = 0;
+  #reading = 0;
+  #watching = 0;
+  /** No later request starts until this one is answered. */
+  blocking: Slot | undefined;
+  /** MONITOR has shown the waiting request. */
+  #isShown = false;
+  readonly #reads: ReadQueue;
+  readonly #session: Session;
+  readonly #core: RedisServer;
+  readonly #parser: RequestParser;
+  readonly #replies: ReplyQueue;
+  readonly #auth: Authentication;
+  readonly #tracking: ReadTracking;
+  readonly #preconditions: Preconditions;
+  readonly #lease: SessionLease;
+
+  constructor(session: Session, parts: Parts) {
+    this.#session = session;
+    this.#core = parts.core;
+    this.#parser = parts.parser;
+    this.#replies = parts.replies;
+    this.#auth = parts.auth;
+    this.#tracking = parts.tracking;
+    this.#preconditions = parts.preconditions;
+    this.#lease = parts.lease;
+    this.#reads = new ReadQueue(this, session.flow);
+  }
+
+  /** The blocking command, if it went through the log. */
+  get queued(): LoggedSlot | undefined {
+    return this.blocking instanceof LoggedSlot ? this.blocking : undefined;
+  }
+
+  /** A half-closed client may be gone, so it must not wait in a queue or in CLIENT PAUSE. */
+  stopWaiting(): void {
+    const session = this.#session;
+    if (this.#core.waits.has(this.blocking) || session.server.pause.waiting.has(session))
+      session.destroy();
+  }
+
+  mayStart(): boolean {
+    if (this.#session.closed || this.#replies.ending || this.blocking !== undefined) return false;
+    return this.#replies.hasRoom && !this.#preconditions.isWaiting;
+  }
+
+  /** False if the request has to wait. It is then offered again. */
+  start(request: Request): boolean {
+    if (!this.#start(request)) return false;
+    this.#preconditions.started();
+    this.#isShown = false;
+    return true;
+  }
+
+  /** Ends the connection after this reply. */
+  endWith(reply: Reply, size: number): void {
+    this.#answer(NO_COMMAND, reply, size);
+    this.#session.end();
+  }
+
+  #start(request: Request): boolean {
+    const session = this.#session;
+    const size = request.sizeBytes;
+    if (this.#preconditions.awaitsJoining(request)) return false;
+    const unwelcome = this.#auth.useCertificate();
+    if (unwelcome !== undefined) {
+      this.endWith(unwelcome, size);
+      return true;
+    }
+    if (this.#parser.limited && session.tenant !== undefined) this.#parser.limited = false;
+    const spec = admit(session, request, size, this.#core.simple);
+    if (spec === 'close') {
+      session.destroy();
+      return false;
+    }
+    if (isErrorReply(spec)) {
+      this.#answer(NO_COMMAND, this.#preconditions.failure ?? reject(session, request, spec), size);
+      return true;
+    }
+    if (this.#preconditions.delays(spec, request)) return false;
+    const { failure } = this.#preconditions;
+    if (failure !== undefined) {
+      this.#answer(spec, failure, size);
+      return true;
+    }
+    if (session.server.monitors.size > 0 && !this.#isShown) showCommand(session, spec, request);
+    this.#isShown = true;
+    if (spec.name === 'exec') return this.#exec(spec, size);
+    if (session.multi.open !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
+      this.#answer(spec, session.multi.hold(spec, request), size);
+      return true;
+    }
+    if (spec.local !== undefined) return this.#local(spec, request, size);
+    if (spec.name === 'keys' && needsSlicedKeys(session))
+      return this.#listKeys(spec, request, size);
+    return onlyReads(session, spec, request)
+      ? this.#read(spec, request, size)
+      : this.#write(spec, request, size);
+  }
+
+  #local(spec: SessionCommand, request: Request, size: number): boolean {
+    const session = this.#session;
+    // Subscriptions in a pipeline share one commit.
+    const passed = this.#withheld > 0 && /^[ps]?subscribe$/.test(spec.name) ? this.#withheld : 0;
+    if (spec.exclusive === true && this.#replies.length > passed) return false;
+    session.lastCommand = spec.name;
+    const argv = request.argv();
+    const reply = runLocal(session, spec, argv);
+    if (reply === WRONG_PASSWORD) this.#logInAgain(spec, argv, size);
+    else this.#answer(spec, reply, size);
+    this.#parser.limited = !session.authenticated;
+    return true;
+  }
+
+  /** No later request starts until the returned slot is settled. */
+  #block(spec: SessionCommand, size: number): Slot {
+    const slot = new Slot(this.#base(spec, size));
+    this.#replies.push(slot);
+    this.blocking = slot;
+    return slot;
+  }
+
+  #logInAgain(spec: SessionCommand, argv: readonly ByteString[], size: number): void {
+    const session = this.#session;
+    const slot = this.#block(spec, size);
+    const retry = (): void => {
+      const reply = runLocal(session, spec, argv);
+      if (reply === WRONG_PASSWORD) recordDeniedLogin(session, argv);
+      this.#parser.limited = !session.authenticated;
+      this.settle(slot, reply);
+    };
+    this.#auth.beforeRetry({
+      reached: () => session.flow.run(retry),
+      // Without a read index, the password is not known to be wrong.
+      failed: () => this.settle(slot, LOGIN_LATER),
+    });
+  }
+
+  #listKeys(spec: SessionCommand, request: Request, size: number): boolean {
+    if (this.#logged > 0 || this.#reading > 0) return false;
+    this.#session.lastCommand = spec.name;
+    const slot = this.#block(spec, size);
+    listKeysInSlices(this.#session, request.argument(1), (reply) => this.settle(slot, reply));
+    return true;
+  }
+
+  #read(spec: SessionCommand, request: Request, size: number): boolean {
+    const session = this.#session;
+    if (this.#logged > 0 && !session.maySubmit(kindOf(spec, request), size)) return false;
+    if (spec.watches) this.#watching++;
+    if (this.#logged > 0) {
+      this.#submit(spec, request, size, true);
+      return true;
+    }
+    session.lastCommand = spec.name;
+    this.#gathered ??= new ReadBatch(this);
+    const slot = new ReadSlot(this.#base(spec, size), request.argv(), session.db);
+    this.#gathered.slots.push(slot);
+    this.#reading++;
+    this.#replies.push(slot);
+    return true;
+  }
+
+  #write(spec: SessionCommand, request: Request, size: number): boolean {
+    if (this.#reading > 0 || !this.#session.maySubmit(kindOf(spec, request), size)) return false;
+    const slot = this.#submit(spec, request, size, false);
+    if (spec.blocks?.(slot.argv ?? []) === true) this.blocking = slot;
+    return true;
+  }
+
+  #submit(spec: SessionCommand, request: Request, size: number, readOnly: boolean): LoggedSlot {
+    const session = this.#session;
+    session.lastCommand = spec.name;
+    const base = this.#base(spec, size);
+    const again = spec.completed !== undefined || spec.blocks !== undefined || base.tracked;
+    const argv = again ? request.argv() : undefined;
+    const slot = new LoggedSlot(this, base, session.db, argv);
+    const identity = base.tracked ? this.#tracking.identity : session.identity;
+    const sender = mayRunScript(spec) ? withAdminRight(session, identity) : identity;
+    this.#enter(slot, encodeCommand(session, sender, this.#core.encoder, readOnly, spec, request));
+    return slot;
+  }
+
+  #enter(slot: LoggedSlot, command: Uint8Array): void {
+    this.#logged++;
+    this.#replies.push(slot);
+    slot.command = command;
+    slot.sequence = this.#session.flow.submit(command, slot);
+  }
+
+  #exec(spec: SessionCommand, size: number): boolean {
+    const session = this.#session;
+    // EXEC carries what WATCH saw, and a write waits for the reads before it.
+    if (this.#reading > 0 || this.#watching > 0) return false;
+    const { open: transaction, watched, dirty, hasData, runsAlone } = session.multi;
+    if (runsAlone && this.#replies.length > 0) return false;
+    session.lastCommand = spec.name;
+    if (transaction === undefined) {
+      this.#answer(spec, error('ERR EXEC without MULTI'), size);
+      return true;
+    }
+    const isLogged = hasData && !transaction.failed && !dirty;
+    if (isLogged && !session.maySubmit(kindOfTransaction(transaction), transaction.sizeBytes)) {
+      return false;
+    }
+    session.multi.discard();
+    if (transaction.failed) this.#answer(spec, error(EXEC_ABORT), size);
+    else if (dirty) this.#answer(spec, NULL_ARRAY, size);
+    else if (hasData) this.#submitTransaction(spec, transaction, watched);
+    else this.#answer(spec, new HeldRun(session, transaction.held).finish([]), size);
+    return true;
+  }
+
+  #submitTransaction(
+    spec: SessionCommand,
+    { held, posted, sizeBytes: size }: OpenTransaction,
+    watched: readonly WatchedKey[],
+  ): void {
+    const session = this.#session;
+    const run = new HeldRun(session, held);
+    const slot = new LoggedSlot(this, this.#base(spec, size), session.db, undefined, run);
+    // Later requests must wait for the changes that EXEC makes to the connection.
+    if (run.hasOwn) this.blocking = slot;
+    const { client, commands, turns } = run;
+    const args = { client, watched, posted, commands, turns };
+    this.#enter(slot, encodeTransaction(this.#core.encoder, session.principal, args));
+  }
+
+  #base(spec: SessionCommand, sizeBytes: number) {
+    const session = this.#session;
+    const exempt = spec.name === 'client|reply';
+    const silent = !exempt && session.replyMode !== 'on';
+    if (!exempt && session.replyMode === 'skip-next') session.replyMode = 'on';
+    const tracked = this.#tracking.takeCaching(spec);
+    return { spec, sizeBytes, silent, tracked, startedMs: session.activeMs };
+  }
+
+  /** Answers a request whose reply is already known. */
+  #answer(spec: SessionCommand, reply: Reply, size: number): void {
+    const slot = new Slot(this.#base(spec, size));
+    this.#replies.push(slot);
+    this.#complete(slot, reply);
+  }
+
+  /** Withholds the reply to a subscription change until every member can see the change. */
+  #complete(slot: Slot, reply: Reply): void {
+    const session = this.#session;
+    const { announcer } = this.#core;
+    // A Sentinel has to work without a quorum.
+    slot.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';
+    this.hasAnnounced = false;
+    this.#replies.complete(slot, reply);
+    if (!slot.isWithheld) return;
+    this.#withheld++;
+    announcer.whenKnown((isKnown) => {
+      this.#withheld--;
+      slot.isWithheld = !isKnown;
+      if (isKnown) session.drained();
+      else session.destroy();
+    });
+  }
+
+  applied(slot: LoggedSlot, outcome: CommandOutcome): void {
+    const session = this.#session;
+    this.#logged--;
+    this.#core.audits.applied(slot.sequence, session);
+    this.#auth.ranCommand();
+    if (slot.spec.watches) this.#watching--;
+    if (slot.spec.identified === true || slot.held !== undefined) this.#lease.adopt();
+    if (slot.tracked) this.#tracking.applied(slot);
+    if (outcome.kind === 'void') {
+      if (outcome.reason === 'budget') this.settle(slot, error(OVER_BUDGET));
+      else if (outcome.reason === 'bridged')
+        this.settle(slot, error(bridgedBecause(outcome.cause)));
+      else if (outcome.reason === 'no-space') this.settle(slot, error(outOfMemory(outcome.cause)));
+      else if (outcome.reason === 'denied') this.settle(slot, TENANT_DENIED);
+      else session.destroy();
+      return;
+    }
+    const reply = outcome.result as Reply;
+    if (reply === null || reply === 0) noteRefusedAttempt(this.#core.awaited, slot, reply);
+    slot.hasWaited = isQueued(reply);
+    if (isQueued(reply)) this.#core.waits.add(slot, session);
+    else this.settle(slot, session.closed ? reply : completedReply(session, slot, reply));
+    if (session.hasSentAll) this.stopWaiting();
+  }
+
+  settle(slot: Slot, reply: Reply): void {
+    if (this.#session.closed) return;
+    if (this.blocking === slot) this.blocking = undefined;
+    this.#complete(slot, reply);
+    this.#session.proceed();
+  }
+
+  read(batch: ReadBatch, times: ReadTimes): void {
+    this.#reads.push(batch, times);
+  }
+
+  proceed(): void {
+    this.#session.proceed();
+  }
+
+  answerRead(slot: ReadSlot, times: ReadTimes): void {
+    const { spec, argv, db } = slot;
+    this.#reading--;
+    this.#auth.ranCommand();
+    const options = this.#core.readOptions(this.#session, db, times);
+    const execution = slot.tracked
+      ? this.#tracking.execution(options)
+      : new CommandExecution(options);
+    const reply = performRead(execution, spec, argv);
+    if (spec.watches) this.#watching--;
+    this.#complete(slot, completedReply(this.#session, slot, reply));
+  }
+
+  failed(slots: readonly Slot[], failure: LockstepError): void {
+    const session = this.#session;
+    const reply = replyOf(failure);
+    for (const slot of slots) {
+      if (slot instanceof LoggedSlot) this.#logged--;
+      else this.#reading--;
+      if (slot.spec.watches) this.#watching--;
+      if (this.blocking === slot && reply !== undefined) this.blocking = undefined;
+      if (reply !== undefined && !session.closed) this.#replies.complete(slot, reply);
+    }
+    if (reply === undefined) session.destroy();
+    session.proceed();
+  }
+
+  sendReads(): void {
+    const batch = this.#gathered;
+    if (batch === undefined) return;
+    this.#gathered = undefined;
+    readIndex(this.#session.server.replica, batch);
+  }
+}

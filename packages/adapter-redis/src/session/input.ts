@@ -1,0 +1,133 @@
+import { LIMITS } from '@lockstep/model';
+import type { ClientSession } from '../local/client-session.ts';
+import { isProtocolError, type Request, type RequestParser } from '../wire/codec.ts';
+import { error } from '../wire/reply.ts';
+import type { Wire } from '../wire/wire.ts';
+import type { Dispatcher } from './dispatcher.ts';
+import type { ReplyQueue } from './reply-queue.ts';
+
+/** Many clients write a whole pipeline before they read, so pausing early would deadlock. */
+const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
+/** Read ahead while the scheduler holds the connection back. */
+const HELD_BYTES_MAX = 64 * 1024;
+
+type InputOwner = Pick<ClientSession, 'closed' | 'flow' | 'end'>;
+
+/** Buffers and parses what a connection sends, and starts one request per step of its flow. */
+export class Input {
+  /** The client has half-closed the connection. */
+  hasSentAll = false;
+  readonly #parser: RequestParser;
+  /** Received, and not yet copied into the parser. */
+  #chunk: Buffer | undefined;
+  /** A parsed request that cannot start yet. */
+  #waiting: Request | undefined;
+  /** The flow has the task that starts requests. */
+  #isScheduled = false;
+  /** The waiting request found no room in the log. */
+  #lacksRoom = false;
+  #paused = false;
+  readonly #session: InputOwner;
+  readonly #wire: Wire;
+  readonly #replies: ReplyQueue;
+  readonly #dispatcher: Dispatcher;
+
+  constructor(
+    session: InputOwner,
+    wire: Wire,
+    parser: RequestParser,
+    replies: ReplyQueue,
+    dispatcher: Dispatcher,
+  ) {
+    this.#session = session;
+    this.#wire = wire;
+    this.#parser = parser;
+    this.#replies = replies;
+    this.#dispatcher = dispatcher;
+  }
+
+  receive(chunk: Buffer): void {
+    this.#chunk = chunk;
+    this.proceed();
+    this.#takeChunk();
+    this.#throttle();
+  }
+
+  /** Starts the requests that can start, as soon as the scheduler allows it. */
+  proceed(): void {
+    if (this.#isScheduled || this.#session.closed) return;
+    if (!this.#hasInput || !this.#dispatcher.mayStart()) {
+      this.#rest();
+      return;
+    }
+    this.#isScheduled = true;
+    this.#session.flow.run(this.#step);
+  }
+
+  get #hasInput(): boolean {
+    if (this.#chunk !== undefined || this.#waiting !== undefined) return true;
+    return this.#parser.buffered > 0 || this.hasSentAll;
+  }
+
+  #takeChunk(): void {
+    if (this.#chunk !== undefined) this.#parser.append(this.#chunk);
+    this.#chunk = undefined;
+  }
+
+  readonly #step = (): boolean => {
+    this.#takeChunk();
+    this.#lacksRoom = false;
+    if ((this.#dispatcher.mayStart() && this.#next() && this.#hasInput) || this.#lacksRoom)
+      return true;
+    this.#isScheduled = false;
+    this.#rest();
+    return false;
+  };
+
+  /** Asks for room in the log. After false, the request is tried again when there is room. */
+  maySubmit(kind: string, bytes: number): boolean {
+    this.#lacksRoom = !this.#session.flow.maySubmit(kind, bytes);
+    return !this.#lacksRoom;
+  }
+
+  #rest(): void {
+    this.#dispatcher.sendReads();
+    this.#throttle();
+    if (this.hasSentAll) this.#dispatcher.stopWaiting();
+  }
+
+  /** Starts one request. Returns false if there is none, or if it has to wait. */
+  #next(): boolean {
+    let request = this.#waiting;
+    if (request === undefined) {
+      const parsed = this.#parser.next();
+      if (parsed === undefined && this.hasSentAll) this.#session.end();
+      if (parsed === undefined) return false;
+      if (isProtocolError(parsed)) {
+        // Requests before the error still get their replies first.
+        this.#dispatcher.endWith(error(parsed.text), 0);
+        return false;
+      }
+      request = parsed;
+    }
+    const started = this.#dispatcher.start(request);
+    this.#waiting = started ? undefined : request;
+    return started;
+  }
+
+  /** Pauses the socket while no request can start and too much input is buffered. */
+  #throttle(): void {
+    const full = this.#parser.buffered > HELD_BYTES_MAX && this.#hasReadEnough();
+    if (full === this.#paused || this.#session.closed) return;
+    this.#paused = full;
+    if (full) this.#wire.pause();
+    else this.#wire.resume();
+  }
+
+  #hasReadEnough(): boolean {
+    if (this.#session.flow.isHeld) return true;
+    const readsAhead = !this.#parser.limited && this.#replies.isFull;
+    const bytesMax = readsAhead ? READ_AHEAD_BYTES_MAX : LIMITS.connectionBytesInFlightMax;
+    return !this.#dispatcher.mayStart() && this.#parser.buffered > bytesMax;
+  }
+}
