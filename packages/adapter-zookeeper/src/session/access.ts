@@ -5,7 +5,9 @@ import type { Request } from '../requests/codec.ts';
 import type { ConnectionIdentities } from '../requests/connection-identities.ts';
 import { confine, maySee, NO_AUTH, TENANT_RULES } from '../requests/tenant-rules.ts';
 import { ZOOKEEPER_NAMES } from '../state/tenant-names.ts';
-import type { Session } from './session.ts';
+import type { SessionContext } from './context.ts';
+
+type AccessOwner = Pick<SessionContext, 'server' | 'client' | 'wire' | 'lease'>;
 
 /** Longer credentials are no tenant's. */
 const CREDENTIALS_BYTES_MAX = 1024;
@@ -19,13 +21,13 @@ export interface TenantLogin {
 export class Access {
   /** Goes into the head of each write. */
   principal: Principal = ANONYMOUS;
-  readonly #session: Session;
+  readonly #session: AccessOwner;
   readonly #identities: ConnectionIdentities;
   readonly #gate: TenantGate;
   #hasSecret = false;
   #isExempt = false;
 
-  constructor(session: Session, identities: ConnectionIdentities) {
+  constructor(session: AccessOwner, identities: ConnectionIdentities) {
     this.#session = session;
     this.#identities = identities;
     this.#gate = session.server.gate;

@@ -1,7 +1,12 @@
 import type { LeaseHandle } from '@lockstep/model';
 import type { ServerSettings } from '../local/settings.ts';
 import { closeSessionCommand } from '../procedures/sessions.ts';
-import type { Session } from './session.ts';
+
+interface AwaitedSession {
+  readonly lease: LeaseHandle;
+  readonly isUnproven: boolean;
+  close(): void;
+}
 
 const WAITING_MAX = 1000;
 /** A client with credentials has sent them by now. */
@@ -14,14 +19,14 @@ const GRACE_MS = 2000;
 export class AwaitedLogins {
   readonly #settings: ServerSettings;
   /** Monotonic times, oldest first. */
-  readonly #since = new Map<Session, number>();
+  readonly #since = new Map<AwaitedSession, number>();
 
   constructor(settings: ServerSettings) {
     this.#settings = settings;
   }
 
   /** False if there is no room. Idle connections make room, or they would keep tenants out. */
-  add(session: Session): boolean {
+  add(session: AwaitedSession): boolean {
     if (this.#since.has(session)) return true;
     const nowMs = this.#settings.clock.monotonicMs();
     if (this.#since.size >= WAITING_MAX) {
@@ -33,12 +38,12 @@ export class AwaitedLogins {
     return true;
   }
 
-  loggedIn(session: Session): void {
+  loggedIn(session: AwaitedSession): void {
     this.#since.delete(session);
   }
 
   /** Ends the session too. Its client could otherwise keep it for ever, by reconnecting. */
-  closed(session: Session): void {
+  closed(session: AwaitedSession): void {
     const isUnproven = this.#since.delete(session) && session.isUnproven;
     if (isUnproven && session.lease !== 0) this.#endSoon(session.lease);
   }

@@ -4,9 +4,10 @@ import {
   equalBytes,
   LeaseKind,
   type LockstepError,
+  type Revision,
   type Timer,
 } from '@lockstep/model';
-import type { CommandWaiter } from '@lockstep/replica';
+import type { CommandWaiter, Flow } from '@lockstep/replica';
 import type { CommandOutcome, Lease, VoidReason } from '@lockstep/state-machine';
 import type { ServerSettings } from '../local/settings.ts';
 import {
@@ -22,8 +23,18 @@ import {
   writeConnectResponse,
 } from '../requests/records.ts';
 import { JuteError, JuteReader } from '../wire/jute.ts';
-import type { Session } from './session.ts';
+import type { ServerContext, SessionContext } from './context.ts';
 import { hasSeenUndone } from './undone-session.ts';
+
+interface OpeningSession extends SessionContext {
+  readonly server: ServerContext & {
+    readonly isReadOnly: boolean;
+    whenCaughtUp(zxid: Revision, session: OpeningSession, reached: () => void): void;
+  };
+  readonly flow: Flow;
+  opened(lease: Lease, submittedMs: number): void;
+  openedReadOnly(lease: Pick<Lease, 'handle' | 'id' | 'ttlMs'>): void;
+}
 
 const PASSWORD_BYTES = 16;
 const COMMAND_BYTES = 48;
@@ -37,7 +48,7 @@ const clampTimeout = (askedMs: number, settings: ServerSettings): number =>
  * attaches the session through the log, and replies.
  */
 export class Handshake implements CommandWaiter {
-  readonly #session: Session;
+  readonly #session: OpeningSession;
   #timeout: Timer;
   #request: ConnectRequest | undefined;
   #arguments: SessionArguments | undefined;
@@ -45,7 +56,7 @@ export class Handshake implements CommandWaiter {
   #submittedMs = 0;
   #cancelled = false;
 
-  constructor(session: Session) {
+  constructor(session: OpeningSession) {
     this.#session = session;
     this.#timeout = this.#arm(session.server.settings.handshakeTimeoutMs);
   }

@@ -3,8 +3,8 @@ import type { Request } from '../requests/codec.ts';
 import type { ConnectionIdentities, Proof } from '../requests/connection-identities.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { Access, TenantLogin } from './access.ts';
+import type { SessionContext } from './context.ts';
 import type { RequestHead } from './request-queue.ts';
-import type { Session } from './session.ts';
 
 /** Limit on the requests that wait for a login. */
 const EARLY_BYTES_MAX = 1024 * 1024;
@@ -13,7 +13,7 @@ type Admit = (head: RequestHead, request: Request) => void;
 
 /** Answers a connection's logins, and holds back the requests that must wait for one. */
 export class Logins {
-  readonly #session: Session;
+  readonly #session: SessionContext;
   readonly #access: Access;
   readonly #identities: ConnectionIdentities;
   readonly #admit: Admit;
@@ -25,7 +25,12 @@ export class Logins {
   /** Monotonic time by which a client that must log in has to do so, or lose its session. */
   dueAtMs: number = Number.POSITIVE_INFINITY;
 
-  constructor(session: Session, access: Access, identities: ConnectionIdentities, admit: Admit) {
+  constructor(
+    session: SessionContext,
+    access: Access,
+    identities: ConnectionIdentities,
+    admit: Admit,
+  ) {
     this.#session = session;
     this.#access = access;
     this.#identities = identities;

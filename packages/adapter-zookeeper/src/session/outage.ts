@@ -1,6 +1,18 @@
 import type { Timer } from '@lockstep/model';
-import type { Server } from './server.ts';
-import type { Session } from './session.ts';
+import type { ServerSettings } from '../local/settings.ts';
+import type { Renewals, RenewedSession } from './renewals.ts';
+
+interface PausedSession extends RenewedSession {
+  readonly readOnly: boolean;
+  resume(): void;
+}
+
+interface OutageOwner {
+  readonly settings: ServerSettings;
+  readonly renewals: Renewals;
+  readonly inService: boolean;
+  readonly connections: Iterable<PausedSession>;
+}
 
 /** The fraction of its session timeout for which a connection waits for the majority to return. */
 const PATIENCE = 1 / 6;
@@ -13,11 +25,11 @@ const SESSIONS_PER_ROUND = 250;
  * all connections at once would send thousands of clients to the other members and stall those too.
  */
 export class Outage {
-  readonly #server: Server;
+  readonly #server: OutageOwner;
   #sinceMs: number | undefined;
   #timer: Timer | undefined;
 
-  constructor(server: Server) {
+  constructor(server: OutageOwner) {
     this.#server = server;
   }
 
@@ -59,7 +71,7 @@ export class Outage {
   }
 
   /** Resumes sessions in batches, so that their queued requests do not all run in one iteration. */
-  #goOn(sessions: Session[]): void {
+  #goOn(sessions: PausedSession[]): void {
     const { renewals, settings } = this.#server;
     for (const session of sessions.splice(-SESSIONS_PER_ROUND)) {
       // The member itself may have stalled for longer than the session's timeout.
@@ -70,4 +82,4 @@ export class Outage {
   }
 }
 
-const isHeld = ({ isOpen, readOnly }: Session): boolean => isOpen && !readOnly;
+const isHeld = ({ isOpen, readOnly }: PausedSession): boolean => isOpen && !readOnly;

@@ -1,10 +1,26 @@
-import type { Consumer } from '@lockstep/listener';
+import type { Backlogs, Consumer } from '@lockstep/listener';
 import { LIMITS } from '@lockstep/model';
-import type { Flow } from '@lockstep/replica';
+import type { Client, Flow } from '@lockstep/replica';
+import type { Statistics } from '../local/statistics.ts';
 import type { WatchEvent } from '../local/watches.ts';
 import { FrameWriter } from '../wire/jute.ts';
+import type { Wire } from '../wire/wire.ts';
 import { EventQueue } from './event-queue.ts';
-import type { Session } from './session.ts';
+import type { Renewals, RenewedSession } from './renewals.ts';
+
+export interface OutputServer {
+  readonly statistics: Statistics;
+  readonly backlogs: Backlogs;
+  readonly renewals: Renewals;
+  markDirty(output: Output): void;
+  closeSoon(session: OutputOwner): void;
+}
+
+export interface OutputOwner extends RenewedSession {
+  readonly server: OutputServer;
+  readonly client: Client;
+  readonly wire: Wire;
+}
 
 /** A long run of events is sent in writes of this size. */
 const WRITE_BYTES = 128 * 1024;
@@ -22,14 +38,14 @@ export class Output implements Consumer {
   isInReply = false;
   /** The client was too slow, and the connection is about to close. */
   isCutOff = false;
-  readonly #session: Session;
+  readonly #session: OutputOwner;
   readonly #flow: Flow;
   readonly #flushed: () => void;
   #isDue = false;
   /** What is due answers only commands, only commands and pings, or anything. */
   #answers: Answers = 'command';
 
-  constructor(session: Session, flushed: () => void) {
+  constructor(session: OutputOwner, flushed: () => void) {
     this.#session = session;
     this.#flow = session.client.newFlow();
     this.#flushed = flushed;

@@ -15,8 +15,10 @@ import { CONFIG_PATH, configVersion, NO_ENSEMBLE, serversOf } from '../state/clu
 import { findNode } from '../state/tree.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { Permission } from '../wire/opcodes.ts';
-import type { Pending } from './request-queue.ts';
-import type { Session } from './session.ts';
+import type { SessionContext } from './context.ts';
+import type { Pending, Requester } from './request-queue.ts';
+
+type Caller = Pick<SessionContext, 'server' | 'identities' | 'wire' | 'timeoutMs'> & Requester;
 
 const CODES: Readonly<Record<ChangeRefusal, number>> = {
   'unknown-member': ErrorCode.BadArguments,
@@ -37,7 +39,7 @@ const RETRY_MS = 250;
  * Runs ZooKeeper's `reconfig` as a sequence of membership changes. A new participant votes once it
  * has started and caught up.
  */
-export function reconfigure(session: Session, request: ReconfigRequest, pending: Pending): void {
+export function reconfigure(session: Caller, request: ReconfigRequest, pending: Pending): void {
   const { replica, reconfigEnabled } = session.server.settings;
   const end = (error: number): void => session.settle(pending, { error });
   if (!reconfigEnabled) {
@@ -55,7 +57,7 @@ export function reconfigure(session: Session, request: ReconfigRequest, pending:
 }
 
 /** The changes to make, or an error code. The checks run in ZooKeeper's order. */
-function changesOf(session: Session, request: ReconfigRequest): MembershipChange[] | number {
+function changesOf(session: Caller, request: ReconfigRequest): MembershipChange[] | number {
   const { state, settings } = session.server;
   const { ensemble = NO_ENSEMBLE, random, isProtected } = settings;
   const { version } = request;
@@ -70,13 +72,13 @@ function changesOf(session: Session, request: ReconfigRequest): MembershipChange
 }
 
 /** A digest identity is only a claim, so it does not name the caller. */
-function callerOf({ identities, wire }: Session): string {
+function callerOf({ identities, wire }: Caller): string {
   const user = identities.find(({ scheme }) => scheme === 'sasl' || scheme === 'x509');
   return protocolCaller('zookeeper', user?.id, wire.address);
 }
 
 /** Any client can claim a digest identity, so only one that the operator named authenticates it. */
-function provedSecret({ identities, server }: Session, acl: Acl): boolean {
+function provedSecret({ identities, server }: Caller, acl: Acl): boolean {
   const { authentication } = server.settings;
   const { everybodyIsSuper } = authentication;
   // With skipACL any client can write its own digest into the ACL.
@@ -91,7 +93,7 @@ function provedSecret({ identities, server }: Session, acl: Acl): boolean {
 
 /** A change that needs a server which is still starting is tried again until `retryUntilMs`. */
 function applyInOrder(
-  session: Session,
+  session: Caller,
   changes: readonly MembershipChange[],
   pending: Pending,
   retryUntilMs = 0,

@@ -1,7 +1,19 @@
-import type { Clock, LockstepError, Timer } from '@lockstep/model';
+import type { Clock, LeaseHandle, LockstepError, Timer } from '@lockstep/model';
 import type { RenewalWaiter, Replica } from '@lockstep/replica';
 import type { Pending } from './request-queue.ts';
-import type { Session } from './session.ts';
+
+export interface RenewedSession {
+  readonly lease: LeaseHandle;
+  readonly timeoutMs: number;
+  readonly isOpen: boolean;
+  readonly isHeld: boolean;
+  renewedAtMs: number;
+  confirmedAtMs: number;
+  renewing: boolean;
+  answerUnreadPing(): void;
+  ended(): void;
+  close(): void;
+}
 
 /**
  * Renews sessions through the log. Every frame from a client counts, including reads and pings. A
@@ -20,7 +32,7 @@ export class Renewals {
   readonly #replica: Replica;
   readonly #clock: Clock;
   readonly #sweepMs: number;
-  readonly #touched = new Set<Session>();
+  readonly #touched = new Set<RenewedSession>();
   #timer: Timer | undefined;
 
   constructor(replica: Replica, clock: Clock, sweepMs: number) {
@@ -29,7 +41,7 @@ export class Renewals {
     this.#sweepMs = sweepMs;
   }
 
-  touch(session: Session): void {
+  touch(session: RenewedSession): void {
     if (!session.renewing && this.#isDue(session)) {
       this.#renew(session);
       return;
@@ -38,12 +50,12 @@ export class Renewals {
   }
 
   /** Renews the session when that is next due, and for as long as it is held back. */
-  follow(session: Session): void {
+  follow(session: RenewedSession): void {
     this.#touched.add(session);
     this.#timer ??= this.#clock.setTimer(this.#sweepMs, () => this.#sweep());
   }
 
-  forget(session: Session): void {
+  forget(session: RenewedSession): void {
     this.#touched.delete(session);
   }
 
@@ -57,7 +69,7 @@ export class Renewals {
     return nowMs - askedAtMs > (timeoutMs * 2) / 3;
   }
 
-  mayHaveExpired({ confirmedAtMs, timeoutMs }: Session, nowMs?: number): boolean {
+  mayHaveExpired({ confirmedAtMs, timeoutMs }: RenewedSession, nowMs?: number): boolean {
     return this.isUncertain(confirmedAtMs, timeoutMs, nowMs);
   }
 
@@ -65,7 +77,7 @@ export class Renewals {
    * Whether the client was silent for so long that its session's expiry may be in the log already.
    * Any reply would tell a holder that wakes from a pause that it still has its lock.
    */
-  hasLapsed(session: Session, nowMs?: number): boolean {
+  hasLapsed(session: RenewedSession, nowMs?: number): boolean {
     const { renewing, renewedAtMs, confirmedAtMs } = session;
     return !renewing && renewedAtMs === confirmedAtMs && this.mayHaveExpired(session, nowMs);
   }
@@ -74,7 +86,7 @@ export class Renewals {
    * Renews a session that has lapsed. The renewal passes through the log, so it also serves as a
    * read index. It does not count as unconfirmed meanwhile, because nothing is answered.
    */
-  confirm(session: Session, waiter: Pending): void {
+  confirm(session: RenewedSession, waiter: Pending): void {
     const sentAtMs = this.#clock.monotonicMs();
     session.renewing = true;
     this.#replica.renew(session.lease, {
@@ -88,7 +100,7 @@ export class Renewals {
     });
   }
 
-  #isDue(session: Session): boolean {
+  #isDue(session: RenewedSession): boolean {
     return this.#clock.monotonicMs() - session.renewedAtMs >= session.timeoutMs / 4;
   }
 
@@ -98,7 +110,7 @@ export class Renewals {
    * expires, which would happen as soon as the log advances. Without a leader, the session may
    * already have expired.
    */
-  isInDoubt(session: Session): boolean {
+  isInDoubt(session: RenewedSession): boolean {
     if (session.renewedAtMs === session.confirmedAtMs && this.#replica.inContact) return false;
     return this.mayHaveExpired(session);
   }
@@ -120,7 +132,7 @@ export class Renewals {
     this.#timer = this.#clock.setTimer(this.#sweepMs, () => this.#sweep());
   }
 
-  #renew(session: Session): void {
+  #renew(session: RenewedSession): void {
     session.renewing = true;
     session.renewedAtMs = this.#clock.monotonicMs();
     this.#replica.renew(session.lease, new Renewal(this, session));
@@ -129,10 +141,10 @@ export class Renewals {
 
 class Renewal implements RenewalWaiter {
   readonly #renewals: Renewals;
-  readonly #session: Session;
+  readonly #session: RenewedSession;
   readonly #sentAtMs: number;
 
-  constructor(renewals: Renewals, session: Session) {
+  constructor(renewals: Renewals, session: RenewedSession) {
     this.#renewals = renewals;
     this.#session = session;
     this.#sentAtMs = session.renewedAtMs;

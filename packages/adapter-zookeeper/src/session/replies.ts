@@ -16,8 +16,8 @@ import type { OperationResult } from '../state/operations.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { FrameWriter } from '../wire/jute.ts';
 import { AddWatchMode, OpCode } from '../wire/opcodes.ts';
+import type { SessionContext } from './context.ts';
 import type { Pending } from './request-queue.ts';
-import type { Session } from './session.ts';
 import { catchUp } from './watch-restoration.ts';
 
 /** What happens to the connection after the reply. */
@@ -27,7 +27,7 @@ export type Then = 'go-on' | 'finish' | 'close';
  * Writes a request's reply, or returns the work that writes a long one. Reads are evaluated before
  * this returns.
  */
-export function writeReply(session: Session, pending: Pending): Then | Sliced<Then> {
+export function writeReply(session: SessionContext, pending: Pending): Then | Sliced<Then> {
   const { request } = pending;
   const { xid } = pending.head;
   const { frames, server } = session;
@@ -79,7 +79,10 @@ export function writeReply(session: Session, pending: Pending): Then | Sliced<Th
  * Whether a read waited too long for earlier requests. Writes are never throttled: they are already
  * in the log, so their outcome must be reported.
  */
-function isThrottled({ server, client }: Session, { head: asked, request }: Pending): boolean {
+function isThrottled(
+  { server, client }: SessionContext,
+  { head: asked, request }: Pending,
+): boolean {
   const { throttledWaitMs, clock } = server.settings;
   if (throttledWaitMs === 0 || (request.kind !== 'read' && request.kind !== 'multiRead')) {
     return false;
@@ -145,7 +148,11 @@ function writeMultiEntry(frames: FrameWriter, type: number, { path, stat }: Oper
   if (stat !== undefined && shown !== OpCode.Create) writeStat(frames, stat);
 }
 
-function writeRead(session: Session, xid: number, request: ReadRequest): Then | Sliced<Then> {
+function writeRead(
+  session: SessionContext,
+  xid: number,
+  request: ReadRequest,
+): Then | Sliced<Then> {
   const { frames, server } = session;
   const { error, watch, names, writeBody } = evaluateRead(server.state, request, session);
   const { zxid } = server;
@@ -167,7 +174,7 @@ const MULTI_READ_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Each entry of a multiRead succeeds or fails independently. */
 function writeMultiRead(
-  session: Session,
+  session: SessionContext,
   xid: number,
   reads: readonly ReadRequest[],
 ): Sliced<Then> {
@@ -193,7 +200,11 @@ function* inSlices(
   return (yield* writeLongReply(frames, parts, bytesMax)) ? 'go-on' : 'close';
 }
 
-function* restoreWatches(session: Session, xid: number, request: SetWatchesRequest): Sliced<Then> {
+function* restoreWatches(
+  session: SessionContext,
+  xid: number,
+  request: SetWatchesRequest,
+): Sliced<Then> {
   yield* catchUp(session, request);
   while (session.output.events.writeSome()) yield;
   head(session.frames, xid, session.server.zxid, request.error ?? ErrorCode.Ok).end();
@@ -209,7 +220,10 @@ const CONFIG_READ = {
 } as const;
 
 /** Replies about the connection and its watches. */
-function writeConnectionReply(session: Session, { head: asked, request, result }: Pending): void {
+function writeConnectionReply(
+  session: SessionContext,
+  { head: asked, request, result }: Pending,
+): void {
   const { frames, server } = session;
   const { watches } = server;
   const reply = (error: number) => head(frames, asked.xid, server.zxid, error);

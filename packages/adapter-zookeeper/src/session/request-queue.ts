@@ -3,7 +3,12 @@ import type { CommandWaiter, ReadIndexWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Request } from '../requests/codec.ts';
 import { ErrorCode } from '../wire/errors.ts';
-import type { Session } from './session.ts';
+
+export interface Requester {
+  /** The request's command is applied, or its read index is reached. */
+  settle(pending: Pending, result: unknown): void;
+  close(): void;
+}
 
 const NO_AUTH = { error: ErrorCode.NoAuth };
 const NO_SPACE = { error: ErrorCode.QuotaExceeded };
@@ -24,7 +29,7 @@ export interface RequestHead {
  * evaluated once all earlier requests of its connection are answered.
  */
 export class Pending implements CommandWaiter, ReadIndexWaiter {
-  readonly session: Session;
+  readonly session: Requester;
   readonly head: RequestHead;
   readonly request: Request;
   readonly needs: 'log' | 'read-index' | undefined;
@@ -39,7 +44,7 @@ export class Pending implements CommandWaiter, ReadIndexWaiter {
   next: Pending | undefined;
 
   constructor(
-    session: Session,
+    session: Requester,
     head: RequestHead,
     request: Request,
     needs: 'log' | 'read-index' | undefined,

@@ -3,7 +3,7 @@ import type { SetWatchesRequest } from '../requests/codec.ts';
 import { OPEN_ACL } from '../state/acl.ts';
 import { findNode } from '../state/tree.ts';
 import { EventType } from '../wire/opcodes.ts';
-import type { Session } from './session.ts';
+import type { SessionContext } from './context.ts';
 
 /** The zxid of events for changes that happened while the client was disconnected. */
 const NO_ZXID = -1;
@@ -14,7 +14,7 @@ const PATHS_PER_STEP = 32;
  * and is registered again otherwise. As in ZooKeeper, persistent watches get no missed events.
  * Each path is checked and registered in one step, so no change falls between the two.
  */
-export function* catchUp(session: Session, request: SetWatchesRequest): Sliced<void> {
+export function* catchUp(session: SessionContext, request: SetWatchesRequest): Sliced<void> {
   const { server } = session;
   const { watches } = server;
   const notify = (type: EventType, path: string, acl = OPEN_ACL) =>
