@@ -1,4 +1,5 @@
 // `lockstep init`, three `lockstep serve`, and a fifth command that takes a lock.
+
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,6 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MAIN, Member, type MemberPorts } from '../support/cluster.ts';
+import { withoutNodeNotes } from '../support/node-notes.ts';
 import { freePortRange } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { testsWith } from '../support/tools.ts';
@@ -151,7 +153,7 @@ describe.runIf(testsWith('curl'))('access', () => {
   });
 
   it('only the administrator and the token may administer', async () => {
-    const doctor = () => shell(`${ADMIN} lockstep doctor`);
+    const doctor = () => shell(`${ADMIN} lockstep doctor`).then(withoutNodeNotes);
     await expect.poll(doctor, { timeout: 60_000 }).toBe('Checked n1, n2, n3: no problems found.');
     expect(await shell(`${SHOP} lockstep snapshot save x`)).toContain('tenant shop may not use');
     expect(existsSync(join(root, 'x'))).toBe(false);

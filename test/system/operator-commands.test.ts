@@ -1,4 +1,5 @@
 // An operator's commands against one real cluster. The last tests break it, so the order matters.
+
 import { once } from 'node:events';
 import { copyFileSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import { lockstep, lockstepJson } from '../../apps/lockstep/test/run-command.ts'
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
+import { withoutNodeNotes } from '../support/node-notes.ts';
 import { freePorts } from '../support/ports.ts';
 import { memberEnvironment, spawnTied } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
@@ -53,12 +55,10 @@ function start(...words: string[]) {
 const findings = async () => (await lockstepJson('doctor')).findings;
 
 it('doctor finds nothing in a healthy cluster', () =>
-  eventually(async () =>
-    expect(await lockstep('doctor')).toMatchObject({
-      out: 'Checked n1, n2, n3: no problems found.\n',
-      code: 0,
-    }),
-  ));
+  eventually(async () => {
+    const { out, code } = await lockstep('doctor');
+    expect([withoutNodeNotes(out), code]).toEqual(['Checked n1, n2, n3: no problems found.\n', 0]);
+  }));
 
 describe('locks', () => {
   it('finds a stuck lock and frees it for its waiter', async () => {

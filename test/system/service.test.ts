@@ -1,8 +1,10 @@
 // The commands of the guides, typed by root on machines that run deploy/lockstep.service.
+
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { logFile, txn } from '../../packages/adapter-zookeeper/test/zookeeper-files.ts';
+import { withoutNodeNotes } from '../support/node-notes.ts';
 import { freePortRange, freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { blockOf, canRunService, Machine } from '../support/service.ts';
@@ -44,7 +46,7 @@ describe.runIf(canRunService)('a member from `lockstep init`', () => {
     admin('put k later');
     await machine.follow(RESTORE);
     expect(admin('get k').trim()).toBe('saved');
-    expect(machine.output).not.toContain(' warn ');
+    expect(withoutNodeNotes(machine.output)).not.toContain(' warn ');
   });
 
   it('starts after `recover` by root, and not on the identity from before', async () => {
@@ -81,7 +83,7 @@ describe.runIf(canRunService)('a member from `lockstep init`', () => {
       machine.shell(await remedyOf(machine, /LOCKSTEP_DATA_DIR.*etc\/lockstep\/data/));
       await machine.start();
       expect(admin('get k').trim()).toBe('saved');
-      expect(machine.output).not.toContain(' warn ');
+      expect(withoutNodeNotes(machine.output)).not.toContain(' warn ');
     },
   );
 });
@@ -165,7 +167,7 @@ describe.runIf(canRunService && isLong)('three machines', () => {
   };
   const isWell = async (...names: string[]) => {
     for (const name of names) await machines[name].ready();
-    const doctor = () => administer('lockstep doctor || true');
+    const doctor = () => withoutNodeNotes(administer('lockstep doctor || true'));
     await expect
       .poll(doctor, { timeout: 60_000 })
       .toBe(`Checked ${names.join(', ')}: no problems found.\n`);

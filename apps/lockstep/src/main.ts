@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import '@lockstep/replica/internal/optimizer';
 import { LockstepError, printable } from '@lockstep/model';
 import { createProgram } from './cli/program.ts';
 import { EXIT_CODES, exitCodeOf } from './exit-code.ts';

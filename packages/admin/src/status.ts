@@ -6,6 +6,8 @@ export interface MemberStatus extends ReplicaStatus {
   readonly id: number;
   readonly name: string;
   readonly version: string;
+  /** The version of Node.js. Releases up to 0.4.0 leave it out. */
+  readonly nodeVersion?: string;
   readonly clusterId: string;
   readonly stateHash: string;
   /** The cluster's feature level, as this member knows it. */
@@ -46,6 +48,7 @@ export function clusterStatus(replica: Replica, version: string): ClusterStatus 
       id: replica.member,
       name: own?.name ?? '',
       version,
+      nodeVersion: process.versions.node,
       clusterId: state.clusterId.toString(16).padStart(16, '0'),
       stateHash: state.stateHash(),
       featureLevel: state.featureLevel,

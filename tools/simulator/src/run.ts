@@ -1,3 +1,4 @@
+import '@lockstep/replica/internal/optimizer';
 import { listenToProbes } from '@lockstep/model';
 import { NodeClock } from './clock.ts';
 import type { Defects } from './defects.ts';

@@ -8,6 +8,7 @@ import { type AdminFailure, wrongPort } from '../client/admin-failure.ts';
 import { printJson } from '../client/output.ts';
 import { suggested } from '../client/suggested-command.ts';
 import { EXIT_CODES } from '../exit-code.ts';
+import { isOutdatedNode, outdatedNodeText } from '../member/outdated-node.ts';
 import { diagnose, type Observation } from './diagnosis.ts';
 import { bridgeFindings } from './findings/bridge.ts';
 import { withLargestPrefixes } from './findings/quota.ts';
@@ -40,9 +41,12 @@ export async function runDoctor({ admin, guessed, json }: DoctorOptions): Promis
     ...new Set(observations.flatMap(({ status }) => status?.self.name ?? [])),
   ].sort();
   const health = findings[0]?.level ?? 'ok';
-  if (json) printJson({ health, checked, findings, ...(!bridges.complete && { partial: true }) });
-  else {
+  const notes = notesOn(observations);
+  if (json) {
+    printJson({ health, checked, findings, notes, ...(!bridges.complete && { partial: true }) });
+  } else {
     for (const finding of findings) console.log(describe(finding));
+    for (const note of notes) console.log(`note     ${printable(note)}\n`);
     if (!bridges.complete) console.log(PARTIAL);
     const errors = findings.filter(({ level }) => level === 'error').length;
     const counts = `${count(errors, 'error')}, ${count(findings.length - errors, 'warning')}`;
@@ -52,6 +56,16 @@ export async function runDoctor({ admin, guessed, json }: DoctorOptions): Promis
   }
   return { ok: EXIT_CODES.success, warning: EXIT_CODES.warning, error: EXIT_CODES.failure }[health]
     .code;
+}
+
+/** Notes do not change the exit code. */
+function notesOn(observations: readonly Observation[]): string[] {
+  const notes = observations
+    .flatMap(({ status }) => status?.self ?? [])
+    .flatMap(({ name, nodeVersion = '' }) =>
+      isOutdatedNode(nodeVersion) ? outdatedNodeText(name, nodeVersion) : [],
+    );
+  return [...new Set(notes)].sort();
 }
 
 const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;

@@ -60,6 +60,7 @@ import { openMemberLog } from '../member/member-log.ts';
 import { watchMembership } from '../member/membership-check.ts';
 import { startMonitor } from '../member/monitoring.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../member/node-ports.ts';
+import { isOutdatedNode, outdatedNodeText } from '../member/outdated-node.ts';
 import { recordRejection } from '../member/rejection.ts';
 import { restoredStart } from '../member/revision-floor.ts';
 import type { Server } from '../member/shutdown.ts';
@@ -88,6 +89,8 @@ export async function serve(
   const log = openMemberLog(settings);
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);
+  const { node } = process.versions;
+  if (isOutdatedNode(node)) log.warn(outdatedNodeText('This member', node));
   await checkZooCfg(settings, zoo);
   const memoryLimit = memoryLimitOf(settings, log);
   checkForForeignData(settings, zoo, (text) => log.warn(text));

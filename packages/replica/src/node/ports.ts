@@ -1,3 +1,5 @@
+// Programs that embed a member get its clock here.
+import './optimizer.ts';
 import { randomFillSync } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Clock, Random, Scheduler, Timer } from '@lockstep/model';
