@@ -1,4 +1,6 @@
 // Alarms that every member derives from the replicated state and its view of the others.
+
+import { formatBytes } from '@lockstep/model/internal';
 import type { ReplicaStatus } from '@lockstep/replica';
 import { hasStarted, QUOTA_OPTION, type StateView } from '@lockstep/state-machine';
 import type { Alarm, MemberView } from './api.ts';
@@ -100,23 +102,18 @@ function spaceAlarms(state: StateView): Alarm[] {
     ...alarmAt(
       quotaShare,
       'quota',
-      `${sizeOf(liveBytes)} of the quota of ${sizeOf(quota)}`,
+      `${formatBytes(liveBytes)} of the quota of ${formatBytes(quota)}`,
       'raise the quota',
       `lockstep option ${QUOTA_OPTION.name} ${2 * Math.max(quota, liveBytes)}`,
     ),
     ...alarmAt(
       memoryShare,
       'memory',
-      `${sizeOf(memoryBytes)} of the memory limit of ${sizeOf(limit)}`,
+      `${formatBytes(memoryBytes)} of the memory limit of ${formatBytes(limit)}`,
       `restart ${smallest.map(({ name }) => name).join(', ')} with more memory`,
       'lockstep status',
     ),
   ];
-}
-
-export function sizeOf(bytes: number): string {
-  const [unit, size] = bytes < 2 ** 20 ? ['KiB', 2 ** 10] : ['MiB', 2 ** 20];
-  return `${Number((bytes / size).toFixed(1))} ${unit}`;
 }
 
 function versionAlarms(members: readonly MemberView[]): Alarm[] {

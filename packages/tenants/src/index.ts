@@ -1,3 +1,4 @@
+export { formatBytes as bytesText } from '@lockstep/model/internal';
 export {
   isTenantPrincipal,
   type NameSpace,
@@ -27,7 +28,6 @@ export {
 export { restoreCommands, savedTenants } from './procedures/restore.ts';
 export {
   belowUse,
-  bytesText,
   DEFAULT_LIMITS,
   defaultPrefixes,
   planChange,

@@ -26,12 +26,6 @@ export function formatMs(ms: number): string {
   return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
-/** In the units of the quota: `512 B`, `1.5 KiB`, `120 MiB`. */
-export function formatBytes(bytes: number): string {
-  const power = [1, 2, 3].findLast((one) => bytes >= 1024 ** one) ?? 0;
-  return `${Number((bytes / 1024 ** power).toFixed(1))} ${['B', 'KiB', 'MiB', 'GiB'][power]}`;
-}
-
 /** One word of a command that the user may paste into a shell. */
 export const shellWord = (text: string): string =>
   /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;

@@ -1,4 +1,5 @@
 import { printable } from '@lockstep/model';
+import { formatBytes } from '@lockstep/model/internal';
 
 export interface ProgressOptions {
   /** `bytes`, or a plural such as `keys`. */
@@ -92,11 +93,6 @@ export class Progress {
 }
 
 const formatCount = (count: number): string => Math.round(count).toLocaleString('en-US');
-
-function formatBytes(bytes: number): string {
-  if (bytes < 1e6) return `${Math.round(bytes / 1e3)} kB`;
-  return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(2)} GB`;
-}
 
 function formatSeconds(seconds: number): string {
   return seconds < 120 ? `${Math.ceil(seconds)} s` : `${Math.round(seconds / 60)} min`;

@@ -5,8 +5,9 @@ import type {
   CloseClientsRequest,
 } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
+import { formatBytes } from '@lockstep/model/internal';
 import { askAny, pathWith, sendAny } from '../client/admin-client.ts';
-import { formatBytes, formatMs, printJson, printResult } from '../client/output.ts';
+import { formatMs, printJson, printResult } from '../client/output.ts';
 import { cut, printTable } from '../client/table.ts';
 import { addressOf, CLIENT_COLUMN, namesOf, warnOfMissing } from '../client/who.ts';
 import { EXIT_CODES } from '../exit-code.ts';

@@ -5,6 +5,7 @@ import { BoltReader, etcdContents } from '@lockstep/adapter-etcd';
 import { type Cipher, HeldBytes } from '@lockstep/backup';
 import type { CheckpointSnapshot } from '@lockstep/model';
 import { printable } from '@lockstep/model';
+import { formatBytes } from '@lockstep/model/internal';
 import { readBackup } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
 import { EXTENSIONS } from '../adapters/registry.ts';
@@ -100,7 +101,7 @@ export async function printSnapshot(path: string, json: boolean, keyFile?: strin
 
 function describe({ format, revision, keys, sizeBytes }: Contents): string {
   const counts = Object.entries(keys).map(([protocol, count]) => `${protocol} ${count}`);
-  const size = sizeBytes < 100_000 ? `${sizeBytes} bytes` : `${(sizeBytes / 1e6).toFixed(1)} MB`;
+  const size = formatBytes(sizeBytes);
   return `snapshot of ${format} at revision ${revision}, ${size}; keys: ${counts.join(', ')}`;
 }
 

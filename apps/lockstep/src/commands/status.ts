@@ -1,6 +1,7 @@
 import type { ForwardingView } from '@lockstep/adapter-redis';
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
 import { printable } from '@lockstep/model';
+import { formatBytes } from '@lockstep/model/internal';
 import colors from 'picocolors';
 import { askAny, askStatus } from '../client/admin-client.ts';
 import type { AdminFailure } from '../client/admin-failure.ts';
@@ -81,9 +82,8 @@ function levelLine(self: MemberStatus, members: ClusterStatus['members']): strin
 }
 
 function spaceLine({ memoryBytes = 0, memoryLimitBytes, outOfSpace }: MemberStatus): string {
-  const mebibytes = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`;
-  const limit = memoryLimitBytes ? ` of ${mebibytes(memoryLimitBytes)}` : '';
-  const line = `memory for data: ${mebibytes(memoryBytes)}${limit}`;
+  const limit = memoryLimitBytes ? ` of ${formatBytes(memoryLimitBytes)}` : '';
+  const line = `memory for data: ${formatBytes(memoryBytes)}${limit}`;
   if (!outOfSpace) return line;
   const cause = memoryLimitBytes && memoryBytes >= memoryLimitBytes ? 'memory limit' : 'quota';
   return `${line}; ${colors.red(`${cause} reached, writes that add data are refused`)}`;

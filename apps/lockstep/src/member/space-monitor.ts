@@ -1,15 +1,14 @@
 import type { Clock, Timer } from '@lockstep/model';
+import { formatBytes } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { encodeSetMemoryLimit, MEMORY_LIMIT_LEVEL, QUOTA_OPTION } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
 import type { Settings } from '../settings/settings.ts';
-import { dataLimitBytes, LARGE_HEAP_LEVEL, MIB, readMemoryFacts } from './memory-size.ts';
+import { dataLimitBytes, LARGE_HEAP_LEVEL, readMemoryFacts } from './memory-size.ts';
 
 const CHECK_MS = 250;
 /** A store at its limit may fill and free constantly, so changes are logged at most this often. */
 const CHECKS_BETWEEN_LINES = 8;
-
-const mebibytes = (bytes: number): string => `${Number((bytes / MIB).toFixed(1))} MiB`;
 
 /** This member's memory limit for data at a feature level; 0 is none. */
 export type MemoryLimit = (featureLevel: number) => number;
@@ -21,10 +20,10 @@ export function memoryLimitOf(settings: Settings, log: Logger): MemoryLimit {
     given === 0 ? dataLimitBytes(facts, level) : Math.max(0, given);
   const [limit, lower] = [limitAt(LARGE_HEAP_LEVEL), limitAt(LARGE_HEAP_LEVEL - 1)];
   const until =
-    lower < limit ? ` (${mebibytes(lower)} below feature level ${LARGE_HEAP_LEVEL})` : '';
+    lower < limit ? ` (${formatBytes(lower)} below feature level ${LARGE_HEAP_LEVEL})` : '';
   log.info(
-    `Memory: ${mebibytes(facts.totalBytes)} in all, heap limit ${mebibytes(facts.heapBytes)}, ` +
-      `limit for data ${limit === 0 ? 'none' : mebibytes(limit)}${until}.`,
+    `Memory: ${formatBytes(facts.totalBytes)} in all, heap limit ${formatBytes(facts.heapBytes)}, ` +
+      `limit for data ${limit === 0 ? 'none' : formatBytes(limit)}${until}.`,
   );
   return limitAt;
 }
@@ -111,14 +110,14 @@ export class SpaceMonitor {
     const { memoryBytes = 0, memoryLimitBytes: limit = 0 } = state;
     if (limit === 0 || memoryBytes < limit) {
       return (
-        `${mebibytes(state.liveBytes)} of data use up the quota. ` +
+        `${formatBytes(state.liveBytes)} of data use up the quota. ` +
         `Delete keys, compact etcd history, or raise the option ${QUOTA_OPTION.name}.`
       );
     }
     const smallest = state.members().filter((member) => member.memoryLimitBytes === limit);
     const names = smallest.map(({ name }) => name).join(', ');
     return (
-      `the data has reached the memory limit of ${mebibytes(limit)} (${names}). ` +
+      `the data has reached the memory limit of ${formatBytes(limit)} (${names}). ` +
       `Delete keys, compact etcd history, or restart ${names} with more memory.`
     );
   }
@@ -135,7 +134,7 @@ export class SpaceMonitor {
         ? `Finish upgrading all members, or set the option ${QUOTA_OPTION.name} to ${liveBytes}.`
         : 'Restart it with more memory.';
     this.#log.warn(
-      `The data exceeds this member's memory limit of ${mebibytes(limit)}, and writes are not ` +
+      `The data exceeds this member's memory limit of ${formatBytes(limit)}, and writes are not ` +
         `refused for it. ${remedy}`,
     );
   }

@@ -8,6 +8,7 @@ import {
   toByteString,
   writeCommandHead,
 } from '@lockstep/model';
+import { millisecondsOf } from '@lockstep/model/internal';
 import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
 import { tenantOf } from '@lockstep/tenants';
 import { vacate } from '../state/entry-writes.ts';
@@ -22,7 +23,6 @@ import { heldKeyAt, holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
 import { CATALOG, find } from '../state/services/catalog.ts';
 import { SERVICES_LEVEL, SESSION_CHECKS } from '../state/services/records.ts';
 import { visibleSession } from '../state/tenant-view.ts';
-import { millisecondsOf } from '../wire/duration.ts';
 import { ProcedureId } from './ids.ts';
 
 const LOCK_DELAY_MS_MAX = 60_000;

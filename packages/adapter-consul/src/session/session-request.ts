@@ -1,5 +1,5 @@
+import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
 import type { NewSession } from '../procedures/sessions.ts';
-import { millisecondsOf, parseDuration } from '../wire/duration.ts';
 import { RequestError } from '../wire/errors.ts';
 import { bytesOf, JsonFields, parseJson, withoutMarkup } from '../wire/json.ts';
 
@@ -66,7 +66,7 @@ function newSession(fields: JsonFields, rules: SessionRules): Omit<NewSession, '
 }
 
 function ttlMsOf(text: string, minMs: number): number {
-  const ttl = text === '' ? 0n : parseDuration(text);
+  const ttl = text === '' ? 0n : parseGoDuration(text);
   if (ttl === undefined) {
     throw new RequestError(500, `Session TTL '${text}' invalid: use a duration such as 15s`);
   }
@@ -79,7 +79,7 @@ function lockDelayOf(fields: JsonFields): bigint {
   const given = fields.get('LockDelay');
   if (given === undefined) return LOCK_DELAY_NS_DEFAULT;
   const isText = typeof given === 'string';
-  const delay = isText ? parseDuration(given) : fields.integer('LockDelay', 0n, 2n ** 63n - 1n);
+  const delay = isText ? parseGoDuration(given) : fields.integer('LockDelay', 0n, 2n ** 63n - 1n);
   if (delay === undefined) throw new SyntaxError('LockDelay must be a duration such as 15s');
   return delay > 0n && delay < SECONDS_BELOW ? delay * SECOND : delay;
 }

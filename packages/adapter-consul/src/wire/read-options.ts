@@ -1,5 +1,5 @@
+import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
 import type { Query } from './call.ts';
-import { millisecondsOf, parseDuration } from './duration.ts';
 import { RequestError } from './errors.ts';
 import { quoted, textOf } from './json.ts';
 import { parseUint64, toIndex } from './numbers.ts';
@@ -44,4 +44,4 @@ export function readOptionsOf(query: Query): ReadOptions {
 }
 
 const durationOf = (bytes: string | undefined): bigint | undefined =>
-  bytes ? parseDuration(textOf(bytes)) : 0n;
+  bytes ? parseGoDuration(textOf(bytes)) : 0n;

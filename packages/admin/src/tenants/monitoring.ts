@@ -1,12 +1,12 @@
 // Alarms, metrics and `doctor`'s findings about tenants.
 import type { Clock } from '@lockstep/model';
+import { formatBytes } from '@lockstep/model/internal';
 import { memberName, type Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { gateOf, type RefusedName, type Tenant, tenantsOf, usageOf } from '@lockstep/tenants';
 import type { Metric } from 'prom-client';
 import type { Alarm, ClusterView, TenantFindings } from '../api.ts';
 import { excerpt, quoted } from '../bridges/places.ts';
-import { sizeOf } from '../cluster-alarms.ts';
 import type { ApiRoute } from '../route.ts';
 import { scrapedNumbers } from '../scraped.ts';
 
@@ -28,7 +28,8 @@ export function tenantAlarms(state: StateView, tenants = tenantsOf(state).all())
   const uses = full
     .slice(0, TENANTS_NAMED_MAX)
     .map(
-      ({ tenant, bytes }) => `${tenant.name} uses ${sizeOf(bytes)} of ${sizeOf(tenant.quotaBytes)}`,
+      ({ tenant, bytes }) =>
+        `${tenant.name} uses ${formatBytes(bytes)} of ${formatBytes(tenant.quotaBytes)}`,
     );
   if (full.length > uses.length) uses.push(`and ${full.length - uses.length} more`);
   const who = full.length === 1 ? 'A tenant is' : 'Tenants are';

@@ -1,5 +1,6 @@
 // The rules for adding and changing a tenant. Apply runs them, so a change needs a feature level.
 import { type ByteString, fromByteString, printable, utf8Text } from '@lockstep/model';
+import { formatBytes } from '@lockstep/model/internal';
 import { bindingsOf, locationsOf, type NameSpace, type StateReader } from '@lockstep/state-machine';
 import { tenantsOf, usageOf } from './directory.ts';
 import type { Limits, NewCredential, Prefix, TenantRecord } from './record.ts';
@@ -52,12 +53,6 @@ const RESERVED_NAMES: readonly string[] = ['admin', 'default', 'root', 'super'];
 
 export const quoted = (text: ByteString): string =>
   `'${printable(utf8Text(fromByteString(text)))}'`;
-
-export function bytesText(bytes: number): string {
-  const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'];
-  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  return `${Number((bytes / 1024 ** power).toFixed(1))} ${units[power]}`;
-}
 
 export const unknownTenant = (name: string): Refusal =>
   new Refusal('unknown', `there is no tenant '${printable(name)}'`, 'see `lockstep tenant list`');
@@ -245,9 +240,9 @@ function refuseQuota(reader: StateReader, tenant: Tenant, former?: Tenant): Refu
   if (others + quotaBytes <= capacityBytes) return undefined;
   return new Refusal(
     'conflict',
-    `the quotas would add up to ${bytesText(others + quotaBytes)}, but the cluster holds ` +
-      `${bytesText(capacityBytes)} for tenants: 80 % of its quota or memory limit`,
-    `give at most ${bytesText(Math.max(0, capacityBytes - others))}, lower another quota, or ` +
+    `the quotas would add up to ${formatBytes(others + quotaBytes)}, but the cluster holds ` +
+      `${formatBytes(capacityBytes)} for tenants: 80 % of its quota or memory limit`,
+    `give at most ${formatBytes(Math.max(0, capacityBytes - others))}, lower another quota, or ` +
       "raise quota-backend-bytes and the members' memory",
   );
 }
@@ -255,7 +250,7 @@ function refuseQuota(reader: StateReader, tenant: Tenant, former?: Tenant): Refu
 export const belowUse = ({ name, quotaBytes }: Tenant, usedBytes: number): Refusal =>
   new Refusal(
     'conflict',
-    `the quota of ${bytesText(quotaBytes)} is below the ${bytesText(usedBytes)} that the names ` +
+    `the quota of ${formatBytes(quotaBytes)} is below the ${formatBytes(usedBytes)} that the names ` +
       `and leases of tenant ${name} already use`,
     'give a larger quota, or delete some of its data first',
   );

@@ -9,7 +9,8 @@ import {
   type Timeline,
 } from '@lockstep/backup';
 import { printable } from '@lockstep/model';
-import { formatBytes, printJson } from '../../client/output.ts';
+import { formatBytes } from '@lockstep/model/internal';
+import { printJson } from '../../client/output.ts';
 import { printTable } from '../../client/table.ts';
 import { type ArchiveFlags, openArchive } from './open-archive.ts';
 

@@ -1,7 +1,8 @@
 // When space runs out, `doctor` asks one member which prefixes use it.
 import type { Alarm, Usage } from '@lockstep/admin/api';
+import { formatBytes } from '@lockstep/model/internal';
 import { askOne } from '../../client/admin-client.ts';
-import { formatBytes, shellWord } from '../../client/output.ts';
+import { shellWord } from '../../client/output.ts';
 import type { Observation } from '../diagnosis.ts';
 
 const ABOUT_SPACE = /^(quota|memory)(-near)?$/;

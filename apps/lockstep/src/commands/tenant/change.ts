@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TenantReply, TenantRequest } from '@lockstep/admin/api';
-import { bytesText } from '@lockstep/tenants';
+import { formatBytes } from '@lockstep/model/internal';
 import { sendAny } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
 import { printJson } from '../../client/output.ts';
@@ -47,7 +47,7 @@ function replyLines({ action, secretId }: TenantRequest, reply: TenantReply): st
       return tenantLines(reply);
     case 'remove':
       return [
-        `Removed the tenant ${name}. Its data stays (${bytesText(reply.usedBytes)}).`,
+        `Removed the tenant ${name}. Its data stays (${formatBytes(reply.usedBytes)}).`,
         ...(reply.leases === 0 ? [] : [`Its leases (${reply.leases}) stay until they end.`]),
       ];
     case 'add-secret':

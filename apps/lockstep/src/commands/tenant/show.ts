@@ -1,6 +1,6 @@
 import type { ClientGroups, TenantDetail, TenantList, TenantView } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
-import { bytesText } from '@lockstep/tenants';
+import { formatBytes } from '@lockstep/model/internal';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { printJson } from '../../client/output.ts';
 import { printTable } from '../../client/table.ts';
@@ -15,11 +15,11 @@ export const printLines = (lines: readonly string[]): void =>
   console.log(lines.map(printable).join('\n'));
 
 const usedText = ({ usedBytes, counting }: TenantView): string =>
-  counting ? 'being counted' : bytesText(usedBytes);
+  counting ? 'being counted' : formatBytes(usedBytes);
 
 function quotaText({ quotaBytes, usedBytes }: TenantView): string {
   if (quotaBytes === 0) return 'none';
-  return `${bytesText(quotaBytes)} (${Math.floor((100 * usedBytes) / quotaBytes)} % used)`;
+  return `${formatBytes(quotaBytes)} (${Math.floor((100 * usedBytes) / quotaBytes)} % used)`;
 }
 
 export async function printTenants({ admin, json }: TenantFlags): Promise<void> {
@@ -30,8 +30,8 @@ export async function printTenants({ admin, json }: TenantFlags): Promise<void> 
     ['name', 'used', 'quota', 'leases'],
     list.tenants.map((one) => [one.name, usedText(one), quotaText(one), String(one.leases)]),
   );
-  const of = list.capacityBytes === null ? '' : ` of ${bytesText(list.capacityBytes)}`;
-  console.log(`Quotas reserve ${bytesText(list.reservedBytes)}${of}.`);
+  const of = list.capacityBytes === null ? '' : ` of ${formatBytes(list.capacityBytes)}`;
+  console.log(`Quotas reserve ${formatBytes(list.reservedBytes)}${of}.`);
   if (!list.authEnabled) console.log(STILL_OPEN);
 }
 
@@ -46,7 +46,7 @@ export function tenantLines(tenant: TenantView): string[] {
       .filter((one) => one.protocol === protocol)
       .map(({ prefix, readOnly }) => (readOnly ? `${prefix} (read-only)` : prefix));
   const isShared = tenant.quotaBytes === 0 && limitBytes !== null;
-  const share = isShared ? `; it can use ${bytesText(limitBytes)} of the unreserved space` : '';
+  const share = isShared ? `; it can use ${formatBytes(limitBytes)} of the unreserved space` : '';
   const day = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
   const rows: readonly (readonly [string, string])[] = [
     ['tenant', tenant.name],

@@ -1,8 +1,8 @@
 // The bodies of registrations. Each function throws SyntaxError or RequestError.
 import type { ByteString } from '@lockstep/model';
+import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
 import { CHECKS_MAX, type Registration } from '../../procedures/services.ts';
 import { type Check, MAINTENANCE, STATUSES, type Status } from '../../state/services/records.ts';
-import { millisecondsOf, parseDuration } from '../../wire/duration.ts';
 import { RequestError } from '../../wire/errors.ts';
 import { bytesOf, JsonFields, quoted } from '../../wire/json.ts';
 import { HEALTH_CHECK } from '../session-request.ts';
@@ -64,7 +64,7 @@ const nameIn = (fields: JsonFields, name: string): ByteString =>
 function durationIn(fields: JsonFields, name: string): number {
   const given = fields.get(name);
   const isText = typeof given === 'string';
-  const value = isText ? parseDuration(given) : (fields.integer(name, 0n, 2n ** 63n - 1n) ?? 0n);
+  const value = isText ? parseGoDuration(given) : (fields.integer(name, 0n, 2n ** 63n - 1n) ?? 0n);
   if (value === undefined) throw new SyntaxError(`${name} must be a duration such as 15s`);
   return millisecondsOf(value);
 }

@@ -1,12 +1,12 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { LockstepError } from '@lockstep/model';
+import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
 import type { JwtOptions } from './jwt-tokens.ts';
 
 const ACCEPTED = "accepts 'simple' or 'jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=10m'";
 const METHOD = /^(?:(?:RS|PS|ES|HS)(?:256|384|512)|EdDSA)$/;
-const TTL_DEFAULT_MS = 300_000;
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+const TTL_DEFAULT = '5m';
 
 /**
  * Parses etcd's `--auth-token` and reads the keys. Returns undefined for simple tokens. Throws
@@ -26,20 +26,17 @@ export function parseTokenOption(text: string): JwtOptions | undefined {
   }
   const method = given.get('sign-method') ?? '';
   if (!METHOD.test(method)) throw wrong('accepts a sign-method such as RS256, ES256 or HS256');
-  const ttlMs = given.has('ttl') ? durationMs(given.get('ttl')!) : TTL_DEFAULT_MS;
-  if (ttlMs === undefined) throw wrong('accepts a ttl such as 90s, 10m or 1h30m');
+  const ttl = parseGoDuration(given.get('ttl') ?? TTL_DEFAULT);
+  if (ttl === undefined || ttl < 0n) throw wrong('accepts a ttl such as 90s, 10m or 1h30m');
   try {
-    return { method, ttlMs, ...keys(method, given.get('priv-key'), given.get('pub-key')) };
+    return {
+      method,
+      ttlMs: millisecondsOf(ttl),
+      ...keys(method, given.get('priv-key'), given.get('pub-key')),
+    };
   } catch (error) {
     throw wrong((error as Error).message);
   }
-}
-
-/** Parses a Go duration such as `1h30m`. */
-function durationMs(text: string): number | undefined {
-  if (!/^(?:\d+(?:\.\d+)?(?:ms|s|m|h))+$/.test(text)) return undefined;
-  const parts = text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g);
-  return [...parts].reduce((sum, [, count, unit]) => sum + Number(count) * UNIT_MS[unit!]!, 0);
 }
 
 function keys(

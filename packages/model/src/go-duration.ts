@@ -12,7 +12,7 @@ const NANOSECONDS: Readonly<Record<string, bigint>> = {
 const LENGTH_MAX = 100;
 
 /** Parses a Go duration such as `1m30s` or `9.5s` into nanoseconds. Undefined if invalid. */
-export function parseDuration(text: string): bigint | undefined {
+export function parseGoDuration(text: string): bigint | undefined {
   const unsigned = text.replace(/^[+-]/, '');
   if (unsigned === '0') return 0n;
   if (unsigned === '' || text.length > LENGTH_MAX) return undefined;

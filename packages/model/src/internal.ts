@@ -1,0 +1,3 @@
+// For Lockstep's own packages. Any release may change these names.
+export { formatBytes } from './format-bytes.ts';
+export { millisecondsOf, parseGoDuration } from './go-duration.ts';
