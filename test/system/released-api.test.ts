@@ -4,7 +4,8 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
-import { exportsOf } from '../support/declarations.ts';
+import { exportsOf } from '../../tools/tidy/src/declarations.ts';
+import { isInternalEntry } from '../../tools/tidy/src/public-names.ts';
 import { freePorts } from '../support/ports.ts';
 import { PREVIOUS, previousBuild } from '../support/previous-build.ts';
 
@@ -22,10 +23,12 @@ describe.skipIf(previous.missing !== undefined)(`a program for release ${PREVIOU
       const { name, exports } = JSON.parse(
         readFileSync(join(packages, folder, 'package.json'), 'utf8'),
       );
-      return Object.entries<{ default: string }>(exports).map(([path, files]) => ({
-        specifier: join(name, path),
-        module: join(packages, folder, files.default),
-      }));
+      return Object.entries<{ default: string }>(exports)
+        .filter(([path]) => !isInternalEntry(path))
+        .map(([path, files]) => ({
+          specifier: join(name, path),
+          module: join(packages, folder, files.default),
+        }));
     });
 
   function compile(...files: string[]): string {

@@ -1,5 +1,6 @@
 import { checkBoundaries, readGraph } from './boundaries.ts';
 import { checkLinks } from './links.ts';
+import { checkPublicNames } from './public-names.ts';
 import { checkSources } from './sources.ts';
 import { checkStructure, readImports } from './structure.ts';
 import { checkAllWords } from './words.ts';
@@ -9,6 +10,7 @@ const findings = [
   ...checkBoundaries(readGraph(root)),
   ...checkStructure(readImports(root)),
   ...checkSources(root),
+  ...checkPublicNames(root),
   ...checkAllWords(root),
   ...checkLinks(root),
 ];

@@ -4,7 +4,9 @@ import type { Finding } from './finding.ts';
 import { LAYERS, LOOP, LOOP_IMPORTERS } from './layers.ts';
 import { listSources } from './sources.ts';
 
-const CYCLE_FILES_MAX = 14;
+const CYCLE_FILES_MAX = 8;
+/** The one exception: the replica's cycle through the type `Loop`. */
+const LOOP_CYCLE_FILES_MAX = 14;
 const FOLDER_FILES_MAX = 50;
 const RELATIVE_IMPORT = /\b(?:from |import\(|import )'(\.[^']+)'/g;
 
@@ -64,7 +66,8 @@ function checkCycles(imports: Imports): Finding[] {
   const reach = new Map([...imports.keys()].map((path) => [path, reachedFrom(path, imports)]));
   return [...reach].flatMap(([path, reached]) => {
     const cycle = [...reached].filter((other) => reach.get(other)?.has(path)).sort();
-    if (cycle.length <= CYCLE_FILES_MAX || cycle[0] !== path) return [];
+    const filesMax = cycle.includes(LOOP) ? LOOP_CYCLE_FILES_MAX : CYCLE_FILES_MAX;
+    if (cycle.length <= filesMax || cycle[0] !== path) return [];
     return { where: path, why: `import cycle of ${cycle.length} files: ${cycle.join(' ')}` };
   });
 }

@@ -44,8 +44,8 @@ it('lets only the listed parts import the loop, for as long as they do', () => {
 
 it('bounds cycles and folders', () => {
   const ring = (count) => many(count, (i) => `import './f${(i + 1) % count}.ts';`);
-  expect(whys(ring(14))).toEqual([]);
-  expect(whys(ring(15))).toEqual([expect.stringMatching(/^import cycle of 15 files/)]);
+  expect(whys(ring(8))).toEqual([]);
+  expect(whys(ring(9))).toEqual([expect.stringMatching(/^import cycle of 9 files/)]);
   expect(whys(many(50, () => ''))).toEqual([]);
   expect(whys(many(51, () => ''))).toEqual([expect.stringMatching(/^51 source files/)]);
 });

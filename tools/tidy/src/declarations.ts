@@ -10,8 +10,9 @@ export interface Declaration {
 }
 
 const DECLARED =
-  /^(export )?(?:declare )?(?:abstract )?(const|let|function|class|interface|type) (\w+)(<.*)?/gm;
-const LISTED = /^export (type )?(?:\*|\{([^}]*)\})(?: from '(\.[^']*)')?;/gm;
+  /^export (?:\w+ )*?(const|let|function|class|interface|type|\* as)\*? (\w+)(<.*)?/gm;
+const LISTED = /^export (type )?(?:\*(?= from '\.)|\{([^}]*)\})(?: from '([^']*)')?;/gm;
+const COMMENT = /^ *(?:\/\*.*?\*\/|\/\/[^\n]*)/gms;
 
 function requiredParameters(text = ''): number {
   let depth = 0;
@@ -24,22 +25,25 @@ function requiredParameters(text = ''): number {
   return outer.split(',').filter((one) => one !== '' && !one.includes('=')).length;
 }
 
-/** What a declaration file exports, as tsc writes such files. */
+/** What a source or declaration file exports, as Biome and tsc write such files. */
 export function exportsOf(file: string): Declaration[] {
-  const text = readFileSync(file, 'utf8');
+  const text = readFileSync(file, 'utf8').replace(COMMENT, '');
+  const unknown = /^export .*/m.exec(text.replace(DECLARED, '').replace(LISTED, ''));
+  if (unknown !== null) throw new Error(`${file}: cannot list the names of "${unknown[0]}"`);
+  const ending = file.endsWith('.d.ts') ? '.d.ts' : '.ts';
   const found: Declaration[] = [];
-  for (const [, isExported, kind, name, rest] of text.matchAll(DECLARED)) {
-    if (!isExported) continue;
+  for (const [, kind, name = '', rest] of text.matchAll(DECLARED)) {
     const isValue = kind !== 'interface' && kind !== 'type';
     const isType = !isValue || kind === 'class';
     found.push({ name, isValue, isType, parameters: isType ? requiredParameters(rest) : 0 });
   }
   for (const [, typesOnly, list, from] of text.matchAll(LISTED)) {
-    if (from === undefined) continue;
-    const all = exportsOf(join(dirname(file), from.replace(/\.[jt]s$/, '.d.ts')));
+    const all = from?.startsWith('.')
+      ? exportsOf(join(dirname(file), from.replace(/\.[jt]s$/, ending)))
+      : [];
     const items = list?.split(',').map((item) => item.trim()) ?? all.map(({ name }) => name);
     for (const item of new Set(items.filter(Boolean))) {
-      const [, typeOnly, name, alias = name] = /^(type )?(\w+)(?: as (\w+))?$/.exec(item)!;
+      const [, typeOnly, name = '', alias = name] = /^(type )?(\w+)(?: as (\w+))?$/.exec(item)!;
       const declared = all.filter((one) => one.name === name);
       // Declared in another package, or exported apart from its declaration.
       if (declared.length === 0)
