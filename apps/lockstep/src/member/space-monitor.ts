@@ -22,7 +22,8 @@ export function memoryLimitOf(settings: Settings, log: Logger): MemoryLimit {
   const until =
     lower < limit ? ` (${formatBytes(lower)} below feature level ${LARGE_HEAP_LEVEL})` : '';
   log.info(
-    `Memory: ${formatBytes(facts.totalBytes)} in all, heap limit ${formatBytes(facts.heapBytes)}, ` +
+    `Memory: ${formatBytes(facts.totalBytes)} in all, ` +
+      `heap limit ${formatBytes(facts.heapBytes)}, ` +
       `limit for data ${limit === 0 ? 'none' : formatBytes(limit)}${until}.`,
   );
   return limitAt;

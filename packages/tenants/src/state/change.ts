@@ -250,7 +250,7 @@ function refuseQuota(reader: StateReader, tenant: Tenant, former?: Tenant): Refu
 export const belowUse = ({ name, quotaBytes }: Tenant, usedBytes: number): Refusal =>
   new Refusal(
     'conflict',
-    `the quota of ${formatBytes(quotaBytes)} is below the ${formatBytes(usedBytes)} that the names ` +
-      `and leases of tenant ${name} already use`,
+    `the quota of ${formatBytes(quotaBytes)} is below the ${formatBytes(usedBytes)} that the ` +
+      `names and leases of tenant ${name} already use`,
     'give a larger quota, or delete some of its data first',
   );
