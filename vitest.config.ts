@@ -65,10 +65,12 @@ const LOAD = ['test/{chaos,memory}/**/*.test.ts'];
 const COMMAND = [
   'admin-client',
   'config-check',
+  'crash/commands',
   'deadline',
   'mistakes',
   'output',
   'printed-commands',
+  'restore-refusals',
   'tenant-change',
   'typed-settings',
 ].map((name) => `apps/lockstep/test/${name}.test.ts`);

@@ -9,7 +9,11 @@ export const EXIT_CODES = {
     meaning:
       'The command failed, `status` or `doctor` found an error, or `import` left keys behind.',
   },
-  usage: { code: 2, command: 'all', meaning: 'A flag, variable or configuration file is invalid.' },
+  usage: {
+    code: 2,
+    command: 'all',
+    meaning: 'A flag, variable, configuration file or data directory is invalid.',
+  },
   notAMember: {
     code: 3,
     command: 'serve',
@@ -42,10 +46,17 @@ const FINAL: readonly ErrorCode[] = [
   'CLUSTER_RETIRED',
 ];
 
+/** A supervisor must not restart the member while an operator moves or restores its data. */
+const NEEDS_DATA: readonly ErrorCode[] = [
+  'DATA_ELSEWHERE',
+  'RESTORE_UNFINISHED',
+  'IDENTITY_MISSING',
+  'REVISION_TOO_HIGH',
+];
+
 /** The exit code that stops supervisors from restarting the member; undefined for other errors. */
 export function exitCodeOf(error: unknown): number | undefined {
   if (!(error instanceof LockstepError)) return undefined;
-  // A supervisor must not restart the member while an operator moves its data.
-  if (error.code === 'DATA_ELSEWHERE') return EXIT_CODES.usage.code;
+  if (NEEDS_DATA.includes(error.code)) return EXIT_CODES.usage.code;
   return FINAL.includes(error.code) ? EXIT_NOT_A_MEMBER : undefined;
 }

@@ -84,6 +84,7 @@ describe("etcd's last revision", () => {
     return [
       writeBolt({ key: [[revisionKey(revision, 't'), deletion]] }),
       writeBolt({ meta: [['scheduledCompactRev', revisionKey(revision)]] }),
+      writeBolt({ meta: [['finishedCompactRev', revisionKey(revision)]] }),
     ].map(readerOf);
   };
 
@@ -100,6 +101,16 @@ describe("etcd's last revision", () => {
 
   it.each([2n ** 53n - 1n, 2n ** 53n + 1n, 2n ** 62n])('is refused if too high: %d', (last) => {
     for (const file of filesAt(last)) expect(() => imported(file)).toThrow('cannot be represented');
+  });
+
+  it.each([
+    { createRevision: 7, modRevision: 2 ** 53 - 1 },
+    { createRevision: 2 ** 50, modRevision: 7 },
+    { createRevision: -1, modRevision: 7 },
+  ])('is refused if a key contradicts it: %j', (revisions) => {
+    const value = encodeMessage(KeyValue, { ...KeyValue.decode(b('')), key: b('k'), ...revisions });
+    const file = readerOf(writeBolt({ key: [[revisionKey(7n), Buffer.from(value)]] }));
+    expect(() => imported(file)).toThrow('the snapshot is damaged');
   });
 });
 

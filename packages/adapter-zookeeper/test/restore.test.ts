@@ -140,6 +140,11 @@ describe("ZooKeeper's log", () => {
     await expect(read(files)).rejects.toThrow('epoch 2147483647 cannot be represented');
   });
 
+  it('is refused if only a record is in such an epoch', async () => {
+    const files = { 'snapshot.0': EMPTY, 'log.1': logFile(2 ** 52 + 1, [txn.openSession()]) };
+    await expect(read(files)).rejects.toThrow('epoch 1048576 cannot be represented');
+  });
+
   it('gives no node types for a source that is further on', async () => {
     const data = directoryOf({ 'log.1': LOG });
     await expect(readNodeTypes({ data }, 5)).rejects.toThrow('end at zxid 0x4');

@@ -137,6 +137,27 @@ export const ERRORS = {
     message: 'found {} data at {}, which Lockstep does not read: it would serve an empty store',
     hint: '{}',
   },
+  RESTORE_UNFINISHED: {
+    outcome: 'failed',
+    message: 'a restore did not finish in data directory {}',
+    hint: 'repeat the same `lockstep snapshot restore` command',
+  },
+  IDENTITY_MISSING: {
+    outcome: 'failed',
+    message:
+      'data directory {} has {} but no identity.json: a restore or copy was interrupted, or the ' +
+      'file was deleted',
+    hint:
+      "move the directory's contents away, then repeat the restore or copy; if the cluster is " +
+      `still running, instead ${REPLACE}`,
+  },
+  REVISION_TOO_HIGH: {
+    outcome: 'failed',
+    message: 'revision {} leaves too few exact fencing tokens; a restore accepts up to {}',
+    hint:
+      'use a smaller --bump-revision, or restore into an empty directory from a snapshot or ' +
+      'archive that does not contain this revision',
+  },
   DATA_DIRECTORY_MISMATCH: {
     outcome: 'failed',
     message: 'data directory {} belongs to {}, not to {}',

@@ -46,13 +46,17 @@ describe('the revision floor', () => {
     expect(String(floor.revision)).toHaveLength(14);
   });
 
-  it.each([0, NOW - 1, Date.UTC(9999, 0, 1)])(
-    'takes a fixed step with the clock at %i',
-    (nowMs) => {
-      const floor = revisionFloor({ revision: 310, wall: NOW }, nowMs);
-      expect(floor).toEqual({ revision: 310 + 2 ** 32, basis: 'wrong-clock' });
-    },
-  );
+  it.each([0, Date.UTC(9999, 0, 1)])('takes a fixed step with the clock at %i', (nowMs) => {
+    const floor = revisionFloor({ revision: 310, wall: NOW }, nowMs);
+    expect(floor).toEqual({ revision: 310 + 2 ** 32, basis: 'wrong-clock' });
+  });
+
+  it('takes at least the fixed step and the floor if the data is later than the clock', () => {
+    const floor = revisionFloor({ revision: 310, wall: 0 }, NOW).revision;
+    const from = (revision: number) => revisionFloor({ revision, wall: NOW + 1 }, NOW);
+    expect(from(310)).toEqual({ revision: floor, basis: 'wrong-clock' });
+    expect(from(floor)).toEqual({ revision: floor + 2 ** 32, basis: 'wrong-clock' });
+  });
 
   it.each([0, NOW + MINUTE])('adds at least the bump with the clock at %i', (nowMs) => {
     expect(restoredAt({ revision: 310, wall: NOW }, nowMs, 5e13)).toBeGreaterThan(5e13 + 310);

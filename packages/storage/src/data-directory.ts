@@ -35,6 +35,8 @@ export interface DataIdentity {
   readonly restoredIndex?: number;
   /** The highest revision in the archive that was restored, and its wall time. */
   readonly restoredAbove?: { readonly revision: number; readonly wall: number };
+  /** The revision floor at the time of the restore or recovery. The first start is no lower. */
+  readonly restoredFloor?: number;
 }
 
 interface Contents extends DataIdentity {
@@ -99,6 +101,7 @@ export class DataDirectory {
         ...(formation === undefined ? {} : { formation }),
         ...(restoredIndex === undefined ? {} : { restoredIndex }),
         ...(restoredAbove === undefined ? {} : { restoredAbove }),
+        ...(identity.restoredFloor === undefined ? {} : { restoredFloor: identity.restoredFloor }),
         incarnation: 0,
         image: identity.image ?? null,
       };
@@ -108,8 +111,17 @@ export class DataDirectory {
   }
 
   get identity(): DataIdentity {
-    const { uuid, name, member, cluster, formation, log, restoredIndex, restoredAbove } =
-      this.#contents;
+    const {
+      uuid,
+      name,
+      member,
+      cluster,
+      formation,
+      log,
+      restoredIndex,
+      restoredAbove,
+      restoredFloor,
+    } = this.#contents;
     return {
       uuid,
       name,
@@ -119,6 +131,7 @@ export class DataDirectory {
       ...(log === undefined ? {} : { log }),
       ...(restoredIndex === undefined ? {} : { restoredIndex }),
       ...(restoredAbove === undefined ? {} : { restoredAbove }),
+      ...(restoredFloor === undefined ? {} : { restoredFloor }),
     };
   }
 
@@ -172,7 +185,7 @@ export class DataDirectory {
    * name, uuid and incarnation stay.
    */
   forceNewCluster(
-    to: Pick<DataIdentity, 'cluster' | 'formation' | 'restoredIndex'> & {
+    to: Pick<DataIdentity, 'cluster' | 'formation' | 'restoredIndex' | 'restoredFloor'> & {
       log: string;
       image: string;
     },

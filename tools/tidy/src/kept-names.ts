@@ -16,7 +16,7 @@ export const KEPT_NAMES: KeptNames = {
     'image-7',
     'image-$',
   ],
-  'apps/lockstep/src/commands/restore.ts': ['image-1', 'founders(state'],
+  'apps/lockstep/src/commands/restore.ts': ['founders(state'],
   'apps/lockstep/src/member': ['formation:', 'found.image', 'formation?.ids', 'imageCommitted'],
   'apps/lockstep/src/member/ownership.ts': ['images|lock'],
   'packages/adapter-etcd/src': ['imageBytes'],

@@ -1,8 +1,9 @@
 import 'reflect-metadata';
 import { createPrivateKey, createPublicKey, KeyObject, webcrypto } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
+import { makeDurableDirectory, syncName } from '@lockstep/storage/internal';
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
@@ -17,6 +18,7 @@ import {
   X509Certificate,
   X509CertificateGenerator,
 } from '@peculiar/x509';
+import { replaceFile } from './replace-file.ts';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const DAY_MS = 86_400_000;
@@ -125,7 +127,7 @@ export function subjectOf(certificate: X509Certificate): Subject {
 export async function openAuthority(directory: string): Promise<Authority> {
   const files = filesOf(directory, 'ca');
   if (existsSync(files.cert)) return readAuthority(files);
-  mkdirSync(directory, { recursive: true });
+  makeDurableDirectory(directory);
   const authority = await createAuthority('Lockstep trial CA');
   write(files, authority);
   return authority;
@@ -194,6 +196,10 @@ const keyPemOf = ({ privateKey }: webcrypto.CryptoKeyPair): string =>
   KeyObject.from(privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();
 
 function write(files: CertificateFiles, { certPem, keyPem }: KeyedCertificate): void {
-  writeFileSync(files.key, keyPem, { mode: 0o600 });
-  writeFileSync(files.cert, certPem);
+  // A crash must not leave a certificate beside another key.
+  rmSync(files.cert, { force: true });
+  syncName(files.cert);
+  writeFileSync(files.key, keyPem, { mode: 0o600, flush: true });
+  syncName(files.key);
+  replaceFile(files.cert, certPem, 0o666);
 }

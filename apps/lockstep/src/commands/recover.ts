@@ -1,10 +1,14 @@
 import { randomUUID } from 'node:crypto';
-import { copyFileSync, existsSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { LockstepError } from '@lockstep/model';
 import { type ForcedCluster, forceNewCluster, isPeerAddress } from '@lockstep/replica';
-import { createStateMachine, encodeForceNewCluster } from '@lockstep/state-machine';
+import {
+  createStateMachine,
+  encodeForceNewCluster,
+  type RevisionFloor,
+} from '@lockstep/state-machine';
 import {
   DataDirectory,
   type DataIdentity,
@@ -12,6 +16,7 @@ import {
   NodeFileSystem,
   openWal,
 } from '@lockstep/storage';
+import { refuseIncomplete } from '@lockstep/storage/internal';
 import { EXTENSIONS } from '../adapters/registry.ts';
 import { printJson } from '../client/output.ts';
 import {
@@ -25,7 +30,8 @@ import {
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
 import { formerIdentityFile } from '../member/retired-clusters.ts';
-import { describeFloor } from '../member/revision-floor.ts';
+import { describeFloor, plannedFloor } from '../member/revision-floor.ts';
+import { replaceFile } from './replace-file.ts';
 
 export interface RecoverFlags {
   readonly dataDir: string;
@@ -37,7 +43,11 @@ export interface RecoverFlags {
   readonly bumpRevision?: number | undefined;
 }
 
-type Recovery = ForcedCluster & { readonly cluster: string; readonly address: string };
+type Recovery = ForcedCluster & {
+  readonly cluster: string;
+  readonly address: string;
+  readonly floor: RevisionFloor;
+};
 
 /**
  * `lockstep recover`: after the permanent loss of a majority, turns a stopped member into a new
@@ -52,6 +62,7 @@ export async function recoverMember(flags: RecoverFlags): Promise<void> {
     throw new LockstepError('INVALID_OPTION', '--advertise-peer', `'${advertisePeer}'`, what);
   }
   if (!existsSync(join(dataDir, 'identity.json'))) {
+    if (existsSync(join(dataDir, 'lock'))) refuseIncomplete(dataDir);
     const why = 'it holds no member that this user can see; under systemd, run this as root';
     throw new LockstepError('INVALID_OPTION', '--data-dir', dataDir, why);
   }
@@ -121,7 +132,16 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
       }),
     clock: nodeClock,
   });
-  copyFileSync(join(dataDir, 'identity.json'), join(dataDir, formerIdentityFile(identity.cluster)));
+  let floor: RevisionFloor;
+  try {
+    floor = plannedFloor(made, nodeClock.wallMs(), flags.bumpRevision ?? 0, identity.restoredAbove);
+  } catch (error) {
+    for (const name of [log, join('images', checkpoint)])
+      rmSync(join(dataDir, name), { recursive: true });
+    throw error;
+  }
+  const former = readFileSync(join(dataDir, 'identity.json'), 'utf8');
+  replaceFile(join(dataDir, formerIdentityFile(identity.cluster)), former);
   const ids = [identity.member];
   const restoredIndex = made.lastIndex + 1;
   const to = {
@@ -130,13 +150,14 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     log,
     image: checkpoint,
     restoredIndex,
+    restoredFloor: floor.revision,
   };
   await new Promise<void>((resolve, reject) =>
     directory.refound(to, (error) => (error === undefined ? resolve() : reject(error))),
   );
   const { revisionBefore, revision } = made;
   if (json) printJson({ name: identity.name, dataDir, cluster, address, revisionBefore, revision });
-  else console.log(conclusion(identity, { ...made, cluster, address }, directory.image));
+  else console.log(conclusion(identity, { ...made, cluster, address, floor }, directory.image));
 }
 
 /** `image-7` follows `image-6`. */
@@ -188,7 +209,7 @@ function conclusion(
   return [
     `${name} is the only member of cluster ${made.cluster}, at ${made.address}.`,
     `  its log was applied up to entry ${made.lastIndex}, into ${checkpoint}`,
-    ...describeFloor(made, nodeClock.wallMs()),
+    ...describeFloor(made.revisionBefore, made.floor),
     `  no longer members: ${gone.join(', ') || 'none'}`,
     'Start it as before; its --initial-cluster is ignored now. Then add the other members with',
     '`lockstep member add NAME --peer HOST:PORT`, and start each on an empty directory with',

@@ -13,7 +13,9 @@ export interface RestoreSource {
   /** Whether clients may go on renewing their etcd leases. Called after `fill`. */
   keepsLeases?(): boolean;
   /** The highest revision known to be issued, if that can be later than the restored state. */
-  readonly highest?: { readonly revision: Revision; readonly wall: WallTimeMs };
+  readonly highest?: { readonly revision: Revision; readonly wall: WallTimeMs } | undefined;
+  /** Throws if a cluster that starts at this revision might repeat tokens of the source. */
+  checkFloor?(floor: Revision): void;
   /** Further lines for the command's output, and further fields for its JSON. */
   readonly summary?: readonly string[];
   readonly json?: object;

@@ -1,11 +1,10 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, rmSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { BoltReader, importCommands } from '@lockstep/adapter-etcd';
 import { isWrittenByEtcd } from '@lockstep/adapter-etcd/internal';
 import { LockstepError } from '@lockstep/model';
 import { type BootstrapCheckpoint, type Restored, readBackup, restore } from '@lockstep/replica';
-import { createStateMachine, encodeRestored } from '@lockstep/state-machine';
+import { createStateMachine, encodeRestored, type RevisionFloor } from '@lockstep/state-machine';
 import {
   DataDirectory,
   LevelCheckpointDirectory,
@@ -13,7 +12,6 @@ import {
   openWal,
 } from '@lockstep/storage';
 import { EXTENSIONS } from '../adapters/registry.ts';
-import { onInterrupt } from '../client/interrupt.ts';
 import { printJson, shellWord } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
 import {
@@ -23,27 +21,23 @@ import {
   initialClusterOf,
   parseInitialCluster,
 } from '../member/initial-cluster.ts';
-import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
-import { inheritOwner } from '../member/ownership.ts';
-import { describeFloor } from '../member/revision-floor.ts';
+import { describeFloor, plannedFloor } from '../member/revision-floor.ts';
 import type { Settings } from '../settings/settings.ts';
 import { openArchivePoint } from './backup/archive-source.ts';
 import { type ArchiveFlags, isArchive } from './backup/open-archive.ts';
+import { CHECKPOINT, LOG, refuseOccupied, restoreInto } from './restore-directory.ts';
 import type { RestoreSource } from './restore-source.ts';
 import { isDirectory, openZooKeeperData, type ZooKeeperSettings } from './restore-zookeeper.ts';
 import { checkExists, SnapshotFile } from './snapshot-file.ts';
 
-const CHECKPOINT = 'image-1';
-const LOG = 'wal';
 /** Part of the cluster id. Raise it when a restore makes a different state from the same source. */
 const STATE_VERSION = 2;
 
 /**
  * `lockstep snapshot restore`: creates the data directory of one initial member of a new cluster
  * from an archive, a Lockstep or etcd snapshot, or ZooKeeper's files. Every initial member must use
- * the same source and `--initial-cluster`. The identity file is written last, so a partial restore
- * is not a member.
+ * the same source and `--initial-cluster`.
  */
 export async function restoreSnapshot(
   path: string,
@@ -56,39 +50,13 @@ export async function restoreSnapshot(
   flags: ArchiveFlags = {},
 ): Promise<void> {
   const directory = settings['data-dir'];
-  if (existsSync(join(directory, 'identity.json'))) {
-    const why = 'it holds a member already; restore into an empty directory';
-    throw new LockstepError('INVALID_OPTION', '--data-dir', directory, why);
-  }
+  refuseOccupied(directory);
   const given = initialClusterOf(settings);
-  const file = await openSource(path, skipHashCheck, zookeeper, flags);
-  const created = mkdirSync(join(directory, 'images'), { recursive: true, mode: 0o700 });
-  if (created !== undefined) inheritOwner(created, join(directory, 'images'));
-  await whileLocked(directory, async () => {
-    const undo = (): void => removePartial(directory, created);
-    const dismiss = onInterrupt(undo);
-    try {
-      rmSync(join(directory, LOG), { recursive: true, force: true });
-      await restoreLocked(file, directory, given, bump, json, configPath);
-    } catch (error) {
-      undo();
-      throw error;
-    } finally {
-      dismiss();
-    }
-  }).finally(() => file.close());
-}
-
-/** Removes what an unfinished restore wrote. `created` is the topmost directory that it made. */
-function removePartial(directory: string, created: string | undefined): void {
-  if (existsSync(join(directory, 'identity.json'))) return;
-  const checkpoints = join(directory, 'images');
-  const remove = (path: string): void =>
-    rmSync(path, { recursive: true, force: true, maxRetries: 5 });
-  for (const path of [join(directory, LOG), join(checkpoints, CHECKPOINT)]) remove(path);
-  // A parent that this restore made may hold the directory of another member by now.
-  if (created !== undefined)
-    remove(resolve(created) === resolve(checkpoints) ? checkpoints : directory);
+  if (!isArchive(path)) checkExists(path);
+  await restoreInto(directory, async () => {
+    const file = await openSource(path, skipHashCheck, zookeeper, flags);
+    await restoreLocked(file, directory, given, bump, json, configPath).finally(() => file.close());
+  });
 }
 
 async function openSource(
@@ -98,7 +66,6 @@ async function openSource(
   flags: ArchiveFlags,
 ): Promise<RestoreSource> {
   if (isArchive(path)) return openArchivePoint(path, flags);
-  checkExists(path);
   if ((flags.wanted ?? flags.cluster) !== undefined) {
     const why = 'it holds no continuous backup, which --at, --at-* and --cluster need';
     throw new LockstepError('INVALID_OPTION', 'archive', `'${path}'`, why);
@@ -167,6 +134,8 @@ async function restoreLocked(
       return { member: own.id, ...configurationOf(numbered), command };
     },
   });
+  const floor = plannedFloor(made, nodeClock.wallMs(), bump, highest);
+  file.checkFloor?.(floor.revision);
   const identity = {
     uuid: randomUUID(),
     name,
@@ -175,6 +144,7 @@ async function restoreLocked(
     formation: { members: given.text, token, ids },
     image: CHECKPOINT,
     restoredIndex: made.index,
+    restoredFloor: floor.revision,
     ...(highest && { restoredAbove: { revision: highest.revision, wall: highest.wall } }),
   };
   await new Promise<void>((resolve, reject) =>
@@ -184,7 +154,10 @@ async function restoreLocked(
   );
   if (json)
     printJson({ name, dataDir: directory, cluster: identity.cluster, ...made, ...file.json });
-  else console.log(conclusion(given, directory, identity.cluster, made, file, configPath));
+  else
+    console.log(
+      conclusion(given, directory, identity.cluster, { ...made, floor }, file, configPath),
+    );
 }
 
 async function fill(
@@ -210,7 +183,7 @@ function conclusion(
   { self, members }: InitialCluster,
   directory: string,
   cluster: string,
-  made: Restored,
+  made: Restored & { readonly floor: RevisionFloor },
   source: RestoreSource,
   configPath: string | undefined,
 ): string {
@@ -223,7 +196,7 @@ function conclusion(
   return [
     `Restored member ${self.name} into ${directory} (new cluster ${cluster}).`,
     ...(source.summary ?? []),
-    ...describeFloor(made, nodeClock.wallMs(), source.highest),
+    ...describeFloor(made.revisionBefore, made.floor),
     `Next: ${others.length === 0 ? '' : `${repeat}. Then `}start this member's service,`,
     `or run this${flags === '' ? ', adding your other --listen-* and TLS flags' : ''}:`,
     `  ${start} ${flags || `--listen-peer ${shellWord(self.dialAddress)}`}`,

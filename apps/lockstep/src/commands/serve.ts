@@ -252,7 +252,7 @@ function openMemberMesh(
   });
 }
 
-function openMember(
+export function openMember(
   settings: Settings,
   initial: InitialCluster,
   data: MemberData,
@@ -267,7 +267,7 @@ function openMember(
   const others = members.filter((member) => member.id !== self.id);
   const extensions = adapters.map(({ adapter }) => adapter.extension);
   const joins = ids !== undefined;
-  const { restoredIndex, restoredAbove } = data.directory.identity;
+  const { restoredIndex, restoredAbove, restoredFloor } = data.directory.identity;
   const scheduler = new AcceptFirst({ clock: nodeClock, scheduler: nodeScheduler });
   observeAccepts(scheduler.accepted);
   return new Promise((resolve, reject) => {
@@ -305,7 +305,7 @@ function openMember(
           }),
         formation: [encodeSetOption(ELECTION_TIMEOUT_OPTION.name, Math.round(electionMs))],
         ...(restoredIndex !== undefined && {
-          restored: restoredStart(restoredIndex, log, restoredAbove),
+          restored: restoredStart(restoredIndex, log, restoredAbove, restoredFloor),
         }),
         featureLevel: FEATURE_LEVEL,
         heldLevel: heldLevelOf(settings),

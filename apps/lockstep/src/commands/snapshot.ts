@@ -8,6 +8,7 @@ import { printable } from '@lockstep/model';
 import { formatBytes } from '@lockstep/model/internal';
 import { readBackup } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
+import { syncName } from '@lockstep/storage/internal';
 import { EXTENSIONS } from '../adapters/registry.ts';
 import { askStatus, chooseMember, openAny, pathWith } from '../client/admin-client.ts';
 import { onInterrupt } from '../client/interrupt.ts';
@@ -46,6 +47,7 @@ export async function saveSnapshot(
     const file = await open(part, 'r');
     await file.sync().finally(() => file.close());
     renameSync(part, path);
+    syncName(path);
     if (json) printJson({ file: path, ...contents, ...(encrypt && { encrypted: true }) });
     else
       console.log(

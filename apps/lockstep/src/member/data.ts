@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { accessSync, constants, existsSync, mkdirSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { Instruments } from '@lockstep/admin';
 import type { Credentials } from '@lockstep/listener';
@@ -11,6 +11,7 @@ import {
   lockDirectory,
   NodeFileSystem,
 } from '@lockstep/storage';
+import { RESTORE_MARKER, refuseIncomplete, syncName } from '@lockstep/storage/internal';
 import type { Settings } from '../settings/settings.ts';
 import {
   hex64,
@@ -72,6 +73,9 @@ export async function openMemberData(
     returnToOwner(path);
   };
   try {
+    refuseIncomplete(path);
+    // A restore may have been killed just after it wrote the identity file.
+    rmSync(join(path, RESTORE_MARKER), { force: true });
     const { directory, initial } = await openOrCreate(fileSystem, path, settings, (fresh) =>
       bootstrapOrJoin(fresh, say, peers),
     );
@@ -101,6 +105,7 @@ export async function checkMemberData(settings: Settings): Promise<void> {
     const { code } = error as NodeJS.ErrnoException;
     throw new LockstepError('DATA_DIRECTORY_UNUSABLE', path, whyNot(code, step));
   }
+  refuseIncomplete(path);
   const found = await readDirectory(new NodeFileSystem(path));
   if (found instanceof DataDirectory) {
     storedCluster(path, found.identity, settings);
@@ -132,6 +137,7 @@ function makeDirectories(path: string, target: string): void {
   for (const step of steps) {
     try {
       mkdirSync(step);
+      syncName(step);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === 'EEXIST') continue;

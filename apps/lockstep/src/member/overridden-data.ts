@@ -3,6 +3,7 @@
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LockstepError } from '@lockstep/model';
+import { refuseIncomplete } from '@lockstep/storage/internal';
 import { shellWord } from '../client/output.ts';
 import type { ServeSettings } from '../settings/sources.ts';
 import { ZOOKEEPER_ENTRY } from './foreign-data.ts';
@@ -20,12 +21,14 @@ export function checkOverriddenData(read: ServeSettings): string[] {
   // A member that joins gets its data from the cluster.
   const startsEmpty =
     isMissing(join(own, 'identity.json')) && settings['initial-cluster-state'] === 'new';
+  const isUnnoticed = startsEmpty && /^[A-Z]+_DATA_DIR$/.test(origin);
   const member = others.find(
     (directory) => existsSync(directory) && !isMissing(join(directory, 'identity.json')),
   );
+  if (isUnnoticed && member === undefined) for (const other of others) refuseIncomplete(other);
   const found = member === undefined ? startsEmpty && zookeeperData(read) : memberData(member, own);
   if (!found) return [];
-  if (startsEmpty && /^[A-Z]+_DATA_DIR$/.test(origin)) {
+  if (isUnnoticed) {
     throw new LockstepError('DATA_ELSEWHERE', origin, own, found.what, found.remedy);
   }
   return [`The data directory is ${own} (${origin}), so ${found.what} is not used.`];

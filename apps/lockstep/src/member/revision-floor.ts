@@ -1,5 +1,5 @@
 import { ETCD, encodeMemberCompact } from '@lockstep/adapter-etcd';
-import type { Index, Revision } from '@lockstep/model';
+import { type Index, LockstepError, type Revision } from '@lockstep/model';
 import type { RestoredStart } from '@lockstep/replica';
 import {
   encodeAdvanceRevision,
@@ -21,22 +21,40 @@ const WARNINGS: Record<RevisionFloor['basis'], string | undefined> = {
     'highest token issued as --bump-revision.',
 };
 
+const CLOCK_BEHIND =
+  "The members' clocks disagree with the clock of the restore, so its floor applies. If that " +
+  'clock was ahead, pass the highest token issued as --bump-revision to the next restore.';
+
+/** Revisions are exact below 2^53. A floor adds less than 10^14, which leaves 4 × 10^13 tokens. */
+const RESTORED_REVISION_MAX = 2 ** 53 - 2 ** 47;
+
 type Reached = Parameters<typeof revisionFloor>[0];
 
 /** A restore to an earlier point starts no lower than a restore of the `highest` point would. */
 function floorOf(state: Reached, nowMs: number, highest: Reached | undefined): RevisionFloor {
+  const reached = Math.max(state.revision, highest?.revision ?? 0);
+  if (!Number.isInteger(reached) || reached > RESTORED_REVISION_MAX) {
+    throw new LockstepError('REVISION_TOO_HIGH', reached, RESTORED_REVISION_MAX);
+  }
   const [own, other] = [revisionFloor(state, nowMs), revisionFloor(highest ?? state, nowMs)];
   return other.revision > own.revision ? other : own;
 }
 
 /** Makes the first leader of a restored or recovered cluster commit the revision floor. */
-export function restoredStart(index: Index, log: Logger, highest?: Reached): RestoredStart {
+export function restoredStart(
+  index: Index,
+  log: Logger,
+  highest?: Reached,
+  planned: Revision = 0,
+): RestoredStart {
   return {
     index,
     commands(state, wallMs) {
-      const { revision, basis } = floorOf(state, wallMs, highest);
+      const { revision: byClock, basis } = floorOf(state, wallMs, highest);
+      const revision = Math.max(byClock, planned);
       log.info(`First start after a restore: raising the revision to ${revision}.`);
-      if (WARNINGS[basis] !== undefined) log.warn(WARNINGS[basis]);
+      const warning = planned > byClock ? CLOCK_BEHIND : WARNINGS[basis];
+      if (warning !== undefined) log.warn(warning);
       // A restore compacts the history, so that watchers learn that they missed events. Watchers of
       // a cluster restored earlier resume from revisions up to the floor.
       const isCompacted = state.compactedRevision(ETCD) === state.revision;
@@ -46,17 +64,28 @@ export function restoredStart(index: Index, log: Logger, highest?: Reached): Res
   };
 }
 
-/** What `snapshot restore` and `recover` print about revisions. */
-export function describeFloor(
-  made: { readonly revisionBefore: Revision; readonly revision: Revision; readonly wall?: number },
+/** The floor for a state that a restore or recovery has made. Throws if there is no safe one. */
+export function plannedFloor(
+  { revision, wall = 0 }: { readonly revision: Revision; readonly wall?: number },
   nowMs: number,
-  highest?: Reached,
-): string[] {
-  const { revision, basis } = floorOf(
-    { revision: made.revision, wall: made.wall ?? 0 },
-    nowMs,
-    highest,
+  bump: number,
+  highest: Reached | undefined,
+): RevisionFloor {
+  const floor = floorOf({ revision, wall }, nowMs, highest);
+  if (floor.basis !== 'wrong-clock' || bump > 0) return floor;
+  const [now, newest] = [nowMs, Math.max(wall, highest?.wall ?? 0)].map((ms) =>
+    new Date(ms).toJSON(),
   );
+  const why =
+    now! <= newest! ? `not after the newest data (${newest})` : 'not between May 2025 and 2056';
+  throw new Error(
+    `the clock (${now}) is ${why}, so fencing tokens could repeat; correct the clock, or pass ` +
+      'the highest token issued as --bump-revision',
+  );
+}
+
+/** What `snapshot restore` and `recover` print about revisions. */
+export function describeFloor(before: Revision, { revision, basis }: RevisionFloor): string[] {
   const rate = FLOOR_REVISIONS_PER_SECOND.toLocaleString('en-US');
   const warnings = [
     WARNINGS[basis],
@@ -65,7 +94,7 @@ export function describeFloor(
       : 'Lua scripts print tokens of 15 digits rounded.',
   ];
   return [
-    `  The first start raises the revision from ${made.revisionBefore} to about ${revision}.`,
+    `  The first start raises the revision from ${before} to about ${revision}.`,
     '  The new revision comes from the clock. No revision or fencing token is issued twice if',
     '  the clocks are right, clusters restored earlier have stopped, and none of them was bumped',
     `  or averaged over ${rate} writes a second. Otherwise use --bump-revision.`,

@@ -51,16 +51,32 @@ export const isWrittenByEtcd = (file: BoltReader): boolean => [...file.rows('clu
 function findNewest(file: BoltReader): Newest {
   const newest = new Map<ByteString, number>();
   let position = 0;
-  let revision = revisionOf(file, 'scheduledCompactRev');
+  let revision = Math.max(
+    revisionOf(file, 'scheduledCompactRev'),
+    revisionOf(file, 'finishedCompactRev'),
+  );
   for (const [version, value] of file.rows('key')) {
     revision = Math.max(revision, readRevision(version));
-    const key = toByteString(KeyValue.decode(value).key);
+    const kv = KeyValue.decode(value);
+    const key = toByteString(kv.key);
     // The empty key only marks a revision. Lockstep and etcdutl's `--bump-revision` write it.
     if (version.length === TOMBSTONE_KEY_BYTES || key === '') newest.delete(key);
-    else newest.set(key, position);
+    else {
+      checkRevisions(kv, readRevision(version));
+      newest.set(key, position);
+    }
     position++;
   }
   return { positions: new Set(newest.values()), revision };
+}
+
+/** A lock's token is its create revision, which later tokens must exceed. */
+function checkRevisions({ createRevision, modRevision }: KeyValue, stored: Revision): void {
+  if (modRevision === stored && createRevision >= 0 && createRevision <= stored) return;
+  throw new Error(
+    `the snapshot is damaged: the key at revision ${stored} has create revision ` +
+      `${createRevision} and mod revision ${modRevision}; use another snapshot`,
+  );
 }
 
 /** A revision in the bucket `meta`; 1 when there is none. */
@@ -78,7 +94,8 @@ function readRevision(bytes: Buffer): Revision {
   const revision = bytes.readBigUInt64BE();
   if (revision <= REVISION_MAX) return Number(revision);
   throw new Error(
-    `the snapshot's revision ${revision} cannot be represented; the highest is ${REVISION_MAX}`,
+    `the snapshot's revision ${revision} cannot be represented; the highest is ${REVISION_MAX}; ` +
+      'copy the keys with `etcdctl make-mirror` instead, and reset the tokens in your resources',
   );
 }
 

@@ -134,6 +134,8 @@ async function replayLogs<Sink extends DataSink>(
     let isFirst = true;
     const end = await readLog(path, (transaction) => {
       const { zxid } = transaction;
+      const problem = zxidProblem(zxid);
+      if (problem !== undefined) throw new Error(`${path}: ${problem}; ${OTHER_SERVER}`);
       if (zxid <= lastZxid) return;
       checkCovers(zxid);
       if (isFirst && !follows(zxid, lastZxid)) {

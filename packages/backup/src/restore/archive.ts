@@ -78,10 +78,35 @@ export class Archive {
     });
   }
 
-  /** The highest revision of any cluster: a successor's tokens must not be repeated either. */
+  /** The highest revision in any piece's name. See `confirmHighest`. */
   get highest(): Point {
+    return endOf(this.#highestFirst()[0]!);
+  }
+
+  /**
+   * The highest revision of any cluster that a piece's header confirms: a successor's tokens must
+   * not be repeated either. `unconfirmed` is the piece with the highest name, if that is another.
+   */
+  async confirmHighest(): Promise<{ highest?: Point; unconfirmed: Piece | undefined }> {
+    let unconfirmed: Piece | undefined;
+    for (const piece of this.#highestFirst()) {
+      try {
+        await readSummary(piece.name, this.target.get(piece.name));
+        return { highest: endOf(piece), unconfirmed };
+      } catch (error) {
+        const isUnreadable =
+          error instanceof BinaryFormatError || error instanceof UnknownFormatError;
+        if (!isUnreadable && !(error instanceof TargetError && error.fault === 'missing'))
+          throw error;
+        unconfirmed ??= piece;
+      }
+    }
+    return { unconfirmed };
+  }
+
+  #highestFirst(): Piece[] {
     const pieces = this.timelines.flatMap(({ snapshots, logs }) => [...snapshots, ...logs]);
-    return endOf(pieces.reduce((a, b) => (b.revision >= a.revision ? b : a)));
+    return pieces.sort((a, b) => a.revision - b.revision).reverse();
   }
 
   /** The timeline without the pieces that were found damaged so far. */

@@ -1,5 +1,4 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FileError, Incarnation, MemberId } from '@lockstep/model';
 import {
@@ -18,6 +17,7 @@ import {
   NodeFileSystem,
   openWal,
 } from '@lockstep/storage';
+import { makeDurableDirectory, refuseIncomplete } from '@lockstep/storage/internal';
 import { type Mesh, openMesh } from '@lockstep/transport';
 import { isLedByAnother, levelRefusal, peerRefusal } from '../membership/peer-identity.ts';
 import { type MemberReplica, openReplica } from '../replica.ts';
@@ -56,10 +56,11 @@ export async function openNodeMember(options: NodeMemberOptions): Promise<NodeMe
   if (peers[member - 1] === undefined) {
     throw new RangeError(`member must be a position in peers, from 1 to ${peers.length}`);
   }
-  mkdirSync(join(path, 'images'), { recursive: true });
+  makeDurableDirectory(join(path, 'images'));
   const release = await call<(done: () => void) => void>((done) => lockDirectory(path, done));
   const unlock = (): Promise<void> => new Promise((resolve) => release(() => resolve()));
   try {
+    refuseIncomplete(path);
     const replica = await openLocked(options);
     return { replica, close: () => new Promise<void>((done) => replica.close(done)).then(unlock) };
   } catch (error) {

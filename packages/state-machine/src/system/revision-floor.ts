@@ -42,7 +42,12 @@ export function revisionFloor(
   const then = Math.max(floorAt(state.wall), FLOOR_MIN);
   const now = floorAt(nowMs);
   if (now <= then || now >= REVISION_PRINTABLE_MAX) {
-    return { revision: state.revision + RESTORE_STEP_REVISIONS, basis: 'wrong-clock' };
+    // It may be the source's clock that was wrong, so this clock's floor still applies.
+    const least = now < REVISION_PRINTABLE_MAX ? now : 0;
+    return {
+      revision: Math.max(state.revision + RESTORE_STEP_REVISIONS, least),
+      basis: 'wrong-clock',
+    };
   }
   const lead = Math.max(0, state.revision - then);
   return { revision: now + lead, basis: lead > 0 ? 'ahead' : 'clock' };

@@ -21,6 +21,7 @@ export async function openArchivePoint(
   const { index, alsoIndex } = await resolvePoint(archive, timeline, wanted, withScratch);
   const damaged = (): string[] =>
     [...archive.damaged.keys()].map((name) => archive.describeDamage(name));
+  const { highest, unconfirmed } = await archive.confirmHighest();
   let point: Point;
   const warnings = (): string[] => [
     ...damaged().map((damage) => `${damage}. Other pieces were used instead.`),
@@ -42,7 +43,16 @@ export async function openArchivePoint(
       point = { index, revision, wall };
     },
     close: () => archive.target.close(),
-    highest: archive.highest,
+    highest,
+    checkFloor(floor) {
+      if (unconfirmed === undefined || unconfirmed.revision < floor) return;
+      throw new Error(
+        `${archive.target.url}/${unconfirmed.name} is damaged or from a newer version, and its ` +
+          `name claims revision ${unconfirmed.revision}, above the new floor ${floor}; ` +
+          'if no cluster reached that revision, move it out of the archive; otherwise pass the ' +
+          'revision as --bump-revision',
+      );
+    },
     noun: `point, with --cluster ${timeline.name} --at-index ${index}`,
     get damaged() {
       return damaged();

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { type Cipher, decryptWith, encryptTo, newKeyPair } from '@lockstep/backup';
 import { LockstepError, printable } from '@lockstep/model';
+import { syncName } from '@lockstep/storage/internal';
 import { printJson, shellWord } from '../../client/output.ts';
 import { parseList } from '../../settings/option-value.ts';
 import { readTextFile } from '../../settings/text-file.ts';
@@ -11,6 +12,7 @@ export async function writeKeyFile(path: string, json: boolean): Promise<void> {
   try {
     const text = `# public key: ${publicKey}\n${secretKey}\n`;
     writeFileSync(path, text, { mode: 0o600, flag: 'wx', flush: true });
+    syncName(path);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     throw new Error(`${path} exists, and backups may need its key; name another file`);

@@ -1,30 +1,28 @@
 // Writes folders that only their owner can read: they hold private keys.
-import {
-  existsSync,
-  lchownSync,
-  mkdirSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { makeDurableDirectory, syncName } from '@lockstep/storage/internal';
+import { draftOf, isDraft, privateMode } from '../replace-file.ts';
 
 /** The text of each file, by name. */
 export type Folder = Readonly<Record<string, string>>;
 
-/** Writes all folders or none. Throws if one exists. */
-export function createFolders(folders: ReadonlyMap<string, Folder>): void {
-  const existing = [...folders.keys()].find((path) => existsSync(path));
+/**
+ * Writes all folders or none, and throws if one exists. A crash leaves each folder whole or as a
+ * draft. `prepare` runs before the first folder gets its name.
+ */
+export function createFolders(folders: ReadonlyMap<string, Folder>, prepare?: () => void): void {
+  const paths = [...folders.keys()];
+  const existing = paths.find((path) => existsSync(path));
   if (existing !== undefined) throw new Error(`${existing} exists; move it away first`);
-  const created: string[] = [];
+  const created = paths.map(draftOf);
   try {
-    for (const [path, files] of folders) {
-      mkdirSync(join(path, '..'), { recursive: true, mode: 0o700 });
-      mkdirSync(path, { mode: 0o700 });
+    for (const [path, files] of folders) writeFolder(draftOf(path), files);
+    prepare?.();
+    for (const path of paths) {
+      renameSync(draftOf(path), path);
       created.push(path);
-      for (const [name, text] of Object.entries(files)) write(join(path, name), text);
+      syncName(path);
     }
   } catch (error) {
     for (const path of created) rmSync(path, { recursive: true, force: true });
@@ -32,28 +30,20 @@ export function createFolders(folders: ReadonlyMap<string, Folder>): void {
   }
 }
 
-/** Replaces atomically, so that a running member never reads a partial file. */
-export function replaceFile(path: string, text: string): void {
-  const next = `${path}.new`;
-  rmSync(next, { force: true });
-  write(next, text);
-  keepOwner(next, path);
-  renameSync(next, path);
-}
-
 /** The folders in a directory that have this file, in order of name. */
 export function foldersWith(directory: string, file: string): string[] {
   const names = existsSync(directory) ? readdirSync(directory).sort() : [];
-  return names.map((name) => join(directory, name)).filter((path) => existsSync(join(path, file)));
+  return names
+    .filter((name) => !isDraft(name))
+    .map((name) => join(directory, name))
+    .filter((path) => existsSync(join(path, file)));
 }
 
-function write(path: string, text: string): void {
-  const mode = text.startsWith('#!') ? 0o700 : 0o600;
-  writeFileSync(path, text, { flag: 'wx', mode, flush: true });
-}
-
-/** Root may renew the files of a member that runs as another user. */
-function keepOwner(next: string, former: string): void {
-  const owner = statSync(former, { throwIfNoEntry: false });
-  if (owner !== undefined && process.getuid?.() === 0) lchownSync(next, owner.uid, owner.gid);
+function writeFolder(folder: string, files: Folder): void {
+  rmSync(folder, { recursive: true, force: true });
+  makeDurableDirectory(folder, 0o700);
+  for (const [name, text] of Object.entries(files)) {
+    writeFileSync(join(folder, name), text, { flag: 'wx', mode: privateMode(text), flush: true });
+    syncName(join(folder, name));
+  }
 }

@@ -16,6 +16,7 @@ import {
   renewCertificate,
   subjectOf,
 } from '../certificates.ts';
+import { isDraft, replaceFile } from '../replace-file.ts';
 import {
   CLIENT_CERTIFICATE,
   CLIENT_KEY,
@@ -24,7 +25,7 @@ import {
   RUN,
   runScript,
 } from './client-folder.ts';
-import { createFolders, type Folder, foldersWith, replaceFile } from './folders.ts';
+import { createFolders, type Folder, foldersWith } from './folders.ts';
 import {
   ADMIN,
   MEMBER_CERTIFICATE,
@@ -60,7 +61,12 @@ export async function createCluster(words: readonly string[], flags: InitFlags):
   const hosts = (flags.host ?? []).map((host) => hostOf('--host', host));
   const listen = listenOf(flags);
   if (existsSync(dir) && (!statSync(dir).isDirectory() || readdirSync(dir).length > 0)) {
-    const why = 'it is not an empty directory, and nothing is overwritten; choose another';
+    const names = statSync(dir).isDirectory() ? readdirSync(dir) : [];
+    // `ca` gets its name last.
+    const why =
+      names.some(isDraft) && !names.includes('ca')
+        ? 'an earlier `lockstep init` did not finish there; move it away, or choose another'
+        : 'it is not an empty directory, and nothing is overwritten; choose another';
     throw new LockstepError('INVALID_OPTION', '--dir', `'${dir}'`, why);
   }
   // A client that trusts several clusters finds each CA by its name.
@@ -135,8 +141,11 @@ export async function createMember(word: string, flags: InitFlags): Promise<void
   const [, ...common] = subjectOf(readCertificate(join(model, MEMBER_CERTIFICATE))).hosts;
   const hosts = [...common, ...(flags.host ?? []).map((host) => hostOf('--host', host))];
   const certificate = await certify(await authorityOf(dir, 'member'), member, hosts, flags);
-  createFolders(new Map([[join(dir, member.name), memberFolder(member, certificate, shared)]]));
-  for (const folder of cluster.clientFolders) replaceFile(join(folder, RUN), runScript(members));
+  const files = memberFolder(member, certificate, shared);
+  // The command can be repeated only until the member's folder exists.
+  createFolders(new Map([[join(dir, member.name), files]]), () => {
+    for (const folder of cluster.clientFolders) replaceFile(join(folder, RUN), runScript(members));
+  });
   const admin = `${runOf(join(dir, ADMIN))} lockstep member`;
   report(flags, described(dir, member), [
     portsLine(member),

@@ -1,0 +1,3 @@
+// For Lockstep's own packages. These names can change in any release.
+export { makeDurableDirectory, syncName } from './durable-names.ts';
+export { RESTORE_MARKER, refuseIncomplete } from './incomplete-directory.ts';
