@@ -9,15 +9,25 @@ import { isLong } from '../support/rounds.ts';
 import { testsWith } from '../support/tools.ts';
 import { until } from '../support/until.ts';
 import { Fleet } from './redis/fleet.ts';
-import { LOCK_LIBRARIES, LockClient } from './redis/lock-client.ts';
+import { LOCK_LIBRARIES, LockClient, type LockLibrary } from './redis/lock-client.ts';
 import { Link, OldRedis, STEPS } from './redis/old-server.ts';
 
 /** A fleet moves from a real Redis to three members, by the commands of the guide. */
 
 const WITHIN_MS = 120_000;
 const SECRET = 'secret-of-the-old-server';
-const NAMES = ['redis-py', 'redsync', ...(isLong ? ['redlock 5', 'Redisson'] : [])];
+/** The first two come with `npm ci`, so the lock is contended whatever else is installed. */
+const NAMES = ['ioredis', 'redlock 5', 'redis-py', 'redsync', ...(isLong ? ['Redisson'] : [])];
 const LIBRARIES = LOCK_LIBRARIES.filter(({ name }) => NAMES.includes(name));
+
+/**
+ * After a timeout, redis-py sends `SET NX` again and takes its own key for another holder's, with
+ * any server. The lock is then stuck for its whole lease, so clients with long leases must wait.
+ */
+const withoutTimeout = (library: LockLibrary): LockLibrary => ({
+  ...library,
+  command: ['env', 'NO_READ_TIMEOUT=1', ...library.command],
+});
 
 describe.runIf(testsWith('redis-server'))('import redis', () => {
   let cluster: Cluster;
@@ -74,7 +84,9 @@ describe.runIf(testsWith('redis-server'))('import redis', () => {
 
   it('moves a fleet one process at a time, and loses no update', async () => {
     fleet = new Fleet(600_000);
-    await Promise.all(LIBRARIES.map((library) => fleet.add(library, `127.0.0.1:${old.port}`)));
+    await Promise.all(
+      LIBRARIES.map((one) => fleet.add(withoutTimeout(one), `127.0.0.1:${old.port}`)),
+    );
     await fleet.progress();
     const forgotten = await Redis.open(old.port);
     await forgotten.call('CLIENT', 'SETNAME', 'forgotten');

@@ -60,6 +60,7 @@ export class Fleet {
 
   /** Waits until every worker has made another update. */
   async progress(): Promise<void> {
+    if (this.#workers.length === 0) throw new Error('the fleet has no workers');
     const before = this.#workers.map(({ updates }) => updates);
     const behind = () => this.#workers.filter(({ updates }, at) => updates === before[at]);
     const names = () => behind().map(({ library }) => library.name);
@@ -75,7 +76,11 @@ export class Fleet {
     const lingering = { hasHolder: false };
     this.#lingering = lingering;
     try {
-      await until(() => lingering.hasHolder, WITHIN_MS);
+      await until(
+        () => lingering.hasHolder,
+        WITHIN_MS,
+        () => 'no worker took the lock',
+      );
       await work();
       await sleep(200);
     } finally {

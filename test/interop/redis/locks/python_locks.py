@@ -1,6 +1,7 @@
 """Lock libraries of Python as clients of the tests: `python_locks.py LIBRARY HOST:PORT` reads
 `acquire NAME MS`, `extend NAME MS` and `release NAME` and answers `yes` or `no`."""
 
+import os
 import sys
 
 import redis
@@ -8,7 +9,8 @@ from redis.exceptions import LockError
 
 library, address = sys.argv[1:]
 host, port = address.rsplit(":", 1)
-client = redis.Redis(host=host, port=int(port))
+options = {"socket_timeout": None} if "NO_READ_TIMEOUT" in os.environ else {}
+client = redis.Redis(host=host, port=int(port), **options)
 held = {}
 
 

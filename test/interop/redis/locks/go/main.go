@@ -163,7 +163,11 @@ func open(library string, address string) locks {
 	if library == "rueidislock" {
 		return viaRueidis{rueidis.ClientOption{InitAddress: []string{address}}, map[string]held{}}
 	}
-	client := redis.NewClient(&redis.Options{Addr: address})
+	options := &redis.Options{Addr: address}
+	if os.Getenv("NO_READ_TIMEOUT") != "" {
+		options.ReadTimeout = -1
+	}
+	client := redis.NewClient(options)
 	if library == "go-redis" {
 		return viaClient{client, fmt.Sprint("go-redis:", os.Getpid())}
 	}
