@@ -70,6 +70,25 @@ it('an unfinished restore is noticed although a variable names another directory
   expect(() => checkOverriddenData(read)).toThrow('a restore did not finish');
 });
 
+it("a restore does not delete another program's wal directory", async () => {
+  await archive.entry(10, 100).snapshot();
+  const foreign = join(data, 'wal/0000000000000000-0000000000000000.wal');
+  fs.mkdirSync(join(data, 'wal'), { recursive: true });
+  fs.writeFileSync(foreign, 'etcd');
+  await expect(restore()).rejects.toThrow('restore into an empty directory');
+  expect(fs.readFileSync(foreign, 'utf8')).toBe('etcd');
+});
+
+it("a restore that fails half way keeps a service's directory from starting empty", async () => {
+  fs.mkdirSync(data);
+  const piece = await archive.entry(10, 100).snapshot();
+  await expect(restore('--cluster', 'ef')).rejects.toThrow('holds no cluster');
+  await lockstep('config', '--data-dir', data);
+  fs.appendFileSync(piece, 'x');
+  await expect(restore()).rejects.toThrow('is damaged');
+  await expect(served(data)).rejects.toThrow('a restore did not finish');
+});
+
 describe('an empty file that is named like a piece', () => {
   async function named(claim: number): Promise<string> {
     await archive.entry(10, 100).snapshot();
@@ -118,14 +137,29 @@ describe('a revision near the end of the exact integers', () => {
     expect(await revision()).toSatisfy((found) => found > last && found < last + 9e13);
   });
 
-  it('stops the first start of a directory that 0.4.0 restored', async () => {
-    await archive.entry(10, 100).snapshot();
-    await restore();
+  /** Records what 0.4.0 took from a file name. */
+  function trustFileName(): void {
     const path = join(data, 'identity.json');
     const identity = JSON.parse(fs.readFileSync(path, 'utf8').split('\n')[0]!);
     identity.restoredAbove.revision = 9007199254740000;
     const line = `${JSON.stringify({ ...identity, restoredFloor: undefined })}\n`;
     fs.writeFileSync(path, `${line}${crc32(line).toString(16).padStart(8, '0')}\n`);
+  }
+
+  it('does not block the recovery of a cluster that 0.4.0 started below it', async () => {
+    await archive.entry(10, 100).snapshot();
+    await restore();
+    await served(data);
+    trustFileName();
+    setClock(NOW_MS + DAY_MS);
+    await recover();
+    expect(await revision()).toBeGreaterThanOrEqual(FLOOR + 100 * DAY_MS);
+  });
+
+  it('stops the first start of a directory that 0.4.0 restored', async () => {
+    await archive.entry(10, 100).snapshot();
+    await restore();
+    trustFileName();
     const ports = ['etcd', 'zookeeper', 'redis', 'admin'].map((one) => `--listen-${one}=none`);
     const words = [MAIN, 'serve', '--data-dir', data, '--listen-peer=127.0.0.1:0', ...ports];
     const { status, output } = spawnSync(process.execPath, words, { timeout: 60_000 });

@@ -140,7 +140,7 @@ export const ERRORS = {
   RESTORE_UNFINISHED: {
     outcome: 'failed',
     message: 'a restore did not finish in data directory {}',
-    hint: 'repeat the same `lockstep snapshot restore` command',
+    hint: 'repeat `lockstep snapshot restore`; to start without its data, empty the directory',
   },
   IDENTITY_MISSING: {
     outcome: 'failed',

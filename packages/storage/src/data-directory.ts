@@ -34,7 +34,7 @@ export interface DataIdentity {
   /** Log index of the state that a restore or recovery left here. */
   readonly restoredIndex?: number;
   /** The highest revision in the archive that was restored, and its wall time. */
-  readonly restoredAbove?: { readonly revision: number; readonly wall: number };
+  readonly restoredAbove?: { readonly revision: number; readonly wall: number } | undefined;
   /** The revision floor at the time of the restore or recovery. The first start is no lower. */
   readonly restoredFloor?: number;
 }
@@ -185,7 +185,10 @@ export class DataDirectory {
    * name, uuid and incarnation stay.
    */
   forceNewCluster(
-    to: Pick<DataIdentity, 'cluster' | 'formation' | 'restoredIndex' | 'restoredFloor'> & {
+    to: Pick<
+      DataIdentity,
+      'cluster' | 'formation' | 'restoredIndex' | 'restoredAbove' | 'restoredFloor'
+    > & {
       log: string;
       image: string;
     },

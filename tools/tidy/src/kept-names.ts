@@ -16,6 +16,7 @@ export const KEPT_NAMES: KeptNames = {
     'image-7',
     'image-$',
   ],
+  'apps/lockstep/src/commands/restore-directory.ts': ['image-1'],
   'apps/lockstep/src/commands/restore.ts': ['founders(state'],
   'apps/lockstep/src/member': ['formation:', 'found.image', 'formation?.ids', 'imageCommitted'],
   'apps/lockstep/src/member/ownership.ts': ['images|lock'],
@@ -104,6 +105,7 @@ export const KEPT_NAMES: KeptNames = {
   'packages/state-machine/src/store/store.ts': ['options.image'],
   'packages/state-machine/src/system/force-new-cluster.ts': ['system.refound'],
   'packages/state-machine/src/transaction/transaction.ts': ["'door', door:"],
+  'packages/storage/src/incomplete-directory.ts': ['images|wal', '(image-'],
   'packages/storage/src/data-directory.ts': ['formation', 'setImage', 'image', 'refound'],
   'packages/storage/src/testing/index.ts': [
     'ImageFixture',

@@ -132,9 +132,12 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
       }),
     clock: nodeClock,
   });
+  // An archive's highest revision matters only until the first start after its restore.
+  const restoredAbove =
+    made.lastIndex === identity.restoredIndex ? identity.restoredAbove : undefined;
   let floor: RevisionFloor;
   try {
-    floor = plannedFloor(made, nodeClock.wallMs(), flags.bumpRevision ?? 0, identity.restoredAbove);
+    floor = plannedFloor(made, nodeClock.wallMs(), flags.bumpRevision ?? 0, restoredAbove);
   } catch (error) {
     for (const name of [log, join('images', checkpoint)])
       rmSync(join(dataDir, name), { recursive: true });
@@ -150,6 +153,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     log,
     image: checkpoint,
     restoredIndex,
+    restoredAbove,
     restoredFloor: floor.revision,
   };
   await new Promise<void>((resolve, reject) =>

@@ -1,6 +1,6 @@
 // A data directory may be a mount point, so a restore cannot build it elsewhere and rename it.
 // Instead, a marker keeps members out until the identity file is written.
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LockstepError } from '@lockstep/model';
 import {
@@ -12,6 +12,7 @@ import {
 import { onInterrupt } from '../client/interrupt.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { inheritOwner } from '../member/ownership.ts';
+import type { RestoreSource } from './restore-source.ts';
 
 export const CHECKPOINT = 'image-1';
 export const LOG = 'wal';
@@ -25,33 +26,48 @@ export function refuseOccupied(directory: string): void {
     const why = 'it holds a member already; restore into an empty directory';
     throw new LockstepError('INVALID_OPTION', '--data-dir', directory, why);
   }
-  if (!existsSync(join(directory, RESTORE_MARKER))) refuseIncomplete(directory);
+  if (existsSync(join(directory, RESTORE_MARKER))) return;
+  refuseIncomplete(directory);
+  const log = join(directory, LOG);
+  if (existsSync(log) && readdirSync(log).length > 0) {
+    const why = `${log} holds other files; restore into an empty directory`;
+    throw new LockstepError('INVALID_OPTION', '--data-dir', directory, why);
+  }
 }
 
-/** `work` must write the identity file last. If it fails or is interrupted, its files are removed. */
-export async function restoreInto(directory: string, work: () => Promise<void>): Promise<void> {
+/**
+ * `write` must write the identity file last. If it fails or is interrupted, its files are removed.
+ * A directory that existed before then keeps the marker, because a service may start there.
+ */
+export async function restoreInto(
+  directory: string,
+  open: () => Promise<RestoreSource>,
+  write: (source: RestoreSource) => Promise<void>,
+): Promise<void> {
   const [checkpoints, marker] = [resolve(directory, 'images'), join(directory, RESTORE_MARKER)];
   const created = makeDurableDirectory(checkpoints, 0o700);
   if (created !== undefined) inheritOwner(created, checkpoints);
   await whileLocked(directory, async () => {
     refuseOccupied(directory);
-    const wasMarked = existsSync(marker);
+    let keepsMarker = existsSync(marker);
     const undo = (): void => {
       // Another thread may be about to rename this file.
       remove(directory, 'identity.json.new');
       if (existsSync(join(directory, 'identity.json'))) return;
       remove(directory, LOG);
       remove(checkpoints, CHECKPOINT);
-      if (!wasMarked) remove(marker);
+      if (!keepsMarker) remove(marker);
       // A parent that this restore made may hold the directory of another member by now.
       if (created !== undefined) remove(created === checkpoints ? checkpoints : directory);
     };
     const dismiss = onInterrupt(undo);
     try {
-      if (!wasMarked) writeFileSync(marker, '', { flag: 'wx' });
+      if (!keepsMarker) writeFileSync(marker, '', { flag: 'wx' });
       syncName(marker);
       remove(directory, LOG);
-      await work();
+      const source = await open();
+      keepsMarker = true;
+      await write(source).finally(() => source.close());
       remove(marker);
     } catch (error) {
       undo();

@@ -53,10 +53,11 @@ export async function restoreSnapshot(
   refuseOccupied(directory);
   const given = initialClusterOf(settings);
   if (!isArchive(path)) checkExists(path);
-  await restoreInto(directory, async () => {
-    const file = await openSource(path, skipHashCheck, zookeeper, flags);
-    await restoreLocked(file, directory, given, bump, json, configPath).finally(() => file.close());
-  });
+  await restoreInto(
+    directory,
+    () => openSource(path, skipHashCheck, zookeeper, flags),
+    (file) => restoreLocked(file, directory, given, bump, json, configPath),
+  );
 }
 
 async function openSource(

@@ -152,7 +152,7 @@ describe.runIf(testsWith('strace'))('a crash', () => {
     expect(await traced(kill, restore('lockstep'))).toMatchObject({ end: 'SIGKILL' });
     // A second attempt that fails must not clear the refusal.
     await expect(lockstep(...restore('trace'))).rejects.toThrow('not a Lockstep or etcd snapshot');
-    const text = expect.stringContaining('repeat the same `lockstep snapshot restore`');
+    const text = expect.stringContaining('repeat `lockstep snapshot restore`');
     expect(await traced(['-e', 'trace=none'], serve)).toEqual({ end: 2, text });
     await lockstep(...restore('lockstep'));
     await expectRestored(1);
