@@ -13,6 +13,7 @@ import { SHARING } from './catalogue/sharing.ts';
 import { SNAPSHOTS } from './catalogue/snapshots.ts';
 import { STORAGE } from './catalogue/storage.ts';
 import { TENANTS } from './catalogue/tenants.ts';
+import { TERMS } from './catalogue/terms.ts';
 import { TIME } from './catalogue/time.ts';
 import { UNDONE } from './catalogue/undone.ts';
 import { UPGRADES } from './catalogue/upgrades.ts';
@@ -28,6 +29,7 @@ export const MUTANTS: readonly Mutant[] = [
   MEMBERSHIP,
   SNAPSHOTS,
   STORAGE,
+  TERMS,
   TIME,
   COMMANDS,
   LOCKS,

@@ -135,7 +135,7 @@ export class SimDisk {
     this.#former = undefined;
     if (!isStale) return;
     this.#former = new Map();
-    for (const path of this.#logFiles()) {
+    for (const path of this.logFiles()) {
       const inode = this.files.names.file(path)!;
       this.#former.set(path, inode.read(0, inode.size));
     }
@@ -177,13 +177,13 @@ export class SimDisk {
     return this.#rotLog(true);
   }
 
-  #logFiles(): string[] {
+  logFiles(): string[] {
     const names = this.files.names.list('wal').filter((name) => name.endsWith('.wal'));
     return names.map((name) => `wal/${name}`);
   }
 
   #rotLog(isLast: boolean): boolean {
-    const paths = this.#logFiles();
+    const paths = this.logFiles();
     if (paths.length === 0) return false;
     const path = isLast ? paths.sort().at(-1)! : this.#stream.pick(paths);
     const inode = this.files.names.file(path)!;

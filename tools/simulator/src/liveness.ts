@@ -53,6 +53,7 @@ export class Liveness {
       if (!this.#reach('the core', isAtRest)) return false;
     }
     world.trace(() => 'everything heals');
+    if (this.#options.settings.losesTerms) nemesis.membership.startAbsent();
     nemesis.heal(new Set(nodes));
     this.#written.clear();
     this.#writeAll(this.#present);

@@ -37,6 +37,8 @@ import { beginLife, type Life, type World } from './world.ts';
 export const CLUSTER = '00000000000000cc';
 /** Time limit for an orderly stop: leadership transfer, pending checkpoint writes and syncs. */
 const STOP_MS = 10_000;
+/** Reasons to stop that neither a disk fault nor a removal explains. */
+const DEFECT = /^(Invariant|Type|Range|Reference)Error|the histories differ|is an older copy/;
 export const EXTENSIONS = [etcdExtension, zookeeperExtension, redisExtension, consulExtension];
 
 export interface Cluster {
@@ -114,6 +116,8 @@ export class SimNode {
   standIn: SimNode | undefined;
   /** Change it only while the node is down. */
   software: Software = CURRENT;
+  /** False makes the next process ignore the copies of the term, as 0.4.0 does. */
+  keepsTermCopies = true;
   #closing = false;
   #atEnd: (() => void)[] = [];
   readonly #cluster: Cluster;
@@ -310,8 +314,11 @@ export class SimNode {
       observer.outgrown?.(this);
       return;
     }
-    if (this.mayStop || this.mayLeave || this.disk.isFull || this.disk.misreads > 0) return;
-    if (this.damaged && settings.damage === 'beyond') return;
+    const hasDiskFault = this.mayStop || this.disk.isFull || this.disk.misreads > 0;
+    const isBeyondRepair = this.damaged && settings.damage === 'beyond';
+    const isOutdated = this.#isCopy || this.isWiped;
+    const isDefect = DEFECT.test(reason) && !isOutdated;
+    if ((hasDiskFault || isBeyondRepair || this.mayLeave) && !isDefect) return;
     world.fail('NoMemberStops', `member ${this.id} ${reason}`);
   }
 
@@ -335,7 +342,7 @@ export class SimNode {
       segmentBytes,
       firstSegmentBytes: Math.min(segmentBytes, 4096),
       cacheBytesMax: logCacheBytes,
-      owner: directory,
+      ...(this.keepsTermCopies && { owner: directory }),
     });
     return {
       identity: { cluster: CLUSTER, member: this.id },

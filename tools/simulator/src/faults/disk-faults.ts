@@ -1,5 +1,6 @@
 import type { Medium } from './atlas.ts';
 import { leaderOf } from './leader.ts';
+import { lostFiles, lostTerm } from './lost-term.ts';
 import type { Battlefield, Strike } from './nemesis.ts';
 import { isolate } from './network-faults.ts';
 import { olderCopy } from './older-copy.ts';
@@ -36,6 +37,12 @@ export function strikeDisk(field: Battlefield, strike: Strike): boolean {
     case 'older copy':
       olderCopy(field, strike);
       return true;
+    case 'lost term':
+      lostTerm(field, strike);
+      return true;
+    case 'lost files':
+      lostFiles(field, strike);
+      return true;
     case 'last copies':
       lastCopies(field, strike);
       return true;
@@ -63,7 +70,7 @@ function rot(field: Battlefield, { fault, node, stream }: Strike, atRest: boolea
   const victim = field.atlas.mayDamage(node, medium)
     ? node
     : field.nodes.find((each) => field.atlas.mayDamage(each, medium));
-  if (victim === undefined || field.membership.hasShrunk || victim.retired) return;
+  if (victim === undefined || !field.membership.survivesDamage(victim)) return;
   if (atRest) victim.crash(true);
   if (victim.disk.rot(medium)) {
     field.world.trace(() => `n${victim.id}: its ${medium} rots`);

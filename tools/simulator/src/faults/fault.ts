@@ -50,6 +50,8 @@ const KINDS = {
   churn: 1,
   'older copy': 2,
   'leader in a minority': 2,
+  'lost term': 2,
+  'lost files': 1,
 } as const;
 export type FaultKind = keyof typeof KINDS;
 

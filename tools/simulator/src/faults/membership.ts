@@ -27,6 +27,8 @@ export class Membership {
   /** Members whose demotion was requested. It may take effect at any time. */
   readonly #demoted = new Set<number>();
   hasShrunk = false;
+  /** Whether disks may be damaged after a member was removed or demoted. */
+  allowsLateDamage = false;
 
   constructor(
     world: World,
@@ -59,6 +61,24 @@ export class Membership {
     const wanted = records.map(({ id, learner }) => `${id}${learner ? '?' : ''}`).sort();
     const learners = current.learners.map((id) => `${id}?`);
     return wanted.join() !== [...current.voters.map(String), ...learners].sort().join();
+  }
+
+  /** After a voter has left, the damaged members must be a minority of those that remain. */
+  survivesDamage(victim: SimNode): boolean {
+    if (!this.hasShrunk) return true;
+    if (!this.allowsLateDamage || this.isChanging || victim.mayLeave) return false;
+    const { voters } = this.#oracle.configurations.current;
+    const sound = this.#nodes.filter(
+      (node) => voters.includes(node.id) && node !== victim && !node.damaged && !node.mayLeave,
+    );
+    return sound.length * 2 > voters.length;
+  }
+
+  /** Starts the learners that never ran. A member that has lost its term waits for them too. */
+  startAbsent(): void {
+    for (const id of this.#oracle.configurations.current.learners) {
+      if (!this.#nodes.some((node) => node.id === id)) this.#admit(id);
+    }
   }
 
   /** Adds a learner and promotes it after `forMs`. `then` runs with the promotion. */

@@ -65,6 +65,7 @@ export class Nemesis implements Battlefield {
     this.wires = wires;
     this.nodes = nodes;
     this.membership = membership;
+    membership.allowsLateDamage = settings.losesTerms === true;
     this.atlas = new Atlas(world, settings.members, settings.damage);
     this.#initialMembers = nodes.length;
   }

@@ -38,6 +38,7 @@ const AT_PROBES: readonly FaultKind[] = [
 
 /** Kinds with a random stream of their own, so that they do not shift the rest of a script. */
 const SCENARIOS: readonly FaultKind[] = ['older copy', 'leader in a minority'];
+const LOSSES: readonly FaultKind[] = ['lost term', 'lost files'];
 
 /**
  * Draws the script before the run. Unless the kinds are given, each kind is omitted with
@@ -59,7 +60,8 @@ function drawScript(
   given: readonly FaultKind[] | undefined,
 ): Fault[] {
   const stream = world.stream('nemesis');
-  const drawn = FAULT_KINDS.filter((kind) => !SCENARIOS.includes(kind) && stream.chance(0.5));
+  const apart = [...SCENARIOS, ...LOSSES];
+  const drawn = FAULT_KINDS.filter((kind) => !apart.includes(kind) && stream.chance(0.5));
   const kinds = given ?? drawn;
   const weighted = kinds.flatMap((kind) => Array<FaultKind>(weightOf(kind)).fill(kind));
   const probeShare = stream.pick([0, 0, 0.2, 0.5]);
@@ -88,9 +90,12 @@ function drawScript(
 }
 
 /** Up to three of each. Few clusters have a minority of two, so every seed tries that scenario. */
-function drawScenarios(world: World, { faultsMs, members }: Settings, firstId: number): Fault[] {
+function drawScenarios(world: World, settings: Settings, firstId: number): Fault[] {
+  const { faultsMs, members, losesTerms } = settings;
   const stream = world.stream('scenarios');
   const kinds = SCENARIOS.filter((kind) => kind === 'leader in a minority' || stream.chance(0.5));
+  // Damage keeps the operator from removing members, so most seeds go without.
+  if (losesTerms && stream.chance(0.4)) kinds.push(...LOSSES.slice(0, stream.between(1, 2)));
   return kinds
     .flatMap((kind) => Array<FaultKind>(stream.between(1, 3)).fill(kind))
     .map((kind, at) => ({
@@ -131,6 +136,7 @@ function durationMs(stream: Stream, kind: FaultKind): number {
     case 'bit rot':
       return stream.pick([5, 300, 2500]) * (0.5 + stream.fraction());
     case 'exchange':
+    case 'lost term':
     case 'older copy':
     case 'leader in a minority':
       return stream.between(500, 2500);

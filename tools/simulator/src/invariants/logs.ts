@@ -8,6 +8,7 @@ import type { Life, World } from '../world.ts';
 import { Ballots } from './ballots.ts';
 import { type Configurations, isQuorumOf } from './configurations.ts';
 import type { History } from './history.ts';
+import { Terms } from './terms.ts';
 
 /** The invariants' model of a log. `terms` beyond `last` are stale. */
 class LogCopy {
@@ -48,7 +49,8 @@ interface NodeLog {
   written: LogCopy;
   durable: LogCopy;
   pending: AppendTask[];
-  isRotten: boolean;
+  /** The durable logs that corruption or a wipe has destroyed. */
+  former: readonly LogCopy[];
   /** The durable log as it was before corruption destroyed part of it. */
   lost: LogCopy | undefined;
   /** The term in which the member leads, if it does. */
@@ -74,6 +76,7 @@ export class Logs {
   readonly #seenUs = new Map<string, number>();
   readonly #leaders = new Map<Term, MemberId>();
   readonly #ballots: Ballots;
+  readonly #terms: Terms;
   readonly #rateMax: number;
   /** The newest entry that a follower committed first. No member may have applied it yet. */
   #followerCommit = { index: 0, term: 0 };
@@ -86,6 +89,7 @@ export class Logs {
     this.#configurations = configurations;
     this.#rateMax = rateMax;
     this.#ballots = new Ballots(world);
+    this.#terms = new Terms(world);
     this.#chains.set('0:0', 0);
     history.listeners.push({
       entry: (index, term, { time }) => this.#committed(index, term, time),
@@ -175,11 +179,12 @@ export class Logs {
     return this.#of(member).changes.at(-1) ?? 0;
   }
 
-  /** A corrupted log still counts, because its member does not vote until it has caught up. */
+  /** A destroyed entry still counts, because its member does not vote until it has caught up. */
   #holders(index: Index, term: Term): Set<MemberId> {
     const holders = new Set<MemberId>();
-    for (const [id, { durable, isRotten }] of this.#logs) {
-      if (isRotten || durable.holds(index, term)) holders.add(id);
+    for (const [id, { durable, former }] of this.#logs) {
+      const had = durable.holds(index, term) || former.some((log) => log.holds(index, term));
+      if (had) holders.add(id);
     }
     return holders;
   }
@@ -189,6 +194,7 @@ export class Logs {
    * unconditional vote until it has them again.
    */
   sends(from: MemberId, frame: Uint8Array): void {
+    this.#terms.sends(from, frame);
     const log = this.#logs.get(from);
     if (log?.lost === undefined) return;
     for (const message of decodeFrame(frame)) {
@@ -228,7 +234,7 @@ export class Logs {
   #of(id: MemberId): NodeLog {
     let log = this.#logs.get(id);
     if (log === undefined) {
-      const fresh = { pending: [], isRotten: false, lost: undefined, changes: [] };
+      const fresh = { pending: [], former: [], lost: undefined, changes: [] };
       log = { written: new LogCopy(), durable: new LogCopy(), leading: undefined, ...fresh };
       this.#logs.set(id, log);
     }
@@ -310,6 +316,7 @@ export class Logs {
 
   #checkHardState(node: SimNode, before: HardState, after: HardState | undefined): void {
     if (after === undefined) return;
+    this.#terms.stores(node.id, after);
     const back = after.term < before.term;
     const twice = after.term === before.term && before.vote !== 0 && after.vote !== before.vote;
     if (!back && !twice) return;
@@ -336,6 +343,7 @@ export class Logs {
       found.apply(task);
       reason = mismatch(found, log, state);
     }
+    if (!(node.damaged && state.isTermLost)) this.#checkKept(node, state.hardState);
     if (node.damaged && (reason !== undefined || state.health === 'damaged')) {
       this.#rotted(node, log, state);
       return;
@@ -349,6 +357,14 @@ export class Logs {
       this.#fail('DurableLog', `member ${node.id} calls its log damaged, which nothing damaged`);
     }
     const { hardState } = state;
+    found.hardState = hardState;
+    this.#ballots.durable(node.id, hardState);
+    this.#restart(node, found, false, known.changes);
+  }
+
+  /** Term and vote survive damage too, unless the log reports that it has lost them. */
+  #checkKept(node: SimNode, hardState: HardState): void {
+    const known = this.#of(node.id);
     if (hardState.term < known.durable.hardState.term) {
       const what = `term ${hardState.term}, ${known.durable.hardState.term} was durable`;
       this.#fail('HardStateMonotone', `member ${node.id} restarts with ${what}`);
@@ -358,9 +374,6 @@ export class Logs {
     if (same && vote !== 0 && vote !== hardState.vote) {
       this.#fail('HardStateMonotone', `member ${node.id} forgets its vote for ${vote}`);
     }
-    found.hardState = hardState;
-    this.#ballots.durable(node.id, hardState);
-    this.#restart(node, found, known.isRotten, known.changes);
   }
 
   /**
@@ -372,6 +385,8 @@ export class Logs {
     }
     const known = this.#of(node.id);
     if (!this.#lacks(known)) known.lost = known.durable;
+    const { terms, last, hardState } = known.durable;
+    this.#terms.damaged(node.id, terms[last] ?? 0, hardState);
     const left = new LogCopy();
     left.base = state.snapshotIndex;
     left.last = state.lastIndex;
@@ -383,12 +398,13 @@ export class Logs {
   }
 
   #restart(node: SimNode, durable: LogCopy, isRotten: boolean, changes: readonly Index[]): void {
+    const known = this.#of(node.id);
     this.#logs.set(node.id, {
       written: durable.copy(),
       durable,
       pending: [],
-      isRotten,
-      lost: this.#of(node.id).lost,
+      former: isRotten ? [...known.former, known.durable] : known.former,
+      lost: known.lost,
       leading: undefined,
       changes: changes.filter((index) => index <= durable.last),
     });
