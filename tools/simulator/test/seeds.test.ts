@@ -80,6 +80,24 @@ describe('a simulated cluster', () => {
     expect(setAside).toBeGreaterThan(0);
   });
 
+  it('keeps every promise when a member loses its term, with and without copies', () => {
+    const few = {
+      members: 3,
+      clientsPerNode: 1,
+      doorClients: 0,
+      repeatingClients: 0,
+      thinkMs: 400,
+    };
+    const adjust = (settings: Settings) => ({ ...settings, ...few, losesTerms: true });
+    const missing = new Set(['term taken from a copy', 'term learned from all members']);
+    for (let seed = 1; seed <= 40 && missing.size > 0; seed++) {
+      const { violation, marks } = runSeed({ seed, kinds: ['lost term', 'lost files'], adjust });
+      expect(violation, `seed ${seed}`).toBe(undefined);
+      for (const name of marks.keys()) missing.delete(name);
+    }
+    expect([...missing]).toEqual([]);
+  });
+
   it('keeps the promises of bridged locks, and grants them to every kind of client', () => {
     const alone = { members: 3, clientsPerNode: 0, doorClients: 0, thinkMs: 40, faultsMs: 10_000 };
     const adjust = (settings) => ({ ...withBridge(settings), ...alone });

@@ -86,16 +86,37 @@ function drawScript(
   }
   if (kinds.includes('unheard candidate')) faults.push(lastOf(settings, faults.length + 1));
   if (given === undefined) faults.push(...drawScenarios(world, settings, faults.length + 1));
-  return faults;
+  return given === undefined && settings.losesTerms ? withLosses(world, settings, faults) : faults;
+}
+
+/**
+ * In a quarter of the seeds, a member loses a term or files every few seconds. That takes a working
+ * majority, so most other faults are left out.
+ */
+function withLosses(world: World, { faultsMs, members }: Settings, faults: Fault[]): Fault[] {
+  const stream = world.stream('losses');
+  if (members < 3 || !stream.chance(0.25)) return faults;
+  const kept = stream.shuffled(faults).slice(0, stream.pick([0, 2, 8]));
+  for (let atMs = 1200, id = faults.length + 1; atMs < faultsMs; id++) {
+    const kind = stream.chance(0.8) ? 'lost term' : 'lost files';
+    const who = { aim: 'member', node: 1, other: 1 } as const;
+    kept.push({
+      id,
+      atMs,
+      kind,
+      ...who,
+      forMs: durationMs(stream, kind),
+      amount: stream.fraction(),
+    });
+    atMs += stream.between(3000, 5000);
+  }
+  return kept.sort((a, b) => a.atMs - b.atMs);
 }
 
 /** Up to three of each. Few clusters have a minority of two, so every seed tries that scenario. */
-function drawScenarios(world: World, settings: Settings, firstId: number): Fault[] {
-  const { faultsMs, members, losesTerms } = settings;
+function drawScenarios(world: World, { faultsMs, members }: Settings, firstId: number): Fault[] {
   const stream = world.stream('scenarios');
   const kinds = SCENARIOS.filter((kind) => kind === 'leader in a minority' || stream.chance(0.5));
-  // Damage keeps the operator from removing members, so most seeds go without.
-  if (losesTerms && stream.chance(0.4)) kinds.push(...LOSSES.slice(0, stream.between(1, 2)));
   return kinds
     .flatMap((kind) => Array<FaultKind>(stream.between(1, 3)).fill(kind))
     .map((kind, at) => ({
