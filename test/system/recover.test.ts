@@ -1,5 +1,5 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { copyFileSync, readFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, MAIN, Member } from '../support/cluster.ts';
@@ -82,6 +82,14 @@ describe('a majority is lost for ever', () => {
       expect(refused.status).toBe(2);
     }
     expect(identity()).toBe(before);
+  });
+
+  it('refuses a directory whose log was deleted', () => {
+    const [log, aside] = [join(directory, 'wal'), join(directory, 'aside')];
+    renameSync(log, aside);
+    const { stderr } = recover('--yes');
+    renameSync(aside, log);
+    expect(stderr).toContain('every segment is missing');
   });
 
   it('killed at any moment has changed the directory as a whole or not at all', async () => {

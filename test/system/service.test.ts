@@ -53,6 +53,7 @@ describe.runIf(canRunService)('a member from `lockstep init`', () => {
     await machine.stop();
     await machine.follow(`${RECOVER}\nsystemctl start lockstep`);
     const issued = token();
+    machine.shell('chown 0 var/lib/lockstep/term-?');
     // A refused command opens the directory's lock too.
     expect(() =>
       machine.shell(`lockstep recover --yes --data-dir ${machine.stateDirectory}`),

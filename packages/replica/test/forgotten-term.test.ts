@@ -1,4 +1,4 @@
-import { encodeRemoveMember } from '@lockstep/state-machine';
+import { encodeAddMember, encodeRemoveMember } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { readIndex } from '../src/index.ts';
 import { type TestMember, World } from './test-world.ts';
@@ -151,21 +151,34 @@ describe('a sole voter whose last record is damaged', () => {
     expect(() => world.start(only)).toThrow(/^the log is damaged/);
   });
 
-  it.each([20, 1_000_000])(
-    'stops if it once had a peer (checkpoint after %i ms)',
-    (imageFlushMs) => {
-      const world = new World({ wal: true, members: 2, tuning: { imageFlushMs } });
-      const only = world.elect();
-      world.time.advance(1000);
-      only.replica.submit(encodeRemoveMember(world.followers()[0]!.id));
-      world.time.advance(3000);
-      expect(only.replica.status().configuration.voters).toEqual([only.id]);
-      loseLastWrite(world, only);
-      world.start(only);
-      only.write('lock');
-      world.time.advance(5000);
-      expect(only.answers.filter(({ outcome }) => outcome === 'new lock')).toHaveLength(1);
-      expect(only.fatal?.message).toMatch(/^the log is damaged/);
-    },
-  );
+  it('stops when its log shows that the other voter was removed', () => {
+    const world = new World({ wal: true, members: 2, tuning: { imageFlushMs: 1_000_000 } });
+    const only = world.elect();
+    world.time.advance(1000);
+    only.replica.submit(encodeRemoveMember(world.followers()[0]!.id));
+    world.time.advance(3000);
+    expect(only.replica.status().configuration.voters).toEqual([only.id]);
+    loseLastWrite(world, only);
+    world.start(only);
+    only.write('lock');
+    world.time.advance(5000);
+    expect(only.answers.filter(({ outcome }) => outcome === 'new lock')).toHaveLength(1);
+    expect(only.fatal?.message).toMatch(/^the log is damaged/);
+  });
+
+  it('catches up from a voter that was added later', () => {
+    const world = new World({ wal: true, members: 1 });
+    const first = world.elect();
+    world.time.advance(1000);
+    const added = { name: 'n2', etcdId: 2n, peerAddress: 'member-2', learner: false };
+    first.replica.submit(encodeAddMember(added));
+    world.time.advance(500);
+    world.join(2);
+    world.time.until('two vote', () => first.replica.status().configuration.voters.length === 2);
+    world.time.advance(2000);
+    loseLastWrite(world, first);
+    world.start(first);
+    world.time.until('it is healthy', () => first.replica.status().health === 'ok');
+    expect(first.has('lock')).toBe(true);
+  });
 });

@@ -104,7 +104,11 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     member: identity.member,
     formerCluster: identity.cluster,
     cluster,
-    openFormerLog: openWal(fileSystem, { ...ports, directory: identity.log ?? 'wal' }),
+    openFormerLog: openWal(fileSystem, {
+      ...ports,
+      directory: identity.log ?? 'wal',
+      mustExist: directory.image !== undefined,
+    }),
     openLog: openWal(fileSystem, { ...ports, directory: log }),
     images: new LevelCheckpointDirectory(join(dataDir, 'images')),
     formerImage: directory.image,

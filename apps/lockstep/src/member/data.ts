@@ -28,6 +28,9 @@ import { checkAccess, isRootAsGuest, returnToOwner } from './ownership.ts';
 import { refuseRejected } from './rejection.ts';
 import { refuseRetired, retireFormerClusters } from './retired-clusters.ts';
 
+/** What a start opens besides the log and the checkpoint. */
+const TOP_LEVEL = ['lock', 'identity.json', 'term-1', 'term-2'];
+
 /** An I/O error in the data directory. The message includes the path. */
 class DataError extends Error {
   override name = 'DataError';
@@ -59,7 +62,7 @@ export async function openMemberData(
   // Bad flags leave no directory behind.
   if (!existsSync(path)) initialClusterOf(settings);
   // The error suggests `chown -R`, so only check a directory that Lockstep has used.
-  if (existsSync(join(path, 'lock'))) checkAccess(path, ['lock', 'identity.json']);
+  if (existsSync(join(path, 'lock'))) checkAccess(path, TOP_LEVEL);
   if (isRootAsGuest(path)) {
     say(`Running as root in another user's directory: a clean stop returns ${path} to that user.`);
   }
@@ -95,7 +98,7 @@ export async function openMemberData(
 /** Throws the errors of `openMemberData` that reading can detect. The member may be running. */
 export async function checkMemberData(settings: Settings): Promise<void> {
   const path = settings['data-dir'];
-  if (existsSync(path)) checkAccess(path, ['lock', 'identity.json']);
+  if (existsSync(path)) checkAccess(path, TOP_LEVEL);
   let step = resolve(path, 'images');
   while (!existsSync(dirname(step))) step = dirname(step);
   try {

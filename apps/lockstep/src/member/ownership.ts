@@ -14,7 +14,8 @@ import { LockstepError } from '@lockstep/model';
 import { shellWord } from '../client/output.ts';
 
 /** What Lockstep writes into a data directory. Other files there are left alone. */
-const OWN = /^(identity\.json.*|images|lock|wal(-[0-9a-f]+)?|rejected\.txt|retired-[0-9a-f]+)$/;
+const OWN =
+  /^(identity\.json.*|images|lock|term-[12].*|wal(-[0-9a-f]+)?|rejected\.txt|retired-[0-9a-f]+)$/;
 
 const isRoot = (): boolean => process.geteuid?.() === 0;
 

@@ -1,7 +1,6 @@
 import {
   type CheckpointStore,
   type FileError,
-  type Index,
   InvariantError,
   LockstepError,
   probe,
@@ -240,7 +239,7 @@ class Recovery {
     installed?: SnapshotMeta,
   ): void {
     const log = this.#log;
-    if (this.#isLost((installed ?? position).index)) return;
+    if (this.#isLost(installed ?? position)) return;
     log.setApplied(position.index, position.configuration);
     const damaged = this.#state.health === 'damaged';
     if (damaged) this.#options.log?.(`the log is damaged: ${this.#state.damage?.reason ?? '?'}`);
@@ -251,12 +250,12 @@ class Recovery {
   }
 
   /** Fails the start if neither the checkpoint nor a peer can make up for the log's damage. */
-  #isLost(checkpointIndex: Index): boolean {
-    const { health, configuration, salvage, damage } = this.#state;
+  #isLost({ index, configuration }: CheckpointPosition): boolean {
+    const { health, salvage, damage } = this.#state;
     if (health !== 'damaged' || !this.#isAlone(configuration)) return false;
     const isWhole =
       salvage?.isComplete === true &&
-      gapIn(salvage, Math.max(salvage.from, checkpointIndex + 1)) === undefined;
+      gapIn(salvage, Math.max(salvage.from, index + 1)) === undefined;
     if (isWhole) return false;
     const { file = '?', offset = 0, reason = '?' } = damage ?? {};
     this.#fail(new LockstepError('LOG_DAMAGED', file, offset, reason));

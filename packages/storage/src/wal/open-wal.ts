@@ -22,6 +22,8 @@ export interface WalOptions {
    * and vote there. A member must give it at every start or never; offline tools leave it out.
    */
   readonly owner?: DataDirectory;
+  /** A missing log is damaged, not new. Default: whether `owner` has a checkpoint. */
+  readonly mustExist?: boolean;
   readonly segmentBytes?: number;
   /** The first segment is small, so that a fresh member starts at once. */
   readonly firstSegmentBytes?: number;
@@ -50,10 +52,12 @@ export function openWal(fileSystem: FileSystem, options: WalOptions): OpenLog {
     groupBytesMax: 4 * MEBIBYTE,
     anchorIntervalMs: 1000,
     spaceRetryMs: 1000,
+    // The first checkpoint is activated only after the log was created.
+    mustExist: options.owner?.image !== undefined,
     ...options,
   };
   return (identity, bootstrap, handlers, done) => {
-    const { directory, cacheBytesMax } = settings;
+    const { directory, cacheBytesMax, mustExist } = settings;
     const files = new SegmentFiles(fileSystem, directory);
     const fail = (error: FileError): void => done(error, undefined as never, undefined as never);
     const copies = options.owner && new TermCopies(fileSystem, options.owner);
@@ -71,8 +75,6 @@ export function openWal(fileSystem: FileSystem, options: WalOptions): OpenLog {
     ];
     runSteps(steps, (stepError) => {
       if (stepError !== undefined) return fail(stepError);
-      // The first checkpoint is activated only after the log was created.
-      const mustExist = options.owner?.image !== undefined;
       const input = {
         fileSystem,
         directory,
