@@ -13,7 +13,28 @@ export const NOT_QUICK_UNIT: readonly string[] = [
   'packages/storage/test/inline-writes.test.ts',
   'packages/transport/test/bad-peers.test.ts',
   // Slow.
+  'apps/lockstep/test/archive.test.ts',
+  'packages/adapter-consul/test/sharing.test.ts',
+  'packages/adapter-etcd/test/backup.test.ts',
+  'packages/adapter-etcd/test/grpc-js.test.ts',
+  'packages/adapter-etcd/test/large-range.test.ts',
+  'packages/adapter-etcd/test/ordinary-clients.test.ts',
+  'packages/adapter-etcd/test/txn-budget.test.ts',
+  'packages/adapter-redis/test/bounds.test.ts',
+  'packages/adapter-redis/test/lock-script.test.ts',
+  'packages/adapter-redis/test/memory-limit.test.ts',
+  'packages/adapter-zookeeper/test/fairness.test.ts',
+  'packages/adapter-zookeeper/test/restore.test.ts',
+  'packages/adapter-zookeeper/test/slow-reader.test.ts',
+  'packages/admin/test/clients.test.ts',
+  'packages/admin/test/cluster-monitor.test.ts',
   'packages/backup/test/archiver.test.ts',
+  'packages/backup/test/archiver-memory.test.ts',
+  'packages/replica/test/snapshot-stream.test.ts',
+  'packages/storage/test/level-scan.test.ts',
+  'packages/storage/test/spare-segment.test.ts',
+  'packages/tenants/test/usage.test.ts',
+  'packages/transport/test/member-certificates.test.ts',
 ];
 
 export const QUICK_SIMULATION: readonly string[] = [

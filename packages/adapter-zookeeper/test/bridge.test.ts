@@ -7,6 +7,7 @@ import {
   encodeRaiseFeatureLevel,
   STRICT_BRIDGE_LEVEL,
 } from '@lockstep/state-machine';
+import { rounds } from '../../../test/support/rounds.ts';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { adminWriteCommand } from '../src/procedures/admin-write.ts';
@@ -140,7 +141,7 @@ describe('the libraries under a bridged parent', () => {
       for (const { path } of queue) bridge.delete(path);
       expect([bridge.children(), bridge.children('/far')]).toEqual([[], []]);
     });
-    fc.assert(property, { numRuns: 300 });
+    fc.assert(property, { numRuns: rounds(60, 300) });
   });
 
   test.each(NAMES)('%s waits for another place, and then holds', (library) => {
