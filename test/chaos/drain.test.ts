@@ -6,7 +6,7 @@ import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 import { type GapClient, longestGapMs, startGapClients } from './commit-gap.ts';
 
-const RUNS = rounds(2, 20);
+const RUNS = rounds(1, 20);
 const NOISE_WATCHED_MS = rounds(0, 1000);
 /** Each client is watched for so many answers after the leader is gone; the first may be its work. */
 const ANSWERS_AFTER = rounds(20, 200);

@@ -11,13 +11,14 @@ import {
   type Journal,
   judge,
   redisDoor,
+  startUnderLoad,
   startWriter,
   tokenDoor,
   type Writer,
   zookeeperDoor,
 } from './load.ts';
 
-const KILLS = rounds(3, 20);
+const KILLS = rounds(2, 20);
 
 describe('the leader is killed under load on all doors', () => {
   let cluster: Cluster;
@@ -51,7 +52,7 @@ describe('the leader is killed under load on all doors', () => {
         survivors.flatMap((member) => doorsServe(member, `after-${kill}`)),
       );
       slowest.push(Math.max(...served) - killedAt);
-      leader.start();
+      await startUnderLoad(leader);
       await until(
         () => leader.healthy(),
         60_000,

@@ -2,6 +2,8 @@ import { checkHistory, monotonicNs, type Operation, tell } from '../../tools/che
 import type { Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis, RedisError } from '../support/redis.ts';
+import { rounds } from '../support/rounds.ts';
+import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 /** What one writer did: acknowledged keys, and those whose outcome nobody told. */
@@ -33,6 +35,28 @@ export function judge(writers: readonly Writer[]): string[] {
   return verdicts.filter(({ violations }) => violations.length > 0).flatMap(tell);
 }
 
+let pauseMs = 0;
+
+/**
+ * Slows all writers while a process starts: at full speed they take the cores that it needs. Long
+ * runs keep the full load.
+ */
+export async function underLightLoad<T>(action: () => Promise<T>): Promise<T> {
+  pauseMs = rounds(250, 0);
+  try {
+    return await action();
+  } finally {
+    pauseMs = 0;
+  }
+}
+
+/** Starts a member. The full load is back when its admin port answers. */
+export function startUnderLoad(member: Member): Promise<void> {
+  member.start();
+  const answers = async () => (await member.status()) !== undefined;
+  return underLightLoad(() => until(answers, 120_000, () => member.output));
+}
+
 /** Reconnects when its connection fails; a failed write is never repeated under the same key. */
 export function startWriter(name: string, open: () => Promise<Door>): Writer {
   const journal: Journal = { acknowledged: [], unknown: [], history: [] };
@@ -45,6 +69,7 @@ export function startWriter(name: string, open: () => Promise<Door>): Writer {
         continue;
       }
       for (let broken = false; !stopping && !broken; ) {
+        if (pauseMs > 0) await pass(pauseMs);
         const key = `${name}-${++n}`;
         const base = { client: name, ...door.operation(key), call: monotonicNs() };
         const record = (outcome: Operation['outcome'], told: object): void => {

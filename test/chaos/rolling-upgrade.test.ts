@@ -12,6 +12,7 @@ import {
   etcdDoor,
   judge,
   redisDoor,
+  startUnderLoad,
   startWriter,
   tokenDoor,
   type Writer,
@@ -152,7 +153,7 @@ function each(
 async function becomes(cluster: Cluster, member: Member, main: string): Promise<void> {
   await member.stop('SIGTERM');
   member.main = main;
-  member.start();
+  await startUnderLoad(member);
   await cluster.allHealthy();
   await pass(500);
 }

@@ -17,13 +17,15 @@ import {
 
 const required = process.env.CI !== undefined;
 
+const CHEAP_HASHES = ['--bcrypt-cost', '4'];
+
 /** The table that our door is held to is etcd's own: this asks etcd. */
 describe.runIf(ETCD_NEWEST !== undefined || required)('etcd itself, with authentication on', () => {
   let etcd: EtcdTarget;
   let table: AuthTable;
 
   beforeAll(async () => {
-    etcd = await startReference(ETCD_NEWEST);
+    etcd = await startReference(ETCD_NEWEST, CHEAP_HASHES);
     table = new AuthTable(`http://${etcd.endpoints}`);
     await table.setUp();
   });
@@ -95,7 +97,10 @@ describe.runIf(ETCD_NEWEST !== undefined || required)('etcdctl', () => {
   ];
 
   it.each(etcdctls())('%s sees no difference', async (etcdctl) => {
-    const targets = await Promise.all([startReference(ETCD_NEWEST), startOurs()]);
+    const targets = await Promise.all([
+      startReference(ETCD_NEWEST, CHEAP_HASHES),
+      startOurs('any'),
+    ]);
     const sessions = targets.map(({ endpoints }) => new EtcdSession(etcdctl, endpoints));
     const [reference, ours] = await Promise.all(
       sessions.map(async (session) => {

@@ -187,7 +187,7 @@ describe.runIf(ETCD !== undefined || required)('random requests', () => {
   let targets: EtcdTarget[] = [];
 
   beforeAll(async () => {
-    targets = await Promise.all([startReference(), startOurs()]);
+    targets = await Promise.all([startReference(), startOurs('any')]);
   });
   afterAll(() => Promise.all(targets.map((target) => target.close())));
 

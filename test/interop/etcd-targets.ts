@@ -6,6 +6,7 @@ import { FEATURE_LEVEL } from '../../packages/state-machine/src/store/feature-le
 import { Cluster } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
 import { spawnTied } from '../support/processes.ts';
+import { isLong } from '../support/rounds.ts';
 import { TOOLS, which } from '../support/tools.ts';
 import { until } from '../support/until.ts';
 
@@ -85,9 +86,9 @@ async function healthy(child: ChildProcess, url: string): Promise<void> {
   throw new Error(`etcd ended: ${log}`);
 }
 
-/** A fresh cluster of three real members, asked through one that does, or does not, lead. */
+/** A fresh cluster of real members, asked through one that does, or does not, lead. */
 async function startCluster(asked: Asked): Promise<EtcdTarget> {
-  const cluster = await Cluster.start();
+  const cluster = await Cluster.start(asked === 'any' && !isLong ? 1 : 3);
   const leader = await cluster.leader();
   // Logins and more of what etcd has are refused until all members have told their release.
   await until(async () => {
@@ -95,12 +96,15 @@ async function startCluster(asked: Asked): Promise<EtcdTarget> {
     return views.every((view) => view?.self.featureLevel === FEATURE_LEVEL);
   }, 60_000);
   const [first, second] = cluster.members.filter((member) => member !== leader);
-  const { ports } = { leader, follower: first!, 'other follower': second! }[asked];
+  const { ports } = { leader, follower: first!, 'other follower': second!, any: first ?? leader }[
+    asked
+  ];
   return { endpoints: `127.0.0.1:${ports.etcd}`, close: () => cluster.stop() };
 }
 
 export const MEMBERS = ['leader', 'follower', 'other follower'] as const;
-export type Asked = (typeof MEMBERS)[number];
+/** `any`: replication is not what is tested, so only the long run starts more than one member. */
+export type Asked = (typeof MEMBERS)[number] | 'any';
 
 /**
  * What is compared with the reference: a fresh cluster of real members, or a local door when

@@ -20,9 +20,9 @@ const clients = etcdctls();
 const available = ETCD !== undefined && clients.length > 0;
 const required = process.env.CI !== undefined;
 
-/** The long run takes every pair. The short one takes every client and every member once. */
+/** The long run takes every pair. The short one takes every client, the leader and a follower. */
 const pairs = clients.flatMap((etcdctl, i) =>
-  MEMBERS.filter((_, at) => isLong || i % MEMBERS.length === at % clients.length).map(
+  MEMBERS.filter((_, at) => isLong || (at < 2 && i === at % clients.length)).map(
     (asked) => [etcdctl, asked] as const,
   ),
 );

@@ -9,7 +9,7 @@ let target: EtcdTarget;
 let client: Etcd3;
 
 beforeAll(async () => {
-  target = await startOurs();
+  target = await startOurs('any');
   // protobuf.js finds its 64-bit integers by a guarded require that the test runner defeats;
   // without them the client rounds lease ids. It looks at this global first.
   const long = createRequire(import.meta.url)('long');

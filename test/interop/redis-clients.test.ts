@@ -2,11 +2,14 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { Redis } from 'ioredis';
-import { createClient } from 'redis';
+import { Redis, Cluster as RedisCluster } from 'ioredis';
+import { createClient, createCluster, createSentinel } from 'redis';
 import Redlock from 'redlock';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { interopPorts } from '../support/interop-cluster.ts';
+import { rounds } from '../support/rounds.ts';
 import { TOOLS } from '../support/tools.ts';
+import { until } from '../support/until.ts';
 import { type RedisTarget, startOurs } from './redis-targets.ts';
 
 /** Client libraries as people use them, at each member in turn, with a rival at the next. */
@@ -52,11 +55,12 @@ describe.each([1, 2, 3])('client libraries at member %i', (member) => {
         [null, 2],
         [null, '2'],
       ]);
+      const length = rounds(50, 500);
       const pipeline = client.pipeline();
-      for (let i = 0; i < 500; i++) pipeline.set('io:p', i).get('io:p');
+      for (let i = 0; i < length; i++) pipeline.set('io:p', i).get('io:p');
       const replies = (await pipeline.exec())!;
       expect(replies.filter((_, i) => i % 2 === 1).map(([, value]) => Number(value))).toEqual(
-        Array.from({ length: 500 }, (_, i) => i),
+        Array.from({ length }, (_, i) => i),
       );
       const message = new Promise((resolve) => other.on('message', (...parts) => resolve(parts)));
       await other.subscribe('io:channel');
@@ -117,5 +121,95 @@ describe.each([1, 2, 3])('client libraries at member %i', (member) => {
     const args = [program, first.host, String(first.port), second.host, String(second.port)];
     const { stdout } = await promisify(execFile)(python, args);
     expect(stdout.trim()).toBe('ok');
+  });
+});
+
+/** Clients configured for Sentinels or for Redis Cluster, unchanged but for the addresses. */
+
+const nodes = (ports: readonly number[]) => ports.map((port) => ({ host: '127.0.0.1', port }));
+const sentinels = nodes((await interopPorts()).sentinel);
+const members = nodes((await interopPorts()).redisCluster);
+
+describe('ports that look like a Sentinel and like Redis Cluster', () => {
+  it('serve ioredis', async () => {
+    const throughCluster = new RedisCluster(members);
+    const throughSentinel = new Redis({ sentinels, name: 'orders' });
+    try {
+      expect(await throughCluster.mset('faces:a', '1', 'faces:b', '2')).toBe('OK');
+      expect(await throughCluster.mget('faces:a', 'faces:b')).toEqual(['1', '2']);
+      expect(await throughSentinel.incr('faces:a')).toBe(2);
+    } finally {
+      throughCluster.disconnect();
+      throughSentinel.disconnect();
+    }
+  });
+
+  it('serve node-redis', async () => {
+    const throughCluster = createCluster({ rootNodes: members.map((socket) => ({ socket })) });
+    const throughSentinel = createSentinel({ name: 'orders', sentinelRootNodes: sentinels });
+    await Promise.all([throughCluster.connect(), throughSentinel.connect()]);
+    expect(await throughCluster.set('faces:node', 'x')).toBe('OK');
+    expect(await throughSentinel.get('faces:node')).toBe('x');
+    throughCluster.destroy();
+    throughSentinel.destroy();
+  });
+
+  it.runIf(existsSync(python) || required)('serve redis-py', async () => {
+    const program = new URL('./redis/faces.py', import.meta.url).pathname;
+    const ports = [sentinels, members].map((all) => all.map(({ port }) => port).join());
+    const { stdout } = await promisify(execFile)(python, [program, ...ports]);
+    expect(stdout.trim()).toBe('ok');
+  });
+});
+
+/** Redlock over several servers that are members of one cluster. */
+
+const { redlock: instances } = await interopPorts();
+const clients: Redis[] = [];
+
+function redlockOver(ports: readonly number[]): Redlock {
+  const servers = ports.map((port) => new Redis(port));
+  clients.push(...servers);
+  return new Redlock(servers as never[], { retryCount: 0 });
+}
+
+afterAll(() => {
+  for (const client of clients) client.disconnect();
+});
+
+describe('Redlock over three members', () => {
+  it('works at ports that are instances of their own', async () => {
+    const [one, other] = [redlockOver(instances), redlockOver(instances)];
+    const lock = await one.lock('redlock:job', 60_000);
+    await expect(other.lock('redlock:job', 60_000)).rejects.toThrow();
+    const extended = await lock.extend(60_000);
+    await extended.unlock();
+    await (await other.lock('redlock:job', 60_000)).unlock();
+  });
+
+  it('finds a key of one instance at that instance only', async () => {
+    const [first, second] = instances.map((port) => new Redis(port)) as [Redis, Redis];
+    clients.push(first, second);
+    await first.set('redlock:here', '1', 'EX', 60);
+    expect(await second.get('redlock:here')).toBeNull();
+    await expect(first.select(1)).rejects.toThrow('DB index is out of range');
+    await second.flushall();
+    await first.select(0);
+    expect(await first.get('redlock:here')).toBe('1');
+  });
+
+  it('never succeeds at their common ports, and is recognised', async () => {
+    const { redis: ports } = await interopPorts();
+    const info = new Redis(ports[0]!);
+    clients.push(info);
+    const seen = async () =>
+      Number(/redlock_on_one_cluster:(\d+)/.exec(await info.info('stats'))?.[1]);
+    const before = await seen();
+    const mistaken = redlockOver(ports);
+    // Recognised when the refusals come close together, which a busy machine may prevent.
+    await until(async () => {
+      await expect(mistaken.lock('redlock:mistake', 60_000)).rejects.toThrow();
+      return (await seen()) > before;
+    }, 40_000);
   });
 });

@@ -9,7 +9,7 @@ import { Redis, type RedisOptions } from 'ioredis';
 import sqlite from 'node-sqlite3-wasm';
 import Redlock from 'redlock';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { interopAddresses, interopPorts } from '../support/interop-cluster.ts';
+import { interopAddresses, interopPorts, useOneMember } from '../support/interop-cluster.ts';
 import { spawnTied } from '../support/processes.ts';
 import { isLong } from '../support/rounds.ts';
 import { testsWith } from '../support/tools.ts';
@@ -19,6 +19,8 @@ import { PYTHON } from './redis/lock-client.ts';
 import { startReference } from './redis-targets.ts';
 
 /** Runs the snippets of docs/guides/from-redis-locks.md, as they are written there. */
+
+useOneMember();
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const PORT = Number((await interopAddresses('redis'))[0]!.split(':').at(-1));

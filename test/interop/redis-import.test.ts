@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MAIN } from '../support/cluster.ts';
+import { useOneMember } from '../support/interop-cluster.ts';
 import { closedAddress } from '../support/ports.ts';
 import {
   REDIS_SERVER,
@@ -28,6 +29,7 @@ describe.runIf(REDIS_SERVER !== undefined || process.env.CI !== undefined)('impo
 
   beforeAll(async () => {
     reference = await startReference();
+    useOneMember();
     ours = await startOurs();
     from = new Redis({ port: reference.port, db: DB });
     to = new Redis({ port: ours[0]!.port, db: DB });

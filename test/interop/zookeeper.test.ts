@@ -41,12 +41,15 @@ describe.each(['3.8', '3.9'] as const)('beside ZooKeeper %s', (version) => {
   afterAll(() => real?.stop());
 
   /** Runs the same beside the real server and on the members, which may be in use already. */
-  async function compare(run: (address: string, root: string) => Promise<Operation[]>) {
+  async function compare(
+    run: (address: string, root: string) => Promise<Operation[]>,
+    members = addresses,
+  ) {
     const theirs = await run(real.address, `/${TAG}`);
     const runs: Comparison[] = [];
-    for (const [at, address] of addresses.entries()) {
+    for (const [at, address] of members.entries()) {
       // The short run divides the members between the two versions.
-      if (!isLong && addresses.length > 1 && (at === 0) !== (version === '3.8')) continue;
+      if (!isLong && members.length > 1 && (at === 0) !== (version === '3.8')) continue;
       const root = `/${TAG}-${version}-${at}`;
       const ours = (await run(address, root)).map(({ request, answers }) => ({
         request,
@@ -65,7 +68,11 @@ describe.each(['3.8', '3.9'] as const)('beside ZooKeeper %s', (version) => {
   // The version that is imitated where they differ.
   test.skipIf(isMissing || version !== '3.9').each(isLong ? [1, 2, 3] : [1])(
     'so do random ones (seed %i)',
-    (seed) => compare((address, root) => runRandom(address, `${root}-${seed}`, seed, 500)),
+    (seed) =>
+      compare(
+        (address, root) => runRandom(address, `${root}-${seed}`, seed, 500),
+        isLong ? addresses : addresses.slice(-1),
+      ),
   );
 });
 

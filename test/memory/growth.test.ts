@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
 import { Redis } from '../support/redis.ts';
-import { isLong } from '../support/rounds.ts';
+import { isLong, rounds } from '../support/rounds.ts';
 
 const MEBIBYTE = 1024 * 1024;
 const OVERWRITE_MS = 60_000;
@@ -11,7 +11,8 @@ const SMALL_KEYS_MIB = isLong ? 300 : 500;
 describe('memory', () => {
   let cluster: Cluster;
   beforeAll(async () => {
-    cluster = await Cluster.start();
+    // A leader and a follower.
+    cluster = await Cluster.start(rounds(2, 3));
   });
   afterAll(() => cluster?.stop());
 

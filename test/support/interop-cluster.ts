@@ -1,7 +1,8 @@
-// Three real members for the test file that imports this module. They start at the first use.
+// Real members for the test file that imports this module. They start at the first use.
 import { afterAll } from 'vitest';
 import { Cluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
+import { rounds } from './rounds.ts';
 import { until } from './until.ts';
 
 export interface InteropPorts {
@@ -15,8 +16,14 @@ export interface InteropPorts {
 
 let cluster: Cluster | undefined;
 let started: Promise<InteropPorts> | undefined;
+let count = 3;
 
 afterAll(() => cluster?.stop());
+
+/** For a file that does not test replication; call it first. The long run still starts three. */
+export function useOneMember(): void {
+  count = rounds(1, 3);
+}
 
 export function interopPorts(): Promise<InteropPorts> {
   started ??= start();
@@ -31,10 +38,10 @@ export async function interopAddresses(protocol: 'redis' | 'zookeeper'): Promise
 
 async function start(): Promise<InteropPorts> {
   const ports = await freePorts(15);
-  const [sentinel, redisCluster] = [ports.slice(0, 3), ports.slice(3, 6)];
+  const [sentinel, redisCluster] = [ports.slice(0, count), ports.slice(3, 3 + count)];
   // Three instances for Redlock at each of the members.
   const redlockPorts = (member: number) => ports.slice(6 + 3 * member, 9 + 3 * member);
-  cluster = await Cluster.start(3, [], {
+  cluster = await Cluster.start(count, [], {
     env: (name) => {
       const i = Number(name.slice(1)) - 1;
       return {
@@ -54,7 +61,7 @@ async function start(): Promise<InteropPorts> {
     zookeeper: cluster.members.map((member) => member.ports.zookeeper),
     sentinel,
     redisCluster,
-    redlock: [0, 1, 2].map((i) => redlockPorts(i)[i]!),
+    redlock: [0, 1, 2].map((i) => redlockPorts(i % count)[i]!),
   };
 }
 

@@ -33,6 +33,10 @@ export type PreviousBuild =
   | { readonly main: string; readonly missing?: undefined }
   | { readonly main?: undefined; readonly missing: string };
 
+/** Where prepare-releases.ts puts a command that starts faster than `main`, at the same depth. */
+export const bundledMain = (main: string): string =>
+  join(main, `../../.bundle-${process.versions.node}/main.js`);
+
 /**
  * A release, built once into the cache of tools (LOCKSTEP_TOOLS). If the clone lacks its commit or
  * the build fails, `missing` says why. Where CI is set, that is an error.
@@ -40,6 +44,7 @@ export type PreviousBuild =
 export function previousBuild(release: Release = LATEST): PreviousBuild {
   const directory = join(TOOLS, `previous-${release.version}`);
   const main = join(directory, 'apps/lockstep/dist/main.js');
+  if (!isLong && existsSync(bundledMain(main))) return { main: bundledMain(main) };
   if (existsSync(main)) return { main };
   // Another process may be building it too: whoever is done first gives it its name.
   const draft = `${directory}.${process.pid}`;

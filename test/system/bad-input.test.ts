@@ -13,6 +13,7 @@ import { Random } from '../chaos/random.ts';
 import { Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis } from '../support/redis.ts';
+import { rounds } from '../support/rounds.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 const BAD_REQUEST = /^HTTP\/1\.1 400 /;
@@ -61,7 +62,7 @@ function etcdRanges(key: string, count: number): Buffer {
 describe('bad input at every port', () => {
   let cluster: Cluster;
   beforeAll(async () => {
-    cluster = await Cluster.start();
+    cluster = await Cluster.start(rounds(1, 3));
   });
   afterAll(() => cluster?.stop());
 

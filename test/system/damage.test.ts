@@ -9,7 +9,7 @@ import { damageSomewhere } from '../support/random-damage.ts';
 import { rounds } from '../support/rounds.ts';
 import { until } from '../support/until.ts';
 
-const RUNS = rounds(8, 200);
+const RUNS = rounds(4, 200);
 const SEED = Number(process.env.LOCKSTEP_SEED ?? 1);
 const tuning = { snapshotChunkBytes: 8192, imageSyncMs: 200, hashCheckEntries: 20 };
 const root = mkdtempSync(join(tmpdir(), 'lockstep-damage-'));

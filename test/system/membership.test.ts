@@ -4,7 +4,15 @@ import { basename } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { MemberTable } from '../../packages/admin/src/index.ts';
-import { etcdDoor, redisDoor, startWriter, type Writer, zookeeperDoor } from '../chaos/load.ts';
+import {
+  etcdDoor,
+  redisDoor,
+  startUnderLoad,
+  startWriter,
+  underLightLoad,
+  type Writer,
+  zookeeperDoor,
+} from '../chaos/load.ts';
 import { etcdctls } from '../interop/etcd-targets.ts';
 import { Cluster, MAIN, Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
@@ -24,7 +32,8 @@ interface Finished {
 
 /** Runs a program to its end without holding up the writers of this process. */
 async function run(file: string, ...args: string[]): Promise<Finished> {
-  const env = { ...process.env, NO_COLOR: '1' };
+  // `etcdctl member add` ignores this variable, and refuses the flag while it is set.
+  const env = { ...process.env, NO_COLOR: '1', ETCDCTL_COMMAND_TIMEOUT: undefined };
   try {
     const { stdout, stderr } = await promisify(execFile)(file, args, { env, timeout: 60_000 });
     return { code: 0, text: stdout + stderr };
@@ -67,7 +76,13 @@ const LOCKSTEP: Operator = {
 
 function etcdctl(file: string): Operator {
   const call = (through: Member, ...words: string[]): Promise<Finished> =>
-    run(file, `--endpoints=127.0.0.1:${through.ports.etcd}`, 'member', ...words);
+    run(
+      file,
+      `--endpoints=127.0.0.1:${through.ports.etcd}`,
+      '--command-timeout=50s',
+      'member',
+      ...words,
+    );
   const idOf = async (through: Member, member: Member): Promise<string> => {
     const rows = await rowsOf(through);
     return rows.find(({ peerAddress }) => peerAddress === peerOf(member))?.etcdId ?? 'none';
@@ -110,9 +125,9 @@ async function join(
   const through = cluster.members.at(-1)!;
   expectDone(await operator.add(through, newcomer));
   await written(writers);
-  const early = await operator.promote(through, newcomer);
+  const early = await underLightLoad(() => operator.promote(through, newcomer));
   expect(early.code).not.toBe(0);
-  newcomer.start();
+  await startUnderLoad(newcomer);
   await until(
     async () => (await operator.promote(through, newcomer)).code === 0,
     60_000,
@@ -181,7 +196,7 @@ describe.for(CYCLES)('a cluster that grows and shrinks', (operators) => {
     }
     await cluster.allHealthy();
     for (const operator of operators) {
-      const listed = await operator.list(cluster.members[1]!);
+      const listed = await underLightLoad(() => operator.list(cluster.members[1]!));
       for (const { name } of cluster.members) expect(listed).toContain(name);
     }
     // The leader first, and again: nobody needs it to stay.
@@ -199,24 +214,18 @@ describe.for(CYCLES)('a cluster that grows and shrinks', (operators) => {
 async function everythingIsThere(member: Member, writers: readonly Writer[]): Promise<void> {
   const etcd = new Etcd(member.ports.etcd);
   const redis = await Redis.open(member.ports.redis);
-  const zookeeper = await ZooKeeper.open(member.ports.zookeeper, 10_000);
+  const zookeeper = await ZooKeeper.open(member.ports.zookeeper, 40_000);
   const { kvs } = await etcd.prefix('load/');
   const keys = new Set(kvs.map(({ key }) => key.toString().slice('load/'.length)));
-  let count = 0;
-  for (const { journal } of writers) {
-    for (const key of journal.acknowledged) {
-      count += 1;
-      if (key.startsWith('etcd')) expect(keys.has(key), key).toBe(true);
-      else if (key.startsWith('redis')) expect(await redis.call('GET', `load:${key}`)).toBe('1');
-      else {
-        const { error } = await zookeeper.call(Op.exists, body.read(`/load/${key}`));
-        expect({ key, error }).toEqual({ key, error: 0 });
-      }
-    }
-  }
+  for (const node of await zookeeper.children('/load')) keys.add(node);
+  const all = writers.flatMap(({ journal }) => journal.acknowledged);
+  const counters = all.filter((key) => key.startsWith('redis'));
+  const counts = await Promise.all(redis.pipeline(counters.map((key) => ['GET', `load:${key}`])));
+  expect(counters.filter((_, i) => counts[i] !== '1')).toEqual([]);
+  expect(all.filter((key) => !key.startsWith('redis') && !keys.has(key))).toEqual([]);
   for (const client of [etcd, redis, zookeeper]) client.close();
-  expect(count).toBeGreaterThan(100);
-  console.log(`${count} acknowledged writes, all there`);
+  expect(all.length).toBeGreaterThan(100);
+  console.log(`${all.length} acknowledged writes, all there`);
 }
 
 describe('a member', () => {

@@ -7,9 +7,9 @@ import {
   encodeRaiseFeatureLevel,
   STRICT_BRIDGE_LEVEL,
 } from '@lockstep/state-machine';
-import { rounds } from '../../../test/support/rounds.ts';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { rounds } from '../../../test/support/rounds.ts';
 import { adminWriteCommand } from '../src/procedures/admin-write.ts';
 import { zookeeperPlace } from '../src/state/locks/bridge.ts';
 import { ZOOKEEPER_KEYSPACE } from '../src/state/tree.ts';
