@@ -187,7 +187,8 @@ describe('a blocking query', () => {
     const { index } = await ask('GET kv/a?index=2');
     const waiting = ask(`GET kv/a?index=${index}`);
     await expect.poll(queries).toBe(1);
-    await ask('PUT kv/a', 'v');
+    expect(await ask('GET kv/a')).toMatchObject({ index: 2 });
+    await ask('PUT kv/a?cas=2', 'v');
     expect(await waiting).toMatchObject({ index: index + 1 });
   });
 

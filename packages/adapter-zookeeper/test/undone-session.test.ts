@@ -43,6 +43,20 @@ describe('after a restore or recovery', () => {
     expect(answer?.timeoutMs).toBeGreaterThan(0);
   });
 
+  it('a session does not find the node of its uncommitted create, whose zxid is not unique', () => {
+    const world = new ServerWorld();
+    const client = world.connect();
+    const { sessionId, password } = client.answer!;
+    const committed = world.machine.revision;
+    client.create('/lock', '', 1);
+    world.replica.submit(
+      encodeForceNewCluster({ member: 1, clusterId: 8n, peerAddress: '', committed }),
+    );
+    world.settle();
+    const { answer } = world.connect({ sessionId, password, lastZxidSeen: committed });
+    expect(answer?.timeoutMs).toBe(0);
+  });
+
   it('a client with the wrong password does not end the session', () => {
     const world = recovered();
     world.connect({ ...OWN, password: Buffer.alloc(16), lastZxidSeen: KEPT + 1 });

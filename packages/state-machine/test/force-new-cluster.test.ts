@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { encodeForceNewCluster, RESTORE_STEP_REVISIONS } from '../src/index.ts';
+import { encodeForceNewCluster, lockInfo, RESTORE_STEP_REVISIONS } from '../src/index.ts';
 import { Driver } from './driver.ts';
+import { PLAIN } from './toy.ts';
 
 describe('a survivor that becomes a cluster of its own', () => {
   it('is its only member, with another cluster id, far ahead of every revision', () => {
@@ -35,6 +36,29 @@ describe('a survivor that becomes a cluster of its own', () => {
     expect(
       machine.knows(encodeForceNewCluster({ member: 2, clusterId: 1n, peerAddress: '' })),
     ).toBe(false);
+  });
+
+  it('confirms no uncommitted grant, whose token the lost majority may have issued', () => {
+    const driver = new Driver();
+    const acquire = (name: string, owner: string) =>
+      driver.do({ do: 'acquire', name, owner, px: 1000 })[0];
+    const committed = acquire('committed', 'ann') as number;
+    acquire('uncommitted', 'ann');
+    driver.apply(encodeForceNewCluster({ member: 1, clusterId: 1n, peerAddress: '', committed }));
+    expect(acquire('committed', 'ann')).toBe(committed);
+    driver.tick(999);
+    expect(['ann', 'ben'].map((owner) => acquire('uncommitted', owner))).toEqual(['held', 'held']);
+    driver.tick(1);
+    expect(acquire('uncommitted', 'ann')).toBeGreaterThan(RESTORE_STEP_REVISIONS);
+  });
+
+  it('grants no lock to its own former waiters, which would precede the revision floor', () => {
+    const driver = new Driver();
+    driver.do({ do: 'acquire', name: 'l', owner: 'ann', px: 1000 });
+    driver.do({ do: 'acquire', name: 'l', owner: 'ben', px: 1000, wait: 9000 });
+    driver.apply(encodeForceNewCluster({ member: 1, clusterId: 1n, peerAddress: '' }));
+    driver.tick(1000);
+    expect(lockInfo(driver.machine, PLAIN, 'l')).toBeUndefined();
   });
 
   it('must be on record', () => {

@@ -169,7 +169,7 @@ export class BlockingQueries {
     const prefixes = read.prefixes?.(this.#replica.state) ?? [];
     this.scan(call, { keyspace: read.keyspace, prefixes }, (listings) => {
       const { state } = this.#replica;
-      const indexes = unambiguous(state, read.indexes(state, listings));
+      const indexes = unambiguous(state, read.indexes(state, listings), options);
       const hasWaited = endsAtMs !== undefined;
       if (this.#isDraining || endsAtMs === 0 || isNews(state, indexes, options, hasWaited)) {
         const contact = this.contact.headers(options.consistency);
@@ -308,9 +308,12 @@ function waitMsOf(call: Call, { consistency, waitMs }: ReadOptions): number {
   return endsEarly ? Math.min(waitMs, UNREPEATABLE_WAIT_MS) : waitMs;
 }
 
-/** A recovery keeps uncommitted writes. A client may know their indexes for other results. */
-function unambiguous(state: StateView, indexes: Indexes): Indexes {
-  const index = undoneUntil(state, indexes.index);
+/**
+ * A recovery keeps uncommitted writes, and a watcher may know their indexes for other results. A
+ * plain read still gets the key's own index, which some clients pass to `cas`.
+ */
+function unambiguous(state: StateView, indexes: Indexes, options: ReadOptions): Indexes {
+  const index = options.index > 1 ? undoneUntil(state, indexes.index) : undefined;
   return index === undefined ? indexes : { ...indexes, index };
 }
 

@@ -1,4 +1,4 @@
-import { equalBytes, LeaseKind } from '@lockstep/model';
+import { equalBytes, LeaseKind, type Revision } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
 import { isInherited, undoneUntil } from '@lockstep/state-machine/internal';
 import type { ConnectRequest } from '../requests/records.ts';
@@ -21,5 +21,10 @@ export function hasSeenUndone(
   // After an election, ZooKeeper reports the first zxid of the new epoch, but never logs it.
   const isElection =
     lastZxidSeen % ZXIDS_PER_EPOCH === 0 && equalBytes(password, sessionPassword(sessionId));
-  return !isElection && undoneUntil(state, lastZxidSeen) !== undefined;
+  const isUndone = (zxid: Revision): boolean => undoneUntil(state, zxid) !== undefined;
+  if (!isElection && isUndone(lastZxidSeen)) return true;
+  // A recovery keeps an uncommitted create. Its czxid may be the token of an undone holder too.
+  return [...state.eachLeaseKey(lease.handle)].some(({ keyspace, key }) =>
+    isUndone(state.get(keyspace, key)!.createRevision),
+  );
 }

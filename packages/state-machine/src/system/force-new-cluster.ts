@@ -10,6 +10,7 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import type { Procedure, Transaction } from '../contract.ts';
+import { forceLock } from '../lock/lock-table.ts';
 import { updatedMember } from '../store/member-table.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { setMember } from './hello.ts';
@@ -78,8 +79,12 @@ export const forceNewClusterProcedure: Procedure<ForceNewCluster, Revision> = {
     const { members, meta } = tx.store;
     const own = members.get(member);
     if (own === undefined) return 0;
-    recordUndone(tx, committed || tx.revision);
+    const kept = committed || tx.revision;
+    recordUndone(tx, kept);
     recordInheritedLeases(tx);
+    // A waiter that was served before the revision floor would get a token that is not new.
+    for (const { id } of tx.store.queues.ofIncarnations(member, Infinity)) tx.removeWaiter(id);
+    closeLocksAbove(tx, kept);
     const others = [...members.keys()].filter((id) => id !== member).sort((a, b) => a - b);
     for (const id of others) forgetMember(tx, id);
     const changes = { learner: false, ...(peerAddress !== '' && { peerAddress }) };
@@ -90,6 +95,21 @@ export const forceNewClusterProcedure: Procedure<ForceNewCluster, Revision> = {
     return revision;
   },
 };
+
+/**
+ * The lost majority may have issued these tokens too, so a repeated request must not return them.
+ * The locks stay closed for their remaining time, because their grants may have been acknowledged.
+ */
+function closeLocksAbove(tx: MachineTransaction, committed: Revision): void {
+  for (const { definition, notes } of tx.store.tables) {
+    if (definition.lock === undefined) continue;
+    const rows = [...notes.values()].filter(({ note }) => note.token > committed && note.holds > 0);
+    for (const name of rows.map(({ key }) => key).sort()) {
+      const deadline = tx.get(definition, name)?.deadline ?? 0;
+      forceLock(tx, definition, name, Math.max(0, deadline - tx.time));
+    }
+  }
+}
 
 /** Leaves no tombstone, because the new cluster id already keeps that member out. */
 export function forgetMember(tx: MachineTransaction, member: MemberId): void {

@@ -37,6 +37,8 @@ export class RestoredWatch implements Observer {
           if (event.kind !== 'change' || event.keyspace.unnumbered === true) continue;
           const token = event.record?.token ?? 0;
           if (token <= this.#saved || token > this.#issued) continue;
+          // A closed lock has no owner that could get its token.
+          if (event.keyspace.lock?.ownerOf(event.record?.value) === '') continue;
           const what = `${who} gives ${event.keyspace.name} ${event.key} the token ${token}`;
           this.#world.fail('TokenOnce', `${what}; tokens up to ${this.#issued} were issued`);
         }
