@@ -34,7 +34,7 @@ async function traced(flags: string[], words: string[]) {
 
 describe.runIf(testsWith('strace'))('a crash', () => {
   // The syncs of hundreds of starts are free in memory.
-  const parent = fs.existsSync('/dev/shm') && !isLong ? '/dev/shm' : tmpdir();
+  const parent = fs.existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
   const root = join(parent, `lockstep-crash-${process.pid}-${Date.now()}`);
   const [disk, trace] = [join(root, 'disk'), join(root, 'trace')];
   const data = join(disk, 'data');
