@@ -201,6 +201,8 @@ function introduction(
     'Do this only when a majority of the members is lost for ever, on the one survivor whose log',
     'reaches furthest. What the others had acknowledged and this member never received is lost.',
     '  - Every entry of its log takes effect, including those that were not known to be committed.',
+    '    A lock from such an entry can have the token of a lost grant, so restart the clients that',
+    '    were waiting for a reply.',
     '  - The cluster gets a new id: members of the former one can no longer join it.',
     '  - Revisions and tokens jump to a floor derived from the clock.',
     '  - Leases keep what was left, but clients of etcd and Consul cannot renew them.',

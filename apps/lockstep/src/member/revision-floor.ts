@@ -95,7 +95,7 @@ export function describeFloor(before: Revision, { revision, basis }: RevisionFlo
   ];
   return [
     `  The first start raises the revision from ${before} to about ${revision}.`,
-    '  The new revision comes from the clock. No revision or fencing token is issued twice if',
+    '  The new revision comes from the clock. No new revision or token repeats an old one if',
     '  the clocks are right, clusters restored earlier have stopped, and none of them was bumped',
     `  or averaged over ${rate} writes a second. Otherwise use --bump-revision.`,
     ...warnings.filter((text) => text !== undefined).map((text) => `  Warning: ${text}`),
