@@ -1,7 +1,8 @@
 import type { FenceStore } from './fenced-resource.ts';
 import { KeyedMutex } from './keyed-mutex.ts';
 import { resourceName } from './resource-name.ts';
-import { createFences, type Dialect, raiseMark, type SqlValue, selectMark } from './sql.ts';
+import { createFences, type Dialect, raiseMarkFirst, type SqlValue, selectMark } from './sql.ts';
+import { ARE_MYSQL_MARKS_LOST, CREATE_POSTGRESQL_MARKS, MYSQL_MARKS_LOST } from './sql-schema.ts';
 import { checkToken, parseToken, type TokenLike } from './token.ts';
 
 /** Runs one statement and returns its rows. It must always use the same connection. */
@@ -24,9 +25,16 @@ export class SqlFenceStore implements FenceStore {
     this.#query = query;
   }
 
+  /** Creates the table if it is missing. Throws if the database shows that it was dropped. */
   async create(): Promise<void> {
-    const { text, values } = createFences(this.#dialect);
-    await this.#mutex.run('connection', () => this.#query(text, values));
+    await this.#mutex.run('connection', async () => {
+      if (this.#dialect === 'postgresql') return this.#run(CREATE_POSTGRESQL_MARKS);
+      if (this.#dialect === 'mysql') {
+        const [row] = await this.#run(`SELECT ${ARE_MYSQL_MARKS_LOST} AS lost`);
+        if (Number(row?.lost) === 1) throw new Error(MYSQL_MARKS_LOST);
+      }
+      return this.#run(createFences(this.#dialect).text);
+    });
   }
 
   async guard<Result>(
@@ -60,7 +68,7 @@ export class SqlFenceStore implements FenceStore {
   /** Raises the mark and locks its row until the transaction ends. Throws if the token is stale. */
   async #raise(resource: string, token: number): Promise<void> {
     let rows: Awaited<ReturnType<Query>> = [];
-    for (const { text, values } of raiseMark(this.#dialect, resource, token)) {
+    for (const { text, values } of raiseMarkFirst(this.#dialect, resource, token)) {
       rows = await this.#query(text, values);
     }
     checkToken(resource, token, parseToken(rows[0]?.token as TokenLike));

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { hashedName, resourceName } from './resource-name.ts';
 import { parseToken, type TokenHolder, type TokenLike } from './token.ts';
 
@@ -12,6 +13,17 @@ export interface Statement {
 
 /** The table that stores each resource's high-water mark. */
 const TABLE = 'lockstep_fences';
+
+const INSERT = `INSERT INTO ${TABLE} (resource, token) VALUES`;
+
+/**
+ * MySQL does not refuse an old snapshot by itself. So a second row counts each resource's calls, and
+ * a snapshot with another count is old. A column would need ALTER TABLE on existing databases.
+ */
+export const CALLS_PREFIX = 'lockstep_calls#';
+
+const callsName = (stored: string): string =>
+  CALLS_PREFIX + createHash('sha256').update(stored).digest('hex');
 
 /** Creates the table if it is missing. MySQL gets a binary column: it compares text loosely. */
 export function createFences(dialect: Dialect): Statement {
@@ -37,7 +49,8 @@ export function selectMark(dialect: Dialect, resource: string): Statement {
 
 /**
  * Run these first in a transaction: they raise the high-water mark of `name` and lock its row. The
- * last one returns a row whose `token` is the mark. Roll back if it exceeds your token.
+ * last one returns a row whose `token` is the mark. Roll back if it exceeds your token. One of them
+ * fails if the transaction's snapshot is older than the last transaction that passed the fence.
  */
 export function raiseMark(
   dialect: Dialect,
@@ -45,20 +58,48 @@ export function raiseMark(
   tokenLike: TokenLike | TokenHolder,
 ): Statement[] {
   const [resource, token] = [storedName(dialect, name), parseToken(tokenLike)];
-  const insert = `INSERT INTO ${TABLE} (resource, token) VALUES`;
-  if (dialect === 'mysql') {
-    const update = 'ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token))';
-    // A plain SELECT would return the mark from the snapshot of the transaction's first read.
-    const select = `SELECT token FROM ${TABLE} WHERE resource = ? FOR UPDATE`;
-    return [
-      { text: `${insert} (?, ?) ${update}`, values: [resource, token] },
-      { text: select, values: [resource] },
-    ];
-  }
+  if (dialect === 'mysql') return raiseMysqlMark(resource, token);
   const [values, greatest] = dialect === 'sqlite' ? ['(?, ?)', 'max'] : ['($1, $2)', 'GREATEST'];
   const update = `token = ${greatest}(${TABLE}.token, excluded.token)`;
-  const text = `${insert} ${values} ON CONFLICT (resource) DO UPDATE SET ${update} RETURNING token`;
+  const text = `${INSERT} ${values} ON CONFLICT (resource) DO UPDATE SET ${update} RETURNING token`;
   return [{ text, values: [resource, token] }];
+}
+
+/** A plain SELECT would return the mark from the snapshot of the transaction's first read. */
+const selectLocked = (resource: string): Statement => ({
+  text: `SELECT token FROM ${TABLE} WHERE resource = ? FOR UPDATE`,
+  values: [resource],
+});
+
+function raiseMysqlMark(resource: string, token: number): Statement[] {
+  const calls = callsName(resource);
+  // Only a procedure can raise an error on a condition. This overflows, and the error quotes the name.
+  const seen = '@`old snapshot: roll back and repeat the transaction`';
+  const count = `IF(${seen} <=> calls.token, 1, 9223372036854775807) + calls.token`;
+  return [
+    {
+      text: `${INSERT} (?, ?), (?, 1) ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token))`,
+      values: [resource, token, calls],
+    },
+    { text: `SELECT MAX(token) INTO ${seen} FROM ${TABLE} WHERE resource = ?`, values: [calls] },
+    {
+      text:
+        `UPDATE ${TABLE} AS calls, ${TABLE} AS mark SET calls.token = ${count} ` +
+        'WHERE calls.resource = ? AND mark.resource = ? AND mark.token = ?',
+      values: [calls, resource, token],
+    },
+    selectLocked(resource),
+  ];
+}
+
+/** Like `raiseMark`, in fewer round trips, for a transaction that has no snapshot yet. */
+export function raiseMarkFirst(dialect: Dialect, name: string, token: number): Statement[] {
+  if (dialect !== 'mysql') return raiseMark(dialect, name, token);
+  const resource = storedName(dialect, name);
+  const calls = callsName(resource);
+  const update = 'token = IF(resource = ?, token + 1, GREATEST(token, VALUES(token)))';
+  const text = `${INSERT} (?, ?), (?, 1) ON DUPLICATE KEY UPDATE ${update}`;
+  return [{ text, values: [resource, token, calls, calls] }, selectLocked(resource)];
 }
 
 export interface GuardedUpdate {

@@ -63,8 +63,11 @@ it('each dialect has its places and quotes', () => {
   expect(guardedUpdate('mysql', update).text).toBe(
     'UPDATE `shop`.`st"o``ck` SET `n` = ?, `fencing_token` = ? WHERE `id` = ? AND `fencing_token` <= ?',
   );
+  const calls = expect.stringMatching(/^lockstep_calls#[0-9a-f]{64}$/);
   expect(raiseMark('mysql', 'stock', 3).map(({ values }) => values)).toEqual([
-    ['stock', 3],
+    ['stock', 3, calls],
+    [calls],
+    [calls, 'stock', 3],
     ['stock'],
   ]);
   expect(() => guardedUpdate('sqlite', { ...update, where: {} })).toThrow(TypeError);

@@ -1,4 +1,4 @@
-import { Argument, type Command, InvalidArgumentError } from 'commander';
+import { Argument, type Command, Option as Flag, InvalidArgumentError } from 'commander';
 import type { FenceDialect, FenceFlags } from '../commands/fence/sql.ts';
 
 const DIALECTS: readonly FenceDialect[] = ['postgresql', 'mysql'];
@@ -27,11 +27,17 @@ export function declareFence(program: Command): void {
       onlyResource,
     )
     .option('--remove', 'Remove the triggers of --table, or else the function. The marks stay.')
+    .addOption(
+      new Flag('--check', 'Print SQL that fails unless every guard is in place.').conflicts(
+        'remove',
+      ),
+    )
     .addHelpText(
       'after',
       `
 Examples:
   lockstep fence sql postgresql --table stock | psql -v ON_ERROR_STOP=1 shop
+  lockstep fence sql postgresql --check | psql -v ON_ERROR_STOP=1 shop
   lockstep fence sql mysql | mysql shop`,
     )
     .action(async (dialect: FenceDialect, flags: FenceFlags) =>

@@ -4,6 +4,10 @@ export const SQLSTATE = {
   staleToken: 'LS001',
   /** A write without the fence before it, or in MySQL a call outside a transaction. */
   notFenced: 'LS002',
+  /** `--check` has failed on PostgreSQL. */
+  incomplete: 'LS003',
+  /** The standard's "serialization failure", which PostgreSQL raises by itself. */
+  oldSnapshot: '40001',
   /** The standard's "invalid parameter value". */
   invalidArgument: '22023',
 } as const;

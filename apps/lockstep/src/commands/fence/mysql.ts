@@ -1,28 +1,21 @@
 // A procedure, not a function: a server with a binary log refuses to create functions that write.
-import { createFences } from '@lockstep/fencing';
+import { CALLS_PREFIX } from '@lockstep/fencing/internal';
 import { INVALID_ARGUMENT, SQLSTATE, TOKEN_MAX } from './contract.ts';
 
+/** Change this with the procedure: one with another comment is replaced. */
+export const PROCEDURE_VERSION = 'Lockstep fence 2';
+
 /** The name of a mark must equal what `SqlFenceStore` stores, also where that shortens it. */
-export const INSTALL_MYSQL = String.raw`-- Call this first in each transaction:
---   CALL lockstep_fence('RESOURCE', TOKEN);
--- A stale token raises SQLSTATE ${SQLSTATE.staleToken}. Roll back after any error.
--- Users need EXECUTE on the procedure, and SELECT, INSERT and UPDATE on lockstep_fences.
-
--- A procedure keeps the mode in which it was created.
-SET @lockstep_sql_mode = @@sql_mode, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION';
-
-${createFences('mysql').text};
-
-DELIMITER //
+export const PROCEDURE = String.raw`DELIMITER //
 -- The token is text because a numeric parameter would accept 41.5 or '42nd' as 42.
 CREATE PROCEDURE IF NOT EXISTS lockstep_fence(
   resource_name LONGTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin,
   token_text TEXT CHARACTER SET utf8mb4
-) MODIFIES SQL DATA SQL SECURITY INVOKER
+) MODIFIES SQL DATA SQL SECURITY INVOKER COMMENT '${PROCEDURE_VERSION}'
 BEGIN
-  DECLARE stored_name VARBINARY(255);
+  DECLARE stored_name, calls_name VARBINARY(255);
   DECLARE offered DECIMAL(65, 30);
-  DECLARE highest BIGINT;
+  DECLARE highest, calls_seen BIGINT;
   DECLARE message VARCHAR(128) CHARACTER SET utf8mb4;
   -- Only a transaction keeps a savepoint. Without one, the mark would be unlocked before the write.
   DECLARE EXIT HANDLER FOR 1305 SIGNAL SQLSTATE '${SQLSTATE.notFenced}'
@@ -51,19 +44,24 @@ BEGIN
       '#', SHA2(resource_name, 256));
   END IF;
 
-  -- This locks the mark until the transaction ends.
-  INSERT INTO lockstep_fences (resource, token) VALUES (stored_name, offered)
-    ON DUPLICATE KEY UPDATE token = GREATEST(token, offered);
+  -- This locks the mark, and a row that counts its calls, until the transaction ends.
+  SET calls_name = CONCAT('${CALLS_PREFIX}', SHA2(stored_name, 256));
+  INSERT INTO lockstep_fences (resource, token) VALUES (stored_name, offered), (calls_name, 1)
+    ON DUPLICATE KEY UPDATE token = IF(resource = stored_name, GREATEST(token, offered), token);
   SELECT token INTO highest FROM lockstep_fences WHERE resource = stored_name FOR UPDATE;
   IF highest > offered THEN
     SET message = CONCAT('Stale token ', FLOOR(offered), ' for ''', LEFT(resource_name, 64),
       ''', highest is ', highest);
     SIGNAL SQLSTATE '${SQLSTATE.staleToken}' SET MESSAGE_TEXT = message;
   END IF;
+
+  -- SELECT reads the snapshot and UPDATE the newest row. If they differ, the snapshot lacks the
+  -- writes of a transaction that has passed the fence.
+  SELECT MAX(token) INTO calls_seen FROM lockstep_fences WHERE resource = calls_name;
+  UPDATE lockstep_fences SET token = token + 1 WHERE resource = calls_name AND token = calls_seen;
+  IF ROW_COUNT() <> 1 THEN
+    SIGNAL SQLSTATE '${SQLSTATE.oldSnapshot}' SET MESSAGE_TEXT =
+      'Another transaction passed the fence after this one first read. Roll back and repeat the transaction';
+  END IF;
 END//
-DELIMITER ;
-
-SET sql_mode = @lockstep_sql_mode;`;
-
-export const REMOVE_MYSQL = `-- The high-water marks in lockstep_fences stay.
-DROP PROCEDURE IF EXISTS lockstep_fence;`;
+DELIMITER ;`;

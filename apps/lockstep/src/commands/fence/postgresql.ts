@@ -1,5 +1,6 @@
 // Each script is one DO statement, so it applies whole or not at all, through psql or any driver.
 import { createFences } from '@lockstep/fencing';
+import { ONE_AT_A_TIME, PIN, PIN_MARKS, REFUSE_LOST_MARKS } from '@lockstep/fencing/internal';
 import { INVALID_ARGUMENT, SQLSTATE, TOKEN_MAX } from './contract.ts';
 
 export interface FencedTable {
@@ -21,11 +22,33 @@ function regclass({ path }: FencedTable): string {
   return `${literal(path.map((part) => `"${part.replaceAll('"', '""')}"`).join('.'))}::regclass`;
 }
 
-const ONE_AT_A_TIME = `  -- Two deployments may run this at once.
-  PERFORM pg_advisory_xact_lock(hashtext('lockstep_fence'));`;
+/** Of a row of `pg_class`. */
+export const FULL_NAME = `format('%s.%I', relnamespace::regnamespace, relname)`;
+
+/**
+ * The comment on `lockstep_fence` lists the fenced tables, so that `--check` knows a table that was
+ * created again without its triggers. Dumps keep a comment, and migration tools leave it alone.
+ */
+export const listedTables = (fence: string): string =>
+  `substring(obj_description(${fence}, 'pg_proc') FROM '^Fenced tables: (.*)')::text[]`;
+
+const listTables = (fence: string, names: string): string =>
+  `EXECUTE format('COMMENT ON FUNCTION %s IS %L', ${fence},
+    'Fenced tables: ' || (${names})::text);`;
+
+const OWN_FENCE = `'lockstep_fence(text, bigint)'::regprocedure`;
+
+const LIST_TABLES = listTables(
+  OWN_FENCE,
+  `ARRAY(
+      SELECT unnest(${listedTables(OWN_FENCE)})
+      UNION SELECT ${FULL_NAME}
+        FROM pg_trigger JOIN pg_class ON pg_class.oid = tgrelid
+        WHERE tgfoid = to_regprocedure('lockstep_fence_check()') ORDER BY 1)`,
+);
 
 /** Defines `family`: the table `target.root`, with its partitions and child tables. */
-const FAMILY = `WITH RECURSIVE family(id) AS (
+export const FAMILY = `WITH RECURSIVE family(id) AS (
         SELECT target.root::oid UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = id
       )`;
 
@@ -131,14 +154,16 @@ const ADD_TRIGGERS = `
     END LOOP;
   END LOOP;`;
 
-const tableVariables = (tables: readonly FencedTable[]): string => `
-  tables regclass[] := ARRAY[${tables.map(regclass).join(', ')}];
+export const tableVariables = (tables: readonly FencedTable[]): string => `
+  tables regclass[] := ARRAY[${tables.map(regclass).join(', ')}]::regclass[];
   target record;
   member record;`;
 
+export const resourceVariable = (tables: readonly FencedTable[]): string => `
+  resources text[] := ARRAY[${tables.map(({ resource }) => literal(resource)).join(', ')}]::text[];`;
+
 export function installPostgresql(tables: readonly FencedTable[]): string {
-  const variables = `${tableVariables(tables)}
-  resources text[] := ARRAY[${tables.map(({ resource }) => literal(resource)).join(', ')}];
+  const variables = `${tableVariables(tables)}${resourceVariable(tables)}
   other regnamespace;`;
   const hasTables = tables.length > 0;
   return `-- Call this first in each transaction: SELECT lockstep_fence('RESOURCE', TOKEN);
@@ -150,6 +175,7 @@ DECLARE${hasTables ? variables : ''}
   home regnamespace;
 BEGIN
 ${ONE_AT_A_TIME}
+${REFUSE_LOST_MARKS}
   -- IF NOT EXISTS alone would hide marks that are in a later schema of the search path.
   IF to_regclass('lockstep_fences') IS NULL THEN
     ${createFences('postgresql').text};
@@ -157,8 +183,10 @@ ${ONE_AT_A_TIME}
   -- The functions live beside the marks, and find them whatever their caller's search path is.
   SELECT relnamespace INTO home FROM pg_class WHERE oid = to_regclass('lockstep_fences');
   PERFORM set_config('search_path', home::text || ', pg_temp', true);
+${PIN_MARKS}
 ${FENCE}${hasTables ? `\n${TRIGGER_FUNCTIONS}\n${ADD_TRIGGERS}` : ''}
 
+  ${LIST_TABLES}
   PERFORM set_config('search_path', path, true);
 END $lockstep$;`;
 }
@@ -167,6 +195,7 @@ export function removeTriggers(tables: readonly FencedTable[]): string {
   return `-- Removes the triggers of the given tables. lockstep_fence and the high-water marks stay.
 DO $lockstep$
 DECLARE${tableVariables(tables)}
+  listed text[];
 BEGIN
 ${ONE_AT_A_TIME}
   FOR target IN SELECT unnest(tables) AS root LOOP
@@ -179,6 +208,15 @@ ${ONE_AT_A_TIME}
     LOOP
       EXECUTE format('DROP TRIGGER %I ON %s', member.tgname, member.id);
     END LOOP;
+    FOR member IN
+      ${FAMILY}
+      SELECT pg_proc.oid::regprocedure AS fence, ${FULL_NAME} AS name
+        FROM family JOIN pg_class ON pg_class.oid = id, pg_proc WHERE proname = 'lockstep_fence'
+    LOOP
+      listed := ${listedTables('member.fence')};
+      CONTINUE WHEN array_position(listed, member.name) IS NULL;
+      ${listTables('member.fence', 'array_remove(listed, member.name)')}
+    END LOOP;
   END LOOP;
 END $lockstep$;`;
 }
@@ -189,11 +227,18 @@ DO $lockstep$
 DECLARE
   home regnamespace;
   fenced text;
+  pin regprocedure;
 BEGIN
 ${ONE_AT_A_TIME}
   SELECT pronamespace INTO home FROM pg_proc
     WHERE oid = to_regprocedure('lockstep_fence(text, bigint)');
-  IF NOT FOUND THEN
+  -- SqlFenceStore creates this function too, without lockstep_fence.
+  FOR pin IN SELECT oid FROM pg_proc WHERE proname = '${PIN}'
+    AND pronamespace = coalesce(home, to_regnamespace(quote_ident(current_schema())))
+  LOOP
+    EXECUTE format('DROP FUNCTION %s', pin);
+  END LOOP;
+  IF home IS NULL THEN
     RAISE NOTICE 'There is no lockstep_fence in the search path';
     RETURN;
   END IF;

@@ -1,11 +1,12 @@
 import { LockstepError } from '@lockstep/model';
-import { INSTALL_MYSQL, REMOVE_MYSQL } from './mysql.ts';
+import { CHECK_MYSQL, INSTALL_MYSQL, REMOVE_MYSQL } from './mysql-scripts.ts';
 import {
   type FencedTable,
   installPostgresql,
   REMOVE_POSTGRESQL,
   removeTriggers,
 } from './postgresql.ts';
+import { checkPostgresql } from './postgresql-check.ts';
 
 export type FenceDialect = 'postgresql' | 'mysql';
 
@@ -13,6 +14,7 @@ export interface FenceFlags {
   readonly table?: readonly string[];
   readonly resource?: string;
   readonly remove?: true;
+  readonly check?: true;
 }
 
 /** PostgreSQL cuts a longer name, which could then be that of another table. */
@@ -28,14 +30,15 @@ const invalid = (flag: string, value: string, why: string): LockstepError =>
 
 /** The SQL that `lockstep fence sql` prints. */
 export function fenceSql(dialect: FenceDialect, flags: FenceFlags): string {
-  const { table: names = [], resource, remove } = flags;
+  const { table: names = [], resource, remove, check } = flags;
   if (dialect === 'mysql' && names.length > 0) {
     const why = 'only postgresql has the trigger. Leave it out, and call lockstep_fence first';
     throw invalid('--table', names[0]!, `${why} in each transaction`);
   }
   if (resource !== undefined) checkResource(resource, names);
-  if (dialect === 'mysql') return remove ? REMOVE_MYSQL : INSTALL_MYSQL;
   const tables = names.map((name) => tableOf(name, resource));
+  if (check) return dialect === 'mysql' ? CHECK_MYSQL : checkPostgresql(tables);
+  if (dialect === 'mysql') return remove ? REMOVE_MYSQL : INSTALL_MYSQL;
   if (!remove) return installPostgresql(tables);
   return tables.length > 0 ? removeTriggers(tables) : REMOVE_POSTGRESQL;
 }
