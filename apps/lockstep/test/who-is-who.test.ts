@@ -67,6 +67,10 @@ describe('holders and waiters', () => {
     const who = /worker-7\\u001b\[2J, 127\.0\.0\.1:\d+ via n1/;
     expect((await member.run('locks')).out).toMatch(who);
     expect((await member.run('inspect', '/a')).out).toMatch(who);
+    for (const words of [['leases'], ['clients'], ['inspect', '/a']]) {
+      const both = await member.run(...words, '--protocol=zookeeper', '--protocol=etcd');
+      expect(both.out).toContain('zookeeper');
+    }
     expect((await member.run('leases')).out).toMatch(/session .* 127\.0\.0\.1:\d+ via n1/);
 
     await member.contenders.redis();

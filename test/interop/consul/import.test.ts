@@ -73,7 +73,7 @@ describe.runIf(testsWithFile(CONSUL))('lockstep import consul', () => {
     for (const name of ['a', 'b']) await atSource(`kv/all/large-${name}`, 'y'.repeat(300_000));
     await atOurs('kv/all/many/70', 'ours');
 
-    const first = await run(consul.address, ['--prefix', '/all/']);
+    const first = await run(consul.address, ['--prefix=/all/', '--prefix=all/', '--prefix=all/x']);
     expect(first.output).toMatch(/^imported 201 keys in .*\nleft 1 key as /m);
     expect(first.output).toContain('sessions and locks are not copied');
     expect(first.output).not.toContain('keys changed');
@@ -85,6 +85,8 @@ describe.runIf(testsWithFile(CONSUL))('lockstep import consul', () => {
     expect(JSON.parse(second.stdout)).toMatchObject({ imported: 202, existing: 0, leftOut: [] });
     const copied = kept(await atOurs('kv/all/?recurse'));
     expect(copied).toHaveLength(202);
+    const two = await run(consul.address, ['--prefix=all/', '--prefix=none/', '--replace']);
+    expect(two.output).toContain("check --prefix 'none/'; some keys were copied");
     expect(copied).toEqual(kept(await atSource('kv/all/?recurse')));
   });
 

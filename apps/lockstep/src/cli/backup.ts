@@ -30,7 +30,7 @@ export function declareSnapshot(program: Command): void {
     .addOption(reasonOption())
     .option(
       '--encrypt-to <key,…>',
-      'Encrypt the file to these age public keys. `backup keygen` makes one.',
+      'Encrypt the file to these age public keys. `backup keygen` makes one. Can be repeated.',
       (text: string, earlier: string[] = []) => [...earlier, text],
     )
     .addOption(outputOption())

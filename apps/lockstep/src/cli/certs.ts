@@ -1,6 +1,7 @@
-import type { Command } from 'commander';
+import { type Command, Option as Flag } from 'commander';
 import { parseList } from '../settings/option-value.ts';
 import { expandHome } from '../settings/text-file.ts';
+import { repeatable } from './repeated-flags.ts';
 import { type OutputFlags, outputOption } from './shared-flags.ts';
 
 export function declareCerts(program: Command): void {
@@ -15,11 +16,13 @@ export function declareCerts(program: Command): void {
       expandHome,
       './certs',
     )
-    .option('--host <host,…>', 'Host names and IP addresses of the members.', parseList, [
-      'localhost',
-      '127.0.0.1',
-      '::1',
-    ])
+    .addOption(
+      repeatable(
+        new Flag('--host <host,…>', 'Host names and IP addresses of the members.')
+          .argParser(parseList)
+          .default(['localhost', '127.0.0.1', '::1']),
+      ),
+    )
     .addOption(outputOption())
     .action(async (clients: string[], flags: OutputFlags & { dir: string; host: string[] }) => {
       const { makeCertificates } = await import('../commands/certs.ts');

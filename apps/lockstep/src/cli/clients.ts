@@ -1,5 +1,6 @@
 import { type Command, Option as Flag } from 'commander';
 import { PROTOCOLS } from '../settings/options.ts';
+import { repeatable } from './repeated-flags.ts';
 import { type AdminFlags, adminOption, outputOption, reasonOption } from './shared-flags.ts';
 import { wholeNumber } from './values.ts';
 
@@ -8,6 +9,9 @@ const loadClientCommands = () => import('../commands/clients.ts');
 interface ClientFlags extends AdminFlags {
   readonly protocol?: string;
 }
+
+const protocolFilter = (): Flag =>
+  new Flag('--protocol <name>', 'Only this protocol.').choices([...PROTOCOLS, 'admin']);
 
 export function declareClients(program: Command): void {
   const clients = program
@@ -18,18 +22,16 @@ export function declareClients(program: Command): void {
       .command(usage, { isDefault })
       .description(description)
       .addOption(adminOption())
-      .addOption(
-        new Flag('--protocol <name>', 'Only this protocol.').choices([...PROTOCOLS, 'admin']),
-      )
       .addOption(outputOption());
 
   command('list', 'List the connections with their work in the last minute. The default.', true)
+    .addOption(repeatable(protocolFilter()))
     .option('--search <text>', 'Only clients with this in their address, user, name or library.')
     .option('--limit <n>', 'How many to list.', wholeNumber(1, 2000), 50)
-    .action(async (flags: ClientFlags & { search?: string; limit: number }) => {
+    .action(async (flags: AdminFlags & { protocol?: string[]; search?: string; limit: number }) => {
       const { admin, protocol, search, limit, json } = flags;
       const { printClients } = await loadClientCommands();
-      await printClients(admin, { protocol, search, limit }, json === true);
+      await printClients(admin, { protocols: protocol, search, limit }, json === true);
     });
 
   command(
@@ -37,6 +39,7 @@ export function declareClients(program: Command): void {
     'Close a connection by its id or IP:PORT, or all of an IP address.',
     false,
   )
+    .addOption(protocolFilter())
     .addOption(reasonOption())
     .addHelpText(
       'after',

@@ -1,10 +1,11 @@
 import { existsSync, statSync } from 'node:fs';
 import { LockstepError } from '@lockstep/model';
-import type { Command } from 'commander';
+import { type Command, Option as Flag } from 'commander';
 import type { ConsulAddress } from '../client/consul-client.ts';
 import type { ConsulImportFlags } from '../commands/import-consul.ts';
 import { accepted, parseAddress } from '../settings/option-value.ts';
 import { expandHome } from '../settings/text-file.ts';
+import { repeatable } from './repeated-flags.ts';
 import { outputOption } from './shared-flags.ts';
 
 export function declareImportConsul(importing: Command): void {
@@ -23,7 +24,7 @@ export function declareImportConsul(importing: Command): void {
       '--consul-token-file <file>',
       "File with the token of the member's Consul port. [LOCKSTEP_CONSUL_TOKEN_FILE]",
     )
-    .option('--prefix <text>', 'Copy only keys that begin with this text.')
+    .addOption(repeatable(new Flag('--prefix <text>', 'Copy only keys that begin with this text.')))
     .option('--replace', 'Overwrite existing keys.')
     .option(
       '--source-token-file <file>',

@@ -1,6 +1,7 @@
 import { LockstepError } from '@lockstep/model';
 import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
 import type { RedisAddress } from '../client/redis-member.ts';
+import { repeatable } from './repeated-flags.ts';
 import {
   type AdminFlags,
   adminOption,
@@ -100,9 +101,9 @@ A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with
     .command('inspect <name>')
     .description('Show the holders, the queue and the recent history of a lock.')
     .addOption(adminOption())
-    .addOption(protocolOption('Protocol of the lock. Defaults to all.'))
+    .addOption(repeatable(protocolOption('Protocol of the lock. Defaults to all.')))
     .addOption(outputOption())
-    .action(async (name: string, { admin, protocol, json }: ProtocolFlags) => {
+    .action(async (name: string, { admin, protocol, json }: FilterFlags) => {
       const { inspectLock } = await import('../commands/inspect.ts');
       await inspectLock(admin, name, protocol, json === true);
     });
@@ -134,12 +135,16 @@ A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with
     .command('leases')
     .description('List the leases and sessions of all protocols with their remaining time.')
     .addOption(adminOption())
-    .addOption(protocolOption('List only this protocol.'))
+    .addOption(repeatable(protocolOption('List only this protocol.')))
     .addOption(outputOption())
-    .action(async ({ admin, protocol, json }: ProtocolFlags) => {
+    .action(async ({ admin, protocol, json }: FilterFlags) => {
       const { printLeases } = await import('../commands/leases.ts');
       await printLeases(admin, protocol, json === true);
     });
+}
+
+interface FilterFlags extends AdminFlags {
+  readonly protocol?: readonly string[];
 }
 
 interface ProtocolFlags extends AdminFlags {

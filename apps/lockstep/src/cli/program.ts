@@ -18,8 +18,9 @@ import { declareInit } from './init.ts';
 import { declareKeys } from './keys.ts';
 import { declareLocks } from './locks.ts';
 import { declareMember } from './member.ts';
+import { warnOfRepeatedFlags } from './repeated-flags.ts';
 import { declareConfig, declareServe } from './serve.ts';
-import { completeSharedFlags } from './shared-flags.ts';
+import { commandsBelow, completeSharedFlags } from './shared-flags.ts';
 import { declareAuth, declareTenant } from './tenant.ts';
 import { declareUpgrade } from './upgrade.ts';
 
@@ -51,5 +52,6 @@ export function createProgram(): Command {
   }
   program.helpCommand('help [command]', 'Show help for a command.');
   completeSharedFlags(program);
+  warnOfRepeatedFlags([program, ...commandsBelow(program)]);
   return program;
 }

@@ -120,7 +120,8 @@ export function completeSharedFlags(program: Command): void {
 
 /** The address and credential flags that the user typed, as flag and value. */
 function typedConnectionFlags(command: Command): [flag: string, value: string][] {
-  const given = command.optsWithGlobals<Record<string, string | undefined>>();
+  // Commander would prefer a flag before the command, but the one after it takes effect.
+  const given: Record<string, unknown> = { ...command.optsWithGlobals(), ...command.opts() };
   const flags = [
     ...(command.getOptionValueSource('admin') === 'cli' ? [adminOption()] : []),
     ...credentialOptions(),

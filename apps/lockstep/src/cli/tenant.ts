@@ -102,9 +102,17 @@ export function declareTenant(program: Command): void {
   withLimits(set)
     .option('--add-prefix <protocol=prefix>', OWN, prefixes)
     .option('--add-read-prefix <protocol=prefix>', READ, prefixes)
-    .option('--remove-prefix <protocol=prefix>', "It closes the tenant's connections.", prefixes)
+    .option(
+      '--remove-prefix <protocol=prefix>',
+      "It closes the tenant's connections. Can be repeated.",
+      prefixes,
+    )
     .option('--add-certificate <name>', CERTIFICATE, names)
-    .option('--remove-certificate <name>', 'It closes the connections that use it.', names)
+    .option(
+      '--remove-certificate <name>',
+      'It closes the connections that use it. Can be repeated.',
+      names,
+    )
     .action((name: string, flags: ChangeFlags) => {
       const request = requestOf('set', name, flags);
       if (Object.keys(request).length === 2) set.error('error: name a change; see --help');

@@ -13,7 +13,7 @@ import { addressOf, CLIENT_COLUMN, namesOf, warnOfMissing } from '../client/who.
 import { EXIT_CODES } from '../exit-code.ts';
 
 export interface ClientFilter {
-  readonly protocol?: string | undefined;
+  readonly protocols?: readonly string[] | undefined;
   readonly search?: string | undefined;
   readonly limit: number;
 }
@@ -23,11 +23,20 @@ const ANSWER_MS_MAX = 15_000;
 
 export async function printClients(
   addresses: readonly string[],
-  filter: ClientFilter,
+  { protocols, search, limit }: ClientFilter,
   json: boolean,
 ): Promise<void> {
-  const path = pathWith('/api/clients', { ...filter });
-  const list = await askAny<ClientList>(addresses, path, ANSWER_MS_MAX);
+  const paths = (protocols ?? [undefined]).map((protocol) =>
+    pathWith('/api/clients', { protocol, search, limit }),
+  );
+  const lists = await Promise.all(
+    paths.map((path) => askAny<ClientList>(addresses, path, ANSWER_MS_MAX)),
+  );
+  const list = lists.reduce((all, one) => ({
+    total: all.total + one.total,
+    clients: [...all.clients, ...one.clients].sort((a, b) => b.workMs - a.workMs).slice(0, limit),
+    missing: all.missing.length > 0 ? all.missing : one.missing,
+  }));
   const { clients, total, missing } = list;
   if (json) return printJson(list);
   if (total === 0) console.log('no client matches');

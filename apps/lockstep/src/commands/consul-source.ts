@@ -24,13 +24,13 @@ export class ConsulSource {
   /** Whether ACLs may have hidden keys. Older servers do not report that they did. */
   mayHideKeys = false;
   readonly #client: ConsulClient;
-  readonly #prefix: string;
+  readonly prefix: string;
   readonly #behaviors = new Map<string, Behavior | undefined>();
   #index: unknown;
 
   constructor(client: ConsulClient, prefix: string) {
     this.#client = client;
-    this.#prefix = prefix;
+    this.prefix = prefix;
   }
 
   async connect(): Promise<void> {
@@ -50,7 +50,8 @@ export class ConsulSource {
       }
       if (response.statusCode === 200) return yield* entriesOf(response.setEncoding('utf8'));
       response.resume();
-      if (this.mayHideKeys) throw new Error(`it has ACLs and shows no keys; ${PASS_TOKEN}`);
+      const or = this.prefix && `, or check --prefix '${this.prefix}'`;
+      if (this.mayHideKeys) throw new Error(`it has ACLs and shows no keys; ${PASS_TOKEN}${or}`);
     } catch (error) {
       throw this.#failure(error);
     }
@@ -80,7 +81,7 @@ export class ConsulSource {
 
   /** Resolves with status 200, or 404 if there are no keys. */
   async #read(query: string): Promise<IncomingMessage> {
-    const path = `${keyPath(this.#prefix)}?${query}&consistent`;
+    const path = `${keyPath(this.prefix)}?${query}&consistent`;
     const response = await this.#client.open(path, { idleMs: READ_IDLE_MS });
     if (response.statusCode === 200 || response.statusCode === 404) return response;
     throw refusal(await answerOf(response));

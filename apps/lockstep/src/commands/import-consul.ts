@@ -12,7 +12,7 @@ import { type SourceTlsFlags, secureContextOf } from './import-source-tls.ts';
 export interface ConsulImportFlags extends SourceTlsFlags {
   readonly consulTokenFile?: string;
   readonly sourceTokenFile?: string;
-  readonly prefix?: string;
+  readonly prefix?: readonly string[];
   readonly replace?: true;
   readonly json?: true;
 }
@@ -23,7 +23,7 @@ export async function importConsul(
   to: ConsulAddress,
   flags: ConsulImportFlags,
 ): Promise<number> {
-  const prefix = prefixOf(flags.prefix ?? '');
+  const prefixes = outermost((flags.prefix ?? ['']).map(prefixOf));
   const clients = clientsOf(from, to, flags);
   const report = new ImportReport();
   let hasWritten = false;
@@ -32,12 +32,12 @@ export async function importConsul(
     if (typeof written === 'string') report.count(written);
     else report.leaveOut(written.leftOut, Buffer.from(key).toString('latin1'));
   };
-  const source = new ConsulSource(clients.source, prefix);
+  const sources = prefixes.map((prefix) => new ConsulSource(clients.source, prefix));
   const target = new ConsulTarget(clients.target, flags.replace === true, record);
   try {
-    await source.connect();
+    for (const source of sources) await source.connect();
     await target.connect();
-    const warnings = await copyKeys(source, target, record);
+    const warnings = await copyKeys(sources, target, record);
     return EXIT_CODES[report.print(warnings, flags.json) ? 'success' : 'failure'].code;
   } catch (error) {
     report.stop();
@@ -52,37 +52,50 @@ export async function importConsul(
 
 /** Copies the keys as they would be if all sessions had ended. Resolves to the warnings. */
 async function copyKeys(
-  source: ConsulSource,
+  sources: readonly ConsulSource[],
   target: ConsulTarget,
   record: (key: string, written: Written) => void,
 ): Promise<string[]> {
   const held = { release: 0, delete: 0 };
-  let isEmpty = true;
-  for await (const entry of source.entries()) {
-    isEmpty = false;
-    const { key, session } = entry;
-    const behavior = session === undefined ? 'free' : await source.behaviorOf(session);
-    if (behavior === undefined) {
-      record(key, { leftOut: 'held by a session that has ended or that the token may not read' });
-    } else if (!entry.isKeyExact) record(key, { leftOut: 'with a name that is not UTF-8' });
-    else {
-      if (behavior !== 'free') held[behavior]++;
-      if (behavior !== 'delete') await target.write(entry);
+  const empty = new Set(sources);
+  for (const source of sources) {
+    for await (const entry of source.entries()) {
+      empty.delete(source);
+      const { key, session } = entry;
+      const behavior = session === undefined ? 'free' : await source.behaviorOf(session);
+      if (behavior === undefined) {
+        record(key, { leftOut: 'held by a session that has ended or that the token may not read' });
+      } else if (!entry.isKeyExact) record(key, { leftOut: 'with a name that is not UTF-8' });
+      else {
+        if (behavior !== 'free') held[behavior]++;
+        if (behavior !== 'delete') await target.write(entry);
+      }
     }
   }
   await target.flush();
+  let hasChanged = false;
+  for (const source of sources) hasChanged ||= !empty.has(source) && (await source.hasChanged());
   const warnings = [
-    isEmpty && 'Consul has no keys to copy; check the address and --prefix',
+    ...[...empty].map(
+      ({ prefix }) =>
+        `Consul has no keys to copy${prefix && ` under '${prefix}'`}; check the address and --prefix`,
+    ),
     'sessions and locks are not copied',
     held.release > 0 && `copied without a holder: ${keysOf(held.release)} held in the source`,
     held.delete > 0 && `skipped ${keysOf(held.delete)} held by sessions with the behavior "delete"`,
-    source.mayHideKeys && 'Consul has ACLs: keys that the token may not read are not copied',
-    !isEmpty &&
-      (await source.hasChanged()) &&
+    sources.some((source) => source.mayHideKeys) &&
+      'Consul has ACLs: keys that the token may not read are not copied',
+    hasChanged &&
       'keys changed in Consul during the import; stop its writers and repeat with --replace',
   ];
   return warnings.filter((warning) => typeof warning === 'string');
 }
+
+/** Leaves out the prefixes that another one covers, so that no key is copied twice. */
+const outermost = (prefixes: readonly string[]): string[] =>
+  [...new Set(prefixes)].filter(
+    (one) => !prefixes.some((other) => other !== one && one.startsWith(other)),
+  );
 
 /** Like `consul kv`, ignores a leading slash. */
 function prefixOf(text: string): string {

@@ -11,10 +11,10 @@ import { formatLeft } from './locks.ts';
 export async function inspectLock(
   addresses: readonly string[],
   name: string,
-  protocol: string | undefined,
+  selected: readonly string[] | undefined,
   json: boolean,
 ): Promise<void> {
-  const protocols = protocol === undefined ? await protocolNames(addresses) : [protocol];
+  const protocols = selected ?? (await protocolNames(addresses));
   const details = await Promise.all(
     protocols.map((each) =>
       askAny<LockDetail>(addresses, pathWith('/api/lock', { protocol: each, name })),

@@ -6,10 +6,19 @@ import { CLIENT_COLUMN, warnOfMissing, whoText } from '../client/who.ts';
 
 export async function printLeases(
   addresses: readonly string[],
-  protocol: string | undefined,
+  protocols: readonly string[] | undefined,
   json: boolean,
 ): Promise<void> {
-  const list = await askAny<LeaseList>(addresses, pathWith('/api/leases', { protocol }));
+  const lists = await Promise.all(
+    (protocols ?? [undefined]).map((protocol) =>
+      askAny<LeaseList>(addresses, pathWith('/api/leases', { protocol })),
+    ),
+  );
+  const list = lists.reduce((all, one) => ({
+    ...(all.missing?.length ? all : one),
+    total: all.total + one.total,
+    leases: [...all.leases, ...one.leases],
+  }));
   if (json) printJson(list);
   else if (list.leases.length === 0) console.log('there are no leases or sessions');
   else {

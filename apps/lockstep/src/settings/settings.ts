@@ -112,8 +112,14 @@ function given(
     const [text, origin] = look(name);
     if (text === undefined) continue;
     const own = ownName(name, text, origin, say);
+    if (own === undefined) continue;
+    const earlier = found.get(own);
     // When both names are given, ours takes precedence.
-    if (own !== undefined && (own === name || !found.has(own))) found.set(own, [text, origin]);
+    if (own === name || earlier === undefined) found.set(own, [text, origin]);
+    if (earlier !== undefined && earlier[0] !== text) {
+      const [unused, used] = own === name ? [earlier[1], origin] : [origin, earlier[1]];
+      say(`${unused} has no effect: ${used} is set too`);
+    }
   }
   return found;
 }

@@ -34,6 +34,7 @@ export function readServeSettings(
   const zoo = zooPath === undefined ? undefined : readZooCfg(zooPath, { environment, isGiven });
   const warnings = [
     ...describeUnknownVariables(environment),
+    ...(config && configFile ? ['--config-file has no effect: --config is set too'] : []),
     ...(file?.warnings ?? []),
     ...(zoo?.notes ?? []),
   ];
