@@ -20,7 +20,7 @@ export const REFUSE_LOST_MARKS = `  IF to_regclass('lockstep_fences') IS NULL AN
         '${createFences('postgresql').text}';
   END IF;`;
 
-export const PIN_MARKS = `  -- The type of this function's argument makes DROP TABLE lockstep_fences fail.
+export const PIN_MARKS = `  -- This function's argument makes DROP TABLE lockstep_fences fail.
   IF to_regprocedure('${PIN}(lockstep_fences)') IS NULL THEN
     CREATE FUNCTION ${PIN}(lockstep_fences) RETURNS boolean
       LANGUAGE sql AS 'SELECT true';
@@ -43,4 +43,5 @@ export const MYSQL_PROCEDURE = `SELECT 1 FROM information_schema.ROUTINES
 export const ARE_MYSQL_MARKS_LOST = `EXISTS (${MYSQL_PROCEDURE})
   AND NOT EXISTS (${MYSQL_TABLE})`;
 
-export const MYSQL_MARKS_LOST = `${MARKS_LOST}. Or stop all lock holders and apply lockstep fence sql mysql --remove first`;
+export const MYSQL_MARKS_LOST =
+  `${MARKS_LOST}. Or stop all lock holders ` + 'and apply lockstep fence sql mysql --remove first';

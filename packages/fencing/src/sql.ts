@@ -17,7 +17,7 @@ const TABLE = 'lockstep_fences';
 const INSERT = `INSERT INTO ${TABLE} (resource, token) VALUES`;
 
 /**
- * MySQL does not refuse an old snapshot by itself. So a second row counts each resource's calls, and
+ * MySQL does not refuse an old snapshot by itself. A second row counts each resource's calls, and
  * a snapshot with another count is old. A column would need ALTER TABLE on existing databases.
  */
 export const CALLS_PREFIX = 'lockstep_calls#';
@@ -73,12 +73,14 @@ const selectLocked = (resource: string): Statement => ({
 
 function raiseMysqlMark(resource: string, token: number): Statement[] {
   const calls = callsName(resource);
-  // Only a procedure can raise an error on a condition. This overflows, and the error quotes the name.
+  // Only a procedure can raise an error on a condition. An overflow's error quotes this name.
   const seen = '@`old snapshot: roll back and repeat the transaction`';
   const count = `IF(${seen} <=> calls.token, 1, 9223372036854775807) + calls.token`;
   return [
     {
-      text: `${INSERT} (?, ?), (?, 1) ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token))`,
+      text:
+        `${INSERT} (?, ?), (?, 1) ` +
+        'ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token))',
       values: [resource, token, calls],
     },
     { text: `SELECT MAX(token) INTO ${seen} FROM ${TABLE} WHERE resource = ?`, values: [calls] },

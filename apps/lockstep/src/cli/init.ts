@@ -18,7 +18,8 @@ export function declareInit(program: Command): void {
     .argument('<name=host...>', 'The members, as in n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3.')
     .option(
       '--host <host,…>',
-      'Further names or addresses by which clients reach any member, such as a load balancer. Can be repeated.',
+      'Further names or addresses by which clients reach any member, such as a load balancer. ' +
+        'Can be repeated.',
       (text, earlier: string[] = []) => [...earlier, ...parseList(text)],
     );
   withFolderFlags(withPortFlags(init)).action(async (members: string[], flags: InitFlags) =>

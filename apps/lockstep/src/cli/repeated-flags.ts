@@ -1,4 +1,4 @@
-// Commander silently keeps the last value of a repeated flag. Here a flag either collects its values
+// Commander silently keeps the last value of a repeated flag. Here a flag collects its values
 // or warns. Addresses and allow-lists do not collect: scripts override them with a later flag, and
 // the earlier value would open a port, admit a client or send the command to another cluster.
 import { isDeepStrictEqual } from 'node:util';

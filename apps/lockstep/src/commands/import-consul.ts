@@ -78,7 +78,8 @@ async function copyKeys(
   const warnings = [
     ...[...empty].map(
       ({ prefix }) =>
-        `Consul has no keys to copy${prefix && ` under '${prefix}'`}; check the address and --prefix`,
+        `Consul has no keys to copy${prefix && ` under '${prefix}'`}; ` +
+        'check the address and --prefix',
     ),
     'sessions and locks are not copied',
     held.release > 0 && `copied without a holder: ${keysOf(held.release)} held in the source`,

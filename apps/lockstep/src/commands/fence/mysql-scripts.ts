@@ -50,12 +50,13 @@ const GRANT_AGAIN = RIGHTS.map(({ granted, users }) =>
   ),
 ).join('\n');
 
-const DROP_OUTDATED = String.raw`-- Only an outdated procedure is dropped, because its grants go with it.
+const DROP_OUTDATED = String.raw`-- An outdated procedure is dropped, and loses its grants.
 SET @lockstep_outdated = EXISTS (${MYSQL_PROCEDURE})
   AND NOT ${IS_CURRENT};
 ${failIf(
   `@lockstep_outdated AND NOT ${CAN_READ_GRANTS}`,
-  'Upgrade lockstep_fence as an administrator to keep its grants. Or apply lockstep fence sql mysql --remove first and grant EXECUTE again',
+  'Upgrade lockstep_fence as an administrator to keep its grants. ' +
+    'Or apply lockstep fence sql mysql --remove first and grant EXECUTE again',
 )}
 ${executeIf('@lockstep_outdated', `"${READ_GRANTS}"`)}
 -- A user who may not give these grants fails here, before the drop.
@@ -72,7 +73,10 @@ export const INSTALL_MYSQL = `-- Call this first in each transaction:
 -- Users need EXECUTE on the procedure, and SELECT, INSERT and UPDATE on lockstep_fences.
 
 ${failIf(ARE_MYSQL_MARKS_LOST, MYSQL_MARKS_LOST)}
-${failIf("GET_LOCK('lockstep_fence', 60) IS NOT TRUE", 'Another session is applying this SQL. Try again')}
+${failIf(
+  "GET_LOCK('lockstep_fence', 60) IS NOT TRUE",
+  'Another session is applying this SQL. Try again',
+)}
 
 -- A procedure keeps the mode in which it was created.
 SET @lockstep_sql_mode = @@sql_mode, sql_mode = '${MODE}';

@@ -61,7 +61,7 @@ BEGIN
   UPDATE lockstep_fences SET token = token + 1 WHERE resource = calls_name AND token = calls_seen;
   IF ROW_COUNT() <> 1 THEN
     SIGNAL SQLSTATE '${SQLSTATE.oldSnapshot}' SET MESSAGE_TEXT =
-      'Another transaction passed the fence after this one first read. Roll back and repeat the transaction';
+      'The snapshot is older than the last fenced write. Roll back and repeat the transaction';
   END IF;
 END//
 DELIMITER ;`;

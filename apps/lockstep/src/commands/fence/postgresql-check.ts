@@ -74,7 +74,8 @@ ${CHECKS}
         SELECT count(DISTINCT tgtype) FROM pg_trigger
           WHERE tgrelid = id AND tgfoid = guard AND tgtype IN (${TYPE.row}, ${TYPE.statement})
             AND ${FIRES} AND (target.resource IS NULL
-              OR tgargs = convert_to(target.resource, getdatabaseencoding()) || decode('00', 'hex')))
+              OR tgargs = convert_to(target.resource, getdatabaseencoding())
+                || decode('00', 'hex')))
     LOOP
       problems := problems || concat(member.id, ' lacks an enabled trigger',
         ' for the resource ' || quote_literal(target.resource));

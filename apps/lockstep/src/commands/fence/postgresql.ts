@@ -160,7 +160,7 @@ export const tableVariables = (tables: readonly FencedTable[]): string => `
   member record;`;
 
 export const resourceVariable = (tables: readonly FencedTable[]): string => `
-  resources text[] := ARRAY[${tables.map(({ resource }) => literal(resource)).join(', ')}]::text[];`;
+  resources text[] := ARRAY[${tables.map((one) => literal(one.resource)).join(', ')}]::text[];`;
 
 export function installPostgresql(tables: readonly FencedTable[]): string {
   const variables = `${tableVariables(tables)}${resourceVariable(tables)}
