@@ -226,13 +226,17 @@ describe.runIf(testsWith('redis-server'))('forwarding', () => {
   });
 
   it('is undone by a key that cannot be copied, and leaves nothing behind', async () => {
-    const { old, member } = await forwarding({ lines: ['min-replicas-max-lag 0'] });
+    const { old, link, member } = await forwarding({ lines: ['min-replicas-max-lag 0'] });
     const client = await member.connect();
     await client.call('SET', 'lock:a', 'me');
     await client.call('SET', 'lock:b', 'me');
     await client.call('SELECT', 1);
-    await client.call('XGROUP', 'CREATE', 'events', 'group', '$', 'MKSTREAM');
-    expect((await member.cutOver()).failure).toMatch(/consumer groups.*'events'.*--match/);
+    const [catching, done] = [link.catch(STEPS.survey), member.cutOver()];
+    const caught = await catching;
+    await old.call('XGROUP', 'CREATE', 'events', 'group', '$', 'MKSTREAM');
+    await old.call('MOVE', 'events', 1);
+    caught.release();
+    expect((await done).failure).toMatch(/consumer groups.*'events'.*--match/);
     expect(await old.call('DEL', 'lock:b')).toBe(1);
     expect(await client.call('TYPE', 'events')).toBe('stream');
     await old.call('SAVE');
@@ -243,10 +247,10 @@ describe.runIf(testsWith('redis-server'))('forwarding', () => {
     expect(await (await member.connect()).call('KEYS', '*')).toEqual(['lock:a']);
   });
 
-  it.runIf(isLong)('is undone by a hash whose only field expires', async () => {
+  it.runIf(isLong)('is refused for a hash whose only field expires', async () => {
     const { old, member } = await forwarding({ program: programs[1]! });
     await old.call('HSETEX', 'hash', 'EX', 600, 'FIELDS', 1, 'field', 'value');
-    expect((await member.cutOver()).failure).toMatch(/fields that expire/);
+    await expect(member.cutOver()).rejects.toThrow(/fields that expire/);
   });
 
   it('is undone when it stalls', async () => {

@@ -289,7 +289,7 @@ attempt("GUARD after a reconnect:", guarded)`;
 describe('commands', () => {
   const [example] = blocksIn('sh') as [string];
   const page = readFileSync(join(ROOT, 'docs/operations/redis-cut-over.md'), 'utf8');
-  const [importing] = /^lockstep import .*$/m.exec(page)!;
+  const [importing] = /^lockstep import (?!.*--cut-over).*$/m.exec(page)!;
 
   it.runIf(isLong)('the example', async () => {
     const { stdout } = await run('sh', ['-c', example], { cwd: ROOT });

@@ -4,6 +4,7 @@ export { commandTable } from './commands/command-table.ts';
 export * from './deprecated.ts';
 export { Forwarder } from './forward/forwarder.ts';
 export {
+  type CutOverReport,
   type CutOverStart,
   ForwardingOperator,
   type ForwardingView,

@@ -122,6 +122,8 @@ export class Link {
   }
 
   #carry(from: Socket, to: Socket): void {
+    // The report before a cut-over sends some of the same commands.
+    let isReport = false;
     let kept: Buffer[] | undefined;
     const release = (): void => {
       to.write(Buffer.concat(kept ?? []));
@@ -136,7 +138,8 @@ export class Link {
     from.on('error', () => undefined);
     for (const event of ['end', 'close']) from.on(event, () => kept ?? to.end());
     from.on('data', (chunk: Buffer) => {
-      const trap = kept ? undefined : this.#trap;
+      isReport ||= chunk.includes('\r\nlockstep-admin\r\n');
+      const trap = kept || isReport ? undefined : this.#trap;
       if (trap?.pattern.test(chunk.toString('latin1').replace(/\r\n(\$\d+\r\n)?/g, ' '))) {
         [this.#trap, kept] = [undefined, []];
         trap.caught({ release, cut: () => from.destroy(), deliverLate });

@@ -32,6 +32,17 @@ function whole(body: Body, name: string, min: number, max: number): number | und
   throw new ApiError(400, `\`${name}\` must be a whole number from ${min} to ${max}`);
 }
 
+/** A field that is one value or a list. Returns the only value, or else the several. */
+function oneOrMore<T>(
+  body: Body,
+  name: string,
+  read: (body: Body) => T | undefined,
+): [one: T | undefined, several: T[] | undefined] {
+  const values = [...new Set([body[name]].flat())].map((value) => read({ [name]: value }));
+  if (values.length === 0) throw new ApiError(400, `\`${name}\` must not be an empty list`);
+  return values.length === 1 ? [values[0], undefined] : [undefined, values as T[]];
+}
+
 /** `hasLogins` says whether the Redis port has a password or users. */
 export function forwardingRoutes(
   operator: ForwardingOperator,
@@ -69,14 +80,21 @@ export function forwardingRoutes(
       case 'log-in':
         await operator.logIn(address, login);
         return operator.view;
+      case 'dry-run':
       case 'cut-over': {
+        if (body.dryRun !== undefined) throw new ApiError(400, 'use the `action` dry-run');
+        const [match, matches] = oneOrMore(body, 'match', (one) => text(one, 'match'));
+        const [database, databases] = oneOrMore(body, 'db', (one) => whole(one, 'db', 0, 15));
         const plan = {
-          match: text(body, 'match'),
-          database: whole(body, 'db', 0, 15),
+          match,
+          matches,
+          database,
+          databases,
           keepWritable: body.keepWritable === true,
           acceptRisks: body.acceptRisks === true,
           timeoutMs: whole(body, 'timeoutMs', TIMEOUT_MS.min, TIMEOUT_MS.max) ?? TIMEOUT_MS.default,
         };
+        if (body.action === 'dry-run') return operator.dryRun(address, login, plan);
         const start = await operator.cutOver(address, login, plan, force);
         if (start.attempt !== undefined) audit({ action: 'cut over from Redis', ...act });
         return start;
@@ -86,7 +104,7 @@ export function forwardingRoutes(
         audit({ action: 'stop forwarding to Redis', ...act });
         return operator.view;
       default:
-        throw new ApiError(400, '`action` must be forward, log-in, cut-over or stop');
+        throw new ApiError(400, '`action` must be forward, log-in, dry-run, cut-over or stop');
     }
   }
 
@@ -111,7 +129,12 @@ export function forwardingAlarms(operator: ForwardingOperator): Alarm[] {
   const reason = describeForwarding(view);
   if (reason === undefined) return [];
   const server = shellWord(view.address ?? '');
-  const { needsLogin, fenced = [], problem } = view;
+  const { needsLogin, fenced = [], problem, outage } = view;
+  if (outage !== undefined) {
+    // The way out gives up locks, so it is not offered as a command to paste.
+    const command = 'lockstep status';
+    return [{ id: 'redis-old-server', level: 'error', reason, remedy: outage.remedy, command }];
+  }
   if (needsLogin === true || fenced.length > 0 || problem !== undefined) {
     const remedy =
       'Check that the old server runs. Repeat --forward with all its flags if the password has ' +

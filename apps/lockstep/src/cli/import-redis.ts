@@ -11,7 +11,7 @@ import {
   reasonOption,
   redisOption,
 } from './shared-flags.ts';
-import { durationOf, redisOf, wholeNumber } from './values.ts';
+import { durationOf, listOf, redisOf, wholeNumber } from './values.ts';
 
 interface ImportFlags extends OutputFlags, AdminFlags {
   readonly redis: RedisAddress[];
@@ -23,8 +23,9 @@ interface ImportFlags extends OutputFlags, AdminFlags {
   readonly sourceCacert?: string;
   readonly sourceCert?: string;
   readonly sourceKey?: string;
-  readonly db?: number;
-  readonly match?: string;
+  readonly db?: number[];
+  readonly match?: string[];
+  readonly dryRun?: true;
   readonly replace?: true;
   readonly forward?: true;
   readonly cutOver?: true;
@@ -43,7 +44,7 @@ type Mode = (typeof MODES)[number] | 'copy';
 const ONLY_WITH: readonly (readonly [flags: RegExp, modes: readonly Mode[], why: string])[] = [
   [/^--(replace|redis|password)$/, ['copy'], 'only a plain import takes it; see --admin'],
   [/^--(db|match)$/, ['copy', 'cutOver'], 'all keys are forwarded; pass it with --cut-over'],
-  [/^--(accept-risks|keep-writable|timeout)$/, ['cutOver'], 'it needs --cut-over'],
+  [/^--(accept-risks|dry-run|keep-writable|timeout)$/, ['cutOver'], 'it needs --cut-over'],
   [/^--force$/, ['cutOver', 'stopForwarding'], 'it needs --cut-over or --stop-forwarding'],
   [/^--(admin|reason|source-(sentinel.*|cacert|cert|key))$/, MODES, 'it needs --forward'],
 ];
@@ -62,8 +63,16 @@ export function declareImportRedis(importing: Command): void {
     .addOption(passwordOption())
     .option('--source-user <name>', 'User name at the source.')
     .option('--source-password <text>', 'Password at the source. [REDISCLI_AUTH]')
-    .option('--db <n>', 'Copy only this database. Defaults to all.', wholeNumber(0, 15))
-    .option('--match <pattern>', "Copy only keys that match a pattern such as 'lock:*'.")
+    .option(
+      '--db <n>',
+      'Copy only this database. Can be repeated. Defaults to all.',
+      listOf(wholeNumber(0, 15)),
+    )
+    .option(
+      '--match <pattern>',
+      "Copy only keys that match a pattern such as 'lock:*'. Can be repeated.",
+      listOf(String),
+    )
     .option('--replace', 'Overwrite existing keys.')
     .addOption(mode('--forward', "Pass Lockstep's Redis clients through to the source.", 'forward'))
     .addOption(mode('--cut-over', 'Take over from the source, with its held locks.', 'cutOver'))
@@ -74,12 +83,10 @@ export function declareImportRedis(importing: Command): void {
     .option('--source-cacert <file>', 'CA with which members verify a rediss:// source.')
     .option('--source-cert <file>', 'Client certificate that members present to the source.')
     .option('--source-key <file>', 'Private key of --source-cert.')
+    .option('--dry-run', 'Report what --cut-over would do, and change nothing.')
     .option('--force', 'Cut over despite direct clients, or stop despite forwarded ones.')
     .option('--keep-writable', 'Do not make the source refuse writes. Needs --accept-risks.')
-    .option(
-      '--accept-risks',
-      'Cut over although the source cannot be made to refuse writes for good.',
-    )
+    .option('--accept-risks', 'Cut over despite the risks that --dry-run reports.')
     .option('--timeout <duration>', 'Undo a cut-over that takes longer. Default: 5s.', durationOf)
     .addOption(reasonOption())
     .addOption(outputOption())
@@ -96,7 +103,8 @@ async function run(address: string, flags: ImportFlags, command: Command): Promi
   const source = redisOf(address);
   const user = flags.sourceUser ?? '';
   const password = flags.sourcePassword ?? process.env.REDISCLI_AUTH ?? '';
-  const { db, match, json = false } = flags;
+  const { json = false } = flags;
+  const [db, match] = [[...new Set(flags.db)], [...new Set(flags.match)]];
   if (mode === 'copy') {
     const { importRedis } = await import('../commands/import-redis.ts');
     process.exitCode = await importRedis({
@@ -105,8 +113,8 @@ async function run(address: string, flags: ImportFlags, command: Command): Promi
       sourcePassword: password,
       addresses: flags.redis,
       password: flags.password ?? process.env.LOCKSTEP_REDIS_PASSWORD ?? '',
-      database: db,
-      match,
+      databases: db,
+      patterns: match,
       replace: flags.replace === true,
       json,
     });
@@ -125,8 +133,9 @@ async function run(address: string, flags: ImportFlags, command: Command): Promi
     password,
     sentinel: flags.sourceSentinel,
     sentinelPassword: flags.sourceSentinelPassword,
-    db,
-    match,
+    // A member of 0.4.0 takes one value, and refuses a list.
+    db: db.length > 1 ? db : db[0],
+    match: match.length > 1 ? match : match[0],
     force: flags.force,
     keepWritable: flags.keepWritable,
     acceptRisks: flags.acceptRisks === true,
@@ -134,5 +143,5 @@ async function run(address: string, flags: ImportFlags, command: Command): Promi
     reason: flags.reason,
   };
   const commands = await import('../commands/redis-forwarding.ts');
-  await commands[mode]({ admin: flags.admin, json, body });
+  await commands[flags.dryRun ? 'dryRun' : mode]({ admin: flags.admin, json, body });
 }

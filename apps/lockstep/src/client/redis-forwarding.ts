@@ -15,6 +15,7 @@ export function describeForwarding(view: ForwardingView): string | undefined {
   const to = sentinel === undefined ? address : `${sentinel} of the Sentinel ${address}`;
   return [
     `Redis clients are forwarded to ${to}.`,
+    view.outage?.cause,
     phase !== 'forwarding' && 'A cut-over is under way.',
     fenced.length > 0 && `A cut-over was undone, but ${fenced.join(', ')} still refuses writes.`,
     clients && describeDirect(clients),

@@ -20,10 +20,10 @@ export interface ImportOptions {
   /** Redis ports of the cluster; the first that answers is used. */
   readonly addresses: readonly RedisAddress[];
   readonly password: string;
-  /** Defaults to every database that has keys. */
-  readonly database?: number | undefined;
-  /** Defaults to all keys. */
-  readonly match?: string | undefined;
+  /** If empty, every database that has keys. */
+  readonly databases: readonly number[];
+  /** If empty, all keys. */
+  readonly patterns: readonly string[];
   /** Overwrites existing keys. */
   readonly replace: boolean;
   readonly json?: boolean | undefined;
@@ -53,7 +53,10 @@ export async function importRedis(options: ImportOptions): Promise<number> {
     if (String(await target.call('CLIENT', 'INFO').catch(() => '')).includes(FORWARDED_NAME)) {
       throw new Forwarded('the cluster forwards to another Redis; --cut-over copies its keys');
     }
-    const wanted = [...(await source.countKeys(options.database))];
+    const wanted: [db: number, keys: number][] = [];
+    for (const db of options.databases.length > 0 ? options.databases : [undefined]) {
+      wanted.push(...(await source.countKeys(db)));
+    }
     report.expect(wanted.reduce((sum, [, keys]) => sum + keys, 0));
     for (const [db, keys] of wanted) {
       if (db >= DATABASES)
@@ -69,7 +72,12 @@ export async function importRedis(options: ImportOptions): Promise<number> {
     source.close();
     target.close();
   }
-  return report.print(source.warnings, options.json) ? 0 : EXIT_LEFT_OUT;
+  const unmatched = options.patterns.filter((pattern) => !report.patterns.has(pattern));
+  const warnings = [
+    ...new Set(source.warnings),
+    ...unmatched.map((pattern) => `--match '${pattern}' matches no key`),
+  ];
+  return report.print(warnings, options.json) ? 0 : EXIT_LEFT_OUT;
 }
 
 async function openSource(options: ImportOptions): Promise<RedisSource> {
@@ -106,5 +114,5 @@ async function importDatabase(
   }
   await target.call('SELECT', String(db));
   const copier = new KeyCopier(source, target, options.replace ? 'replace' : 'keep');
-  await copier.copyAll(options.match, report);
+  await copier.copyAll(options.patterns, report);
 }

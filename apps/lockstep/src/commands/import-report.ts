@@ -13,6 +13,8 @@ interface Reason {
 
 /** The progress and the result of an import. */
 export class ImportReport {
+  /** The patterns that have matched a key. */
+  readonly patterns = new Set<string>();
   readonly #counts: Record<Outcome, number> = { imported: 0, there: 0, gone: 0 };
   readonly #leftOut = new Map<string, Reason>();
   readonly #startedAt = performance.now();
@@ -21,6 +23,10 @@ export class ImportReport {
   /** Sets the estimated total. */
   expect(keys: number): void {
     this.#progress.set(0, keys);
+  }
+
+  matched(pattern: string): void {
+    this.patterns.add(pattern);
   }
 
   count(outcome: Outcome): void {

@@ -1,6 +1,6 @@
 // `import redis` with --forward, --cut-over or --stop-forwarding. The cluster does the work.
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { CutOverStart, ForwardingView } from '@lockstep/adapter-redis';
+import type { CutOverReport, CutOverStart, ForwardingView } from '@lockstep/adapter-redis';
 import { printable } from '@lockstep/model';
 import { askAny, sendAny } from '../client/admin-client.ts';
 import { printJson } from '../client/output.ts';
@@ -20,9 +20,9 @@ const RESULT_POLL_MS = 200;
 const PATIENCE_MS = 60_000;
 
 const send = <T>({ admin, body }: ForwardingRequest, action: string): Promise<T> =>
-  sendAny<T>(admin, FORWARDING_PATH, { ...body, action });
+  sendAny<T>(admin, FORWARDING_PATH, { ...body, action }, (body.timeoutMs ?? 0) + PATIENCE_MS);
 
-function print({ json }: ForwardingRequest, view: ForwardingView, lines: readonly string[]): void {
+function print({ json }: ForwardingRequest, view: object, lines: readonly string[]): void {
   if (json) printJson(view);
   else for (const line of lines) console.log(printable(line));
 }
@@ -38,8 +38,64 @@ export async function stopForwarding(request: ForwardingRequest): Promise<void> 
   print(request, view, [`Lockstep no longer forwards to ${view.address}. No key was copied.`]);
 }
 
+function describeReport(report: CutOverReport): string[] {
+  const { moving, staying, fenced, clients, scripts, waitMs, timeoutMs } = report;
+  const keys = ({ count, names }: CutOverReport['moving']): string =>
+    keysOf(count) + (count > 0 ? ` (${names.join(', ')}${count > names.length ? ', …' : ''})` : '');
+  const tooLong = waitMs > timeoutMs ? `; raise --timeout, which is ${timeoutMs} ms` : '';
+  return [
+    `To move: ${keys(moving)}`,
+    `To stay behind: ${keys(staying)}`,
+    `To be fenced: ${fenced.join(', ') || 'no server'}`,
+    `Expected wait: about ${waitMs} ms${tooLong}`,
+    ...(clients ? [`Old server: ${describeDirect(clients)}`] : []),
+    ...(fenced.length > 0
+      ? ['note: Only the cut-over itself can test if redis.conf is writable.']
+      : []),
+    ...scripts.map(
+      ({ what, clients }) =>
+        `note: ${clients.join(', ')} will get NOSCRIPT for ${what}, and must load it again.`,
+    ),
+    ...report.risks.map((risk) => `risk: ${risk}`),
+  ];
+}
+
+function refuseUnsafe(
+  { body }: ForwardingRequest,
+  risks: readonly string[],
+  obstacles: readonly string[] = [],
+): void {
+  if (obstacles.length > 0) throw new Error(obstacles.join('; '));
+  if (risks.length === 0 || body.acceptRisks) return;
+  throw new Error(
+    'the cut-over has the risks above, and has not begun; remove them, or pass --accept-risks',
+  );
+}
+
+const NO_REPORT = 'This member is too old to check keys and commands first; upgrade it.';
+
+/** Undefined from a member of 0.4.0. */
+const reportOf = (request: ForwardingRequest): Promise<CutOverReport | undefined> =>
+  send<CutOverReport>(request, 'dry-run').catch((error: Error) => {
+    if (error.message.includes('`action` must be')) return undefined;
+    throw error;
+  });
+
+/** Fails if the cut-over would be refused. */
+export async function dryRun(request: ForwardingRequest): Promise<void> {
+  const report = await reportOf(request);
+  if (report === undefined) throw new Error(NO_REPORT);
+  print(request, report, describeReport(report));
+  refuseUnsafe(request, report.risks, report.obstacles);
+}
+
 export async function cutOver(request: ForwardingRequest): Promise<void> {
-  const attempt = await begin(request);
+  const report = await reportOf(request);
+  for (const line of report ? describeReport(report) : [`risk: ${NO_REPORT}`]) {
+    console.error(printable(line));
+  }
+  refuseUnsafe(request, report?.risks ?? [NO_REPORT], report?.obstacles);
+  const attempt = await begin(request, new Set(report?.risks));
   const view = await outcomeOf(request, attempt);
   const { failure, copied = 0, leftBehind = 0, risks = [] } = view.result ?? {};
   if (view.phase !== 'switched') {
@@ -56,17 +112,15 @@ export async function cutOver(request: ForwardingRequest): Promise<void> {
 }
 
 /** Waits until no client goes to the old server directly. Returns the cut-over's attempt. */
-async function begin(request: ForwardingRequest): Promise<number> {
+async function begin(request: ForwardingRequest, printed: Set<string>): Promise<number> {
   for (let shown = ''; ; await sleep(CLIENTS_POLL_MS)) {
     const { attempt, risks, clients } = await send<CutOverStart>(request, 'cut-over');
-    if (attempt !== undefined) return attempt;
-    if (risks.length > 0 && !request.body.acceptRisks) {
-      for (const risk of risks) console.error(printable(`- ${risk}`));
-      throw new Error(
-        'the cut-over cannot guarantee one holder for each lock, for the reasons above; remove ' +
-          'them, or make sure that no client uses the old server for locks and pass --accept-risks',
-      );
+    for (const risk of risks) {
+      if (!printed.has(risk)) console.error(printable(`risk: ${risk}`));
+      printed.add(risk);
     }
+    if (attempt !== undefined) return attempt;
+    refuseUnsafe(request, risks);
     const line = clients === undefined ? '' : describeDirect(clients);
     if (line !== shown) console.error(printable(`Waiting (--force goes ahead). ${line}`));
     shown = line;

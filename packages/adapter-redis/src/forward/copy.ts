@@ -1,18 +1,18 @@
-import { type ByteString, printable } from '@lockstep/model';
+import type { ByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { ErrorReply, type RespClient, type RespValue } from '../client/resp-client.ts';
 import { type CopyTarget, KeyCopier } from '../import/key-copy.ts';
 import { RedisSource } from '../import/source.ts';
 import { encodeCopy } from '../procedures/forwarding.ts';
-import type { CutOverPlan } from '../state/forwarding.ts';
+import { type CutOverPlan, selectionOf } from '../state/forwarding.ts';
 import { DATABASES } from '../state/keyspace-numbers.ts';
 import { isError, type Reply } from '../wire/reply.ts';
+import { LeftBehind, shownKey } from './left-behind.ts';
 import { attempt, fieldsOf } from './old-server.ts';
-import { ForwardingRefusal, resultOf } from './steps.ts';
+import { ForwardingRefusal, refuseRisks, resultOf } from './steps.ts';
 
 /** A batch stays well within the default budget of a transaction. */
 const BATCH = { words: 3000, bytes: 512 * 1024 } as const;
-const KEY_SHOWN_MAX = 200;
 
 interface Call {
   readonly words: readonly ByteString[];
@@ -59,40 +59,60 @@ class LogTarget implements CopyTarget {
   }
 }
 
+/** The code of each function library. Undefined if the server refuses to list them. */
+export async function librariesAt(client: RespClient): Promise<ByteString[] | undefined> {
+  const list = await attempt(client, 'FUNCTION', 'LIST', 'WITHCODE');
+  return Array.isArray(list) ? list.map((one) => fieldsOf(one).library_code ?? '') : undefined;
+}
+
+export function databasesToCopy(
+  { warnings }: RedisSource,
+  counts: ReadonlyMap<number, number>,
+  plan: CutOverPlan,
+): readonly number[] {
+  const { databases } = selectionOf(plan);
+  if (databases.length > 0) return databases;
+  const high = [...counts.keys()].find((db) => db >= DATABASES);
+  const why = high ? `database ${high} has keys, but Lockstep has only 0 to 15` : warnings[0];
+  if (why !== undefined) throw new ForwardingRefusal(`${why}; name the databases with --db`);
+  return [...counts.keys()];
+}
+
+export const cannotCopy = (why: string, key: ByteString): string =>
+  `cannot copy keys ${why}, such as ${shownKey(key)}; delete it, or leave it behind with --match`;
+
 /** Copies the old server's functions and selected keys. Throws at the first that it cannot. */
 export async function copyInto(
   replica: Replica,
   number: number,
   client: RespClient,
-  { match, database }: CutOverPlan,
+  plan: CutOverPlan,
 ): Promise<{ copied: number; leftBehind: number }> {
-  const libraries = await attempt(client, 'FUNCTION', 'LIST', 'WITHCODE');
-  for (const { library_code: code } of Array.isArray(libraries) ? libraries.map(fieldsOf) : []) {
-    await new LogTarget(replica, number, 0).call('FUNCTION', 'LOAD', 'REPLACE', code ?? '');
+  const { patterns, databases } = selectionOf(plan);
+  for (const code of (await librariesAt(client)) ?? []) {
+    await new LogTarget(replica, number, 0).call('FUNCTION', 'LOAD', 'REPLACE', code);
   }
   const source = await RedisSource.over(client);
   const counts = await source.countKeys(undefined);
-  if (source.warnings.length > 0 && database === undefined) {
-    throw new ForwardingRefusal(`${source.warnings[0]}; name a database with --db`);
+  if (!plan.acceptRisks) {
+    // A client may have taken a lock since the report.
+    const left = new LeftBehind();
+    await left.scan(source, plan);
+    refuseRisks(left.risks, plan);
   }
   let copied = 0;
-  for (const db of database === undefined ? counts.keys() : [database]) {
-    if (db >= DATABASES) {
-      throw new ForwardingRefusal(`database ${db} has keys, but Lockstep has only 0 to 15`);
-    }
+  for (const db of databasesToCopy(source, counts, plan)) {
     await source.select(db);
-    await new KeyCopier(source, new LogTarget(replica, number, db), 'unseen').copyAll(match, {
+    await new KeyCopier(source, new LogTarget(replica, number, db), 'unseen').copyAll(patterns, {
       count(outcome) {
         if (outcome === 'imported') copied++;
       },
       leaveOut(why, key) {
-        const name = printable(Buffer.from(key.slice(0, KEY_SHOWN_MAX), 'latin1').toString());
-        const next = 'delete it, or leave it behind with --match';
-        throw new ForwardingRefusal(`cannot copy keys ${why}, such as '${name}'; ${next}`);
+        throw new ForwardingRefusal(cannotCopy(why, key));
       },
     });
   }
   const total = [...counts.values()].reduce((sum, keys) => sum + keys, 0);
-  const isAll = match === undefined && database === undefined;
+  const isAll = patterns.length + databases.length === 0;
   return { copied, leftBehind: isAll ? 0 : Math.max(0, total - copied) };
 }

@@ -11,11 +11,14 @@ import {
   type Forwarding,
   forwardingOf,
   isActive,
+  REPORT_LEVEL,
 } from '../state/forwarding.ts';
 import { copyInto } from './copy.ts';
-import { confirmFence, fence, type Open, openerOf, survey, unfence } from './fence.ts';
-import { attempt, Connector, causeOf, fieldsOf, within } from './old-server.ts';
-import { ForwardingRefusal, takeStep } from './steps.ts';
+import { confirmFence, fence, type Open, openerOf, tryRewrites, unfence } from './fence.ts';
+import { lossesAt } from './losses.ts';
+import { Connector, causeOf, within } from './old-server.ts';
+import { ForwardingRefusal, refuseRisks, takeStep } from './steps.ts';
+import { survey } from './survey.ts';
 
 const UNDO_MS_MAX = 2000;
 const UNDO_AGAIN_MS = 2000;
@@ -96,18 +99,22 @@ export class Driver {
     const { secrets, fenced } = accessOf(replica.state);
     const connector = new Connector(record.server, secrets);
     const open = await this.#opener(record, connector, signal);
-    const found = await survey(connector, open, fenced, plan);
+    const surveyed = await survey(connector, open, fenced, plan);
+    refuseRisks(surveyed.risks, plan);
+    const found = await tryRewrites(surveyed);
     const { master, servers, risks } = found;
-    if (risks.length > 0 && !plan.acceptRisks) throw new ForwardingRefusal(risks.join(' '));
+    refuseRisks(risks, plan);
     const listed = servers.map(({ host, port, former }) => ({ host, port, former }));
     await this.#step(record, { kind: 'fence', servers: listed });
-    await this.#drain(risks.length > 0 ? undefined : drainUntilMs, signal);
+    // A member of 0.4.0 that misses the switch goes on reading from the old server.
+    const needsAll = risks.length > 0 || replica.state.featureLevel < REPORT_LEVEL;
+    await this.#drain(needsAll ? undefined : drainUntilMs, signal);
     this.#doing = 'making the old server refuse writes';
     await fence(found);
     this.#doing = 'copying the keys';
     const counts = await copyInto(replica, record.attempt, master.client, plan);
-    const settings = await attempt(master.client, 'CONFIG', 'GET', 'notify-keyspace-events');
-    const notifyFlags = fieldsOf(settings)['notify-keyspace-events'] ?? '';
+    const { notifyFlags, risks: losses } = await lossesAt(replica.state, master);
+    refuseRisks(losses, plan);
     await confirmFence(found);
     this.#doing = 'committing the switch';
     const result = { attempt: record.attempt, ...counts, risks };

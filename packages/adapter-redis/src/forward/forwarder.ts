@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ByteString } from '@lockstep/model';
-import { caughtUp, type Replica } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 import type { RedisServer } from '../session/server.ts';
 import type { Session } from '../session/session.ts';
 import {
@@ -15,13 +15,14 @@ import {
 import type { Wire } from '../wire/wire.ts';
 import { Driver } from './driver.ts';
 import { Connector } from './old-server.ts';
-import { Relay, type RelayHost } from './relay.ts';
+import { NO_QUORUM, Relay, type RelayHost } from './relay.ts';
 import { SharedLogin } from './shared-login.ts';
 import { takeStep } from './steps.ts';
+import { Usage } from './usage.ts';
 
 const TICK_MS = 500;
-/** A member that holds requests and has no quorum gives up its clients after this many ticks. */
-const HELD_TICKS_MAX = 20;
+/** A member without a quorum gives up its subscribers and waiters after this many ticks. */
+const ISOLATED_TICKS_MAX = 20;
 const SCRIPT_BYTES_MAX = 512 * 1024;
 const SEEN_BYTES_MAX = 8 * 1024 * 1024;
 /** No client waits for these writes, so nothing else slows them. A short script counts as `min`. */
@@ -31,6 +32,7 @@ const STORING_BYTES = { min: 16 * 1024, max: 4 * 1024 * 1024 } as const;
 export class Forwarder implements RelayHost {
   readonly replica: Replica;
   readonly login: SharedLogin;
+  readonly usage: Usage;
   readonly #driver: Driver;
   readonly #relays = new Set<Relay>();
   /** The relays that a cut-over waits for. */
@@ -42,10 +44,8 @@ export class Forwarder implements RelayHost {
   readonly #unsubscribe: () => void;
   #core: RedisServer | undefined;
   #record: Forwarding | undefined;
-  /** False until this process has passed a read index. Before that, its record may be old. */
-  #isCurrent = false;
   #confirmed = 0;
-  #heldTicks = 0;
+  #isolatedTicks = 0;
   #master: Address | undefined;
   #resolving: Promise<Address> | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -53,6 +53,7 @@ export class Forwarder implements RelayHost {
   constructor(replica: Replica) {
     this.replica = replica;
     this.login = new SharedLogin(replica);
+    this.usage = new Usage(replica);
     this.#driver = new Driver(replica, () => this.login.value);
     const forwarder = this;
     this.#unsubscribe = replica.subscribe({
@@ -76,7 +77,7 @@ export class Forwarder implements RelayHost {
   }
 
   get isHolding(): boolean {
-    return !this.#isCurrent || this.#record?.phase !== 'forwarding';
+    return this.#record?.phase !== 'forwarding';
   }
 
   get connector(): Connector {
@@ -184,21 +185,15 @@ export class Forwarder implements RelayHost {
   #tick(): void {
     this.login.share();
     if (!this.isActive) return;
-    if (!this.#isCurrent) void this.#catchUp().catch(() => undefined);
+    this.usage.retry();
     if (this.#relays.size > 0) void this.#resolve().catch(() => undefined);
     else this.#master = undefined;
-    this.#heldTicks = this.isHolding && !this.replica.inContact ? this.#heldTicks + 1 : 0;
-    if (this.#heldTicks > HELD_TICKS_MAX) {
-      for (const relay of [...this.#relays]) relay.fail('CLUSTERDOWN this member has no quorum');
+    this.#isolatedTicks = this.replica.inContact ? 0 : this.#isolatedTicks + 1;
+    if (this.#isolatedTicks > ISOLATED_TICKS_MAX) {
+      for (const relay of [...this.#relays]) relay.fail(NO_QUORUM);
     }
     this.#confirmHold();
     this.#driver.look();
-  }
-
-  async #catchUp(): Promise<void> {
-    await caughtUp(this.replica);
-    this.#isCurrent = true;
-    this.#resume();
   }
 
   /** After a failover, the clients of the former master must reconnect. */

@@ -70,8 +70,10 @@ export class Mirror {
   #hasQueueFailed = false;
   #isWatching = false;
   readonly #session: Session;
+  readonly #refused: (argv: Words) => void;
 
-  constructor(session: Session) {
+  constructor(session: Session, refused: (argv: Words) => void) {
+    this.#refused = refused;
     this.#session = session;
   }
 
@@ -118,7 +120,9 @@ export class Mirror {
   }
 
   #follow(argv: Words): void {
-    if (isError(this.run(argv))) this.isFaithful = false;
+    if (!isError(this.run(argv))) return;
+    this.isFaithful = false;
+    this.#refused(argv);
   }
 
   /** Brings over what only the old server had: a transaction, watched keys and tracked keys. */

@@ -18,6 +18,8 @@ const CONNECT_MS_MAX = 5000;
 
 export type Fields = Readonly<Record<string, string | undefined>>;
 
+export class NoAnswer extends Error {}
+
 /** Runs `work` with a signal that aborts after `ms` and at the end, which closes its sockets. */
 export async function within<T>(
   ms: number,
@@ -26,7 +28,7 @@ export async function within<T>(
 ): Promise<T> {
   const { signal } = controller;
   setMaxListeners(0, signal);
-  const timer = setTimeout(() => controller.abort(new Error(`no answer in ${ms} ms`)), ms);
+  const timer = setTimeout(() => controller.abort(new NoAnswer(`no answer in ${ms} ms`)), ms);
   try {
     return await new Promise<T>((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason));
@@ -66,7 +68,15 @@ export async function clientsAt(client: RespClient): Promise<Fields[] | undefine
   return lines.map((line) => pairsOf(line, /(?:^| )([\w-]+)=(\S*)/g));
 }
 
-export const isSentinel = ({ name = '' }: Fields): boolean => name.startsWith('sentinel-');
+export const isSentinel = ({ name = '' }: Fields): boolean =>
+  /^sentinel-\w{8}-(cmd|pubsub)$/.test(name);
+
+export const isOwn = ({ name = '' }: Fields): boolean =>
+  /^lockstep-(admin$|forwarded$|cut-over:)/.test(name);
+
+/** Such a server has no functions, and its scripts ignore `min-replicas-to-write`. */
+export const isBefore7 = (info: Fields): boolean =>
+  Number.parseInt(info.redis_version ?? '', 10) < 7;
 
 export function causeOf(error: unknown): string {
   const { code = '', message } = error as NodeJS.ErrnoException;

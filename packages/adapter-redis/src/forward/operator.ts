@@ -2,11 +2,13 @@
 
 import { printable } from '@lockstep/model';
 import { caughtUp } from '@lockstep/replica';
+import { levelError } from '@lockstep/state-machine';
 import type { RespClient } from '../client/resp-client.ts';
 import { FORWARDED_NAME, type Login } from '../import/source.ts';
-import { forwardRefusal } from '../procedures/forwarding.ts';
+import { ALREADY_DONE, forwardRefusal } from '../procedures/forwarding.ts';
 import {
   type Address,
+  accessKeyspace,
   accessOf,
   addressText,
   type ConnectionSecrets,
@@ -17,23 +19,31 @@ import {
   isActive,
   isSameAddress,
   type OldServer,
+  REPORT_LEVEL,
+  type Used,
+  unknownScripts,
 } from '../state/forwarding.ts';
-import { ALREADY_FENCED, hasFence, survey } from './fence.ts';
+import { ALREADY_FENCED, hasFence } from './fence.ts';
 import type { Forwarder } from './forwarder.ts';
+import { lossesAt } from './losses.ts';
 import {
   attempt,
   Connector,
   causeOf,
   clientsAt,
   infoOf,
+  isOwn,
   isSentinel,
-  OWN_NAME,
   within,
 } from './old-server.ts';
+import { type Rehearsal, rehearse } from './rehearsal.ts';
 import { ANONYMOUS } from './shared-login.ts';
 import { ForwardingRefusal, takeStep } from './steps.ts';
+import { survey } from './survey.ts';
 
 const CHECK_MS_MAX = 10_000;
+/** A rehearsal may take this much longer than the cut-over. */
+const REHEARSAL_EXTRA_MS = 5000;
 const LOOK_MS_MAX = 2000;
 const LISTED_MAX = 20;
 const NAME_LENGTH_MAX = 60;
@@ -61,6 +71,18 @@ export interface ForwardingView {
   readonly clients?: OldClients | undefined;
   /** Why `clients` is missing. */
   readonly problem?: string;
+  /** Why forwarded clients fail or may see outdated locks, and the way out. */
+  readonly outage?: { readonly cause: string; readonly remedy: string } | undefined;
+}
+
+/** What a cut-over would do. */
+export interface CutOverReport extends Rehearsal {
+  readonly clients: OldClients | undefined;
+  /** The servers that would refuse writes, replicas first. */
+  readonly fenced: readonly string[];
+  /** The digests of scripts that clients would have to load again. */
+  readonly scripts: readonly Used[];
+  readonly timeoutMs: number;
 }
 
 /** `attempt` is given if the cut-over has begun. Otherwise the rest says why it has not. */
@@ -75,7 +97,7 @@ async function clientsOf(client: RespClient): Promise<OldClients | undefined> {
   if (all === undefined) return undefined;
   // The flags are those of a replica, a master and a monitor.
   const direct = all.filter(
-    (one) => !one.name?.startsWith(OWN_NAME) && !isSentinel(one) && !/[SMO]/.test(one.flags ?? ''),
+    (one) => !isOwn(one) && !isSentinel(one) && !/[SMO]/.test(one.flags ?? ''),
   );
   const listed = direct.slice(0, LISTED_MAX).map(({ addr = '', name, 'lib-name': library }) => {
     const label = (name || library)?.slice(0, NAME_LENGTH_MAX);
@@ -124,7 +146,8 @@ async function unfitBecause(client: RespClient): Promise<string | undefined> {
 export class ForwardingOperator {
   readonly forwarder: Forwarder;
   #listing: { since: number; login: Login; atMs: number; done: Promise<void> } | undefined;
-  #listed: Pick<ForwardingView, 'clients' | 'problem'> = {};
+  #listed: Pick<ForwardingView, 'clients' | 'problem' | 'outage'> = {};
+  #waiting: { asked: string; risks: readonly string[] } | undefined;
 
   constructor(forwarder: Forwarder) {
     this.forwarder = forwarder;
@@ -140,7 +163,9 @@ export class ForwardingOperator {
     if (!isActive(record)) return view;
     const fenced = phase === 'forwarding' ? accessOf(replica.state).fenced.map(addressText) : [];
     const listed = this.#listing?.since === since ? this.#listed : {};
-    return { ...view, fenced, needsLogin: login.value === undefined, ...listed };
+    const isRestored = replica.state.size(accessKeyspace) === 0;
+    const outage = isRestored ? restoredOutage(listed.outage) : listed.outage;
+    return { ...view, fenced, needsLogin: login.value === undefined, ...listed, outage };
   }
 
   /** Asks the old server, unless it was asked within `ageMs`. Never rejects. */
@@ -151,11 +176,21 @@ export class ForwardingOperator {
     const [last, atMs] = [this.#listing, performance.now()];
     if (last?.since !== record.since) this.#listed = {};
     else if (last.login === login && atMs - last.atMs < ageMs) return last.done;
-    const done = atMaster(this.forwarder.connector, login, LOOK_MS_MAX, clientsOf)
-      .then(
-        (clients) => (clients ? { clients } : { problem: 'it forbids CLIENT LIST' }),
-        (error: Error) => ({ problem: error.message }),
-      )
+    const { replica, connector } = this.forwarder;
+    const isResting = record.phase === 'forwarding' && accessOf(replica.state).fenced.length === 0;
+    const done = atMaster(connector, login, LOOK_MS_MAX, async (client) => {
+      const [clients, isFenced] = await Promise.all([clientsOf(client), hasFence(client)]);
+      const listed = clients ? { clients } : { problem: 'it forbids CLIENT LIST' };
+      if (!isFenced || !isResting) return listed;
+      // The fence may belong to a cut-over that this member has not applied yet.
+      const isCurrent = await caughtUp(replica).then(
+        () => true,
+        () => false,
+      );
+      const isEarlier = isCurrent && forwardingOf(replica.state)?.attempt === record.attempt;
+      return isEarlier ? { ...listed, outage: FENCED } : listed;
+    })
+      .catch((error: Error) => ({ problem: error.message, ...(isDown(error) && { outage: DOWN }) }))
       .then((listed) => {
         this.#listed = listed;
       });
@@ -199,6 +234,40 @@ export class ForwardingOperator {
     this.forwarder.login.set(login);
   }
 
+  /** Changes nothing, here or at the old server. */
+  async dryRun(address: Address, login: Login, plan: CutOverPlan): Promise<CutOverReport> {
+    await this.#restingAttempt(address);
+    const { replica, connector } = this.forwarder;
+    if (replica.state.size(accessKeyspace) === 0) {
+      const { cause, remedy } = this.view.outage!;
+      throw new ForwardingRefusal(`${cause} ${remedy}`);
+    }
+    if ((plan.matches ?? plan.databases) && replica.state.featureLevel < REPORT_LEVEL) {
+      const { message, hint } = levelError(replica.state, REPORT_LEVEL);
+      throw new ForwardingRefusal(`several --match or --db: ${message}; ${hint}`);
+    }
+    const clients = await this.#clients(login);
+    const { timeoutMs } = plan;
+    const rehearsalMs = timeoutMs + REHEARSAL_EXTRA_MS;
+    return atMaster(connector, login, CHECK_MS_MAX + rehearsalMs, async (client, signal) => {
+      const startMs = performance.now();
+      const open = (to: Address) => connector.open(to, login, signal);
+      const found = await survey(connector, open, accessOf(replica.state).fenced, plan);
+      const losses = await lossesAt(replica.state, found.master);
+      const checkMs = performance.now() - startMs;
+      const keys = await rehearse(replica.state, client, plan, rehearsalMs);
+      return {
+        ...keys,
+        risks: [...found.risks, ...(clients ? [] : [UNLISTED]), ...keys.risks, ...losses.risks],
+        clients,
+        fenced: found.servers.map(addressText),
+        scripts: unknownScripts(replica.state, forwardingOf(replica.state)!),
+        waitMs: Math.ceil(checkMs + keys.waitMs),
+        timeoutMs,
+      };
+    });
+  }
+
   /** Begins the cut-over, unless there are direct clients or risks that were not accepted. */
   async cutOver(
     address: Address,
@@ -208,16 +277,17 @@ export class ForwardingOperator {
   ): Promise<CutOverStart> {
     const { replica, login: shared } = this.forwarder;
     const number = await this.#restingAttempt(address);
-    const { connector } = this.forwarder;
-    const found = await atMaster(connector, login, CHECK_MS_MAX, async (client, signal) => {
-      shared.set(login);
-      const clients = await clientsOf(client);
-      const open = (to: Address) => connector.open(to, login, signal);
-      const { fenced } = accessOf(replica.state);
-      const { risks } = await survey(connector, open, fenced, plan);
-      return { clients, risks: clients ? risks : [...risks, UNLISTED] };
-    });
+    const clients = await this.#clients(login);
+    shared.set(login);
+    // The command asks every second while it waits, which must not read all keys each time.
+    const asked = JSON.stringify([number, plan]);
+    if (!force && (clients?.direct ?? 0) > 0 && this.#waiting?.asked === asked) {
+      return { clients, risks: this.#waiting.risks };
+    }
+    const found = await this.dryRun(address, login, plan);
+    if (found.obstacles.length > 0) throw new ForwardingRefusal(found.obstacles.join('; '));
     const isRisky = found.risks.length > 0 && !plan.acceptRisks;
+    this.#waiting = isRisky ? undefined : { asked, risks: found.risks };
     if (isRisky || (!force && (found.clients?.direct ?? 0) > 0)) return found;
     await takeStep(replica, { kind: 'begin', attempt: number, plan });
     return { ...found, attempt: number + 1 };
@@ -226,7 +296,7 @@ export class ForwardingOperator {
   async stop(address: Address, login: Login, force: boolean): Promise<void> {
     const number = await this.#restingAttempt(address);
     if (!force) {
-      const clients = await atMaster(this.forwarder.connector, login, CHECK_MS_MAX, clientsOf);
+      const clients = await this.#clients(login);
       const [fenced] = this.view.fenced ?? [];
       if (fenced !== undefined) {
         throw new ForwardingRefusal(`${fenced} still refuses writes; wait, or pass --force`);
@@ -241,6 +311,15 @@ export class ForwardingOperator {
     await takeStep(this.forwarder.replica, { kind: 'stop', attempt: number });
   }
 
+  #clients(login: Login): Promise<OldClients | undefined> {
+    return atMaster(this.forwarder.connector, login, CHECK_MS_MAX, clientsOf).catch(
+      (error: Error) => {
+        if (!isDown(error)) throw error;
+        throw new ForwardingRefusal(`${error.message}. ${DOWN.cause} ${DOWN.remedy}`);
+      },
+    );
+  }
+
   async #forwardingTo(address: Address): Promise<Forwarding> {
     const { replica } = this.forwarder;
     await caughtUp(replica);
@@ -248,7 +327,7 @@ export class ForwardingOperator {
     if (record === undefined || !isActive(record)) {
       const isDone = record?.phase === 'switched';
       throw new ForwardingRefusal(
-        isDone ? 'the cut-over is already done' : 'the cluster does not forward; use --forward',
+        isDone ? ALREADY_DONE : 'the cluster does not forward; use --forward',
       );
     }
     if (!isSameAddress(record.server, address)) {
@@ -262,6 +341,32 @@ export class ForwardingOperator {
     if (record.phase === 'forwarding') return record.attempt;
     throw new ForwardingRefusal('a cut-over is under way; see `lockstep status`');
   }
+}
+
+/** Clients log in by themselves, so a refused login of the administrator does not affect them. */
+const isDown = ({ message }: Error): boolean =>
+  message.startsWith('no Sentinel') || !/NOAUTH|WRONGPASS|ERR .*password/.test(message);
+
+const GIVE_UP =
+  'run `lockstep import redis` with --stop-forwarding --force, and Lockstep starts with no keys.';
+const DOWN = {
+  cause: 'The old server cannot be reached, so every Redis client of Lockstep fails.',
+  remedy: `Bring it back. If it is lost for good, wait for the longest lease. Then ${GIVE_UP}`,
+};
+const FENCED = {
+  cause: 'The old server is fenced, so every Redis write fails with NOREPLICAS.',
+  remedy: `It ${ALREADY_FENCED}, and repeat --forward and --cut-over. Or ${GIVE_UP}`,
+};
+
+function restoredOutage(found: ForwardingView['outage']): ForwardingView['outage'] {
+  const effect = found?.cause ?? "If one followed, the old server's locks are outdated.";
+  const remedy =
+    'If no cut-over followed, repeat --forward with all its flags. Otherwise stop the users of ' +
+    `the locks and wait for the longest lease. Then ${GIVE_UP}`;
+  return {
+    cause: `The cluster was restored to a time before any cut-over. ${effect}`,
+    remedy: found === FENCED ? found.remedy : remedy,
+  };
 }
 
 const UNLISTED = 'The old server forbids CLIENT LIST, so its direct clients are unknown.';

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ByteString } from '@lockstep/model';
-import type { Flow } from '@lockstep/replica';
+import { type Flow, type Replica, readIndex } from '@lockstep/replica';
 import { encodeCall } from '../client/resp-client.ts';
 import { FORWARDED_NAME } from '../import/source.ts';
 import type { Session } from '../session/session.ts';
@@ -12,8 +12,12 @@ import type { Wire } from '../wire/wire.ts';
 import { afterWaiting, type Kind, kindOf, Mirror, nameOf, type Words } from './mirror.ts';
 import { causeOf } from './old-server.ts';
 import { ReplyFrames } from './reply-frames.ts';
+import { titleOf } from './trial.ts';
+import type { Usage } from './usage.ts';
 
 export interface RelayHost {
+  readonly replica: Replica;
+  readonly usage: Usage;
   /** No request may go to the old server now. */
   readonly isHolding: boolean;
   connect(): Promise<Socket>;
@@ -45,6 +49,7 @@ const BUFFERED_BYTES_MAX = 1024 * 1024;
 const HAND_OVER_MS_MAX = 5000;
 const HEAD_BYTES = 64;
 const FIRST_WORD = /^[*>]\d+\r\n\$\d+\r\n(\w+)\r\n/;
+export const NO_QUORUM = 'CLUSTERDOWN this member has no quorum';
 const WHILE = 'while Lockstep forwards to another Redis';
 
 /** Passes one client through to the old server, and gives it to its session at the switch. */
@@ -63,6 +68,10 @@ export class Relay {
   /** The queue of unanswered requests. */
   #oldest: Sent | undefined;
   #newest: Sent | undefined;
+  #bytesReceived = 0;
+  /** The input that arrived before the last completed read index began. */
+  #bytesConfirmed = 0;
+  #isConfirming = false;
   #bytesInFlight = 0;
   #multiBytes = 0;
   #unsent = '';
@@ -76,7 +85,10 @@ export class Relay {
     this.#host = host;
     this.#session = session;
     this.#wire = wire;
-    this.#mirror = new Mirror(session);
+    this.#mirror = new Mirror(session, (argv) => {
+      const detail = nameOf(argv) === 'select' ? argv[1] : 'with some arguments';
+      host.usage.note('lacking', `${titleOf(argv)} ${detail}`, wire.address);
+    });
     this.#flow = session.flow.client.newFlow();
   }
 
@@ -89,6 +101,7 @@ export class Relay {
     else if (this.#stage !== 'closed' && !this.#isEnding) {
       this.#session.activeMs = this.#session.server.clock.monotonicMs();
       this.#flow.client.bytesIn += chunk.length;
+      this.#bytesReceived += chunk.length;
       this.#parser.append(chunk);
       this.proceed();
     }
@@ -199,7 +212,7 @@ export class Relay {
     }
     const last = this.#newest?.kind ?? 'data';
     if (last !== 'data' || this.#bytesInFlight > BYTES_MAX) return false;
-    if (this.#stage !== 'forwarding' || this.#host.isHolding) return false;
+    if (this.#stage !== 'forwarding' || this.#host.isHolding || !this.#isConfirmed()) return false;
     const argv = request.argv();
     const name = nameOf(argv);
     const kind = kindOf(name, argv);
@@ -221,6 +234,24 @@ export class Relay {
     else if (kind === 'login') this.#logIn(name, argv);
     else this.#send(name, kind, argv);
     return true;
+  }
+
+  /** A request waits for a read index, since this member may have missed the switch. */
+  #isConfirmed(): boolean {
+    const received = this.#bytesReceived;
+    if (received - this.#parser.buffered <= this.#bytesConfirmed) return true;
+    if (this.#isConfirming) return false;
+    this.#isConfirming = true;
+    readIndex(this.#host.replica, {
+      reached: () => {
+        [this.#bytesConfirmed, this.#isConfirming] = [received, false];
+        if (this.#stage === 'forwarding') this.proceed();
+      },
+      failed: () => {
+        if (this.#stage === 'forwarding') this.fail(NO_QUORUM);
+      },
+    });
+    return false;
   }
 
   /** The login must also be valid here: after the switch, the client will reconnect with it. */
@@ -324,6 +355,10 @@ export class Relay {
     this.#mirror.answered(name, kind, argv, type, head.startsWith('*-'));
     this.#multiBytes = this.#mirror.isInMulti ? this.#multiBytes + sent.bytes : 0;
     if (type === '-') return frame;
+    if (kind === 'data' || kind === 'blocking') {
+      const bytes = sent.bytes - REQUEST_OVERHEAD_BYTES;
+      this.#host.usage.accepted(this.#session, this.#wire.address, argv, bytes);
+    }
     if (name === 'eval' || name === 'eval_ro') this.#host.keepScript(argv[1] ?? '', false);
     else if (name === 'script|load') this.#host.keepScript(argv[2] ?? '', true);
     return frame;

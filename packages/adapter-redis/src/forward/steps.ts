@@ -1,9 +1,15 @@
 import { type Replica, submitted } from '@lockstep/replica';
 import { encodeStep, type Step } from '../procedures/forwarding.ts';
+import type { CutOverPlan } from '../state/forwarding.ts';
 
 /** An operator's request that cannot be carried out. The message has the cause and next step. */
 export class ForwardingRefusal extends Error {
   override name = 'ForwardingRefusal';
+}
+
+export function refuseRisks(risks: readonly string[], { acceptRisks }: CutOverPlan): void {
+  if (risks.length === 0 || acceptRisks) return;
+  throw new ForwardingRefusal(`${risks.join(' ')} Remove the cause, or pass --accept-risks`);
 }
 
 export async function resultOf(replica: Replica, command: Uint8Array): Promise<unknown> {

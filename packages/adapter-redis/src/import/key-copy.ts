@@ -9,13 +9,11 @@ import {
   type SourceKey,
   TYPES,
 } from './key-read.ts';
-import { bytesOf, type RedisSource } from './source.ts';
+import { matching, type RedisSource } from './source.ts';
 
 /** Items of a collection per command, and commands in flight for one key. */
 const PAGE = 200;
 const PIPELINED = 16;
-/** Also the approximate number of keys in flight. */
-const KEYS_PER_PAGE = '500';
 /** A collection is built under this prefix and renamed when it is complete. */
 const UNFINISHED = 'lockstep-import:';
 /** Limits the items in one command. A single larger item is sent alone. */
@@ -34,7 +32,9 @@ export type CopyMode = 'keep' | 'replace' | 'unseen';
 export type CopyTarget = Pick<RespClient, 'call'>;
 
 export interface CopyReport {
-  count(outcome: Outcome): void;
+  count(outcome: Outcome, key?: ByteString): void;
+  /** Called for each pattern that a key matches. */
+  matched?(pattern: string): void;
   /** It may throw to end the copy. */
   leaveOut(why: string, key: ByteString): void;
 }
@@ -54,22 +54,27 @@ export class KeyCopier {
     this.#mode = mode;
   }
 
-  /** Copies the keys of the source's selected database. */
-  async copyAll(pattern: string | undefined, report: CopyReport): Promise<void> {
-    const match = pattern === undefined ? [] : ['MATCH', bytesOf(pattern)];
+  /** Copies the keys of the source's selected database that match any pattern, or else all. */
+  async copyAll(
+    pattern: string | readonly string[] | undefined,
+    report: CopyReport,
+  ): Promise<void> {
+    const patterns = [pattern ?? []].flat();
+    // SCAN takes only one pattern.
+    const isSeveral = patterns.length > 1;
+    const isSelected = (key: ByteString): boolean => {
+      const matched = isSeveral ? matching(patterns, key) : patterns;
+      for (const one of matched) report.matched?.(one);
+      return !isSeveral || matched.length > 0;
+    };
     const isUnseen = this.#mode === 'unseen';
-    let cursor = '0';
     let writing: Promise<unknown> = Promise.resolve();
-    do {
-      const reply = await this.#source.call('SCAN', cursor, ...match, 'COUNT', KEYS_PER_PAGE);
-      const [next, found] = reply as [string, ByteString[]];
-      cursor = next;
-      // SCAN may return a key twice.
-      const keys = [...new Set(found)];
+    for await (const found of this.#source.scan(isSeveral ? undefined : patterns[0])) {
+      const keys = found.filter(isSelected);
       const locks = isUnseen && keys.length > 0 ? await readLocks(this.#source, keys) : [];
       const copying = keys.map(async (key, at) => {
         try {
-          report.count(await this.#copy(key, locks[at]));
+          report.count(await this.#copy(key, locks[at]), key);
         } catch (error) {
           if (!(error instanceof LeftOut)) throw error;
           report.leaveOut(error.message, key);
@@ -80,7 +85,7 @@ export class KeyCopier {
       page.catch(() => undefined);
       // Keys that are written in place let the next page be read meanwhile.
       await (isUnseen ? before : page);
-    } while (cursor !== '0');
+    }
     await writing;
   }
 

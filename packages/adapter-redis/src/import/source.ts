@@ -1,5 +1,6 @@
 import { type ByteString, toByteString, utf8Bytes } from '@lockstep/model';
 import { ErrorReply, type RespClient, type RespValue } from '../client/resp-client.ts';
+import { Matcher } from '../wire/glob.ts';
 
 export interface Login {
   /** Empty for the default user. */
@@ -11,11 +12,17 @@ export type Words = readonly ByteString[];
 
 /** Without INFO, databases are counted by trying them, up to this number. */
 const DATABASES_TRIED_MAX = 1024;
+/** Also the approximate number of keys in flight. */
+const KEYS_PER_PAGE = '500';
 
 /** The name of the connections that Lockstep forwards to a source. */
 export const FORWARDED_NAME = 'lockstep-forwarded';
 
 export const bytesOf = (text: string): ByteString => toByteString(utf8Bytes(text));
+
+/** Those of the patterns that match the key. */
+export const matching = (patterns: readonly string[], key: ByteString): string[] =>
+  patterns.filter((one) => new Matcher(Number.POSITIVE_INFINITY).matches(bytesOf(one), key));
 
 /** Returns an error reply as a value. Rethrows connection errors. */
 function refusalOf(error: unknown): ErrorReply {
@@ -72,6 +79,24 @@ export class RedisSource {
   async select(database: number): Promise<void> {
     if (database !== this.#database) await this.call('SELECT', String(database));
     this.#database = database;
+  }
+
+  /** As `select`, but returns false if the server refuses. */
+  async maySelect(database: number): Promise<boolean> {
+    return (await this.select(database).catch(refusalOf)) === undefined;
+  }
+
+  /** The keys of the selected database, in pages. */
+  async *scan(pattern?: string): AsyncGenerator<ByteString[]> {
+    const match = pattern === undefined ? [] : ['MATCH', bytesOf(pattern)];
+    let cursor = '0';
+    do {
+      const reply = await this.call('SCAN', cursor, ...match, 'COUNT', KEYS_PER_PAGE);
+      const [next, found] = reply as [string, ByteString[]];
+      cursor = next;
+      // SCAN may return a key twice.
+      yield [...new Set(found)];
+    } while (cursor !== '0');
   }
 
   /** The number of keys in each database that has any, or in the one given. */

@@ -36,6 +36,9 @@ import {
   isActive,
   isSameAddress,
   type OldServer,
+  REPORT_LEVEL,
+  type Use,
+  withUse,
 } from '../state/forwarding.ts';
 import { DATABASES } from '../state/keyspace-numbers.ts';
 import { redisKeyspaces } from '../state/keyspaces.ts';
@@ -56,11 +59,16 @@ export type AttemptStep =
 export type Step =
   | { readonly kind: 'forward'; readonly server: OldServer; readonly secrets: ConnectionSecrets }
   | { readonly kind: 'script'; readonly body: ByteString; readonly isLoaded: boolean }
+  | { readonly kind: 'use'; readonly since: number; readonly use: Use }
   | (AttemptStep & { readonly attempt: number });
 
-const STEP_KINDS = 'forward script stop begin claim held fence switch undo restored'.split(' ');
+const STEP_KINDS = 'forward script use stop begin claim held fence switch undo restored'.split(' ');
 
 export const SUPERSEDED = 'the state of forwarding has changed meanwhile; see `lockstep status`';
+
+export const ALREADY_DONE =
+  'the cut-over is already done. If all programs have gone back to the old server, run FLUSHALL ' +
+  "at Lockstep's Redis port to delete its outdated keys, and start again with --forward";
 
 const executionOf = (tx: Transaction, db = 0): CommandExecution => {
   const { time, wall } = tx;
@@ -78,8 +86,7 @@ export function forwardRefusal(reader: StateReader, server: OldServer): string |
   }
   const keys = redisKeyspaces.reduce((sum, keyspace) => sum + reader.size(keyspace), 0);
   if (keys > 0) {
-    const advice =
-      record?.phase === 'switched' ? 'a cut-over is already done' : 'delete them first';
+    const advice = record?.phase === 'switched' ? ALREADY_DONE : 'delete them first';
     return `forwarding would hide Lockstep's own Redis keys (${keys}); ${advice}`;
   }
   const tables = new Set(redisKeyspaces.map(({ id }) => id));
@@ -98,7 +105,8 @@ function start(tx: Transaction, server: OldServer, secrets: ConnectionSecrets): 
   tx.put(accessKeyspace, '', { ...accessOf(tx), secrets });
   if (record !== undefined && isActive(record)) return { ...record, server };
   const attempt = (record?.attempt ?? 0) + 1;
-  return { phase: 'forwarding', server, attempt, since: attempt };
+  const recorded = tx.featureLevel >= REPORT_LEVEL && { isRecorded: true };
+  return { phase: 'forwarding', server, attempt, since: attempt, ...recorded };
 }
 
 function setFenced(tx: Transaction, without: readonly Address[], added: readonly FencedServer[]) {
@@ -175,6 +183,10 @@ export const forwardingStep: Procedure<Step, string | undefined> = {
       const refusal = forwardRefusal(tx, step.server);
       if (refusal !== undefined) return refusal;
       next = start(tx, step.server, step.secrets);
+    } else if (step.kind === 'use') {
+      const fits = tx.featureLevel >= REPORT_LEVEL && record?.since === step.since;
+      next = fits && isActive(record) ? withUse(tx, record, step.use) : undefined;
+      if (next === undefined) return undefined;
     } else if (record?.attempt === step.attempt) next = advance(tx, record, step);
     if (next === undefined) return SUPERSEDED;
     tx.put(forwardingKeyspace, '', next);

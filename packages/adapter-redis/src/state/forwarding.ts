@@ -2,8 +2,13 @@
 import { type MemberId, UnknownFormatError, utf8Bytes, utf8Text, whole } from '@lockstep/model';
 import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
 import { FORWARDING_ACCESS_TABLE, FORWARDING_TABLE } from './keyspace-numbers.ts';
+import { scriptKeyspace } from './keyspaces.ts';
 
 export const FORWARDING_LEVEL = 4;
+/** From this feature level on, plans have lists, and members record what clients would miss. */
+export const REPORT_LEVEL = 5;
+export const USES_MAX = 50;
+const USE_CLIENTS_MAX = 5;
 
 export interface Address {
   readonly host: string;
@@ -29,9 +34,35 @@ export interface ConnectionSecrets {
 export interface CutOverPlan {
   readonly match?: string | undefined;
   readonly database?: number | undefined;
+  /** In place of `match` and `database`, if there are several. */
+  readonly matches?: readonly string[] | undefined;
+  readonly databases?: readonly number[] | undefined;
   readonly keepWritable: boolean;
   readonly acceptRisks: boolean;
   readonly timeoutMs: number;
+}
+
+/** An empty list selects all. */
+export function selectionOf({ match, matches, database, databases }: CutOverPlan): {
+  patterns: readonly string[];
+  databases: readonly number[];
+} {
+  return {
+    patterns: matches ?? (match === undefined ? [] : [match]),
+    databases: databases ?? (database === undefined ? [] : [database]),
+  };
+}
+
+export interface Use {
+  readonly list: 'lacking' | 'scripts';
+  readonly what: string;
+  readonly client: string;
+}
+
+export interface Used {
+  readonly what: string;
+  /** The address of one connection from each of the first hosts. */
+  readonly clients: readonly string[];
 }
 
 export interface FencedServer extends Address {
@@ -66,6 +97,30 @@ export interface Forwarding {
     readonly held: readonly MemberId[];
   };
   readonly result?: CutOverResult;
+  /** The next two lists have been kept since this forwarding started. */
+  readonly isRecorded?: boolean;
+  /** What the old server has accepted and Lockstep would refuse. */
+  readonly lacking?: readonly Used[];
+  /** The digests of scripts that clients have run without sending their text. */
+  readonly scripts?: readonly Used[];
+}
+
+export const unknownScripts = (reader: StateReader, { scripts = [] }: Forwarding): Used[] =>
+  scripts.filter(({ what }) => reader.get(scriptKeyspace, what) === undefined);
+
+/** Undefined if the record already has this use, or no room for it. */
+export function withUse(
+  reader: StateReader,
+  record: Forwarding,
+  { list, what, client }: Use,
+): Forwarding | undefined {
+  const all = list === 'scripts' ? unknownScripts(reader, record) : (record.lacking ?? []);
+  const others = all.filter((one) => one.what !== what);
+  const clients = all.find((one) => one.what === what)?.clients ?? [];
+  const host = client.slice(0, client.lastIndexOf(':') + 1);
+  const isFull = others.length >= USES_MAX || clients.length >= USE_CLIENTS_MAX;
+  if (isFull || clients.some((one) => one.startsWith(host))) return undefined;
+  return { ...record, [list]: [...others, { what, clients: [...clients, client] }] };
 }
 
 export interface OldServerAccess {

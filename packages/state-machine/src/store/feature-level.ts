@@ -15,7 +15,7 @@
  *    ZooKeeper's server lines in member records. docs/internals/formats.md has the list.
  * 4. Bridged locks queue or refuse whatever could be a claim; tenants; Consul's services; Redis
  *    forwarding; durable notices.
- * 5. Not released yet.
+ * 5. Not released yet. Redis forwarding: lists in a cut-over's plan, and what clients have used.
  *
  * A new procedure, version of a procedure or option names its level as `since`, a command of Redis
  * as `level`. Code that writes other new things (kinds of entries, frames, checkpoint rows)
