@@ -66,6 +66,7 @@ it('each dialect has its places and quotes', () => {
   const calls = expect.stringMatching(/^lockstep_calls#[0-9a-f]{64}$/);
   expect(raiseMark('mysql', 'stock', 3).map(({ values }) => values)).toEqual([
     ['stock', 3, calls],
+    ['stock'],
     [calls],
     [calls, 'stock', 3],
     ['stock'],
