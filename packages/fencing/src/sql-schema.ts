@@ -43,5 +43,6 @@ export const MYSQL_PROCEDURE = `SELECT 1 FROM information_schema.ROUTINES
 export const ARE_MYSQL_MARKS_LOST = `EXISTS (${MYSQL_PROCEDURE})
   AND NOT EXISTS (${MYSQL_TABLE})`;
 
-export const MYSQL_MARKS_LOST =
-  `${MARKS_LOST}. Or stop all lock holders ` + 'and apply lockstep fence sql mysql --remove first';
+const START_AGAIN = 'Or stop all lock holders and apply lockstep fence sql mysql --remove first';
+
+export const MYSQL_MARKS_LOST = `${MARKS_LOST}. ${START_AGAIN}`;
