@@ -14,8 +14,10 @@ export const NOT_QUICK_UNIT: readonly string[] = [
   'packages/transport/test/bad-peers.test.ts',
   // Slow.
   'apps/lockstep/test/archive.test.ts',
+  'apps/lockstep/test/doctor.test.ts',
   'packages/adapter-consul/test/sharing.test.ts',
   'packages/adapter-etcd/test/backup.test.ts',
+  'packages/adapter-etcd/test/fairness.test.ts',
   'packages/adapter-etcd/test/grpc-js.test.ts',
   'packages/adapter-etcd/test/large-range.test.ts',
   'packages/adapter-etcd/test/ordinary-clients.test.ts',
@@ -38,8 +40,8 @@ export const NOT_QUICK_UNIT: readonly string[] = [
 ];
 
 export const QUICK_SIMULATION: readonly string[] = [
+  'tools/simulator/test/drawn-seeds.test.ts',
   'tools/simulator/test/promises.test.ts',
-  'tools/simulator/test/regressions.test.ts',
 ];
 
 export const QUICK_SYSTEM: readonly string[] = [

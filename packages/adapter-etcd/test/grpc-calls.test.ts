@@ -225,6 +225,8 @@ it('stops a member that finds itself wrong, whatever its client is told', async 
   });
   const listeners = process.listeners('uncaughtException');
   process.removeAllListeners('uncaughtException');
+  // In a worker thread, Node.js 24 reports a microtask's exception twice.
+  process.on('uncaughtException', () => {});
   try {
     for (const value of [b('plain'), Buffer.alloc(200_000)]) {
       const stopped = once(process, 'uncaughtException');
@@ -233,6 +235,7 @@ it('stops a member that finds itself wrong, whatever its client is told', async 
       expect((await stopped)[0]).toMatchObject({ name: 'InvariantError', message: reason });
     }
   } finally {
+    process.removeAllListeners('uncaughtException');
     for (const listener of listeners) process.on('uncaughtException', listener);
   }
 });

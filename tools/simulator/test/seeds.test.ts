@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
-import { type RunResult, runSeed } from '../src/index.ts';
+import { runSeed } from '../src/index.ts';
 import {
   type Settings,
   withBridge,
@@ -30,24 +30,7 @@ function expectOneRunToReach(wanted: string[], adjust: (settings: Settings) => S
   expect(missing).toEqual([]);
 }
 
-const firstRuns = new Map<number, RunResult>();
-
-/** Runs a seed as it is drawn, once for all tests. */
-function firstRun(seed: number): RunResult {
-  if (!firstRuns.has(seed)) firstRuns.set(seed, runSeed({ seed }));
-  return firstRuns.get(seed)!;
-}
-
 describe('a simulated cluster', () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    it(`keeps every promise under the faults of seed ${seed}`, ({ task }) => {
-      const { violation, digest } = firstRun(seed);
-      // CI compares it between versions of Node.js.
-      Object.assign(task.meta, { digest });
-      expect(violation, `npm run simulate -- --seed ${seed} --verbose`).toBe(undefined);
-    });
-  }
-
   it('keeps every promise as a ZooKeeper ensemble with observers', () => {
     const few = { clientsPerNode: 1, doorClients: 0, scriptClients: 0, thinkMs: 200 };
     const adjust = (settings: Settings) => ({
@@ -193,18 +176,5 @@ describe('a simulated cluster', () => {
       ),
     ];
     expectOneRunToReach(wanted, (settings) => ({ ...withRestores(settings), ...few }));
-  });
-
-  it('is one history for one seed', () => {
-    for (const seed of [3, 8, 9].slice(0, rounds(1, 3))) {
-      const [one, two] = [firstRun(seed), runSeed({ seed })];
-      expect(two.digest).toBe(one.digest);
-      expect(two.events).toBe(one.events);
-      expect([...two.counts]).toEqual([...one.counts]);
-    }
-  });
-
-  it('is another history for another seed', () => {
-    expect(firstRun(2).digest).not.toBe(firstRun(3).digest);
   });
 });
