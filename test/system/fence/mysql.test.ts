@@ -37,6 +37,16 @@ async function raise(client: Connection, resource: string, token: number): Promi
   return (rows as { token: number }[])[0]!.token;
 }
 
+/** Splits as a tool that knows DELIMITER but not MySQL's strings, and sends each piece alone. */
+async function sendPieces(client: Connection, sql: string, after: string): Promise<void> {
+  for (const section of `;\n${sql}\n`.split(/^DELIMITER /m)) {
+    const [delimiter] = section.split('\n', 1);
+    for (const piece of section.split(delimiter + after)) {
+      if (piece.trim() !== '') await client.query(piece);
+    }
+  }
+}
+
 describe.runIf(isLong || existsSync('/usr/sbin/mariadbd'))('MariaDB', () =>
   testFence(() => my.mysql.start(true, ''), '/usr/bin', ''),
 );
@@ -242,6 +252,20 @@ function testFence(
       'LS001',
       before,
     ]);
+  });
+
+  it.for([
+    ['delimiter', ''],
+    ['line', '\n'],
+  ] as const)('applies through a tool that splits by %s', async ([name, after], context) => {
+    const { client } = await connectToNew(`by_${name}`);
+    const [sql, check] = [await fenceSql('mysql'), await fenceSql('mysql', '--check')];
+    for (const one of [sql, sql, check]) await sendPieces(client, one, after);
+    expect(await fence(client, 'stock', 42)).toBe('ok');
+    const first = (await fenceSql('mysql', '--remove')) + firstFenceSql(context, 'mysql');
+    await sendPieces(client, first, after);
+    await expect(sendPieces(client, sql, after)).rejects.toThrow('with the mysql client');
+    expect(await fence(client, 'stock', 41)).toBe('LS001');
   });
 
   it.runIf(isLong)('nothing starts again with empty marks after Alembic drops them', async () => {

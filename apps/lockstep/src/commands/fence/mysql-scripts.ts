@@ -23,7 +23,9 @@ SET sql_mode = IF(@lockstep_fails,
 
 const executeIf = (condition: string, statement: string): string =>
   `SET @lockstep_sql = IF(${condition}, ${statement}, 'DO 0');
-PREPARE lockstep FROM @lockstep_sql; EXECUTE lockstep; DEALLOCATE PREPARE lockstep;`;
+PREPARE lockstep FROM @lockstep_sql;
+EXECUTE lockstep;
+DEALLOCATE PREPARE lockstep;`;
 
 const RIGHTS = [
   { stored: 'Execute', granted: 'EXECUTE', users: '@lockstep_execute' },
@@ -50,6 +52,10 @@ const GRANT_AGAIN = RIGHTS.map(({ granted, users }) =>
   ),
 ).join('\n');
 
+/**
+ * DELIMITER keeps a migration tool from splitting the string that hides the drop. If the drop is
+ * due and the tool cannot send several statements at once, the syntax error quotes the # comment.
+ */
 const DROP_OUTDATED = String.raw`-- An outdated procedure is dropped, and loses its grants.
 SET @lockstep_outdated = EXISTS (${MYSQL_PROCEDURE})
   AND NOT ${IS_CURRENT};
@@ -63,8 +69,10 @@ ${executeIf('@lockstep_outdated', `"${READ_GRANTS}"`)}
 ${GRANT_AGAIN}
 -- DROP PROCEDURE cannot be prepared. With backslash escapes it is part of a string, and is not run.
 SET sql_mode = IF(@lockstep_outdated, 'NO_BACKSLASH_ESCAPES', '');
-DO '\'; DROP PROCEDURE lockstep_fence; DO 0 # '
-;
+DELIMITER //
+DO '\'; DROP PROCEDURE lockstep_fence; DO 0 # Apply this once with the mysql client '
+//
+DELIMITER ;
 SET sql_mode = '${MODE}';`;
 
 export const INSTALL_MYSQL = `-- Call this first in each transaction:
