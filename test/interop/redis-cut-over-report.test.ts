@@ -1,11 +1,14 @@
-import { readFileSync, rmSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { PeerNetwork } from '../chaos/peer-network.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
+import { Redis } from '../support/redis.ts';
 import { savePoint } from '../support/restore.ts';
-import { testsWith } from '../support/tools.ts';
+import { isLong } from '../support/rounds.ts';
+import { TOOLS, testsWith } from '../support/tools.ts';
 import { connectTo, forwardTo, lockstepAt, startOld, startReplica } from './redis/move.ts';
 import { Link, type OldRedis, STEPS } from './redis/old-server.ts';
 
@@ -94,6 +97,20 @@ describe.runIf(testsWith('redis-server'))('a cut-over', () => {
     expect(await ended).toMatchObject(says(1, failure));
   });
 
+  it('is undone by a replica that connects during the copy', async () => {
+    const old = await startOld();
+    const link = await Link.to(old.port);
+    onTestFinished(() => link.close());
+    await old.call('SET', 'lock:a', 'me');
+    const { cutOver } = await forwardTo(member, `127.0.0.1:${link.port}`);
+    const [catching, ended] = [link.catch(STEPS.copy), cutOver('--accept-risks')];
+    const caught = await catching;
+    await startReplica(old);
+    caught.release();
+    expect(await ended).toMatchObject(says(1, /undone: .* has a new replica/));
+    await expect.poll(() => old.takesWrites()).toBe(true);
+  });
+
   it.each(['127.0.0.1', 'localhost'])(
     'names a replica that announces the port of %s',
     async (host) => {
@@ -142,6 +159,30 @@ describe.runIf(testsWith('redis-server'))('a cut-over', () => {
     );
   });
 
+  it("names eviction, changes of users, and clients with names like Lockstep's", async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'old-users-'));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    writeFileSync(join(directory, 'users.acl'), '');
+    const { old, client, cutOver } = await forwarding([
+      'maxmemory-policy allkeys-random',
+      `aclfile ${join(directory, 'users.acl')}`,
+    ]);
+    await old.call('CONFIG', 'SET', 'maxmemory', 1);
+    await old.call('CONFIG', 'SET', 'maxmemory', 0);
+    for (const words of [['SETUSER', 'job'], ['DELUSER', 'job'], ['SAVE'], ['LOAD']]) {
+      expect(await client.call('ACL', ...words)).toBeOneOf(['OK', 1]);
+    }
+    for (const name of ['lockstep-worker', 'sentinel-watcher']) {
+      const direct = await Redis.open(old.port);
+      onTestFinished(() => direct.close());
+      await direct.call('CLIENT', 'SETNAME', name);
+    }
+    const { code, text } = await cutOver('--dry-run');
+    expect(text).toMatch(/\(lockstep-worker\).*\(sentinel-watcher\).*evicts keys/s);
+    expect(text).not.toContain('has Sentinels');
+    expect({ code, text }).toEqual(says(1, /ACL SETUSER.*ACL DELUSER.*ACL SAVE.*ACL LOAD/s));
+  });
+
   it('names each check that was refused', async () => {
     const { cutOver } = await forwarding([
       'user default on nopass ~* &* +@all -config -function -info',
@@ -160,6 +201,15 @@ describe.runIf(testsWith('redis-server'))('a cut-over', () => {
     expect(await cutOver()).toMatchObject(says(1, /notifications 'x' would stop/));
   });
 
+  it.runIf(isLong)('names an unknown class of notifications, and keeps the others', async () => {
+    const program = join(TOOLS, 'redis-8.8.0', 'bin', 'redis-server');
+    const old = await startOld({ program, lines: ['notify-keyspace-events Exo'] });
+    const { cutOver } = await forwardTo(member, `127.0.0.1:${old.port}`);
+    expect(await cutOver('--accept-risks')).toMatchObject(says(0, /notifications 'o' would stop/));
+    const client = await connectTo(member);
+    expect(await client.call('CONFIG', 'GET', 'notify-keyspace-events')).toContain('xE');
+  });
+
   it('leaves redis.conf alone when it is refused or dry', async () => {
     const { old, client, cutOver } = await forwarding();
     const file = await fileOf(old);
@@ -175,6 +225,15 @@ describe.runIf(testsWith('redis-server'))('a cut-over', () => {
     rmSync(dirname(await fileOf(old)), { recursive: true });
     expect(await cutOver()).toMatchObject(says(1, /cannot rewrite.*--accept-risks/s));
     expect(await old.takesWrites()).toBe(true);
+  });
+
+  it("leaves the master's redis.conf alone if a replica's is not writable", async () => {
+    const { old, cutOver } = await forwarding();
+    rmSync(dirname(await fileOf(await startReplica(old))), { recursive: true });
+    const file = await fileOf(old);
+    const before = readFileSync(file, 'utf8');
+    expect(await cutOver()).toMatchObject(says(1, /cannot rewrite/));
+    expect(readFileSync(file, 'utf8')).toBe(before);
   });
 
   it('names the way out when the old server is dead', async () => {

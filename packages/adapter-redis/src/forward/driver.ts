@@ -101,9 +101,8 @@ export class Driver {
     const open = await this.#opener(record, connector, signal);
     const surveyed = await survey(connector, open, fenced, plan);
     refuseRisks(surveyed.risks, plan);
-    const found = await tryRewrites(surveyed);
+    const found = await tryRewrites(surveyed, plan);
     const { master, servers, risks } = found;
-    refuseRisks(risks, plan);
     const listed = servers.map(({ host, port, former }) => ({ host, port, former }));
     await this.#step(record, { kind: 'fence', servers: listed });
     // A member of 0.4.0 that misses the switch goes on reading from the old server.

@@ -3,7 +3,13 @@ import { caughtUp, type Replica } from '@lockstep/replica';
 import type { RespClient } from '../client/resp-client.ts';
 import type { Login } from '../import/source.ts';
 import { SUPERSEDED } from '../procedures/forwarding.ts';
-import { type Address, addressText, type FencedServer, forwardingOf } from '../state/forwarding.ts';
+import {
+  type Address,
+  addressText,
+  type CutOverPlan,
+  type FencedServer,
+  forwardingOf,
+} from '../state/forwarding.ts';
 import {
   attempt,
   type Connector,
@@ -13,7 +19,7 @@ import {
   infoOf,
   OWN_NAME,
 } from './old-server.ts';
-import { ForwardingRefusal } from './steps.ts';
+import { ForwardingRefusal, refuseRisks } from './steps.ts';
 
 export const REPLICAS = 'min-replicas-to-write';
 /** No server has that many replicas. A lag of 0 would turn the check off. */
@@ -83,14 +89,18 @@ export const ALREADY_FENCED =
 
 export const NO_REWRITE = 'cannot rewrite a configuration file, so a restart makes it writable';
 
-/** Only a rewrite shows whether the file is writable, so the survey cannot know. */
-export async function tryRewrites(found: Survey): Promise<Survey> {
+/**
+ * Only a rewrite shows whether the file is writable, so the survey cannot know. A risk that is not
+ * accepted throws at once, which leaves the remaining files alone. The master's file is the last.
+ */
+export async function tryRewrites(found: Survey, plan: CutOverPlan): Promise<Survey> {
   const [servers, risks] = [[...found.servers], [...found.risks]];
   for (const [at, server] of servers.entries()) {
     if (!server.canRewrite || (await attempt(server.client, 'CONFIG', 'REWRITE')) === 'OK')
       continue;
     servers[at] = { ...server, canRewrite: false };
     risks.push(`${addressText(server)} ${NO_REWRITE}.`);
+    refuseRisks(risks, plan);
   }
   return { ...found, servers, risks };
 }

@@ -73,6 +73,7 @@ export class Usage {
     }
     const { name } = spec;
     if (/^acl\|(set|del)user/.test(name)) return [`the change of users by ${titleOf(argv)}`];
+    if (name === 'acl|load' || name === 'acl|save') return [titleOf(argv)];
     if (spec.run === undefined || /^(evalsha|fcall|acl)/.test(name)) return [];
     if (name.startsWith('eval') || name === 'script|load') {
       const code = argv[name === 'script|load' ? 2 : 1]!;
