@@ -2,6 +2,7 @@ import { LockstepError } from '@lockstep/model';
 import { type Command, Option as Flag } from 'commander';
 import type { RedisAddress } from '../client/redis-member.ts';
 import { formatAddress } from '../settings/option-value.ts';
+import { repeatable } from './repeated-flags.ts';
 import {
   type AdminFlags,
   adminOption,
@@ -11,7 +12,7 @@ import {
   reasonOption,
   redisOption,
 } from './shared-flags.ts';
-import { durationOf, listOf, redisOf, wholeNumber } from './values.ts';
+import { durationOf, redisOf, wholeNumber } from './values.ts';
 
 interface ImportFlags extends OutputFlags, AdminFlags {
   readonly redis: RedisAddress[];
@@ -63,15 +64,17 @@ export function declareImportRedis(importing: Command): void {
     .addOption(passwordOption())
     .option('--source-user <name>', 'User name at the source.')
     .option('--source-password <text>', 'Password at the source. [REDISCLI_AUTH]')
-    .option(
-      '--db <n>',
-      'Copy only this database. Can be repeated. Defaults to all.',
-      listOf(wholeNumber(0, 15)),
+    .addOption(
+      repeatable(
+        new Flag('--db <n>', 'Copy only this database. Defaults to all.').argParser(
+          wholeNumber(0, 15),
+        ),
+      ),
     )
-    .option(
-      '--match <pattern>',
-      "Copy only keys that match a pattern such as 'lock:*'. Can be repeated.",
-      listOf(String),
+    .addOption(
+      repeatable(
+        new Flag('--match <pattern>', "Copy only keys that match a pattern such as 'lock:*'."),
+      ),
     )
     .option('--replace', 'Overwrite existing keys.')
     .addOption(mode('--forward', "Pass Lockstep's Redis clients through to the source.", 'forward'))

@@ -17,11 +17,6 @@ export function wholeNumber(min: number, max: number): (text: string) => number 
   };
 }
 
-/** For an option that can be repeated. */
-export const listOf =
-  <T>(parse: (text: string) => T) =>
-  (text: string, earlier: T[] = []): T[] => [...earlier, parse(text)];
-
 export function addressOf(text: string): Address {
   const address = parseAddress(text);
   if (address !== undefined) return address;
