@@ -9,7 +9,7 @@ import { formatBytes } from '@lockstep/model/internal';
 import { readBackup } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
 import { syncName } from '@lockstep/storage/internal';
-import { EXTENSIONS } from '../adapters/registry.ts';
+import { ADAPTERS, EXTENSIONS } from '../adapters/registry.ts';
 import { askStatus, chooseMember, openAny, pathWith } from '../client/admin-client.ts';
 import { onInterrupt } from '../client/interrupt.ts';
 import { printJson } from '../client/output.ts';
@@ -118,9 +118,9 @@ function readContents(path: string, file: SnapshotFile): Contents {
       return { format: 'etcd', revision, keys: { etcd: keys }, sizeBytes };
     }
     const state = loadState(readBackup(file.readWith(progress)));
-    const keys = EXTENSIONS.map(({ name, keyspaces }): [string, number] => [
-      name,
-      keyspaces.reduce((sum, keyspace) => sum + state.size(keyspace), 0),
+    const keys = ADAPTERS.map(({ adapter }): [string, number] => [
+      adapter.extension.name,
+      (adapter.keys ?? []).reduce((sum, { keyspace }) => sum + state.size(keyspace), 0),
     ]);
     return {
       format: 'lockstep',
