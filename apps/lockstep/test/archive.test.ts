@@ -43,6 +43,12 @@ async function ordinary(...recipients: string[]) {
   return { place, archive, first, early, second, middle, late };
 }
 
+it('a restore warns of old holders before it says to start the member', async () => {
+  const { place } = await ordinary();
+  const { out } = await lockstep('snapshot', 'restore', place, '--data-dir', fresh());
+  expect(out).toMatch(/longest TTL.*lockstep serve/s);
+});
+
 describe('a point', () => {
   it('is the state before the first entry beyond it', async () => {
     const { place } = await ordinary();

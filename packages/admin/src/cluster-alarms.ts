@@ -39,14 +39,17 @@ function quorumAlarms({ quorum, members, status }: ClusterFacts): Alarm[] {
   const self = members.find(({ id }) => id === status.member)?.name ?? 'this member';
   const count = `No quorum: ${self} reaches ${reached} of ${voters.length} voters`;
   const alarm = { id: 'no-quorum', level: 'error', command: 'lockstep status' } as const;
+  const start = `Start or reconnect ${missing.map(({ name }) => name).join(', ')}`;
   if (reached >= needed) {
     const reason = `${count}, but no leader.`;
-    const remedy = "If the election does not end in seconds, check the members' disks and logs.";
+    const check = "If the election does not end in seconds, check the members' disks and logs.";
+    const why = "a damaged member's vote counts only if all voters take part";
+    const remedy = missing.length === 0 ? check : `${start}: ${why}. ${check}`;
     return [{ ...alarm, reason, remedy }];
   }
   const reason = `${count} and needs ${needed}. Writes and linearizable reads fail.`;
   const remedy =
-    `Start or reconnect ${missing.map(({ name }) => name).join(', ')}. Only if their data is ` +
+    `${start}. Only if their data is ` +
     'lost for good, stop a survivor and run `lockstep recover --data-dir DIR` there ' +
     '(docs/operations/recovery.md).';
   return [{ ...alarm, reason, remedy }];

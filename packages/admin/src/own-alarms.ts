@@ -98,8 +98,8 @@ function damageAlarms({ name, status }: OwnFacts): Alarm[] {
   if (isReplaced || /damaged|being repaired/.test(health)) {
     const reason = `${name} cannot use its stored data: ${health}.`;
     const remedy =
-      'It repairs itself from the other members. If this lasts, replace it ' +
-      '(docs/operations/membership.md).';
+      'It repairs itself from the other members, so start every member that is down. ' +
+      'If this lasts, replace it, which needs a quorum (docs/operations/recovery.md).';
     return [{ ...about, level: 'error', reason, remedy }];
   }
   if (scrub === undefined || scrub.damages === 0) return [];

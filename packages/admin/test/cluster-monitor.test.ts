@@ -91,6 +91,23 @@ describe('the cluster monitor', () => {
     expect(lines(a)).toMatch(/Quorum regained after [\d.]+ s.*Alarm no-quorum is cleared/s);
   });
 
+  it('says to start the missing voter when a damaged member prevents an election', () => {
+    const { world, leader, a, kill } = watched();
+    const { logBytes } = a.replica.status();
+    kill(leader);
+    kill(a);
+    const segment = a.files.names.file('wal/00000001.wal')!;
+    segment.write(logBytes - 200, new Uint8Array(200).fill(0x55));
+    segment.sync(segment.order);
+    world.start(a);
+    const monitor = new ClusterMonitor({ replica: a.replica, clock: world.time });
+    world.time.advance(20_000);
+    const alarm = (id: string) => monitor.view().alarms.find((one) => one.id === id);
+    expect(alarm('no-quorum')?.reason).toContain('reaches 2 of 3 voters, but no leader');
+    expect(alarm('no-quorum')?.remedy).toContain(`Start or reconnect n${leader.id}`);
+    expect(alarm('damage')?.remedy).toMatch(/start every member that is down.*replace/);
+  });
+
   it('shows the lag of a member that sends no reports, also on a follower', () => {
     const { world, alarms, monitor } = watched({}, [3]);
     for (const member of world.members.slice(0, 2)) {

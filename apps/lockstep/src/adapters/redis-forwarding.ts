@@ -144,6 +144,6 @@ export function forwardingAlarms(operator: ForwardingOperator): Alarm[] {
     return [{ id: 'redis-old-server', level, reason, remedy, command }];
   }
   const remedy = 'Point its clients at Lockstep, then cut over (docs/guides/from-redis-locks.md).';
-  const command = `lockstep import redis ${server} --cut-over`;
+  const command = `lockstep import redis ${server} --cut-over --dry-run`;
   return [{ id: 'redis-forwarding', level: 'warning', reason, remedy, command }];
 }

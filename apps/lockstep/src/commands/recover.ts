@@ -30,7 +30,7 @@ import {
 import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
 import { formerIdentityFile } from '../member/retired-clusters.ts';
-import { describeFloor, plannedFloor } from '../member/revision-floor.ts';
+import { describeFloor, OLD_HOLDERS, plannedFloor } from '../member/revision-floor.ts';
 import { replaceFile } from './replace-file.ts';
 
 export interface RecoverFlags {
@@ -221,6 +221,7 @@ function conclusion(
     `  its log was applied up to entry ${made.lastIndex}, into ${checkpoint}`,
     ...describeFloor(made.revisionBefore, made.floor),
     `  no longer members: ${gone.join(', ') || 'none'}`,
+    ...OLD_HOLDERS,
     'Start it as before; its --initial-cluster is ignored now. Then add the other members with',
     '`lockstep member add NAME --peer HOST:PORT`, and start each on an empty directory with',
     '--initial-cluster-state existing. Never start them on their old directories.',

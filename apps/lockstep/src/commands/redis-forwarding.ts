@@ -30,7 +30,8 @@ function print({ json }: ForwardingRequest, view: object, lines: readonly string
 export async function forward(request: ForwardingRequest): Promise<void> {
   const view = await send<ForwardingView>(request, 'forward');
   const next = 'Point the programs at Lockstep one at a time, then repeat this with --cut-over.';
-  print(request, view, [describeForwarding(view) ?? '', next]);
+  const check = 'A cut-over has no undo, so check it first with --cut-over --dry-run.';
+  print(request, view, [describeForwarding(view) ?? '', next, check]);
 }
 
 export async function stopForwarding(request: ForwardingRequest): Promise<void> {

@@ -22,7 +22,7 @@ import {
   parseInitialCluster,
 } from '../member/initial-cluster.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
-import { describeFloor, plannedFloor } from '../member/revision-floor.ts';
+import { describeFloor, OLD_HOLDERS, plannedFloor } from '../member/revision-floor.ts';
 import type { Settings } from '../settings/settings.ts';
 import { openArchivePoint } from './backup/archive-source.ts';
 import { type ArchiveFlags, isArchive } from './backup/open-archive.ts';
@@ -198,6 +198,7 @@ function conclusion(
     `Restored member ${self.name} into ${directory} (new cluster ${cluster}).`,
     ...(source.summary ?? []),
     ...describeFloor(made.revisionBefore, made.floor),
+    ...OLD_HOLDERS,
     `Next: ${others.length === 0 ? '' : `${repeat}. Then `}start this member's service,`,
     `or run this${flags === '' ? ', adding your other --listen-* and TLS flags' : ''}:`,
     `  ${start} ${flags || `--listen-peer ${shellWord(self.dialAddress)}`}`,

@@ -84,6 +84,12 @@ export function plannedFloor(
   );
 }
 
+/** The floor protects only resources that check tokens, so both commands also print this. */
+export const OLD_HOLDERS: readonly string[] = [
+  'If locks were granted after this state, they are free again, and their holders do not know it.',
+  'Before the start, stop those clients or wait for the longest TTL or session timeout.',
+];
+
 /** What `snapshot restore` and `recover` print about revisions. */
 export function describeFloor(before: Revision, { revision, basis }: RevisionFloor): string[] {
   const rate = FLOOR_REVISIONS_PER_SECOND.toLocaleString('en-US');
