@@ -348,7 +348,8 @@ const isDown = ({ message }: Error): boolean =>
   message.startsWith('no Sentinel') || !/NOAUTH|WRONGPASS|ERR .*password/.test(message);
 
 const GIVE_UP =
-  'run `lockstep import redis` with --stop-forwarding --force, and Lockstep starts with no keys.';
+  'run `lockstep import redis ADDRESS --stop-forwarding --force` with the address of the old ' +
+  'server, and Lockstep starts with no keys.';
 const DOWN = {
   cause: 'The old server cannot be reached, so every Redis client of Lockstep fails.',
   remedy: `Bring it back. If it is lost for good, wait for the longest lease. Then ${GIVE_UP}`,
