@@ -48,8 +48,8 @@ export class LeaderHealth {
   }
 
   tick(): void {
-    const { log, writer, trust, raft, contact, settings, nowMs } = this.#loop;
-    if (contact.heardWithin(raft.leader, settings.electionMs, nowMs)) this.#ledMs = nowMs;
+    const { log, writer, trust, raft, contact, nowMs } = this.#loop;
+    if (contact.isLeading(raft.leader, nowMs)) this.#ledMs = nowMs;
     const outOfSpace = log.outOfSpace || writer.store.outOfSpace === true;
     if (outOfSpace !== trust.outOfSpace) this.space(outOfSpace);
     else this.#transferIfUnhealthy();

@@ -77,6 +77,11 @@ export class Contact {
     return nowMs - (this.#peers.get(member)?.heardMs ?? NEVER) <= withinMs;
   }
 
+  /** Whether the member is heard, and still says that it leads. It may have restarted since. */
+  isLeading(member: MemberId, nowMs: number): boolean {
+    return this.heardWithin(member, this.#electionMs, nowMs) && this.#peer(member).quorum;
+  }
+
   /** True when a majority of voters (of both halves) heard this member lately. */
   quorumLive(configuration: Configuration, nowMs: number): boolean {
     const { voters, votersOutgoing } = configuration;
