@@ -39,6 +39,8 @@ export class Upgrade {
   /** Members that have run the new release without the flag. They never get the flag again. */
   readonly #unflagged = new Set<SimNode>();
   readonly #attempts = new Set<Attempt>();
+  /** The operator has upgraded every member in order to finalize, and installs no older one. */
+  #isFinishing = false;
 
   constructor(field: Battlefield, oracle: Oracle, level: HeldLevel, settings: Settings) {
     const stream = field.world.stream('upgrade operator');
@@ -70,15 +72,14 @@ export class Upgrade {
   }
 
   join(node: SimNode): void {
-    this.#install(
-      node,
-      !this.#level.hasRisen && this.#stream.chance(0.3) ? this.#older : this.#holding,
-    );
+    const isOld = !this.#level.hasRisen && this.#stream.chance(0.3);
+    this.#install(node, isOld && !this.#isFinishing ? this.#older : this.#holding);
   }
 
   /** Call it when the faults end. Healing starts the members again. */
   settle(): void {
     if (this.#ending === 'stay' || this.#level.hasRisen) return;
+    this.#isFinishing = this.#ending === 'finalize';
     this.#oracle.count(`upgrade ends: ${this.#ending}`);
     for (const node of this.#field.nodes) {
       const software = this.#ending === 'roll back' ? this.#older : this.#newerOf(node);
