@@ -56,12 +56,14 @@ describe('three members', () => {
   });
   afterAll(() => cluster?.stop());
 
-  it('start without a warning, and log the leader by name with a full timestamp', async () => {
+  it('start without a needless warning, and log the leader by name with a full timestamp', async () => {
     for (const member of cluster.members) {
       await logged(member, /^\d{4}-\d\d-\d\dT[\d:.]{12}Z info n\d is the leader in term \d+/m);
       const warnings = member.output.match(/Z (warn|error) .*/g) ?? [];
       // On an overloaded machine the members do start far apart.
-      expect(warnings.filter((line) => !/Alarm|Quorum lost/.test(line))).toEqual([]);
+      expect(warnings.filter((line) => !/Alarm|Quorum lost/.test(line))).toEqual(
+        process.version.startsWith('v20.') ? [expect.stringContaining('runs on Node.js 20')] : [],
+      );
     }
   });
 
