@@ -27,6 +27,23 @@ async function resume(at: Member, former: ZooKeeper): Promise<'expired' | 'resum
   return session.timeoutMs === 0 ? 'expired' : 'resumed';
 }
 
+async function addedTo(cluster: Cluster): Promise<Member> {
+  await cluster.allHealthy();
+  const later = await cluster.newcomer();
+  const add = {
+    action: 'add',
+    learner: false,
+    name: later.name,
+    peerAddress: `127.0.0.1:${later.peerPort}`,
+  };
+  expect(await operatorAt(cluster.members[0]!).ask('/members', add)).toMatchObject({ status: 200 });
+  cluster.admit(later);
+  later.main = MAIN;
+  later.start();
+  await until(() => later.healthy(), 120_000);
+  return later;
+}
+
 describe.each(['restore', 'recover'] as const)('after a %s that undid their locks', (way) => {
   const closers: (() => unknown)[] = [];
   let had: Awaited<ReturnType<typeof liveThrough>>;
@@ -147,17 +164,7 @@ it('expires sessions across several restores, after a restart and at a later mem
   member.start();
   await cluster.allHealthy();
   expect(await resume(member, sawSource)).toBe('expired');
-  const later = await cluster.newcomer();
-  const add = {
-    action: 'add',
-    learner: false,
-    name: later.name,
-    peerAddress: `127.0.0.1:${later.peerPort}`,
-  };
-  expect(await operatorAt(member).ask('/members', add)).toMatchObject({ status: 200 });
-  cluster.admit(later);
-  later.start();
-  await until(() => later.healthy(), 120_000);
+  const later = await addedTo(cluster);
   expect(await resume(later, sawSibling)).toBe('expired');
   expect(await resume(later, sawKept)).toBe('resumed');
 });
@@ -170,9 +177,10 @@ it.runIf(OLD)(
     const cluster = await Cluster.start(1, [], { main: OLD! });
     onTestFinished(() => cluster.stop());
     const member = cluster.members[0]!;
-    const [a, b] = await Promise.all(['/a', '/b'].map((path) => holding(member, path)));
+    const [a, b, c] = await Promise.all(['/a', '/b', '/c'].map((path) => holding(member, path)));
     const restore = await savePoint(cluster, 'restore');
     const sawUndone = await holding(member, '/undone', a);
+    const sawItToo = await holding(member, '/undone-too', c);
     await restore();
     const sawKept = await holding(member, '/kept', b);
     await member.stop('SIGTERM');
@@ -180,5 +188,6 @@ it.runIf(OLD)(
     member.start();
     expect(await resume(member, sawUndone)).toBe('expired');
     expect(await resume(member, sawKept)).toBe('resumed');
+    expect(await resume(await addedTo(cluster), sawItToo)).toBe('expired');
   },
 );

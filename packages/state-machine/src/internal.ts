@@ -1,2 +1,2 @@
 // For Lockstep's own packages. These names can change in any release.
-export { isInherited, undoneUntil } from './system/undone.ts';
+export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';

@@ -37,6 +37,8 @@ export interface DataIdentity {
   readonly restoredAbove?: { readonly revision: number; readonly wall: number } | undefined;
   /** The revision floor at the time of the restore or recovery. The first start is no lower. */
   readonly restoredFloor?: number;
+  /** What the restore or recovery undid, if the state's feature level was too low to store it. */
+  readonly localUndone?: string | undefined;
 }
 
 interface Contents extends DataIdentity {
@@ -102,6 +104,7 @@ export class DataDirectory {
         ...(restoredIndex === undefined ? {} : { restoredIndex }),
         ...(restoredAbove === undefined ? {} : { restoredAbove }),
         ...(identity.restoredFloor === undefined ? {} : { restoredFloor: identity.restoredFloor }),
+        ...(identity.localUndone === undefined ? {} : { localUndone: identity.localUndone }),
         incarnation: 0,
         image: identity.image ?? null,
       };
@@ -121,6 +124,7 @@ export class DataDirectory {
       restoredIndex,
       restoredAbove,
       restoredFloor,
+      localUndone,
     } = this.#contents;
     return {
       uuid,
@@ -132,6 +136,7 @@ export class DataDirectory {
       ...(restoredIndex === undefined ? {} : { restoredIndex }),
       ...(restoredAbove === undefined ? {} : { restoredAbove }),
       ...(restoredFloor === undefined ? {} : { restoredFloor }),
+      ...(localUndone === undefined ? {} : { localUndone }),
     };
   }
 
@@ -187,7 +192,7 @@ export class DataDirectory {
   forceNewCluster(
     to: Pick<
       DataIdentity,
-      'cluster' | 'formation' | 'restoredIndex' | 'restoredAbove' | 'restoredFloor'
+      'cluster' | 'formation' | 'restoredIndex' | 'restoredAbove' | 'restoredFloor' | 'localUndone'
     > & {
       log: string;
       image: string;

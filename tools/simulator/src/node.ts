@@ -77,8 +77,10 @@ export function makeStateMachine(
   checkpoint: CheckpointSink,
   settings: Settings,
   software: Software = CURRENT,
+  localUndone?: string,
 ): StateMachine {
   return createStateMachine({
+    localUndone,
     extensions: EXTENSIONS,
     image: checkpoint,
     featureLevelMax: software.featureLevel,
@@ -365,7 +367,12 @@ export class SimNode {
       },
       createStateMachine: (checkpoint) => {
         const make = (sink: CheckpointSink) => {
-          const machine = makeStateMachine(sink, settings, software);
+          const machine = makeStateMachine(
+            sink,
+            settings,
+            software,
+            directory.identity.localUndone,
+          );
           if (settings.carelessClients) chargeWork(world, machine);
           return defects.machine?.(machine, this.id) ?? machine;
         };

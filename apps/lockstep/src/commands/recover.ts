@@ -118,6 +118,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
       createStateMachine({
         extensions: EXTENSIONS,
         image: sink,
+        localUndone: identity.localUndone,
         bootstrap: {
           clusterId: BigInt(`0x${identity.cluster}`),
           members: bootstrap.members,
@@ -159,6 +160,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     restoredIndex,
     restoredAbove,
     restoredFloor: floor.revision,
+    localUndone: made.localUndone,
   };
   await new Promise<void>((resolve, reject) =>
     directory.refound(to, (error) => (error === undefined ? resolve() : reject(error))),

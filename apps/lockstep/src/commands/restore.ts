@@ -31,9 +31,6 @@ import type { RestoreSource } from './restore-source.ts';
 import { isDirectory, openZooKeeperData, type ZooKeeperSettings } from './restore-zookeeper.ts';
 import { checkExists, SnapshotFile } from './snapshot-file.ts';
 
-/** Part of the cluster id. Raise it when a restore makes a different state from the same source. */
-const STATE_VERSION = 2;
-
 /**
  * `lockstep snapshot restore`: creates the data directory of one initial member of a new cluster
  * from an archive, a Lockstep or etcd snapshot, or ZooKeeper's files. Every initial member must use
@@ -102,7 +99,7 @@ async function restoreLocked(
   const { highest } = file;
   // A different snapshot, token or bump gives a different cluster id, so members cannot mix.
   const source = `${file.fingerprint}${bump === 0 ? '' : `+${bump}`} ${given.token}`;
-  const origin = createHash('sha256').update(`${STATE_VERSION} ${source}`).digest('hex');
+  const origin = createHash('sha256').update(source).digest('hex');
   const token = `restored-${origin.slice(0, 32)}`;
   const { clusterId, members } = parseInitialCluster(given.text, token, name);
   const fileSystem = new NodeFileSystem(directory);
@@ -146,6 +143,7 @@ async function restoreLocked(
     image: CHECKPOINT,
     restoredIndex: made.index,
     restoredFloor: floor.revision,
+    localUndone: made.localUndone,
     ...(highest && { restoredAbove: { revision: highest.revision, wall: highest.wall } }),
   };
   await new Promise<void>((resolve, reject) =>

@@ -267,7 +267,7 @@ export function openMember(
   const others = members.filter((member) => member.id !== self.id);
   const extensions = adapters.map(({ adapter }) => adapter.extension);
   const joins = ids !== undefined;
-  const { restoredIndex, restoredAbove, restoredFloor } = data.directory.identity;
+  const { restoredIndex, restoredAbove, restoredFloor, localUndone } = data.directory.identity;
   const scheduler = new AcceptFirst({ clock: nodeClock, scheduler: nodeScheduler });
   observeAccepts(scheduler.accepted);
   return new Promise((resolve, reject) => {
@@ -291,7 +291,8 @@ export function openMember(
         }),
         images: data.checkpoints,
         directory: memberDirectoryOf(data.directory),
-        createStateMachine: (sink) => createStateMachine({ extensions, image: sink, bootstrap }),
+        createStateMachine: (sink) =>
+          createStateMachine({ extensions, image: sink, bootstrap, localUndone }),
         hello: (incarnation) =>
           encodeHello({
             member: self.id,

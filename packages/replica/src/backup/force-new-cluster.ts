@@ -55,6 +55,8 @@ export interface ForcedCluster {
   readonly revision: Revision;
   /** Time of the last entry of the former log. */
   readonly wall?: number;
+  /** Pass it to every state machine of this member. */
+  readonly localUndone?: string | undefined;
   /** The member records of the former cluster. */
   readonly members: readonly MemberRecord[];
 }
@@ -100,8 +102,8 @@ async function forceFrom(
   }
   const index = await checkpoint.end();
   await beginLog(openLog, { cluster, member }, configuration, { index, term });
-  const { revision, wall } = machine;
-  return { lastIndex, term, revisionBefore, revision, wall, members };
+  const { revision, wall, localUndone } = machine;
+  return { lastIndex, term, revisionBefore, revision, wall, localUndone, members };
 }
 
 /** Copies the former checkpoint, or starts empty if it is damaged and the log can replace it. */

@@ -33,6 +33,8 @@ export interface Restored {
   readonly revision: Revision;
   /** Time of the last entry that the backup holds; 0 when it has none. */
   readonly wall?: number;
+  /** Pass it to every state machine of this member. */
+  readonly localUndone?: string | undefined;
 }
 
 /** The new term must exceed every term in the backup. */
@@ -54,5 +56,6 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   checkpoint.command(command, term, configuration);
   const index = await checkpoint.end();
   await beginLog(openLog, { cluster, member }, configuration, { index, term });
-  return { member, index, revisionBefore, revision: machine.revision, wall: machine.wall };
+  const { revision, wall, localUndone } = machine;
+  return { member, index, revisionBefore, revision, wall, localUndone };
 }

@@ -70,6 +70,8 @@ export interface StateMachineOptions {
   readonly bootstrap: Bootstrap;
   /** For tests: the highest supported feature level. Default: `FEATURE_LEVEL`. */
   readonly featureLevelMax?: number;
+  /** `localUndone` of the state that a restore or recovery left in this member's directory. */
+  readonly localUndone?: string | undefined;
 }
 
 /** What a fresh store starts from; the same on every member of a new cluster. */

@@ -65,6 +65,8 @@ export interface StateReader {
   lastRevision(keyspace: AnyKeyspace, sessions?: LeaseKind): Revision;
   /** The revision to which a restore, recovery or import last jumped; 0 if none did. */
   readonly lastJump?: Revision;
+  /** What a restore below level 5 undid. Not replicated, so procedures must not read it. */
+  readonly localUndone?: string | undefined;
 
   lease(handle: LeaseHandle): Lease | undefined;
   leaseById(kind: LeaseKind, id: bigint): Lease | undefined;

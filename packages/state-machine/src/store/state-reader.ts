@@ -111,6 +111,10 @@ export class StoreReader implements StateReader {
     return this.store.meta.sessionRevisions[0]!;
   }
 
+  get localUndone(): string | undefined {
+    return this.store.localUndone;
+  }
+
   lastRevision(keyspace: AnyKeyspace, sessions?: LeaseKind): Revision {
     return this.store.lastRevision(keyspace, sessions);
   }

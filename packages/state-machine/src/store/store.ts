@@ -98,6 +98,7 @@ export class Store {
   queues = new WaitQueues();
   fences = new FenceTable();
   options = new Map<string, OptionRow>();
+  localUndone: string | undefined;
   members = new Map<MemberId, MemberRow>();
   removed = new Map<MemberId, RemovedRow>();
   duplicates = new DuplicateTable();
@@ -115,6 +116,7 @@ export class Store {
   constructor(options: StateMachineOptions, bridge: BridgeState) {
     this.checkpoint = new RowWriter(options.image);
     this.bridge = bridge;
+    this.localUndone = options.localUndone;
     this.featureLevelMax = options.featureLevelMax ?? FEATURE_LEVEL;
     const tables: KeyspaceTable[] = [];
     for (const extension of [bridge, ...options.extensions]) {

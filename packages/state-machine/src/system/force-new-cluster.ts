@@ -21,7 +21,7 @@ import {
   steppedRevision,
   writeRevisionStep,
 } from './revision-floor.ts';
-import { recordInheritedLeases, recordUndone } from './undone.ts';
+import { recordUndone } from './undone.ts';
 
 const FORCE_NEW_CLUSTER = ProcedureFamily.System + 32;
 
@@ -81,7 +81,6 @@ export const forceNewClusterProcedure: Procedure<ForceNewCluster, Revision> = {
     if (own === undefined) return 0;
     const kept = committed || tx.revision;
     recordUndone(tx, kept);
-    recordInheritedLeases(tx);
     // A waiter that was served before the revision floor would get a token that is not new.
     for (const { id } of tx.store.queues.ofIncarnations(member, Infinity)) tx.removeWaiter(id);
     closeLocksAbove(tx, kept);

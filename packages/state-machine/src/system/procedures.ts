@@ -22,6 +22,7 @@ import { MEMBERSHIP_PROCEDURES } from './membership.ts';
 import { setMemoryLimit } from './memory-limit.ts';
 import { hintPeerAddress } from './peer-address-hint.ts';
 import { restoredProcedure } from './restored.ts';
+import { recordUndoneProcedure } from './undone.ts';
 
 const RELEASE_WAITER = ProcedureFamily.System + 2;
 const SET_OPTION = ProcedureFamily.System + 3;
@@ -211,6 +212,7 @@ export function systemProcedures(ring: HashRing): AnyProcedure[] {
     ...MEMBERSHIP_PROCEDURES,
     forceNewClusterProcedure,
     restoredProcedure,
+    recordUndoneProcedure,
     importProcedure,
     setMemoryLimit,
     hintPeerAddress,

@@ -18,7 +18,7 @@ import {
   steppedRevision,
   writeRevisionStep,
 } from './revision-floor.ts';
-import { recordInheritedLeases, recordUndone } from './undone.ts';
+import { recordUndone } from './undone.ts';
 
 const RESTORED = ProcedureFamily.System + 33;
 
@@ -78,8 +78,7 @@ export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
   ): Revision {
     const tx = transaction as MachineTransaction;
     const { store } = tx;
-    recordUndone(tx, tx.revision);
-    if (!keepsLeases) recordInheritedLeases(tx);
+    recordUndone(tx, tx.revision, keepsLeases);
     const former = [...store.members.keys()].sort((a, b) => a - b);
     for (const id of former) forgetMember(tx, id);
     for (const member of members) {

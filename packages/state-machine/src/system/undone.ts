@@ -1,39 +1,75 @@
-// Clients outlive a restore or recovery, and remember locks and values that it undid. These rows
-// let the adapters recognize such clients.
+// Clients outlive a restore or recovery, and remember locks and values that it undid. This record
+// lets the adapters recognize such clients. Apply never reads it.
 //
-// They are options that no extension declares, so they cannot be listed or set. They need no
-// feature level: only offline commands write them, apply never reads them, and every release keeps
-// an option that it does not know.
-import type { LeaseHandle, Revision } from '@lockstep/model';
-import type { ClusterOption, StateReader } from '../contract.ts';
+// From level 5 on it is an option that no extension declares, so it cannot be listed or set. Below
+// that level each restored member keeps it outside the state, until a leader can propose it.
+import {
+  type BinaryReader,
+  BinaryWriter,
+  type LeaseHandle,
+  ProcedureFamily,
+  type Revision,
+  utf8Bytes,
+  utf8Text,
+  writeCommandHead,
+} from '@lockstep/model';
+import type { ClusterOption, Procedure, StateReader, Transaction } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 
-const UNDONE_REVISIONS: ClusterOption<string> = {
-  name: 'restore/undone-revisions',
+const RECORD_UNDONE = ProcedureFamily.System + 17;
+const UNDONE_LEVEL = 5;
+
+const UNDONE: ClusterOption<string> = {
+  name: 'restore/undone',
   default: '',
-  doc: 'For each restore, the last revision that it kept and the first of its new cluster.',
+  doc: 'The last inherited lease, then the bounds of the revisions that each restore undid.',
 };
 
-const LAST_LEASE: ClusterOption<number> = {
-  name: 'restore/last-lease',
-  default: 0,
-  doc: 'The handle of the last lease that was granted before the newest restore.',
-};
+const recordOf = (state: StateReader): string => state.option(UNDONE) || state.localUndone || '';
+
+const lastInherited = (state: StateReader): LeaseHandle =>
+  Number.parseInt(recordOf(state), 10) || 0;
 
 /** The last bound is not stored, because the new cluster's first leader chooses that revision. */
 function undoneBounds(state: StateReader): Revision[] {
-  const stored = state.option(UNDONE_REVISIONS);
-  return stored === '' ? [] : [...stored.split(' ').map(Number), state.lastJump ?? state.revision];
+  const stored = recordOf(state).split(' ').slice(1).map(Number);
+  return stored.length === 0 ? [] : [...stored, state.lastJump ?? state.revision];
 }
 
-/** Records that clients may have seen another history after `kept`. Call it before the jump. */
-export function recordUndone(tx: MachineTransaction, kept: Revision): void {
-  tx.setOption(UNDONE_REVISIONS, [...undoneBounds(tx), kept].join(' '));
+/**
+ * A backup from below level 5 does not say what an earlier restore undid, so everything before its
+ * jump counts. Data from etcd or ZooKeeper has no members, and its jump undid nothing.
+ */
+function earlierBounds(tx: MachineTransaction): Revision[] {
+  const isUnknown = recordOf(tx) === '' && tx.lastJump > 0 && tx.store.members.size > 0;
+  return isUnknown ? [0, tx.lastJump] : undoneBounds(tx);
 }
 
-export function recordInheritedLeases(tx: MachineTransaction): void {
-  tx.setOption(LAST_LEASE, tx.store.meta.lastLease);
+/** Records that clients may have seen another history after `kept`. Call it before any change. */
+export function recordUndone(tx: MachineTransaction, kept: Revision, keepsLeases = false): void {
+  const lease = keepsLeases ? lastInherited(tx) : tx.store.meta.lastLease;
+  const record = [lease, ...earlierBounds(tx), kept].join(' ');
+  if (tx.featureLevel >= UNDONE_LEVEL) tx.setOption(UNDONE, record);
+  tx.store.localUndone = tx.featureLevel >= UNDONE_LEVEL ? undefined : record;
 }
+
+/** The command that moves this member's record into the state, once the level allows it. */
+export function dueUndoneRecord(state: StateReader): Uint8Array | undefined {
+  const { localUndone, featureLevel } = state;
+  if (!localUndone || featureLevel < UNDONE_LEVEL || state.option(UNDONE) !== '') return undefined;
+  const writer = writeCommandHead(new BinaryWriter(64), RECORD_UNDONE, 1);
+  return writer.bytes(utf8Bytes(localUndone)).take();
+}
+
+export const recordUndoneProcedure: Procedure<string, void> = {
+  id: RECORD_UNDONE,
+  version: 1,
+  name: 'system.record-undone',
+  since: UNDONE_LEVEL,
+  readOnly: false,
+  decode: (reader: BinaryReader) => utf8Text(reader.bytes()),
+  run: (tx: Transaction, record: string) => (tx as MachineTransaction).setOption(UNDONE, record),
+};
 
 /**
  * If a restore or recovery undid `revision`, returns the revision at which the history continues.
@@ -46,4 +82,4 @@ export function undoneUntil(state: StateReader, revision: Revision): Revision | 
 
 /** Whether the lease is older than a restore or recovery, which may have undone its locks. */
 export const isInherited = (state: StateReader, lease: LeaseHandle): boolean =>
-  lease <= state.option(LAST_LEASE);
+  lease <= lastInherited(state);

@@ -58,9 +58,7 @@ export const UNDONE: readonly Mutant[] = [
     name: 'restore-forgets-earlier-restore',
     title: 'a second restore forgets what the first one undid',
     ...LASTING,
-    edits: [
-      { file: `${SYSTEM}/undone.ts`, find: '[...undoneBounds(tx), kept]', replace: '[kept]' },
-    ],
+    edits: [{ file: `${SYSTEM}/undone.ts`, find: '...earlierBounds(tx), kept]', replace: 'kept]' }],
   },
   {
     name: 'recovery-trusts-uncommitted',

@@ -36,13 +36,13 @@ export class RestoredState {
   #committed: Revision = 0;
   configuration!: Configuration;
 
-  constructor(backup: Backup, settings: Settings) {
+  constructor(backup: Backup, settings: Settings, localUndone?: string) {
     const rows = new Map(backup);
     rows.delete(POSITION);
     this.#rows = rows;
     const set = (prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void =>
       void (value === undefined ? rows.delete(prefix + key) : rows.set(prefix + key, value));
-    this.machine = makeStateMachine({ set }, settings);
+    this.machine = makeStateMachine({ set }, settings, undefined, localUndone);
     for (const [key, value] of [...rows]) this.machine.load(fromByteString(key), value);
     this.machine.loaded();
   }
@@ -114,7 +114,7 @@ export class RestoredState {
     disk.call((done) => log.append(task, () => done()));
     disk.call((done) => log.close(done));
 
-    const identity = { cluster: CLUSTER, member: node.id };
+    const identity = { cluster: CLUSTER, member: node.id, localUndone: machine.localUndone };
     const owner = { ...identity, uuid: node.dataDirectory, name: `n${node.id}`, image: IMAGE };
     const directory = disk.call<DataDirectory>((done) =>
       DataDirectory.create(disk.files, owner, done),

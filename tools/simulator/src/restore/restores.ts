@@ -98,7 +98,7 @@ export class Restores {
 
   #recover(world: World, survivor: Survivor): void {
     this.#oracle.count('recovered from a survivor');
-    const state = new RestoredState(survivor.checkpoint, this.#settings);
+    const state = new RestoredState(survivor.checkpoint, this.#settings, survivor.localUndone);
     state.replay(survivor);
     world.trace(() => `recovers revision ${state.machine.revision} of member ${survivor.member}`);
     const watch = this.#watch(world, state);

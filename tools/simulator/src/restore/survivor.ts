@@ -12,13 +12,16 @@ export interface Survivor {
   readonly checkpoint: Backup;
   readonly entries: readonly Entry[];
   readonly hardState: HardState;
+  readonly localUndone: string | undefined;
 }
 
 type Page = readonly { key: Uint8Array; value: Uint8Array }[];
 
 export function readSurvivor(world: World, node: SimNode, configuration: Configuration): Survivor {
   const disk = new OfflineDisk(world, node);
-  const { image } = disk.call<DataDirectory>((done) => DataDirectory.open(disk.files, done));
+  const { image, identity } = disk.call<DataDirectory>((done) =>
+    DataDirectory.open(disk.files, done),
+  );
   const rows = disk.openCheckpoint(image!, false).snapshot();
   const checkpoint = new Map<ByteString, Uint8Array>();
   const nextPage = (): Page => disk.call((done) => rows.next(PAGE_BYTES, done));
@@ -34,5 +37,5 @@ export function readSurvivor(world: World, node: SimNode, configuration: Configu
     else entries.push(...more);
   }
   disk.close();
-  return { member: node.id, checkpoint, entries, hardState };
+  return { member: node.id, checkpoint, entries, hardState, localUndone: identity.localUndone };
 }
