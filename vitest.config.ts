@@ -47,6 +47,8 @@ const computing: TestUserConfig = {
  */
 const processes = (alone: number): TestUserConfig => ({
   pool: 'forks',
+  // Otherwise every file's process optimizes the WebAssembly of `fetch` again.
+  execArgv: ['--liftoff-only'],
   maxWorkers: isPooled ? Math.min(2 * availableParallelism(), 8) : alone,
   sequence: { groupOrder: isPooled ? 1 : alone },
   globalSetup: ['test/support/bundle.ts'],
@@ -116,7 +118,7 @@ export default defineConfig(({ mode }) => ({
     sequence: { sequencer: SpreadingSequencer },
     projects: [
       // By themselves the unit tests need no build, and watch mode and coverage see the source.
-      (isOneProject ? onSource : onBuild)({
+      (isOneProject && process.env.CI !== 'true' ? onSource : onBuild)({
         name: 'unit',
         // Every file that no other project has.
         ...files(mode, ['**/*.test.ts'], ['test/**', ...SIMULATION, ...COMMAND], {
