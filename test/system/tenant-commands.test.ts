@@ -58,6 +58,24 @@ it('adds, shows, changes and removes a tenant, and audits each step', async () =
   expect(output).not.toContain('lst_');
 });
 
+it('gives a tenant a Redis database, whose keys no other tenant reads at the admin port', async () => {
+  await lockstep('put kept v --protocol redis/3');
+  expect(await lockstep('tenant add own --redis-database 3')).toMatch(/^failed: .*--adopt-keys/s);
+  const added = await lockstep('tenant add own --redis-database 3 --adopt-keys');
+  expect(added).toMatch(/^redis +all of database 3/m);
+  const near = await lockstep('tenant add near');
+  await lockstep('put near:k v --protocol redis/3');
+  for (const path of ['keys?protocol=redis/3&prefix=near:', 'key?protocol=redis/3&key=near:k']) {
+    const shown = [added, near].map(async (printed) => {
+      const headers = { authorization: `Bearer ${/lst_\w+/.exec(printed)}` };
+      const reply = await fetch(`http://${admin}/api/${path}`, { headers });
+      return reply.ok && (await reply.text()).includes('near:k');
+    });
+    expect(await Promise.all(shown), path).toEqual([true, false]);
+  }
+  for (const name of ['own', 'near']) await changeTenant(admin, { action: 'remove', name });
+});
+
 const prefix = (protocol: string, text: string) => ({ addPrefixes: [{ protocol, prefix: text }] });
 
 it.each<[string, object, RegExp]>([

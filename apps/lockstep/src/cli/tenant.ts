@@ -18,6 +18,8 @@ interface ChangeFlags extends AdminFlags {
   readonly maxLeases?: number;
   readonly maxConnections?: number;
   readonly maxWatches?: number;
+  readonly redisDatabase?: number;
+  readonly adoptKeys?: boolean;
   readonly prefix?: TenantPrefix[];
   readonly readPrefix?: TenantPrefix[];
   readonly certificate?: string[];
@@ -65,6 +67,8 @@ function requestOf(action: 'add' | 'set', name: string, flags: ChangeFlags): Ten
     connectionsMax: flags.maxConnections,
     watchesMax: flags.maxWatches,
     addPrefixes: addPrefixes.length > 0 ? addPrefixes : undefined,
+    redisDatabase: flags.redisDatabase,
+    adoptKeys: flags.adoptKeys,
     removePrefixes: flags.removePrefix,
     addCertificates: flags.certificate ?? flags.addCertificate,
     removeCertificates: flags.removeCertificate,
@@ -87,6 +91,15 @@ export function declareTenant(program: Command): void {
   withLimits(below(tenant, 'add <name>', 'Add a tenant that owns NAME/…, and print its secret.'))
     .option('--prefix <protocol=prefix>', OWN, prefixes)
     .option('--read-prefix <protocol=prefix>', READ, prefixes)
+    .option(
+      '--redis-database <n>',
+      'Own a whole Redis database, 1 to 15. Its clients see it as database 0.',
+      wholeNumber(1, 15),
+    )
+    .option(
+      '--adopt-keys',
+      "Take that database with the keys in it, unless any is another tenant's.",
+    )
     .option('--certificate <name>', CERTIFICATE, names)
     .action((name: string, flags: ChangeFlags) => change(requestOf('add', name, flags), flags));
 

@@ -2,11 +2,12 @@ import type { ByteString } from '@lockstep/model';
 import type { Tenant, Use } from '@lockstep/tenants';
 import type { CommandSpec, Refusal } from '../state/command.ts';
 import { keysOf, type Resolve, WRAPPERS_MAX } from '../state/command-keys.ts';
-import { REDIS_NAMES } from '../state/tenant-names.ts';
+import { foreignDatabase } from '../state/keyspaces.ts';
+import { databaseOfFence, REDIS_NAMES, stemOfChannel } from '../state/tenant-names.ts';
 import { Matcher } from '../wire/glob.ts';
 import { channelsOf, fenceResource, type Permissions } from './access.ts';
 import { type KeyAccess, keyAccess } from './key-access.ts';
-import { tenantRuleOf } from './tenant-rules.ts';
+import { FOR_OWNERS, tenantRuleOf } from './tenant-rules.ts';
 
 /** The script cache is shared, and counts against no quota. */
 const SCRIPT_BYTES_MAX = 64 * 1024;
@@ -21,6 +22,7 @@ const SOURCE_AT = new Map([
 const NAME_STEPS = 8;
 
 const LOCK_CHANNEL = /^__lock@\d{1,2}__:/;
+const OF_OTHER_DATABASE = /^__(?:keyspace|keyevent|lock)@([1-9]\d?)__:/;
 /** The server's own channels: a connection's invalidations, and Sentinel's events. */
 const SERVER_CHANNEL = /^(?:__redis__:invalidate|\+switch-master|\+replica-reconf-done)$/;
 
@@ -38,9 +40,17 @@ export const isProbeWrite = ({ name }: CommandSpec, argv: readonly ByteString[])
 /** What a tenant may do. The state machine checks its writes again. */
 export class TenantAccess implements Permissions {
   readonly #tenant: Tenant;
+  readonly #db: number;
+  readonly #featureLevel: number;
 
-  constructor(tenant: Tenant) {
+  constructor(tenant: Tenant, db: number, featureLevel: number) {
     this.#tenant = tenant;
+    this.#db = db;
+    this.#featureLevel = featureLevel;
+  }
+
+  get #ownsDatabase(): boolean {
+    return this.#tenant.database === this.#db;
   }
 
   refuses(
@@ -50,7 +60,7 @@ export class TenantAccess implements Permissions {
     matcher = new Matcher(),
     wrappers = 0,
   ): Refusal | undefined {
-    const rule = tenantRuleOf(spec.name);
+    const rule = this.#ownsDatabase && FOR_OWNERS.has(spec.name) ? 'open' : tenantRuleOf(spec.name);
     if (rule === 'closed' || wrappers > WRAPPERS_MAX) {
       return refusalOf(spec, `tenants may not run the '${spec.name}' command`);
     }
@@ -61,6 +71,11 @@ export class TenantAccess implements Permissions {
     if (rule === 'channels') return this.#refusesChannels(spec, argv, matcher);
     if (rule !== 'keys' || isProbeWrite(spec, argv)) return undefined;
     const resource = fenceResource(spec, argv);
+    const isNamed = resource !== undefined && !this.#ownsDatabase;
+    const foreign =
+      this.#refusesDatabase(spec, this.#db) ??
+      this.#refusesDatabase(spec, isNamed ? databaseOfFence(argv[2]!) : undefined);
+    if (foreign !== undefined) return foreign;
     if (resource === undefined && spec.wraps === undefined) {
       return this.#refusesKeys(spec, argv, resolve, matcher);
     }
@@ -73,19 +88,29 @@ export class TenantAccess implements Permissions {
   }
 
   allowsReadingAll(): boolean {
-    return false;
+    return this.#ownsDatabase;
   }
 
   allowsKey(key: ByteString, { write }: KeyAccess): boolean {
-    return this.#tenant.may(write ? 'write' : 'read', REDIS_NAMES, key);
+    return this.#tenant.may(write ? 'write' : 'read', REDIS_NAMES, key, this.#db);
   }
 
   /** A pattern must begin with one of the tenant's prefixes. */
   allowsChannel(channel: ByteString, isPattern: boolean): boolean {
-    if (SERVER_CHANNEL.test(channel)) return true;
+    if (this.#ownsDatabase || SERVER_CHANNEL.test(channel)) return true;
     const name = channel.replace(LOCK_CHANNEL, '');
+    if (!isPattern && name === channel) return this.#mayUseChannel('read', name);
     if (!isPattern) return this.#tenant.may('read', REDIS_NAMES, name);
     return this.#tenant.mayUnder('read', REDIS_NAMES, name.split(/[*?[\\]/, 1)[0]!);
+  }
+
+  #mayUseChannel(use: Use, channel: ByteString): boolean {
+    return this.#tenant.may(use, REDIS_NAMES, stemOfChannel(channel, this.#featureLevel));
+  }
+
+  #refusesDatabase(spec: CommandSpec, db: number | undefined): Refusal | undefined {
+    if (db === undefined || this.#tenant.uses(db)) return undefined;
+    return refusalOf(spec, foreignDatabase(this.#tenant, db));
   }
 
   #refusesKeys(
@@ -103,26 +128,35 @@ export class TenantAccess implements Permissions {
       if (isScript && key === PROBE_KEY) continue;
       const use = !isScript && keyAccess(spec, argv, at).write ? 'write' : 'read';
       const refusal = this.#refusesKey(use, key, matcher);
-      if (refusal !== undefined) return refusal;
+      // Redisson passes its channels to scripts as keys.
+      if (refusal !== undefined && !(isScript && this.#mayUseChannel(use, key))) return refusal;
     }
     return undefined;
   }
 
   #refusesKey(use: Use, key: ByteString, matcher: Matcher): Refusal | undefined {
     this.#charge(matcher, 1);
-    return this.#tenant.may(use, REDIS_NAMES, key) ? undefined : this.#refusal('key', key);
+    return this.#tenant.may(use, REDIS_NAMES, key, this.#db)
+      ? undefined
+      : this.#refusal('key', key);
   }
 
   #refusesChannels(
-    { name }: CommandSpec,
+    spec: CommandSpec,
     argv: readonly ByteString[],
     matcher: Matcher,
   ): Refusal | undefined {
+    const { name } = spec;
     const channels = name.startsWith('pubsub|') ? argv.slice(2) : channelsOf(name, argv);
     this.#charge(matcher, channels.length);
+    if (this.#ownsDatabase) {
+      // Its notifications name database 0, so such a subscriber would wait for ever.
+      const [other] = channels.flatMap((channel) => OF_OTHER_DATABASE.exec(channel)?.[1] ?? []);
+      return other ? refusalOf(spec, foreignDatabase(this.#tenant, Number(other))) : undefined;
+    }
     const refused = channels.find((channel) =>
       name.endsWith('publish')
-        ? !this.#tenant.may('write', REDIS_NAMES, channel)
+        ? !this.#mayUseChannel('write', channel)
         : !this.allowsChannel(channel, name === 'psubscribe'),
     );
     return refused === undefined ? undefined : this.#refusal('channel', refused);

@@ -66,6 +66,14 @@ export const TENANT_RULES: ReadonlyMap<string, TenantRule> = new Map(
   ),
 );
 
+/** Closed commands that cover one database, and so are open to its owner. */
+export const FOR_OWNERS: ReadonlySet<string> = new Set([
+  'randomkey',
+  'dbsize',
+  'flushdb',
+  'flushall',
+]);
+
 /** A command without a rule is closed. */
 export const tenantRuleOf = (name: string): TenantRule =>
   TENANT_RULES.get(name) ?? (name.endsWith('|help') ? 'open' : 'closed');

@@ -123,9 +123,15 @@ export function usersOf(reader: StateReader): UserIndex {
 }
 
 /** Returns undefined if the principal is unrestricted. */
-export function permissionsOf(reader: StateReader, principal: Principal): Permissions | undefined {
+export function permissionsOf(
+  reader: StateReader,
+  principal: Principal,
+  db: number,
+): Permissions | undefined {
   const tenant = tenantOf(reader, principal);
-  return tenant === undefined ? usersOf(reader).accessOf(principal) : new TenantAccess(tenant);
+  return tenant === undefined
+    ? usersOf(reader).accessOf(principal)
+    : new TenantAccess(tenant, db, reader.featureLevel);
 }
 
 /** Whether unauthenticated clients are unrestricted. */

@@ -4,7 +4,7 @@ import { usersOf } from '../acl/user-table.ts';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { isReplica } from '../local/modes.ts';
 import type { SessionOptions } from '../local/session-options.ts';
-import { databaseFrom } from '../state/keyspaces.ts';
+import { type DatabaseUser, databaseFrom } from '../state/keyspaces.ts';
 import { reportedVersion } from '../state/version.ts';
 import { CommandError, SYNTAX_ERROR, WRONG_PASSWORD, wrongArity } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
@@ -27,15 +27,15 @@ function ping(session: ClientSession, argv: readonly ByteString[]): Reply {
 }
 
 /** Parses SELECT's argument, for connections and scripts. Throws if it is invalid. */
-function databaseArgument(text: ByteString, present: number): number {
+function databaseArgument(text: ByteString, user: DatabaseUser): number {
   const db = parseInteger(text);
   if (typeof db !== 'number') throw new CommandError('ERR value is not an integer or out of range');
-  return databaseFrom(present, db);
+  return databaseFrom(user, db);
 }
 
 export function select(session: SessionOptions, argv: readonly ByteString[]): Reply {
-  const db = databaseArgument(argv[1]!, session.db);
-  if (session.mode === 'cluster' && db !== 0) {
+  const db = databaseArgument(argv[1]!, session);
+  if (session.mode === 'cluster' && db !== databaseFrom(session, 0)) {
     throw new CommandError('ERR SELECT is not allowed in cluster mode');
   }
   session.db = db;
@@ -121,7 +121,7 @@ export const connectionCommands: readonly SessionCommand[] = [
     keys: NO_KEYS,
     summary: 'Chooses the database of this connection.',
     run(execution, argv) {
-      execution.db = databaseArgument(argv[1]!, execution.db);
+      execution.db = databaseArgument(argv[1]!, execution);
       return OK;
     },
     local: select,

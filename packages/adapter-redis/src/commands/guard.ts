@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { FENCED_WRITE } from '@lockstep/state-machine';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
-import { admitToken, heldLock, parseToken, raisesFence } from '../state/fence.ts';
+import { admitToken, heldLock, namedFence, parseToken, raisesFence } from '../state/fence.ts';
 import { REDIS_PROTOCOL } from '../state/notification.ts';
 import { writing } from '../values/access.ts';
 import { CommandError } from '../wire/errors.ts';
@@ -26,7 +26,7 @@ function guard(execution: Execution, argv: readonly ByteString[]): Reply {
     return NOT_GUARDED;
   }
   const token = parseToken(argv[at - 1]!);
-  if (at === 4) admitToken(writing(execution), argv[2]!, argv[2]!, token);
+  if (at === 4) admitToken(writing(execution), namedFence(execution, argv[2]!), argv[2]!, token);
   else requireHeld(execution, argv[1]!, token);
   const { nested } = execution;
   execution.nested = true;

@@ -177,10 +177,10 @@ function expiryFields(state: StateReader, db: number): string {
   return `expires=${index.expiring},avg_ttl=${Math.round(averageMs)}`;
 }
 
-const keyspace: Section = ({ server, db: present }) => {
-  const { state } = server.replica;
+const keyspace: Section = (session) => {
+  const { state } = session.server.replica;
   const rows: [string, string][] = [];
-  databasesFrom(present).forEach((db, i) => {
+  databasesFrom(session).forEach((db, i) => {
     const keys = state.size(keyspaceOf(db));
     if (keys > 0) rows.push([`db${i}`, `keys=${keys},${expiryFields(state, db)}`]);
   });
@@ -223,8 +223,9 @@ export function info(session: ClientSession, argv: readonly ByteString[]): Reply
   const all = wanted.has('all') || wanted.has('everything');
   const usual = wanted.size === 0 || wanted.has('default');
   const isShown = (name: string) => all || wanted.has(name) || (usual && !LONG.has(name));
+  const isOwn = (title: string) => title === 'Keyspace' && session.tenant?.database !== undefined;
   const texts = sections
-    .filter(([title]) => session.tenant === undefined || FOR_TENANTS.has(title))
+    .filter(([title]) => session.tenant === undefined || FOR_TENANTS.has(title) || isOwn(title))
     .filter(([title]) => isShown(title.toLowerCase()))
     .map(([title, fields]) => {
       const lines = fields(session).map(([name, value]) => `${name}:${value}\r\n`);

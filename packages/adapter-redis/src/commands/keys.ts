@@ -15,6 +15,7 @@ import {
   parseScanOptions,
   recordOnPage,
   SCAN_CURSOR_MAX,
+  seesAllKeys,
 } from '../values/scan-options.ts';
 import { CommandError, NO_SUCH_KEY, OUT_OF_MEMORY, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
@@ -93,10 +94,10 @@ function renamenx(execution: Execution, argv: readonly ByteString[]): Reply {
   return 1;
 }
 
-function parseDatabase(text: ByteString, present: number): number {
+function parseDatabase(text: ByteString, execution: Execution): number {
   const db = parseInteger(text);
   if (db === undefined) throw new CommandError('ERR value is not an integer or out of range');
-  return databaseFrom(present, Number(db));
+  return databaseFrom(execution, Number(db));
 }
 
 function copy(execution: Execution, argv: readonly ByteString[]): Reply {
@@ -106,7 +107,7 @@ function copy(execution: Execution, argv: readonly ByteString[]): Reply {
   for (let i = 3; i < argv.length; i++) {
     const word = argv[i]!.toUpperCase();
     if (word === 'REPLACE') replace = true;
-    else if (word === 'DB' && i + 1 < argv.length) db = parseDatabase(argv[++i]!, execution.db);
+    else if (word === 'DB' && i + 1 < argv.length) db = parseDatabase(argv[++i]!, execution);
     else throw new CommandError(SYNTAX_ERROR);
   }
   if (db === execution.db && source === target) {
@@ -123,7 +124,7 @@ function copy(execution: Execution, argv: readonly ByteString[]): Reply {
 
 function moveToDatabase(execution: Execution, argv: readonly ByteString[]): Reply {
   const key = argv[1]!;
-  const db = parseDatabase(argv[2]!, execution.db);
+  const db = parseDatabase(argv[2]!, execution);
   if (db === execution.db) {
     throw new CommandError('ERR source and destination objects are the same');
   }
@@ -153,7 +154,7 @@ function keys(execution: Execution, argv: readonly ByteString[]): Reply {
   const { reader, db } = execution;
   const size = reader.size(keyspaceOf(db));
   if (size > KEYS_MAX && reader.featureLevel >= KEYS_LEVEL) {
-    const count = execution.tenant === undefined ? size : "all tenants'";
+    const count = seesAllKeys(execution) ? size : "all tenants'";
     return error(`ERR KEYS would hold up others while it reads ${count} keys: use SCAN`);
   }
   const index = indexOf(execution);
@@ -214,8 +215,9 @@ function flushdb(execution: Execution, argv: readonly ByteString[]): Reply {
 }
 
 function flushall(execution: Execution, argv: readonly ByteString[]): Reply {
+  if (execution.tenant !== undefined) return flushdb(execution, argv);
   checkFlushMode(argv);
-  for (const db of databasesFrom(execution.db)) {
+  for (const db of databasesFrom(execution)) {
     if (execution.reader.size(keyspaceOf(db)) > 0) clear(execution, db);
   }
   const tx = writing(execution);

@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { hasStrictBindings, lockPlaceAt } from '@lockstep/state-machine';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
-import type { SubscriptionKind } from '../local/pubsub.ts';
+import type { PubSub, SubscriptionKind } from '../local/pubsub.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { placeName } from '../state/locks/bridge.ts';
@@ -13,6 +13,8 @@ import { matches } from '../values/scan-options.ts';
 import { bridgedBecause, CommandError, NAMES_MAX, tooMany } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
+
+const pubsubOf = ({ server, tenant }: ClientSession): PubSub => server.pubsub.of(tenant?.database);
 
 /** As in Redis, shard channels are counted separately. */
 function countShown(session: ClientSession, kind: SubscriptionKind): number {
@@ -90,7 +92,8 @@ function announcedReceivers(execution: Execution, channel: ByteString, sharded: 
   let total = 0;
   let compared = 0;
   const patterns: (readonly [ByteString, number])[] = [];
-  for (const { counts } of subscriptionsOf(execution.reader).values()) {
+  for (const member of subscriptionsOf(execution.reader).values()) {
+    const counts = member.countsIn(execution.tenant?.database);
     total += counts[sharded ? 'shard' : 'channel'].get(channel) ?? 0;
     if (sharded) continue;
     execution.spend(counts.pattern.size);
@@ -113,6 +116,7 @@ function publish(sharded: boolean) {
       channel: argv[1]!,
       message: argv[2]!,
       sharded,
+      within: execution.tenant?.database,
     };
     writing(execution).emit(REDIS_PROTOCOL, event);
     return execution.nested ? announcedReceivers(execution, event.channel, sharded) : 0;
@@ -121,11 +125,11 @@ function publish(sharded: boolean) {
 
 function receivers(sharded: boolean) {
   return (session: ClientSession, argv: readonly ByteString[]): Reply =>
-    session.server.pubsub.receivers(argv[1]!, sharded);
+    pubsubOf(session).receivers(argv[1]!, sharded);
 }
 
 function visibleNames(session: ClientSession, kind: SubscriptionKind): ByteString[] {
-  const names = session.server.pubsub.names(kind);
+  const names = pubsubOf(session).names(kind);
   return session.tenant === undefined ? names : names.filter((name) => session.mayHear(kind, name));
 }
 
@@ -138,7 +142,7 @@ function channels(kind: SubscriptionKind) {
 
 function numsub(kind: SubscriptionKind) {
   return (session: ClientSession, argv: readonly ByteString[]): Reply =>
-    flatItems(argv.slice(2), (name): Reply[] => [name, session.server.pubsub.count(kind, name)]);
+    flatItems(argv.slice(2), (name): Reply[] => [name, pubsubOf(session).count(kind, name)]);
 }
 
 const NO_KEYS = [0, 0, 0] as const;

@@ -47,7 +47,7 @@ function movesOf(tx: Transaction, from: number, to: number) {
 /** Moves the keys one by one, because each needs a new token: a name's token must not decrease. */
 function swapdb(execution: Execution, argv: readonly ByteString[]): Reply {
   const [first, second] = [parseIndex(argv[1]!, 'first'), parseIndex(argv[2]!, 'second')];
-  const [a, b] = [databaseFrom(execution.db, first), databaseFrom(execution.db, second)];
+  const [a, b] = [databaseFrom(execution, first), databaseFrom(execution, second)];
   if (a === b) return OK;
   const tx = writing(execution);
   const keys = tx.size(keyspaceOf(a)) + tx.size(keyspaceOf(b));

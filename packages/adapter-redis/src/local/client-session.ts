@@ -172,7 +172,7 @@ export interface WatchRegistry {
 
 /** Publishes the `keymiss` notification for a read that only this member ran. */
 export interface KeyMisses {
-  notify(db: number, key: ByteString): void;
+  notify(db: number, key: ByteString, reader?: Principal): void;
 }
 
 export interface Monitor {

@@ -5,6 +5,7 @@ import {
   type MemberId,
   NameMap,
 } from '@lockstep/model';
+import type { Tenant } from '@lockstep/tenants';
 import type { Counts, MemberSubscriptions, SubscriptionKind } from '../state/subscription-table.ts';
 import { Matcher } from '../wire/glob.ts';
 import type { PushReply } from '../wire/reply.ts';
@@ -17,7 +18,7 @@ export type { SubscriptionKind };
 export interface Subscriber extends PatternSubscriber {
   readonly db: number;
   readonly mode: PortMode;
-  readonly tenant?: { readonly id: number } | undefined;
+  readonly tenant?: Pick<Tenant, 'id' | 'database' | 'uses'> | undefined;
   /** Whether the subscriber's user may read the key. */
   mayRead(key: ByteString): boolean;
 }
@@ -52,10 +53,15 @@ const GOSSIP_ROW_BYTES = 32;
  * This member's subscriptions, and the other members' subscriber counts. Messages reach all members
  * through the log, so only PUBLISH and PUBSUB need the counts. The counts come from replicated
  * state, or from gossip for a member that has not announced them yet.
+ *
+ * The member's instance has the shared channels. It keeps a further instance for each tenant that
+ * owns a database.
  */
 export class PubSub {
   readonly #local = noSubscriptions();
   readonly #remote = new Map<MemberId, RemoteCounts>();
+  readonly #database: number;
+  readonly #ofOwners = new Map<number, PubSub>();
   readonly matching = new ListenerMatching();
   readonly #patterns = new PatternTable<Subscriber>(this.matching);
   /** The subscriptions to lock channels, which every lock change looks up. */
@@ -64,20 +70,50 @@ export class PubSub {
   /** The matching budget that all PUBLISH replies of one transaction share. */
   #counting: Matcher | undefined;
   /** Called when the number of this member's subscribers to a name has changed. */
-  changed: (kind: SubscriptionKind, name: ByteString) => void = () => {};
+  changed: (kind: SubscriptionKind, name: ByteString, database: number) => void = () => {};
   #subscriptionsHere = 0;
   readonly #member: MemberId;
   readonly #announced: () => ReadonlyMap<MemberId, MemberSubscriptions>;
 
-  constructor(member: MemberId, announced: () => ReadonlyMap<MemberId, MemberSubscriptions>) {
+  constructor(
+    member: MemberId,
+    announced: () => ReadonlyMap<MemberId, MemberSubscriptions>,
+    database = 0,
+  ) {
     this.#member = member;
     this.#announced = announced;
+    this.#database = database;
+  }
+
+  /** The channels of a database's owner, or with 0 the shared ones. */
+  of(database = 0): PubSub {
+    let channels = database === 0 ? this : this.#ofOwners.get(database);
+    if (channels === undefined) {
+      channels = new PubSub(this.#member, this.#announced, database);
+      channels.changed = this.changed;
+      this.#ofOwners.set(database, channels);
+    }
+    return channels;
+  }
+
+  /** The shared channels, and those of each owner. */
+  all(): PubSub[] {
+    return [this, ...this.#ofOwners.values()];
+  }
+
+  /** Calls `tell` for the channels that get news of a database, with its number there. */
+  about(db: number, tell: (channels: PubSub, number: number, accepts: Accepts) => void): void {
+    const accepts = ({ tenant }: Subscriber): boolean => tenant?.uses(db) !== false;
+    tell(this, db, accepts);
+    const own = this.#ofOwners.get(db);
+    if (own !== undefined) tell(own, 0, accepts);
   }
 
   #others(): Counts[] {
     const others: Counts[] = [];
-    for (const [member, { counts, isComplete }] of this.#announced()) {
-      if (isComplete) this.#remote.delete(member);
+    for (const [member, announced] of this.#announced()) {
+      const counts = announced.countsIn(this.#database);
+      if (announced.isComplete) this.#remote.delete(member);
       if (member !== this.#member && !this.#remote.has(member)) others.push(counts);
     }
     for (const { tables } of this.#remote.values()) others.push(tables);
@@ -104,6 +140,7 @@ export class PubSub {
   renew(): void {
     this.matching.renew();
     this.#counting = undefined;
+    for (const channels of this.#ofOwners.values()) channels.renew();
   }
 
   subscribe(kind: SubscriptionKind, name: ByteString, subscriber: Subscriber): void {
@@ -117,7 +154,7 @@ export class PubSub {
       if (kind === 'pattern' && isAboutLocks) this.#lockPatterns.add(name, subscriber);
       if (kind === 'channel' && isAboutLocks) this.#lockChannels.add(name);
     }
-    this.changed(kind, name);
+    this.changed(kind, name, this.#database);
   }
 
   unsubscribe(kind: SubscriptionKind, name: ByteString, subscriber: Subscriber): void {
@@ -130,7 +167,7 @@ export class PubSub {
       this.#patterns.delete(name, subscriber);
       this.#lockPatterns.delete(name, subscriber);
     }
-    this.changed(kind, name);
+    this.changed(kind, name, this.#database);
   }
 
   /** With `mode`, delivers only to subscribers on a port of that mode. */
@@ -139,6 +176,10 @@ export class PubSub {
       mode &&
       ((one: Subscriber) =>
         one.mode === mode && (tenant === undefined || tenant === (one.tenant?.id ?? 0)));
+    this.publishTo(accepts, channel, message);
+  }
+
+  publishTo(accepts: Accepts | undefined, channel: ByteString, message: ByteString): void {
     this.#publishExact(channel, message, accepts);
     this.#patterns.publish(channel, message, accepts);
   }
@@ -153,8 +194,9 @@ export class PubSub {
    * Publishes a lock change to subscribers that may read `key`. A pattern receives it only if it
    * starts with LOCK_CHANNELS, so `*` gets only what clients publish.
    */
-  publishLock(key: ByteString, channel: ByteString, news: ByteString): void {
-    const accepts = (subscriber: Subscriber) => subscriber.mayRead(key);
+  publishLock(key: ByteString, channel: ByteString, news: ByteString, among?: Accepts): void {
+    const accepts = (subscriber: Subscriber) =>
+      among?.(subscriber) !== false && subscriber.mayRead(key);
     this.#publishExact(channel, news, accepts);
     this.#lockPatterns.publish(channel, news, accepts);
   }
@@ -163,10 +205,10 @@ export class PubSub {
     return [...this.#lockChannels].filter((name) => name.startsWith(prefix));
   }
 
-  publishSharded(channel: ByteString, message: ByteString): void {
+  publishSharded(channel: ByteString, message: ByteString, accepts?: Accepts): void {
     const subscribers = this.#local.shard.get(channel);
     if (subscribers === undefined) return;
-    send(subscribers, { kind: 'push', items: ['smessage', channel, message] });
+    send(subscribers, { kind: 'push', items: ['smessage', channel, message] }, accepts);
   }
 
   /**
@@ -220,8 +262,8 @@ export class PubSub {
 
   subscribers(): Set<Subscriber> {
     const all = new Set<Subscriber>();
-    for (const kind of KINDS) {
-      for (const set of this.#local[kind].values()) for (const one of set) all.add(one);
+    for (const table of this.all().flatMap((channels) => Object.values(channels.#local))) {
+      for (const set of table.values()) for (const one of set) all.add(one);
     }
     return all;
   }
@@ -264,6 +306,7 @@ export class PubSub {
   }
 
   get hearsOfLocks(): boolean {
+    for (const channels of this.#ofOwners.values()) if (channels.hearsOfLocks) return true;
     return this.#lockChannels.size > 0 || !this.#lockPatterns.isEmpty;
   }
 
@@ -272,15 +315,17 @@ export class PubSub {
   }
 
   get subscriptionsHere(): number {
-    return this.#subscriptionsHere;
+    let count = this.#subscriptionsHere;
+    for (const channels of this.#ofOwners.values()) count += channels.#subscriptionsHere;
+    return count;
   }
 
   get isEmpty(): boolean {
-    return KINDS.every((kind) => this.#local[kind].size === 0);
+    return this.subscriptionsHere === 0;
   }
 }
 
-type Accepts = (subscriber: Subscriber) => boolean;
+export type Accepts = (subscriber: Subscriber) => boolean;
 
 function send(subscribers: ReadonlySet<Subscriber>, message: PushReply, accepts?: Accepts): void {
   for (const one of subscribers) if (accepts?.(one) ?? true) one.deliver(message);

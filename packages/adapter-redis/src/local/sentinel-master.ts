@@ -37,8 +37,11 @@ export class MasterNews {
     if (master === undefined || master.member === this.#named?.member) return;
     const both = [this.#named ?? master, master].map(({ host, port }) => `${host} ${port}`);
     this.#named = master;
-    const publish = (name: ByteString, tenant?: TenantId): void =>
-      server.pubsub.publish('+switch-master', [name, ...both].join(' '), 'sentinel', tenant);
+    const publish = (name: ByteString, tenant?: TenantId): void => {
+      for (const channels of server.pubsub.all()) {
+        channels.publish('+switch-master', [name, ...both].join(' '), 'sentinel', tenant);
+      }
+    };
     publish(server.sentinelName);
     for (const [tenant, names] of this.#names) {
       if (tenant !== 0 && !tenantsOf(server.replica.state).byId(tenant)) this.#names.delete(tenant);

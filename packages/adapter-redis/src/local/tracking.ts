@@ -20,7 +20,7 @@ export function remembersReads(session: Pick<ClientSession, 'tracking' | 'cachin
   return tracking.remembers === 'always' || (caching ?? tracking.remembers === 'optout');
 }
 
-/** Tracking ignores the database: a change to the name in any of them invalidates it. */
+/** A change to the name in any database that the reader may use invalidates it. */
 type Key = ByteString;
 
 /** Redis's default for tracking-table-max-keys. */
@@ -57,7 +57,7 @@ export class TrackingTable {
   readonly #broadcast = new Map<ClientSession, Key[]>();
   readonly #clients = new Set<ClientSession>();
   /** Invalidations to send at the end of the transaction, after the replies to served waiters. */
-  #news: (readonly [id: number, key: Key])[] = [];
+  #news: (readonly [id: number, key: Key | null])[] = [];
   #all = false;
 
   constructor(
@@ -122,7 +122,7 @@ export class TrackingTable {
     if (this.#isWithin(1)) return;
     for (const key of this.#readers.keys()) {
       if (this.#isWithin(KEPT_SHARE)) break;
-      this.changed(key);
+      this.#invalidate(key);
     }
     this.flush();
   }
@@ -134,18 +134,34 @@ export class TrackingTable {
     );
   }
 
-  changed(key: Key): void {
+  /** With `db`, only for the readers that may use it. */
+  #invalidate(key: Key, db?: number): void {
     const readers = this.#readers.get(key);
-    if (readers !== undefined) {
-      this.#readers.delete(key);
-      this.#readerCount -= readers.size;
-      this.#bytes -= key.length;
-      for (const id of readers) this.#news.push([id, key]);
+    if (readers === undefined) return;
+    for (const id of readers) {
+      if (db !== undefined && this.#sessions.get(id)?.tenant?.uses(db) === false) continue;
+      readers.delete(id);
+      this.#readerCount--;
+      this.#news.push([id, key]);
     }
+    if (readers.size > 0) return;
+    this.#readers.delete(key);
+    this.#bytes -= key.length;
+  }
+
+  changed(key: Key, db = 0): void {
+    this.#invalidate(key, db);
     for (const [session, pending] of this.#broadcast) {
       const { prefixes, noLoop } = session.tracking!;
-      if (noLoop && session.isAuthor) continue;
+      if ((noLoop && session.isAuthor) || session.tenant?.uses(db) === false) continue;
       if (prefixOf(prefixes!, key) !== undefined && session.mayRead(key)) pending.push(key);
+    }
+  }
+
+  /** A tenant's database was emptied. Other tenants keep their caches. */
+  cleared(db: number): void {
+    for (const session of this.#clients) {
+      if (session.tenant?.uses(db) !== false) this.#news.push([session.id, null]);
     }
   }
 
@@ -194,12 +210,12 @@ export class TrackingTable {
     }
   }
 
-  #notifyReader(id: number, key: Key): void {
+  #notifyReader(id: number, key: Key | null): void {
     const session = this.#sessions.get(id);
     const mode = session?.tracking;
-    if (session === undefined || mode === undefined || mode.prefixes !== undefined) return;
-    if (mode.noLoop && session.isAuthor) return;
-    notify(this.#sessions, session, [key]);
+    if (session === undefined || mode === undefined) return;
+    if (key !== null && (mode.prefixes !== undefined || (mode.noLoop && session.isAuthor))) return;
+    notify(this.#sessions, session, key === null ? null : [key]);
   }
 }
 

@@ -2,7 +2,7 @@
 // checks the resulting value at the end of the transaction.
 import type { ByteString } from '@lockstep/model';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
-import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
+import { findDatabase, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
 import {
   REDISSON_COMPANIONS,
   redissonName,
@@ -57,8 +57,9 @@ export function checkMove(
   if (!MOVES.has(name)) return;
   const key = argv[name === 'move' ? 1 : 2]!;
   const at = name === 'move' ? 1 : argv.findLastIndex((word, i) => i > 2 && /^db$/i.test(word));
-  const db = at < 0 ? execution.db : databasesFrom(execution.db)[Number(argv[at + 1])];
-  if (db !== undefined) refuseIfBridged(execution, key, Unserved.Moved, key, db);
+  const db = at < 0 ? execution.db : findDatabase(execution, Number(argv[at + 1]));
+  if (db === undefined || execution.tenant?.uses(db) === false) return;
+  refuseIfBridged(execution, key, Unserved.Moved, key, db);
 }
 
 /** Refuses a write of a bridged key that cannot wait for a turn. */

@@ -132,7 +132,7 @@ export class CommandExecution implements Execution {
   }
 
   refuses(spec: CommandSpec, argv: readonly ByteString[]): Refusal | undefined {
-    const access = permissionsOf(this.reader, this.#principal);
+    const access = permissionsOf(this.reader, this.#principal, this.db);
     if (access === undefined) return undefined;
     const matcher = new Matcher();
     const refusal = access.refuses(spec, argv, (words) => this.resolve(words), matcher);
@@ -141,7 +141,7 @@ export class CommandExecution implements Execution {
   }
 
   mayReadAll(argv: readonly ByteString[]): boolean {
-    const access = permissionsOf(this.reader, this.#principal);
+    const access = permissionsOf(this.reader, this.#principal, this.db);
     const matcher = new Matcher();
     const may = access?.allowsReadingAll(argv, (words) => this.resolve(words), matcher) ?? true;
     this.spend(matcher.budgetSteps);

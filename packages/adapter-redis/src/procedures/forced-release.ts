@@ -34,6 +34,7 @@ function wakeRedisson(tx: Transaction, db: number, key: ByteString, lock: Collec
         channel,
         message,
         sharded,
+        about: db,
       } satisfies MessageEvent);
     }
   };

@@ -94,8 +94,10 @@ export function forwardRefusal(reader: StateReader, server: OldServer): string |
     return 'forwarding would bypass bridges with a Redis place; see `lockstep bridge list`';
   }
   const tenants = tenantsOf(reader).all();
-  if (tenants.some((tenant) => tenant.prefixes('read', REDIS_NAMES).length > 0)) {
-    return 'forwarding would bypass tenants with Redis prefixes; see `lockstep tenant list`';
+  if (
+    tenants.some((tenant) => tenant.database || tenant.prefixes('read', REDIS_NAMES).length > 0)
+  ) {
+    return 'forwarding would bypass tenants that use Redis; see `lockstep tenant list`';
   }
   return undefined;
 }

@@ -83,12 +83,12 @@ function resolveWords(
 
 /** Why the connection's user may not run the command, or undefined if it is allowed. */
 export function forbids(
-  { server, principal }: Pick<ClientSession, 'server' | 'principal'>,
+  { server, principal, db }: Pick<ClientSession, 'server' | 'principal' | 'db'>,
   spec: SessionCommand,
   request: Pick<Request, 'argv'>,
 ): Refusal | undefined {
   const { state } = server.replica;
-  const access = permissionsOf(state, principal);
+  const access = permissionsOf(state, principal, db);
   return access?.refuses(spec, request.argv(), (argv) => resolveCommand(argv, state.featureLevel));
 }
 

@@ -21,6 +21,8 @@ import type { Wire } from '../wire/wire.ts';
 import type { LoggedSlot } from './slot.ts';
 
 const TOO_MANY = 'ERR max number of clients reached for this tenant';
+const NO_REDLOCK =
+  'ERR a tenant with a database cannot use the Redlock ports: give Redlock one ordinary Redis port';
 const NOT_IDLE =
   'ERR cannot change tenant while subscribed, tracking, watching or monitoring: send RESET first';
 
@@ -112,6 +114,7 @@ export class Authentication {
   #becomeUser(name: ByteString, { principal, hasPassword }: Login): void {
     const { gate } = this.#server;
     const { client } = this.#session.flow;
+    this.#enterDatabase(undefined);
     this.user = name;
     this.principal = principal;
     this.#hasPassword = hasPassword;
@@ -124,6 +127,7 @@ export class Authentication {
     const { client } = this.#session.flow;
     const tenant = tenantOf(replica.state, principal)!;
     const isOther = tenant.id !== this.#session.tenant?.id;
+    if (tenant.database && this.#wire.home !== undefined) throw new CommandError(NO_REDLOCK);
     if (isOther) this.#requireIdle();
     if (!gate.enter(client, principal)) throw new CommandError(TOO_MANY);
     if (isOther) {
@@ -131,9 +135,15 @@ export class Authentication {
       gate.leave(client);
       gate.enter(client, principal);
     }
+    this.#enterDatabase(tenant.database);
     this.user = tenant.name;
     this.principal = principal;
     this.#hasPassword = false;
+  }
+
+  /** Keeps the selected database, unless the former or the next tenant owns one. */
+  #enterDatabase(own: number | undefined): void {
+    if (own ?? this.#session.tenant?.database) this.#session.db = own ?? 0;
   }
 
   /** What a connection listens to was checked against its former rights. */
@@ -147,7 +157,7 @@ export class Authentication {
   }
 
   get #access(): Permissions | undefined {
-    return permissionsOf(this.#server.replica.state, this.principal);
+    return permissionsOf(this.#server.replica.state, this.principal, this.#session.db);
   }
 
   mayRead(key: ByteString): boolean {

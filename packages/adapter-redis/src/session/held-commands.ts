@@ -29,7 +29,7 @@ export function completedReply(
   slot: LoggedSlot | ReadSlot,
   reply: Reply,
 ): Reply {
-  countLookups(session.server, slot, reply);
+  countLookups(session, slot, reply);
   if (isError(reply)) return reply;
   if (slot instanceof LoggedSlot && slot.held !== undefined && Array.isArray(reply)) {
     return slot.held.finish(reply);

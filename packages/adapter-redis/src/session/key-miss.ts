@@ -1,7 +1,8 @@
-import { BinaryWriter, type ByteString } from '@lockstep/model';
+import { BinaryWriter, type ByteString, type Principal } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import { tenantOf } from '@lockstep/tenants';
 import { MEMBER } from '../acl/user-table.ts';
-import { encodeWords } from '../procedures/procedures.ts';
+import { type CommandOrigin, encodeWords } from '../procedures/procedures.ts';
 import { notifyKeyspaceEvents } from '../state/notification.ts';
 
 /** Readers do not wait for these notifications, so nothing else would bound them. */
@@ -20,20 +21,27 @@ export class KeyMisses {
   }
 
   /** Drops the notification if too many bytes are in flight. */
-  notify(db: number, key: ByteString): void {
+  notify(db: number, key: ByteString, reader: Principal = MEMBER): void {
+    // Only a database's owner can publish on its channels.
+    const isOwner = tenantOf(this.#replica.state, reader)?.database === db;
+    const origin = {
+      principal: isOwner ? reader : MEMBER,
+      db: isOwner ? db : 0,
+      client: undefined,
+    };
+    const number = isOwner ? 0 : db;
     const flags = this.#replica.state.option(notifyKeyspaceEvents);
-    if (flags.includes('K')) this.#publish(`__keyspace@${db}__:${key}`, 'keymiss');
-    if (flags.includes('E')) this.#publish(`__keyevent@${db}__:keymiss`, key);
+    if (flags.includes('K')) this.#publish(origin, `__keyspace@${number}__:${key}`, 'keymiss');
+    if (flags.includes('E')) this.#publish(origin, `__keyevent@${number}__:keymiss`, key);
   }
 
-  #publish(channel: ByteString, message: ByteString): void {
+  #publish(origin: CommandOrigin, channel: ByteString, message: ByteString): void {
     const bytes = channel.length + message.length + OVERHEAD_BYTES;
     if (this.#inFlightBytes + bytes > IN_FLIGHT_BYTES_MAX) return;
     this.#inFlightBytes += bytes;
     const ended = () => {
       this.#inFlightBytes -= bytes;
     };
-    const origin = { principal: MEMBER, db: 0, client: undefined };
     const command = encodeWords(this.#encoder, origin, ['PUBLISH', channel, message]);
     this.#replica.submit(command, { applied: ended, failed: ended });
   }

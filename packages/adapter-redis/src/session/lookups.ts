@@ -1,5 +1,5 @@
 import { resolveCommand } from '../commands/command-table.ts';
-import type { ServerContext } from '../local/client-session.ts';
+import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import type { AwaitedLocks } from '../local/locks/awaited.ts';
 import { commandWords } from '../procedures/procedures.ts';
 import { hasFlag } from '../state/command.ts';
@@ -12,7 +12,7 @@ import type { LoggedSlot, ReadSlot } from './slot.ts';
 
 /** Counts a read's hits and misses. Call it while the state is still the one that was read. */
 export function countLookups(
-  server: ServerContext,
+  { server, principal }: ClientSession,
   slot: LoggedSlot | ReadSlot,
   reply: Reply,
 ): void {
@@ -33,7 +33,7 @@ export function countLookups(
   for (const key of keys ?? []) {
     const isFound = state.get(keyspaceOf(db), lockOfVirtualKey(state, key) ?? key) !== undefined;
     count(server, isFound);
-    if (!isFound && isReported) server.keyMisses.notify(db, key);
+    if (!isFound && isReported) server.keyMisses.notify(db, key, principal);
   }
 }
 

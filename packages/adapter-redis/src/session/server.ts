@@ -20,7 +20,7 @@ import {
   type RequestMeter,
 } from '@lockstep/replica';
 import type { AppliedTransaction, StateEvent } from '@lockstep/state-machine';
-import { gateOf } from '@lockstep/tenants';
+import { gateOf, tenantsOf } from '@lockstep/tenants';
 import { userKeyspace } from '../acl/user-table.ts';
 import { commandsAsTyped } from '../commands/command-table.ts';
 import { ClientPause } from '../local/client-pause.ts';
@@ -31,6 +31,7 @@ import { AwaitedLocks } from '../local/locks/awaited.ts';
 import { publishFlushed, publishLock } from '../local/locks/channel.ts';
 import { LockHistory } from '../local/locks/history.ts';
 import { LockNews } from '../local/locks/news.ts';
+import { publishMessage, publishNotification } from '../local/messages.ts';
 import { showCall } from '../local/monitor.ts';
 import { PubSub } from '../local/pubsub.ts';
 import { MasterNews } from '../local/sentinel-master.ts';
@@ -40,12 +41,7 @@ import { WatchTable } from '../local/watch-registry.ts';
 import type { ExecutionOptions } from '../procedures/execution.ts';
 import { encodeEndConnection } from '../procedures/procedures.ts';
 import { databaseOf } from '../state/keyspaces.ts';
-import {
-  type CalledEvent,
-  type NotificationEvent,
-  REDIS_PROTOCOL,
-  type RedisEvent,
-} from '../state/notification.ts';
+import { type CalledEvent, REDIS_PROTOCOL, type RedisEvent } from '../state/notification.ts';
 import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
 import type { Wire } from '../wire/wire.ts';
@@ -168,7 +164,7 @@ export class RedisServer implements EventSink {
       },
     };
     this.announcer = new SubscriptionAnnouncer(this.context, this.scheduler);
-    this.#pubsub.changed = (kind, name) => this.announcer.changedCount(kind, name);
+    this.#pubsub.changed = (...count) => this.announcer.changedCount(...count);
     this.#unsubscribe = replica.subscribe(this);
     this.#refreshLater();
   }
@@ -282,7 +278,7 @@ export class RedisServer implements EventSink {
         if (this.#pubsub.hearsOfLocks) publishLock(this.#pubsub, db, event, replica.state);
         if (!lockNews.isEmpty) lockNews.changed(db, event, transaction, replica.state);
         if (!this.#watches.isEmpty) this.#watches.changed(db, event.key);
-        if (!this.#tracking.isEmpty) this.#tracking.changed(event.key);
+        if (!this.#tracking.isEmpty) this.#tracking.changed(event.key, db);
         return;
       }
       case 'clear': {
@@ -293,7 +289,8 @@ export class RedisServer implements EventSink {
         publishFlushed(this.#pubsub, db);
         this.context.lockNews.cleared(db);
         this.context.lockHistory.cleared(db, transaction.wall);
-        this.#tracking.changedAll();
+        if (tenantsOf(this.context.replica.state).ownerOfDatabase(db)) this.#tracking.cleared(db);
+        else this.#tracking.changedAll();
         return;
       }
       case 'waiter':
@@ -312,11 +309,10 @@ export class RedisServer implements EventSink {
     const own = origin === this.context.replica.member;
     switch (event.kind) {
       case 'message':
-        if (event.sharded) this.#pubsub.publishSharded(event.channel, event.message);
-        else this.#pubsub.publish(event.channel, event.message);
+        publishMessage(this.#pubsub, event);
         return;
       case 'notification':
-        this.#notify(event);
+        publishNotification(this.#pubsub, event);
         return;
       case 'read': {
         const session = own ? this.#sessions.get(event.connection) : undefined;
@@ -358,11 +354,6 @@ export class RedisServer implements EventSink {
         return;
       }
     }
-  }
-
-  #notify({ db, event, key, keyspace, keyevent }: NotificationEvent): void {
-    if (keyspace) this.#pubsub.publish(`__keyspace@${db}__:${key}`, event);
-    if (keyevent) this.#pubsub.publish(`__keyevent@${db}__:${event}`, key);
   }
 
   /** As in Redis, closes connections whose user is deleted or may no longer subscribe or wait. */

@@ -6,6 +6,7 @@ import type { ServerContext } from '../local/client-session.ts';
 import { REDIS_PROTOCOL } from '../state/notification.ts';
 import {
   type Announcement,
+  countRow,
   encodeAnnouncements,
   Row,
   SUBSCRIPTIONS_LEVEL,
@@ -54,9 +55,11 @@ export class SubscriptionAnnouncer {
     return this.#server.replica.state.featureLevel >= SUBSCRIPTIONS_LEVEL;
   }
 
-  changedCount(kind: SubscriptionKind, name: ByteString): void {
+  changedCount(kind: SubscriptionKind, name: ByteString, database = 0): void {
+    const channels = this.#server.pubsub.of(database);
     if (!this.usesLog) this.#gossipSoon();
-    else this.#add(Row[kind] + name, () => String(this.#server.pubsub.countHere(kind, name) || ''));
+    else
+      this.#add(countRow(kind, name, database), () => String(channels.countHere(kind, name) || ''));
   }
 
   changedClient(id: number): void {

@@ -7,6 +7,8 @@ const DROPPED_MAX = 256;
 /** The channels and patterns of one connection, kept in step with the member's table. */
 export class Subscriptions {
   readonly #pubsub: PubSub;
+  /** Kept, because a removed tenant has no database. */
+  #database: number | undefined;
   readonly #subscriber: Subscriber;
   readonly #names: Record<SubscriptionKind, Set<ByteString>> = {
     channel: new Set(),
@@ -30,13 +32,14 @@ export class Subscriptions {
   }
 
   add(kind: SubscriptionKind, name: ByteString): void {
+    if (this.size === 0) this.#database = this.#subscriber.tenant?.database;
     this.#names[kind].add(name);
-    this.#pubsub.subscribe(kind, name, this.#subscriber);
+    this.#pubsub.of(this.#database).subscribe(kind, name, this.#subscriber);
   }
 
   delete(kind: SubscriptionKind, name: ByteString): void {
     this.#names[kind].delete(name);
-    this.#pubsub.unsubscribe(kind, name, this.#subscriber);
+    this.#pubsub.of(this.#database).unsubscribe(kind, name, this.#subscriber);
   }
 
   /** In the order of subscription. */

@@ -40,7 +40,7 @@ function* slicedKeys(session: ClientSession, pattern: ByteString): Sliced<Reply>
     const { server, db, tenant } = session;
     const page = server.replica.state.index<ScanIndex>(keyspaceOf(db)).page(from, PAGE_KEYS);
     for (const key of page.keys) {
-      if (!tenant!.may('read', REDIS_NAMES, key)) continue;
+      if (!tenant!.may('read', REDIS_NAMES, key, db)) continue;
       if (++own > KEYS_MAX) return TOO_MANY;
       const matcher = new Matcher();
       if (matcher.matches(pattern, key)) found.push(key);

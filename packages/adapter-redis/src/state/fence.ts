@@ -30,6 +30,14 @@ export function keyFence(db: number, key: ByteString): ByteString {
   return `redis/${db}/${key}`;
 }
 
+/** The stored name of a resource that a client names. A database's owner has names of its own. */
+export function namedFence({ tenant }: Execution, name: ByteString): ByteString {
+  const db = tenant?.database;
+  if (db === undefined) return name;
+  const ofKeys = [keyFence(0, ''), keyFence(db, '')].find((prefix) => name.startsWith(prefix));
+  return ofKeys === undefined ? `redis/${db}:${name}` : keyFence(db, name.slice(ofKeys.length));
+}
+
 /** A token that the cluster never issued, such as a timestamp, would lock out every real holder. */
 export const futureTokens: ClusterOption<string> = {
   name: 'redis-future-tokens',

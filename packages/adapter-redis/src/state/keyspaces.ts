@@ -5,6 +5,7 @@ import {
   UnknownFormatError,
 } from '@lockstep/model';
 import type { ClusterOption, KeyspaceDefinition, Transaction } from '@lockstep/state-machine';
+import type { Tenant } from '@lockstep/tenants';
 import { CommandError, DB_OUT_OF_RANGE } from '../wire/errors.ts';
 import { dropElements, elementBytes } from './collections.ts';
 import { type KeptLibrary, libraryCodec } from './kept-library.ts';
@@ -33,6 +34,7 @@ function redisKeyspace(db: number): RedisKeyspace {
     codec: valueCodec,
     tenants: {
       space: REDIS_NAMES,
+      database: db,
       extraBytes: (reader, { value }) => elementBytes(reader, db, value),
     },
     // A lock's value is its owner, so setting the same value again is not a new grant.
@@ -118,16 +120,34 @@ export function keyspaceOf(db: number): RedisKeyspace {
 
 const common = Array.from({ length: DATABASES }, (_, db) => db);
 
-/** The databases reachable from `present`, by client-side number. A Redlock port has only 0. */
-export function databasesFrom(present: number): readonly number[] {
-  return present < DATABASES ? common : [present];
+/** A connection or a running command. */
+export interface DatabaseUser {
+  readonly db: number;
+  readonly tenant: Tenant | undefined;
 }
 
-/** Maps a client's database number to ours. Throws if it is out of range. */
-export function databaseFrom(present: number, number: number): number {
-  const db = databasesFrom(present)[number];
-  if (db === undefined) throw new CommandError(DB_OUT_OF_RANGE);
-  return db;
+/** Our databases by client-side number. A Redlock port, or a database's owner, has only 0. */
+export function databasesFrom({ db, tenant }: DatabaseUser): readonly number[] {
+  if (tenant?.database !== undefined) return [tenant.database];
+  return db < DATABASES ? common : [db];
+}
+
+/** Maps a client's database number to ours. A database's owner may also use our number. */
+export const findDatabase = (user: DatabaseUser, number: number): number | undefined =>
+  number === user.tenant?.database ? number : databasesFrom(user)[number];
+
+export const foreignDatabase = ({ name, database }: Tenant, number: number): string =>
+  database === undefined
+    ? `tenant ${name} may not use database ${number}, which another tenant was given`
+    : `tenant ${name} has one database: use 0 instead of ${number}`;
+
+/** Like `findDatabase`, but throws unless the client may use the database. */
+export function databaseFrom(user: DatabaseUser, number: number): number {
+  const { tenant } = user;
+  const db = findDatabase(user, number);
+  if (db === undefined && tenant?.database === undefined) throw new CommandError(DB_OUT_OF_RANGE);
+  if (db !== undefined && tenant?.uses(db) !== false) return db;
+  throw new CommandError(`NOPERM ${foreignDatabase(tenant!, number)}`);
 }
 
 export const databaseOf: ReadonlyMap<unknown, number> = new Map(

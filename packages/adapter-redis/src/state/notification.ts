@@ -110,6 +110,10 @@ export interface MessageEvent {
   readonly message: ByteString;
   /** Published with SPUBLISH: only for SSUBSCRIBE. */
   readonly sharded: boolean;
+  /** The sender owns this database, and so has channels of its own. */
+  readonly within?: number | undefined;
+  /** The server sent it about a key of this database, to all clients that use the database. */
+  readonly about?: number;
 }
 
 /** A keyspace notification; the flags say which of its two channels are on. */

@@ -46,6 +46,8 @@ export const Row = {
   complete: '!',
   /** The id of a connection that its member is asked to close. Not stored. */
   kill: 'k',
+  /** A byte for a tenant's database, then one of the first three rows. From feature level 5. */
+  database: 'd',
 } as const;
 
 /** A row's name and its new value; an empty value deletes the row. */
@@ -53,14 +55,25 @@ export type Announcement = readonly [row: ByteString, value: ByteString];
 
 export type Counts = Readonly<Record<SubscriptionKind, NameMap<number>>>;
 
+/** `database` is 0 for the shared channels. */
+export const countRow = (kind: SubscriptionKind, name: ByteString, database: number): ByteString =>
+  (database === 0 ? '' : Row.database + String.fromCharCode(database)) + Row[kind] + name;
+
 export class MemberSubscriptions {
-  readonly counts: Counts = {
-    channel: new NameMap(),
-    pattern: new NameMap(),
-    shard: new NameMap(),
-  };
+  readonly #counts: Counts[] = [];
+  readonly counts: Counts = this.countsIn(0);
   readonly clients = new Map<number, ByteString>();
   isComplete = false;
+
+  /** The channels of a database's owner, or with 0 the shared ones. */
+  countsIn(database = 0): Counts {
+    this.#counts[database] ??= {
+      channel: new NameMap(),
+      pattern: new NameMap(),
+      shard: new NameMap(),
+    };
+    return this.#counts[database];
+  }
 }
 
 const KINDS: Readonly<Record<string, SubscriptionKind>> = {
@@ -75,15 +88,17 @@ class SubscriptionIndex implements KeyspaceIndex<ByteString> {
   changed(key: ByteString, _: unknown, after: LiveRecord<ByteString> | undefined): void {
     const colon = key.indexOf(':');
     const id = Number(key.slice(0, colon));
-    const [row, name] = [key[colon + 1]!, key.slice(colon + 2)];
+    const database = key[colon + 1] === Row.database ? key.charCodeAt(colon + 2) : 0;
+    const rowAt = colon + (database === 0 ? 1 : 3);
+    const [row, name] = [key[rowAt]!, key.slice(rowAt + 1)];
     const member = this.members.get(id) ?? new MemberSubscriptions();
     this.members.set(id, member);
     if (row === Row.complete) member.isComplete = after !== undefined;
     else if (row === Row.client) {
       if (after === undefined) member.clients.delete(Number(name));
       else member.clients.set(Number(name), after.value);
-    } else if (after === undefined) member.counts[KINDS[row]!].delete(name);
-    else member.counts[KINDS[row]!].set(name, Number(after.value));
+    } else if (after === undefined) member.countsIn(database)[KINDS[row]!].delete(name);
+    else member.countsIn(database)[KINDS[row]!].set(name, Number(after.value));
   }
 }
 

@@ -1,7 +1,8 @@
-// Keys and channels have the same owners in every database. Apply uses these rules, so a change
-// needs a feature level.
+// Keys and channels have the same owners in every database that no tenant owns. Apply uses these
+// rules, so a change needs a feature level.
 import type { ByteString } from '@lockstep/model';
 import type { NameSpace } from '@lockstep/state-machine';
+import { DATABASES } from './keyspace-numbers.ts';
 
 /**
  * What libraries put before a name of their user: a fixed beginning, and the pattern of the rest.
@@ -53,10 +54,30 @@ function faultOf(prefix: ByteString): string | undefined {
   return `names that begin with '${word}' are shared by all tenants; give the part that follows it`;
 }
 
+const DERIVED_CHANNELS_LEVEL = 5;
+
+/** The name whose owner may also use this channel. Keys of such names are not covered. */
+export function stemOfChannel(channel: ByteString, featureLevel: number): ByteString {
+  if (featureLevel < DERIVED_CHANNELS_LEVEL) return channel;
+  const stem = channel.replace(/^redisson_countdownlatch__channel__(?=\{)/, '');
+  return /^[\w-]+-channel$/.test(stem) ? `${stem}:` : stem;
+}
+
+export function databaseOfFence(resource: ByteString): number | undefined {
+  const number = /^redis\/([1-9]\d?)[/:]/.exec(resource)?.[1];
+  return number === undefined ? undefined : Number(number);
+}
+
 export const REDIS_NAMES: NameSpace = {
   name: 'redis',
-  // Spring Integration's registry NAME has the channel NAME-channel.
-  defaultPrefixes: (tenant) => [`${tenant}:`, `${tenant}/`, `${tenant}-channel`],
+  // Spring Integration's registry NAME has the channel NAME-channel, or NAME-channel:KEY.
+  defaultPrefixes: (tenant, featureLevel = 0) => [
+    `${tenant}:`,
+    `${tenant}/`,
+    featureLevel < DERIVED_CHANNELS_LEVEL ? `${tenant}-channel` : `${tenant}-channel:`,
+  ],
+  lastDatabase: DATABASES - 1,
+  databaseOfFence,
   stemOf,
   faultOf,
   nameOfFence: (resource) => resource.replace(/^redis\/\d+\//, ''),

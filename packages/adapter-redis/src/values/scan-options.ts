@@ -77,8 +77,11 @@ export function pageOf(
   return page;
 }
 
-export const isVisible = ({ tenant }: Execution, key: ByteString): boolean =>
-  tenant === undefined || tenant.may('read', REDIS_NAMES, key);
+export const isVisible = ({ tenant, db }: Execution, key: ByteString): boolean =>
+  tenant === undefined || tenant.may('read', REDIS_NAMES, key, db);
+
+export const seesAllKeys = ({ tenant, db }: Execution): boolean =>
+  tenant === undefined || tenant.database === db;
 
 /** A tenant's page reads at least this many keys, of which few may be its own. */
 const TENANT_PAGE_MIN = 1000;
@@ -91,7 +94,7 @@ export function keyPageOf(
   cursor: number,
   count: number,
 ): ScanPage {
-  if (execution.tenant === undefined) return pageOf(execution, index, cursor, count);
+  if (seesAllKeys(execution)) return pageOf(execution, index, cursor, count);
   const page = pageOf(execution, index, cursor, Math.max(count, TENANT_PAGE_MIN));
   const keys = page.keys.filter((key) => isVisible(execution, key));
   if (page.next === 0) return { keys, next: 0 };

@@ -2,7 +2,7 @@ import { ascending, type ByteString, type Sliced } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
-import { spaceOf } from '../tenants/tenant-scope.ts';
+import { mayUseKey, spaceOf } from '../tenants/tenant-scope.ts';
 
 export interface KeyQuery {
   readonly prefix: ByteString;
@@ -47,7 +47,7 @@ export function* listKeys(
     // A folder above a tenant's prefix is shown too, because it leads there.
     const isShown = (key: ByteString): boolean =>
       tenant === undefined ||
-      (space !== undefined && tenant.may('read', space, key)) ||
+      mayUseKey(tenant, 'read', store, key) ||
       (entryOf(store, query, key).folder &&
         allowed.some((prefix) => space?.isTree && prefix.startsWith(key)));
     return yield* select(store.candidates(state, query.prefix, query.flat), isShown, store, query);

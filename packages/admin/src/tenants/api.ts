@@ -20,6 +20,8 @@ export interface TenantLimits {
 export interface TenantView extends TenantLimits {
   readonly name: string;
   readonly prefixes: readonly TenantPrefix[];
+  /** It owns every key of this database, and has no Redis prefixes. */
+  readonly redisDatabase?: number;
   /** `addedAt` is in milliseconds since 1970. */
   readonly secrets: readonly { readonly id: number; readonly addedAt: number }[];
   readonly certificates: readonly string[];
@@ -66,6 +68,9 @@ export interface TenantRequest extends Partial<TenantLimits> {
   readonly removePrefixes?: readonly TenantPrefix[];
   readonly addCertificates?: readonly string[];
   readonly removeCertificates?: readonly string[];
+  /** For `add`. The database must be empty, unless `adoptKeys` is true. */
+  readonly redisDatabase?: number;
+  readonly adoptKeys?: boolean;
   /** For `revoke-secret`. */
   readonly secretId?: number;
   readonly reason?: string;

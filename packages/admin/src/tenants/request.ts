@@ -1,4 +1,5 @@
 // Turns the body of `POST /api/tenants` into a change.
+
 import { printable } from '@lockstep/model';
 import { keyBytes } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
@@ -10,6 +11,8 @@ import {
   type TenantChange,
   tenantsOf,
 } from '@lockstep/tenants';
+import { DATABASES_LEVEL } from '@lockstep/tenants/internal';
+import { requireLevel } from '../feature-level.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantRequest } from './api.ts';
@@ -23,7 +26,7 @@ const LIMIT_MAX = 2 ** 50;
 
 /** Any other field is refused, so that a misspelt limit is not silently left out. */
 const FIELDS: Readonly<Record<Action, readonly string[]>> = {
-  add: [...LIMITS, 'addPrefixes', 'addCertificates'],
+  add: [...LIMITS, 'addPrefixes', 'addCertificates', 'redisDatabase', 'adoptKeys'],
   set: [...LIMITS, 'addPrefixes', 'removePrefixes', 'addCertificates', 'removeCertificates'],
   remove: [],
   'add-secret': [],
@@ -57,16 +60,33 @@ export function changeOf(state: StateView, body: Body): TenantChange {
       ({ space, prefix, isReadOnly }) =>
         space === one.space && (isReadOnly ? one.prefix === prefix : one.prefix.startsWith(prefix)),
     );
-  const defaults = isNew ? defaultPrefixes(state, name).filter((one) => !isReplaced(one)) : [];
+  const database = databaseIn(state, body);
+  const defaults = isNew
+    ? defaultPrefixes(state, name, database !== undefined).filter((one) => !isReplaced(one))
+    : [];
   return {
     name,
     isNew,
+    database,
     limits: limitsIn(body),
     removePrefixes: prefixesIn(state, body, 'removePrefixes'),
     addPrefixes: [...defaults, ...added],
     removeCredentials: removedCredentials(state, name, body),
     addCredentials: textsIn(body, 'addCertificates').map(credentialOfCertificate),
   };
+}
+
+function databaseIn(state: StateView, body: Body): TenantChange['database'] {
+  const number = wholeNumber('redisDatabase', body.redisDatabase);
+  const { adoptKeys = false } = body;
+  if (typeof adoptKeys !== 'boolean') throw new ApiError(400, 'adoptKeys must be true or false');
+  if (number === undefined) {
+    if (adoptKeys)
+      throw new ApiError(400, 'adopting keys needs a database', 'add --redis-database');
+    return undefined;
+  }
+  requireLevel(state, DATABASES_LEVEL);
+  return { number, adoptsKeys: adoptKeys };
 }
 
 function limitsIn(body: Body): Partial<Limits> {

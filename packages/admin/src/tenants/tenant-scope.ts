@@ -1,7 +1,7 @@
 // What a tenant may see at the admin port. Without a tenant, each function lets everything pass.
 import type { ByteString } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
-import type { NameSpace } from '@lockstep/state-machine';
+import type { NameSpace, Use } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
 import type { Identified } from '../clients/identify.ts';
 
@@ -16,13 +16,17 @@ export function spaceOf({ keyspace: { tenants } }: KeyStore): NameSpace | undefi
   return tenants === 'shared' ? undefined : tenants?.space;
 }
 
+export function mayUseKey(tenant: Tenant, use: Use, store: KeyStore, key: ByteString): boolean {
+  const rule = store.keyspace.tenants;
+  return typeof rule === 'object' && tenant.may(use, rule.space, key, rule.database);
+}
+
 export function mayReadKey(
   tenant: TenantCaller | undefined,
   store: KeyStore,
   key: ByteString,
 ): boolean {
-  const space = spaceOf(store);
-  return tenant === undefined || (space !== undefined && tenant.rights().may('read', space, key));
+  return tenant === undefined || mayUseKey(tenant.rights(), 'read', store, key);
 }
 
 /** A lock under a shared prefix may be held by a client that is not the tenant's. */

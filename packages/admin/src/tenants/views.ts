@@ -19,6 +19,7 @@ export function tenantView(state: StateView, tenant: Tenant): TenantView {
       prefix: keyText(prefix),
       ...(isReadOnly && { readOnly: true }),
     })),
+    ...(tenant.database !== undefined && { redisDatabase: tenant.database }),
     secrets: credentials
       .filter(({ kind }) => kind === 'secret')
       .map(({ number, addedAt }) => ({ id: number, addedAt })),

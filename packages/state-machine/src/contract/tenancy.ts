@@ -29,7 +29,7 @@ export interface NameSpace {
   /** Stored with each prefix, and typed by operators. */
   readonly name: string;
   /** What a new tenant owns. */
-  defaultPrefixes(tenant: string): readonly ByteString[];
+  defaultPrefixes(tenant: string, featureLevel?: number): readonly ByteString[];
   /** Names are paths. Each prefix ends with a slash, and also covers the path without it. */
   readonly isTree?: true;
   /** For a name that a library derived from another: that other name. Both have the same owner. */
@@ -38,6 +38,9 @@ export interface NameSpace {
   faultOf?(prefix: ByteString): string | undefined;
   /** The name whose owner also owns a high-water mark. At most one protocol has this. */
   nameOfFence?(resource: ByteString): ByteString;
+  /** A tenant can own one of the databases from 1 to this. At most one protocol has them. */
+  readonly lastDatabase?: number;
+  databaseOfFence?(resource: ByteString): number | undefined;
 }
 
 /**
@@ -49,6 +52,8 @@ export type TenantRule<V = unknown> = 'shared' | NamedRecords<V>;
 /** Each record belongs to the owner of its name. */
 export interface NamedRecords<V = unknown> {
   readonly space: NameSpace;
+  /** If a tenant owns this database, the records are that tenant's whatever their names. */
+  readonly database?: number;
   /** Default: the key. */
   nameOf?(key: ByteString): ByteString;
   /** A name that the lock at a location covers. Default: the location. */
@@ -67,7 +72,8 @@ export interface TenantRights {
   readonly leasesMax: number;
   /** Increases with each change of its own prefixes. Its usage is then counted again. */
   readonly prefixVersion: number;
-  may(use: Use, space: NameSpace, name: ByteString): boolean;
+  readonly database?: number | undefined;
+  may(use: Use, space: NameSpace, name: ByteString, database?: number): boolean;
   mayRecord(use: Use, keyspace: AnyKeyspace, key: ByteString): boolean;
 }
 
@@ -92,7 +98,7 @@ export interface Tenancy {
   /** Undefined if the credential was revoked. */
   holderOf(principal: Principal): TenantRights | undefined;
   /** 0 if the name has no owner. */
-  ownerOf(space: NameSpace, name: ByteString): TenantId;
+  ownerOf(space: NameSpace, name: ByteString, database?: number): TenantId;
   /** The name of a tenant that owns only a part of these locations. */
   partOwnerOf(locations: readonly Location[]): string | undefined;
 }
@@ -124,6 +130,8 @@ export interface TenantState {
   prefixAdded(tx: Transaction, space: string, prefix: ByteString): void;
   /** Makes a lease without an owner the tenant's. */
   giveLease(tx: Transaction, lease: LeaseHandle, tenant: TenantId): void;
+  /** The owner, or 0, of each record, waiter and high-water mark. Members differ in the order. */
+  ownersIn(database: number): Iterable<TenantId>;
   usageOf(tenant: TenantId): TenantUsage | undefined;
   /** Counts from scratch what a tenant with these rights would use. Not for procedures. */
   measure(tenant: TenantRights): Sliced<Usage>;

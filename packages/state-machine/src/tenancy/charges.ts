@@ -13,6 +13,7 @@ import type { Store } from '../store/store.ts';
 export interface Name {
   readonly space: NameSpace;
   readonly name: ByteString;
+  readonly database: number | undefined;
 }
 
 export const namedRecordsOf = ({ tenants }: AnyKeyspace): NamedRecords | undefined =>
@@ -41,12 +42,14 @@ export function rowCharge(row: SystemRow): number {
 /** The name whose owner pays for a lock note, a waiter or a high-water mark. */
 export function nameOfRow(row: SystemRow, fences: NameSpace | undefined): Name | undefined {
   if (row instanceof FenceRow) {
-    return fences && { space: fences, name: fences.nameOfFence!(row.resource) };
+    const database = fences?.databaseOfFence?.(row.resource);
+    return fences && { space: fences, name: fences.nameOfFence!(row.resource), database };
   }
   if (!(row instanceof LockNoteRow || row instanceof WaiterRow)) return undefined;
   const rule = namedRecordsOf(row.space.definition);
   const key = row instanceof LockNoteRow ? row.key : row.keys[0];
-  return rule && key !== undefined ? { space: rule.space, name: nameOfKey(rule, key) } : undefined;
+  if (rule === undefined || key === undefined) return undefined;
+  return { space: rule.space, name: nameOfKey(rule, key), database: rule.database };
 }
 
 /** Everything that a tenant can own, in no promised order. The store may change meanwhile. */

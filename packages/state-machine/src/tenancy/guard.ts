@@ -1,5 +1,5 @@
 // Decides whether a tenant's transaction may commit. What has no rule here is refused.
-import type { TenantRights } from '../contract.ts';
+import type { AnyKeyspace, TenantRights } from '../contract.ts';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
 import { LockNoteRow } from '../records/lock-note.ts';
 import { WaiterRow } from '../records/wait-queue.ts';
@@ -16,7 +16,7 @@ export function staysWithin(tx: MachineTransaction, tenant: TenantRights, ledger
   const { events } = tx;
   for (let at = 0; at < events.length; at++) {
     const event = events[at]!;
-    if (event.kind === 'clear' && event.keyspace.tenants !== 'shared') return false;
+    if (event.kind === 'clear' && !mayClear(tenant, event.keyspace)) return false;
     // The end of its own lease does only what the lease's expiry would do.
     if (event instanceof RecordChange && !mayChange(tx, tenant, event) && !tx.followsLeaseEnd(at)) {
       return false;
@@ -24,6 +24,9 @@ export function staysWithin(tx: MachineTransaction, tenant: TenantRights, ledger
   }
   return tx.rows.every((row) => mayChangeRow(tenant, row, ledger));
 }
+
+const mayClear = ({ database }: TenantRights, { tenants: rule }: AnyKeyspace): boolean =>
+  rule === 'shared' || (database !== undefined && rule?.database === database);
 
 function mayChange(tx: MachineTransaction, tenant: TenantRights, change: RecordChange): boolean {
   const { keyspace, key, record, previous } = change;
@@ -47,5 +50,5 @@ function mayChangeRow(tenant: TenantRights, row: SystemRow, ledger: Ledger): boo
     return row.keys.every((key) => tenant.mayRecord('write', row.keyspace, key));
   }
   const named = row instanceof FenceRow ? nameOfRow(row, ledger.fenceSpace) : undefined;
-  return named !== undefined && tenant.may('write', named.space, named.name);
+  return named !== undefined && tenant.may('write', named.space, named.name, named.database);
 }

@@ -115,6 +115,26 @@ export class Ledger implements TenantState {
     });
   }
 
+  *ownersIn(database: number): Iterable<TenantId> {
+    const { tables, queues, fences } = this.#store;
+    for (const { definition, generation } of tables) {
+      const rule = namedRecordsOf(definition);
+      if (rule?.database !== database) continue;
+      for (const { key, record } of generation.slots.values()) {
+        if (record !== undefined) yield this.#ownerOfKey(rule, key);
+      }
+    }
+    for (const row of [...queues.byId.values(), ...fences.all()]) {
+      const named = nameOfRow(row, this.fenceSpace);
+      if (named?.database !== database) continue;
+      yield this.directory.ownerOf(named.space, named.name, database);
+    }
+  }
+
+  #ownerOfKey(rule: NamedRecords, key: ByteString): TenantId {
+    return this.directory.ownerOf(rule.space, nameOfKey(rule, key), rule.database);
+  }
+
   /** Undefined while the tenant is being counted. */
   settledAccountOf(tenant: TenantId): Account | undefined {
     const isCounting = this.directory.count.tenant === tenant && this.isCounting;
@@ -152,7 +172,8 @@ export class Ledger implements TenantState {
         if (isOwn) [bytes, leases] = [bytes + rowCharge(item), leases + 1];
       } else {
         const named = nameOfRow(item, this.fenceSpace);
-        if (named && tenant.may('write', named.space, named.name)) bytes += rowCharge(item);
+        if (named && tenant.may('write', named.space, named.name, named.database))
+          bytes += rowCharge(item);
       }
       if (++visited % ITEMS_PER_SLICE === 0) yield;
     }
@@ -207,7 +228,7 @@ export class Ledger implements TenantState {
   #recordChange({ keyspace, key, slot, record, previous }: RecordChange): void {
     const rule = namedRecordsOf(keyspace);
     if (rule === undefined || slot.generation !== slot.generation.table.generation) return;
-    const account = this.#accounts.get(this.directory.ownerOf(rule.space, nameOfKey(rule, key)));
+    const account = this.#accounts.get(this.#ownerOfKey(rule, key));
     if (account === undefined) return;
     const extra = record === slot.record ? extraCharge(rule, this.#reader, record) : undefined;
     const before = recordCharge(keyspace, key, previous);
@@ -217,7 +238,9 @@ export class Ledger implements TenantState {
   #accountOfRow(row: SystemRow): Account | undefined {
     if (row instanceof LeaseRow) return this.#accounts.get(row.tenant);
     const named = nameOfRow(row, this.fenceSpace);
-    return named && this.#accounts.get(this.directory.ownerOf(named.space, named.name));
+    return (
+      named && this.#accounts.get(this.directory.ownerOf(named.space, named.name, named.database))
+    );
   }
 
   #count(items: number): void {
@@ -235,7 +258,7 @@ export class Ledger implements TenantState {
     const { key, record, generation } = slot;
     const { definition } = generation.table;
     const rule = namedRecordsOf(definition)!;
-    const account = this.#accounts.get(this.directory.ownerOf(rule.space, nameOfKey(rule, key)));
+    const account = this.#accounts.get(this.#ownerOfKey(rule, key));
     if (account?.counted === undefined || account.counted.has(slot)) return;
     const extra = extraCharge(rule, this.#reader, record);
     account.chargeSlot(slot, 0, recordCharge(definition, key, record), extra);

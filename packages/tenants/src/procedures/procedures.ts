@@ -5,9 +5,10 @@ import {
   TENANTS_LEVEL,
   type Transaction,
 } from '@lockstep/state-machine';
-import { planChange, Refusal, type TenantChange, unknownTenant } from '../state/change.ts';
+import { isInUse, planChange, Refusal, type TenantChange, unknownTenant } from '../state/change.ts';
 import { TENANTS, tenantsOf } from '../state/directory.ts';
 import {
+  DATABASES_LEVEL,
   LIMIT_NAMES,
   readChoice,
   readCredential,
@@ -18,7 +19,7 @@ import {
   writePrefixes,
 } from '../state/record.ts';
 import type { Tenant } from '../state/tenant.ts';
-import { restoreRecord } from './restore.ts';
+import { restoreRecord, restoreWithDatabase } from './restore.ts';
 
 const FAMILY = 0x0600;
 const COMMON = { version: 1, since: TENANTS_LEVEL, readOnly: false } as const;
@@ -28,8 +29,11 @@ const headOf = ({ id, version }: Pick<Procedure, 'id' | 'version'>): BinaryWrite
 
 /** Its result is the `Tenant` as changed, or a `Refusal`. */
 export function encodeChange(change: TenantChange): Uint8Array {
-  const { removeCredentials = [], addCredentials = [] } = change;
-  const writer = headOf(changeTenant).byteString(change.name).u8(Number(change.isNew));
+  const { removeCredentials = [], addCredentials = [], database } = change;
+  const writer = database
+    ? headOf(addWithDatabase).varint(database.number).u8(Number(database.adoptsKeys))
+    : headOf(changeTenant);
+  writer.byteString(change.name).u8(Number(change.isNew));
   // 0 leaves a limit as it is.
   for (const name of LIMIT_NAMES) writer.varint((change.limits?.[name] ?? -1) + 1);
   writePrefixes(writer, change.removePrefixes ?? []);
@@ -72,6 +76,9 @@ const changeTenant: Procedure<TenantChange, Tenant | Refusal> = {
     const { settings } = tenants;
     tx.put(TENANTS, SETTINGS_KEY, {
       ...settings,
+      ...(settings.abandoned && {
+        abandoned: settings.abandoned.filter((one) => one !== tenant.database),
+      }),
       lastTenant: Math.max(settings.lastTenant, tenant.id),
       lastCredential: settings.lastCredential + (change.addCredentials?.length ?? 0),
       count: needsCount ? { tenant: tenant.id, endsAt: endOfCount(tx) } : settings.count,
@@ -82,6 +89,17 @@ const changeTenant: Procedure<TenantChange, Tenant | Refusal> = {
     }
     return tenant;
   },
+};
+
+const addWithDatabase: Procedure<TenantChange, Tenant | Refusal> = {
+  ...changeTenant,
+  version: 2,
+  since: DATABASES_LEVEL,
+  decode: whole((reader) => {
+    const number = reader.varint();
+    const adoptsKeys = readChoice(reader, [false, true], 'way to take a database');
+    return { ...decodeChange(reader), database: { number, adoptsKeys } };
+  }),
 };
 
 function endOfCount(tx: Transaction): number {
@@ -102,6 +120,12 @@ const removeTenant: Procedure<string, Tenant | Refusal> = {
     const tenant = tenantsOf(tx).named(name);
     if (tenant === undefined) return unknownTenant(name);
     tx.delete(TENANTS, name);
+    // Otherwise its keys would pass to the tenants whose prefixes they happen to have.
+    if (tenant.database !== undefined && isInUse(tx, tenant.database)) {
+      const { settings } = tenantsOf(tx);
+      const abandoned = [...(settings.abandoned ?? []), tenant.database];
+      tx.put(TENANTS, SETTINGS_KEY, { ...settings, abandoned });
+    }
     return tenant;
   },
 };
@@ -132,6 +156,13 @@ const setAuth: Procedure<AuthAction, boolean> = {
 export const tenantsExtension: Extension = {
   name: 'tenants',
   keyspaces: [TENANTS],
-  procedures: [changeTenant, removeTenant, setAuth, restoreRecord],
+  procedures: [
+    changeTenant,
+    removeTenant,
+    setAuth,
+    restoreRecord,
+    addWithDatabase,
+    restoreWithDatabase,
+  ],
   tenancy: TENANTS,
 };

@@ -16,7 +16,9 @@ import {
 } from '@lockstep/state-machine';
 import { TENANTS } from '../state/directory.ts';
 import {
+  DATABASES_LEVEL,
   INITIAL_SETTINGS,
+  namesDatabase,
   readList,
   SETTINGS_KEY,
   type StoredValue,
@@ -60,12 +62,12 @@ export function savedTenants(
 
 /** The commands that restore those rows into a state that has their leases, and no tenant. */
 export function* restoreCommands(rows: Iterable<Uint8Array>): Generator<Uint8Array> {
-  let isFirst = true;
+  let level = 0;
   for (const row of rows) {
-    restoreRecord.decode(new BinaryReader(row));
-    if (isFirst) yield encodeRaiseFeatureLevel(TENANTS_LEVEL);
-    isFirst = false;
-    const { id, version } = restoreRecord;
+    const { value } = restoreRecord.decode(new BinaryReader(row));
+    const { id, version, since = 0 } = namesDatabase(value) ? restoreWithDatabase : restoreRecord;
+    if (since > level) yield encodeRaiseFeatureLevel(since);
+    level = Math.max(level, since);
     yield writeCommandHead(new BinaryWriter(256), id, version).raw(row).take();
   }
 }
@@ -96,4 +98,10 @@ export const restoreRecord: Procedure<SavedRecord, void> = {
       if (!isReadOnly) tx.tenants!.prefixAdded(tx, space, prefix);
     }
   },
+};
+
+export const restoreWithDatabase: Procedure<SavedRecord, void> = {
+  ...restoreRecord,
+  version: 2,
+  since: DATABASES_LEVEL,
 };

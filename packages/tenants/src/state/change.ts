@@ -3,7 +3,13 @@ import { type ByteString, fromByteString, printable, utf8Text } from '@lockstep/
 import { formatBytes } from '@lockstep/model/internal';
 import { bindingsOf, locationsOf, type NameSpace, type StateReader } from '@lockstep/state-machine';
 import { tenantsOf, usageOf } from './directory.ts';
-import type { Limits, NewCredential, Prefix, TenantRecord } from './record.ts';
+import {
+  DATABASES_LEVEL,
+  type Limits,
+  type NewCredential,
+  type Prefix,
+  type TenantRecord,
+} from './record.ts';
 import { Tenant } from './tenant.ts';
 
 export interface TenantChange {
@@ -17,6 +23,8 @@ export interface TenantChange {
   /** By their numbers. */
   readonly removeCredentials?: readonly number[];
   readonly addCredentials?: readonly NewCredential[];
+  /** For a new tenant: the Redis database to own. With `adoptsKeys`, it need not be empty. */
+  readonly database?: { readonly number: number; readonly adoptsKeys: boolean } | undefined;
 }
 
 /** Why nothing was changed. `busy`: another tenant is being counted; try again shortly. */
@@ -57,10 +65,14 @@ export const quoted = (text: ByteString): string =>
 export const unknownTenant = (name: string): Refusal =>
   new Refusal('unknown', `there is no tenant '${printable(name)}'`, 'see `lockstep tenant list`');
 
-export const defaultPrefixes = (reader: StateReader, name: string): Prefix[] =>
-  reader.tenants!.spaces.flatMap((space) =>
-    space.defaultPrefixes(name).map((prefix) => ({ space: space.name, prefix, isReadOnly: false })),
-  );
+export const defaultPrefixes = (reader: StateReader, name: string, hasDatabase = false): Prefix[] =>
+  reader
+    .tenants!.spaces.filter((space) => !hasDatabase || space.lastDatabase === undefined)
+    .flatMap((space) =>
+      space
+        .defaultPrefixes(name, reader.featureLevel)
+        .map((prefix) => ({ space: space.name, prefix, isReadOnly: false })),
+    );
 
 /** The tenant as it would be after a change. It changes nothing. */
 export function planChange(reader: StateReader, change: TenantChange): Tenant | Refusal {
@@ -69,8 +81,10 @@ export function planChange(reader: StateReader, change: TenantChange): Tenant | 
   const refusal =
     (change.isNew ? refuseName(reader, change.name) : undefined) ?? refuseRemovals(change, former);
   if (refusal !== undefined) return refusal;
-  const tenant = new Tenant(change.name, changedRecord(reader, change, former?.record));
+  const record = changedRecord(reader, change, former?.record);
+  const tenant = new Tenant(change.name, record, tenantsOf(reader));
   return (
+    refuseDatabase(reader, tenant, change) ??
     refusePrefixes(reader, tenant, change.addPrefixes ?? []) ??
     refuseCredentials(reader, tenant) ??
     (tenant.prefixVersion === former?.prefixVersion ? undefined : refuseBridges(reader, tenant)) ??
@@ -102,6 +116,7 @@ function changedRecord(
     ...DEFAULT_LIMITS,
     ...former,
     ...change.limits,
+    ...(change.database && { database: change.database.number }),
     kind: 'tenant',
     id: former?.id ?? lastTenant + 1,
     prefixVersion: (former?.prefixVersion ?? 0) + Number(ownsOthers),
@@ -144,6 +159,54 @@ function refuseRemovals(change: TenantChange, former: Tenant | undefined): Refus
   return new Refusal('unknown', `tenant ${change.name} has no secret ${number}`, hint);
 }
 
+function refuseDatabase(
+  reader: StateReader,
+  { name, database, record }: Tenant,
+  change: TenantChange,
+): Refusal | undefined {
+  if (database === undefined) return undefined;
+  if (reader.featureLevel < DATABASES_LEVEL) {
+    return new Refusal('conflict', `a Redis database needs feature level ${DATABASES_LEVEL}`);
+  }
+  const space = reader.tenants!.spaces.find((one) => one.lastDatabase !== undefined);
+  const last = space?.lastDatabase ?? 0;
+  if (database < 1 || database > last) {
+    return new Refusal('invalid', `a tenant can own one of the Redis databases 1 to ${last}`);
+  }
+  // Its clients could not reach those keys, so a bridge on one would not exclude them.
+  if (record.prefixes.some((one) => one.space === space!.name)) {
+    const why = `tenant ${name} uses only Redis database ${database}, so it takes no Redis prefix`;
+    return new Refusal('invalid', why, 'it owns every name in that database');
+  }
+  if (change.database === undefined) return undefined;
+  // Its clients would no longer see the locks that they hold.
+  if (!change.isNew) return new Refusal('invalid', 'only a new tenant can get a Redis database');
+  return refuseTaken(reader, database, change.database.adoptsKeys);
+}
+
+function refuseTaken(reader: StateReader, database: number, adopts: boolean): Refusal | undefined {
+  const tenants = tenantsOf(reader);
+  const taken = (why: string, hint = 'choose another database'): Refusal =>
+    new Refusal('conflict', `Redis database ${database} ${why}`, hint);
+  const owner = tenants.byId(tenants.ownerOfDatabase(database) ?? 0);
+  if (owner !== undefined) return taken(`belongs to tenant ${owner.name}`);
+  if (!adopts && isInUse(reader, database)) {
+    const hint = "choose another database, or add --adopt-keys if its data is this tenant's";
+    return taken('has keys, waiters, high-water marks or bridges', hint);
+  }
+  const owners = new Set(reader.tenants!.ownersIn(database));
+  const other = tenants.all().find(({ id }) => owners.has(id));
+  return other && taken(`has data of tenant ${other.name}`);
+}
+
+export function isInUse(reader: StateReader, database: number): boolean {
+  const [anyOwner] = reader.tenants!.ownersIn(database);
+  if (anyOwner !== undefined) return true;
+  return bindingsOf(reader)
+    .flatMap((binding) => locationsOf(reader, binding))
+    .some(({ keyspace: { tenants: rule } }) => rule !== 'shared' && rule?.database === database);
+}
+
 function refusePrefixes(
   reader: StateReader,
   tenant: Tenant,
@@ -170,7 +233,12 @@ function refusePrefixes(
     if (other === undefined || one.isReadOnly) continue;
     const owner = tenants.byId(other.owner)!.name;
     const why = `${what} overlaps ${quoted(other.prefix)} of tenant ${owner}`;
-    return new Refusal('conflict', why, 'only read-only prefixes may overlap');
+    const hint =
+      other.prefix === `${owner}-channel` && !one.prefix.startsWith(`${other.prefix}:`)
+        ? `narrow that prefix with \`lockstep tenant set ${owner} --remove-prefix ` +
+          `${one.space}=${other.prefix} --add-prefix ${one.space}=${other.prefix}:\``
+        : 'only read-only prefixes may overlap';
+    return new Refusal('conflict', why, hint);
   }
   return undefined;
 }

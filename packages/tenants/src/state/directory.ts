@@ -39,6 +39,7 @@ export class TenantDirectory implements KeyspaceIndex<StoredValue>, Tenancy {
     certificate: new Map<ByteString, Principal>(),
   };
   readonly #prefixes = new Map<string, PrefixTable>();
+  readonly #databases = new Map<number, TenantId>();
 
   changed(name: ByteString, _: unknown, after: LiveRecord<StoredValue> | undefined): void {
     const value = after?.value;
@@ -49,12 +50,13 @@ export class TenantDirectory implements KeyspaceIndex<StoredValue>, Tenancy {
     }
     const former = this.#byName.get(name);
     if (former !== undefined) this.#remove(former);
-    if (value?.kind === 'tenant') this.#add(new Tenant(name, value));
+    if (value?.kind === 'tenant') this.#add(new Tenant(name, value, this));
   }
 
   #add(tenant: Tenant): void {
     this.#byName.set(tenant.name, tenant);
     this.#byId.set(tenant.id, tenant);
+    if (tenant.database !== undefined) this.#databases.set(tenant.database, tenant.id);
     this.reservedBytes += tenant.quotaBytes;
     for (const { kind, value, number } of tenant.record.credentials) {
       this.#principals[kind].set(value, FIRST_TENANT_PRINCIPAL + number);
@@ -68,6 +70,7 @@ export class TenantDirectory implements KeyspaceIndex<StoredValue>, Tenancy {
   #remove(tenant: Tenant): void {
     this.#byName.delete(tenant.name);
     this.#byId.delete(tenant.id);
+    if (tenant.database !== undefined) this.#databases.delete(tenant.database);
     this.reservedBytes -= tenant.quotaBytes;
     for (const { kind, value, number } of tenant.record.credentials) {
       this.#principals[kind].delete(value);
@@ -121,7 +124,14 @@ export class TenantDirectory implements KeyspaceIndex<StoredValue>, Tenancy {
     return this.#principals[kind].get(value);
   }
 
-  ownerOf(space: NameSpace, name: ByteString): TenantId {
+  /** 0 if its tenant was removed and left data. Undefined if prefixes decide in it. */
+  ownerOfDatabase(database: number): TenantId | undefined {
+    return this.settings.abandoned?.includes(database) ? 0 : this.#databases.get(database);
+  }
+
+  ownerOf(space: NameSpace, name: ByteString, database?: number): TenantId {
+    const owner = database ? this.ownerOfDatabase(database) : undefined;
+    if (owner !== undefined) return owner;
     return this.#prefixes.get(space.name)?.find(comparedName(space, name))?.owner ?? 0;
   }
 

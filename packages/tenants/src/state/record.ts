@@ -50,6 +50,8 @@ export interface TenantRecord extends Limits {
   readonly prefixVersion: number;
   readonly prefixes: readonly Prefix[];
   readonly credentials: readonly Credential[];
+  /** The Redis database that it owns. It never changes. */
+  readonly database?: number;
 }
 
 /** `unset`: no administrator has decided yet, so a member's flag may. */
@@ -63,6 +65,8 @@ export interface Settings {
   readonly lastTenant: TenantId;
   readonly lastCredential: number;
   readonly count: { readonly tenant: TenantId; readonly endsAt: Index };
+  /** Databases with the data of a removed tenant. No prefix applies in them. */
+  readonly abandoned?: readonly number[];
 }
 
 export const SETTINGS_KEY = '';
@@ -76,7 +80,14 @@ export const INITIAL_SETTINGS: Settings = {
 
 export type StoredValue = TenantRecord | Settings;
 
-const VALUE_KINDS = ['settings', 'tenant'] as const;
+export const DATABASES_LEVEL = 5;
+
+/** Such a value needs `DATABASES_LEVEL`. */
+export const namesDatabase = (value: StoredValue): boolean =>
+  value.kind === 'tenant' ? value.database !== undefined : Boolean(value.abandoned?.length);
+
+/** The last two have their databases after the tag, and continue like the first two. */
+const VALUE_KINDS = ['settings', 'tenant', 'settings+databases', 'tenant+database'] as const;
 const CREDENTIAL_KINDS = ['secret', 'certificate'] as const;
 
 export function readChoice<T>(reader: BinaryReader, choices: readonly T[], what: string): T {
@@ -119,8 +130,18 @@ export function readCredential(reader: BinaryReader): NewCredential {
   return kind === 'secret' ? { kind, value, loginKey: reader.byteString() } : { kind, value };
 }
 
+function writeHead(writer: BinaryWriter, value: StoredValue): void {
+  if (!namesDatabase(value)) writer.u8(VALUE_KINDS.indexOf(value.kind));
+  else if (value.kind === 'tenant') {
+    writer.u8(VALUE_KINDS.indexOf('tenant+database')).varint(value.database!);
+  } else {
+    writer.u8(VALUE_KINDS.indexOf('settings+databases')).varint(value.abandoned!.length);
+    for (const database of value.abandoned!) writer.varint(database);
+  }
+}
+
 function encode(writer: BinaryWriter, value: StoredValue): void {
-  writer.u8(VALUE_KINDS.indexOf(value.kind));
+  writeHead(writer, value);
   if (value.kind === 'settings') {
     writer.u8(AUTH_MODES.indexOf(value.auth)).varint(value.lastTenant).varint(value.lastCredential);
     writer.varint(value.count.tenant).varint(value.count.endsAt);
@@ -136,9 +157,11 @@ function encode(writer: BinaryWriter, value: StoredValue): void {
 }
 
 function decode(reader: BinaryReader): StoredValue {
-  if (readChoice(reader, VALUE_KINDS, 'kind of tenant record') === 'settings') {
+  const kind = readChoice(reader, VALUE_KINDS, 'kind of tenant record');
+  if (kind === 'settings' || kind === 'settings+databases') {
     return {
       kind: 'settings',
+      ...(kind !== 'settings' && { abandoned: readList(reader, () => reader.varint()) }),
       auth: readChoice(reader, AUTH_MODES, 'mode of authentication'),
       lastTenant: reader.varint(),
       lastCredential: reader.varint(),
@@ -147,6 +170,7 @@ function decode(reader: BinaryReader): StoredValue {
   }
   return {
     kind: 'tenant',
+    ...(kind !== 'tenant' && { database: reader.varint() }),
     id: reader.varint(),
     prefixVersion: reader.varint(),
     quotaBytes: reader.varint(),

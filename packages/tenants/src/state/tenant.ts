@@ -25,6 +25,10 @@ export const comparedName = (space: NameSpace, name: ByteString): ByteString =>
 const rulesOf = ({ tenants }: AnyKeyspace): NamedRecords | undefined =>
   tenants === 'shared' ? undefined : tenants;
 
+interface DatabaseOwners {
+  ownerOfDatabase(database: number): TenantId | undefined;
+}
+
 /** One tenant's rights. It is immutable: a change of the tenant makes a new one. */
 export class Tenant implements TenantRights {
   readonly name: string;
@@ -33,16 +37,20 @@ export class Tenant implements TenantRights {
   readonly quotaBytes: number;
   readonly leasesMax: number;
   readonly prefixVersion: number;
+  readonly database: number | undefined;
+  readonly #owners: DatabaseOwners | undefined;
   readonly #readable: ReadonlyMap<string, readonly ByteString[]>;
   readonly #writable: ReadonlyMap<string, readonly ByteString[]>;
 
-  constructor(name: string, record: TenantRecord) {
+  constructor(name: string, record: TenantRecord, owners?: DatabaseOwners) {
     this.name = name;
     this.record = record;
     this.id = record.id;
     this.quotaBytes = record.quotaBytes;
     this.leasesMax = record.leasesMax;
     this.prefixVersion = record.prefixVersion;
+    this.database = record.database;
+    this.#owners = owners;
     this.#readable = outermost(record.prefixes);
     this.#writable = outermost(record.prefixes.filter(({ isReadOnly }) => !isReadOnly));
   }
@@ -57,9 +65,28 @@ export class Tenant implements TenantRights {
     return undefined;
   }
 
-  /** The one check. `name` is a key, path or channel as the client wrote it. */
-  may(use: Use, space: NameSpace, name: ByteString): boolean {
-    return this.#prefixOf(use, space, comparedName(space, name)) !== undefined;
+  /** A tenant with a database uses only that one. The others use those that have no owner. */
+  uses(database: number): boolean {
+    if (this.database !== undefined) return database === this.database;
+    return this.#owners?.ownerOfDatabase(database) === undefined;
+  }
+
+  /** Its right to all names of a database. Undefined if its prefixes decide. */
+  #mayAllIn(database: number | undefined): boolean | undefined {
+    if (database === undefined) return undefined;
+    if (database === this.database) return true;
+    return this.uses(database) ? undefined : false;
+  }
+
+  /**
+   * The one check. `name` is a key, path or channel as the client wrote it. A Redis key needs its
+   * `database`.
+   */
+  may(use: Use, space: NameSpace, name: ByteString, database?: number): boolean {
+    return (
+      this.#mayAllIn(database) ??
+      this.#prefixOf(use, space, comparedName(space, name)) !== undefined
+    );
   }
 
   /** Every name that begins with `prefix`. */
@@ -78,13 +105,18 @@ export class Tenant implements TenantRights {
   /** A stored record, by its key. False for a keyspace whose records have no names. */
   mayRecord(use: Use, keyspace: AnyKeyspace, key: ByteString): boolean {
     const rules = rulesOf(keyspace);
-    return rules !== undefined && this.may(use, rules.space, rules.nameOf?.(key) ?? key);
+    return (
+      rules !== undefined && this.may(use, rules.space, rules.nameOf?.(key) ?? key, rules.database)
+    );
   }
 
   /** The lock at a location, as bridges and lock inspectors name it. */
   mayAt(use: Use, keyspace: AnyKeyspace, location: ByteString): boolean {
     const rules = rulesOf(keyspace);
-    return rules !== undefined && this.may(use, rules.space, rules.nameAt?.(location) ?? location);
+    return (
+      rules !== undefined &&
+      this.may(use, rules.space, rules.nameAt?.(location) ?? location, rules.database)
+    );
   }
 
   owns(lease: Lease | undefined): boolean {
@@ -99,9 +131,10 @@ export class Tenant implements TenantRights {
 
   #shareOf({ keyspace, location, isPattern }: Location): 'all' | 'some' | 'none' {
     if (!isPattern) return this.mayAt('write', keyspace, location) ? 'all' : 'none';
-    const space = rulesOf(keyspace)?.space;
-    if (space === undefined) return 'none';
-    if (this.mayUnder('write', space, location)) return 'all';
+    const { space, database } = rulesOf(keyspace) ?? {};
+    const mayAll = this.#mayAllIn(database);
+    if (space === undefined || mayAll === false) return 'none';
+    if (mayAll || this.mayUnder('write', space, location)) return 'all';
     const stem = stemOf(space, location);
     // `lo*` includes `lock:NAME` for every name.
     const reachesAll = space.stemOf !== undefined && space.faultOf?.(stem) !== undefined;
@@ -112,6 +145,9 @@ export class Tenant implements TenantRights {
   /** For an error message: why a name is refused, and how to allow it. It has one line. */
   refusal(space: NameSpace, name: ByteString): ByteString {
     const shown = (text: ByteString): ByteString => asAscii(text.slice(0, SHOWN_BYTES_MAX));
+    if (this.database !== undefined && space.lastDatabase !== undefined) {
+      return `tenant ${this.name} has its keys in ${space.name}/${this.database}`;
+    }
     if (this.may('read', space, name)) return `tenant ${this.name} may only read '${shown(name)}'`;
     const refused = `tenant ${this.name} does not own '${shown(name)}'`;
     const prefix = prefixToAdd(space, name);

@@ -13,6 +13,7 @@ export interface TenantOptions extends Partial<Limits> {
   readonly certificates?: readonly string[];
   /** In addition to the default ones. */
   readonly prefixes?: readonly Prefix[];
+  readonly database?: TenantChange['database'];
 }
 
 export interface AddedTenant {
@@ -51,12 +52,15 @@ export const changeTenant = (
 export async function addTenant(
   replica: Replica,
   name: string,
-  { certificates = [], prefixes = [], ...limits }: TenantOptions = {},
+  { certificates = [], prefixes = [], database, ...limits }: TenantOptions = {},
 ): Promise<AddedTenant> {
   await raiseLevel(replica);
-  const addPrefixes = [...defaultPrefixes(replica.state, name), ...prefixes];
+  const addPrefixes = [...defaultPrefixes(replica.state, name, !!database), ...prefixes];
   const addCredentials = certificates.map(credentialOfCertificate);
-  await run(replica, encodeChange({ name, isNew: true, limits, addPrefixes, addCredentials }));
+  await run(
+    replica,
+    encodeChange({ name, isNew: true, limits, addPrefixes, addCredentials, database }),
+  );
   return addSecret(replica, name);
 }
 

@@ -28,6 +28,8 @@ export function TenantPanel({ tenant, onClose }: Props): VNode {
           up to {formatCount(tenant.connectionsMax)} connections and{' '}
           {formatCount(tenant.watchesMax)} watches
         </dd>
+        <dt>Redis database</dt>
+        <dd>{tenant.redisDatabase ?? 'shared'}</dd>
         <dt>Secrets</dt>
         <dd>{formatCount(secrets.length)}</dd>
         <dt>Certificates</dt>

@@ -55,6 +55,11 @@ export function tenantLines(tenant: TenantView): string[] {
     ['leases', `${tenant.leases} of ${tenant.leasesMax}`],
     ['each member', `at most ${tenant.connectionsMax} connections, ${tenant.watchesMax} watches`],
     ...protocols.map((protocol) => [protocol, prefixesOf(protocol).join('  ')] as const),
+    ...(tenant.redisDatabase === undefined
+      ? []
+      : [
+          ['redis', `all of database ${tenant.redisDatabase}, which its clients see as 0`] as const,
+        ]),
     ['secrets', secrets.map(({ id, addedAt }) => `id ${id} (added ${day(addedAt)})`).join(', ')],
     ['certificates', certificates.join(', ')],
   ];

@@ -18,7 +18,7 @@ import { MEMBER } from '../../acl/user-table.ts';
 import type { ClientSession, SessionCommand } from '../../local/client-session.ts';
 import { isNoAbsentWatcher } from '../../state/absent-watch.ts';
 import type { Execution } from '../../state/command.ts';
-import { heldLock, parseToken } from '../../state/fence.ts';
+import { heldLock, namedFence, parseToken } from '../../state/fence.ts';
 import { keyspaceOf, lockQueueMax } from '../../state/keyspaces.ts';
 import {
   decodeLockDetails,
@@ -335,8 +335,9 @@ function history(session: ClientSession, argv: readonly ByteString[]): Reply {
 
 /** Only this command removes a high-water mark. Afterwards any token is accepted, however low. */
 function unfence(execution: Execution, argv: readonly ByteString[]): Reply {
-  if (!writing(execution).removeFence(argv[2]!)) return 0;
-  audit(writing(execution), 'remove fence', argv[2]!);
+  const resource = namedFence(execution, argv[2]!);
+  if (!writing(execution).removeFence(resource)) return 0;
+  audit(writing(execution), 'remove fence', resource);
   return 1;
 }
 

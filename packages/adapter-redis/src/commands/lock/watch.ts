@@ -31,7 +31,7 @@ function watch(
     session.server.watches.add(session.multi, { db, key, revision: 0, token: reply });
     return keptWatched(session);
   }
-  const channel = lockChannel(db, key);
+  const channel = lockChannel(db === session.tenant?.database ? 0 : db, key);
   if (!session.mayHear('channel', channel)) {
     const refusal = { reason: 'channel', object: channel } as const;
     session.denied(refusal, 'toplevel');

@@ -31,6 +31,11 @@ export class AwaitedLocks {
   /** Keys of the inspector. */
   keys(pubsub: PubSub, state: StateReader): Set<string> {
     const keys = new Set([...this.#refused, ...this.#refusedBefore]);
+    for (const channels of pubsub.all()) this.#addSubscribed(keys, channels, state);
+    return keys;
+  }
+
+  #addSubscribed(keys: Set<string>, pubsub: PubSub, state: StateReader): void {
     let left = CHANNELS_MAX;
     for (const [channel, [subscriber]] of pubsub.channelsHere) {
       if (left-- === 0) break;
@@ -41,6 +46,5 @@ export class AwaitedLocks {
       const key = [name, name.slice(1, -1)].find((one) => state.get(keyspaceOf(db), one));
       if (key !== undefined) keys.add(lockKey(db, key));
     }
-    return keys;
   }
 }

@@ -41,13 +41,19 @@ export function publishLock(
   const isSame =
     record?.token === previous?.token &&
     (record && holderOf(record)) === (previous && holderOf(previous));
-  if (!isSame) pubsub.publishLock(key, lockChannel(db, key), lockState(reader, db, key, record));
+  if (isSame) return;
+  const news = lockState(reader, db, key, record);
+  pubsub.about(db, (channels, number, accepts) =>
+    channels.publishLock(key, lockChannel(number, key), news, accepts),
+  );
 }
 
 /** FLUSHDB, FLUSHALL: every lock of a database is free. */
 export function publishFlushed(pubsub: PubSub, db: number): void {
-  const prefix = lockChannel(db, '');
-  for (const channel of pubsub.lockChannelsFrom(prefix)) {
-    pubsub.publishLock(channel.slice(prefix.length), channel, 'free');
-  }
+  pubsub.about(db, (channels, number, accepts) => {
+    const prefix = lockChannel(number, '');
+    for (const channel of channels.lockChannelsFrom(prefix)) {
+      channels.publishLock(channel.slice(prefix.length), channel, 'free', accepts);
+    }
+  });
 }

@@ -46,28 +46,37 @@ export function bridgedValue({ reader, db }: Execution, key: ByteString): RedisV
 const redissonChannel = (key: ByteString): ByteString =>
   redissonName('redisson_lock__channel', key);
 
-function publish(tx: Transaction, channel: ByteString, message: ByteString): void {
+function publish(tx: Transaction, db: number, channel: ByteString, message: ByteString): void {
   tx.emit(REDIS_PROTOCOL, {
     kind: 'message',
     channel,
     message,
     sharded: false,
+    about: db,
   } satisfies MessageEvent);
 }
 
-const isSubscribed = (reader: StateReader, kind: SubscriptionKind, name: ByteString): boolean =>
-  [...subscriptionsOf(reader).values()].some(({ counts }) => counts[kind].has(name));
+const isSubscribed = (
+  reader: StateReader,
+  db: number,
+  kind: SubscriptionKind,
+  name: ByteString,
+): boolean =>
+  [...subscriptionsOf(reader).values()].some(
+    (member) => member.counts[kind].has(name) || member.countsIn(db)[kind].has(name),
+  );
 
 /** Bounds the search for the end of a Spring Integration registry's name. */
 const REGISTRY_COLONS_MAX = 8;
 
 /** Spring Integration's waiters for `REGISTRY:NAME` expect that key on their registry's channel. */
-function wakeSpring(tx: Transaction, key: ByteString): void {
+function wakeSpring(tx: Transaction, db: number, key: ByteString): void {
   let colon = key.indexOf(':');
   for (let left = REGISTRY_COLONS_MAX; colon >= 0 && left >= 0; left--) {
     const channel = `${key.slice(0, colon)}-channel`;
-    if (isSubscribed(tx, 'channel', channel)) publish(tx, channel, key);
-    if (isSubscribed(tx, 'pattern', `${channel}:*`)) publish(tx, channel + key.slice(colon), key);
+    if (isSubscribed(tx, db, 'channel', channel)) publish(tx, db, channel, key);
+    if (isSubscribed(tx, db, 'pattern', `${channel}:*`))
+      publish(tx, db, channel + key.slice(colon), key);
     colon = key.indexOf(':', colon + 1);
   }
 }
@@ -107,7 +116,7 @@ function placeOf(db: number): KeyPlace {
     isAwaited(reader, key) {
       const signal = signalList(key);
       if (signal !== undefined && reader.waiterCount(keyspace, signal) > 0) return true;
-      return isSubscribed(reader, 'channel', redissonChannel(key));
+      return isSubscribed(reader, db, 'channel', redissonChannel(key));
     },
     delays: {
       ruleMs: (reader, key) => delayOf(reader.option(lockDelay), key),
@@ -122,8 +131,8 @@ function placeOf(db: number): KeyPlace {
       return true;
     },
     turnBegins(tx, key, deadline, hasClaimant) {
-      publish(tx, redissonChannel(key), '0');
-      if (tx.featureLevel >= STRICT_BRIDGE_LEVEL) wakeSpring(tx, key);
+      publish(tx, db, redissonChannel(key), '0');
+      if (tx.featureLevel >= STRICT_BRIDGE_LEVEL) wakeSpring(tx, db, key);
       const signal = signalList(key);
       if (signal === undefined || lockPlaceAt(tx, keyspace, signal)) return;
       const count = hasClaimant ? tx.waiterCount(keyspace, signal) : 1;

@@ -1,0 +1,2 @@
+// For Lockstep's own packages. These names can change in any release.
+export { DATABASES_LEVEL } from './state/record.ts';
