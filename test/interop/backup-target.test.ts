@@ -12,7 +12,14 @@ import { lockstepJson } from '../../apps/lockstep/test/run-command.ts';
 import { decryptWith, encryptTo, openTarget, readAll } from '../../packages/backup/src/index.ts';
 import { testTarget } from '../../packages/backup/test/target-suite.ts';
 import { closedAddress } from '../support/ports.ts';
-import { type S3Server, s3Environment, startS3, testsWithS3 } from '../support/s3.ts';
+import {
+  type S3Server,
+  s3Environment,
+  startMinio,
+  startS3,
+  testsWithMinio,
+  testsWithS3,
+} from '../support/s3.ts';
 import { testsWith } from '../support/tools.ts';
 
 describe.runIf(testsWithS3)('S3', () => {
@@ -37,6 +44,17 @@ describe.runIf(testsWithS3)('S3', () => {
       'cannot list s3://absent/p: the bucket does not exist',
     );
   });
+});
+
+describe.runIf(testsWithMinio)('MinIO with a default Object Lock retention', () => {
+  let s3: S3Server;
+  let prefixes = 0;
+  beforeAll(async () => {
+    s3 = await startMinio({ objectLock: true });
+    return () => s3.stop();
+  });
+
+  testTarget(() => openTarget(`${s3.url}/${++prefixes}`, s3));
 });
 
 describe('an S3 server', () => {

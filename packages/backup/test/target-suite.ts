@@ -56,6 +56,11 @@ export function testTarget(open: () => Promise<Target>): void {
     expect(await names('b')).toEqual(['b-c/1', 'b/10', 'b/2']);
     expect(await names('b/1')).toEqual(['b/10']);
     expect(await names('c/')).toEqual([]);
+    const all = await target.list('');
+    for (const after of ['a', 'b', 'b-c/1', 'b/', 'b/10', 'b/2']) {
+      const later = all.filter(({ name }) => name > after);
+      expect(await target.list('', undefined, after)).toEqual(expect.arrayContaining(later));
+    }
     await target.delete('b/2');
     await target.delete('b/2');
     expect(await names('b/')).toEqual(['b/10']);

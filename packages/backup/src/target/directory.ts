@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { link, mkdir, open, readdir, rm, stat, writeFile } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
+import { FileCallError, FileProcess, type FolderEntry } from './file-process.ts';
+import { inParts } from './parts.ts';
 import {
   type Bytes,
   byName,
@@ -12,133 +12,138 @@ import {
   TargetError,
   type TargetFault,
 } from './target.ts';
+import { untilAborted } from './waiting.ts';
 
 /** Holds files while they are written. */
 const PARTIAL = '.partial';
 /** A partial file that has not grown for this long was left by a crash. */
 const ABANDONED_MS = 60 * 60 * 1000;
+const PART_BYTES = 256 * 1024;
+/** One sync of a whole snapshot could take longer than the time limit. */
+const SYNC_BYTES = 64 * PART_BYTES;
+const NAMES_OF_ONE_CALL = /[^/]+(?:\/[^/]+){0,255}/g;
 
-const FAULTS: Readonly<Record<string, readonly [TargetFault, string]>> = {
+const FAULTS: Readonly<Record<string, readonly [TargetFault, string?]>> = {
   ENOENT: ['missing', 'no such file'],
   ENOSPC: ['full', 'the disk is full'],
   EDQUOT: ['full', 'the disk quota is exhausted'],
-  EACCES: ['denied', 'permission denied'],
-  EROFS: ['denied', 'the file system is read-only'],
+  EACCES: [
+    'denied',
+    'permission denied (different users need a common group that can write there)',
+  ],
+  EROFS: ['denied', 'the file system is read-only (under systemd, add the path to ReadWritePaths)'],
   ENOTDIR: ['failed', 'a part of the path is a file, not a directory'],
+  ETIMEDOUT: ['unreachable'],
 };
 
-const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException)?.code;
+type Call = FileProcess['call'];
 
 /** A directory, which several machines may share. Its file system must have hard links. */
 export class DirectoryTarget implements Target {
   readonly url: string;
+  readonly #files: FileProcess;
   #sweptAt = 0;
 
-  constructor(path: string) {
+  constructor(path: string, limitMs: number) {
     this.url = resolve(path);
+    this.#files = new FileProcess(limitMs);
   }
 
   async put(name: string, bytes: Bytes, signal?: AbortSignal): Promise<boolean> {
     const path = this.#path(name);
-    const part = join(this.url, PARTIAL, randomUUID());
+    const call = this.#caller(`write ${path}`, signal);
+    const partial = join(this.url, PARTIAL, randomUUID());
+    let isHung = false;
     try {
-      await makeDirectory(dirname(part));
-      await this.#sweep();
-      await writeFile(part, bytes, { mode: 0o600, flag: 'wx', signal });
-      await sync(part);
-      await makeDirectory(dirname(path));
-      signal?.throwIfAborted();
+      await this.#sweep(call);
+      await call('create', partial);
+      let offset = 0;
+      for await (const part of inParts(bytes, PART_BYTES)) {
+        const end = offset + part.length;
+        const isLast = part.length < PART_BYTES;
+        await call('write', partial, offset, part, isLast || end % SYNC_BYTES === 0);
+        offset = end;
+      }
       // Unlike a rename, a link fails if the name is taken.
-      const isNew = await link(part, path).then(
-        () => true,
-        (error) => (codeOf(error) === 'EEXIST' ? false : Promise.reject(error)),
-      );
-      await sync(dirname(path));
-      return isNew;
+      return await call('link', partial, path);
     } catch (error) {
-      throw explained(error, `write ${path}`, signal);
+      isHung = error instanceof TargetError && error.fault === 'unreachable';
+      throw error;
     } finally {
-      await rm(part, { force: true }).catch(() => {});
+      if (!isHung) await untilAborted(signal, this.#files.call('remove', partial)).catch(() => {});
     }
   }
 
   async *get(name: string, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
     const path = this.#path(name);
-    try {
-      signal?.throwIfAborted();
-      yield* createReadStream(path, { signal, highWaterMark: 256 * 1024 });
-    } catch (error) {
-      throw explained(error, `read ${path}`, signal);
+    const call = this.#caller(`read ${path}`, signal);
+    for (let offset = 0; ; ) {
+      const { bytes, isLast } = await call('read', path, offset, PART_BYTES);
+      offset += bytes.length;
+      if (bytes.length > 0) yield bytes;
+      if (isLast) return;
     }
   }
 
-  async list(prefix: string, signal?: AbortSignal): Promise<StoredFile[]> {
+  async list(prefix: string, signal?: AbortSignal, after = ''): Promise<StoredFile[]> {
+    const call = this.#caller(`list ${this.url}`, signal);
     const files: StoredFile[] = [];
     const visit = async (folder: string): Promise<void> => {
-      for (const entry of (await readdir(join(this.url, folder)).catch(unlessGone)) ?? []) {
-        signal?.throwIfAborted();
-        const name = folder + entry;
-        if (!isName(name) || !(name.startsWith(prefix) || prefix.startsWith(`${name}/`))) continue;
-        const stats = await stat(join(this.url, name)).catch(unlessGone);
-        if (stats?.isDirectory()) await visit(`${name}/`);
-        else if (stats?.isFile() && name.startsWith(prefix)) files.push({ name, size: stats.size });
+      const within = (path: string): string =>
+        path.startsWith(folder) ? path.slice(folder.length) : '';
+      const path = join(this.url, folder);
+      for await (const entry of entriesOf(call, path, within(prefix), within(after))) {
+        const name = folder + entry.name;
+        if (entry.isFolder) await visit(`${name}/`);
+        else if (name.startsWith(prefix) && name > after) files.push({ name, size: entry.size });
       }
     };
-    try {
-      signal?.throwIfAborted();
-      await visit('');
-    } catch (error) {
-      throw explained(error, `list ${this.url}`, signal);
-    }
+    await visit('');
     return files.sort(byName);
   }
 
   async delete(name: string, signal?: AbortSignal): Promise<void> {
     const path = this.#path(name);
-    signal?.throwIfAborted();
-    await rm(path, { force: true }).catch((error) => {
-      throw explained(error, `delete ${path}`, signal);
-    });
+    await this.#caller(`delete ${path}`, signal)('remove', path);
   }
 
-  close(): void {}
+  close(): void {
+    this.#files.release();
+  }
 
   #path(name: string): string {
     return join(this.url, checkName(name));
   }
 
-  async #sweep(): Promise<void> {
+  #caller(action: string, signal: AbortSignal | undefined): Call {
+    return (name, ...args) => {
+      signal?.throwIfAborted();
+      return untilAborted(signal, this.#files.call(name, ...args)).catch((error: unknown) => {
+        if (!(error instanceof FileCallError)) throw error;
+        const [fault, why = error.message] = FAULTS[error.code] ?? ['failed'];
+        throw new TargetError(fault, action, why);
+      });
+    };
+  }
+
+  async #sweep(call: Call): Promise<void> {
     const limit = Date.now() - ABANDONED_MS;
     if (this.#sweptAt > limit) return;
     this.#sweptAt = Date.now();
-    for (const name of await readdir(join(this.url, PARTIAL))) {
-      const path = join(this.url, PARTIAL, name);
-      const stats = await stat(path).catch(unlessGone);
-      if (stats !== undefined && stats.mtimeMs < limit) await rm(path, { force: true });
+    const folder = join(this.url, PARTIAL);
+    for await (const { name, changedMs } of entriesOf(call, folder, '', '')) {
+      if (changedMs < limit) await call('remove', join(folder, name));
     }
   }
 }
 
-/** Another member can delete a file at any time. */
-function unlessGone(error: unknown): undefined {
-  if (codeOf(error) !== 'ENOENT') throw error;
-}
-
-async function sync(path: string): Promise<void> {
-  const file = await open(path, 'r');
-  await file.sync().finally(() => file.close());
-}
-
-async function makeDirectory(path: string): Promise<void> {
-  const first = await mkdir(path, { recursive: true, mode: 0o700 });
-  if (first === undefined) return;
-  for (let made = path; made.length >= first.length; made = dirname(made))
-    await sync(dirname(made));
-}
-
-function explained(error: unknown, action: string, signal: AbortSignal | undefined): unknown {
-  if (signal?.aborted) return signal.reason;
-  if ((error as NodeJS.ErrnoException)?.syscall === undefined) return error;
-  const [fault, why] = FAULTS[codeOf(error)!] ?? ['failed', (error as Error).message];
-  return new TargetError(fault, action, why);
+async function* entriesOf(
+  call: Call,
+  folder: string,
+  start: string,
+  after: string,
+): AsyncGenerator<FolderEntry> {
+  for (const [names] of (await call('names', folder, start, after)).matchAll(NAMES_OF_ONE_CALL)) {
+    yield* await call('describe', folder, names.split('/').filter(isName));
+  }
 }

@@ -3,9 +3,12 @@ import { DirectoryTarget } from './directory.ts';
 import type { Target } from './target.ts';
 
 export interface TargetOptions {
-  /** Where the AWS_* variables are read. Defaults to the environment of the process. */
+  /** Where the AWS_* and proxy variables are read. Defaults to the environment of the process. */
   readonly env?: NodeJS.ProcessEnv;
-  /** How long S3 may stay silent before an attempt fails. A request has three attempts. */
+  /**
+   * How long S3 may stay silent before an attempt fails. A request has three attempts. A call on a
+   * directory has one, which may take as long as those three.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -36,8 +39,8 @@ export function parseTarget(url: string): TargetAddress {
 /** Does no I/O on the target. For S3 it loads the client, which blocks for some 100 ms. */
 export async function openTarget(url: string, options: TargetOptions = {}): Promise<Target> {
   const address = parseTarget(url);
-  if ('directory' in address) return new DirectoryTarget(address.directory);
   const { env = process.env, timeoutMs = 20_000 } = options;
+  if ('directory' in address) return new DirectoryTarget(address.directory, 3 * timeoutMs);
   const { S3Target } = await import('./s3.ts');
   return new S3Target(address.bucket, address.prefix, env, timeoutMs);
 }

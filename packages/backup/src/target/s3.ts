@@ -1,6 +1,10 @@
 // Only `openTarget` loads this file, because the S3 client takes long to load.
+import { createHash, getFips, type Hash } from 'node:crypto';
 import type { Readable } from 'node:stream';
 import { type CompletedPart, S3, type S3ServiceException } from '@aws-sdk/client-s3';
+import { parseKnownFiles } from '@smithy/core/config';
+import { inParts } from './parts.ts';
+import { proxyAgent } from './proxy.ts';
 import {
   type Bytes,
   byName,
@@ -11,6 +15,7 @@ import {
   TargetError,
   type TargetFault,
 } from './target.ts';
+import { untilAborted, withinMs } from './waiting.ts';
 
 /** The smallest part that S3 accepts. With 10,000 parts, a file can have 52 GB. */
 const PART_BYTES = 5 * 1024 * 1024;
@@ -18,22 +23,30 @@ const PRECONDITION_FAILED = 412;
 const INSUFFICIENT_STORAGE = 507;
 
 type Request = { abortSignal?: AbortSignal };
+type Ask = <T>(send: (request: Request) => Promise<T>) => Promise<T>;
+type Write = (condition: { IfNoneMatch?: string }, request: Request) => Promise<unknown>;
 
-/** A prefix in a bucket of S3, or of a server that speaks its protocol with conditional writes. */
+/** A prefix in a bucket of S3, or of a server that speaks its protocol. */
 export class S3Target implements Target {
   readonly url: string;
   readonly #client: S3;
   readonly #bucket: string;
   readonly #root: string;
+  readonly #timeoutMs: number;
+  /** Whether the server refuses to overwrite in a single request. Unknown until one is stored. */
+  #hasConditions: boolean | undefined;
 
   constructor(bucket: string, prefix: string, env: NodeJS.ProcessEnv, timeoutMs: number) {
     this.#bucket = bucket;
+    this.#timeoutMs = timeoutMs;
     this.#root = prefix === '' ? '' : `${prefix}/`;
     this.url = `s3://${bucket}${prefix === '' ? '' : `/${prefix}`}`;
     const endpoint = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL;
     const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
     const session = env.AWS_SESSION_TOKEN ? { sessionToken: env.AWS_SESSION_TOKEN } : {};
     const pathStyle = env.AWS_S3_FORCE_PATH_STYLE?.toLowerCase();
+    const httpsAgent = proxyAgent(env, timeoutMs);
+    let region: Promise<string> | undefined;
     // Its notice about future versions of Node.js is not for Lockstep's users.
     process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED ??= 'true';
     this.#client = new S3({
@@ -41,47 +54,57 @@ export class S3Target implements Target {
       // Without these, the client tries profiles, web identities and the machine's role.
       ...(accessKeyId &&
         secretAccessKey && { credentials: { accessKeyId, secretAccessKey, ...session } }),
-      region: env.AWS_REGION || env.AWS_DEFAULT_REGION || 'us-east-1',
+      region: env.AWS_REGION || env.AWS_DEFAULT_REGION || (() => (region ??= profileRegion(env))),
       followRegionRedirects: true,
       forcePathStyle: pathStyle ? pathStyle === 'true' || pathStyle === '1' : Boolean(endpoint),
-      // The signature covers the bytes already, and many servers refuse the newer checksums.
+      // Many servers refuse the newer checksums, so uploads carry Content-MD5.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
-      requestHandler: { connectionTimeout: timeoutMs, socketTimeout: timeoutMs },
+      requestHandler: {
+        connectionTimeout: timeoutMs,
+        socketTimeout: timeoutMs,
+        ...(httpsAgent && { httpsAgent }),
+      },
     });
   }
 
   async put(name: string, bytes: Bytes, signal?: AbortSignal): Promise<boolean> {
     const file = this.#file(name);
-    const ask = <T>(send: (request: Request) => Promise<T>): Promise<T> =>
-      this.#ask(`write ${this.url}/${name}`, signal, send);
-    const ifNew = (sent: Promise<unknown>): Promise<boolean> =>
-      sent.then(
-        () => true,
-        (error) => (statusOf(error) === PRECONDITION_FAILED ? false : Promise.reject(error)),
-      );
+    const ask: Ask = (send) => this.#ask(`write ${this.url}/${name}`, signal, send);
     const client = this.#client;
     const Parts: CompletedPart[] = [];
     let UploadId: string | undefined;
     let isStored = false;
     try {
-      for await (const Body of inParts(bytes)) {
-        if (UploadId === undefined && Body.length < PART_BYTES) {
-          return await ask((r) => ifNew(client.putObject({ ...file, Body, IfNoneMatch: '*' }, r)));
+      for await (const content of withChecksums(bytes)) {
+        const { length } = content.Body;
+        if (UploadId === undefined && length < PART_BYTES) {
+          const write: Write = (only, r) => client.putObject({ ...file, ...content, ...only }, r);
+          if (!this.#hasConditions && (await this.#exists(file.Key, ask))) return false;
+          if (!(await ask((r) => ifNew(write, r)))) return false;
+          // Writing the same bytes again does no harm, and shows what the server does.
+          this.#hasConditions ??= await ask((r) => ifNew(write, r)).then(
+            (isNew) => !isNew,
+            () => undefined,
+          );
+          return true;
         }
-        if (Body.length === 0) break;
+        if (length === 0) break;
         UploadId ??= (await ask((r) => client.createMultipartUpload(file, r))).UploadId;
-        const part = { ...file, UploadId, PartNumber: Parts.length + 1, Body };
+        const part = { ...file, UploadId, PartNumber: Parts.length + 1, ...content };
         const { ETag } = await ask((r) => client.uploadPart(part, r));
         Parts.push({ ETag, PartNumber: part.PartNumber });
       }
-      const whole = { ...file, UploadId, MultipartUpload: { Parts }, IfNoneMatch: '*' };
-      isStored = await ask((r) => ifNew(client.completeMultipartUpload(whole, r)));
+      if (await this.#exists(file.Key, ask)) return false;
+      const whole = { ...file, UploadId, MultipartUpload: { Parts } };
+      const write: Write = (only, r) => client.completeMultipartUpload({ ...whole, ...only }, r);
+      isStored = await ask((r) => ifNew(write, r));
       return isStored;
     } finally {
       if (UploadId !== undefined && !isStored) {
-        const request = { abortSignal: AbortSignal.timeout(2000) };
-        await client.abortMultipartUpload({ ...file, UploadId }, request).catch(() => {});
+        await this.#ask('abort an upload', AbortSignal.timeout(2000), (r) =>
+          client.abortMultipartUpload({ ...file, UploadId }, r),
+        ).catch(() => {});
       }
     }
   }
@@ -97,11 +120,13 @@ export class S3Target implements Target {
     }
   }
 
-  async list(prefix: string, signal?: AbortSignal): Promise<StoredFile[]> {
+  async list(prefix: string, signal?: AbortSignal, after?: string): Promise<StoredFile[]> {
     const files: StoredFile[] = [];
     let ContinuationToken: string | undefined;
     do {
-      const query = { Bucket: this.#bucket, Prefix: this.#root + prefix, ContinuationToken };
+      const from =
+        after && !ContinuationToken ? { StartAfter: this.#root + after } : { ContinuationToken };
+      const query = { Bucket: this.#bucket, Prefix: this.#root + prefix, ...from };
       const page = await this.#ask(`list ${this.url}`, signal, (r) =>
         this.#client.listObjectsV2(query, r),
       );
@@ -129,12 +154,23 @@ export class S3Target implements Target {
     return { Bucket: this.#bucket, Key: this.#root + checkName(name) };
   }
 
+  /** For servers that refuse or ignore `If-None-Match`, such as Google Cloud Storage. */
+  async #exists(key: string, ask: Ask): Promise<boolean> {
+    const query = { Bucket: this.#bucket, Prefix: key, MaxKeys: 1 };
+    const { Contents } = await ask((r) => this.#client.listObjectsV2(query, r));
+    return Contents?.[0]?.Key === key;
+  }
+
   async #ask<T>(
     action: string,
     signal: AbortSignal | undefined,
     send: (request: Request) => Promise<T>,
   ): Promise<T> {
     try {
+      // The client's timeouts do not cover this step, which can run a profile's own program.
+      const late = (): Error => new Error('the source of the AWS credentials does not answer');
+      const credentials = this.#client.config.credentials();
+      await untilAborted(signal, withinMs(3 * this.#timeoutMs, credentials, late));
       return await send(signal === undefined ? {} : { abortSignal: signal });
     } catch (error) {
       throw explained(error, action, signal);
@@ -142,20 +178,37 @@ export class S3Target implements Target {
   }
 }
 
-/** Cuts bytes into parts of `PART_BYTES`, and a last one that is shorter and may be empty. */
-async function* inParts(bytes: Bytes): AsyncGenerator<Buffer> {
-  let chunks: Uint8Array[] = [];
-  let room = PART_BYTES;
-  for await (let chunk of bytes) {
-    while (chunk.length >= room) {
-      const part = Buffer.concat([...chunks, chunk.subarray(0, room)]);
-      [chunk, chunks, room] = [chunk.subarray(room), [], PART_BYTES];
-      yield part;
-    }
-    chunks.push(chunk);
-    room -= chunk.length;
+/** The client's own lookup would go on to ask the cloud's metadata service, and has no default. */
+async function profileRegion(env: NodeJS.ProcessEnv): Promise<string> {
+  const profiles = await parseKnownFiles({
+    ...(env.AWS_CONFIG_FILE && { configFilepath: env.AWS_CONFIG_FILE }),
+    ...(env.AWS_SHARED_CREDENTIALS_FILE && { filepath: env.AWS_SHARED_CREDENTIALS_FILE }),
+  });
+  return profiles[env.AWS_PROFILE || 'default']?.region || 'us-east-1';
+}
+
+/** A bucket with Object Lock refuses a part without a checksum. FIPS mode has no MD5. */
+async function* withChecksums(
+  bytes: Bytes,
+): AsyncGenerator<{ Body: Buffer; ContentMD5: string | undefined }> {
+  const newHash = (): Hash | undefined => (getFips() ? undefined : createHash('md5'));
+  let hash = newHash();
+  for await (const Body of inParts(bytes, PART_BYTES, (added) => hash?.update(added))) {
+    yield { Body, ContentMD5: hash?.digest('base64') };
+    hash = newHash();
   }
-  yield Buffer.concat(chunks);
+}
+
+/** False if the server says that the name is taken. */
+async function ifNew(write: Write, request: Request): Promise<boolean> {
+  try {
+    await write({ IfNoneMatch: '*' }, request);
+  } catch (error) {
+    if (statusOf(error) === PRECONDITION_FAILED) return false;
+    if ((error as Error).name !== 'NotImplemented') throw error;
+    await write({}, request);
+  }
+  return true;
 }
 
 const statusOf = (error: unknown): number | undefined =>

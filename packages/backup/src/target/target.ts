@@ -18,8 +18,11 @@ export interface Target {
    */
   put(name: string, bytes: Bytes, signal?: AbortSignal): Promise<boolean>;
   get(name: string, signal?: AbortSignal): AsyncIterable<Uint8Array>;
-  /** The files at any depth whose names begin with `prefix`, sorted by name. */
-  list(prefix: string, signal?: AbortSignal): Promise<StoredFile[]>;
+  /**
+   * The files at any depth whose names begin with `prefix`, sorted by name. Names up to `after` may
+   * be left out.
+   */
+  list(prefix: string, signal?: AbortSignal, after?: string): Promise<StoredFile[]>;
   /** Deleting a missing file succeeds. */
   delete(name: string, signal?: AbortSignal): Promise<void>;
   /** Releases idle connections. */
