@@ -67,6 +67,8 @@ export interface Settings {
   readonly calmMs?: number;
   /** An operator divides the names between two tenants, and some clients act for them. */
   readonly hasTenants?: boolean;
+  /** With `hasTenants`: a further tenant owns a Redis database. */
+  readonly hasDatabaseTenant?: boolean;
   /** An operator upgrades members with the level held, rolls them back, and finalizes. */
   readonly hasUpgrade?: boolean;
   /** The level of the release that the upgrade starts from. See `oldLevelOf`. */
@@ -86,7 +88,13 @@ export const observersOf = ({ members, observers = 0 }: Settings): number[] =>
 export function drawSettings(world: World): Settings {
   const hasTenants = world.seed >= TENANTS_FROM && world.stream('tenants').chance(1 / 3);
   const oldLevel = world.seed < LEVEL_4_UPGRADES_FROM ? 3 : world.stream('old level').pick([3, 4]);
-  const drawn = { ...drawBasics(world), hasTenants, oldLevel, restores: drawRestores(world) };
+  const drawn = {
+    ...drawBasics(world),
+    hasTenants,
+    hasDatabaseTenant: world.seed >= DATABASE_TENANT_FROM,
+    oldLevel,
+    restores: drawRestores(world),
+  };
   if (world.seed >= UPGRADES_FROM && world.stream('upgrade').chance(1 / 3)) {
     return withUpgrade(drawn);
   }
@@ -171,6 +179,7 @@ const FIRST_LEVEL_FROM = 4_000_000;
 const CARELESS_FROM = 5_000_000;
 /** Lower seeds have no tenants, so that their runs do not change. */
 const TENANTS_FROM = 5_000_000;
+const DATABASE_TENANT_FROM = 9_000_000;
 /** Lower seeds have no upgrades and no restores, so that their runs do not change. */
 const UPGRADES_FROM = 6_000_000;
 /** Lower seeds upgrade only from level 3, so that their runs do not change. */

@@ -154,8 +154,13 @@ describe('a simulated cluster', () => {
     const wanted = [
       ...['add', 'prefixes', 'rotation'].map((change) => `tenant ${change}: done`),
       ...['done', 'denied', 'no-space'].map((outcome) => `tenant's command: ${outcome}`),
+      ...['add', 'write', 'remove'].map((step) => `database tenant: ${step}`),
     ];
-    expectOneRunToReach(wanted, (settings) => ({ ...withTenants(settings), ...few }));
+    expectOneRunToReach(wanted, (settings) => ({
+      ...withTenants(settings),
+      hasDatabaseTenant: true,
+      ...few,
+    }));
   });
 
   it('holds the level through rollbacks and refusals, until the upgrade is finalized', () => {

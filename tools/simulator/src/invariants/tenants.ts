@@ -1,10 +1,10 @@
 import { ETCD } from '@lockstep/adapter-etcd';
+import { redisKeyspaces } from '@lockstep/adapter-redis';
 import { type TreeValue, ZOOKEEPER_KEYSPACE } from '@lockstep/adapter-zookeeper';
 import { decodeCommand, type Index, type LogEntry, runWhole } from '@lockstep/model';
 import type { ChangeEvent, StateEvent, StateMachine } from '@lockstep/state-machine';
 import { recount, type Tenant, tenantOf, tenantsOf, usageOf } from '@lockstep/tenants';
 import type { Life, World } from '../world.ts';
-import { REDIS } from './registers.ts';
 import { LOCK_PREFIX } from './tokens.ts';
 
 /**
@@ -100,9 +100,12 @@ function faultOf(machine: StateMachine, tenant: Tenant, events: readonly StateEv
   // The end of its own lease deletes whatever was attached, as an expiry would.
   if (ended.length > 0) return undefined;
   for (const event of events) {
+    if (event.kind === 'clear' && ![-1, tenant.record.database].includes(databaseOf(event))) {
+      return `clears ${event.keyspace.name}`;
+    }
     if (event.kind !== 'change') continue;
     const { key, record, previous } = event;
-    if (!mayChange(tenant, event)) return `changes ${event.keyspace.name} ${key}`;
+    if (!mayChange(machine, tenant, event)) return `changes ${event.keyspace.name} ${key}`;
     // A waiter that the command served brings its own lease.
     if (events.some(({ kind }) => kind === 'waiter')) continue;
     const lease = record && record.lease !== previous?.lease && machine.lease(record.lease);
@@ -111,13 +114,24 @@ function faultOf(machine: StateMachine, tenant: Tenant, events: readonly StateEv
   return undefined;
 }
 
-/** Decides from the stored prefixes alone, for the keyspaces that tenants' clients write here. */
-function mayChange({ record }: Tenant, change: ChangeEvent): boolean {
+/** -1 for a keyspace that is no Redis database. */
+const databaseOf = ({ keyspace }: Pick<ChangeEvent, 'keyspace'>): number =>
+  redisKeyspaces.findIndex(({ id }) => id === keyspace.id);
+
+/** Decides from the stored records alone, for the keyspaces that tenants' clients write here. */
+function mayChange(machine: StateMachine, { record }: Tenant, change: ChangeEvent): boolean {
   const owns = (wanted: string, name: string): boolean =>
     record.prefixes.some(({ space, prefix }) => space === wanted && name.startsWith(prefix));
   const { keyspace, key } = change;
   if (keyspace === ETCD) return owns('etcd', key);
-  if (keyspace === REDIS) return owns('redis', key.replace(LOCK_PREFIX, ''));
+  const db = databaseOf(change);
+  if (db >= 0) {
+    const tenants = tenantsOf(machine);
+    const isGiven =
+      tenants.settings.abandoned?.includes(db) ||
+      tenants.all().some((one) => one.record.database === db);
+    return isGiven ? record.database === db : owns('redis', key.replace(LOCK_PREFIX, ''));
+  }
   if (keyspace !== ZOOKEEPER_KEYSPACE) return true;
   return owns('zookeeper', `${key.slice(1)}/`) || countsChildren(change);
 }

@@ -16,6 +16,7 @@ import { ConsulBridgeClient } from './consul-bridge-client.ts';
 import { ConsulDataClient } from './consul-data-client.ts';
 import { ConsulLockClient } from './consul-lock-client.ts';
 import { ConsulWatcher } from './consul-watcher.ts';
+import { DatabaseTenant } from './database-tenant.ts';
 import { DeposedReads } from './deposed-reads.ts';
 import { EtcdClient } from './etcd-client.ts';
 import { EtcdDataClient } from './etcd-data-client.ts';
@@ -151,6 +152,9 @@ export class Workload {
     }
     if (consul > 0) clients.push(new ConsulBridgeClient(context('cb')));
     if (settings.hasTenants) clients.push(new TenantOperator(context('tenants')));
+    if (settings.hasTenants && settings.hasDatabaseTenant) {
+      clients.push(new DatabaseTenant(context('database')));
+    }
     for (let i = 0; i < (settings.carelessClients ?? 0); i++) {
       clients.push(new CarelessClient(context(`careless${i}`)));
       for (const protocol of PROTOCOLS) {
