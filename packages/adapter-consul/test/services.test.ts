@@ -152,6 +152,20 @@ describe('a session with a check', () => {
   });
 });
 
+it('logs each refused registration, because clients may ignore the reply', async () => {
+  const lines: string[] = [];
+  const { ask } = await openPort({ logRefusal: (line) => lines.push(line) }, 4);
+  await ask(REGISTER, web());
+  await ask(REGISTER, web({ Address: '10.0.0.2' }));
+  await ask(REGISTER, web({ ID: 'w2', Check: { HTTP: 'http://web.invalid', Interval: '9s' } }));
+  expect(lines).toEqual([
+    expect.stringMatching(
+      /^Refused a Consul registration from 127.0.0.1: .*"w1" is live at "10.0.0.1"/,
+    ),
+    expect.stringContaining('TTL'),
+  ]);
+});
+
 describe('an id', () => {
   it('is refused under another address until its TTLs have lapsed', async () => {
     const { ask, json, pass } = await withService({ Check: { TTL: '10s' } });

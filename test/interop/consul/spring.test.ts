@@ -1,6 +1,6 @@
 // Spring Cloud Consul Config with default settings. It polls four prefixes in turn, once a second,
 // each with a wait of 55 s. Three of them are empty here, as in most programs.
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -18,31 +18,44 @@ const SOURCE = fileURLToPath(new URL('./clients/spring/ConfigClient.java', impor
 /** A change that comes sooner than Spring's wait has waited at no empty prefix. */
 const PATIENCE_MS = 40_000;
 
+/** A cluster, and a way to start the program at the same port of several hosts. */
+async function stage() {
+  const classes = mkdtempSync(join(tmpdir(), 'lockstep-spring-'));
+  const ours = await ConsulCluster.start(3);
+  onTestFinished(() => {
+    rmSync(classes, { recursive: true, force: true });
+    return ours.stop();
+  });
+  const classPath = ['-cp', `${classes}:${JARS}/*`];
+  await new Command(['javac', ...classPath, '-d', classes, SOURCE], {}).succeeds();
+  const port = await freePort();
+
+  async function start(host: string, properties: readonly string[]): Promise<Command> {
+    const settings = [
+      'spring.application.name=shop',
+      `spring.config.import=consul:${await ours.followerAddress()}`,
+      `server.address=${host}`,
+      `server.port=${port}`,
+      `spring.cloud.consul.discovery.hostname=${host}`,
+      ...properties,
+    ].map((one) => `--${one}`);
+    const line = ['java', ...JVM_FLAGS, ...classPath, 'example.ConfigClient', ...settings];
+    const spring = new Command(line, { env: clientEnvironment() });
+    await spring.prints('Started ConfigClient');
+    return spring;
+  }
+  return { ours, port, start };
+}
+
 it.runIf(isLong && testsWithFile(JARS))(
   'a Spring configuration client sees each change, and is UP',
   async () => {
-    const classes = mkdtempSync(join(tmpdir(), 'lockstep-spring-'));
-    const ours = await ConsulCluster.start(3);
-    onTestFinished(() => {
-      rmSync(classes, { recursive: true, force: true });
-      return ours.stop();
-    });
+    const { ours, port, start } = await stage();
     const put = (body: string) =>
       fetch(`http://${ours.address}/v1/kv/config/shop/greeting`, { method: 'PUT', body });
     await put('0');
 
-    const classPath = ['-cp', `${classes}:${JARS}/*`];
-    await new Command(['javac', ...classPath, '-d', classes, SOURCE], {}).succeeds();
-    const port = await freePort();
-    const settings = [
-      '--spring.application.name=shop',
-      `--spring.config.import=consul:${await ours.followerAddress()}`,
-      '--server.address=127.0.0.1',
-      `--server.port=${port}`,
-    ];
-    const line = ['java', ...JVM_FLAGS, ...classPath, 'example.ConfigClient', ...settings];
-    const spring = new Command(line, { env: clientEnvironment() });
-    await spring.prints('Started ConfigClient');
+    const spring = await start('127.0.0.1', ['spring.cloud.consul.discovery.enabled=false']);
     const get = async (path: string) => (await fetch(`http://127.0.0.1:${port}/${path}`)).text();
     expect(await get('greeting')).toBe('0');
 
@@ -57,6 +70,27 @@ it.runIf(isLong && testsWithFile(JARS))(
     console.log(`Spring saw the changes after ${tookMs.join(', ')} ms`);
     expect(JSON.parse(await get('actuator/health'))).toMatchObject({ status: 'UP' });
     expect(spring.output).not.toMatch(/WARN.*consul/i);
+  },
+  240_000,
+);
+
+it.runIf(isLong && testsWithFile(JARS))(
+  'with the documented properties, Spring finds the instances of all hosts, and no dead one',
+  async () => {
+    const page = readFileSync(
+      new URL('../../../docs/compatibility/consul.md', import.meta.url),
+      'utf8',
+    );
+    const documented = /```properties\n(.*?)\n```/s.exec(page)![1]!.split('\n');
+    const properties = [...documented, 'spring.cloud.consul.discovery.heartbeat.ttl=10s'];
+    const { port, start } = await stage();
+    const first = await start('127.0.0.2', properties);
+    await start('127.0.0.3', properties);
+    const hosts = async () => (await fetch(`http://127.0.0.3:${port}/hosts`)).json();
+    const patiently = { timeout: PATIENCE_MS, interval: 500 };
+    await expect.poll(hosts, patiently).toEqual(['127.0.0.2', '127.0.0.3']);
+    first.process.kill('SIGKILL');
+    await expect.poll(hosts, patiently).toEqual(['127.0.0.3']);
   },
   240_000,
 );

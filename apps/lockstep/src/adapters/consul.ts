@@ -1,4 +1,5 @@
 import { consulAdapter } from '@lockstep/adapter-consul';
+import { RefusalLog } from '@lockstep/listener';
 import { followTokenFile } from '../settings/admin-token.ts';
 import { listenAddressesOf, speaksTls } from '../settings/security.ts';
 import { publishedPortOf } from './port.ts';
@@ -13,6 +14,10 @@ export const consul: Registration = {
   prepare({ settings, meter, log }) {
     const path = settings['consul-token-file'];
     const token = path === '' ? undefined : followTokenFile('--consul-token-file', path, log);
+    const refusals = new RefusalLog(
+      (text) => log.warn(text),
+      () => performance.now(),
+    );
     return {
       async open({ security, replica }) {
         const [listenAddress] = listenAddressesOf(settings, 'listen-consul', security);
@@ -23,6 +28,7 @@ export const consul: Registration = {
           replica,
           meter,
           token,
+          logRefusal: (line: string) => refusals.add(line),
           datacenter: settings['consul-datacenter'],
           corsOrigins: settings.cors.split(','),
           hosts: settings['host-whitelist'].split(','),

@@ -87,6 +87,8 @@ export interface ConsulApiOptions extends Ports {
   readonly datacenter: string;
   /** Like Consul's `session_ttl_min`. Defaults to 10 s. */
   readonly sessionTtlMinMs?: number;
+  /** Called for each refused registration, so it must bound what it logs. */
+  readonly logRefusal?: (line: string) => void;
 }
 
 /** Consul's HTTP API of one member, without sockets or access control. */
@@ -99,7 +101,15 @@ export class ConsulApi {
     const ports = { clock, random, scheduler };
     this.queries = new BlockingQueries(replica, ports);
     const turns = new TurnRequests(replica);
-    this.#context = { replica, ports, datacenter, sessionTtlMinMs, queries: this.queries, turns };
+    this.#context = {
+      replica,
+      ports,
+      datacenter,
+      sessionTtlMinMs,
+      queries: this.queries,
+      turns,
+      logRefusal: options.logRefusal,
+    };
   }
 
   handle(call: Call): void {

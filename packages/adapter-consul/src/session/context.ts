@@ -12,6 +12,7 @@ export interface Context {
   readonly sessionTtlMinMs: number;
   readonly queries: BlockingQueries;
   readonly turns: TurnRequests;
+  readonly logRefusal?: ((line: string) => void) | undefined;
 }
 
 /** Consul's node name is the member's name. */

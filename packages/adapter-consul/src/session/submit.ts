@@ -33,10 +33,13 @@ export interface Write<R> {
   /** Runs when the log has room. The command's head must have the principal. */
   encode(principal: Principal | undefined): Uint8Array;
   applied(result: R): void;
+  /** Answers a command that was not applied. Default: the reply is sent. */
+  refused?(reply: Reply): void;
 }
 
 /** Submits a command in the call's flow, unless the client leaves. An error fails the call. */
 export function submit<R>({ queries }: Context, call: Call, write: Write<R>): void {
+  const { refused = (reply: Reply) => call.reply(reply) } = write;
   const flow = queries.flowOf(call);
   const bytes = call.path.length + call.body.length + (write.operations ?? 1) * OPERATION_BYTES;
   flow.write(write.kind, bytes, () => {
@@ -44,7 +47,7 @@ export function submit<R>({ queries }: Context, call: Call, write: Write<R>): vo
     flow.submit(write.encode(call.principal), {
       applied(outcome) {
         if (outcome.kind === 'done') write.applied(outcome.result as R);
-        else call.reply(voidReply(outcome.reason, outcome.cause));
+        else refused(voidReply(outcome.reason, outcome.cause));
       },
       failed: (error) => call.reply(failureReply(error)),
     });

@@ -1,5 +1,5 @@
 // The endpoints under agent/ that register, report and remove.
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, printable } from '@lockstep/model';
 import {
   addressOf,
   CHECKS_MAX,
@@ -24,6 +24,7 @@ import { bounded, type Origin, parseCheck, parseService } from './registration.t
 
 const DONE: Reply = { status: 200, headers: [], body: '' };
 const OUTPUT_BYTES_MAX = 4096;
+const LOGGED_BYTES_MAX = 500;
 
 function refusalReply({ fault, kind, id, holder }: Refusal): Reply {
   const name = quoted(id);
@@ -55,25 +56,39 @@ const originOf = (context: Context, call: Call): Origin => ({
   host: context.queries.flowOf(call).client.connection.host,
 });
 
-function register(context: Context, call: Call, asked: Registration): void {
-  const tenant = tenantFor(context, call);
-  if (tenant !== undefined) checkRegistration(context, tenant, asked);
-  submit<Refusal | undefined>(context, call, {
-    kind: 'consul.register',
-    encode: (principal) => encodeRegister(asked, principal),
-    applied: (refusal) => call.reply(refusal ? refusalReply(refusal) : DONE),
-  });
+/** Refusals are logged, because Spring Cloud Consul ignores them. */
+function register(context: Context, call: Call, read: () => Registration): void {
+  const origin = originOf(context, call);
+  const refused = (reply: Reply): void => {
+    const why = printable(String(reply.body).slice(0, LOGGED_BYTES_MAX));
+    context.logRefusal?.(`Refused a Consul registration from ${origin.host}: ${why}`);
+    call.reply(reply);
+  };
+  try {
+    const asked = read();
+    const tenant = tenantFor(context, call);
+    if (tenant !== undefined) checkRegistration(context, tenant, asked);
+    submit<Refusal | undefined>(context, call, {
+      kind: 'consul.register',
+      encode: (principal) => encodeRegister(asked, principal),
+      applied: (refusal) => (refusal ? refused(refusalReply(refusal)) : call.reply(DONE)),
+      refused,
+    });
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error;
+    refused(error.reply);
+  }
 }
 
 export function registerService(context: Context, call: Call): void {
-  const asked = decoded(call, (json) => parseService(json, originOf(context, call)));
-  const replacesChecks = switchOf(call.query, 'replace-existing-checks');
-  register(context, call, { ...asked, replacesChecks });
+  register(context, call, () => ({
+    ...decoded(call, (json) => parseService(json, originOf(context, call))),
+    replacesChecks: switchOf(call.query, 'replace-existing-checks'),
+  }));
 }
 
 export function registerCheck(context: Context, call: Call): void {
-  const asked = decoded(call, (json) => parseCheck(json, originOf(context, call)));
-  register(context, call, asked);
+  register(context, call, () => decoded(call, (json) => parseCheck(json, originOf(context, call))));
 }
 
 /** An unknown id is no error, so a client may repeat the request. */
@@ -95,7 +110,7 @@ export function setMaintenance(context: Context, call: Call, serviceId: ByteStri
   const names = { id, name: 'Service Maintenance Mode', serviceId, notes, output: '' };
   const state = { status: 'critical', ttlMs: 0, deregisterMs: 0 } as const;
   const check: Check = { kind: 'check', ...originOf(context, call), ...names, ...state };
-  if (switchOf(query, 'enable')) register(context, call, { checks: [check] });
+  if (switchOf(query, 'enable')) register(context, call, () => ({ checks: [check] }));
   else deregister(context, call, { kind: 'check', id });
 }
 
