@@ -75,7 +75,7 @@ groups:
           summary: The data uses more than 80 % of the quota or the memory limit.
           description: Delete keys, compact etcd history, or raise the limit. Run lockstep doctor.
       - alert: LockstepTenantAlmostFull
-        expr: max by (job) (lockstep_alarms{alarm="tenant-quota"})
+        expr: max by (job) (lockstep_alarms{alarm=~"tenant-quota|tenant-shared-space"})
         for: 5m
         labels: { severity: warning }
         annotations:

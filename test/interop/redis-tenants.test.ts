@@ -1,4 +1,5 @@
 // The Redis libraries of the lock matrix work within a tenant's names.
+
 import { once, setMaxListeners } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
@@ -8,6 +9,7 @@ import { gateOf } from '@lockstep/tenants';
 import { addTenant, setAuth } from '@lockstep/tenants/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type OpenServer, openServer } from '../../packages/adapter-redis/test/open-server.ts';
+import { RawClient } from '../support/redis.ts';
 import { isLong } from '../support/rounds.ts';
 import type { Stage } from './bridge/matrix/contender.ts';
 import { ROWS } from './bridge/matrix/rows.ts';
@@ -31,13 +33,27 @@ async function loggingIn(secret: string): Promise<string> {
   return `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 }
 
+/** Runs `act` while the tenant has used up its quota, and as much of its reserve as it can. */
+async function whileFull(act: () => Promise<unknown>): Promise<void> {
+  const client = await RawClient.open(Number(stage.addresses.Redis.split(':')[1]));
+  const swap =
+    'redis.call("del", KEYS[1]) return redis.call("set", KEYS[1], string.rep("x", ARGV[1]))';
+  const fits = async (bytes: number) =>
+    (await client.call('EVAL', swap, 1, 'pay:filler', bytes)) === '+OK\r\n';
+  for (let [bytes, step] = [0, 2 ** 17]; step >= 1; step /= 2) {
+    while (await fits(bytes + step)) bytes += step;
+  }
+  expect(await client.call('APPEND', 'pay:filler', 'x')).toMatch(/^-OOM/);
+  await act().finally(() => client.call('DEL', 'pay:filler').then(() => client.close()));
+}
+
 beforeAll(async () => {
   setMaxListeners(0, ending.signal);
   server = await openServer();
   // The drivers' own names: Spring's registry, tooz's member id, and a multi-lock's second lock.
   const names = ['REGISTRY', 'matrix', 'PAY:'];
   const prefixes = names.map((prefix) => ({ space: 'redis', prefix, isReadOnly: false }));
-  const { secret } = await addTenant(server.replica, 'pay', { prefixes });
+  const { secret } = await addTenant(server.replica, 'pay', { prefixes, quotaBytes: 256 * 1024 });
   await setAuth(server.replica, true);
   const Redis = await loggingIn(secret);
   const addresses = { Redis, etcd: Redis, ZooKeeper: Redis, Consul: Redis };
@@ -63,9 +79,27 @@ for (const [i, row] of ROWS.entries()) {
       if (row.renews !== false) await first.renew?.();
       const second = acquire(`pay:job${i}`);
       await first.release();
-      await (await second).release();
+      const held = await second;
+      await whileFull(async () => {
+        if (row.renews !== false) await held.renew?.();
+        await held.release();
+      });
+      await (await acquire(`pay:job${i}`)).release();
       expect(refusals().filter(({ name }) => !before.has(name))).toEqual([]);
     },
     180_000,
   );
 }
+
+const { runner } = ROWS.find(({ library }) => library === 'Redisson')!;
+
+it.runIf((isLong || !runner.isLong) && testsWithFile(runner.file))(
+  'a full tenant releases a Redisson lock that it holds twice',
+  async () => {
+    const acquire = runner.open(stage, 'heldTwice');
+    const held = await acquire('pay:twice');
+    await whileFull(() => held.release());
+    await (await acquire('pay:twice')).release();
+  },
+  180_000,
+);

@@ -12,7 +12,8 @@ import type { Instruments } from './instruments.ts';
 import { decodeReport, encodeReport, type MemberReport, REPORT_GOSSIP } from './member-report.ts';
 import { type CertificateFile, ownAlarms } from './own-alarms.ts';
 import type { ApiRoute } from './route.ts';
-import { tenantAlarms, viewForTenant } from './tenants/monitoring.ts';
+import { spaceAlarms, tenantAlarms } from './tenants/limits.ts';
+import { viewForTenant } from './tenants/monitoring.ts';
 import type { TenantCaller } from './tenants/tenant-scope.ts';
 import { TrafficSampler, type TrafficSamples, totalTraffic } from './traffic.ts';
 
@@ -81,6 +82,7 @@ export class ClusterMonitor {
     this.clients = replica.clients && new ClientMonitor(replica, replica.clients, clock);
     this.addCheck(() => this.clients?.tick() ?? []);
     this.addCheck(() => tenantAlarms(replica.state));
+    this.addCheck(() => spaceAlarms(replica.state));
     this.addCheck(() => backupAlarms(this.nameOf(replica.member), this.backup()));
     this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
     this.#unsubscribe = replica.subscribe({

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { holdBody } from '@lockstep/listener/internal';
 import { isTrusted, untrusted } from './guard.ts';
 
 export type Answer = (status: number, body: object) => void;
@@ -39,7 +40,9 @@ export function readJson(
   let size = 0;
   request.on('data', (chunk: Buffer) => {
     size += chunk.length;
-    if (size <= bytesMax) chunks.push(chunk);
+    if (size > bytesMax) return;
+    chunks.push(chunk);
+    holdBody(request, chunk.length);
   });
   request.on('end', () => {
     if (size > bytesMax) answer(413, { error: `more than ${bytesMax} bytes` });

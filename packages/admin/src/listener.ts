@@ -1,11 +1,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { bind, createHttpServer, type Secrets } from '@lockstep/listener';
+import { holdRequest } from '@lockstep/listener/internal';
 import type { Sliced } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
+import { tenantsOf } from '@lockstep/tenants';
 import { AdminToken } from './admin-token.ts';
 import type { Audit } from './audit.ts';
-import { countRequest } from './clients/admin-client.ts';
+import { connect, countRequest } from './clients/admin-client.ts';
 import { isConsolePath, sendConsoleFile } from './console-files.ts';
 import {
   type AccessRules,
@@ -81,11 +83,17 @@ export function startAdmin(
     options.credentials,
     (request, response) => {
       if (options.replica.clients) countRequest(options.replica.clients, request);
+      holdRequest(request, response);
       callers.identify(request, response, (refusal) =>
         refusal ? send(response, ...refusal) : answer(options, parts, request, response),
       );
     },
   );
+  server.on(options.credentials ? 'secureConnection' : 'connection', (socket) => {
+    // Tenants' limits also count the connections that never send a request.
+    const { clients, state } = options.replica;
+    if (clients && tenantsOf(state).size > 0) connect(clients, socket);
+  });
   const { host, port, token, ports } = options;
   if (token !== undefined) requireToken(server, new AdminToken(token, () => ports.clock.wallMs()));
   const closeUpgraded = acceptUpgrades(server);

@@ -13,6 +13,13 @@ let clientsMax: number | undefined;
 const SPARE_FILES = 16;
 const handshakes = new HandshakePool();
 
+let closeSpareClient: (() => void) | undefined;
+
+/** `close` is asked to free a descriptor when few are left. */
+export function whenFilesRunShort(close: () => void): void {
+  closeSpareClient = close;
+}
+
 /** Undefined for a server whose connections do not count as clients. */
 export const clientHandshakesOf = (server: Server): HandshakePool | undefined =>
   ports.has(server) ? handshakes : undefined;
@@ -29,7 +36,9 @@ export function keepFilesFree(server: Server): void {
     ports.set(server, clients + change);
     const left = filesLeft();
     limitPorts(left);
-    if (left < SPARE_FILES && change > 0) handshakes.makeRoom();
+    if (left >= SPARE_FILES || change < 0) return;
+    handshakes.makeRoom();
+    closeSpareClient?.();
   };
   server.on('listening', () => ports.set(server, 0));
   server.on('connection', (socket) => {
@@ -51,6 +60,9 @@ function limitPorts(left: number): void {
   // Node.js treats 0 as no limit.
   for (const [server, clients] of ports) server.maxConnections = Math.max(1, clients + left);
 }
+
+/** How many connections the client ports keep without closing any. */
+export const clientPlaces = (): number => clientFilesMax() - SPARE_FILES;
 
 function clientFilesMax(): number {
   const files = openFilesMax();

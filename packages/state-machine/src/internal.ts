@@ -1,2 +1,13 @@
 // For Lockstep's own packages. These names can change in any release.
+
+export { MEMORY_COST } from './records/memory-cost.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
+export type { Pressure } from './tenancy/account.ts';
+export {
+  boundsShares,
+  cacheBytesMax,
+  chargeToLease,
+  keyspaceMemory,
+  notePressure,
+  pressuresOf,
+} from './tenancy/shares.ts';

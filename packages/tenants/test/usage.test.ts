@@ -1,10 +1,11 @@
 import { EMPTY_BYTES, LeaseKind } from '@lockstep/model';
-import { QUOTA_OPTION, TENANT_FULL } from '@lockstep/state-machine';
+import { encodeRaiseFeatureLevel, QUOTA_OPTION, TENANT_FULL } from '@lockstep/state-machine';
+import { chargeToLease } from '@lockstep/state-machine/internal';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { defaultPrefixes, encodeChange } from '../src/index.ts';
 import { addTenant, changeTenant } from '../src/testing/index.ts';
-import { type Act, grant, KEYS, openWorld, recounted, usage, VERSIONED } from './world.ts';
+import { type Act, grant, KEYS, openWorld, recounted, SHARED, usage, VERSIONED } from './world.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -142,6 +143,60 @@ it('the reserve is bounded for what only looks like a release, and for leases', 
   for (let lease = 1; lease < 100; lease++) run(principal, (tx) => grant(tx, lease));
   expect(usage(state, 'a').leases).toBe(4);
   expect(usage(state, 'a').bytes).toBeLessThan(224 * KIB);
+});
+
+it.each([
+  [4, 200 * KIB, 'no-space'],
+  [5, 200 * KIB, 'done'],
+  [5, 0, 'done'],
+])(
+  'at level %i with a quota of %i, a release after any other writes is %s',
+  async (level, quotaBytes, outcome) => {
+    const { replica, state, run, apply } = await openWorld({ [QUOTA_OPTION.name]: MIB });
+    apply(encodeRaiseFeatureLevel(level));
+    const { principal } = await addTenant(replica, 'a', { quotaBytes });
+    const other = await addTenant(replica, 'b');
+    const timed =
+      (key: string, value: string): Act =>
+      (tx) =>
+        tx.put(KEYS, key, value, { deadline: tx.time + 60_000 });
+    const fill = (act: (i: number) => Act, who = principal): void => {
+      for (let i = 0; run(who, act(i)) === 'done'; i++) expect(i).toBeLessThan(3000);
+    };
+    run(principal, timed('a/lock', '9'));
+    fill((i) => timed(`a/${i}`, 'x'.repeat(500)));
+    fill((i) => (tx) => tx.put(KEYS, `b/${i}`, 'x'.repeat(4 * KIB)), other.principal);
+    fill((i) => (tx) => grant(tx, i + 1));
+    fill((i) => (tx) => [tx.delete(KEYS, 'a/0'), tx.put(KEYS, 'a/0', 'x'.repeat(100 * i))]);
+    fill((i) => (tx) => tx.put(KEYS, 'a/1', 'x'.repeat(500 + i)));
+    expect(run(principal, timed('a/lock', '10'))).toBe(outcome);
+    fill((i) => timed(`a/${2 + (i % 200)}`, 'x'.repeat(560 + 60 * Math.floor(i / 200))));
+
+    const release =
+      (i: number): Act =>
+      (tx) => [timed('a/lock', '1')(tx), timed(`a/latch:{a/lock}:${i}`, '0')(tx)];
+    for (let i = 0; i < 50; i++) expect(run(principal, release(i))).toBe(outcome);
+    expect(run(principal, timed('a/new-lock', '1'))).toBe('no-space');
+    fill(release);
+    expect(state.outOfSpace).toBe(false);
+  },
+);
+
+it("a lease's charge for shared records survives a restart, and ends with it", async () => {
+  const { replica, state, run, apply, reloaded } = await openWorld();
+  const { principal } = await addTenant(replica, 'a');
+  const open =
+    (id: number): Act =>
+    (tx) => [tx.put(SHARED, `${id}`, 'x'.repeat(KIB)), chargeToLease(tx, grant(tx, id))];
+  run(principal, open(1));
+  const atLevel4 = usage(state, 'a').bytes;
+  expect(atLevel4).toBeLessThan(KIB);
+  apply(encodeRaiseFeatureLevel(5));
+  run(principal, open(2));
+  expect(usage(state, 'a').bytes).toBeGreaterThan(2 * atLevel4 + KIB);
+  expect(usage(reloaded(), 'a')).toEqual(usage(state, 'a'));
+  run(principal, (tx) => tx.revokeLease(tx.leaseById(LeaseKind.Etcd, 2n)!.handle));
+  expect(usage(state, 'a').bytes).toBe(atLevel4);
 });
 
 it('limits the number of leases', async () => {

@@ -1,4 +1,5 @@
 import { RefusalLog } from '@lockstep/listener';
+import { clientPlaces, whenFilesRunShort } from '@lockstep/listener/internal';
 import { LockstepError } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import { encodeAuth, gateOf, TENANTS_LEVEL, tenantsOf } from '@lockstep/tenants';
@@ -8,6 +9,7 @@ import type { Settings } from '../settings/settings.ts';
 import { ADAPTER_PORTS, type MemberContext, type Registration } from './registration.ts';
 
 const SEED_CHECK_MS = 200;
+const SHARES_CHECK_MS = 100;
 
 /** The adapters that do not enforce tenants and have an open port: here, or in `state`. */
 export function unconfinedProtocols(
@@ -53,8 +55,13 @@ export function startAuthentication(
       replica.submit(encodeAuth('seed'));
     }
   }, SEED_CHECK_MS);
+  const { shares } = gate;
+  shares.limitConnections(clientPlaces());
+  whenFilesRunShort(() => shares.makeRoom());
+  const sharesTimer = setInterval(() => shares.enforce(), SHARES_CHECK_MS);
   return {
     close(done) {
+      clearInterval(sharesTimer);
       clearInterval(timer);
       done();
     },

@@ -10,6 +10,7 @@ import {
 } from '@lockstep/model';
 import { millisecondsOf } from '@lockstep/model/internal';
 import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
+import { chargeToLease } from '@lockstep/state-machine/internal';
 import { tenantOf } from '@lockstep/tenants';
 import { vacate } from '../state/entry-writes.ts';
 import {
@@ -76,7 +77,9 @@ export const createSession: Procedure<NewSession, CreateResult> = {
     if (tx.get(SESSIONS, id) !== undefined) return 'id-taken';
     if (tx.outOfSpace) return 'no-space';
     const { createRevision } = tx.put(SESSIONS, id, session);
-    tx.grantLease(SESSION_LEASE, BigInt(createRevision), TTL_FACTOR * ttlMs, fromByteString(id));
+    const leaseId = BigInt(createRevision);
+    const lease = tx.grantLease(SESSION_LEASE, leaseId, TTL_FACTOR * ttlMs, fromByteString(id));
+    chargeToLease(tx, lease.handle);
     return 'created';
   },
 };
@@ -110,6 +113,7 @@ export const createSessionWithChecks: Procedure<Required<NewSession>, CreateResu
     for (const [at, lease] of leases.entries()) {
       tx.put(SESSION_CHECKS, `${asked.id} ${at}`, undefined, { lease });
     }
+    chargeToLease(tx, leaseOfSession(tx, asked.id)!);
     return result;
   },
 };

@@ -16,6 +16,8 @@ import type { Relay } from './raw-targets.ts';
 
 /** Listings know this many of the sessions that one connection renews. */
 const LEASES_MAX = 1024;
+/** The objects of one request. */
+const CALL_BYTES = 4096;
 
 /** One socket of the port, as the scheduler and the listings of clients see it. */
 export class HttpConnection implements Connection {
@@ -50,6 +52,16 @@ export class HttpConnection implements Connection {
 
   describe(): ClientDescription {
     return { user: this.client.tenant, library: this.userAgent, leases: [...(this.#leases ?? [])] };
+  }
+
+  heldBytes(): number {
+    let bytes = this.socket.writableLength;
+    for (const { heldBytes, response } of this.calls) {
+      if (response.writableFinished) continue;
+      // A pipelined response has no socket until its turn.
+      bytes += CALL_BYTES + heldBytes + (response.socket === null ? response.writableLength : 0);
+    }
+    return bytes;
   }
 
   close(): void {

@@ -89,6 +89,7 @@ export class Http2Connection implements BudgetHolder {
     this.#connection = connection;
     this.#unfinished = unfinished;
     this.#output = new Output(socket);
+    connection.bufferedBytes = () => this.#output.unsentBytes + this.#heldBytes;
     this.#streams = new Streams(this.#output, open, () => this.#endIfDone());
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', () => undefined);

@@ -5,7 +5,10 @@ import { ErrorCode } from './protocol.ts';
 import type { Field } from './static-table.ts';
 
 /** Fields by lower-case name. If a name is repeated, the first value is kept. */
-export type Headers = ReadonlyMap<string, string>;
+export type Headers = ReadonlyMap<string, string> & {
+  /** Their size, if it is unusually large. */
+  readonly bytes?: number;
+};
 
 const PSEUDO = new Set([':method', ':scheme', ':path', ':authority']);
 /** HTTP/2 forbids the connection-specific headers of HTTP/1. */
@@ -13,6 +16,7 @@ const FORBIDDEN = new Set(
   'connection keep-alive proxy-connection transfer-encoding upgrade'.split(' '),
 );
 const COLON = 58;
+const USUAL_BYTES_MAX = 2048;
 
 /** Clients repeat the same blocks, so this many are cached by their bytes. */
 const KNOWN_MAX = 16;
@@ -79,6 +83,8 @@ class Fields {
 
   get headers(): Headers | ErrorCode {
     if (this.#isTooMuch) return ErrorCode.enhanceYourCalm;
-    return this.#isMalformed ? ErrorCode.protocolError : this.#fields;
+    if (this.#isMalformed) return ErrorCode.protocolError;
+    const bytes = this.#bytes;
+    return bytes > USUAL_BYTES_MAX ? Object.assign(this.#fields, { bytes }) : this.#fields;
   }
 }

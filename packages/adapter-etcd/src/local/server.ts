@@ -149,7 +149,7 @@ export class EtcdServer {
   }
 
   /** Registers a connection with the scheduler. Call its client's `end` when it has closed. */
-  connect(from: Pick<Connection, 'host' | 'port' | 'close'>): ClientConnection {
+  connect(from: Omit<Connection, 'protocol' | 'describe'>): ClientConnection {
     const describe: Connection['describe'] = () => ({
       user: this.identity.nameOf(connection.principal),
       library: connection.userAgent,

@@ -15,6 +15,11 @@ import { Watcher, watcherOptions } from './watch/watcher.ts';
 /** The watchers of a closed stream leave the hub in slices of this many. */
 const REMOVALS_PER_SLICE = 500;
 
+const WATCHER_BYTES = 500;
+
+const bytesOf = ({ options: { range } }: Watcher): number =>
+  WATCHER_BYTES + range.from.length + (range.to?.length ?? 0);
+
 export class WatchService {
   readonly #server: EtcdServer;
 
@@ -122,6 +127,7 @@ class WatchStream {
     this.#watchers.set(id, watcher);
     if (options.startRevision > present) this.#early.add(watcher);
     this.#connection.client.watches++;
+    this.#connection.callBytes += bytesOf(watcher);
     this.#server.hub.add(watcher);
     if (!watcher.live) this.#reader.add(watcher);
     if (options.progressNotify) this.#startProgressTimer();
@@ -196,7 +202,10 @@ class WatchStream {
 
   #remove(watcher: Watcher): void {
     watcher.closed = true;
-    if (this.#watchers.delete(watcher.id)) this.#connection.client.watches--;
+    if (this.#watchers.delete(watcher.id)) {
+      this.#connection.client.watches--;
+      this.#connection.callBytes -= bytesOf(watcher);
+    }
     this.#early.delete(watcher);
     this.#server.hub.remove(watcher);
     this.#reader.remove(watcher);

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { certificateNameOf, isAdministratorSocket } from '@lockstep/listener';
+import { httpBytesOf } from '@lockstep/listener/internal';
 import type { EtcdServer } from '../local/server.ts';
 import type { ClientConnection } from '../wire/connection.ts';
 
@@ -8,12 +9,15 @@ const connections = new WeakMap<Socket, ClientConnection>();
 /** Makes an accepted socket a client of the scheduler until it closes. */
 export function register(server: EtcdServer, socket: Socket): ClientConnection {
   const host = socket.remoteAddress?.replace(/^::ffff:/, '') ?? 'unix';
-  const connection = server.connect({
+  const certificateName = certificateNameOf(socket);
+  const connection: ClientConnection = server.connect({
     host,
     port: socket.remotePort,
+    certificateName,
+    heldBytes: () => connection.heldBytes + httpBytesOf(socket),
     close: () => socket.destroy(),
   });
-  connection.certificateName = certificateNameOf(socket);
+  connection.certificateName = certificateName;
   connection.isAdministrator = isAdministratorSocket(socket);
   if (connection.isAdministrator) server.identity.gate.exempt(connection.client);
   connections.set(socket, connection);

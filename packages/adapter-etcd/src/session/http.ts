@@ -1,5 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '@lockstep/listener';
+import { holdRequest } from '@lockstep/listener/internal';
+import { tenantsOf } from '@lockstep/tenants';
 import { AggregatorRegistry } from 'prom-client';
 import type { EtcdServer } from '../local/server.ts';
 import { ALARM_NAMES, raisedAlarms } from '../state/alarms.ts';
@@ -37,6 +39,7 @@ export function createHttpServer(
 ): Server {
   const rules = new HttpRules(server.settings);
   const http = createServer(LIMITS, (request, response) => {
+    if (tenantsOf(server.replica.state).size > 0) holdRequest(request, response);
     // The metrics port skips this check, since collectors connect by address.
     if (gateway !== undefined && !rules.knowsHost(request)) {
       return text(response, 421, UNKNOWN_HOST);

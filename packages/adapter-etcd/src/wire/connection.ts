@@ -29,6 +29,10 @@ export class ClientConnection {
   /** The common name of its verified certificate, and whether `isAdministratorSocket` holds. */
   certificateName: string | undefined;
   isAdministrator = false;
+  /** The memory of its calls and watchers, which they keep current. */
+  callBytes = 0;
+  /** What its HTTP/2 connection buffers. */
+  bufferedBytes: (() => number) | undefined;
   #reads: Flow | undefined;
   #longWork: Flow | undefined;
   #writes: Flow | undefined;
@@ -43,6 +47,11 @@ export class ClientConnection {
   constructor(client: Client) {
     this.client = client;
     this.calls = client.newFlow();
+  }
+
+  get heldBytes(): number {
+    // A waiting write is counted with its call, unless the client has cancelled that.
+    return Math.max(this.callBytes, this.#waitingBytes) + (this.bufferedBytes?.() ?? 0);
   }
 
   /** Work of one short step, such as a read after its read index. */

@@ -1,7 +1,10 @@
 import type { ByteString } from '@lockstep/model';
+import { formatBytes } from '@lockstep/model/internal';
 import { hasStrictBindings, lockPlaceAt } from '@lockstep/state-machine';
+import { boundsShares } from '@lockstep/state-machine/internal';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import type { PubSub, SubscriptionKind } from '../local/pubsub.ts';
+import { subscriptionBytes, subscriptionBytesMax } from '../local/subscription-space.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { placeName } from '../state/locks/bridge.ts';
@@ -12,7 +15,7 @@ import { writing } from '../values/access.ts';
 import { matches } from '../values/scan-options.ts';
 import { bridgedBecause, CommandError, NAMES_MAX, tooMany } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
-import { flatItems, type Reply } from '../wire/reply.ts';
+import { error, flatItems, type Reply } from '../wire/reply.ts';
 
 const pubsubOf = ({ server, tenant }: ClientSession): PubSub => server.pubsub.of(tenant?.database);
 
@@ -25,18 +28,33 @@ function countShown(session: ClientSession, kind: SubscriptionKind): number {
 /** Bounded, because names are replicated, and patterns are matched against every message. */
 export const NAME_BYTES_MAX = 4096;
 
-/** Returns an error if `more` subscriptions would exceed the connection's limit. */
-export function refusesMore(session: ClientSession, more: number): Reply | undefined {
+/** Returns an error if these subscriptions would exceed a limit. */
+export function refusesMore(
+  session: ClientSession,
+  names: readonly ByteString[],
+): Reply | undefined {
+  const more = names.length;
   const { counts, tenant, principal, server } = session;
   const count = counts.channel + counts.pattern + counts.shard + more;
   if (count > NAMES_MAX) return tooMany('subscriptions of a connection');
   if (tenant === undefined) return undefined;
   const { gate } = server;
+  const bytesMax = subscriptionBytesMax(server, tenant);
+  const taken = gate.shares.subscriptions.takenBy(tenant.id);
+  if (names.reduce((sum, name) => sum + subscriptionBytes(name), taken) > bytesMax) {
+    gate.shares.refuse(tenant, 'subscriptions');
+    return error(
+      `OOM the subscriptions of tenant ${tenant.name} may take ${formatBytes(bytesMax)} at this ` +
+        'member: use fewer or shorter channels',
+    );
+  }
   const { watchesMax } = tenant.record;
   // `mayWatch` counts only the subscriptions that exist, not the earlier ones of this request.
   let fits = more === 1 || gate.countsOf(tenant).watches + more <= watchesMax;
   for (let i = 0; fits && i < more; i++) fits = gate.mayWatch(principal);
-  return fits ? undefined : tooMany(`subscriptions of tenant ${tenant.name}`, watchesMax);
+  if (fits) return undefined;
+  gate.shares.refuse(tenant, 'watches');
+  return tooMany(`subscriptions of tenant ${tenant.name}`, watchesMax);
 }
 
 /** portalocker holds the lock NAME by a subscription, on a connection called `NAME-lock…`. */
@@ -59,7 +77,7 @@ function subscriber(kind: SubscriptionKind, word: string) {
     if (argv.some((name) => name.length > NAME_BYTES_MAX)) {
       throw new CommandError(`ERR name is longer than ${NAME_BYTES_MAX} bytes`);
     }
-    const refusal = refusesMore(session, argv.length - 1);
+    const refusal = refusesMore(session, argv.slice(1));
     if (refusal !== undefined) return refusal;
     if (kind === 'channel') refuseChannelLock(session, argv[1]!);
     const items = argv.slice(1).map((name): Reply => {
@@ -96,8 +114,12 @@ function announcedReceivers(execution: Execution, channel: ByteString, sharded: 
     const counts = member.countsIn(execution.tenant?.database);
     total += counts[sharded ? 'shard' : 'channel'].get(channel) ?? 0;
     if (sharded) continue;
-    execution.spend(counts.pattern.size);
-    for (const entry of counts.pattern) {
+    // One tenant's patterns must not use up the budget of another's release script.
+    const candidates = boundsShares(execution.reader)
+      ? member.patternsFor(channel, execution.tenant?.database)
+      : counts.pattern;
+    execution.spend(candidates.size);
+    for (const entry of candidates) {
       patterns.push(entry);
       compared += entry[0].length * (channel.length + 1);
     }

@@ -1,10 +1,11 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
+import { cacheBytesMax, notePressure } from '@lockstep/state-machine/internal';
 import type { SessionCommand } from '../local/client-session.ts';
 import { runScript, scripts } from '../scripting/lua.ts';
 import type { Execution } from '../state/command.ts';
 import { evaluatedScriptsMax, scriptKeyspace, scriptUseKeyspace } from '../state/keyspaces.ts';
-import type { ScriptIndex, ScriptUses } from '../state/script-index.ts';
+import { type ScriptIndex, type ScriptUses, scriptBytes } from '../state/script-index.ts';
 import { writing } from '../values/access.ts';
 import { CommandError, NO_SCRIPT } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
@@ -51,6 +52,7 @@ export function remember(
   const uses = tx.index<ScriptUses>(scriptUseKeyspace);
   if (present === undefined && !loaded) makeRoom(tx, uses);
   const [sender, owner] = [execution.tenant?.id ?? 0, present?.value.tenant ?? 0];
+  if (present === undefined && sender !== 0) freeBytes(tx, uses, scriptBytes(body));
   if (present === undefined) tx.put(scriptKeyspace, sha, { body, loaded, tenant: sender });
   else if (loaded || (owner !== 0 && owner !== sender)) {
     tx.put(scriptKeyspace, sha, { body, loaded, tenant: 0 });
@@ -68,6 +70,17 @@ function makeRoom(tx: Transaction, uses: ScriptUses): void {
   if (oldest === undefined) return;
   tx.delete(scriptKeyspace, oldest);
   tx.delete(scriptUseKeyspace, oldest);
+}
+
+/** No quota counts scripts, so a tenant's script must not take the cache above its size limit. */
+function freeBytes(tx: Transaction, uses: ScriptUses, bytes: number): void {
+  const index = tx.index<ScriptIndex>(scriptKeyspace);
+  const keptMax = Math.max(cacheBytesMax(tx), index.bytes, bytes) - bytes;
+  while (index.bytes > keptMax) {
+    const oldest = index.oldest(uses, true)!;
+    notePressure(tx, tx.delete(scriptKeyspace, oldest)!.value.tenant ?? 0, 'scripts');
+    tx.delete(scriptUseKeyspace, oldest);
+  }
 }
 
 /** An EVAL_RO with a new script enters the log, since EVALSHA_RO may follow on any member. */

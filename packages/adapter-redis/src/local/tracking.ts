@@ -38,6 +38,16 @@ const KEPT_SHARE = 0.999;
 /** A key's readers are pruned when they exceed twice the tracking clients plus this number. */
 const READERS_SPARE = 16;
 
+/** The memory of a tracked key and of a prefix, besides its bytes. */
+const KEY_BYTES = 300;
+const PREFIX_BYTES = 32;
+
+/** What a tenant's connection tracks. It counts as that connection's memory, and ends with it. */
+interface Held {
+  readonly keys: NameMap<true>;
+  bytes: number;
+}
+
 /** The channel on which RESP2 connections receive redirected invalidations. */
 const CHANNEL = '__redis__:invalidate';
 
@@ -56,6 +66,8 @@ export class TrackingTable {
   #readerCount = 0;
   readonly #broadcast = new Map<ClientSession, Key[]>();
   readonly #clients = new Set<ClientSession>();
+  /** By the id of a tenant's connection. */
+  readonly #held = new Map<number, Held>();
   /** Invalidations to send at the end of the transaction, after the replies to served waiters. */
   #news: (readonly [id: number, key: Key | null])[] = [];
   #all = false;
@@ -96,7 +108,34 @@ export class TrackingTable {
     return this.#readerCount;
   }
 
+  bytesOf({ id }: ClientSession): number {
+    return this.#held.get(id)?.bytes ?? 0;
+  }
+
+  #changeHeld({ id, tenant, tracking }: ClientSession): void {
+    const held = this.#held.get(id) ?? { keys: new NameMap<true>(), bytes: 0 };
+    if (tracking === undefined) {
+      this.#held.delete(id);
+      for (const key of held.keys.keys()) this.#dropReader(key, this.#readers.get(key)!, id);
+    } else if (tenant !== undefined) {
+      this.#held.set(id, held);
+      held.bytes =
+        tracking.prefixes?.reduce((sum, one) => sum + PREFIX_BYTES + one.length, 0) ?? held.bytes;
+    }
+  }
+
+  #dropReader(key: Key, readers: Set<number>, id: number): void {
+    const held = this.#held.get(id);
+    if (held?.keys.delete(key)) held.bytes -= KEY_BYTES + key.length;
+    readers.delete(id);
+    this.#readerCount--;
+    if (readers.size > 0) return;
+    this.#readers.delete(key);
+    this.#bytes -= key.length;
+  }
+
   changedMode(session: ClientSession): void {
+    this.#changeHeld(session);
     if (session.tracking !== undefined) this.#clients.add(session);
     else if (this.#clients.delete(session) && this.#clients.size === 0) this.#forgetAll();
     if (session.tracking?.prefixes === undefined) this.#broadcast.delete(session);
@@ -104,7 +143,12 @@ export class TrackingTable {
   }
 
   remember(session: ClientSession, keys: readonly Key[]): void {
+    const held = this.#held.get(session.id);
     for (const key of keys) {
+      if (held?.keys.has(key) === false) {
+        held.keys.set(key, true);
+        held.bytes += KEY_BYTES + key.length;
+      }
       const readers = this.#readers.get(key);
       if (readers?.has(session.id) !== true) this.#readerCount++;
       if (readers === undefined) {
@@ -140,13 +184,9 @@ export class TrackingTable {
     if (readers === undefined) return;
     for (const id of readers) {
       if (db !== undefined && this.#sessions.get(id)?.tenant?.uses(db) === false) continue;
-      readers.delete(id);
-      this.#readerCount--;
+      this.#dropReader(key, readers, id);
       this.#news.push([id, key]);
     }
-    if (readers.size > 0) return;
-    this.#readers.delete(key);
-    this.#bytes -= key.length;
   }
 
   changed(key: Key, db = 0): void {
@@ -172,6 +212,10 @@ export class TrackingTable {
   }
 
   #forgetAll(): void {
+    for (const held of this.#held.values()) {
+      if (held.keys.size > 0) held.bytes = 0;
+      held.keys.clear();
+    }
     this.#readers.clear();
     this.#readerCount = 0;
     this.#bytes = 0;

@@ -163,6 +163,7 @@ export class RedisServer implements EventSink {
         replica.submit(encodeEndConnection(connection));
       },
     };
+    this.context.gate.shares.limitConnections(options.clientsMax, REDIS_PROTOCOL);
     this.announcer = new SubscriptionAnnouncer(this.context, this.scheduler);
     this.#pubsub.changed = (...count) => this.announcer.changedCount(...count);
     this.#unsubscribe = replica.subscribe(this);
@@ -176,9 +177,9 @@ export class RedisServer implements EventSink {
 
   /** Returns undefined at the connection limit. */
   accept(wire: Wire): Session | undefined {
-    const { statistics } = this.context;
+    const { statistics, gate } = this.context;
     statistics.connections++;
-    if (this.#sessions.size >= this.#options.clientsMax) {
+    if (this.#sessions.size >= this.#options.clientsMax && !gate.shares.makeRoom(REDIS_PROTOCOL)) {
       statistics.rejectedConnections++;
       return undefined;
     }

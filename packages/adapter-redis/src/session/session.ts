@@ -83,13 +83,13 @@ export class Session implements ClientSession, Consumer {
     this.identity = { id, address: wire.address };
     this.connectedMs = server.clock.monotonicMs();
     this.activeMs = this.connectedMs;
-    this.#subscriptions = new Subscriptions(server.pubsub, this);
+    this.#subscriptions = new Subscriptions(server, this);
     this.#lease = new SessionLease(server, this);
     this.#core = core;
     this.#auth = new Authentication(this, wire);
     this.#preconditions = new Preconditions(this, core);
     this.#wire = wire;
-    const client = core.clients.connect(connectionOf(this));
+    const client = core.clients.connect(connectionOf(this, wire.certificateName));
     this.flow = client.newFlow();
     this.#outputFlow = client.newFlow();
     this.#replies = new ReplyQueue(this, wire, core.scheduler, server.statistics, this.#outputFlow);

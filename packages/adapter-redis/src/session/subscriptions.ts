@@ -1,5 +1,8 @@
 import type { ByteString } from '@lockstep/model';
+import type { TenantGate } from '@lockstep/tenants';
+import type { ServerContext } from '../local/client-session.ts';
 import type { PubSub, Subscriber, SubscriptionKind } from '../local/pubsub.ts';
+import { SUBSCRIBER_BYTES, subscriptionBytes } from '../local/subscription-space.ts';
 
 /** Per step after the connection has closed. */
 const DROPPED_MAX = 256;
@@ -7,8 +10,9 @@ const DROPPED_MAX = 256;
 /** The channels and patterns of one connection, kept in step with the member's table. */
 export class Subscriptions {
   readonly #pubsub: PubSub;
-  /** Kept, because a removed tenant has no database. */
-  #database: number | undefined;
+  readonly #gate: TenantGate;
+  /** Kept, because a removed tenant has no id and no database. */
+  #tenant: Subscriber['tenant'];
   readonly #subscriber: Subscriber;
   readonly #names: Record<SubscriptionKind, Set<ByteString>> = {
     channel: new Set(),
@@ -16,8 +20,9 @@ export class Subscriptions {
     shard: new Set(),
   };
 
-  constructor(pubsub: PubSub, subscriber: Subscriber) {
+  constructor({ pubsub, gate }: ServerContext, subscriber: Subscriber) {
     this.#pubsub = pubsub;
+    this.#gate = gate;
     this.#subscriber = subscriber;
   }
 
@@ -32,14 +37,22 @@ export class Subscriptions {
   }
 
   add(kind: SubscriptionKind, name: ByteString): void {
-    if (this.size === 0) this.#database = this.#subscriber.tenant?.database;
+    if (this.size === 0) this.#tenant = this.#subscriber.tenant;
+    if (!this.#names[kind].has(name)) this.#charge(1, name);
     this.#names[kind].add(name);
-    this.#pubsub.of(this.#database).subscribe(kind, name, this.#subscriber);
+    this.#pubsub.of(this.#tenant?.database).subscribe(kind, name, this.#subscriber);
   }
 
   delete(kind: SubscriptionKind, name: ByteString): void {
-    this.#names[kind].delete(name);
-    this.#pubsub.of(this.#database).unsubscribe(kind, name, this.#subscriber);
+    if (this.#names[kind].delete(name)) this.#charge(-1, name);
+    this.#pubsub.of(this.#tenant?.database).unsubscribe(kind, name, this.#subscriber);
+  }
+
+  /** Call it while the name is not in its set. */
+  #charge(sign: 1 | -1, name: ByteString): void {
+    if (this.#tenant === undefined) return;
+    const bytes = subscriptionBytes(name) + (this.size === 0 ? SUBSCRIBER_BYTES : 0);
+    this.#gate.shares.subscriptions.take(this.#tenant.id, sign * bytes);
   }
 
   /** In the order of subscription. */

@@ -1,5 +1,6 @@
 import type { ByteString, Revision } from '@lockstep/model';
 import type { KeyspaceIndex, LiveRecord, TenantId } from '@lockstep/state-machine';
+import { MEMORY_COST } from '@lockstep/state-machine/internal';
 
 export interface KeptScript {
   readonly body: ByteString;
@@ -12,18 +13,33 @@ export interface KeptScript {
 /** A tenant with more than this share of the cache loses its scripts first. */
 const FAIR_SHARE = 0.1;
 
+/** A cached script has a second record for its last use. */
+export const scriptBytes = (body: ByteString): number => 2 * MEMORY_COST.record + body.length;
+
 /** The scripts that EVAL cached, for choosing which to evict. */
 export class ScriptIndex implements KeyspaceIndex<KeptScript> {
-  readonly #evaluated = new Map<ByteString, { revision: Revision; tenant: TenantId }>();
+  readonly #evaluated = new Map<
+    ByteString,
+    { revision: Revision; tenant: TenantId; bytes: number }
+  >();
+  /** The memory of these scripts. */
+  bytes = 0;
 
   changed(
     sha: ByteString,
     _before: LiveRecord<KeptScript> | undefined,
     after: LiveRecord<KeptScript> | undefined,
   ): void {
+    this.bytes -= this.#evaluated.get(sha)?.bytes ?? 0;
     if (after === undefined || after.value.loaded) this.#evaluated.delete(sha);
     else {
-      this.#evaluated.set(sha, { revision: after.createRevision, tenant: after.value.tenant ?? 0 });
+      const { body, tenant = 0 } = after.value;
+      this.#evaluated.set(sha, {
+        revision: after.createRevision,
+        tenant,
+        bytes: scriptBytes(body),
+      });
+      this.bytes += scriptBytes(body);
     }
   }
 
@@ -32,24 +48,26 @@ export class ScriptIndex implements KeyspaceIndex<KeptScript> {
   }
 
   /** The tenant with the most scripts, if that is over its share. Ties go by the lower id. */
-  #largest(): TenantId | undefined {
+  #largest(bySize: boolean): TenantId | undefined {
     const counts = new Map<TenantId, number>();
-    for (const { tenant } of this.#evaluated.values()) {
-      counts.set(tenant, (counts.get(tenant) ?? 0) + 1);
+    for (const { tenant, bytes } of this.#evaluated.values()) {
+      counts.set(tenant, (counts.get(tenant) ?? 0) + (bySize ? bytes : 1));
     }
     const [first] = [...counts].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
-    return first !== undefined && first[1] > FAIR_SHARE * this.size ? first[0] : undefined;
+    return first !== undefined && first[1] > FAIR_SHARE * (bySize ? this.bytes : this.size)
+      ? first[0]
+      : undefined;
   }
 
   /**
    * The least recently used script, of `#largest` if there is one. Ties go by creation revision,
    * then by digest, so the result does not depend on how the index was built.
    */
-  oldest(uses: ScriptUses): ByteString | undefined {
+  oldest(uses: ScriptUses, bySize = false): ByteString | undefined {
     let found: ByteString | undefined;
     let use = 0;
     let age: Revision = 0;
-    const largest = this.#largest();
+    const largest = this.#largest(bySize);
     for (const [sha, { revision, tenant }] of this.#evaluated) {
       if (largest !== undefined && tenant !== largest) continue;
       const used = uses.of(sha);

@@ -21,6 +21,7 @@ import {
 } from '@lockstep/state-machine';
 import { SUBSCRIPTIONS_TABLE } from './keyspace-numbers.ts';
 import { type KillEvent, REDIS_PROTOCOL } from './notification.ts';
+import { PatternIndex } from './pattern-index.ts';
 
 /**
  * Each member's subscriptions, as replicated state. Some lock libraries count holders by counting
@@ -63,7 +64,24 @@ export class MemberSubscriptions {
   readonly #counts: Counts[] = [];
   readonly counts: Counts = this.countsIn(0);
   readonly clients = new Map<number, ByteString>();
+  /** By database. Each is built on first use, and only a cluster with tenants uses them. */
+  readonly #patterns: PatternIndex[] = [];
   isComplete = false;
+
+  /** 0 removes the name. */
+  setCount(database: number, kind: SubscriptionKind, name: ByteString, count: number): void {
+    if (count === 0) this.countsIn(database)[kind].delete(name);
+    else this.countsIn(database)[kind].set(name, count);
+    if (kind === 'pattern') this.#patterns[database]?.[count === 0 ? 'delete' : 'add'](name);
+  }
+
+  /** The patterns that begin like the channel, with their counts. */
+  patternsFor(channel: ByteString, database = 0): Map<ByteString, number> {
+    const { pattern: counts } = this.countsIn(database);
+    this.#patterns[database] ??= new PatternIndex(counts.keys());
+    const found = [...this.#patterns[database].candidates(channel)];
+    return new Map(found.map((pattern) => [pattern, counts.get(pattern)!]));
+  }
 
   /** The channels of a database's owner, or with 0 the shared ones. */
   countsIn(database = 0): Counts {
@@ -97,8 +115,7 @@ class SubscriptionIndex implements KeyspaceIndex<ByteString> {
     else if (row === Row.client) {
       if (after === undefined) member.clients.delete(Number(name));
       else member.clients.set(Number(name), after.value);
-    } else if (after === undefined) member.countsIn(database)[KINDS[row]!].delete(name);
-    else member.countsIn(database)[KINDS[row]!].set(name, Number(after.value));
+    } else member.setCount(database, KINDS[row]!, name, Number(after?.value ?? 0));
   }
 }
 

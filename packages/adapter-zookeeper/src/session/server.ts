@@ -22,6 +22,7 @@ import { ZOOKEEPER_PROTOCOL, type ZookeeperEvent } from '../state/events.ts';
 import { ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { EventType } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
+import { AbandonedSessions } from './abandoned-sessions.ts';
 import { AwaitedLogins } from './awaited-logins.ts';
 import { Outage } from './outage.ts';
 import type { Output } from './output.ts';
@@ -65,6 +66,7 @@ export class Server implements EventSink {
    */
   readonly barredSessions = new Set<LeaseHandle>();
   readonly awaitedLogins: AwaitedLogins;
+  readonly #abandoned: AbandonedSessions;
   readonly renewals: Renewals;
   readonly backlogs: Backlogs;
   readonly availability = new Availability();
@@ -94,10 +96,12 @@ export class Server implements EventSink {
     this.startedMs = clock.monotonicMs();
     this.clients = clientsOf(replica, settings);
     this.gate = gateOf(replica, clock);
+    this.gate.shares.limitConnections(this.settings.connectionsMax || Infinity, ZOOKEEPER_PROTOCOL);
     this.tenantAclSchemes = new Set([...settings.aclSchemes, 'sasl']);
     this.#tokens = new ConnectionTokens(settings.connectionThrottle, clock);
     this.renewals = new Renewals(replica, clock, Math.max(10, tickMs / 8));
     this.awaitedLogins = new AwaitedLogins(settings);
+    this.#abandoned = new AbandonedSessions(settings);
     this.backlogs = new Backlogs(clock);
     this.#reaper = new Reaper(replica, clock, settings.reapIntervalMs);
     this.slicer = new TimeSlicer(settings);
@@ -141,12 +145,14 @@ export class Server implements EventSink {
     const present = this.#perAddress.get(wire.address) ?? 0;
     const isFull =
       (connectionsPerAddressMax > 0 && present >= connectionsPerAddressMax) ||
-      (connectionsMax > 0 && this.#connections.size >= connectionsMax);
+      (connectionsMax > 0 &&
+        this.#connections.size >= connectionsMax &&
+        !this.gate.shares.makeRoom(ZOOKEEPER_PROTOCOL));
     if (isFull || !this.#tokens.take()) {
       this.statistics.connectionsRejected++;
       return undefined;
     }
-    this.#perAddress.set(wire.address, present + 1);
+    this.#perAddress.set(wire.address, (this.#perAddress.get(wire.address) ?? 0) + 1);
     if (wire.isSecure !== true) this.statistics.connectedInClear(wire.address);
     const session = new Session(this, wire);
     this.#connections.add(session);
@@ -175,6 +181,7 @@ export class Server implements EventSink {
     if (session.client.watches <= WATCHES_DROPPED_AT_ONCE_MAX) runWhole(drop);
     else this.slicer.run(drop, () => {});
     this.awaitedLogins.closed(session);
+    this.#abandoned.add(session.client, session.lease, session.epoch);
     this.renewals.forget(session);
     this.backlogs.forget(session.output);
   }

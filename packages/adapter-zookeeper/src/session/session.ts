@@ -43,6 +43,8 @@ type Phase = 'handshake' | 'opening' | 'open' | 'closing' | 'finished' | 'closed
 const LINGER_MS = 5000;
 /** A connection that the scheduler holds back is not read beyond this. */
 const READ_AHEAD_BYTES = 64 * 1024;
+/** The memory of a watch or a request, besides its bytes. */
+const OBJECT_BYTES = 250;
 /** A frame of a length, an xid and a type. */
 const PING_BYTES = 12;
 
@@ -109,6 +111,8 @@ export class Session implements Watcher, AclAuthor {
       host: wire.address,
       port: wire.port,
       describe: () => ({ user: this.#identities.user, leases: this.lease ? [this.lease] : [] }),
+      certificateName: wire.commonName,
+      heldBytes: () => this.#heldBytes(),
       close: () => this.close(),
     });
     this.#access = new Access(this, this.#identities);
@@ -313,6 +317,12 @@ export class Session implements Watcher, AclAuthor {
       (this.server.isCrowded && !queue.isEmpty) ||
       output.isBehind
     );
+  }
+
+  #heldBytes(): number {
+    const { server, queue, client } = this;
+    const buffered = this.#input.length + queue.bytes + this.output.backlogBytes();
+    return buffered + server.watches.bytesOf(this) + OBJECT_BYTES * (client.watches + queue.count);
   }
 
   unsentBytes(): number {

@@ -1,6 +1,9 @@
 // The admin port's own connections are clients too, so that its listings get only their share.
+
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import { certificateNameOf } from '@lockstep/listener';
+import { httpBytesOf } from '@lockstep/listener/internal';
 import type { Sliced } from '@lockstep/model';
 import type { Client, Clients } from '@lockstep/replica';
 import { createSlicer } from '../slicer.ts';
@@ -11,6 +14,7 @@ export const ADMIN = 'admin';
 const STEPS_AT_ONCE = 16;
 
 const known = new WeakMap<Socket, Client>();
+const libraries = new WeakMap<Socket, string | undefined>();
 /** For a replica without a scheduler. */
 const slicer = createSlicer();
 
@@ -18,7 +22,8 @@ export const clientOf = (socket: Socket): Client | undefined => known.get(socket
 
 /** Call it for each request. */
 export function countRequest(clients: Clients, { socket, headers }: IncomingMessage): void {
-  const client = known.get(socket) ?? connect(clients, socket, headers['user-agent']);
+  const client = known.get(socket) ?? connect(clients, socket);
+  if (client.requests === 0) libraries.set(socket, headers['user-agent']);
   client.requests++;
   countBytes(socket);
 }
@@ -30,12 +35,14 @@ export function countBytes(socket: Socket): void {
   client.bytesOut = socket.bytesWritten ?? client.bytesOut;
 }
 
-function connect(clients: Clients, socket: Socket, library: string | undefined): Client {
+export function connect(clients: Clients, socket: Socket): Client {
   const client = clients.connect({
     protocol: ADMIN,
     host: socket.remoteAddress ?? '',
     port: socket.remotePort,
-    describe: () => ({ library }),
+    describe: () => ({ library: libraries.get(socket) }),
+    certificateName: certificateNameOf(socket),
+    heldBytes: () => httpBytesOf(socket),
     close: () => void socket.destroy(),
   });
   known.set(socket, client);

@@ -1,6 +1,6 @@
 // Alarms, metrics and `doctor`'s findings about tenants.
+
 import type { Clock } from '@lockstep/model';
-import { formatBytes } from '@lockstep/model/internal';
 import { memberName, type Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { gateOf, type RefusedName, type Tenant, tenantsOf, usageOf } from '@lockstep/tenants';
@@ -9,43 +9,10 @@ import type { Alarm, ClusterView, TenantFindings } from '../api.ts';
 import { excerpt, quoted } from '../bridges/places.ts';
 import type { ApiRoute } from '../route.ts';
 import { scrapedNumbers } from '../scraped.ts';
+import { limitFindings, tenantAlarms } from './limits.ts';
 
-const NEARLY_FULL = 0.9;
-const TENANTS_NAMED_MAX = 5;
 const REFUSAL_FINDING_MS = 86_400_000;
 const FINDINGS_MAX = 20;
-
-/** One alarm for all tenants that are near their quota, the fullest first. */
-export function tenantAlarms(state: StateView, tenants = tenantsOf(state).all()): Alarm[] {
-  const full = tenants
-    .map((tenant) => ({ tenant, bytes: usageOf(state, tenant)?.bytes ?? 0 }))
-    .filter(
-      ({ tenant, bytes }) => tenant.quotaBytes > 0 && bytes >= NEARLY_FULL * tenant.quotaBytes,
-    )
-    .sort((a, b) => b.bytes / b.tenant.quotaBytes - a.bytes / a.tenant.quotaBytes);
-  const [first] = full;
-  if (first === undefined) return [];
-  const uses = full
-    .slice(0, TENANTS_NAMED_MAX)
-    .map(
-      ({ tenant, bytes }) =>
-        `${tenant.name} uses ${formatBytes(bytes)} of ${formatBytes(tenant.quotaBytes)}`,
-    );
-  if (full.length > uses.length) uses.push(`and ${full.length - uses.length} more`);
-  const who = full.length === 1 ? 'A tenant is' : 'Tenants are';
-  const quota = `${Math.ceil((2 * Math.max(first.bytes, first.tenant.quotaBytes)) / 2 ** 20)}MiB`;
-  return [
-    {
-      id: 'tenant-quota',
-      level: 'warning',
-      reason: `${who} at or near the quota: ${uses.join(', ')}.`,
-      remedy:
-        'A full tenant cannot add data or take new locks. It must delete keys, or an ' +
-        'administrator can raise its quota.',
-      command: `lockstep tenant set ${first.tenant.name} --quota ${quota}`,
-    },
-  ];
-}
 
 /** Other alarms name clients, locks and tenants, and the traffic is everybody's. */
 export function viewForTenant(view: ClusterView, state: StateView, tenant: Tenant): ClusterView {
@@ -91,7 +58,8 @@ export function tenantFindingsRoute(replica: Replica, clock: Clock): ApiRoute {
       findings: recent
         .reverse()
         .slice(0, FINDINGS_MAX)
-        .map((one) => findingOf(member, one, ownerOf(replica.state, one))),
+        .map((one) => findingOf(member, one, ownerOf(replica.state, one)))
+        .concat(limitFindings(replica, clock)),
     };
   }
   return { method: 'GET', path: '/api/tenants/findings', answer };

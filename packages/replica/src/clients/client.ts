@@ -9,7 +9,11 @@ export interface Connection {
   /** The client's IP address without a port, or the path of a Unix socket. */
   readonly host: string;
   readonly port?: number | undefined;
+  /** The common name of its verified certificate. */
+  readonly certificateName?: string | undefined;
   describe(): ClientDescription;
+  /** Estimates the memory kept for it: buffers, requests and watches. It must be cheap. */
+  heldBytes?(): number;
   /** Closes the connection at once, as an administrator asked. The adapter then calls `end`. */
   close(): void;
 }

@@ -28,3 +28,6 @@ export const FEATURE_LEVEL_OLDEST = 1;
 
 /** From this feature level on, a late request cannot shorten a lock's lifetime. */
 export const LATE_REQUESTS_LEVEL = 3;
+
+/** From this feature level on, apply bounds or charges everything that tenants share. */
+export const TENANT_SHARES_LEVEL = 5;

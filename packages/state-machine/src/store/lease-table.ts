@@ -28,6 +28,8 @@ export class LeaseRow extends SystemRow implements Lease {
   origin: MemberId;
   incarnation: Incarnation;
   tenant: TenantId = 0;
+  /** The memory of shared records that end with it, for which its tenant pays. */
+  extraBytes = 0;
   /** Allocated on the first attach, because most sessions have no records. */
   #slots: Set<Slot> | undefined = undefined;
   readonly timer: DeadlineEntry<LeaseRow>;
@@ -89,6 +91,7 @@ export class LeaseRow extends SystemRow implements Lease {
     writer.u8(this.kind).i64(this.id).f64(this.ttlMs).varint(this.epoch);
     writer.varint(this.origin).varint(this.incarnation).bytes(this.payload);
     if (this.tenant !== 0) writer.varint(this.tenant);
+    if (this.extraBytes !== 0) writer.varint(this.extraBytes);
   }
 
   /** The attached records in (keyspace, key) order. */
@@ -128,6 +131,7 @@ export function decodeLease(handle: LeaseHandle, reader: BinaryReader): LeaseRow
   const payload = copyBytes(reader.bytes());
   const lease = new LeaseRow(handle, kind, id, ttlMs, epoch, payload, origin, incarnation);
   if (reader.remaining > 0) lease.tenant = reader.varint();
+  if (reader.remaining > 0) lease.extraBytes = reader.varint();
   if (reader.remaining > 0) throw new UnknownFormatError('the last fields of a lease are unknown');
   return lease;
 }

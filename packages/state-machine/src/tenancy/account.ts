@@ -1,3 +1,4 @@
+import type { WallTimeMs } from '@lockstep/model';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
 import type { Generation } from '../records/keyspace.ts';
 import type { Slot } from '../records/slot.ts';
@@ -8,6 +9,9 @@ import { rowCharge } from './charges.ts';
 export interface Pool {
   bytes: number;
 }
+
+/** Replicated memory that no quota counts, and that the cluster frees by itself. */
+export type Pressure = 'history' | 'scripts' | 'deletions';
 
 /** A tenant's records in one generation of a keyspace. */
 interface Part {
@@ -24,6 +28,10 @@ export class Account {
   pool: Pool | undefined = undefined;
   /** During a count: the slots that are already included. */
   counted: Set<Slot> | undefined = new Set();
+  /** When it last filled something shared. Members differ, so apply must not read it. */
+  readonly pressures = new Map<Pressure, WallTimeMs>();
+  /** What it has added to history, halved at each early compaction. Apply must not read it. */
+  historyBytes = 0;
   readonly #parts = new Map<Generation, Part>();
   /** Rows change in place, so each one's last charge is kept. */
   readonly #rows = new Map<SystemRow, number>();

@@ -32,7 +32,7 @@ export function recordCharge(keyspace: AnyKeyspace, key: ByteString, record?: Li
 
 export function rowCharge(row: SystemRow): number {
   if (row.removed) return 0;
-  if (row instanceof LeaseRow) return MEMORY_COST.lease + row.payload.length;
+  if (row instanceof LeaseRow) return MEMORY_COST.lease + row.payload.length + row.extraBytes;
   if (row instanceof LockNoteRow) return MEMORY_COST.lockNote + noteBytes(row);
   if (row instanceof FenceRow) return MEMORY_COST.fence + row.sizeBytes;
   if (!(row instanceof WaiterRow)) return 0;

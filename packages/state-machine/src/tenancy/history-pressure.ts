@@ -1,9 +1,11 @@
 // History counts against no tenant's quota, so one tenant's rewrites could fill the cluster.
+
 import type { KeyspaceTable } from '../records/keyspace.ts';
-import { MEMORY_COST } from '../records/memory-cost.ts';
+import { MEMORY_COST, recordMemory } from '../records/memory-cost.ts';
 import type { Store } from '../store/store.ts';
 import { RecordChange } from '../transaction/record-change.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
+import type { Ledger } from './ledger.ts';
 
 /** A history below this share of a limit is not what fills the cluster. */
 const SHARE_MIN = 0.05;
@@ -47,6 +49,7 @@ export function overgrownHistories(store: Store): KeyspaceTable[] {
 export function compactEarly(store: Store): void {
   for (const { history, lastRevision } of overgrownHistories(store)) {
     history!.compact(Math.ceil((history!.compacted + lastRevision) / 2));
+    (store.tenants as Ledger).compactedEarly();
   }
 }
 
@@ -61,4 +64,23 @@ export function outrunsCompaction(tx: MachineTransaction): boolean {
   }
   if (table === undefined || bytes <= SMALL_WRITE_BYTES) return false;
   return presses(tx.store, table, (_, free, limit) => free - bytes < FREE_SHARE_MIN * limit);
+}
+
+/**
+ * The elements of a deleted collection leave its tenant's quota at once, but are freed in batches.
+ * Whether a transaction adds many elements to a cluster that is nearly full.
+ */
+export function outrunsFreeing({ events, store }: MachineTransaction): boolean {
+  let bytes = 0;
+  for (const event of events) {
+    if (!(event instanceof RecordChange && event.keyspace.holdsElements && event.record)) continue;
+    const { keyspace, key, record, previous } = event;
+    bytes += recordMemory(keyspace, key, record) - recordMemory(keyspace, key, previous);
+  }
+  if (bytes <= SMALL_WRITE_BYTES) return false;
+  const isTight = (used: number, limit: number): boolean =>
+    limit > 0 && used + bytes > (1 - SHARE_MIN) * limit;
+  return (
+    isTight(store.liveBytes, store.quotaBytes) || isTight(store.memoryBytes, store.memoryLimitBytes)
+  );
 }

@@ -18,6 +18,7 @@ import { TENANTS_SHARE } from '../contract.ts';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';
 import { Slot } from '../records/slot.ts';
+import { TENANT_SHARES_LEVEL } from '../store/feature-level.ts';
 import { LeaseRow } from '../store/lease-table.ts';
 import type { StoreReader } from '../store/state-reader.ts';
 import type { Store } from '../store/store.ts';
@@ -39,6 +40,10 @@ const ITEMS_PER_ENTRY = 10_000;
 /** A store this small is counted within the transaction that changes the prefixes. */
 const ITEMS_AT_ONCE = 1000;
 const ITEMS_PER_SLICE = 256;
+/** A tenant without a quota may take this much of the shared space that the others leave. */
+const POOL_SHARE = 0.9;
+/** A tenant that has rewritten less than this is not the cause of an early compaction. */
+const HISTORY_SHARE_NOTED = 0.05;
 
 export const extraCharge = (
   rule: NamedRecords,
@@ -141,7 +146,24 @@ export class Ledger implements TenantState {
     return isCounting ? undefined : this.#accounts.get(tenant);
   }
 
-  limitOf({ quotaBytes }: Pick<TenantRights, 'quotaBytes'>, account: Account): number {
+  /** The limit for new data. */
+  limitOf(tenant: Pick<TenantRights, 'quotaBytes'>, account: Account): number {
+    const space = this.spaceOf(tenant, account);
+    const isShared =
+      tenant.quotaBytes === 0 && this.#store.meta.featureLevel >= TENANT_SHARES_LEVEL;
+    return isShared ? Math.floor(POOL_SHARE * space) : space;
+  }
+
+  /** Call it after an early compaction. Notes which tenant has caused most of it. */
+  compactedEarly(): void {
+    const accounts = [...this.#accounts.values()].sort((a, b) => b.historyBytes - a.historyBytes);
+    const isCause = (accounts[0]?.historyBytes ?? 0) > HISTORY_SHARE_NOTED * this.capacityBytes;
+    if (isCause) accounts[0]!.pressures.set('history', this.#reader.wall);
+    for (const account of accounts) account.historyBytes /= 2;
+  }
+
+  /** Its quota, or the shared space that the others leave. */
+  spaceOf({ quotaBytes }: Pick<TenantRights, 'quotaBytes'>, account: Account): number {
     if (quotaBytes !== 0) return quotaBytes;
     // An unfinished count differs between members, so it is left out.
     const counting = this.isCounting ? this.#accounts.get(this.directory.count.tenant) : undefined;
@@ -232,6 +254,7 @@ export class Ledger implements TenantState {
     if (account === undefined) return;
     const extra = record === slot.record ? extraCharge(rule, this.#reader, record) : undefined;
     const before = recordCharge(keyspace, key, previous);
+    if (keyspace.history) account.historyBytes += before;
     account.chargeSlot(slot, before, recordCharge(keyspace, key, record), extra);
   }
 

@@ -5,12 +5,15 @@ import type { MachineTransaction } from '../transaction/transaction.ts';
 import type { Account } from './account.ts';
 import { namedRecordsOf, recordCharge, rowCharge } from './charges.ts';
 import { extraCharge, type Ledger } from './ledger.ts';
+import { type Purpose, purposeOf, SLACK_BYTES } from './purpose.ts';
+import { boundsShares } from './shares.ts';
 
-/** A counter that gains a digit, or a renewal from a second connection, is not new data. */
-const SLACK_BYTES = 64;
-/** Releases and renewals may exceed the quota by this much, and new leases by half of it. */
+/** Releases and renewals may exceed the quota by this much. */
 const RESERVE_SHARE = 0.1;
-const RESERVE_BYTES_MIN = 16 * 1024;
+const RESERVE_BYTES_MIN = 64 * 1024;
+const LEVEL_4_RESERVE_BYTES_MIN = 16 * 1024;
+/** How far each kind of write may fill the reserve, so that none takes the room of the next. */
+const RESERVE_PARTS: Readonly<Record<Purpose, number>> = { other: 0.25, upkeep: 0.5, release: 1 };
 /** A tenant may always have this many leases, because a ZooKeeper client needs one to delete. */
 const LEASES_ALWAYS = 4;
 
@@ -31,9 +34,17 @@ export function fitsQuota(tx: MachineTransaction, tenant: TenantRights, ledger: 
   const limit = ledger.limitOf(tenant, account);
   const excess = account.bytes + dataBytes + leaseBytes - limit;
   if (excess <= 0) return true;
-  if (dataBytes > SLACK_BYTES && !deletesKey) return false;
+  const addsData = dataBytes > SLACK_BYTES && !deletesKey;
+  if (!boundsShares(tx)) {
+    const reserve = Math.max(LEVEL_4_RESERVE_BYTES_MIN, RESERVE_SHARE * limit);
+    return !addsData && excess <= (leases > 0 && !deletesKey ? reserve / 2 : reserve);
+  }
+  const purpose = leases > 0 ? 'other' : purposeOf(tx, tenant, dataBytes);
+  if (purpose === 'other' && addsData) return false;
+  // Without a quota, its limit falls as other tenants grow, which must not stop its releases.
+  const unclaimed = purpose === 'other' ? 0 : ledger.spaceOf(tenant, account) - limit;
   const reserve = Math.max(RESERVE_BYTES_MIN, RESERVE_SHARE * limit);
-  return excess <= (leases > 0 && !deletesKey ? reserve / 2 : reserve);
+  return excess <= unclaimed + RESERVE_PARTS[purpose] * reserve;
 }
 
 function growthOf(tx: MachineTransaction, tenant: TenantRights, account: Account): Growth {

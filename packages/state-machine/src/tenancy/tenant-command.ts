@@ -1,15 +1,17 @@
 // The steps before and after the procedure of a tenant's command.
+
 import { ProcedureFamily } from '@lockstep/model';
 import { type AnyProcedure, type CommandOutcome, TENANT_FULL } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { staysWithin } from './guard.ts';
-import { outrunsCompaction } from './history-pressure.ts';
+import { outrunsCompaction, outrunsFreeing } from './history-pressure.ts';
 import type { Ledger } from './ledger.ts';
 import { fitsQuota } from './quota.ts';
+import { boundsShares, notePressure } from './shares.ts';
 
 const DENIED: CommandOutcome = { kind: 'void', reason: 'denied' };
 const FULL: CommandOutcome = { kind: 'void', reason: 'no-space', cause: TENANT_FULL };
-const HISTORY_FULL: CommandOutcome = { kind: 'void', reason: 'no-space' };
+const CLUSTER_FULL: CommandOutcome = { kind: 'void', reason: 'no-space' };
 
 /** Sets `tx.tenant`. Returns false, and has written nothing, if the procedure must not run. */
 export function enterAs(tx: MachineTransaction, procedure: AnyProcedure, ledger?: Ledger): boolean {
@@ -33,5 +35,8 @@ export function refusalAfter(tx: MachineTransaction, ledger: Ledger): CommandOut
   tx.tenant = undefined;
   if (!staysWithin(tx, tenant, ledger)) return DENIED;
   if (!fitsQuota(tx, tenant, ledger)) return FULL;
-  return outrunsCompaction(tx) ? HISTORY_FULL : undefined;
+  if (outrunsCompaction(tx)) return CLUSTER_FULL;
+  if (!(boundsShares(tx) && outrunsFreeing(tx))) return undefined;
+  notePressure(tx, tenant.id, 'deletions');
+  return CLUSTER_FULL;
 }

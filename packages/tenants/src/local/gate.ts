@@ -6,6 +6,7 @@ import type { Tenant } from '../state/tenant.ts';
 import { type ConnectionCounts, Connections } from './connections.ts';
 import { type RefusedName, RefusedNames } from './refused-names.ts';
 import { credentialOfCertificate, hashOfSecret, isWellFormed, looksLikeSecret } from './secret.ts';
+import { Shares } from './shares.ts';
 import { WrongGuesses } from './wrong-guesses.ts';
 
 export interface LoginAttempt {
@@ -20,6 +21,7 @@ export interface LoginAttempt {
 
 /** Authenticates tenants at one member, and closes the connections that lose their rights. */
 export class TenantGate {
+  readonly shares: Shares;
   readonly #replica: Replica;
   readonly #clock: Clock;
   readonly #guesses: WrongGuesses;
@@ -38,6 +40,7 @@ export class TenantGate {
   constructor(replica: Replica, clock: Clock) {
     this.#replica = replica;
     this.#clock = clock;
+    this.shares = new Shares(replica, clock, this);
     this.#guesses = new WrongGuesses(clock);
     this.#seenVersion = this.#directory.version;
     this.#requiredLogin = this.requiresLogin;
@@ -119,7 +122,11 @@ export class TenantGate {
     const tenant = this.#directory.holderOf(principal);
     if (tenant === undefined) return false;
     if (client.hasEnded) return true;
-    if (!this.#connections.add(client, tenant, principal)) return false;
+    if (!this.shares.hasSeat(client, tenant)) return false;
+    if (!this.#connections.add(client, tenant, principal)) {
+      return this.shares.refuse(tenant, 'connections');
+    }
+    this.shares.seat(client, tenant);
     client.tenant = tenant.name;
     return true;
   }
@@ -127,6 +134,7 @@ export class TenantGate {
   /** The connection is anonymous again. */
   leave(client: Client): void {
     this.#connections.remove(client);
+    this.shares.unseat(client);
     this.#exempt.delete(client);
     client.tenant = undefined;
   }
@@ -136,10 +144,15 @@ export class TenantGate {
     this.#exempt.add(client);
   }
 
+  isExempt(client: Client): boolean {
+    return this.#exempt.has(client);
+  }
+
   /** Call it before each new watch, subscription or blocking query. */
   mayWatch(principal: Principal): boolean {
     const tenant = this.#directory.holderOf(principal);
-    return tenant !== undefined && this.#connections.mayWatch(tenant);
+    if (tenant === undefined) return false;
+    return this.#connections.mayWatch(tenant) || this.shares.refuse(tenant, 'watches');
   }
 
   countsOf({ id }: Tenant): ConnectionCounts {

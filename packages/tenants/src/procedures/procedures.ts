@@ -5,7 +5,14 @@ import {
   TENANTS_LEVEL,
   type Transaction,
 } from '@lockstep/state-machine';
-import { isInUse, planChange, Refusal, type TenantChange, unknownTenant } from '../state/change.ts';
+import {
+  BEING_COUNTED,
+  isInUse,
+  planChange,
+  Refusal,
+  type TenantChange,
+  unknownTenant,
+} from '../state/change.ts';
 import { TENANTS, tenantsOf } from '../state/directory.ts';
 import {
   DATABASES_LEVEL,
@@ -70,9 +77,7 @@ const changeTenant: Procedure<TenantChange, Tenant | Refusal> = {
     if (tenant instanceof Refusal) return tenant;
     const tenants = tenantsOf(tx);
     const needsCount = tenant.prefixVersion !== tenants.named(change.name)?.prefixVersion;
-    if (needsCount && tx.tenants!.isCounting) {
-      return new Refusal('busy', "another tenant's data is being counted", 'try again');
-    }
+    if (needsCount && tx.tenants!.isCounting) return BEING_COUNTED;
     const { settings } = tenants;
     tx.put(TENANTS, SETTINGS_KEY, {
       ...settings,

@@ -1,7 +1,9 @@
 // The rules for adding and changing a tenant. Apply runs them, so a change needs a feature level.
+
 import { type ByteString, fromByteString, printable, utf8Text } from '@lockstep/model';
 import { formatBytes } from '@lockstep/model/internal';
 import { bindingsOf, locationsOf, type NameSpace, type StateReader } from '@lockstep/state-machine';
+import { boundsShares } from '@lockstep/state-machine/internal';
 import { tenantsOf, usageOf } from './directory.ts';
 import {
   DATABASES_LEVEL,
@@ -305,7 +307,8 @@ function refuseQuota(reader: StateReader, tenant: Tenant, former?: Tenant): Refu
   if (quotaBytes < (former?.quotaBytes ?? 0)) return undefined;
   const { capacityBytes } = reader.tenants!;
   const others = tenantsOf(reader).reservedBytes - (former?.quotaBytes ?? 0);
-  if (others + quotaBytes <= capacityBytes) return undefined;
+  if (others + quotaBytes <= capacityBytes)
+    return refuseCrowding(reader, tenant, capacityBytes - others);
   return new Refusal(
     'conflict',
     `the quotas would add up to ${formatBytes(others + quotaBytes)}, but the cluster holds ` +
@@ -314,6 +317,39 @@ function refuseQuota(reader: StateReader, tenant: Tenant, former?: Tenant): Refu
       "raise quota-backend-bytes and the members' memory",
   );
 }
+
+/** A new quota must leave each tenant without one a quarter more than it uses, and 64 KiB. */
+const neededBytes = (usedBytes: number): number => Math.ceil(1.25 * usedBytes) + 64 * 1024;
+
+function refuseCrowding(
+  reader: StateReader,
+  tenant: Tenant,
+  freeBytes: number,
+): Refusal | undefined {
+  if (!boundsShares(reader)) return undefined;
+  const sharers = tenantsOf(reader)
+    .all()
+    .filter(({ id, quotaBytes }) => quotaBytes === 0 && id !== tenant.id)
+    .map((one) => ({ name: one.name, ...usageOf(reader, one)! }));
+  if (sharers.some(({ isCounting }) => isCounting)) return BEING_COUNTED;
+  const needed = sharers.reduce((sum, { bytes }) => sum + neededBytes(bytes), 0);
+  if (tenant.quotaBytes + needed <= freeBytes) return undefined;
+  const largest = sharers.reduce((a, b) => (b.bytes > a.bytes ? b : a));
+  return new Refusal(
+    'conflict',
+    `the quota would leave ${formatBytes(freeBytes - tenant.quotaBytes)} for the tenants without ` +
+      `a quota, which need ${formatBytes(needed)}: ` +
+      `${largest.name} uses ${formatBytes(largest.bytes)}`,
+    `give less than ${formatBytes(Math.max(0, freeBytes - needed))}, lower another quota, or ` +
+      "raise quota-backend-bytes and the members' memory",
+  );
+}
+
+export const BEING_COUNTED: Refusal = new Refusal(
+  'busy',
+  "another tenant's data is being counted",
+  'try again',
+);
 
 export const belowUse = ({ name, quotaBytes }: Tenant, usedBytes: number): Refusal =>
   new Refusal(

@@ -11,7 +11,9 @@ export async function tenantFindings(observations: readonly Observation[]): Prom
       (failure: AdminFailure) => (failure.kind === 'too-old' ? [] : [unchecked(address, failure)]),
     );
   const all = await Promise.all(observations.filter(({ alarms }) => alarms).map(ask));
-  return [...new Map(all.flat().map((finding) => [finding.command, finding])).values()];
+  return [
+    ...new Map(all.flat().map((finding) => [`${finding.id} ${finding.command}`, finding])).values(),
+  ];
 }
 
 const unchecked = (address: string, { message }: AdminFailure): Alarm => ({

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { unescape as unescapeUrl } from 'node:querystring';
+import { holdBody } from '@lockstep/listener/internal';
 import type { LeaderMonitor } from '../../local/leader-monitor.ts';
 import type { EtcdServer } from '../../local/server.ts';
 import { type Output, type RpcError, rpcError } from '../../wire/call.ts';
@@ -99,7 +100,8 @@ export class Gateway {
     let request: unknown;
     let error: RpcError | undefined;
     const reader: RequestReader = new RequestReader(endpoint.requests, http, connection, {
-      request: (first) => {
+      request: (first, bytes) => {
+        holdBody(http, bytes);
         request = first;
         reader.stop();
       },

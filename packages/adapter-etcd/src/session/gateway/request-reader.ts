@@ -14,7 +14,7 @@ export interface RequestFormat {
 }
 
 export interface RequestListener {
-  request(request: unknown): void;
+  request(request: unknown, bytes: number): void;
   /** No more requests follow: the input has ended, or it cannot be read. */
   ended(error: RpcError | undefined): void;
 }
@@ -49,6 +49,7 @@ export class RequestReader implements RequestFlow {
     if (this.#isStopped) return;
     this.#splitter.push(chunk);
     this.#pushedBytes += chunk.length;
+    this.#connection.callBytes += chunk.length;
     this.#read();
   }
 
@@ -60,7 +61,13 @@ export class RequestReader implements RequestFlow {
   /** Discards the rest of the input. */
   stop(): void {
     this.#isStopped = true;
+    this.#forgetPushed();
     this.#source.resume();
+  }
+
+  #forgetPushed(): void {
+    this.#connection.callBytes -= this.#pushedBytes;
+    this.#pushedBytes = 0;
   }
 
   pause(): void {
@@ -88,8 +95,9 @@ export class RequestReader implements RequestFlow {
   /** Returns true if another request may be ready. */
   #step(): boolean {
     if (this.#isPaused || this.#isStopped) return false;
+    const bytes = this.#pushedBytes;
     const { request, error } = this.#next();
-    if (request !== undefined) this.#listener.request(request);
+    if (request !== undefined) this.#listener.request(request, bytes);
     else if (error !== undefined || this.#hasAllInput) {
       this.stop();
       this.#listener.ended(error);
@@ -106,7 +114,7 @@ export class RequestReader implements RequestFlow {
       if (bytes > bytesMax) return { error: refusals.size(bytes, bytesMax) };
       if (object !== undefined) {
         this.#connection.count(bytes);
-        this.#pushedBytes = 0;
+        this.#forgetPushed();
         return { request: fromJson(type, parseJson(object.toString(), valuesMax)) };
       }
       if (this.#hasAllInput && bytes > 0) throw new JsonFormatError('unexpected EOF');

@@ -32,6 +32,10 @@ export class ConnectionMemory implements BudgetHolder {
     });
   }
 
+  get bytes(): number {
+    return this.#unfinishedBytes + this.#unreadBytes;
+  }
+
   callStarted(): void {
     this.#explainedBytes += HTTP2_LIMITS.headerBytesMax;
   }

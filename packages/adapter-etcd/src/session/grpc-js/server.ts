@@ -43,6 +43,7 @@ export class GrpcJsServer implements GrpcTransport {
 
   accept(socket: Socket, client: ClientConnection): void {
     const memory = new ConnectionMemory(socket, this.#shared);
+    client.bufferedBytes = () => memory.bytes;
     const server = this.#createServer({ peer: new Peer(socket, client, this.#shared), memory });
     const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     const connection = { injector, memory };

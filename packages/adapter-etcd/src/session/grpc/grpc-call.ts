@@ -22,6 +22,8 @@ export const refusing = (error: RpcError): Method => ({
   run: (call) => call.end(error),
 });
 
+/** The objects of a call, its stream and its handler. */
+const CALL_BYTES = 2048;
 const NO_SLICES: readonly Buffer[] = [];
 const REFUSED = Symbol('refused');
 
@@ -37,6 +39,8 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   #halfClose: (() => void) | undefined;
   #cancelListeners: (() => void)[] | undefined;
   #heldBytes = 0;
+  /** Its part of the connection's `callBytes`, besides `#heldBytes`. */
+  #keptBytes = 0;
   /** The call is waiting in its connection's flow. */
   #isQueued = false;
   /** A large request gets its window from the gate of uploads. */
@@ -57,6 +61,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     this.#method = method;
     this.#peer = peer;
     peer.connection.userAgent ??= headers.get('user-agent');
+    this.#keep(CALL_BYTES + (headers.bytes ?? 0));
     const timeout = headers.get('grpc-timeout');
     if (timeout === undefined) return;
     const ms = timeoutMs(timeout);
@@ -167,6 +172,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
 
   closed(): void {
     clearTimeout(this.#timer);
+    this.#keep(-this.#keptBytes);
     this.#leaveUploads?.();
     if (this.#isLarge) this.#peer.shared.unread.hold(this, 0);
     this.#reader.drop();
@@ -175,15 +181,22 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   }
 
   giveUp(): void {
+    this.connection.callBytes -= this.#heldBytes;
     this.#heldBytes = 0;
     if (this.#isAnswered) this.#stream.reset(ErrorCode.enhanceYourCalm);
     else this.end(rpcError('TOO_MANY_REQUESTS'));
+  }
+
+  #keep(bytes: number): void {
+    this.#keptBytes += bytes;
+    this.connection.callBytes += bytes;
   }
 
   /** Charges incomplete and waiting requests to the memory budget. */
   #hold(): void {
     const bytes = this.#reader.keep();
     if (bytes === this.#heldBytes) return;
+    this.connection.callBytes += bytes - this.#heldBytes;
     this.#heldBytes = bytes;
     this.#peer.shared.unfinished.hold(this, bytes);
   }
@@ -279,6 +292,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
       message = unpack(message, encoding, this.#method.requestBytesMax);
     }
     if (Buffer.isBuffer(message)) {
+      if (this.#method.takesOne) this.#keep(message.length);
       try {
         return this.#method.decode(message);
       } catch {

@@ -37,7 +37,7 @@ function watch(
     session.denied(refusal, 'toplevel');
     return error(noPermission(refusal));
   }
-  const excess = refusesMore(session, 1);
+  const excess = refusesMore(session, [channel]);
   if (excess !== undefined) return excess;
   session.subscribe('channel', channel);
   const { counts } = session;

@@ -13,6 +13,7 @@ public class RedissonLocks {
     RedissonClient redisson = Redisson.create(config);
     Driver.serve((recipe, name) -> switch (recipe) {
       case "getLock" -> lock(redisson.getLock(name));
+      case "heldTwice" -> twice(redisson.getLock(name));
       case "getFencedLock" -> lock(redisson.getFencedLock(name));
       case "getSpinLock" -> lock(redisson.getSpinLock(name));
       case "getFairLock" -> lock(redisson.getFairLock(name));
@@ -28,6 +29,15 @@ public class RedissonLocks {
   static Driver.Hold lock(RLock lock) {
     lock.lock();
     return new Driver.Hold(lock::unlock);
+  }
+
+  static Driver.Hold twice(RLock lock) {
+    lock.lock();
+    lock.lock();
+    return new Driver.Hold(() -> {
+      lock.unlock();
+      lock.unlock();
+    });
   }
 
   static Driver.Hold semaphore(RedissonClient redisson, String name) throws Exception {
