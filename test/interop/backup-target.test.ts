@@ -1,8 +1,8 @@
 // The backup's S3 target against moto, and its encryption against the `age` command.
 import { execFileSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -58,12 +58,12 @@ describe.runIf(testsWithMinio)('MinIO with a default Object Lock retention', () 
 });
 
 describe('an S3 server', () => {
-  async function serving(listener: RequestListener, timeoutMs = 60_000) {
+  async function serving(listener: RequestListener, timeoutMs = 60_000, more = {}) {
     const server = createServer(listener).listen(0, '127.0.0.1');
     await once(server, 'listening');
     onTestFinished(() => void server.close().closeAllConnections());
     const env = s3Environment(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-    return openTarget('s3://bucket', { env, timeoutMs });
+    return openTarget('s3://bucket', { env: { ...env, ...more }, timeoutMs });
   }
 
   it.each([
@@ -91,6 +91,55 @@ describe('an S3 server', () => {
     for (const target of targets) {
       await expect(readAll(target.get('a'))).rejects.toMatchObject({ fault: 'unreachable' });
     }
+  });
+
+  it.each(['refuses', 'ignores'])(
+    'that needs checksums and %s conditions stores each name once',
+    async (way) => {
+      const stored: string[] = [];
+      const target = await serving(async (request, response) => {
+        const { method, headers } = request;
+        const { pathname, searchParams: query } = new URL(request.url!, 'http://127.0.0.1');
+        const md5 = createHash('md5')
+          .update(await readAll(request))
+          .digest('base64');
+        const refuse = (code: string) =>
+          response.writeHead(400).end(`<Error><Code>${code}</Code></Error>`);
+        if (method === 'PUT' && headers['content-md5'] !== md5) return refuse('InvalidRequest');
+        if (headers['if-none-match'] && way === 'refuses') return refuse('NotImplemented');
+        if (method === (query.has('uploadId') ? 'POST' : 'PUT'))
+          stored.push(pathname.split('/')[2]!);
+        const key = stored.find((name) => name === query.get('prefix'));
+        const found = key ? `<Contents><Key>${key}</Key></Contents>` : '';
+        response.end(`<Result><UploadId>1</UploadId>${found}</Result>`);
+      });
+      for (const size of [1, 5 * 1024 * 1024 + 1]) {
+        expect(await target.put(`a${size}`, [Buffer.alloc(size)])).toBe(true);
+        const writes = stored.length;
+        expect(await target.put(`a${size}`, [Buffer.alloc(size)])).toBe(false);
+        expect(stored).toHaveLength(writes);
+      }
+    },
+  );
+
+  it("gets requests for the profile's region, unless a variable names one", async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'lockstep-aws-'));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const file = join(directory, 'config');
+    writeFileSync(
+      file,
+      '\ufeff[default]\r\nregion=eu-west-1\r\n[profile b]\r\nregion = eu-north-1 # x',
+    );
+    const files = { AWS_CONFIG_FILE: file, AWS_SHARED_CREDENTIALS_FILE: join(directory, 'none') };
+    const regions: unknown[] = [];
+    const listener: RequestListener = ({ headers }, response) => {
+      regions.push(headers.authorization!.split('/')[2]);
+      response.end('<ListBucketResult/>');
+    };
+    for (const env of [{}, { AWS_PROFILE: 'b' }, { AWS_PROFILE: 'c' }, { AWS_REGION: 'auto' }]) {
+      await (await serving(listener, 60_000, { ...files, AWS_REGION: '', ...env })).list('');
+    }
+    expect(regions).toEqual(['eu-west-1', 'eu-north-1', 'us-east-1', 'auto']);
   });
 
   it('lists in pages', async () => {

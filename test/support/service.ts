@@ -21,13 +21,19 @@ import { ROOT } from './tarballs.ts';
 import { until } from './until.ts';
 
 const UID = 61_234;
-const AS_SERVICE = ['--reuid', `${UID}`, '--regid', `${UID}`, '--clear-groups'];
+/** Every machine's service is in this group. */
+export const SHARED_GID = 61_200;
+const asUser = (uid: number): string[] => [
+  `--reuid=${uid}`,
+  `--regid=${uid}`,
+  `--groups=${SHARED_GID}`,
+];
 const UNIT = readFileSync(join(ROOT, 'deploy/lockstep.service'), 'utf8');
 
 /** It takes root, and a checkout and a Node.js that other users can read. */
 export const canRunService =
-  spawnSync('setpriv', [...AS_SERVICE, 'test', '-r', MAIN, '-a', '-x', process.execPath]).status ===
-  0;
+  spawnSync('setpriv', [...asUser(UID), 'test', '-r', MAIN, '-a', '-x', process.execPath])
+    .status === 0;
 
 /** The code block of a page that contains this text. */
 export function blockOf(page: string, text: string): string {
@@ -44,17 +50,19 @@ export class Machine {
   /** The log of the service's last start. */
   output = '';
   readonly #env: NodeJS.ProcessEnv;
+  readonly #uid: number;
   #process: ChildProcess | undefined;
 
   /** `env` moves ports away from the standard ones. */
-  constructor(env: NodeJS.ProcessEnv = {}) {
+  constructor(env: NodeJS.ProcessEnv = {}, uid: number = UID) {
+    this.#uid = uid;
     this.#env = env;
     chmodSync(this.root, 0o755);
     for (const path of ['bin', 'etc/default', 'etc/systemd/system', 'var/lib/private/lockstep']) {
       mkdirSync(join(this.root, path), { recursive: true, mode: 0o755 });
     }
     symlinkSync('private/lockstep', this.stateDirectory);
-    chownSync(this.stateDirectory, UID, UID);
+    chownSync(this.stateDirectory, uid, uid);
     chmodSync(this.stateDirectory, 0o700);
     this.#setPrivate(true);
     symlinkSync(join(ROOT, 'deploy'), join(this.root, 'deploy'));
@@ -66,7 +74,10 @@ export class Machine {
   async follow(block: string): Promise<string> {
     let printed = '';
     for (const line of block.replaceAll('\\\n', '').trim().split('\n')) {
-      const command = this.#here(line.trim()).replace(/^chown -R lockstep/, `chown -R ${UID}`);
+      const command = this.#here(line.trim()).replace(
+        /^chown -R lockstep/,
+        `chown -R ${this.#uid}`,
+      );
       if (command === 'systemctl stop lockstep') await this.stop();
       else if (/^systemctl (start|enable --now) lockstep$/.test(command)) await this.start();
       else if (!command.startsWith('useradd ')) printed += this.shell(command);
@@ -91,7 +102,7 @@ export class Machine {
       ...(existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : []),
     ];
     const variables = Object.fromEntries(lines.map((line) => line.split(/=(.*)/)));
-    const words = [...AS_SERVICE, '--pdeathsig', 'KILL', process.execPath, MAIN, 'serve'];
+    const words = [...asUser(this.#uid), '--pdeathsig', 'KILL', process.execPath, MAIN, 'serve'];
     // systemd gives the service its own view of that directory.
     this.#setPrivate(false);
     const child = spawnTied('setpriv', words, {

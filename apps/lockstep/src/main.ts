@@ -2,13 +2,18 @@
 import '@lockstep/replica/internal/optimizer';
 import { LockstepError, printable } from '@lockstep/model';
 import { createProgram } from './cli/program.ts';
+import { limitStalls } from './cli/stalls.ts';
 import { EXIT_CODES, exitCodeOf } from './exit-code.ts';
 
 try {
-  await createProgram().parseAsync();
+  await limitStalls(createProgram()).parseAsync();
 } catch (error) {
   const usage = error instanceof LockstepError && error.code === 'INVALID_OPTION';
-  const next = error instanceof LockstepError && !usage ? `; ${error.hint}` : '';
+  const isFull = /ENOSPC|No space left on device/.test((error as Error).message);
+  const space = isFull
+    ? '; free space there, or use another disk (TMPDIR for temporary files)'
+    : '';
+  const next = error instanceof LockstepError && !usage ? `; ${error.hint}` : space;
   console.error(printable(`lockstep: ${(error as Error).message}${next}`));
   // Exit explicitly: ports that a failed member has opened would keep the process alive.
   process.exit(usage ? EXIT_CODES.usage.code : (exitCodeOf(error) ?? 1));

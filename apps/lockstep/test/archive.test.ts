@@ -1,4 +1,5 @@
 import {
+  createReadStream,
   existsSync,
   mkdtempSync,
   readFileSync,
@@ -9,6 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { decodePiece, readAll } from '@lockstep/backup';
 import { afterAll, describe, expect, it } from 'vitest';
 import { timeOf } from '../src/cli/time.ts';
 import { lockstep, lockstepJson } from './run-command.ts';
@@ -47,6 +49,44 @@ it('a restore warns of old holders before it says to start the member', async ()
   const { place } = await ordinary();
   const { out } = await lockstep('snapshot', 'restore', place, '--data-dir', fresh());
   expect(out).toMatch(/longest TTL.*lockstep serve/s);
+});
+
+describe('with a key', () => {
+  async function encrypted() {
+    const key = join(fresh(), 'key');
+    const { publicKey } = await lockstepJson('backup', 'keygen', key);
+    return { ...(await ordinary(publicKey)), publicKey, flags: ['--decrypt-with', key] };
+  }
+
+  it('the start command continues the backup, unless the settings do', async () => {
+    const { place, publicKey, flags } = await encrypted();
+    const printed = async (...more: string[]) =>
+      (await lockstep('snapshot', 'restore', place, '--data-dir', fresh(), ...flags, ...more)).out;
+    expect(await printed()).toContain(` --backup-to ${place} --backup-encrypt-to ${publicKey}\n`);
+    const config = join(fresh(), 'lockstep.yaml');
+    writeFileSync(config, `backup-to: ${fresh()}`);
+    expect(await printed('--config', config)).not.toMatch(/--backup-to|not encrypted/);
+  });
+
+  it('restore and verify name the pieces that are not encrypted', async () => {
+    const { place, archive, flags } = await encrypted();
+    archive.recipients = [];
+    const name = (await archive.entry(80, 800).log(8)).slice(place.length + 1);
+    const warning = expect.stringContaining(`but ${name} is not encrypted`);
+    expect((await restore(place, ...flags)).archive).toMatchObject({
+      warnings: [warning],
+      plainPieces: [name],
+    });
+    expect((await verify(place, ...flags)).out).toEqual(warning);
+  });
+
+  it('a snapshot file that is not encrypted is named', async () => {
+    const { place, first } = await ordinary();
+    const [name, file] = [first.slice(place.length + 1), join(fresh(), 'plain.snap')];
+    writeFileSync(file, await readAll(decodePiece(name, createReadStream(first), () => undefined)));
+    const { err } = await lockstep('snapshot', 'status', file, ...(await encrypted()).flags);
+    expect(err).toContain(`${file} is not encrypted`);
+  });
 });
 
 describe('a point', () => {
@@ -139,6 +179,29 @@ describe('a point', () => {
     expect(await indexOf(place, '--cluster', archive.timeline)).toBe(7);
     expect(await indexOf(`${join(place, again.timeline)}/`)).toBe(1);
     expect((await lockstepJson('backup', 'list', place)).clusters).toHaveLength(3);
+  });
+
+  it('needs no cluster named if only one had begun by its time', async () => {
+    const { place } = await ordinary();
+    const { cluster } = await restore(place, ...at(35));
+    const successor = new WrittenArchive(place, cluster, START_MS + 100_000);
+    await successor.entry(100, 900).snapshot();
+    expect((await restore(place, ...at(35))).cluster).toBe(cluster);
+    await expect(restore(place, ...at(100))).rejects.toThrow('holds several clusters');
+  });
+
+  it('at the listed time of a large deletion warns, and names the point before', async () => {
+    const { place, archive } = await ordinary();
+    const start = { index: 8, wall: START_MS + 80_000, revision: 700 };
+    const deletions = [{ ...start, keyspace: 'redis/0', keys: 9, keysBefore: 9 }];
+    await archive.entry(80, 800).entry(200, 900).log(8, { deletions });
+    const [time] = /\S+ \S+Z(?=.*redis)/.exec((await lockstep('backup', 'list', place)).out)!;
+    expect((await restore(place, '--at', time)).archive.warnings).toEqual([
+      expect.stringMatching(/AFTER the deletion of 9 of 9 keys in redis\/0.*--at-index 7\./),
+    ]);
+    for (const seconds of [79.999, 150]) {
+      expect((await restore(place, ...at(seconds))).archive.warnings).toEqual([]);
+    }
   });
 
   it('is refused for what is no archive', async () => {
@@ -254,10 +317,17 @@ it('a time has many spellings, and needs a zone', () => {
     '2026-03-01 10:14:00 +0100 CET',
     'Sun, 01 Mar 2026 09:14:00 GMT',
     'Sun Mar  1 09:14:00 UTC 2026',
+    'Sun 2026-03-01 09:14:00 UTC',
+    'Sun 2026-03-01 10:14:00.000123 +01',
     '@1772356440',
   ];
   for (const text of spellings) expect(timeOf(text), text).toBe(1772356440000);
-  for (const text of ['2026-03-01 09:14', '2026-03-01 09:14 CET', 'Sun Mar 1 09:14:00 CET 2026']) {
+  for (const text of [
+    '2026-03-01 09:14',
+    '2026-03-01 09:14 CET',
+    'Sun 2026-03-01 09:14:00 CET',
+    'Sun Mar 1 09:14:00 CET 2026',
+  ]) {
     expect(() => timeOf(text), text).toThrow('needs Z for UTC or an offset');
   }
   for (const text of ['2026-02-30 09:14Z', '2026-03-01 25:00Z', '1 Foo 2026 09:14 GMT']) {

@@ -1,4 +1,13 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -21,6 +30,20 @@ describe('a directory', () => {
     utimesSync(join(partial, 'crashed'), 1, 1);
     await (await openTarget(join(partial, '..'))).put('a', []);
     expect(readdirSync(partial)).toEqual(['running']);
+  });
+
+  test.each([
+    ['755', '700', '600'],
+    ['770', '770', '640'],
+    ['2775', '770', '640'],
+    ['777', '777', '644'],
+    ['1777', '700', '600'],
+  ])('with mode %s gets folders with %s and files with %s', async (mode, folders, files) => {
+    const share = fresh();
+    chmodSync(share, mode);
+    await (await openTarget(share)).put('a/b/c', []);
+    const modeOf = (name: string) => (statSync(join(share, name)).mode & 0o777).toString(8);
+    expect(['.partial', 'a/b', 'a/b/c'].map(modeOf)).toEqual([folders, folders, files]);
   });
 
   test('that is a file is named', async () => {

@@ -12,6 +12,8 @@ import { runSteps, tolerate } from './steps.ts';
 export interface LevelOptions {
   readonly writeBufferBytes?: number;
   readonly cacheBytes?: number;
+  /** By default, a write to a full disk is retried until it fits. With false, it fails. */
+  readonly waitsForSpace?: boolean;
 }
 
 /**
@@ -144,7 +146,9 @@ export function openLevel(location: string, options: LevelOptions, done: Opened)
       : { writeBufferSize: options.writeBufferBytes }),
     ...(options.cacheBytes === undefined ? {} : { cacheSize: options.cacheBytes }),
   });
-  settlePromise(database.open(), (error) => done(error, new LevelCheckpointStore(database)));
+  settlePromise(database.open(), (error) =>
+    done(error, new LevelCheckpointStore(database, options.waitsForSpace)),
+  );
 }
 
 function removeTree(path: string, done: Done): void {

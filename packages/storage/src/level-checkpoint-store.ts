@@ -31,6 +31,7 @@ const TABLES_PROPERTY = 'leveldb.sstables';
  */
 export class LevelCheckpointStore implements CheckpointStore {
   readonly #database: LevelDatabase;
+  readonly #waitsForSpace: boolean;
   #isWriting = false;
   /** Opening moves LevelDB's log into a table, so the tables hold all rows until a write. */
   #isAllInTables = true;
@@ -43,8 +44,9 @@ export class LevelCheckpointStore implements CheckpointStore {
   /** Called when the store's files are no longer in use. */
   onClosed: () => void = () => {};
 
-  constructor(database: LevelDatabase) {
+  constructor(database: LevelDatabase, waitsForSpace = true) {
     this.#database = database;
+    this.#waitsForSpace = waitsForSpace;
   }
 
   write(changes: Iterable<CheckpointChange>, sync: boolean, done: Done): void {
@@ -57,7 +59,7 @@ export class LevelCheckpointStore implements CheckpointStore {
 
   #write(changes: Iterable<CheckpointChange>, sync: boolean, done: Done): void {
     settlePromise(this.#writeBatch(changes, sync), (error) => {
-      if (error?.code === 'ENOSPC' && !this.#isClosed) {
+      if (error?.code === 'ENOSPC' && this.#waitsForSpace && !this.#isClosed) {
         this.#waitForSpace(() => this.#write(changes, sync, done));
         return;
       }

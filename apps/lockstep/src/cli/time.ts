@@ -2,14 +2,16 @@ import type { WallTimeMs } from '@lockstep/model';
 import { InvalidArgumentError } from 'commander';
 
 const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
+const WEEKDAY = '(?:[a-z]{3},? )?';
+const DATE = String.raw`(?<year>\d{4})[-/](?<month>\d\d?)[-/](?<day>\d\d?)`;
 const CLOCK = String.raw`(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<part>\d+))?)?`;
 const ZONE = String.raw`(?<zone>z|(?:utc|gmt)?[+-]\d\d(?::?\d\d)?|utc|gmt)?`;
 
 const FORMS = [
-  // ISO 8601 and its relatives. Go adds the zone's name after the offset.
-  String.raw`(?<year>\d{4})[-/](?<month>\d\d?)[-/](?<day>\d\d?)[t _]${CLOCK} ?${ZONE}(?: [a-z]+)?`,
+  // ISO 8601 and its relatives. systemd adds the weekday, and Go the zone's name after the offset.
+  String.raw`${WEEKDAY}${DATE}[t _]${CLOCK} ?${ZONE}(?: [a-z]+)?`,
   // Mail and HTTP headers.
-  String.raw`(?:[a-z]{3},? )?(?<day>\d\d?) (?<month>[a-z]{3}) (?<year>\d{4}) ${CLOCK} ?${ZONE}`,
+  String.raw`${WEEKDAY}(?<day>\d\d?) (?<month>[a-z]{3}) (?<year>\d{4}) ${CLOCK} ?${ZONE}`,
   // The output of `date`.
   String.raw`[a-z]{3} (?<month>[a-z]{3}) (?<day>\d\d?) ${CLOCK} ${ZONE}[a-z]* ?(?<year>\d{4})`,
 ].map((form) => new RegExp(`^${form}$`));

@@ -1,5 +1,6 @@
 import { printable } from '@lockstep/model';
 import { formatBytes } from '@lockstep/model/internal';
+import { noteProgress } from './stall-limit.ts';
 
 export interface ProgressOptions {
   /** `bytes`, or a plural such as `keys`. */
@@ -49,6 +50,7 @@ export class Progress {
   }
 
   set(done: number, total = this.#total): void {
+    if (done !== this.#done) noteProgress();
     this.#done = done;
     this.#total = total;
     this.#showIfDue();

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { LockstepError } from '@lockstep/model';
 import colors from 'picocolors';
+import { describeStall, stallLimitMs } from '../client/stall-limit.ts';
 import { EXIT_NOT_A_MEMBER } from '../exit-code.ts';
 
 /** The first member uses the standard ports. The others add 20000, 30000 and so on. */
@@ -33,6 +34,8 @@ function portsOf(count: number, basePort: number | undefined): readonly Ports[] 
 }
 
 const RESTART_MS = 3000;
+/** Longer than a member's own limit, which a paused member cannot keep. */
+const STOP_MS_MAX = 10_000;
 
 interface DemoMember {
   readonly name: string;
@@ -132,6 +135,9 @@ export async function runDemo(
     if (stopping) return;
     stopping = true;
     for (const member of members) member.process?.kill('SIGTERM');
+    setTimeout(() => {
+      for (const member of members) member.process?.kill('SIGKILL');
+    }, STOP_MS_MAX).unref();
     const alive = members.filter((member) => member.process !== undefined);
     const gone = alive.map(
       (member) => new Promise((resolve) => member.process?.once('exit', resolve)),
@@ -147,6 +153,13 @@ export async function runDemo(
   process.on('SIGINT', () => stop(0));
   process.on('SIGTERM', () => stop(0));
   process.on('SIGHUP', () => stop(0));
+  setTimeout(() => {
+    if (announced) return;
+    const late = members.filter(({ ready }) => !ready).map(({ name }) => name);
+    const cause = `${late.join(', ')} did not become ready; check the disk of ${dir}`;
+    console.error([...heldBack, describeStall(cause)].join('\n'));
+    stop(1);
+  }, stallLimitMs()).unref();
   for (const member of members) start(member);
 }
 

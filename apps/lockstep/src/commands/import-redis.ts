@@ -10,6 +10,7 @@ import {
 import { memberSecurity } from '../client/credentials.ts';
 import { withDeadline } from '../client/deadline.ts';
 import { describeFailure, openAny, type RedisAddress } from '../client/redis-member.ts';
+import { describeStall, stallLimitMs } from '../client/stall-limit.ts';
 import { formatAddress } from '../settings/option-value.ts';
 import { ImportReport } from './import-report.ts';
 
@@ -46,6 +47,7 @@ export async function importRedis(options: ImportOptions): Promise<number> {
     source.close();
     throw error;
   });
+  target.limitSilence(stallLimitMs(), describeStall('the Lockstep member does not answer'));
   const report = new ImportReport();
   try {
     if (options.password !== '') await target.call('AUTH', bytesOf(options.password));
@@ -88,6 +90,7 @@ async function openSource(options: ImportOptions): Promise<RedisSource> {
   ).catch((error: Error) => {
     throw new Error(`no Redis answers at ${describeFailure(address, error)}`);
   });
+  client.limitSilence(stallLimitMs(), describeStall('the source Redis does not answer'));
   try {
     await logInAt(client, { user, password });
     return await RedisSource.over(client);

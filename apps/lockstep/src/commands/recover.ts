@@ -19,6 +19,7 @@ import {
 import { refuseIncomplete } from '@lockstep/storage/internal';
 import { EXTENSIONS } from '../adapters/registry.ts';
 import { printJson } from '../client/output.ts';
+import { unwatched } from '../client/stall-limit.ts';
 import {
   configurationOf,
   hex64,
@@ -110,7 +111,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
       mustExist: directory.image !== undefined,
     }),
     openLog: openWal(fileSystem, { ...ports, directory: log }),
-    images: new LevelCheckpointDirectory(join(dataDir, 'images')),
+    images: new LevelCheckpointDirectory(join(dataDir, 'images'), { waitsForSpace: false }),
     formerImage: directory.image,
     joined: firstIds !== undefined,
     image: checkpoint,
@@ -233,7 +234,7 @@ function conclusion(
 async function agrees(output: NodeJS.WriteStream): Promise<boolean> {
   if (!process.stdin.isTTY) return false;
   const terminal = createInterface({ input: process.stdin, output });
-  const answer = await terminal.question('Go on? Type yes: ');
+  const answer = await unwatched(terminal.question('Go on? Type yes: '));
   terminal.close();
   return answer.trim() === 'yes';
 }

@@ -31,6 +31,12 @@ import type { RestoreSource } from './restore-source.ts';
 import { isDirectory, openZooKeeperData, type ZooKeeperSettings } from './restore-zookeeper.ts';
 import { checkExists, SnapshotFile } from './snapshot-file.ts';
 
+/** What the printed start command needs to know of the member's settings. */
+interface Serving {
+  readonly configPath: string | undefined;
+  readonly hasBackup: boolean;
+}
+
 /**
  * `lockstep snapshot restore`: creates the data directory of one initial member of a new cluster
  * from an archive, a Lockstep or etcd snapshot, or ZooKeeper's files. Every initial member must use
@@ -50,10 +56,11 @@ export async function restoreSnapshot(
   refuseOccupied(directory);
   const given = initialClusterOf(settings);
   if (!isArchive(path)) checkExists(path);
+  const serving = { configPath, hasBackup: settings['backup-to'].trim() !== '' };
   await restoreInto(
     directory,
     () => openSource(path, skipHashCheck, zookeeper, flags),
-    (file) => restoreLocked(file, directory, given, bump, json, configPath),
+    (file) => restoreLocked(file, directory, given, bump, json, serving),
   );
 }
 
@@ -93,7 +100,7 @@ async function restoreLocked(
   given: InitialCluster,
   bump: number,
   json: boolean,
-  configPath: string | undefined,
+  serving: Serving,
 ): Promise<void> {
   const { name } = given.self;
   const { highest } = file;
@@ -106,7 +113,7 @@ async function restoreLocked(
   const ids: number[] = [];
   const progress = new Progress('Restoring', { unit: 'bytes', total: file.sizeBytes });
   const made = await restore({
-    images: new LevelCheckpointDirectory(join(directory, 'images')),
+    images: new LevelCheckpointDirectory(join(directory, 'images'), { waitsForSpace: false }),
     image: CHECKPOINT,
     createStateMachine: (sink) =>
       createStateMachine({
@@ -154,9 +161,7 @@ async function restoreLocked(
   if (json)
     printJson({ name, dataDir: directory, cluster: identity.cluster, ...made, ...file.json });
   else
-    console.log(
-      conclusion(given, directory, identity.cluster, { ...made, floor }, file, configPath),
-    );
+    console.log(conclusion(given, directory, identity.cluster, { ...made, floor }, file, serving));
 }
 
 async function fill(
@@ -184,7 +189,7 @@ function conclusion(
   cluster: string,
   made: Restored & { readonly floor: RevisionFloor },
   source: RestoreSource,
-  configPath: string | undefined,
+  { configPath, hasBackup }: Serving,
 ): string {
   const others = members.filter((member) => member.name !== self.name).map(({ name }) => name);
   const from = source.noun ?? 'file';
@@ -192,6 +197,7 @@ function conclusion(
   const start = `lockstep serve --name ${self.name} --data-dir ${shellWord(directory)}`;
   const files = [configPath && `--config ${shellWord(configPath)}`, source.serveFlags];
   const flags = files.filter((flag) => flag).join(' ');
+  const backup = hasBackup || !source.backupFlags ? '' : ` ${source.backupFlags}`;
   return [
     `Restored member ${self.name} into ${directory} (new cluster ${cluster}).`,
     ...(source.summary ?? []),
@@ -199,6 +205,6 @@ function conclusion(
     ...OLD_HOLDERS,
     `Next: ${others.length === 0 ? '' : `${repeat}. Then `}start this member's service,`,
     `or run this${flags === '' ? ', adding your other --listen-* and TLS flags' : ''}:`,
-    `  ${start} ${flags || `--listen-peer ${shellWord(self.dialAddress)}`}`,
+    `  ${start} ${flags || `--listen-peer ${shellWord(self.dialAddress)}`}${backup}`,
   ].join('\n');
 }

@@ -2,9 +2,10 @@ import { createHash } from 'node:crypto';
 import { closeSync, createReadStream, fstatSync, openSync, readSync, statSync } from 'node:fs';
 import { BoltReader } from '@lockstep/adapter-etcd';
 import { AGE_HEAD, DecryptionError, HeldBytes, isEncrypted } from '@lockstep/backup';
+import { printable } from '@lockstep/model';
 import { BACKUP_HEAD } from '@lockstep/replica';
 import type { Progress } from '../client/progress.ts';
-import { readKeyFile } from './backup/keys.ts';
+import { plainWarnings, readKeyFile } from './backup/keys.ts';
 
 const HASH_BYTES = 32;
 /** An etcd snapshot is a whole number of sectors, followed by a hash. */
@@ -67,7 +68,10 @@ export class SnapshotFile {
   static async open(path: string, keyFile?: string): Promise<SnapshotFile> {
     checkExists(path);
     const content = openContent(path);
-    if (!isEncrypted(content.read(0, AGE_HEAD.length))) return new SnapshotFile(path, content);
+    if (!isEncrypted(content.read(0, AGE_HEAD.length))) {
+      if (keyFile !== undefined) console.error(printable(`Warning: ${plainWarnings([path])}.`));
+      return new SnapshotFile(path, content);
+    }
     content.close();
     return new SnapshotFile(path, await decrypted(path, keyFile));
   }

@@ -14,6 +14,7 @@ import { askStatus, chooseMember, openAny, pathWith } from '../client/admin-clie
 import { onInterrupt } from '../client/interrupt.ts';
 import { printJson } from '../client/output.ts';
 import { Progress } from '../client/progress.ts';
+import { unlessStalled, unwatched } from '../client/stall-limit.ts';
 import { readPublicKeys } from './backup/keys.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
@@ -66,19 +67,21 @@ async function download(
   reason: string | undefined,
   encrypt: Cipher | undefined,
 ): Promise<HeldBytes | undefined> {
-  const { address, quorum } = await chooseMember(addresses);
+  const { address, quorum } = await unwatched(chooseMember(addresses));
   // The size is not known in advance; the size of the live data is close to it.
-  const total = (await askStatus([address]).catch(() => undefined))?.self.liveBytes;
-  const { response: body } = await openAny(
-    [address],
-    pathWith('/snapshot', { reason }),
-    START_MS_MAX,
+  const total = (await unwatched(askStatus([address])).catch(() => undefined))?.self.liveBytes;
+  const { response: body } = await unwatched(
+    openAny([address], pathWith('/snapshot', { reason }), START_MS_MAX),
   );
   if (!quorum) console.error('lockstep: no quorum; the snapshot may lack the latest writes');
   const progress = new Progress('Saving', { unit: 'bytes', total });
   const plain = encrypt && new HeldBytes();
   async function* received(): AsyncGenerator<Uint8Array> {
-    for await (const chunk of body) {
+    const chunks = body[Symbol.asyncIterator]();
+    const cause = `${address} stopped sending the snapshot; try another member`;
+    for (;;) {
+      const { done, value: chunk } = await unwatched(unlessStalled(chunks.next(), cause));
+      if (done) return;
       progress.add(chunk.length);
       plain?.add(chunk);
       yield chunk;
@@ -91,6 +94,7 @@ async function download(
     if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error;
     throw new Error(`${address} closed the connection before the snapshot was complete; try again`);
   } finally {
+    body.destroy();
     progress.finish();
   }
 }

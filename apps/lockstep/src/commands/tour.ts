@@ -1,5 +1,6 @@
 // `lockstep demo --tour`: real worker processes against the demo's cluster. Every line that the
 // tour prints is an observed result, and it fails if one differs from what it set out to show.
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import colors from 'picocolors';
 import { askLocks, askMembers } from '../client/admin-client.ts';
 import { useAdminToken } from '../client/credentials.ts';
 import { formatMs } from '../client/output.ts';
+import { unlessStalled } from '../client/stall-limit.ts';
 import { printLocks } from './locks.ts';
 import type { WorkerOrder, WorkerPlan, WorkerReport } from './tour-worker.ts';
 
@@ -131,7 +133,10 @@ class Worker {
   async do(order: WorkerOrder): Promise<WorkerReport> {
     const reported = new Promise<WorkerReport>((resolve) => this.#process.once('message', resolve));
     this.#process.send(order);
-    const report = await Promise.race([reported, this.#ended]);
+    const report = await unlessStalled(
+      Promise.race([reported, this.#ended]),
+      `${this.#name} does not answer`,
+    );
     if (report === undefined) throw new Error(`${this.#name} ended unexpectedly`);
     return report;
   }

@@ -43,6 +43,11 @@ export function stopOnSignal(parts: Stoppable, log: Logger): void {
       log.warn(
         `Shutdown took more than ${SHUTDOWN_MS_MAX} ms. Exiting; the next start replays the log.`,
       );
+      // An ordinary exit waits for file calls, also for those that never return.
+      if (process.getActiveResourcesInfo().some((kind) => kind.startsWith('FSReq'))) {
+        log.error('The disk of the data directory does not answer. Exiting with SIGKILL.');
+        process.kill(process.pid, 'SIGKILL');
+      }
       process.exit(1);
     }, SHUTDOWN_MS_MAX).unref();
     void shutDown(parts).then(() => process.exit(0));

@@ -12,6 +12,7 @@ const KNOWN = [
     'REDIS',
     'ENDPOINTS',
     'RUN',
+    'STALL_TIMEOUT',
     'ADMIN_TOKEN',
     'ADMIN_TOKEN_FILE',
     'SECRET',

@@ -89,6 +89,14 @@ export class RespClient {
     });
   }
 
+  /** Fails the connection with `message` if the server owes an answer and is silent for `ms`. */
+  limitSilence(ms: number, message: string): void {
+    const socket = this.#socket;
+    socket.setTimeout(ms).on('timeout', () => {
+      if (this.#waiting.length > 0 || socket.writableEnded) socket.destroy(new Error(message));
+    });
+  }
+
   close(): void {
     this.#flush();
     this.#socket.end();

@@ -34,6 +34,8 @@ export class Archive {
   readonly damaged = new Map<string, string>();
   /** The names of the pieces that were read to the end. */
   readonly checked = new Set<string>();
+  /** The names of the pieces that were read without encryption although a key was given. */
+  readonly plain = new Set<string>();
   onBytes: (count: number) => void = () => {};
   readonly #decrypt: Cipher | undefined;
   readonly #unknown: readonly string[];
@@ -63,7 +65,8 @@ export class Archive {
     const holds = found.length === 0 ? `no cluster ${cluster}` : 'several clusters';
     const names = (found.length === 0 ? this.timelines : found).map(({ name }) => name).join(', ');
     throw new Error(
-      `${this.target.url} holds ${holds}; pass --cluster with one of these, oldest first: ${names}`,
+      `${this.target.url} holds ${holds}; pass --cluster with one of these, oldest first: ` +
+        `${names}; if another member is restored already, pass the flags that its restore printed`,
     );
   }
 
@@ -184,6 +187,7 @@ export class Archive {
         throw isWrongKey ? needsKey('--decrypt-with names the wrong key') : error;
       });
       this.checked.add(piece.name);
+      if (this.#decrypt && summary!.recipients.length === 0) this.plain.add(piece.name);
       return result;
     });
   }

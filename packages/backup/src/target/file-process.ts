@@ -92,7 +92,7 @@ export class FileProcess {
   }
 
   #hung(): FileCallError {
-    const why = `the file system has not answered for ${this.#limitMs / 1000} s, as with a hung mount`;
+    const why = `the file system gave no answer in ${this.#limitMs / 1000} s, as with a hung mount`;
     return new FileCallError('ETIMEDOUT', why);
   }
 

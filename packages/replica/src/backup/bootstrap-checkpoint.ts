@@ -139,7 +139,7 @@ export class BootstrapCheckpoint {
 
   /** Back-pressure: waits while the write backlog is too large. */
   async room(): Promise<void> {
-    if (this.#writer.backlogBytes > BACKLOG_BYTES_MAX) await this.#drain();
+    if (this.#broken() || this.#writer.backlogBytes > BACKLOG_BYTES_MAX) await this.#drain();
   }
 
   /** Writes everything and closes the checkpoint. Returns its applied index. */
@@ -151,6 +151,10 @@ export class BootstrapCheckpoint {
   }
 
   #drain(): Promise<void> {
-    return settled((done) => this.#writer.drain(() => done(this.#broken())));
+    return settled((done) => {
+      // A writer that has failed is closed, and would never call back.
+      if (this.#broken()) done(this.#broken());
+      else this.#writer.drain(() => done(this.#broken()));
+    });
   }
 }

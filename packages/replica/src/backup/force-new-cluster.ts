@@ -159,8 +159,9 @@ async function replay(
     const entries = former.log.entries(next, lastIndex + 1, PAGE_BYTES);
     if (entries === 'compacted') throw new Error(`entry ${next} is not in the log`);
     if (entries === 'pending') {
-      await new Promise<void>((resolve) => {
+      await new Promise<void>((resolve, reject) => {
         former.available = resolve;
+        former.failure.catch(reject);
       });
       continue;
     }

@@ -6,6 +6,8 @@ import type { LogState, LogStore, OpenLog } from '@lockstep/storage';
 export interface OpenedLog {
   readonly log: LogStore;
   available: () => void;
+  /** Rejects when the log fails. The log then calls nothing back. */
+  readonly failure: Promise<never>;
 }
 
 /**
@@ -22,13 +24,21 @@ export function openedLog(
   openLog: OpenLog,
   identity: Parameters<OpenLog>[0],
   bootstrap: Configuration,
+  needsSpace = false,
 ): Promise<[OpenedLog, LogState]> {
   return new Promise((resolve, reject) => {
-    const opened = { log: undefined as never as LogStore, available: () => {} };
+    let failed!: (error: FileError) => void;
+    const failure = new Promise<never>((_, fail) => {
+      failed = (error) => fail(errorOf(error));
+    });
+    failure.catch(reject);
+    const opened = { log: undefined as never as LogStore, available: () => {}, failure };
     const handlers = {
-      failed: (error: FileError) => reject(errorOf(error)),
+      failed,
       available: () => opened.available(),
-      space: () => {},
+      space(isFull: boolean) {
+        if (isFull && needsSpace) failed({ code: 'ENOSPC', message: 'no space for the new log' });
+      },
     };
     openLog(identity, bootstrap, handlers, (error, log, state) => {
       opened.log = log;
@@ -45,11 +55,11 @@ export async function beginLog(
   configuration: Configuration,
   { index, term }: { readonly index: Index; readonly term: Term },
 ): Promise<void> {
-  const [{ log }] = await openedLog(openLog, identity, configuration);
+  const [{ log, failure }] = await openedLog(openLog, identity, configuration, true);
   const hardState = { term, vote: 0, commit: index };
   const snapshot = { index, term, configuration };
   const task = { sequence: 1, entries: [], hardState, snapshot, mustSync: true, after: [] };
-  await new Promise<void>((resolve) => log.append(task, () => resolve()));
+  await Promise.race([new Promise((resolve) => log.append(task, resolve)), failure]);
   await settled((done) => log.close(done));
 }
 

@@ -1,14 +1,26 @@
 import {
+  type Archive,
   describePoint,
+  formatTime,
   type Point,
+  parseTimeline,
   piecesFor,
+  readSummary,
   replay,
   resolvePoint,
+  TargetError,
+  type Timeline,
   type Wanted,
 } from '@lockstep/backup';
 import { printable } from '@lockstep/model';
+import { shellWord } from '../../client/output.ts';
 import type { RestoreSource } from '../restore-source.ts';
+import { plainWarnings } from './keys.ts';
+import { deletionsIn } from './list.ts';
 import { type ArchiveFlags, openArchive, withScratch } from './open-archive.ts';
+
+/** A time this soon after a large deletion was probably meant to be before it. */
+const DELETION_NEAR_MS = 60_000;
 
 /** One point of an archive, for `snapshot restore` and `backup verify`. */
 export async function openArchivePoint(
@@ -16,15 +28,20 @@ export async function openArchivePoint(
   flags: ArchiveFlags,
 ): Promise<RestoreSource & { readonly damaged: readonly string[] }> {
   const { archive, cluster } = await openArchive(place, flags);
-  const timeline = archive.timeline(cluster);
   const wanted: Wanted = flags.wanted ?? { by: 'newest' };
+  const wall = wanted.by === 'wall' ? wanted.value : undefined;
+  const timeline = archive.timeline(cluster ?? onlyClusterAt(archive, wall));
   const { index, alsoIndex } = await resolvePoint(archive, timeline, wanted, withScratch);
   const damaged = (): string[] =>
     [...archive.damaged.keys()].map((name) => archive.describeDamage(name));
   const { highest, unconfirmed } = await archive.confirmHighest();
+  const deletions =
+    wall === undefined ? [] : await deletionWarnings(archive, timeline, index, wall);
   let point: Point;
   const warnings = (): string[] => [
     ...damaged().map((damage) => `${damage}. Other pieces were used instead.`),
+    ...plainWarnings([...archive.plain]).map((warning) => `${warning}.`),
+    ...deletions,
     ...(alsoIndex === undefined
       ? []
       : [`The clock went backwards after this point. --at-index ${alsoIndex} also fits the time.`]),
@@ -54,17 +71,72 @@ export async function openArchivePoint(
       );
     },
     noun: `point, with --cluster ${timeline.name} --at-index ${index}`,
+    backupFlags: await backupFlags(archive, timeline),
     get damaged() {
       return damaged();
     },
     get summary() {
       const lines = warnings().map((warning) => `Warning: ${warning}`);
-      return [`The state is that of ${describePoint(point)}.`, ...lines].map(
+      const of = archive.timelines.length > 1 ? ` in cluster ${timeline.name}` : '';
+      return [`The state is that of ${describePoint(point)}${of}.`, ...lines].map(
         (line) => `  ${printable(line)}`,
       );
     },
     get json() {
-      return { archive: { cluster: timeline.name, ...point, warnings: warnings() } };
+      return {
+        archive: {
+          cluster: timeline.name,
+          ...point,
+          warnings: warnings(),
+          plainPieces: [...archive.plain],
+        },
+      };
     },
   };
+}
+
+/**
+ * The members that were restored first may back up here already. A cluster that seems to end before
+ * `wall` still counts, because an idle one stores nothing.
+ */
+function onlyClusterAt({ timelines }: Archive, wall: number | undefined): string | undefined {
+  if (wall === undefined) return undefined;
+  const begun = timelines.filter(({ name }) => parseTimeline(name)!.begunMs <= wall);
+  return begun.length === 1 ? begun[0]!.name : undefined;
+}
+
+async function deletionWarnings(
+  archive: Archive,
+  { logs }: Timeline,
+  index: number,
+  wall: number,
+): Promise<string[]> {
+  const [from, to] = [wall - DELETION_NEAR_MS, wall + DELETION_NEAR_MS];
+  const near = logs.filter(
+    ({ first, wallMax }) => wallMax >= from && (first <= index || wallMax <= to),
+  );
+  return (await deletionsIn(archive, near))
+    .filter((deletion) => deletion.index <= index && deletion.wall >= from)
+    .map(
+      ({ keys, keysBefore, keyspace, ...start }) =>
+        `This state is AFTER the deletion of ${keys} of ${keysBefore} keys in ${keyspace} began, ` +
+        `at ${formatTime(start.wall)}. For the state before it, restore into an empty directory ` +
+        `with --at-index ${start.index - 1}.`,
+    );
+}
+
+/** With the keys of the newest snapshot, which may have replaced those of the restored point. */
+async function backupFlags(
+  { target }: Archive,
+  { snapshots }: Timeline,
+): Promise<string | undefined> {
+  for (const { name } of snapshots.toReversed()) {
+    const summary = await readSummary(name, target.get(name)).catch((error: unknown) => {
+      if (error instanceof TargetError && error.fault === 'unreachable') throw error;
+    });
+    if (!summary) continue;
+    const keys = summary.recipients.join(',');
+    const encrypt = keys && ` --backup-encrypt-to ${shellWord(keys)}`;
+    return printable(`--backup-to ${shellWord(target.url)}${encrypt}`);
+  }
 }

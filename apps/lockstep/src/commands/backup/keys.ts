@@ -41,3 +41,17 @@ export const readPublicKeys = (lists: readonly string[]): Promise<Cipher> =>
   encryptTo(lists.flatMap((list) => parseList(list))).catch(({ message }: Error) => {
     throw new LockstepError('INVALID_OPTION', '--encrypt-to', 'key', message);
   });
+
+const PLAIN_NAMED = 10;
+
+/** The warning, if any, about files that `--decrypt-with` was not needed for. */
+export function plainWarnings(names: readonly string[]): string[] {
+  if (names.length === 0) return [];
+  const more = names.length - PLAIN_NAMED;
+  const rest = more > 0 ? ` and ${more} more (--json names all)` : '';
+  return [
+    `--decrypt-with was given, but ${names.slice(0, PLAIN_NAMED).join(', ')}${rest} ` +
+      `${names.length === 1 ? 'is' : 'are'} not encrypted. If the backup was made with a key, ` +
+      'someone has replaced it: do not use this state',
+  ];
+}

@@ -56,7 +56,7 @@ async function listed(archive: Archive, timeline: Timeline) {
   };
 }
 
-async function deletionsIn(archive: Archive, logs: readonly Piece[]): Promise<Deletion[]> {
+export async function deletionsIn(archive: Archive, logs: readonly Piece[]): Promise<Deletion[]> {
   const pieces = logs.filter(({ hasDeletions }) => hasDeletions);
   // Pieces can overlap.
   const found = new Map<string, Deletion>();

@@ -16,6 +16,7 @@ import { createStateMachine } from '@lockstep/state-machine';
 import { LevelCheckpointDirectory } from '@lockstep/storage';
 import { EXTENSIONS } from '../../adapters/registry.ts';
 import { onInterrupt } from '../../client/interrupt.ts';
+import { noteProgress, stallLimitMs, unwatched } from '../../client/stall-limit.ts';
 import { nodeClock } from '../../member/node-ports.ts';
 import { expandHome } from '../../settings/text-file.ts';
 import { isDirectory } from '../restore-zookeeper.ts';
@@ -31,9 +32,32 @@ const isTimeline = (name: string): boolean => parseTimeline(name) !== undefined;
 
 /** Tells an archive from a snapshot file and from ZooKeeper's directory. */
 export const isArchive = (place: string): boolean =>
-  isTargetUrl(place) ||
-  /^s3:/i.test(place) ||
-  (isDirectory(place) && [basename(place), ...readdirSync(place)].some(isTimeline));
+  isTargetUrl(place) || /^s3:/i.test(place) || holdsTimeline(place);
+
+function holdsTimeline(place: string): boolean {
+  try {
+    return isDirectory(place) && [basename(place), ...readdirSync(place)].some(isTimeline);
+  } catch (error) {
+    // Only a target can read a share that refuses root.
+    if ((error as NodeJS.ErrnoException).code === 'EACCES' && process.getuid?.() === 0) return true;
+    throw error;
+  }
+}
+
+/** A target limits its own calls, and a slow one must not count as a stall of the command. */
+const reportingProgress = (target: Target): Target => ({
+  url: target.url,
+  put: (...args) => target.put(...args),
+  async *get(...args) {
+    for await (const chunk of target.get(...args)) {
+      noteProgress();
+      yield chunk;
+    }
+  },
+  list: (...args) => unwatched(target.list(...args)),
+  delete: (...args) => target.delete(...args),
+  close: () => target.close(),
+});
 
 /** `place` may also be the folder of one cluster. The caller closes `archive.target`. */
 export async function openArchive(
@@ -42,13 +66,18 @@ export async function openArchive(
 ): Promise<{ archive: Archive; cluster: string | undefined }> {
   const decrypt = await readKeyFile(flags.keyFile);
   const folder = [basename(place)].find(isTimeline);
+  // Three attempts end in half of the limit, so that the target's own error names the cause.
+  const timeoutMs = Math.ceil(stallLimitMs() / 6);
   let target: Target;
   try {
-    target = await openTarget(expandHome(folder === undefined ? place : dirname(place)));
+    target = await openTarget(expandHome(folder === undefined ? place : dirname(place)), {
+      timeoutMs,
+    });
   } catch (error) {
     throw new LockstepError('INVALID_OPTION', 'archive', 'address', (error as Error).message);
   }
-  return { archive: await Archive.open(target, decrypt), cluster: flags.cluster ?? folder };
+  const archive = await Archive.open(reportingProgress(target), decrypt);
+  return { archive, cluster: flags.cluster ?? folder };
 }
 
 export const withScratch: WithScratch = async (use) => {
@@ -57,7 +86,7 @@ export const withScratch: WithScratch = async (use) => {
   const dismiss = onInterrupt(remove);
   try {
     const checkpoint = await BootstrapCheckpoint.begin({
-      images: new LevelCheckpointDirectory(directory),
+      images: new LevelCheckpointDirectory(directory, { waitsForSpace: false }),
       image: 'scratch',
       clock: nodeClock,
       createStateMachine: (sink) =>

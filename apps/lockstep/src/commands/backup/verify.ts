@@ -12,6 +12,7 @@ import { printJson } from '../../client/output.ts';
 import { Progress } from '../../client/progress.ts';
 import { EXIT_CODES } from '../../exit-code.ts';
 import { openArchivePoint } from './archive-source.ts';
+import { plainWarnings } from './keys.ts';
 import { type ArchiveFlags, openArchive, withScratch } from './open-archive.ts';
 
 /** `lockstep backup verify`: of every piece, or of those that one point needs. */
@@ -74,6 +75,7 @@ async function verifyAll(place: string, flags: ArchiveFlags): Promise<Outcome> {
 
 function findings(archive: Archive, timeline: Timeline) {
   const names = [...timeline.snapshots, ...timeline.logs].map(({ name }) => name);
+  const plainPieces = names.filter((name) => archive.plain.has(name));
   const gaps = gapsOf(timeline);
   return {
     cluster: timeline.name,
@@ -83,7 +85,11 @@ function findings(archive: Archive, timeline: Timeline) {
       ...gaps.filter(({ isLost }) => isLost).map(describeGap),
       ...(timeline.snapshots.length === 0 ? ['no snapshot is stored'] : []),
     ],
-    warnings: gaps.filter(({ isLost }) => !isLost).map(describeGap),
+    warnings: [
+      ...gaps.filter(({ isLost }) => !isLost).map(describeGap),
+      ...plainWarnings(plainPieces),
+    ],
+    plainPieces,
     ranges: rangesOf(archive.intact(timeline)).map(({ from, to }) => ({ from, to })),
   };
 }

@@ -1,0 +1,27 @@
+import { printable } from '@lockstep/model';
+import type { Command } from 'commander';
+
+/** The commands that work on files. The others limit each request to a server. */
+const ON_FILES = /^(backup (?!status)|snapshot|recover|init|certs|config)/;
+
+const wordsOf = (command: Command): string[] =>
+  command.parent === null ? [] : [...wordsOf(command.parent), command.name()];
+
+/** Only for a program that has its process to itself. */
+export function limitStalls(program: Command): Command {
+  let dismiss: (() => void) | undefined;
+  return program
+    .hook('preAction', async (_, command) => {
+      const name = wordsOf(command).join(' ');
+      if (!ON_FILES.test(name)) return;
+      const { watchForStall } = await import('../client/stall-limit.ts');
+      const { dataDir, dir, config } = command.opts<Record<string, string | undefined>>();
+      const file = /^(backup|snapshot)/.test(name) ? command.args[0] : undefined;
+      const paths = [file, dataDir, dir, config].filter((path) => path && !path.includes('://'));
+      const places = printable(paths.join(', ')) || 'the working directory';
+      dismiss = watchForStall(
+        `a disk or mount does not answer; check ${places} and TMPDIR, then run the command again`,
+      );
+    })
+    .hook('postAction', () => dismiss?.());
+}

@@ -1,0 +1,70 @@
+// The backup page's steps, on three machines whose services have different user ids.
+import { chmodSync, chownSync, cpSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { hangingMount, testsWithMount } from '../support/hanging-mount.ts';
+import { freePortRange } from '../support/ports.ts';
+import { isLong } from '../support/rounds.ts';
+import { blockOf, canRunService, Machine, SHARED_GID } from '../support/service.ts';
+import { ROOT } from '../support/tarballs.ts';
+
+const PATIENCE = { timeout: 90_000, interval: 1000 };
+
+it('the unit can write where the page mounts the share', () => {
+  const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
+  const [, path] = /Mount it at `(.*?)`/.exec(read('docs/operations/backup.md'))!;
+  expect(read('deploy/lockstep.service')).toContain(`\nReadWritePaths=-${path}\n`);
+});
+
+it.runIf(canRunService && testsWithMount && isLong)(
+  'three members share a directory, and root restores them one by one under root_squash',
+  async () => {
+    const office = new Machine();
+    const share = join(office.root, 'share');
+    mkdirSync(share);
+    chownSync(share, 0, SHARED_GID);
+    chmodSync(share, 0o2770);
+    const [key] = /age1\w+/.exec(office.shell('lockstep backup keygen backup.key'))!;
+    const env = { LOCKSTEP_BACKUP_TO: share, LOCKSTEP_BACKUP_ENCRYPT_TO: key };
+    const machines = [1, 2, 3].map((n) => new Machine(env, SHARED_GID + n));
+    onTestFinished(async () => {
+      for (const machine of [...machines, office]) await machine.remove();
+    });
+    const base = await freePortRange(18);
+    office.shell(`lockstep init n1=127.0.0.1 n2=127.0.0.1 n3=127.0.0.1 --base-port ${base}`);
+    for (const [i, machine] of machines.entries()) {
+      const folder = join(office.root, `lockstep-cluster/n${i + 1}`);
+      cpSync(folder, join(machine.root, 'n1'), { recursive: true });
+      machine.shell(`cp ${office.root}/backup.key .`);
+      await machine.follow(blockOf('install.md', 'systemctl enable'));
+    }
+    for (const machine of machines) await machine.ready();
+    const admin = (words: string) => office.shell(`lockstep-cluster/admin/run lockstep ${words}`);
+    const backup = () => JSON.parse(admin('backup status --json || true')).backup;
+    const store = async (value: string): Promise<void> => {
+      const { revision } = JSON.parse(admin(`put k ${value} --json`));
+      await expect.poll(() => backup().newest?.revision, PATIENCE).toBeGreaterThanOrEqual(revision);
+    };
+    await store('first');
+    await machines[Number(backup().uploader.slice(1)) - 1]!.stop();
+    await store('wanted');
+    const time = new Date().toISOString();
+    await store('later');
+    for (const machine of machines) await machine.stop();
+
+    const mount = Object.entries(hangingMount(share, { squashesRoot: true }).env);
+    const steps = blockOf('operations/backup.md', 'systemctl stop')
+      .replace(/s3:\S+ --at ".*?"/, `${share} --at ${time}`)
+      .replace('lockstep snapshot', `${mount.map((pair) => pair.join('=')).join(' ')} $&`);
+    for (const machine of machines.slice(0, 2)) await machine.follow(steps);
+    await machines[0]!.ready();
+    expect(admin('get k').trim()).toBe('wanted');
+    await store('new');
+    expect(readdirSync(share).filter((name) => name.includes('-'))).toHaveLength(2);
+    expect(await machines[2]!.follow(steps)).not.toMatch(/warning/i);
+    await machines[2]!.ready();
+    await machines[0]!.stop();
+    expect(admin('get k').trim()).toBe('new');
+  },
+  300_000,
+);
