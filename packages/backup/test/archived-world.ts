@@ -57,7 +57,7 @@ export class ArchivedWorld {
   readonly world: World;
   readonly archivers = new Map<TestMember, Archiver>();
   readonly said: string[] = [];
-  readonly target: TestTarget;
+  target: TestTarget;
   own: Own;
   readonly #targets = new Set<TestTarget>();
   #written = 0;
@@ -165,4 +165,18 @@ export class ArchivedWorld {
     const revision = Math.max(...live.map(({ replica }) => replica.state.revision));
     expect((await this.replay(snapshot)).revision).toBe(revision);
   }
+}
+
+/** The log is compacted above 50 entries, and kept for the backup up to 200. */
+export const SHORT_LOG: WorldOptions = {
+  wal: true,
+  tuning: { logEntriesMax: 50, logEntriesTrailing: 5, imageSyncMs: 200 },
+};
+export const FULL = new Error('the disk is full');
+
+export async function running(...args: ConstructorParameters<typeof ArchivedWorld>) {
+  const cluster = new ArchivedWorld(...args);
+  cluster.world.elect();
+  await cluster.run(6000, true);
+  return { cluster, world: cluster.world, target: cluster.target };
 }

@@ -1,26 +1,11 @@
 import { describe, expect, test, vi } from 'vitest';
-import type { WorldOptions } from '../../replica/test/test-world.ts';
 import type { ArchiverOptions } from '../src/archiver/archiver.ts';
 import { readSummary } from '../src/format/index.ts';
-import { ArchivedWorld, TestTarget } from './archived-world.ts';
-
-/** The log is compacted above 50 entries, and kept for the backup up to 200. */
-const SHORT_LOG: WorldOptions = {
-  wal: true,
-  tuning: { logEntriesMax: 50, logEntriesTrailing: 5, imageSyncMs: 200 },
-};
-const FULL = new Error('the disk is full');
+import { ArchivedWorld, FULL, running, SHORT_LOG, TestTarget } from './archived-world.ts';
 
 const keyed = (key: string): Partial<ArchiverOptions> => ({
   encryption: { recipients: [key], cipher: (bytes) => bytes },
 });
-
-async function running(...args: ConstructorParameters<typeof ArchivedWorld>) {
-  const cluster = new ArchivedWorld(...args);
-  cluster.world.elect();
-  await cluster.run(6000, true);
-  return { cluster, world: cluster.world, target: cluster.target };
-}
 
 describe('the backup continues', () => {
   test('through leader kills, at most 10 s behind and without a gap', async () => {
@@ -123,12 +108,12 @@ describe('a target that is', () => {
     }
   });
 
-  test('hanging gets no further request, and delays no write', async () => {
+  test('hanging gets one request from each member, and delays no write', async () => {
     const { cluster, world, target } = await running();
     target.hangs = true;
     const { puts } = target;
     await cluster.run(30_000, true);
-    expect(target.puts).toBe(puts + 1);
+    expect(target.puts).toBe(puts + 3);
     expect(world.leader!.answers.length).toBe(360);
     expect(cluster.status().behindMs).toBeGreaterThan(29_000);
   });

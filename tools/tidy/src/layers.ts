@@ -8,7 +8,7 @@ export const LAYERS: Readonly<Record<string, string>> = {
   'packages/adapter-redis':
     'wire state values acl scripting local commands procedures session client import forward',
   'packages/adapter-zookeeper': 'wire state procedures local requests import restore session admin',
-  'packages/backup': 'target encryption format archiver restore',
+  'packages/backup': 'target encryption format restore archiver',
   'packages/client': 'api.ts errors.ts arguments.ts etcd.ts async connection streams recipes',
   'packages/lua': 'runtime syntax compiler library',
   'packages/replica':

@@ -67,11 +67,14 @@ export async function prepareBackup(
 }
 
 function viewOf(
-  { progress, uploader, silent, ...rest }: ArchiverStatus,
+  { progress, uploader, silent, checkAges, ...rest }: ArchiverStatus,
   { state, member }: MemberReplica,
 ): Omit<BackupView, 'target' | 'encrypted'> {
   const [oldest, snapshot, newest] = [progress?.oldest, progress?.snapshot, progress?.end].map(
     (point): BackupPoint | undefined => point && { at: point.wallMax, revision: point.revision },
+  );
+  const [checkedAt, readBackAt] = [checkAges?.listedMs, checkAges?.readMs].map((ageMs) =>
+    ageMs === undefined ? undefined : nodeClock.wallMs() - ageMs,
   );
   return {
     uploader: memberName(state, uploader || member),
@@ -81,6 +84,9 @@ function viewOf(
     newest,
     behindRevisions: Math.max(0, state.revision - (newest?.revision ?? 0)),
     without: silent.map((id) => memberName(state, id)),
+    checkedAt,
+    readBackAt,
+    damage: progress?.damage,
     ...rest,
   };
 }

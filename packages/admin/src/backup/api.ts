@@ -13,7 +13,10 @@ export interface BackupView {
   readonly uploader: string;
   /** The folder in the target. Absent until a member has reached the target. */
   readonly timeline?: string | undefined;
-  /** These three are absent until the first snapshot is stored. */
+  /**
+   * Every point from `oldest` to `newest` can be restored, unless `unchecked` is set. These three
+   * are absent until the first snapshot is stored, and while damage is not repaired.
+   */
   readonly oldest?: BackupPoint | undefined;
   readonly snapshot?: BackupPoint | undefined;
   readonly newest?: BackupPoint | undefined;
@@ -27,4 +30,11 @@ export interface BackupView {
   readonly differs?: 'target' | 'keys' | undefined;
   /** The names of connected members that run no backup. */
   readonly without: readonly string[];
+  /** When the newest point's pieces were last listed, and last read back, in ms since 1970. */
+  readonly checkedAt?: number | undefined;
+  readonly readBackAt?: number | undefined;
+  /** Those checks were not made yet, or not in time. */
+  readonly unchecked?: 'pending' | 'overdue' | undefined;
+  /** The last damage that a check has found, as far as a running member remembers. */
+  readonly damage?: { readonly at: number; readonly reason: string } | undefined;
 }

@@ -5,14 +5,16 @@ import { scrapedNumber } from '../scraped.ts';
 
 /** The backup is normally at most 10 s behind. */
 const BEHIND_MS_MAX = 15_000;
+/** A repair can take under a second, and an alert rule must still see the alarm. */
+const DAMAGE_SHOWN_MS = 15 * 60_000;
 const command = 'lockstep backup status';
 
 export function backupAlarms(name: string, backup: BackupView | undefined): Alarm[] {
   if (backup === undefined) return [];
   const { target, uploader, behindMs, failure, differs, without } = backup;
   const own = { level: 'warning', member: name, command } as const;
-  const alarms: Alarm[] = [];
-  if (behindMs > BEHIND_MS_MAX) {
+  const alarms: Alarm[] = checkAlarms(backup);
+  if (behindMs > BEHIND_MS_MAX && (backup.newest || !backup.damage)) {
     const reason = backup.newest
       ? `The backup lacks the changes of the last ${Math.floor(behindMs / 1000)} s.`
       : 'The backup has not stored or found a snapshot yet.';
@@ -42,6 +44,40 @@ export function backupAlarms(name: string, backup: BackupView | undefined): Alar
   return alarms;
 }
 
+function checkAlarms({ target, newest, damage, unchecked }: BackupView): Alarm[] {
+  const alarms: Alarm[] = [];
+  if (damage !== undefined && newest === undefined) {
+    const reason = `The backup is damaged: ${damage.reason}.`;
+    const remedy = `A new snapshot repairs it. If this lasts, check that ${target} is writable.`;
+    alarms.push({ id: 'backup-damaged', level: 'error', reason, remedy, command });
+  } else if (damage !== undefined && Math.abs(Date.now() - damage.at) < DAMAGE_SHOWN_MS) {
+    alarms.push({
+      id: 'backup-damaged',
+      level: 'warning',
+      reason: `The backup was damaged: ${damage.reason}. The newest point no longer depends on that.`,
+      remedy: `Find out what changes files in ${target}. \`lockstep backup verify\` shows which points are lost.`,
+      command,
+    });
+  }
+  if (unchecked === 'pending') {
+    const reason = 'The backup has not been read back since the cluster started.';
+    const remedy = 'Wait for the first check.';
+    alarms.push({ id: 'backup-unchecked', level: 'warning', reason, remedy, command });
+  } else if (unchecked === 'overdue') {
+    const reason = 'The check of the backup is overdue, so a restore may fail.';
+    const remedy = `Check that the members can list and read ${target}.`;
+    alarms.push({ id: 'backup-unchecked', level: 'error', reason, remedy, command });
+  }
+  return alarms;
+}
+
+/** What was stored does not count once its check is overdue. */
+function unprovenMs({ behindMs, unchecked, checkedAt, readBackAt, snapshot }: BackupView): number {
+  if (unchecked !== 'overdue') return behindMs;
+  const provenAt = Math.min(checkedAt ?? snapshot!.at, readBackAt ?? snapshot!.at);
+  return Math.max(behindMs, Date.now() - provenAt);
+}
+
 export const backupRoute = (view: () => ClusterView): ApiRoute => ({
   method: 'GET',
   path: '/api/backup',
@@ -60,13 +96,23 @@ export function backupMetrics(view: () => BackupView | undefined): Metric[] {
   return [
     seconds(
       'behind',
-      'Age of the oldest change that the continuous backup lacks; 0 without a backup.',
-      ({ behindMs }) => behindMs,
+      'Age of the oldest change that the continuous backup lacks, or of its checks if they are overdue; 0 without a backup.',
+      unprovenMs,
     ),
     seconds(
       'snapshot_timestamp',
       'Time of the newest snapshot in the continuous backup; 0 if there is none.',
       ({ snapshot }) => snapshot?.at,
+    ),
+    seconds(
+      'check_timestamp',
+      "When a listing last checked the pieces of the backup's newest point; 0 if none has.",
+      ({ checkedAt }) => checkedAt,
+    ),
+    seconds(
+      'read_back_timestamp',
+      "When the pieces of the backup's newest point were last read back; 0 if never.",
+      ({ readBackAt }) => readBackAt,
     ),
     scrapedNumber(
       'counter',

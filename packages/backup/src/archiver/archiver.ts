@@ -1,8 +1,8 @@
 // Runs on every member. See docs/decisions/0019-continuous-backup.md.
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Clock, type MemberId, type Timer, utf8Bytes } from '@lockstep/model';
-import { hasJoined, type MemberReplica } from '@lockstep/replica';
-import type { AnyKeyspace } from '@lockstep/state-machine';
+import { hasJoined, type MemberReplica, submitted } from '@lockstep/replica';
+import { type AnyKeyspace, encodeAdvanceRevision } from '@lockstep/state-machine';
 import {
   type Cipher,
   encodePiece,
@@ -12,11 +12,22 @@ import {
   pieceName,
 } from '../format/index.ts';
 import type { Target } from '../target/target.ts';
-import { Job } from './job.ts';
+import { Checks, type CheckTimes } from './checks.ts';
+import { listPieces, putNote } from './folder.ts';
+import { History } from './history.ts';
+import { Job, type Run } from './job.ts';
 import { Journal } from './journal.ts';
-import { Peers, Rank } from './peers.ts';
-import { type Point, type Progress, pointOf } from './progress.ts';
-import { prune } from './retention.ts';
+import { Peers, Rank, type Report } from './peers.ts';
+import {
+  ABANDONED,
+  isBroken,
+  merged,
+  type Point,
+  type Progress,
+  pointOf,
+  reliable,
+} from './progress.ts';
+import { deleteExpired, findExpired } from './retention.ts';
 import { logPiece, type Piece, withSnapshotPiece } from './source.ts';
 import { keysOf, survey } from './survey.ts';
 
@@ -32,10 +43,15 @@ export interface ArchiverOptions {
   readonly snapshotIntervalMs: number;
   readonly retentionMs: number;
   readonly say: (level: 'info' | 'warn', text: string) => void;
+  /** The newest point's pieces are read back within this time. Default: an hour. */
+  readonly readWithinMs?: number;
+  /** Writes gzip. By default that runs on other threads, which a simulation cannot replay. */
+  readonly compress?: Cipher;
 }
 
 export interface ArchiverStatus {
   readonly uploader: MemberId;
+  /** It has no points while damage is not repaired. */
   readonly progress: Progress | undefined;
   /** The age of the oldest change that is not stored; 0 if there is none. */
   readonly behindMs: number;
@@ -45,6 +61,10 @@ export interface ArchiverStatus {
   readonly differs: 'target' | 'keys' | undefined;
   /** Connected members that run no backup. */
   readonly silent: readonly MemberId[];
+  /** How long ago the newest point's pieces were listed and read back. */
+  readonly checkAges?: CheckTimes | undefined;
+  /** Set if the points are not known to be safe: a check was not made yet, or not in time. */
+  readonly unchecked?: 'pending' | 'overdue' | undefined;
 }
 
 const TICK_MS = 500;
@@ -52,12 +72,20 @@ const TICK_MS = 500;
 const LOG_DELAY_MS = 4000;
 /** Entries that only renew leases are stored this often. */
 const IDLE_DELAY_MS = 10 * 60_000;
-const CHECK_MS = 5 * 60_000;
-const RECHECK_MS = 5000;
-const RETENTION_CHECK_MS = 60 * 60_000;
+const PROBE_MS = 5 * 60_000;
+const PROBE_AGAIN_MS = 5000;
+const HOUR_MS = 60 * 60_000;
 /** At the start, a member waits this long to hear from the others. */
 const START_MS = 1500;
 const LAST_UPLOAD_MS = 2000;
+/** The limit is above those of the built-in targets, whose errors say more. */
+const QUICK = { idleMsMax: 40_000, pauseMsMax: 4000 };
+/** The last step of an upload can sync the whole file. */
+const LARGE = { idleMsMax: 120_000, pauseMsMax: 60_000 };
+/** A listing of the whole folder shows no progress until it ends. */
+const WHOLE = { idleMsMax: 10 * 60_000, pauseMsMax: 10 * 60_000 };
+
+type JobName = 'log' | 'snapshot' | 'listing' | 'reading' | 'sweep' | 'retention';
 
 /** Stores the cluster's snapshots and committed log in a target, or stands by to do so. */
 export class Archiver {
@@ -65,53 +93,84 @@ export class Archiver {
   readonly #keys: string;
   readonly #journal: Journal;
   readonly #peers: Peers;
-  readonly #jobs: Readonly<Record<'log' | 'snapshot' | 'retention', Job>>;
-  readonly #abort = new AbortController();
+  readonly #history: History;
+  readonly #jobs: Readonly<Record<JobName, Job>>;
   readonly #startedMs: number;
   #timer: Timer;
   #progress: Progress | undefined;
+  #checks: Checks | undefined;
+  /** `#progress` was read from the target, and this cluster is not yet recorded as its writer. */
+  #isUnclaimed = false;
+  #isClosed = false;
+  #hadFailed = false;
+  /** The timeline for which this process has stored its member file. */
+  #entered = '';
   #uploader: MemberId = 0;
   #hasOtherKeys = false;
   #seesArchive = true;
-  #checked = { subject: '', atMs: 0 };
+  #probed = { subject: '', atMs: 0 };
   #prunedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ArchiverOptions) {
-    const { replica, clock } = options;
+    const { replica, clock, target } = options;
     this.#options = options;
     this.#keys = keysOf(options.encryption?.recipients ?? []);
     this.#journal = new Journal(replica, clock, options.keyspaces);
     this.#peers = new Peers(replica, clock);
-    const job = (pauseMsMax: number): Job => new Job(clock, pauseMsMax);
-    this.#jobs = { log: job(4000), snapshot: job(60_000), retention: job(10 * 60_000) };
+    this.#history = new History(replica, this.#journal);
+    this.#jobs = {
+      log: new Job(clock, target, QUICK),
+      snapshot: new Job(clock, target, LARGE),
+      listing: new Job(clock, target, QUICK),
+      reading: new Job(clock, target, { ...LARGE, idleMsMax: QUICK.idleMsMax }),
+      sweep: new Job(clock, target, WHOLE),
+      retention: new Job(clock, target, WHOLE),
+    };
     this.#startedMs = clock.monotonicMs();
     this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
   }
 
   status(): ArchiverStatus {
     const jobs = Object.values(this.#jobs);
+    const progress = this.#progress && reliable(this.#progress);
+    const failure = jobs.find((job) => job.failure !== undefined)?.failure;
+    const behindMs = this.#journal.behindMs ?? 0;
+    // Unless the backup is just starting, having no point means lacking the cluster's whole life.
+    const isStarting = (failure ?? progress?.damage ?? this.#progress?.snapshot) === undefined;
+    const lacksAll = progress?.end === undefined && !isStarting;
     return {
       uploader: this.#uploader,
-      progress: this.#progress,
-      behindMs: this.#journal.behindMs ?? 0,
-      failure: jobs.find((job) => job.failure !== undefined)?.failure,
+      progress,
+      behindMs: lacksAll ? Math.max(behindMs, this.#ageMs) : behindMs,
+      failure,
       failures: jobs.reduce((sum, job) => sum + job.failures, 0),
       differs: this.#hasOtherKeys ? 'keys' : this.#seesArchive ? undefined : 'target',
       silent: this.#peers.silent,
+      checkAges: this.#checks?.ages,
+      unchecked: progress?.end && this.#checks?.unchecked,
     };
+  }
+
+  /** The cluster has run for at least this long. */
+  get #ageMs(): number {
+    const { replica, clock } = this.#options;
+    return Math.max(replica.state.time, clock.monotonicMs() - this.#startedMs);
   }
 
   /** Tries briefly to store the last changes. Call it before the replica closes. */
   async close(): Promise<void> {
     this.#timer.cancel();
+    this.#isClosed = true;
     const { log } = this.#jobs;
+    let isOver = false;
     const finish = async (): Promise<void> => {
       await log.running;
-      if (this.#rank !== Rank.Able || !this.#isChecked) return;
-      await this.#storeLog(() => this.#journal.behindMs !== undefined).catch(() => {});
+      if (isOver || this.#rank > Rank.Able || !this.#seesTimeline) return;
+      await log.start((run) => this.#storeLog(run, () => this.#journal.behindMs !== undefined));
     };
     await Promise.race([finish(), delay(LAST_UPLOAD_MS, undefined, { ref: false })]);
-    this.#abort.abort();
+    isOver = true;
+    for (const job of Object.values(this.#jobs)) job.cancel();
     this.#journal.close();
     this.#peers.close();
     this.#options.target.close();
@@ -119,33 +178,79 @@ export class Archiver {
 
   #tick(): void {
     const { replica, clock } = this.#options;
-    const { log, snapshot, retention } = this.#jobs;
+    const { log, snapshot, reading, sweep, retention } = this.#jobs;
     this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
+    for (const job of Object.values(this.#jobs)) job.tick(TICK_MS);
+    // When the target is back, nothing should wait out a long pause.
+    if (this.#hadFailed && !this.#hasFailed)
+      for (const job of Object.values(this.#jobs)) job.endPause();
+    this.#hadFailed = this.#hasFailed;
     this.#exchange();
     const isStarting = clock.monotonicMs() - this.#startedMs < START_MS;
     if (isStarting && replica.state.members().length > 1) return;
     if (!hasJoined(replica) || !replica.serving || this.#directory === '') return;
     if (!this.#uploads || this.#lacksKey) {
-      snapshot.failure = undefined;
-      retention.failure = undefined;
-      if (log.isReady) log.start(() => this.#check());
+      for (const job of [snapshot, reading, sweep, retention]) job.failure = undefined;
+      if (log.isReady) void log.start((run) => this.#probe(run));
       return;
     }
-    if (log.isReady) log.start(() => this.#upload());
-    if (!this.#isChecked || snapshot.running || retention.running) return;
-    // Deleting comes first, because the target may be full.
-    if (retention.isReady && this.#isRetentionDue) retention.start(() => this.#prune());
-    else if (snapshot.isReady && this.#isSnapshotDue) snapshot.start(() => this.#storeSnapshot());
+    if (log.isReady) void log.start((run) => this.#upload(run));
+    if (!this.#seesTimeline) return;
+    this.#startChecks();
+    if (snapshot.running) return;
+    // Deleting comes first, because the target may be full. A repair does not wait for it.
+    if (retention.isReady && this.#isRetentionDue) void retention.start((run) => this.#prune(run));
+    const waits = retention.running && !retention.isStalled && !isBroken(this.#progress!);
+    if (waits || !snapshot.isReady) return;
+    if (!this.#isSnapshotDue) snapshot.failure = undefined;
+    else void snapshot.start((run) => this.#storeSnapshot(run)).then(() => this.#startChecks());
+  }
+
+  #startChecks(): void {
+    const { listing, sweep } = this.#jobs;
+    const checks = this.#checks;
+    if (checks === undefined || this.#progress?.snapshot === undefined) return;
+    if (this.#isClosed || !this.#seesArchive) return;
+    if (listing.isReady && (checks.isListingDue || listing.failure !== undefined)) {
+      void listing.start((run) => checks.list(run)).then(() => this.#startReading());
+    }
+    this.#startReading();
+    if (sweep.isReady && checks.isSweepDue) void sweep.start((run) => checks.sweep(run));
+  }
+
+  #startReading(): void {
+    const [checks, { reading }] = [this.#checks, this.#jobs];
+    if (this.#isClosed || !checks || !(checks.isReadingDue || reading.failure)) return;
+    if (reading.isReady) void reading.start((run) => checks.readChain(run));
   }
 
   #exchange(): void {
     const peers = this.#peers;
-    const own = { rank: this.#rank, keys: this.#keys, progress: this.#progress };
+    const own: Report = {
+      rank: this.#rank,
+      keys: this.#keys,
+      progress: this.#isUnclaimed ? undefined : this.#progress,
+      checks: this.#checks?.ages ?? {},
+    };
     this.#uploader = peers.exchange(own);
     const theirs = peers.reportOf(this.#uploader);
-    this.#progress =
-      theirs?.progress ?? this.#progress ?? peers.reports.find((one) => one.progress)?.progress;
-    this.#journal.stored(this.#progress?.end?.last ?? 0);
+    // A survey has replaced what members know who no longer find the archive, or have given it up.
+    const others = peers.reports.filter(
+      ({ rank, progress }) =>
+        !this.#isUnclaimed || (rank < Rank.Differs && progress?.floor !== ABANDONED),
+    );
+    const first = theirs?.progress ?? own.progress ?? others.find((one) => one.progress)?.progress;
+    if (first !== undefined) {
+      const agreeing = [own, ...others].filter(
+        (one) =>
+          one.progress?.timeline === first.timeline && (one.rank < Rank.Differs || one === theirs),
+      );
+      this.#isUnclaimed = false;
+      this.#follow(agreeing.reduce((sum, { progress }) => merged(sum, progress!), first));
+      for (const one of agreeing)
+        if (one !== own) this.#checks!.adopt(one.checks ?? {}, one === theirs);
+    }
+    this.#journal.stored(this.#progress?.end);
     this.#hasOtherKeys = this.#lacksKey || (theirs !== undefined && theirs.keys !== this.#keys);
   }
 
@@ -169,94 +274,137 @@ export class Archiver {
   get #rank(): number {
     const end = this.#progress?.end;
     if (this.#hasOtherKeys || !this.#seesArchive) return Rank.Differs;
-    if (this.#jobs.log.failure !== undefined) return Rank.Failing;
-    return end === undefined || this.#continues(end) ? Rank.Able : Rank.LacksLog;
+    const { log, listing } = this.#jobs;
+    if (this.#hasFailed || log.isStalled || listing.isStalled) return Rank.Failing;
+    if (end !== undefined && !this.#continues(end)) return Rank.LacksLog;
+    const hasOlderPeer = this.#peers.reports.some(({ checks }) => checks === undefined);
+    return hasOlderPeer && this.#seesTimeline ? Rank.Preferred : Rank.Able;
+  }
+
+  get #hasFailed(): boolean {
+    return (this.#jobs.log.failure ?? this.#jobs.listing.failure) !== undefined;
   }
 
   #continues(point: Point): boolean {
     return this.#journal.has(point.last + 1);
   }
 
-  get #isChecked(): boolean {
-    return this.#seesArchive && this.#progress !== undefined && this.#checked.subject !== '';
+  get #seesTimeline(): boolean {
+    if (!this.#seesArchive || this.#progress === undefined) return false;
+    return this.#isUnclaimed || this.#probed.subject !== '';
+  }
+
+  get #mayStore(): boolean {
+    return !this.#isUnclaimed && this.#progress?.floor !== ABANDONED;
   }
 
   /** Finds out whether this member sees the newest pieces, and whether it can write beside them. */
-  async #check(): Promise<void> {
-    const { target, clock } = this.#options;
-    const { signal } = this.#abort;
-    const hasFailed = this.#jobs.log.failure !== undefined;
+  async #probe(run: Run): Promise<void> {
+    const { log, listing } = this.#jobs;
+    const hasFailed = this.#uploads ? log.failure !== undefined : this.#hasFailed;
     if (this.#progress === undefined) {
-      if (hasFailed) await target.list(MEMBERS_PREFIX, signal);
+      if (hasFailed) await run.list(MEMBERS_PREFIX);
       return;
     }
     const { timeline, snapshot, end } = this.#progress;
     const subject = `${this.#uploader} ${timeline} ${snapshot?.name}`;
-    const atMs = clock.monotonicMs();
-    const pauseMs = hasFailed ? 0 : this.#seesArchive ? CHECK_MS : RECHECK_MS;
-    if (subject === this.#checked.subject && atMs - this.#checked.atMs < pauseMs) return;
-    let seesArchive = true;
+    const atMs = this.#options.clock.monotonicMs();
+    const pauseMs = hasFailed ? 0 : this.#seesArchive ? PROBE_MS : PROBE_AGAIN_MS;
+    if (subject === this.#probed.subject && atMs - this.#probed.atMs < pauseMs) return;
+    let seesPieces = true;
     for (const name of new Set([snapshot?.name, end?.name])) {
-      if (name !== undefined) seesArchive &&= (await target.list(name, signal)).length > 0;
+      if (name !== undefined) seesPieces &&= (await run.list(name)).length > 0;
     }
-    this.#seesArchive = seesArchive;
-    this.#checked = { subject, atMs };
+    this.#seesArchive = seesPieces || (await this.#seesOwnFile(run, timeline));
+    this.#probed = { subject, atMs };
     // Before the first snapshot, a follower cannot tell whether this is the uploader's target.
-    if (seesArchive && (snapshot !== undefined || this.#uploads)) await this.#enter(timeline);
+    if (this.#seesArchive && (snapshot || this.#uploads)) await this.#enter(run, timeline);
+    if (!this.#uploads && listing.isReady) listing.failure = undefined;
   }
 
-  async #enter(timeline: string): Promise<void> {
-    const name = memberFileName(timeline, this.#directory);
-    await this.#options.target.put(name, [utf8Bytes('\n')], this.#abort.signal);
+  /** If pieces are missing beside this file, the archive is damaged. Otherwise it is elsewhere. */
+  async #seesOwnFile(run: Run, timeline: string): Promise<boolean> {
+    if (this.#entered !== timeline) return false;
+    return (await run.list(memberFileName(timeline, this.#directory))).length > 0;
   }
 
-  async #upload(): Promise<void> {
-    const { replica, target, say } = this.#options;
-    if (this.#progress === undefined || !this.#seesArchive) {
-      const found = await survey({
-        replica,
-        journal: this.#journal,
-        target,
-        signal: this.#abort.signal,
-      });
-      if (!this.#uploads) return;
-      if (found.end === undefined) await this.#enter(found.timeline);
-      say('info', `Backing up to ${target.url}, as cluster ${found.timeline}.`);
-      this.#progress = found;
-      this.#seesArchive = true;
-      this.#journal.stored(found.end?.last ?? 0);
-    }
-    await this.#check();
+  async #enter(run: Run, timeline: string): Promise<void> {
+    await run.put(memberFileName(timeline, this.#directory), [utf8Bytes('\n')]);
+    this.#entered = timeline;
+  }
+
+  async #upload(run: Run): Promise<void> {
+    const { replica } = this.#options;
+    if (this.#progress === undefined || !this.#seesArchive || !this.#mayStore)
+      await this.#survey(run);
+    if (!this.#mayStore) return;
+    await this.#probe(run);
     // The next tick chooses a better member, if there is one.
     if (!this.#seesArchive || this.#lacksKey) return;
-    await this.#storeLog((end) => {
+    await this.#storeLog(run, (end) => {
       const { behindMs = -1, hasWholePiece } = this.#journal;
       const isOld = Math.abs(replica.state.wall - end.wallMax) >= IDLE_DELAY_MS;
       return behindMs >= LOG_DELAY_MS || hasWholePiece || isOld;
     });
   }
 
-  async #storeLog(isDue: (end: Point) => boolean): Promise<void> {
-    const { replica, say } = this.#options;
-    for (;;) {
+  async #survey(run: Run): Promise<void> {
+    const { replica, target, say } = this.#options;
+    const history = this.#history;
+    const before = this.#progress;
+    const wasEntered = this.#entered === before?.timeline;
+    const abandoned = before?.floor === ABANDONED ? before.timeline : undefined;
+    const { progress, writer, left } = await survey({ replica, history, run, abandoned });
+    if (!this.#uploads) return;
+    const { timeline } = progress;
+    if (progress.end === undefined) await this.#enter(run, timeline);
+    const { damage, floor } = this.#progress ?? {};
+    const isSame = this.#progress?.timeline === timeline;
+    const hasVanished = !this.#seesArchive && wasEntered;
+    // The checks so far were about other pieces.
+    if (!this.#seesArchive) this.#checks = undefined;
+    this.#follow(merged(progress, { damage, floor: isSame ? floor : 0 }));
+    if (hasVanished) this.#report(`the newest pieces of ${before!.timeline} are missing`);
+    this.#entered = timeline;
+    this.#seesArchive = true;
+    this.#isUnclaimed = true;
+    if (this.#lacksKey || !(await history.claim(run, timeline, writer))) return;
+    this.#isUnclaimed = false;
+    if (left !== undefined) {
+      const causes = "a copy of this cluster's data, or a newer version, has written to it";
+      say('warn', `The backup does not continue ${left}: ${causes}.`);
+    }
+    say('info', `Backing up to ${target.url}, as cluster ${timeline}.`);
+  }
+
+  async #storeLog(run: Run, isDue: (end: Point) => boolean): Promise<void> {
+    const { replica } = this.#options;
+    while (this.#mayStore) {
       const { timeline, snapshot, end } = this.#progress ?? {};
       if (timeline === undefined || snapshot === undefined || end === undefined) return;
       if (!this.#continues(end)) {
         if (!this.#continues(snapshot)) return;
-        const gap = `entries ${end.last + 1} to ${snapshot.last}`;
-        say('warn', `The backup has a gap: no member kept ${gap}. It resumes with a snapshot.`);
-        this.#advance(timeline, { end: snapshot });
+        // The snapshot is that of 0.4.0, which records no gap.
+        await this.#recordGap(run, timeline, end.last, snapshot.last);
+        this.#advance(timeline, { end: snapshot, floor: snapshot.last });
       } else if (replica.state.appliedIndex > end.last && isDue(end)) {
         const piece = await logPiece(this.#journal, end.last + 1);
-        this.#advance(timeline, { end: await this.#put(timeline, piece) });
+        this.#advance(timeline, { end: await this.#put(run, timeline, piece) });
       } else return;
     }
+  }
+
+  async #recordGap(run: Run, timeline: string, after: number, last: number): Promise<void> {
+    await putNote(run, timeline, { kind: 'gap', first: after + 1, number: last });
+    const gap = `no member kept entries ${after + 1} to ${last}`;
+    this.#options.say('warn', `The backup has a gap: ${gap}. It resumes with a snapshot.`);
   }
 
   get #isSnapshotDue(): boolean {
     const { replica, snapshotIntervalMs, retentionMs } = this.#options;
     const { snapshot, end, keys } = this.#progress!;
-    if (snapshot === undefined || end === undefined) return true;
+    if (!this.#mayStore) return false;
+    if (snapshot === undefined || end === undefined || isBroken(this.#progress!)) return true;
     if (replica.state.appliedIndex <= snapshot.last) return false;
     if (keys !== this.#keys || !(this.#continues(end) || this.#continues(snapshot))) return true;
     const isUnchanged = replica.state.revision === snapshot.revision;
@@ -264,54 +412,104 @@ export class Archiver {
     return ageMs >= Math.max(snapshotIntervalMs, isUnchanged ? retentionMs : 0);
   }
 
-  async #storeSnapshot(): Promise<void> {
+  async #storeSnapshot(run: Run): Promise<void> {
+    const { replica } = this.#options;
     await this.#jobs.log.running;
-    const { timeline, oldest, end } = this.#progress!;
-    const snapshot = await withSnapshotPiece(this.#options.replica, async (piece) => {
+    if (!this.#isSnapshotDue) return;
+    const { timeline, oldest, snapshot: before, floor = 0 } = this.#progress!;
+    // A damaged snapshot keeps its name, so an idle cluster needs one more entry for a new name.
+    if (replica.state.appliedIndex < floor) await submitted(replica, encodeAdvanceRevision(0));
+    await withSnapshotPiece(replica, async (piece) => {
+      const { last } = piece.summary;
       // If the cluster were lost now, a log that ends before the snapshot would stay a gap.
-      await this.#storeLog(({ last }) => last < piece.summary.last);
-      return this.#put(timeline, piece);
+      await this.#storeLog(run, (end) => end.last < last);
+      const { end } = this.#progress!;
+      const stored = end ?? (await listPieces(run, timeline, 'log', before?.last)).at(-1) ?? before;
+      if (!this.#mayStore || this.#progress?.timeline !== timeline) return;
+      const hasGap = stored !== undefined && stored.last < last;
+      if (hasGap) await this.#recordGap(run, timeline, stored.last, last);
+      const snapshot = await this.#put(run, timeline, piece);
+      const news = { snapshot, end: snapshot, oldest: oldest ?? snapshot, keys: this.#keys };
+      this.#advance(timeline, { ...news, floor: hasGap ? last : 0 });
     });
-    const first = end === undefined && { end: snapshot };
-    this.#advance(timeline, { snapshot, oldest: oldest ?? snapshot, keys: this.#keys, ...first });
   }
 
   get #isRetentionDue(): boolean {
-    const { clock, snapshotIntervalMs, retentionMs } = this.#options;
-    const { oldest, snapshot } = this.#progress!;
-    if (oldest === undefined || oldest.name === snapshot?.name) return false;
-    const pauseMs = Math.min(RETENTION_CHECK_MS, snapshotIntervalMs);
-    const mayExpire = clock.wallMs() - oldest.wallMax > retentionMs;
-    return mayExpire && clock.monotonicMs() - this.#prunedMs >= pauseMs;
+    const { clock, snapshotIntervalMs } = this.#options;
+    const pauseMs = Math.min(HOUR_MS, snapshotIntervalMs);
+    return (
+      this.#progress!.snapshot !== undefined && clock.monotonicMs() - this.#prunedMs >= pauseMs
+    );
   }
 
-  async #prune(): Promise<void> {
-    const { replica, target, clock, retentionMs } = this.#options;
-    const { signal } = this.#abort;
+  async #prune(run: Run): Promise<void> {
+    const { replica, clock, retentionMs } = this.#options;
     const { timeline } = this.#progress!;
     // The log's wall time is the members' median, so one clock that is ahead deletes nothing early.
     const now = { wall: Math.min(clock.wallMs(), replica.state.wall), time: replica.state.time };
-    const oldest = await prune(target, timeline, now, retentionMs, signal);
-    if (oldest !== undefined) this.#advance(timeline, { oldest: pointOf(oldest) });
+    const expired = await findExpired(run, timeline, now, retentionMs);
+    if (expired)
+      this.#advance(timeline, { oldest: pointOf(expired.base), floor: expired.base.last });
+    const refusal = expired && (await deleteExpired(run, expired));
     this.#prunedMs = clock.monotonicMs();
+    if (refusal === undefined) return;
+    const advice = 'if the target locks its files, make --backup-retention longer than the lock';
+    throw new Error(`expired pieces stay, because it ${refusal.message}; ${advice}`);
   }
 
-  async #put(timeline: string, piece: Piece): Promise<Point> {
-    const { target, encryption } = this.#options;
+  async #put(run: Run, timeline: string, piece: Piece): Promise<Point> {
+    const { encryption, compress } = this.#options;
     const summary = { ...piece.summary, timeline, recipients: encryption?.recipients ?? [] };
     const name = pieceName(summary);
-    // If the name is taken, another member or attempt has stored the same entries.
-    await target.put(
-      name,
-      encodePiece(summary, piece.content, encryption?.cipher),
-      this.#abort.signal,
-    );
-    return pointOf(parsePieceName(name)!);
+    let size = 0;
+    async function* counted(): AsyncGenerator<Uint8Array> {
+      for await (const part of encodePiece(summary, piece.content, encryption?.cipher, compress)) {
+        size += part.length;
+        yield part;
+      }
+    }
+    // If the name is taken, another member or attempt has stored the same entries. A piece without
+    // a size is read back after the next listing.
+    const isNew = await run.put(name, counted());
+    return { ...pointOf(parsePieceName(name)!), size: isNew ? size : undefined };
   }
 
-  #advance(timeline: string, change: Partial<Progress>): void {
-    if (this.#progress?.timeline !== timeline) return;
-    this.#progress = { ...this.#progress, ...change };
-    this.#journal.stored(this.#progress.end?.last ?? 0);
+  #report(reason: string): void {
+    const { clock, target, say } = this.#options;
+    const { timeline, damage } = this.#progress!;
+    say('warn', `The backup in ${target.url} is damaged: ${reason}.`);
+    const at = Math.max(clock.wallMs(), (damage?.at ?? 0) + 1);
+    this.#advance(timeline, { damage: { at, reason } });
+  }
+
+  #advance(timeline: string, news: Partial<Progress>): void {
+    if (this.#progress?.timeline === timeline) this.#follow(merged(this.#progress, news));
+  }
+
+  #follow(progress: Progress): void {
+    this.#progress = progress;
+    this.#journal.stored(progress.end);
+    if (this.#checks?.timeline !== progress.timeline) this.#checks = this.#newChecks(progress);
+    this.#checks.remember(progress);
+  }
+
+  #newChecks({ timeline }: Progress): Checks {
+    const { clock, retentionMs, readWithinMs = HOUR_MS } = this.#options;
+    const { listing, reading, sweep } = this.#jobs;
+    for (const job of [listing, reading, sweep]) job.cancel();
+    const checks: Checks = new Checks({
+      ...{ timeline, clock, retentionMs, readWithinMs, history: this.#history },
+      progress: () => {
+        if (this.#checks !== checks) throw new Error('the backup has moved to another folder');
+        return this.#progress!;
+      },
+      advance: (news) => this.#advance(timeline, news),
+      report: (reason) => this.#report(reason),
+      isPresent: async (run) => {
+        this.#seesArchive = await this.#seesOwnFile(run, timeline);
+        return this.#seesArchive;
+      },
+    });
+    return checks;
   }
 }

@@ -1,9 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
-import type { Clock, Index } from '@lockstep/model';
+import type { Clock, Index, Term, WallTimeMs } from '@lockstep/model';
 import type { FollowedLog, LogFollower, MemberReplica } from '@lockstep/replica';
 import type { AnyKeyspace } from '@lockstep/state-machine';
 import { digestOf, type StoredEntry, type Summary } from '../format/index.ts';
 import { Deletions } from './deletions.ts';
+import type { Point } from './progress.ts';
 
 /** The state after an entry. It is known only during apply, so a piece can end only at a cut. */
 export type Cut = Pick<Summary, 'last' | 'term' | 'time' | 'wall' | 'revision' | 'digest'>;
@@ -14,6 +15,9 @@ const PIECE_BYTES = 8 * 1024 * 1024;
 const CUTS_MAX = 100;
 const CHANGE_STEP_MS = 500;
 const CHANGES_MAX = 1000;
+const TERMS_MAX = 100;
+/** A backup that works stores every change within this time. */
+const PROMISED_MS = 10_000;
 
 /** The entries that are not stored yet. They stay in the member's log; this adds what apply saw. */
 export class Journal implements LogFollower {
@@ -26,7 +30,13 @@ export class Journal implements LogFollower {
   readonly #clock: Clock;
   #cuts: Cut[] = [];
   /** Entries up to `last` changed data, none before `sinceMs`. Lease renewals are no change. */
-  #changes: { readonly sinceMs: number; last: Index }[] = [];
+  #changes: { readonly sinceMs: number; readonly wall: WallTimeMs; last: Index }[] = [];
+  /** The state that this member loaded. It does not know when the changes up to there were made. */
+  #loaded = { last: 0, revision: 0 };
+  #terms: { readonly first: Index; readonly term: Term }[] = [];
+  #stored: Point | undefined;
+  /** When `#wall` was first seen. */
+  #seen = { wall: 0, atMs: 0 };
   #bytes = 0;
   /** As after the last whole entry. The state's own values move on within the next one. */
   #revision = 0;
@@ -39,6 +49,8 @@ export class Journal implements LogFollower {
     this.#log = replica.followLog(this);
     const begin = (): void => {
       this.deletions.count(replica.state, keyspaces);
+      this.#loaded = { last: replica.state.appliedIndex, revision: replica.state.revision };
+      this.#terms = [];
       this.applied(0, true);
     };
     begin();
@@ -51,26 +63,30 @@ export class Journal implements LogFollower {
   }
 
   applied(entryBytes: number, hasCommands: boolean): void {
-    const { revision, time, wall, appliedIndex } = this.#replica.state;
-    if (hasCommands || revision !== this.#revision) this.#changed(appliedIndex);
+    const { revision, time, wall, appliedIndex, appliedTerm: term } = this.#replica.state;
+    if (hasCommands || revision !== this.#revision) this.#changed(appliedIndex, wall);
+    if (term !== this.#terms.at(-1)?.term) {
+      this.#terms = [...this.#terms.slice(-TERMS_MAX), { first: appliedIndex, term }];
+    }
     this.#revision = revision;
     this.#time = time;
     this.#wall = wall;
     this.#bytes += entryBytes;
     if (this.#bytes < PIECE_BYTES) return;
     this.#bytes = 0;
-    if (this.#cuts.push(this.#cut()) > CUTS_MAX) this.#cuts.shift();
+    if (this.#cuts.push(this.cut()) > CUTS_MAX) this.#cuts.shift();
   }
 
-  #changed(last: Index): void {
+  #changed(last: Index, wall: WallTimeMs): void {
     const nowMs = this.#clock.monotonicMs();
     const newest = this.#changes.at(-1);
     const isFull = this.#changes.length >= CHANGES_MAX;
-    if (newest && (isFull || nowMs - newest.sinceMs < CHANGE_STEP_MS)) newest.last = last;
-    else this.#changes.push({ sinceMs: nowMs, last });
+    const stepMs = newest ? Math.max(nowMs - newest.sinceMs, wall - newest.wall) : 0;
+    if (newest && (isFull || stepMs < CHANGE_STEP_MS)) newest.last = last;
+    else this.#changes.push({ sinceMs: nowMs, wall, last });
   }
 
-  #cut(): Cut {
+  cut(): Cut {
     const { state } = this.#replica;
     const { appliedIndex: last, appliedTerm: term } = state;
     const digest = digestOf(state.stateHash());
@@ -83,6 +99,11 @@ export class Journal implements LogFollower {
 
   has(index: Index): boolean {
     return this.#log.firstIndex() <= index;
+  }
+
+  /** Also for an entry that the log has dropped, if this process applied it. */
+  termAt(index: Index): Term | undefined {
+    return this.#terms.findLast(({ first }) => first <= index)?.term;
   }
 
   async *pages(first: Index, last: Index): AsyncGenerator<readonly StoredEntry[], void> {
@@ -101,7 +122,7 @@ export class Journal implements LogFollower {
 
   /** Where the next piece ends. */
   nextCut(): Cut {
-    return this.#cuts[0] ?? this.#cut();
+    return this.#cuts[0] ?? this.cut();
   }
 
   get hasWholePiece(): boolean {
@@ -111,11 +132,29 @@ export class Journal implements LogFollower {
   /** The age of the oldest change that is not stored. Undefined if there is none. */
   get behindMs(): number | undefined {
     const oldest = this.#changes[0];
-    return oldest && this.#clock.monotonicMs() - oldest.sinceMs;
+    if (oldest === undefined) return undefined;
+    const nowMs = this.#clock.monotonicMs();
+    const appliedMs = nowMs - oldest.sinceMs;
+    const [stored, loaded] = [this.#stored, this.#loaded];
+    if (stored === undefined) return appliedMs;
+    // After a restart, changes are older than their apply. The log's own wall time tells how old.
+    const lacksLoaded =
+      stored.last < loaded.last && (stored.revision < loaded.revision || appliedMs > PROMISED_MS);
+    const isLoaded = oldest.last <= loaded.last;
+    if (isLoaded && !lacksLoaded) return appliedMs;
+    const wall = this.#seen.wall + nowMs - this.#seen.atMs;
+    return Math.max(appliedMs, wall - (lacksLoaded ? stored.wallMax : oldest.wall));
   }
 
-  /** The archive reaches `last`. That entry is kept too: `survey` compares it. */
-  stored(last: Index): void {
+  /** The archive reaches `end`. That entry is kept too: `survey` compares it. */
+  stored(end: Point | undefined): void {
+    const [last, before] = [end?.last ?? 0, this.#stored];
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#seen.wall !== this.#wall) this.#seen = { wall: this.#wall, atMs: nowMs };
+    if (before !== undefined && last < before.last) {
+      this.#changes.unshift({ sinceMs: nowMs, wall: end?.wallMax ?? 0, last: before.last });
+    }
+    this.#stored = end;
     this.keepFrom = last;
     this.#cuts = this.#cuts.filter((cut) => cut.last > last);
     this.#changes = this.#changes.filter((change) => change.last > last);

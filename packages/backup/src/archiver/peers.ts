@@ -1,6 +1,7 @@
 import { type Clock, type MemberId, utf8Bytes, utf8Text } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { parsePieceName, parseTimeline } from '../format/index.ts';
+import type { CheckTimes } from './checks.ts';
 import { type Progress, pointOf } from './progress.ts';
 
 /** Releases up to 0.3.0 ignore this topic. */
@@ -9,8 +10,11 @@ const REPORT_MS = 2000;
 /** A member that has just connected has this long to report. */
 const SILENCE_MS = 10_000;
 
-/** How well a member can upload. The lowest goes first. */
-export const Rank = { Able: 0, LacksLog: 1, Failing: 2, Differs: 3 } as const;
+/**
+ * How well a member can upload. The lowest goes first. `Preferred` is `Able` beside members of
+ * 0.4.0, which would not check the archive.
+ */
+export const Rank = { Preferred: -1, Able: 0, LacksLog: 1, Failing: 2, Differs: 3 } as const;
 
 /** What each member with a backup gossips, as JSON. */
 export interface Report {
@@ -18,6 +22,8 @@ export interface Report {
   /** See `keysOf`. */
   readonly keys: string;
   readonly progress?: Progress | undefined;
+  /** Sent as ages, and received as times on this member's clock. 0.4.0 sends none. */
+  readonly checks?: CheckTimes | undefined;
 }
 
 /**
@@ -40,7 +46,7 @@ export class Peers {
       transaction: () => {},
       skipped: () => {},
       gossip: (from, topic, payload) => {
-        const report = topic === TOPIC ? decodeReport(payload) : undefined;
+        const report = topic === TOPIC ? decodeReport(payload, clock.monotonicMs()) : undefined;
         if (report !== undefined) this.#reports.set(from, { report, atMs: clock.monotonicMs() });
       },
     });
@@ -86,16 +92,18 @@ export class Peers {
 }
 
 /** Undefined for a payload that is not a report: the backup must never stop a member. */
-function decodeReport(payload: Uint8Array): Report | undefined {
+function decodeReport(payload: Uint8Array, nowMs: number): Report | undefined {
   try {
-    const { rank, keys, progress } = JSON.parse(utf8Text(payload)) as Report;
+    const { rank, keys, progress, checks: ages } = JSON.parse(utf8Text(payload)) as Report;
     if (!Number.isFinite(rank) || typeof keys !== 'string') return undefined;
-    if (progress === undefined) return { rank, keys };
+    const timeOf = (ageMs?: number) => (Number.isFinite(ageMs) ? nowMs - ageMs! : undefined);
+    const checks = ages && { listedMs: timeOf(ages.listedMs), readMs: timeOf(ages.readMs) };
+    if (progress === undefined) return { rank, keys, checks };
     if (parseTimeline(progress.timeline) === undefined) return undefined;
     const [oldest, snapshot, end] = [progress.oldest, progress.snapshot, progress.end].map(
-      (point) => point && pointOf(parsePieceName(point.name)!),
+      (point) => point && { ...pointOf(parsePieceName(point.name)!), size: point.size },
     );
-    return { rank, keys, progress: { ...progress, oldest, snapshot, end } };
+    return { rank, keys, checks, progress: { ...progress, oldest, snapshot, end } };
   } catch {
     return undefined;
   }

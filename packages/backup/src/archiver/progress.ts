@@ -1,25 +1,41 @@
 import type { Index, Revision, WallTimeMs } from '@lockstep/model';
-import { type NamedPiece, parsePieceName, piecePrefix } from '../format/index.ts';
-import type { Target } from '../target/target.ts';
+import type { NamedPiece } from '../format/index.ts';
 
 export interface Point {
   readonly name: string;
   readonly last: Index;
   readonly revision: Revision;
   readonly wallMax: WallTimeMs;
+  /** Known only if a running member stored the piece. */
+  readonly size?: number | undefined;
+}
+
+/** What a check has found. */
+export interface Damage {
+  readonly at: WallTimeMs;
+  readonly reason: string;
 }
 
 /** How far a timeline is stored. The uploader gossips it, and can read it again from the target. */
 export interface Progress {
   readonly timeline: string;
-  /** The oldest and the newest snapshot. */
+  /** The oldest snapshot from which the log is unbroken, and the newest snapshot. */
   readonly oldest?: Point | undefined;
   readonly snapshot?: Point | undefined;
   /** The piece after which the log continues. Absent if only a new snapshot is a safe start. */
   readonly end?: Point | undefined;
   /** The public keys of `snapshot`. See `keysOf`. */
   readonly keys?: string | undefined;
+  /** No earlier snapshot is relied on, because of damage, a gap or retention. It never falls. */
+  readonly floor?: Index | undefined;
+  /** The last damage. It can be that of the timeline before. */
+  readonly damage?: Damage | undefined;
+  /** The slow read-back has read all pieces whose turn came before this time. */
+  readonly sweptAt?: WallTimeMs | undefined;
 }
+
+/** The floor of a timeline to which another cluster has written. No snapshot repairs that. */
+export const ABANDONED: Index = Number.MAX_SAFE_INTEGER;
 
 export const pointOf = ({ name, last, revision, wallMax }: NamedPiece): Point => ({
   name,
@@ -28,13 +44,34 @@ export const pointOf = ({ name, last, revision, wallMax }: NamedPiece): Point =>
   wallMax,
 });
 
-/** Ascending by their last index. */
-export async function listPieces(
-  target: Target,
-  timeline: string,
-  kind: NamedPiece['kind'],
-  signal: AbortSignal,
-): Promise<NamedPiece[]> {
-  const files = await target.list(piecePrefix(timeline, kind), signal);
-  return files.flatMap(({ name }) => parsePieceName(name) ?? []);
+/** Whether the newest point needs a new snapshot before it can be relied on. */
+export const isBroken = ({ snapshot, floor = 0 }: Progress): boolean =>
+  (snapshot?.last ?? 0) < floor;
+
+const later = (a: Point | undefined, b: Point | undefined): Point | undefined =>
+  (b?.last ?? -1) > (a?.last ?? -1) ? b : a;
+
+/** Adds news about the same timeline. Nothing goes backwards, so old news does no harm. */
+export function merged(known: Progress, news: Partial<Progress>): Progress {
+  const snapshot = later(known.snapshot, news.snapshot);
+  return {
+    timeline: known.timeline,
+    oldest: later(known.oldest, news.oldest),
+    snapshot,
+    end: later(known.end, news.end),
+    keys: snapshot === known.snapshot ? known.keys : news.keys,
+    floor: Math.max(known.floor ?? 0, news.floor ?? 0),
+    damage: (news.damage?.at ?? 0) > (known.damage?.at ?? 0) ? news.damage : known.damage,
+    sweptAt: Math.max(known.sweptAt ?? 0, news.sweptAt ?? 0),
+  };
+}
+
+/** The part that may be shown as safe: every point from `oldest` to `end` can be restored. */
+export function reliable(progress: Progress): Progress {
+  const { oldest, snapshot, end, floor = 0 } = progress;
+  if (end === undefined || isBroken(progress)) {
+    return { ...progress, oldest: undefined, snapshot: undefined, end: undefined };
+  }
+  const reachesBack = oldest !== undefined && oldest.last >= floor;
+  return { ...progress, oldest: reachesBack ? oldest : snapshot, end: later(end, snapshot) };
 }

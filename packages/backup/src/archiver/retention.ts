@@ -5,38 +5,83 @@ import {
   type WallTimeMs,
 } from '@lockstep/model';
 import { checkPiece, type NamedPiece, readSummary } from '../format/index.ts';
-import type { Target } from '../target/target.ts';
-import { listPieces } from './progress.ts';
+import { noteName } from '../format/notes.ts';
+import { TargetError } from '../target/target.ts';
+import { listNotes, listPieces, putNote } from './folder.ts';
+import type { Run } from './job.ts';
 
-/** Deletes what has expired by both clocks, and returns the oldest snapshot that remains. */
-export async function prune(
-  target: Target,
+export interface Expired {
+  /** The oldest snapshot that remains. */
+  readonly base: NamedPiece;
+  readonly pieces: readonly NamedPiece[];
+}
+
+/** What has expired by both clocks. */
+export async function findExpired(
+  run: Run,
   timeline: string,
   now: { readonly wall: WallTimeMs; readonly time: ClusterTimeMs },
   retentionMs: number,
-  signal: AbortSignal,
-): Promise<NamedPiece | undefined> {
-  const snapshots = await listPieces(target, timeline, 'snapshot', signal);
-  const logs = await listPieces(target, timeline, 'log', signal);
+): Promise<Expired | undefined> {
+  const snapshots = await listPieces(run, timeline, 'snapshot');
   // Cluster time never runs early, so neither a wall clock that jumps nor an outage ages a piece.
-  let old: NamedPiece[] = [];
-  for (const piece of snapshots) {
-    const { name } = piece;
-    const summary = await readSummary(name, target.get(name, signal)).catch(unlessUnreadable);
-    if (summary !== undefined && now.time - summary.time < retentionMs) break;
-    old.push(piece);
-  }
-  for (;;) {
-    const expired = expiredPieces(old, logs, now.wall, retentionMs);
-    if (expired.length === 0) return snapshots[0];
-    // The oldest kept points will depend on this snapshot alone.
-    const base = old.find((one) => !expired.includes(one))!;
-    if (await checkPiece(target.get(base.name, signal)).then(() => true, unlessUnreadable)) {
-      for (const { name } of expired) await target.delete(name, signal);
-      return base;
+  let old: NamedPiece[] = snapshots;
+  for (const { name, wallMax } of snapshots.toReversed()) {
+    if (Math.abs(now.wall - wallMax) >= retentionMs) {
+      const summary = await readSummary(name, run.get(name)).catch(unlessUnreadable);
+      if (summary !== undefined && now.time - summary.time >= retentionMs) break;
     }
+    old = old.slice(0, -1);
+  }
+  const logs = old.length === 0 ? [] : await listPieces(run, timeline, 'log');
+  for (;;) {
+    const pieces = expiredPieces(old, logs, now.wall, retentionMs);
+    if (pieces.length === 0) return undefined;
+    // The oldest kept points will depend on this snapshot alone.
+    const base = old.find((one) => !pieces.includes(one))!;
+    const isIntact = await checkPiece(run.get(base.name)).then(() => true, unlessUnreadable);
+    if (isIntact) return { base, pieces };
     old = old.slice(0, old.indexOf(base));
   }
+}
+
+/** Deletes what the target lets it delete, and returns the first refusal. */
+export async function deleteExpired(
+  run: Run,
+  { base, pieces }: Expired,
+): Promise<Error | undefined> {
+  const { timeline } = base;
+  const names = (kind: NamedPiece['kind']): string[] =>
+    pieces.filter((piece) => piece.kind === kind).map(({ name }) => name);
+  const keptSnapshot = await deleteEach(run, names('snapshot'));
+  // The log after a snapshot that stays must not look lost.
+  if (keptSnapshot) await putNote(run, timeline, { kind: 'gap', first: 0, number: base.last });
+  const keptLog = await deleteEach(run, names('log'));
+  const all = await listNotes(run, timeline);
+  const notes = all.filter(
+    ({ kind, number }) => (kind === 'gap' || kind === 'damaged') && number < base.last,
+  );
+  const keptNote = await deleteEach(
+    run,
+    notes.map((note) => noteName(timeline, note)),
+  );
+  return keptSnapshot ?? keptLog ?? keptNote;
+}
+
+/** Skips ever more files while deletes are refused, so a target that refuses all gets few. */
+async function deleteEach(run: Run, names: readonly string[]): Promise<Error | undefined> {
+  let refusal: Error | undefined;
+  for (let [at, inARow] = [0, 0]; at < names.length; at += 2 ** Math.floor(inARow / 4)) {
+    try {
+      await run.delete(names[at]!);
+      inARow = 0;
+    } catch (error) {
+      if (!(error instanceof TargetError) || error.fault === 'unreachable') throw error;
+      refusal ??= error;
+      inARow++;
+    }
+  }
+  return refusal;
 }
 
 function unlessUnreadable(error: unknown): undefined {

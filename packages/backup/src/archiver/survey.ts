@@ -1,6 +1,6 @@
 // Finds where the backup continues, when no running member knows.
 import { createHash } from 'node:crypto';
-import { BinaryFormatError, entryStamps, UnknownFormatError } from '@lockstep/model';
+import { BinaryFormatError, UnknownFormatError } from '@lockstep/model';
 import { caughtUp, type Replica } from '@lockstep/replica';
 import {
   MEMBERS_PREFIX,
@@ -11,15 +11,25 @@ import {
   type Summary,
   timelineName,
 } from '../format/index.ts';
-import type { Target } from '../target/target.ts';
-import type { Journal } from './journal.ts';
-import { listPieces, type Progress, pointOf } from './progress.ts';
+import { floorOf, listNotes, listPieces } from './folder.ts';
+import type { History } from './history.ts';
+import type { Run } from './job.ts';
+import { ABANDONED, type Progress, pointOf } from './progress.ts';
 
 export interface Surveyed {
   readonly replica: Replica;
-  readonly journal: Journal;
-  readonly target: Target;
-  readonly signal: AbortSignal;
+  readonly history: History;
+  readonly run: Run;
+  /** A timeline that is not to be continued. */
+  readonly abandoned: string | undefined;
+}
+
+export interface Found {
+  readonly progress: Progress;
+  /** The number of the `writer` note that must be stored before any piece. */
+  readonly writer: number;
+  /** The timeline that names one of this cluster's members, but is not continued. */
+  readonly left?: string | undefined;
 }
 
 /** A short text that is equal for equal sets of public keys, and empty for none. */
@@ -29,72 +39,58 @@ export const keysOf = (recipients: readonly string[]): string =>
     : createHash('sha256').update(recipients.toSorted().join()).digest('hex').slice(0, 16);
 
 /** Continues the newest timeline with one of this cluster's members, or names a new one. */
-export async function survey(parts: Surveyed): Promise<Progress> {
-  const { replica, target, signal } = parts;
+export async function survey(parts: Surveyed): Promise<Found> {
+  const { replica, run, abandoned } = parts;
   const cluster = replica.state.clusterId.toString(16).padStart(16, '0');
-  const files = await target.list(MEMBERS_PREFIX + cluster, signal);
+  const files = await run.list(MEMBERS_PREFIX + cluster);
   const members = [...replica.state.members(), ...replica.state.removedMembers()];
   const own = files.flatMap(({ name }) => {
     const timeline = name.slice(MEMBERS_PREFIX.length).split('_')[0]!;
     const isOwn = members.some((one) => memberFileName(timeline, one.dataDirectory) === name);
-    return isOwn ? (parseTimeline(timeline) ?? []) : [];
+    return isOwn && parseTimeline(timeline) ? timeline : [];
   });
-  const begunMs = own.at(-1)?.begunMs;
-  const found = begunMs !== undefined && (await read(parts, timelineName(cluster, begunMs)));
+  const left = own.at(-1);
+  const found = left !== undefined && left !== abandoned && (await read(parts, left));
   if (found) return found;
   // A member that is cut off must not begin a timeline of its own.
   await caughtUp(replica);
-  return { timeline: timelineName(cluster, Math.max(replica.state.wall, (begunMs ?? 0) + 1)) };
+  const taken = [left, abandoned].map((name = '') => parseTimeline(name)?.begunMs ?? 0);
+  const timeline = timelineName(cluster, Math.max(replica.state.wall, Math.max(...taken) + 1));
+  return { progress: { timeline }, writer: 1, left };
 }
 
 /** Undefined if the timeline has a history that this cluster does not share, or a newer format. */
-async function read(parts: Surveyed, timeline: string): Promise<Progress | undefined> {
-  const { target, signal } = parts;
-  const snapshots = await listPieces(target, timeline, 'snapshot', signal);
-  const logs = await listPieces(target, timeline, 'log', signal);
+async function read({ run, history }: Surveyed, timeline: string): Promise<Found | undefined> {
+  const notes = await listNotes(run, timeline);
+  const floor = floorOf(notes);
+  if (floor >= ABANDONED) return undefined;
+  const claim = notes.findLast(({ kind }) => kind === 'writer');
+  if (claim && (await history.compareWriter(run, timeline, claim)) === 'other') return undefined;
+  const writer = (claim?.number ?? 0) + 1;
+  const snapshots = await listPieces(run, timeline, 'snapshot');
   const snapshot = snapshots.at(-1);
-  const end = logs.at(-1) ?? snapshot;
-  if (end === undefined) return { timeline };
-  const newest = snapshot !== undefined && snapshot.last > end.last ? snapshot : end;
+  const end = (await listPieces(run, timeline, 'log', snapshot?.last)).at(-1) ?? snapshot;
+  if (end === undefined) return { progress: { timeline, floor }, writer };
   const summaryOf = ({ name }: NamedPiece): Promise<Summary | undefined> =>
-    readSummary(name, target.get(name, signal)).catch((error) => {
+    readSummary(name, run.get(name)).catch((error) => {
       if (error instanceof BinaryFormatError) return undefined;
       throw error;
     });
   try {
-    const summary = await summaryOf(newest);
-    const history = await compareHistory(parts, newest, summary);
-    if (history === 'other') return undefined;
-    const base = snapshot && (await summaryOf(snapshot));
-    const recipients = (base ?? summary)?.recipients;
+    const summary = await summaryOf(end);
+    const verdict = await history.compare(end.last, summary);
+    if (verdict === 'other') return undefined;
+    const recipients = ((snapshot && (await summaryOf(snapshot))) ?? summary)?.recipients;
     const keys = recipients && keysOf(recipients);
-    if (snapshot === undefined) return { timeline, keys };
-    let reached = snapshot.last;
-    for (const { first, last } of logs) if (first <= reached + 1) reached = Math.max(reached, last);
-    const continues = history === 'own' && base !== undefined && reached >= end.last;
-    return {
-      timeline,
+    // Whether the pieces are intact is left to the checks.
+    const points = snapshot && {
       oldest: pointOf(snapshots[0]!),
       snapshot: pointOf(snapshot),
-      end: continues ? pointOf(end) : undefined,
-      keys,
+      end: verdict === 'own' ? pointOf(end) : undefined,
     };
+    return { progress: { timeline, floor, keys, ...points }, writer };
   } catch (error) {
     if (error instanceof UnknownFormatError) return undefined;
     throw error;
   }
-}
-
-/** It is another after the members' disks were put back to an older copy. */
-async function compareHistory(
-  { replica, journal }: Surveyed,
-  { last }: NamedPiece,
-  summary: Summary | undefined,
-): Promise<'own' | 'other' | 'unknown'> {
-  if (last > replica.state.appliedIndex) await caughtUp(replica);
-  if (last > replica.state.appliedIndex) return 'other';
-  if (summary === undefined || !journal.has(last)) return 'unknown';
-  const [entry] = (await journal.pages(last, last).next()).value!;
-  const isSame = entry!.term === summary.term && entryStamps(entry!.data).wall === summary.wall;
-  return isSame ? 'own' : 'other';
 }

@@ -18,6 +18,9 @@ function through(bytes: Bytes, transform: Transform): Bytes {
   return pipeline(Readable.from(bytes, { highWaterMark: 1 }), transform, () => {});
 }
 
+const gzip: Cipher = (bytes) =>
+  through(bytes, createGzip({ level: constants.Z_BEST_SPEED, chunkSize: CHUNK_BYTES }));
+
 /**
  * A piece is its header, its compressed and encrypted content, and a SHA-256 of both. The content
  * is a snapshot file or log pages. It is read only as fast as the caller consumes.
@@ -26,12 +29,12 @@ export async function* encodePiece(
   summary: Summary,
   content: Bytes,
   encrypt: Cipher = PLAIN,
+  compress: Cipher = gzip,
 ): AsyncGenerator<Uint8Array, void> {
   const header = encodeHeader(summary);
   const hash = createHash('sha256').update(header);
   yield header;
-  const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: CHUNK_BYTES });
-  for await (const part of encrypt(through(content, gzip))) {
+  for await (const part of encrypt(compress(content))) {
     hash.update(part);
     yield part;
   }
@@ -109,6 +112,19 @@ export async function* decodePiece(
 /** Throws BinaryFormatError if the piece is damaged. Needs no key. */
 export async function checkPiece(piece: Bytes): Promise<void> {
   for await (const _ of checked(piece));
+}
+
+/** Both `checkPiece` and `readSummary`, in one read. */
+export async function checkedSummary(name: string, piece: Bytes): Promise<Summary> {
+  let head = Buffer.alloc(0);
+  let summary: Summary | undefined;
+  for await (const part of checked(piece)) {
+    if (summary !== undefined) continue;
+    head = Buffer.concat([head, part]);
+    summary = headerOf(name, head)?.summary;
+  }
+  if (summary === undefined) throw new BinaryFormatError('it is truncated');
+  return summary;
 }
 
 async function* joined(first: Uint8Array, rest: Bytes): AsyncGenerator<Uint8Array, void> {

@@ -1,6 +1,7 @@
 // What can be restored, worked out from the names of the pieces alone.
 import type { Index, Revision, WallTimeMs } from '@lockstep/model';
 import { type NamedPiece, parsePieceName } from '../format/index.ts';
+import { type Note, notesIn } from '../format/notes.ts';
 import type { StoredFile } from '../target/target.ts';
 
 export interface Piece extends NamedPiece {
@@ -12,6 +13,7 @@ export interface Timeline {
   readonly name: string;
   readonly snapshots: readonly Piece[];
   readonly logs: readonly Piece[];
+  readonly notes?: readonly Note[] | undefined;
 }
 
 /** The state after an entry. */
@@ -36,7 +38,7 @@ export interface Gap {
   readonly before: Point | undefined;
   /** The first entries that no piece holds. */
   readonly missing: { readonly first: Index; readonly last: Index };
-  /** Later entries were stored, so a piece is lost. Otherwise a snapshot resumed the backup. */
+  /** The entries were stored, so a piece is lost. Otherwise a snapshot resumed the backup. */
   readonly isLost: boolean;
 }
 
@@ -58,7 +60,9 @@ export function timelinesOf(files: readonly StoredFile[]): Timeline[] {
     (piece.kind === 'log' ? own.logs : own.snapshots).push({ ...piece, size });
   }
   const begun = ({ name }: Timeline): number => Number(name.split('-')[1]);
-  return [...timelines.values()].sort((a, b) => begun(a) - begun(b));
+  return [...timelines.values()]
+    .map((one) => ({ ...one, notes: notesIn(one.name, files) }))
+    .sort((a, b) => begun(a) - begun(b));
 }
 
 /** The pieces that continue the state at `index` without a gap, as far as they go. */
@@ -96,8 +100,22 @@ export function gapsOf(timeline: Timeline): Gap[] {
     );
     if (!Number.isFinite(resumed)) return [];
     const missing = { first: after.index + 1, last: resumed - 1 };
-    return [{ after, before, missing, isLost: resumed <= unreached }];
+    const isLost = before === undefined || !isRealGap(missing, before, timeline.notes ?? []);
+    return [{ after, before, missing, isLost }];
   });
+}
+
+function isRealGap(
+  { first, last }: Gap['missing'],
+  before: Point,
+  notes: readonly Note[],
+): boolean {
+  if (notes.some((note) => note.kind === 'gap' && note.first! <= first && last <= note.number)) {
+    return true;
+  }
+  // 0.4.0 wrote no notes. Its real gaps end at a snapshot.
+  const isRecorded = notes.some(({ kind, number }) => kind === 'since' && number < first);
+  return !isRecorded && last >= before.index;
 }
 
 export const formatTime = (wall: WallTimeMs): string =>

@@ -34,5 +34,10 @@ export async function verifyTimeline(
   const kept = new Set([...(now?.snapshots ?? []), ...(now?.logs ?? [])].map(({ name }) => name));
   const isKept = ({ name }: Piece): boolean => kept.has(name);
   const { name, snapshots, logs } = timeline;
-  return { name, snapshots: snapshots.filter(isKept), logs: logs.filter(isKept) };
+  return {
+    name,
+    snapshots: snapshots.filter(isKept),
+    logs: logs.filter(isKept),
+    notes: now?.notes,
+  };
 }

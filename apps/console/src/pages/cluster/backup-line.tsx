@@ -4,12 +4,14 @@ import { formatDuration } from '../../text/format.ts';
 import { Text } from '../../widgets/text.tsx';
 
 export function BackupLine({ backup, at }: { backup: BackupView; at: number }): VNode {
-  const { target, oldest, behindMs } = backup;
+  const { target, oldest, behindMs, damage, unchecked } = backup;
   return (
     <span>
       Backup to <Text value={target} />:{' '}
       {oldest === undefined ? (
-        <b>no snapshot yet</b>
+        <b>{damage ? 'damaged' : 'no snapshot yet'}</b>
+      ) : unchecked ? (
+        <b>not checked</b>
       ) : (
         <>
           <b>{behindMs === 0 ? 'up to date' : `${formatDuration(behindMs)} behind`}</b>, reaches

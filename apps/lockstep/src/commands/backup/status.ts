@@ -26,7 +26,8 @@ export async function printBackupStatus(
 
 function rowsOf(backup: BackupView): [label: string, text: string][] {
   const { target, encrypted, timeline, uploader, oldest, snapshot, newest } = backup;
-  return [
+  const { checkedAt, readBackAt, damage } = backup;
+  const rows: [string, string][] = [
     ['Target', `${target} (${encrypted ? 'encrypted' : 'not encrypted'})`],
     ['Cluster', timeline ?? 'not known yet'],
     ['Uploaded by', uploader],
@@ -34,17 +35,26 @@ function rowsOf(backup: BackupView): [label: string, text: string][] {
     ['Oldest point', describe(oldest)],
     ['Newest point', describe(newest)],
     ['Last snapshot', describe(snapshot)],
+    ['Last check', timeOf(checkedAt)],
+    ['Last read-back', timeOf(readBackAt)],
   ];
+  if (damage !== undefined) rows.push(['Last damage', `${timeOf(damage.at)}: ${damage.reason}`]);
+  return rows;
 }
 
-function lossOf({ newest, behindMs, behindRevisions }: BackupView): string {
-  if (newest === undefined) return 'possibly everything: no snapshot was stored or found yet';
-  if (behindMs === 0) return 'nothing';
+function lossOf({ newest, behindMs, behindRevisions, damage, unchecked }: BackupView): string {
+  if (newest === undefined) {
+    const why = damage ? 'the backup is damaged' : 'no snapshot was stored or found yet';
+    return `possibly everything: ${why}`;
+  }
+  if (behindMs === 0) return unchecked ? 'unknown: the backup is not checked' : 'nothing';
   const revisions = `${behindRevisions} revision${behindRevisions === 1 ? '' : 's'}`;
-  return `the changes of the last ${formatMs(behindMs)} (${revisions})`;
+  const more = unchecked ? ', or more: the backup is not checked' : '';
+  return `the changes of the last ${formatMs(behindMs)} (${revisions})${more}`;
 }
+
+const timeOf = (at: number | undefined): string =>
+  at === undefined ? 'none' : new Date(at).toISOString().replace('T', ' ');
 
 const describe = (point: BackupPoint | undefined): string =>
-  point === undefined
-    ? 'none'
-    : `${new Date(point.at).toISOString().replace('T', ' ')}, revision ${point.revision}`;
+  point === undefined ? 'none' : `${timeOf(point.at)}, revision ${point.revision}`;
