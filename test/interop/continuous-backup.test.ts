@@ -1,4 +1,3 @@
-import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
@@ -8,10 +7,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { BackupReport } from '../../packages/admin/src/api.ts';
 import { newKeyPair } from '../../packages/backup/src/index.ts';
+import { command, redisCall, reportOf } from '../support/backup.ts';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
 import { previousBuild, RELEASES } from '../support/previous-build.ts';
-import { memberEnvironment } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
 import { restoring } from '../support/restore.ts';
 import { isLong } from '../support/rounds.ts';
@@ -29,30 +28,13 @@ let publicKey: string;
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-function lockstep(...words: string[]): Promise<{ code: unknown; output: string }> {
-  const env = { ...memberEnvironment(), ...s3?.env, NO_COLOR: '1' };
-  return new Promise((resolve) => {
-    execFile(process.execPath, [MAIN, ...words], { env }, (error, out, err) =>
-      resolve({ code: error?.code ?? 0, output: out + err }),
-    );
-  });
-}
+const lockstep = (...words: string[]) => command(words, { env: s3?.env });
 
 async function ask(port: number, method: string, path: string, sent?: string): Promise<string> {
   const signal = AbortSignal.timeout(PATIENCE_MS);
   const answer = await fetch(`http://127.0.0.1:${port}${path}`, { method, body: sent, signal });
   if (!answer.ok) throw new Error(`${path}: ${answer.status} ${await answer.text()}`);
   return answer.text();
-}
-
-const reportOf = async ({ ports }: Member): Promise<BackupReport> =>
-  JSON.parse(await ask(ports.admin, 'GET', '/api/backup'));
-
-async function redisCall({ ports }: Member, ...words: (string | number)[]): Promise<unknown> {
-  const client = await Redis.open(ports.redis);
-  const reply = await client.call(...words).finally(() => client.close());
-  if (reply instanceof Error) throw reply;
-  return reply;
 }
 
 /** Passes requests on to S3. While `isFull`, it refuses writes as MinIO does. */
@@ -257,7 +239,7 @@ it.runIf(isLong)(
     upgraded.main = MAIN;
     upgraded.start();
     await cluster.allHealthy();
-    await until(async () => (await reportOf(upgraded)).alarms.length > 0, PATIENCE_MS);
+    await until(async () => (await reportOf(upgraded)).backup!.without.length > 0, PATIENCE_MS);
     await redisCall(old, 'SET', 'key', 'value');
     const { revision } = (await old.status())!.self;
     await until(
@@ -299,7 +281,8 @@ it.runIf(isLong && testsWith('chromium'))(
       await clients[0].call(Op.ping, body.none());
       await pass(1000);
     }
-    expect(await reportOf(member)).toEqual(before);
+    const checks = { checkedAt: expect.any(Number), readBackAt: expect.any(Number) };
+    expect(await reportOf(member)).toEqual({ ...before, backup: { ...before.backup, ...checks } });
 
     const browser = await launchBrowser();
     onTestFinished(() => browser.close());

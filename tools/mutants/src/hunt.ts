@@ -1,4 +1,4 @@
-import { runSeed } from '@lockstep/simulator';
+import { simulate } from '@lockstep/simulator';
 
 /** The result that a search sends to its parent process. */
 export interface Catch {
@@ -20,12 +20,12 @@ export interface Miss {
  * The bundle's main program. Runs seeds until one fails, the range ends or the CPU time is spent.
  * Arguments: first seed, last seed, CPU seconds, and optionally the invariants that count.
  */
-function hunt(args: readonly string[]): Catch | Miss {
+async function hunt(args: readonly string[]): Promise<Catch | Miss> {
   const [first = '1', last = first, seconds = '600', ...invariants] = args;
   let seeds = 0;
   for (let seed = Number(first); seed <= Number(last); seed++) {
     if (cpuSeconds() > Number(seconds)) break;
-    const found = violationOf(seed);
+    const found = await violationOf(seed);
     const counts = invariants.length === 0 || invariants.includes(found?.invariant ?? '');
     if (found !== undefined && counts)
       return { kind: 'caught', seed, ...found, cpuSeconds: cpuSeconds() };
@@ -35,9 +35,11 @@ function hunt(args: readonly string[]): Catch | Miss {
 }
 
 /** An exception counts as a violation too. */
-function violationOf(seed: number): Pick<Catch, 'invariant' | 'message'> | undefined {
+async function violationOf(
+  seed: number,
+): Promise<Pick<Catch, 'invariant' | 'message'> | undefined> {
   try {
-    const { violation } = runSeed({ seed });
+    const { violation } = await simulate({ seed });
     return violation && { invariant: violation.invariant, message: violation.message };
   } catch (error) {
     const message = error instanceof Error ? (error.stack ?? error.message) : String(error);
@@ -51,4 +53,4 @@ function cpuSeconds(): number {
   return (user + system) / 1e6;
 }
 
-process.send?.(hunt(process.argv.slice(2)));
+process.send?.(await hunt(process.argv.slice(2)));

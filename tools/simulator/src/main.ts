@@ -1,10 +1,11 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { isArchiveSeed, simulate } from './archive/run.ts';
 import { type Plan, planOf, USAGE } from './command-line.ts';
 import { probeCatalogue } from './probe-catalogue.ts';
 import { profileOptions } from './profiles.ts';
 import { optionsOf, readReplay, replayOf, writeReplay } from './replay.ts';
-import { type RunOptions, type RunResult, runSeed } from './run.ts';
+import type { RunOptions, RunResult } from './run.ts';
 import {
   type Settings,
   withBridge,
@@ -74,6 +75,10 @@ function describe(result: RunResult, plan: Plan): string {
 function keep(result: RunResult, plan: Plan): void {
   if (!plan.shrink && plan.out === undefined) return;
   const tell = (line: string): void => console.log(`  ${line}`);
+  if (isArchiveSeed(result.seed)) {
+    tell('a run of the archive has no replay file; its seed replays it');
+    return;
+  }
   const small = plan.shrink ? shrink(result, { tell }) : result;
   const path = join(plan.out ?? '.', `seed-${result.seed}.json`);
   const { invariant = '', message = '' } = small.violation ?? {};
@@ -84,14 +89,14 @@ function keep(result: RunResult, plan: Plan): void {
   console.log(`  written: npm run simulate -- --replay ${path} --verbose`);
 }
 
-function runAll(plan: Plan, tally: Tally): void {
+async function runAll(plan: Plan, tally: Tally): Promise<void> {
   const startMs = performance.now();
   let toldMs = startMs;
   const { last } = plan;
   for (let seed = plan.first; seed <= last; seed++) {
     const nowMs = performance.now();
     if (nowMs - startMs >= plan.minutes * 60_000) break;
-    const result = runSeed(optionsFor(plan, seed));
+    const result = await simulate(optionsFor(plan, seed));
     tally.add(result);
     const failed = result.violation !== undefined;
     if (failed || plan.digest || plan.first === last) console.log(describe(result, plan));
@@ -114,7 +119,7 @@ function planTyped(): { readonly plan: Plan | undefined } | undefined {
   }
 }
 
-function main(): number {
+async function main(): Promise<number> {
   const typed = planTyped();
   if (typed === undefined) return 2;
   const { plan } = typed;
@@ -126,7 +131,7 @@ function main(): number {
   const cpuStart = process.cpuUsage();
   const range = plan.last === Number.MAX_SAFE_INTEGER ? 'on' : `to ${plan.last}`;
   if (plan.last > plan.first) console.log(`seeds ${plan.first} ${range}, node ${process.version}`);
-  runAll(plan, tally);
+  await runAll(plan, tally);
   const { user, system } = process.cpuUsage(cpuStart);
   const catalogue = probeCatalogue(ROOT);
   for (const line of tally.summary((user + system) / 60e6, catalogue)) console.log(line);
@@ -135,4 +140,4 @@ function main(): number {
   return tally.failures.length === 0 ? 0 : 1;
 }
 
-process.exitCode = main();
+process.exitCode = await main();

@@ -142,7 +142,7 @@ export class Journal implements LogFollower {
       stored.last < loaded.last && (stored.revision < loaded.revision || appliedMs > PROMISED_MS);
     const isLoaded = oldest.last <= loaded.last;
     if (isLoaded && !lacksLoaded) return appliedMs;
-    const wall = this.#seen.wall + nowMs - this.#seen.atMs;
+    const wall = Math.max(this.#wall, this.#seen.wall + nowMs - this.#seen.atMs);
     return Math.max(appliedMs, wall - (lacksLoaded ? stored.wallMax : oldest.wall));
   }
 

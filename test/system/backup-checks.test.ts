@@ -1,0 +1,130 @@
+import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { appendSafely, command, redisCall, reported, restoredText } from '../support/backup.ts';
+import { Cluster, MAIN } from '../support/cluster.ts';
+import { hangingMount, testsWithMount } from '../support/hanging-mount.ts';
+import { previousBuild, RELEASES } from '../support/previous-build.ts';
+import { isLong } from '../support/rounds.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+async function start(...args: Parameters<typeof Cluster.start>): Promise<Cluster> {
+  const cluster = await Cluster.start(...args);
+  onTestFinished(() => cluster.stop());
+  return cluster;
+}
+
+it.runIf(testsWithMount)(
+  'a member whose mount hangs is replaced, serves on, and stops',
+  async () => {
+    const archive = join(directory, 'hung');
+    const mounts = new Map(['n1', 'n2'].map((name) => [name, hangingMount(archive)]));
+    // With two members, every write needs the log of the one that hangs.
+    const { members } = await start(2, ['--backup-to', archive], {
+      env: (name) => ({ ...mounts.get(name)!.env, UV_THREADPOOL_SIZE: '1' }),
+    });
+    const { uploader } = (await appendSafely(members[0]!, 'a')).backup!;
+    const hung = members.find(({ name }) => name === uploader)!;
+    mounts.get(uploader)!.hang();
+    expect((await appendSafely(hung, 'b')).backup!.uploader).not.toBe(uploader);
+    if (isLong) await reported(hung, ({ failure }) => failure?.includes(archive));
+    await appendSafely(hung, 'c');
+    await hung.stop('SIGTERM');
+    expect(hung.exitCode).toBe(0);
+    expect(await restoredText(archive)).toBe('abc');
+  },
+);
+
+it('0.4.0 and this version continue, list, verify and restore the same archive', async (test) => {
+  const { main, missing } = previousBuild(RELEASES[3]);
+  if (main === undefined) return test.skip(missing);
+  const archive = join(directory, 'held');
+  const flags = ['--backup-to', archive, '--max-feature-level', '4'];
+  const cluster = await start(1, flags, { main });
+  const member = cluster.members[0]!;
+  const { timeline } = (await appendSafely(member, 'old')).backup!;
+  const restartAs = async (build: string): Promise<void> => {
+    await member.stop('SIGTERM');
+    member.main = build;
+    member.start();
+    await cluster.allHealthy();
+  };
+  await restartAs(MAIN);
+  expect(await appendSafely(member, ' new')).toMatchObject({ backup: { timeline }, alarms: [] });
+  await redisCall(member, 'APPEND', 'text', ' last');
+  await member.stop('SIGTERM');
+
+  // The repair after a lost piece adds a note and a snapshot. Then the piece turns up again.
+  const logs = join(archive, timeline!, 'log');
+  const saved = join(directory, 'saved');
+  cpSync(logs, saved, { recursive: true });
+  rmSync(join(logs, readdirSync(logs).sort().at(-2)!));
+  await restartAs(MAIN);
+  await reported(member, ({ damage, newest, unchecked }) => damage && newest && !unchecked);
+  const admin = `127.0.0.1:${member.ports.admin}`;
+  expect(await command(['backup', 'status', '--admin', admin])).toEqual({
+    code: 4,
+    output: expect.stringMatching(/Last check +2.*Last damage .* is missing/s),
+  });
+  const metrics = await (await fetch(`http://${admin}/metrics`)).text();
+  expect(metrics).toMatch(/^lockstep_backup_check_timestamp_seconds [1-9]/m);
+  cpSync(saved, logs, { recursive: true });
+
+  await restartAs(main);
+  expect((await appendSafely(member, ' back')).backup).toMatchObject({ timeline });
+  await member.stop('SIGTERM');
+  const listed = await command(['backup', 'list', archive, '--json'], { main });
+  expect(JSON.parse(listed.output).clusters).toMatchObject([{ gaps: [] }]);
+  for (const build of [main, MAIN]) {
+    expect(await command(['backup', 'verify', archive], { main: build })).toMatchObject({
+      code: 0,
+    });
+  }
+  expect(await restoredText(archive, [], main)).toBe('old new last back');
+});
+
+it.runIf(isLong)('the first member upgraded from 0.4.0 uploads and checks', async (test) => {
+  const { main, missing } = previousBuild(RELEASES[3]);
+  if (main === undefined) return test.skip(missing);
+  const archive = join(directory, 'mixed');
+  const cluster = await start(3, ['--backup-to', archive], { main });
+  const leader = await cluster.leader();
+  const upgraded = cluster.members.find((member) => member !== leader)!;
+  await appendSafely(leader, 'old');
+  await upgraded.stop('SIGTERM');
+  upgraded.main = MAIN;
+  upgraded.start();
+  await cluster.allHealthy();
+  for (const member of [upgraded, leader]) {
+    const expected = { backup: { uploader: upgraded.name }, alarms: [] };
+    expect(await appendSafely(member, '+')).toMatchObject(expected);
+  }
+  expect(await restoredText(archive, [], main)).toBe('old++');
+});
+
+it.runIf(isLong)('a copy beside its original gets a folder of its own', async () => {
+  const archive = join(directory, 'copied');
+  const flags = ['--backup-to', archive];
+  const original = await start(1, flags);
+  await appendSafely(original.members[0]!, 'both ');
+  await original.members[0]!.stop('SIGTERM');
+  const copy = await start(1, flags, {
+    dataDirectory: () => join(directory, 'copy'),
+    prepare({ args }) {
+      // The directory knows its cluster.
+      (args as string[]).splice(args.indexOf('--initial-cluster'), 2);
+      cpSync(join(original.directory, 'n1'), join(directory, 'copy'), { recursive: true });
+      original.members[0]!.start();
+    },
+  });
+  await original.allHealthy();
+  const reports = await Promise.all(
+    [original, copy].map(({ members }, at) => appendSafely(members[0]!, `${at}`)),
+  );
+  for (const [at, { backup }] of reports.entries()) {
+    expect(await restoredText(archive, ['--cluster', backup!.timeline!])).toBe(`both ${at}`);
+  }
+});

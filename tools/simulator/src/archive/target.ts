@@ -1,0 +1,131 @@
+import {
+  type Bytes,
+  type NamedPiece,
+  parsePieceName,
+  readAll,
+  type StoredFile,
+  type Target,
+  TargetError,
+} from '@lockstep/backup';
+import type { Stream } from '../seed.ts';
+import type { Life, World } from '../world.ts';
+
+export type Harm = 'lost' | 'cut' | 'rotted';
+export type Outage = 'down' | 'full' | 'unreadable' | 'locked' | 'late' | 'hung' | 'reply lost';
+type Call = 'put' | 'get' | 'list' | 'delete';
+
+const REFUSED: Partial<Record<Outage, readonly Call[]>> = {
+  down: ['put', 'get', 'list', 'delete'],
+  full: ['put'],
+  unreadable: ['get'],
+  locked: ['delete'],
+};
+
+/** What really happened to a piece. */
+export interface Fate extends NamedPiece {
+  /** The cluster that stored it, and when. */
+  readonly writer: string;
+  readonly storedMs: number;
+  harm?: { readonly kind: Harm | 'expired'; readonly atMs: number };
+}
+
+/** The files of a simulated target, which all members of all clusters share. */
+export class Bucket {
+  readonly files = new Map<string, Buffer>();
+  readonly fates = new Map<string, Fate>();
+  /** Without `at`, an outage hits all members. */
+  outages: { readonly kind: Outage; readonly at: unknown; readonly untilMs: number }[] = [];
+  readonly world: World;
+  readonly stream: Stream;
+
+  constructor(world: World) {
+    this.world = world;
+    this.stream = world.stream('target');
+  }
+
+  harm(piece: Fate, kind: Harm): void {
+    const bytes = Buffer.from(this.files.get(piece.name)!);
+    const at = this.stream.below(bytes.length);
+    bytes[at]! ^= 1;
+    if (kind === 'lost') this.files.delete(piece.name);
+    else this.files.set(piece.name, kind === 'cut' ? bytes.subarray(0, at) : bytes);
+    piece.harm = { kind, atMs: this.world.nowMs };
+    this.world.trace(() => `${piece.name} is ${kind}`);
+  }
+}
+
+/** One process's way to the bucket. It ignores signals, so a late request outlives its sender. */
+export class SimTarget implements Target {
+  readonly url = 'bucket';
+  readonly #bucket: Bucket;
+  readonly #node: unknown;
+  readonly #life: Life;
+  readonly #writer: string;
+
+  constructor(bucket: Bucket, node: { readonly life: Life }, writer: string) {
+    this.#bucket = bucket;
+    this.#node = node;
+    this.#life = node.life;
+    this.#writer = writer;
+  }
+
+  async put(name: string, bytes: Bytes): Promise<boolean> {
+    const { files, fates, world } = this.#bucket;
+    const content = await readAll(bytes);
+    return this.#ask('put', name, () => {
+      if (files.has(name)) return false;
+      world.trace(() => `n${this.#life.node} of the ${this.#writer} stores ${name}`);
+      files.set(name, content);
+      const piece = parsePieceName(name);
+      if (piece) fates.set(name, { ...piece, writer: this.#writer, storedMs: world.nowMs });
+      return true;
+    });
+  }
+
+  async *get(name: string): AsyncGenerator<Uint8Array> {
+    const content = await this.#ask('get', name, () => this.#bucket.files.get(name));
+    if (content === undefined) throw new TargetError('missing', `get ${name}`, 'no such file');
+    yield content;
+  }
+
+  list(prefix: string): Promise<StoredFile[]> {
+    const { files } = this.#bucket;
+    return this.#ask('list', prefix, () => {
+      const names = [...files.keys()].filter((name) => name.startsWith(prefix)).sort();
+      return names.map((name) => ({ name, size: files.get(name)!.length }));
+    });
+  }
+
+  delete(name: string): Promise<void> {
+    const { files, fates, world } = this.#bucket;
+    return this.#ask('delete', name, () => {
+      world.trace(() => `n${this.#life.node} deletes ${name}`);
+      files.delete(name);
+      const fate = fates.get(name);
+      if (fate) fate.harm ??= { kind: 'expired', atMs: world.nowMs };
+    });
+  }
+
+  close(): void {}
+
+  #ask<T>(call: Call, name: string, serve: () => T): Promise<T> {
+    const { world, stream, outages } = this.#bucket;
+    const kinds = outages
+      .filter(({ at = this.#node, untilMs }) => at === this.#node && untilMs > world.nowMs)
+      .map(({ kind }) => kind);
+    const delayUs = (): number =>
+      1000 * (kinds.includes('late') ? stream.pick([50, 2000, 9000, 45_000]) : stream.below(30));
+    return new Promise((resolve, reject) => {
+      if (!this.#life.alive || kinds.includes('hung')) return;
+      world.after(delayUs(), undefined, call, () => {
+        const refusal = kinds.find((kind) => REFUSED[kind]?.includes(call));
+        const result = refusal ? undefined : serve();
+        const why = refusal ?? kinds.find((kind) => kind === 'reply lost' && stream.chance(0.3));
+        const fault = why === 'down' || why === 'reply lost' ? 'unreachable' : 'denied';
+        world.after(delayUs(), this.#life, 'reply', () =>
+          why ? reject(new TargetError(fault, `${call} ${name}`, why)) : resolve(result as T),
+        );
+      });
+    });
+  }
+}
