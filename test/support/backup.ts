@@ -1,9 +1,13 @@
 import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { get } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
 import type { BackupReport } from '../../packages/admin/src/api.ts';
-import { Cluster, MAIN, type Member } from './cluster.ts';
+import { Cluster, MAIN, type Member, type Surroundings } from './cluster.ts';
 import { memberEnvironment } from './processes.ts';
 import { Redis } from './redis.ts';
-import { restoring } from './restore.ts';
 import { pass } from './until.ts';
 
 /** Runs a command of this build, or of the build `main`. */
@@ -19,8 +23,13 @@ export function command(
   });
 }
 
-export const reportOf = async ({ ports }: Member): Promise<BackupReport> =>
-  (await fetch(`http://127.0.0.1:${ports.admin}/api/backup`)).json() as Promise<BackupReport>;
+/** On a new connection: the member closes an idle one, also while this process stalls. */
+export const reportOf = ({ ports }: Member): Promise<BackupReport> =>
+  new Promise((resolve, reject) => {
+    get(`http://127.0.0.1:${ports.admin}/api/backup`, { agent: false }, (answer) =>
+      resolve(json(answer) as Promise<BackupReport>),
+    ).once('error', reject);
+  });
 
 export async function reported(
   member: Member,
@@ -55,8 +64,26 @@ export async function appendSafely(member: Member, text: string): Promise<Backup
   );
 }
 
+/** A member starts on a directory that already knows its cluster. */
+export const onDirectory = (data: string): Surroundings => ({
+  dataDirectory: () => data,
+  prepare: ({ args }) => void (args as string[]).splice(args.indexOf('--initial-cluster'), 2),
+});
+
 /** The key `text` in a cluster that is restored from the newest point. */
-export async function restoredText(archive: string, flags: string[] = [], main = MAIN) {
-  const cluster = await Cluster.start(1, [], { ...restoring(archive, ...flags), main });
-  return redisCall(cluster.members[0]!, 'GET', 'text').finally(() => cluster.stop());
+export async function restoredText(
+  archive: string,
+  flags: string[] = [],
+  { main = MAIN, env = {} } = {},
+): Promise<unknown> {
+  const data = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
+  try {
+    const words = ['snapshot', 'restore', archive, '--name', 'n1', '--data-dir', data, ...flags];
+    const { code, output } = await command(words, { main, env });
+    if (code !== 0) throw new Error(output);
+    const cluster = await Cluster.start(1, [], { ...onDirectory(data), main });
+    return await redisCall(cluster.members[0]!, 'GET', 'text').finally(() => cluster.stop());
+  } finally {
+    rmSync(data, { recursive: true, force: true });
+  }
 }

@@ -9,9 +9,9 @@ const FORMING = ['--name', '--data-dir', '--initial-cluster', '--advertise-peer'
 /** Each member makes its data directory from the same snapshot. */
 export function restoring(snapshot: string, ...more: string[]): Surroundings {
   return {
-    prepare({ args, main }: Member) {
+    prepare({ args }: Member) {
       const flags = args.flatMap((arg, i) => (FORMING.includes(arg) ? [arg, args[i + 1]!] : []));
-      execFileSync(process.execPath, [main, 'snapshot', 'restore', snapshot, ...flags, ...more]);
+      execFileSync(process.execPath, [MAIN, 'snapshot', 'restore', snapshot, ...flags, ...more]);
     },
   };
 }

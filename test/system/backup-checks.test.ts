@@ -2,7 +2,14 @@ import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { appendSafely, command, redisCall, reported, restoredText } from '../support/backup.ts';
+import {
+  appendSafely,
+  command,
+  onDirectory,
+  redisCall,
+  reported,
+  restoredText,
+} from '../support/backup.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { hangingMount, testsWithMount } from '../support/hanging-mount.ts';
 import { previousBuild, RELEASES } from '../support/previous-build.ts';
@@ -83,7 +90,7 @@ it('0.4.0 and this version continue, list, verify and restore the same archive',
       code: 0,
     });
   }
-  expect(await restoredText(archive, [], main)).toBe('old new last back');
+  expect(await restoredText(archive, [], { main })).toBe('old new last back');
 });
 
 it.runIf(isLong)('the first member upgraded from 0.4.0 uploads and checks', async (test) => {
@@ -102,7 +109,7 @@ it.runIf(isLong)('the first member upgraded from 0.4.0 uploads and checks', asyn
     const expected = { backup: { uploader: upgraded.name }, alarms: [] };
     expect(await appendSafely(member, '+')).toMatchObject(expected);
   }
-  expect(await restoredText(archive, [], main)).toBe('old++');
+  expect(await restoredText(archive, [], { main })).toBe('old++');
 });
 
 it.runIf(isLong)('a copy beside its original gets a folder of its own', async () => {
@@ -111,15 +118,9 @@ it.runIf(isLong)('a copy beside its original gets a folder of its own', async ()
   const original = await start(1, flags);
   await appendSafely(original.members[0]!, 'both ');
   await original.members[0]!.stop('SIGTERM');
-  const copy = await start(1, flags, {
-    dataDirectory: () => join(directory, 'copy'),
-    prepare({ args }) {
-      // The directory knows its cluster.
-      (args as string[]).splice(args.indexOf('--initial-cluster'), 2);
-      cpSync(join(original.directory, 'n1'), join(directory, 'copy'), { recursive: true });
-      original.members[0]!.start();
-    },
-  });
+  cpSync(join(original.directory, 'n1'), join(directory, 'copy'), { recursive: true });
+  original.members[0]!.start();
+  const copy = await start(1, flags, onDirectory(join(directory, 'copy')));
   await original.allHealthy();
   const reports = await Promise.all(
     [original, copy].map(({ members }, at) => appendSafely(members[0]!, `${at}`)),

@@ -18,6 +18,17 @@ const backup: BackupView = {
 
 test.each<[Partial<BackupView>, string[]]>([
   [{}, []],
+  [
+    { damage: { at: 1, reason: 'x is missing' }, newest: undefined, behindMs: 99_000 },
+    ['error backup-damaged: The backup is damaged: x is missing.'],
+  ],
+  [
+    { damage: { at: Date.now(), reason: 'x is missing' } },
+    [expect.stringMatching(/^warning backup-damaged: The backup was damaged: x is missing/)],
+  ],
+  [{ damage: { at: 1, reason: 'x is missing' } }, []],
+  [{ unchecked: 'pending' }, [expect.stringMatching(/^warning backup-unchecked/)]],
+  [{ unchecked: 'overdue' }, [expect.stringMatching(/^error backup-unchecked/)]],
   [{ behindMs: 16_000 }, ['error backup-behind: The backup lacks the changes of the last 16 s.']],
   [
     { behindMs: 16_000, newest: undefined },

@@ -1,4 +1,5 @@
 import { ADAPTERS } from './catalogue/adapters.ts';
+import { ARCHIVE } from './catalogue/archive.ts';
 import { BRIDGE } from './catalogue/bridge.ts';
 import { COMMANDS } from './catalogue/commands.ts';
 import { CONSUL } from './catalogue/consul.ts';
@@ -40,4 +41,5 @@ export const MUTANTS: readonly Mutant[] = [
   TENANTS,
   UPGRADES,
   UNDONE,
+  ARCHIVE,
 ].flat();

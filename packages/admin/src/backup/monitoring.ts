@@ -54,8 +54,8 @@ function checkAlarms({ target, newest, damage, unchecked }: BackupView): Alarm[]
     alarms.push({
       id: 'backup-damaged',
       level: 'warning',
-      reason: `The backup was damaged: ${damage.reason}. The newest point no longer depends on that.`,
-      remedy: `Find out what changes files in ${target}. \`lockstep backup verify\` shows which points are lost.`,
+      reason: `The backup was damaged: ${damage.reason}. The newest point avoids the damage.`,
+      remedy: `Find the cause. To see the lost points, run lockstep backup verify ${target}.`,
       command,
     });
   }
@@ -96,7 +96,7 @@ export function backupMetrics(view: () => BackupView | undefined): Metric[] {
   return [
     seconds(
       'behind',
-      'Age of the oldest change that the continuous backup lacks, or of its checks if they are overdue; 0 without a backup.',
+      'Age of the oldest change that the backup lacks, or of an overdue check; 0 without a backup.',
       unprovenMs,
     ),
     seconds(

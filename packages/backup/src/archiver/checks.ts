@@ -6,7 +6,7 @@ import { noteName } from '../format/notes.ts';
 import { checkedSummary } from '../format/piece.ts';
 import { chainAfter, describeGap, gapsOf, type Piece } from '../restore/timeline.ts';
 import { TargetError } from '../target/target.ts';
-import { floorOf, listNotes, listPieces, putNote } from './folder.ts';
+import { floorOf, forEachSlice, listNotes, listPieces, putNote } from './folder.ts';
 import type { History } from './history.ts';
 import type { Run } from './job.ts';
 import { ABANDONED, type Point, type Progress, pointOf } from './progress.ts';
@@ -244,7 +244,6 @@ export class Checks {
       advance({ floor: gap.before.index });
     }
     const older = [...snapshots, ...logs].filter(({ last }) => last < snapshot!.last);
-    this.#compareSizes(older);
 
     // A piece's turn comes twice in the retention time, at moments that follow from its name.
     // So no restart sends the read-back to the beginning.
@@ -253,10 +252,13 @@ export class Checks {
     const now = clock.wallMs();
     const doneAt = Math.max(sweptAt, this.#sweep.queuedAt);
     const from = doneAt === 0 || doneAt > now ? now - pauseMsMax : doneAt;
-    for (const piece of older) {
-      const sinceTurnMs = (now + (crc32(piece.name) / 2 ** 32) * roundMs) % roundMs;
-      if (sinceTurnMs < now - from) this.#sweep.left.set(piece.name, piece);
-    }
+    await forEachSlice(older, (slice) => {
+      this.#compareSizes(slice);
+      for (const piece of slice) {
+        const sinceTurnMs = (now + (crc32(piece.name) / 2 ** 32) * roundMs) % roundMs;
+        if (sinceTurnMs < now - from) this.#sweep.left.set(piece.name, piece);
+      }
+    });
     const pauseMs = Math.max(LIST_MS, SWEEP_MS_PER_PIECE * logs.length);
     this.#sweep.queuedAt = now;
     this.#sweep.dueMs = clock.monotonicMs() + Math.min(pauseMs, pauseMsMax);

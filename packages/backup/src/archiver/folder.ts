@@ -6,8 +6,18 @@ import { type Note, noteName, notesIn, notesPrefix } from '../format/notes.ts';
 import type { Piece } from '../restore/timeline.ts';
 import type { Run } from './job.ts';
 
-/** A week has 150,000 log pieces. Clients are served while their names are parsed. */
-const NAMES_AT_ONCE = 2000;
+const SLICE_LENGTH = 2000;
+
+/** A week has 150,000 log pieces, so clients are served between the slices. */
+export async function forEachSlice<T>(
+  items: readonly T[],
+  use: (slice: T[]) => void,
+): Promise<void> {
+  for (let at = 0; at < items.length; at += SLICE_LENGTH) {
+    if (at > 0) await setImmediate();
+    use(items.slice(at, at + SLICE_LENGTH));
+  }
+}
 
 /** The pieces that end at `from` or later, ascending by their last index. */
 export async function listPieces(
@@ -18,11 +28,12 @@ export async function listPieces(
 ): Promise<Piece[]> {
   const files = await run.listAfter(piecePrefix(timeline, kind), piecePrefix(timeline, kind, from));
   const pieces: Piece[] = [];
-  for (const [at, { name, size }] of files.entries()) {
-    const piece = parsePieceName(name);
-    if (piece !== undefined) pieces.push(Object.assign(piece, { size }));
-    if (at % NAMES_AT_ONCE === NAMES_AT_ONCE - 1) await setImmediate();
-  }
+  await forEachSlice(files, (slice) => {
+    for (const { name, size } of slice) {
+      const piece = parsePieceName(name);
+      if (piece !== undefined) pieces.push(Object.assign(piece, { size }));
+    }
+  });
   return pieces;
 }
 

@@ -1,5 +1,5 @@
-// A run about the continuous backup. The archiver uses promises, so virtual time advances in slices,
-// and all promises settle between two slices. Nothing waits for real I/O, so a seed replays exactly.
+// A run about the continuous backup. The archiver uses promises, so virtual time advances in
+// slices, and promises settle between them. Nothing waits for real I/O, so a seed replays exactly.
 import { setImmediate } from 'node:timers/promises';
 import { Archive, gapsOf, MemoryTarget, replay } from '@lockstep/backup';
 import { BootstrapCheckpoint } from '@lockstep/replica';

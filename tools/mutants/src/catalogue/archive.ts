@@ -1,0 +1,90 @@
+import type { Mutant } from '../mutant.ts';
+
+/** The simulator's first seed that runs a continuous backup. */
+const firstSeed = 20_000_000;
+
+type Change = readonly [file: string, find: string, replace: string];
+
+const mutant = (name: string, title: string, ...changes: Change[]): Mutant => ({
+  name: `backup-${name}`,
+  title,
+  firstSeed,
+  edits: changes.map(([file, find, replace]) => ({
+    file: `packages/backup/src/archiver/${file}.ts`,
+    find,
+    replace,
+  })),
+});
+
+export const ARCHIVE: readonly Mutant[] = [
+  mutant('lost-log-unseen', 'the listing does not follow the log from the snapshot', [
+    'checks',
+    'end === undefined || reached >= end.last',
+    'true',
+  ]),
+  mutant('lost-snapshot-unseen', 'the listing does not look for the snapshots', [
+    'checks',
+    'snapshots.some((piece) => piece.name === name)',
+    'true',
+  ]),
+  mutant('size-unchecked', 'the listing does not compare sizes', [
+    'checks',
+    'size === stored',
+    'true',
+  ]),
+  mutant('no-read-back', 'the read-back leaves out the pieces that a member has stored', [
+    'checks',
+    'left: chain',
+    'left: []',
+  ]),
+  mutant('older-gap-unseen', 'gaps before the newest snapshot are ignored', [
+    'checks',
+    'gap.before.index > snapshot!.last',
+    'true',
+  ]),
+  mutant('older-unread', 'pieces before the newest snapshot are never read', [
+    'checks',
+    'sinceTurnMs < now - from',
+    'false',
+  ]),
+  mutant('check-never-overdue', 'points count as safe while the target cannot be listed', [
+    'checks',
+    '(listedMs ?? 0) > LIST_WITHIN_MS',
+    'false',
+  ]),
+  mutant('damage-hidden', 'points count as safe while the repair fails', [
+    'progress',
+    'end === undefined || isBroken(progress)',
+    'end === undefined',
+  ]),
+  mutant('no-repair', 'damage causes no new snapshot', [
+    'archiver',
+    '|| isBroken(this.#progress!)',
+    '',
+  ]),
+  mutant('gap-unrecorded', 'a real gap gets no note', [
+    'archiver',
+    "await putNote(run, timeline, { kind: 'gap', first: after + 1, number: last });",
+    '',
+  ]),
+  mutant('restart-resets-lag', 'unstored changes are as old as the process', [
+    'journal',
+    'if (stored === undefined) return appliedMs;',
+    'return appliedMs;',
+  ]),
+  mutant('copy-unseen', "another cluster's pieces in the folder are accepted", [
+    'checks',
+    '#shared(file: string): void {',
+    '#shared(file: string): void { return;',
+  ]),
+  mutant('no-takeover', 'an uploader that hangs stays the uploader', [
+    'archiver',
+    '|| log.isStalled || listing.isStalled',
+    '',
+  ]),
+  mutant('no-time-limit', 'a job waits for ever', [
+    'job',
+    'run.idleMs += ms;',
+    'run.idleMs = Math.min(STALLED_MS, run.idleMs + ms);',
+  ]),
+];

@@ -1,0 +1,18 @@
+import { expect, it } from 'vitest';
+import { isLong } from '../../../test/support/rounds.ts';
+import { ARCHIVE_SEEDS_FROM, simulate } from '../src/archive/run.ts';
+
+it('what members call safe can be restored, whatever the target does', async () => {
+  let claims = 0;
+  for (let at = 0; at < (isLong ? 100 : 5); at++) {
+    const { seed, violation, counts } = await simulate({ seed: ARCHIVE_SEEDS_FROM + at });
+    expect(violation, `seed ${seed}`).toBeUndefined();
+    claims += counts.get('claims of safety')!;
+  }
+  expect(claims).toBeGreaterThan(500);
+});
+
+it('a run of the archive replays exactly', async () => {
+  const digest = async () => (await simulate({ seed: ARCHIVE_SEEDS_FROM })).digest;
+  expect(await digest()).toBe(await digest());
+});
