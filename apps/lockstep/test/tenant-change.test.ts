@@ -61,6 +61,8 @@ it("does not let a tenant's former certificate administer", async () => {
     const [response] = await once(sent, 'response');
     return `${response.statusCode} ${await response.toArray()}`;
   }
+  const own = { action: 'add', name: 'ops', addCertificates: ['ada'] };
+  expect(await post(ada, '/api/tenants', own)).toMatch(/^409 .*that you administer with/);
   const removals = [
     { action: 'set', name: 'pay', removeCertificates: ['one'] },
     { action: 'remove', name: 'pay' },

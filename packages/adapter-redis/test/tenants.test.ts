@@ -46,6 +46,36 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
+it.each([4, 5])(
+  "a prefix gives the server's channels only below level 5: level %i",
+  async (level) => {
+    await server.close();
+    server = await openServer({}, undefined, level);
+    const prefixes = ['__lock', '+'].map((prefix) => ({
+      space: 'redis',
+      prefix,
+      isReadOnly: false,
+    }));
+    const client = await logIn(await addTenant(server.replica, 'old', { prefixes }));
+    // A script can store this text, so members of every release must agree on it.
+    const text = await client.call('EVAL', "return redis.pcall('GET', 'a b').err", '0');
+    expect(text).toContain(level === 4 ? 'redis=PREFIX' : "redis='a\\x20b'");
+    for (const line of [
+      'PUBLISH __lock@0__:pay:x free',
+      'PUBLISH +switch-master elsewhere',
+      "EVAL return(redis.call('PUBLISH','__lock@0__:pay:x','free')) 0",
+      'PSUBSCRIBE __lock*',
+    ]) {
+      expect(await say(client, line), line).toMatch(level === 4 ? /^[:*]/ : /^-/);
+    }
+  },
+);
+
+it('a refused pattern is advised the prefix before its wildcard', async () => {
+  expect(await say(a, 'PSUBSCRIBE __lock@0__:jobs*')).toMatch(/--add-prefix redis=jobs\r/);
+  expect(await say(a, 'PSUBSCRIBE *')).toMatch(/^-NOPERM .*must begin with/);
+});
+
 const each = (names: string, rest: string) => names.split(' ').map((name) => `${name} ${rest}`);
 
 /** Each @ is a key or channel. */

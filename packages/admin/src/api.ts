@@ -52,6 +52,8 @@ export interface ClientIdentity {
   readonly host: string;
   readonly port?: number;
   readonly tenant?: string;
+  /** The tenant's secret that the open connection uses. */
+  readonly secretId?: number;
   readonly user?: string;
   /** What the client calls itself. */
   readonly name?: string;

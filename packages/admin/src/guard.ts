@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import {
   type Credentials,
+  certificateNameOf,
   describeSocket,
   isAdministratorSocket,
   isFromForeignPage,
@@ -43,6 +44,8 @@ export interface AccessRules {
   readonly names?: readonly string[];
   /** True while only trusted callers may read clients' data. Defaults to true if a token is set. */
   readonly guarded?: () => boolean;
+  /** Common names of the certificates that get the metrics about tenants. */
+  readonly metricsNames?: readonly string[];
   /** Called for each request or login with a wrong token. */
   readonly onWrongToken?: (caller: string) => void;
 }
@@ -92,10 +95,11 @@ export function isOpenToTenants({ method }: IncomingMessage, path: string): bool
   );
 }
 
-/** Collectors often have only an ordinary client certificate. */
+/** A certificate that is no tenant's is not enough: its tenant may have been removed. */
 export function mayLearnTenants(request: IncomingMessage, rules: AccessRules): boolean {
   if (tenantOfRequest(request) !== undefined) return false;
-  return mayRead(request, rules) || (request.socket as TLSSocket).authorized === true;
+  const name = certificateNameOf(request.socket);
+  return mayRead(request, rules) || rules.metricsNames?.some((one) => one === name) === true;
 }
 
 /** Whether a request changes the cluster or reads clients' data. */

@@ -153,7 +153,7 @@ function transferLeader(
 
 const TRANSFER_FAILED = {
   error: 'no other member took over within two election timeouts',
-  hint: 'check with lockstep status that the new leader is running and has caught up',
+  hint: 'check with `lockstep status` that the new leader is running and has caught up',
   outcome: 'unknown',
 };
 

@@ -10,6 +10,8 @@ export interface ConnectOptions {
   readonly tls?: boolean | TlsOptions | undefined;
   /** A tenant's secret. It takes the place of `user` and `password`. */
   readonly secret?: string | undefined;
+  /** In place of `secret`: called for each connection, and with a secret that was refused. */
+  readonly readSecret?: ((refused?: string) => string) | undefined;
   /** An etcd user. */
   readonly user?: string | undefined;
   readonly password?: string | undefined;

@@ -22,14 +22,14 @@ import {
 
 import { RefusalLog } from '@lockstep/listener';
 import type { Closable } from '../member/shutdown.ts';
-import { addressesOf, parseAddress } from '../settings/option-value.ts';
+import { addressesOf, parseAddress, parseList } from '../settings/option-value.ts';
 import { listenAddressesOf, speaksTls } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { VERSION } from '../version.ts';
 import { consoleDirectory } from './console-directory.ts';
 import { type Port, publishedPortOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, type Registration } from './registration.ts';
-import { unconfinedProtocols } from './tenants.ts';
+import { flagNaming, unconfinedProtocols } from './tenants.ts';
 
 export const adminPort = (settings: Settings): Port =>
   publishedPortOf(settings, 'admin', (address) => speaksTls(settings, 'listen-admin', address));
@@ -65,6 +65,7 @@ export async function openAdmin(
     onWrongToken: (caller: string) => refusals.add(`Refused a wrong admin token from ${caller}.`),
     audit: member.audit,
     names,
+    metricsNames: parseList(settings['metrics-names']),
     ports: ADAPTER_PORTS,
     consoleDirectory: consoleDirectory(),
   };
@@ -114,6 +115,7 @@ export function adminContents(
         ports: ADAPTER_PORTS,
         calls: clients?.calls,
         verifiesCertificates: () => settings['trusted-ca-file'] !== '',
+        flagNaming: (name) => flagNaming(settings, name),
         unconfined: () => unconfinedProtocols(adapters, settings, replica.state),
       }),
       tenantFindingsRoute(replica, ADAPTER_PORTS.clock),

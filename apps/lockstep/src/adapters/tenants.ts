@@ -4,12 +4,19 @@ import { LockstepError } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import { encodeAuth, gateOf, TENANTS_LEVEL, tenantsOf } from '@lockstep/tenants';
 import type { Closable } from '../member/shutdown.ts';
-import { addressesOf } from '../settings/option-value.ts';
+import { addressesOf, parseList } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
 import { ADAPTER_PORTS, type MemberContext, type Registration } from './registration.ts';
 
 const SEED_CHECK_MS = 200;
 const SHARES_CHECK_MS = 100;
+
+/** The flag that gives a certificate name rights over the whole cluster, if any. */
+export function flagNaming(settings: Settings, certificate: string): string | undefined {
+  const options = ['admin-names', 'metrics-names'] as const;
+  const option = options.find((name) => parseList(settings[name]).includes(certificate));
+  return option && `--${option}`;
+}
 
 /** The adapters that do not enforce tenants and have an open port: here, or in `state`. */
 export function unconfinedProtocols(

@@ -68,11 +68,12 @@ A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with
           throw new LockstepError('INVALID_OPTION', 'lock', `'${command[0]}'`, OPTIONS_FIRST);
         }
         const { runLocked } = await import('../commands/lock.ts');
-        const { tenantSecret } = await import('../client/credentials.ts');
+        const { tenantSecretSource } = await import('../client/credentials.ts');
         const code = await runLocked(name, words, {
           addresses: flags.redis,
           user: flags.user,
-          password: flags.password ?? tenantSecret() ?? process.env.LOCKSTEP_REDIS_PASSWORD ?? '',
+          password:
+            flags.password ?? tenantSecretSource() ?? process.env.LOCKSTEP_REDIS_PASSWORD ?? '',
           ttlMs: flags.ttl,
           waitMs: flags.wait,
           database: flags.db,

@@ -10,7 +10,7 @@ import {
   failureOfPlainPort,
   wrongPort,
 } from './admin-failure.ts';
-import { adminTokenFor, memberSecurity, tenantSecret } from './credentials.ts';
+import { adminTokenFor, memberSecurity } from './credentials.ts';
 import { withDeadline } from './deadline.ts';
 import { openHttp, textOf } from './http-client.ts';
 
@@ -27,11 +27,6 @@ const PATIENCE_MS = 500;
 const QUORUM_PROBE = '/options';
 /** The same for a tenant, to which the options are closed. */
 const TENANT_PROBE = '/api/tenants';
-
-const quorumProbe = ([address]: readonly string[]): string =>
-  tenantSecret() !== undefined && adminTokenFor(address!) === tenantSecret()
-    ? TENANT_PROBE
-    : QUORUM_PROBE;
 
 /** Reads a JSON document from any member. Throws an AdminFailure that names the cause. */
 export async function askAny<T>(
@@ -84,7 +79,7 @@ export async function sendAny<T>(
 ): Promise<T> {
   const failures: AdminFailure[] = [];
   for (let left = addresses; left.length > 0; ) {
-    const address = await findAnswering(left, quorumProbe(left), failures);
+    const address = await findQuorum(left, failures);
     if (address === undefined) break;
     try {
       return await readJson<T>(address, await openOne(address, path, withinMs, { body }), withinMs);
@@ -104,10 +99,23 @@ export async function chooseMember(
   addresses: readonly string[],
 ): Promise<{ address: string; quorum: boolean }> {
   const failures: AdminFailure[] = [];
-  const best = await findAnswering(addresses, quorumProbe(addresses), failures);
+  const best = await findQuorum(addresses, failures);
   const address = best ?? (await findAnswering(addresses, '/status', []));
   if (address === undefined) throw await summarize(failures);
   return { address, quorum: best !== undefined };
+}
+
+/** Only a member knows whether a certificate is a tenant's. */
+async function findQuorum(
+  addresses: readonly string[],
+  failures: AdminFailure[],
+): Promise<string | undefined> {
+  const own: AdminFailure[] = [];
+  const address = await findAnswering(addresses, QUORUM_PROBE, own);
+  const isTenant = own.some(({ status, message }) => status === 403 && /^tenant /.test(message));
+  if (address === undefined && isTenant) return findAnswering(addresses, TENANT_PROBE, failures);
+  failures.push(...own);
+  return address;
 }
 
 async function findAnswering(

@@ -3,13 +3,18 @@ import { X509Certificate } from 'node:crypto';
 import { clientUsageFault } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import { readSecretLines } from '../settings/secret-file.ts';
-import { type SecretFlags, tenantSecretOf } from './tenant-secret.ts';
+import { type SecretFlags, type SecretSource, tenantSecretOf } from './tenant-secret.ts';
 import { type ClientTls, readClientTls } from './tls-files.ts';
 
 export type Credentials = SecretFlags &
   Partial<Record<'cacert' | 'cert' | 'key' | 'adminToken' | 'adminTokenFile', string | undefined>>;
 
 let security: ClientTls = {};
+let securityFiles: TlsFiles = {};
+
+export type TlsFiles = Pick<Credentials, 'cacert' | 'cert' | 'key'>;
+
+export const memberSecurityFiles = (): TlsFiles => securityFiles;
 
 /** The CA and the client certificate for TLS connections to members. */
 export const memberSecurity = (): ClientTls => security;
@@ -17,15 +22,17 @@ export const memberSecurity = (): ClientTls => security;
 /** Loads the certificate files that the command line names, if any. Throws INVALID_OPTION. */
 export function trustMembers(files: Credentials): void {
   security = readClientTls(files, '--');
+  securityFiles = files;
   if (security.cert === undefined) return;
   // Warn here: an admin port with a token would serve the command anyway and hide the fault.
   const fault = clientUsageFault(new X509Certificate(security.cert).toLegacyObject());
   if (fault !== undefined) console.error(`lockstep: members do not accept --cert: ${fault}`);
 }
 
-let secret: string | undefined;
+let secret: SecretSource | undefined;
 
-export const tenantSecret = (): string | undefined => secret;
+export const tenantSecret = (): string | undefined => secret?.();
+export const tenantSecretSource = (): SecretSource | undefined => secret;
 
 /** Throws INVALID_OPTION. */
 export function useTenantSecret(given: SecretFlags): void {
@@ -41,7 +48,7 @@ export function useAdminToken(given: Credentials, addresses: readonly string[]):
   const text = file === undefined ? adminToken : readSecretLines('--admin-token-file', file)[0];
   // A secret that was typed takes precedence over an admin token from the environment.
   const isTyped = secret !== undefined && (given.secret ?? given.secretFile) !== undefined;
-  token = isTyped ? secret : (text?.trim() ?? secret);
+  token = isTyped ? undefined : text?.trim();
   tokenNeedsTls = addresses.every((address) => address.startsWith('https://'));
   if (token === undefined || /^[ -~]+$/.test(token)) return;
   const origin = file === undefined ? 'LOCKSTEP_ADMIN_TOKEN' : `--admin-token-file ${file}`;
@@ -50,4 +57,4 @@ export function useAdminToken(given: Credentials, addresses: readonly string[]):
 
 /** If the user named only TLS addresses, the token is never sent over plain HTTP. */
 export const adminTokenFor = (address: string): string | undefined =>
-  tokenNeedsTls && !address.startsWith('https://') ? undefined : token;
+  tokenNeedsTls && !address.startsWith('https://') ? undefined : (token ?? tenantSecret());

@@ -183,6 +183,7 @@ export class LockLease {
     };
     const tick = (): void => {
       if (this.#closed) return;
+      for (const member of busy) member.dropOutdatedLogin();
       const dueInMs = this.#deadline.sentAt + intervalMs - monotonicMs();
       for (let tried = 0; dueInMs <= 0 && tried < this.#members.length; tried++) {
         const index = next;

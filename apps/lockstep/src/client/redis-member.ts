@@ -9,6 +9,7 @@ import { type Address, formatAddress } from '../settings/option-value.ts';
 import { explainFailure } from './connection-failure.ts';
 import { memberSecurity } from './credentials.ts';
 import { withDeadline } from './deadline.ts';
+import type { SecretSource } from './tenant-secret.ts';
 
 export interface RedisAddress extends Address {
   /** The address was given as `rediss://`: use TLS. */
@@ -69,7 +70,7 @@ export interface Login {
   /** Defaults to Redis's default user. */
   readonly user?: string | undefined;
   /** AUTH is skipped if this is empty and there is no user. */
-  readonly password: string;
+  readonly password: string | SecretSource;
   readonly database: number;
 }
 
@@ -79,6 +80,8 @@ export class RedisMember {
   readonly #login: Login;
   #client: RespClient | undefined;
   #ready: Promise<RespClient> | undefined;
+  /** The secret of a login that has no answer yet. */
+  #offered: string | undefined;
 
   constructor(address: RedisAddress, login: Login) {
     this.address = address;
@@ -114,12 +117,39 @@ export class RedisMember {
     this.#ready = undefined;
   }
 
+  /** The refusal of a revoked secret takes seconds, so stop waiting once there is a new one. */
+  dropOutdatedLogin(): void {
+    const { password } = this.#login;
+    if (this.#offered === undefined || typeof password === 'string') return;
+    if (password() !== this.#offered) this.close();
+  }
+
+  async #offer(client: RespClient, source: SecretSource, mayRetry: boolean): Promise<void> {
+    const secret = source();
+    this.#offered = secret;
+    try {
+      await this.#authenticate(client, secret);
+    } catch (error) {
+      const hasOther = source(secret) !== secret;
+      if (!hasOther || !mayRetry || !isFinal(error)) throw error;
+      await this.#offer(client, source, false);
+    } finally {
+      this.#offered = undefined;
+    }
+  }
+
+  async #authenticate(client: RespClient, password: string): Promise<void> {
+    const { user } = this.#login;
+    if (user !== undefined) await client.call('AUTH', user, password);
+    else if (password !== '') await client.call('AUTH', password);
+  }
+
   async #connect(): Promise<RespClient> {
     const client = await connectTo(this.address, 'utf8');
     this.#client = client;
-    const { user, password, database } = this.#login;
-    if (user !== undefined) await client.call('AUTH', user, password);
-    else if (password !== '') await client.call('AUTH', password);
+    const { password, database } = this.#login;
+    if (typeof password === 'string') await this.#authenticate(client, password);
+    else await this.#offer(client, password, true);
     if (database !== 0) await client.call('SELECT', String(database));
     return client;
   }

@@ -68,7 +68,11 @@ function cellsOf(row: ClientRow): string[] {
     String(row.requests),
     String(row.locks),
     String(row.watches),
-    [`${which} via ${member}`, ...namesOf(row)].join(', '),
+    [
+      `${which} via ${member}`,
+      ...namesOf(row),
+      ...(row.secretId ? [`secret ${row.secretId}`] : []),
+    ].join(', '),
     `${formatBytes(row.bytesIn)} in, ${formatBytes(row.bytesOut)} out${held}`,
   ];
 }

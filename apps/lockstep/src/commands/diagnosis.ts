@@ -116,7 +116,7 @@ function accessFindings({ address, member, failure }: Observation, othersAnswer:
     }
     case 'denied': {
       const remedy = /\btenant\b/.test(failure.message)
-        ? "A tenant's secret is not enough: unset LOCKSTEP_SECRET, or pass an admin token."
+        ? 'A tenant cannot check: unset LOCKSTEP_SECRET, and pass an admin token or certificate.'
         : 'Pass an admin token or client certificate (docs/operations/security.md).';
       const command = 'lockstep doctor --admin-token-file FILE';
       return finding('access-denied', 'error', `${where} refuses access`, remedy, command);

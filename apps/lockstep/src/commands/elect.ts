@@ -9,7 +9,7 @@ import {
   UnreachableError,
 } from '@lockstep/client';
 import { LockstepError, printable } from '@lockstep/model';
-import { memberSecurity, tenantSecret } from '../client/credentials.ts';
+import { memberSecurity, tenantSecretSource } from '../client/credentials.ts';
 import { monotonicMs } from '../client/deadline.ts';
 import { printJson } from '../client/output.ts';
 import { EXIT_CODES } from '../exit-code.ts';
@@ -46,7 +46,8 @@ async function connectWith({ endpoints, user, password }: EtcdFlags): Promise<Cl
   }
   const { ca, cert, key } = memberSecurity();
   const tls: TlsOptions | undefined = /https:/i.test(endpoints) ? { ca, cert, key } : undefined;
-  const login = user === undefined ? { secret: tenantSecret() } : { user, password: secret };
+  const login =
+    user === undefined ? { readSecret: tenantSecretSource() } : { user, password: secret };
   return connect({ endpoints, tls, ...login }).catch((error) => {
     if (!(error instanceof TypeError)) throw error;
     throw new LockstepError('INVALID_OPTION', '--endpoints', 'the connection', error.message);
@@ -147,7 +148,8 @@ class Term {
 export async function askToStepDown(name: string, flags: EtcdFlags, json: boolean): Promise<void> {
   const client = await connectWith(flags);
   const leader = await client.requestStepDown(name).finally(() => client.close());
-  if (leader === null) throw new Error(`'${name}' has no leader; lockstep locks lists the names`);
+  if (leader === null)
+    throw new Error(`'${name}' has no leader; \`lockstep locks\` lists the names`);
   if (json) printJson({ name, ...leader });
   else console.log(printable(`Asked ${leader.value} (token ${leader.token}) to step down.`));
 }

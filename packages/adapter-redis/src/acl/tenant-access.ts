@@ -1,9 +1,15 @@
 import type { ByteString } from '@lockstep/model';
 import type { Tenant, Use } from '@lockstep/tenants';
+import { RESERVED_NAMES_LEVEL } from '@lockstep/tenants/internal';
 import type { CommandSpec, Refusal } from '../state/command.ts';
 import { keysOf, type Resolve, WRAPPERS_MAX } from '../state/command-keys.ts';
 import { foreignDatabase } from '../state/keyspaces.ts';
-import { databaseOfFence, REDIS_NAMES, stemOfChannel } from '../state/tenant-names.ts';
+import {
+  databaseOfFence,
+  isServerChannel,
+  REDIS_NAMES,
+  stemOfChannel,
+} from '../state/tenant-names.ts';
 import { Matcher } from '../wire/glob.ts';
 import { channelsOf, fenceResource, type Permissions } from './access.ts';
 import { type KeyAccess, keyAccess } from './key-access.ts';
@@ -25,6 +31,8 @@ const LOCK_CHANNEL = /^__lock@\d{1,2}__:/;
 const OF_OTHER_DATABASE = /^__(?:keyspace|keyevent|lock)@([1-9]\d?)__:/;
 /** The server's own channels: a connection's invalidations, and Sentinel's events. */
 const SERVER_CHANNEL = /^(?:__redis__:invalidate|\+switch-master|\+replica-reconf-done)$/;
+
+const beforeWildcard = (pattern: ByteString): ByteString => pattern.split(/[*?[\\]/, 1)[0]!;
 
 /** Symfony Lock writes this one key for 1 ms, to learn whether a script may write after TIME. */
 const PROBE_KEY = 'symfony_check_support_time';
@@ -51,6 +59,11 @@ export class TenantAccess implements Permissions {
 
   get #ownsDatabase(): boolean {
     return this.#tenant.database === this.#db;
+  }
+
+  /** A tenant may have been given a reserved prefix at an earlier level. */
+  get #reservesNames(): boolean {
+    return this.#featureLevel >= RESERVED_NAMES_LEVEL;
   }
 
   refuses(
@@ -101,7 +114,9 @@ export class TenantAccess implements Permissions {
     const name = channel.replace(LOCK_CHANNEL, '');
     if (!isPattern && name === channel) return this.#mayUseChannel('read', name);
     if (!isPattern) return this.#tenant.may('read', REDIS_NAMES, name);
-    return this.#tenant.mayUnder('read', REDIS_NAMES, name.split(/[*?[\\]/, 1)[0]!);
+    const beginning = beforeWildcard(name);
+    if (this.#reservesNames && REDIS_NAMES.isReserved!(beginning)) return false;
+    return this.#tenant.mayUnder('read', REDIS_NAMES, beginning);
   }
 
   #mayUseChannel(use: Use, channel: ByteString): boolean {
@@ -154,12 +169,22 @@ export class TenantAccess implements Permissions {
       const [other] = channels.flatMap((channel) => OF_OTHER_DATABASE.exec(channel)?.[1] ?? []);
       return other ? refusalOf(spec, foreignDatabase(this.#tenant, Number(other))) : undefined;
     }
+    if (this.#reservesNames && name.endsWith('publish') && channels.some(isServerChannel)) {
+      return refusalOf(spec, 'only the server publishes on this channel');
+    }
     const refused = channels.find((channel) =>
       name.endsWith('publish')
         ? !this.#mayUseChannel('write', channel)
         : !this.allowsChannel(channel, name === 'psubscribe'),
     );
-    return refused === undefined ? undefined : this.#refusal('channel', refused);
+    if (refused === undefined) return undefined;
+    // The advice must be about the name that was compared with the prefixes.
+    const lock = refused.replace(LOCK_CHANNEL, '');
+    const compared =
+      name === 'psubscribe' ? beforeWildcard(lock) : stemOfChannel(lock, this.#featureLevel);
+    if (!this.#reservesNames) return this.#refusal('channel', refused);
+    if (compared !== '') return this.#refusal('channel', compared);
+    return refusalOf(spec, "a channel or pattern must begin with one of the tenant's prefixes");
   }
 
   #charge(matcher: Matcher, names: number): void {
@@ -167,7 +192,7 @@ export class TenantAccess implements Permissions {
   }
 
   #refusal(reason: 'key' | 'channel', object: ByteString): Refusal {
-    return { reason, object, text: this.#tenant.refusal(REDIS_NAMES, object) };
+    return { reason, object, text: this.#tenant.refusal(REDIS_NAMES, object, this.#featureLevel) };
   }
 }
 

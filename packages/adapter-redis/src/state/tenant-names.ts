@@ -54,6 +54,15 @@ function faultOf(prefix: ByteString): string | undefined {
   return `names that begin with '${word}' are shared by all tenants; give the part that follows it`;
 }
 
+/** Other tenants' clients trust what they receive on channels that begin with these. */
+const SERVER_CHANNELS = ['__lock@', '+switch-master', '+replica-reconf-done'];
+
+export const isServerChannel = (channel: ByteString): boolean =>
+  SERVER_CHANNELS.some((beginning) => channel.startsWith(beginning));
+
+const isReserved = (prefix: ByteString): boolean =>
+  isServerChannel(prefix) || SERVER_CHANNELS.some((beginning) => beginning.startsWith(prefix));
+
 const DERIVED_CHANNELS_LEVEL = 5;
 
 /** The name whose owner may also use this channel. Keys of such names are not covered. */
@@ -80,5 +89,6 @@ export const REDIS_NAMES: NameSpace = {
   databaseOfFence,
   stemOf,
   faultOf,
+  isReserved,
   nameOfFence: (resource) => resource.replace(/^redis\/\d+\//, ''),
 };

@@ -31,7 +31,7 @@ const PUBLIC: ReadonlySet<string> = new Set([
   ...['ruok', 'is_read_only', 'server_stats', 'stats', 'monitor', 'configuration', 'watch_summary'],
   ...['leader', 'voting_view', 'observers', 'zabstate'],
 ]);
-const CLOSED = 'This cluster requires authentication; use lockstep clients or lockstep locks';
+const CLOSED = 'This cluster requires authentication; use `lockstep clients` or `lockstep locks`';
 
 const isSliced = (answer: Answer | Sliced<Answer>): answer is Sliced<Answer> =>
   Symbol.iterator in answer;

@@ -20,7 +20,7 @@ export const idOf = ({ member, incarnation }: Replica, client: Client): string =
   `${member}-${incarnation}-${client.id}`;
 
 export function identityOf(replica: Replica, client: Client): ClientIdentity {
-  const { connection, tenant } = client;
+  const { connection, tenant, secretId } = client;
   const { protocol, port } = connection;
   const { user, name, library } = connection.describe();
   return {
@@ -30,6 +30,7 @@ export function identityOf(replica: Replica, client: Client): ClientIdentity {
     host: canonicalHost(connection.host),
     ...(port && { port }),
     ...(tenant !== undefined && { tenant }),
+    ...(secretId !== undefined && { secretId }),
     ...(user && { user: textOf(user) }),
     ...(name && { name: textOf(name) }),
     ...(library && { library: textOf(library) }),

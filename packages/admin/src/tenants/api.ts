@@ -47,6 +47,8 @@ export interface ClientGroup {
   readonly member: string;
   readonly protocol: string;
   readonly address: string;
+  /** The secret that they use. Absent for a certificate, and from a member of release 0.4.0. */
+  readonly secretId?: number;
   readonly connections: number;
   readonly watches: number;
 }
@@ -57,8 +59,20 @@ export interface ClientGroups {
   readonly missing: readonly { readonly member: string; readonly reason: string }[];
 }
 
+/** Times are in milliseconds since 1970. */
+interface SecretUse {
+  readonly id: number;
+  readonly connections: number;
+  /** Null if no member that answered has seen it. */
+  readonly lastUsedAt: number | null;
+  /** Members forget when they restart, so an earlier use may be unknown. */
+  readonly knownSince: number;
+}
+
 /** `GET /api/tenant?name=`. */
-export interface TenantDetail extends TenantView, ClientGroups {}
+export interface TenantDetail extends TenantView, ClientGroups {
+  readonly secretUse?: readonly SecretUse[];
+}
 
 /** `POST /api/tenants`. `add` also gives the default prefixes and a first secret. */
 export interface TenantRequest extends Partial<TenantLimits> {
@@ -83,6 +97,8 @@ export interface TenantReply extends TenantView {
   readonly authEnabled: boolean;
   /** For `add`: a member's client addresses, by the names of its ports. */
   readonly addresses?: Readonly<Record<string, string>>;
+  /** For `add`: the TLS ports ask for a client certificate. */
+  readonly asksCertificate?: boolean;
 }
 
 /** `POST /api/auth`. */

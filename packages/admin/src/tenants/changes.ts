@@ -1,5 +1,5 @@
-import { isTrustRestricted } from '@lockstep/listener';
-import { type Clock, LockstepError, type Random } from '@lockstep/model';
+import { certificateNameOf, isAdministratorSocket, isTrustRestricted } from '@lockstep/listener';
+import { type Clock, LockstepError, printable, type Random } from '@lockstep/model';
 import { caughtUp, type Replica, submitted } from '@lockstep/replica';
 import {
   belowUse,
@@ -36,6 +36,8 @@ export interface ChangeOptions {
   unconfined(): readonly string[];
   /** Whether clients can present certificates. Defaults to true. */
   verifiesCertificates?(): boolean;
+  /** The flag that gives a certificate name rights over the whole cluster, if any. */
+  flagNaming?(certificate: string): string | undefined;
 }
 
 const STATUS = { invalid: 400, unknown: 404, conflict: 409, busy: 423 } as const;
@@ -78,6 +80,7 @@ export class TenantChanges {
       return { ...last, authEnabled };
     }
     const asked = changeOf(this.#replica.state, call.body);
+    this.#checkCertificates(call);
     const getsSecret = action === 'add' || action === 'add-secret';
     const secret = getsSecret ? newSecret(this.#options.ports.random) : undefined;
     const secrets = secret === undefined ? [] : [credentialOfSecret(secret)];
@@ -87,11 +90,12 @@ export class TenantChanges {
     await this.#counted();
     const { state, member } = this.#replica;
     const addresses = state.members().find(({ id }) => id === member)?.addresses ?? {};
+    const asksCertificate = this.#options.verifiesCertificates?.() ?? true;
     return {
       ...tenantView(state, tenant),
       authEnabled,
       ...(secret !== undefined && { secret, secretId: tenant.record.credentials.at(-1)!.number }),
-      ...(action === 'add' && { addresses }),
+      ...(action === 'add' && { addresses, asksCertificate }),
     };
   }
 
@@ -110,6 +114,22 @@ export class TenantChanges {
       { action: `${action} authentication`, subject: '' },
       encodeAuth(action),
     );
+  }
+
+  /** Such a certificate would lose its rights, and get them back when the tenant is removed. */
+  #checkCertificates({ body, request }: ApiCall): void {
+    const administers = isAdministratorSocket(request.socket) || isTrustedUnnamed(request);
+    const own = administers ? certificateNameOf(request.socket) : undefined;
+    for (const name of (body.addCertificates ?? []) as readonly string[]) {
+      const flag = this.#options.flagNaming?.(name);
+      if (flag === undefined && name !== own) continue;
+      const role = flag === undefined ? 'is the one that you administer with' : `is in ${flag}`;
+      throw new ApiError(
+        409,
+        `the certificate '${printable(name)}' ${role}, and would lose those rights as a tenant's`,
+        'give the tenant a certificate with another name',
+      );
+    }
   }
 
   /** Refuses to turn a tenant's certificate into an administrator's. */

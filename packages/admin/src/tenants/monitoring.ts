@@ -3,13 +3,22 @@
 import type { Clock } from '@lockstep/model';
 import { memberName, type Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
-import { gateOf, type RefusedName, type Tenant, tenantsOf, usageOf } from '@lockstep/tenants';
+import {
+  gateOf,
+  planChange,
+  Refusal,
+  type RefusedName,
+  type Tenant,
+  tenantsOf,
+  usageOf,
+} from '@lockstep/tenants';
 import type { Metric } from 'prom-client';
 import type { Alarm, ClusterView, TenantFindings } from '../api.ts';
 import { excerpt, quoted } from '../bridges/places.ts';
 import type { ApiRoute } from '../route.ts';
 import { scrapedNumbers } from '../scraped.ts';
 import { limitFindings, tenantAlarms } from './limits.ts';
+import { widened } from './request.ts';
 
 const REFUSAL_FINDING_MS = 86_400_000;
 const FINDINGS_MAX = 20;
@@ -58,36 +67,42 @@ export function tenantFindingsRoute(replica: Replica, clock: Clock): ApiRoute {
       findings: recent
         .reverse()
         .slice(0, FINDINGS_MAX)
-        .map((one) => findingOf(member, one, ownerOf(replica.state, one)))
+        .map((one) => findingOf(member, one, obstacleOf(replica.state, one)))
         .concat(limitFindings(replica, clock)),
     };
   }
   return { method: 'GET', path: '/api/tenants/findings', answer };
 }
 
-/** The other tenant that owns names under the prefix, which therefore cannot be added. */
-function ownerOf(state: StateView, { tenant, protocol, prefix }: RefusedName): Tenant | undefined {
+/** Why the tenant cannot be given the prefix, as a sentence. */
+function obstacleOf(state: StateView, refused: RefusedName): string | undefined {
+  const { tenant: name, protocol: space, prefix } = refused;
+  if (prefix === undefined) return undefined;
   const tenants = tenantsOf(state);
-  const id = tenants.named(tenant)?.id;
-  if (prefix === undefined || id === undefined) return undefined;
-  const other = tenants.prefixesOf(protocol).overlap(prefix, id);
-  return other && tenants.byId(other.owner);
+  const other = tenants.prefixesOf(space).overlap(prefix, tenants.named(name)!.id);
+  if (other !== undefined) {
+    return `The prefix ${excerpt(prefix)} is in use by tenant ${tenants.byId(other.owner)!.name}.`;
+  }
+  const addPrefixes = [{ space, prefix, isReadOnly: false }];
+  const removePrefixes = widened(state, name, addPrefixes);
+  const planned = planChange(state, { name, isNew: false, addPrefixes, removePrefixes });
+  return planned instanceof Refusal ? `The prefix cannot be added: ${planned.message}.` : undefined;
 }
 
-function findingOf(member: string, refused: RefusedName, owner: Tenant | undefined): Alarm {
+function findingOf(member: string, refused: RefusedName, obstacle: string | undefined): Alarm {
   const { tenant, protocol, name, prefix, count } = refused;
   const times = count === 1 ? '' : ` (${count} such refusals)`;
-  const what = `the ${protocol} name ${excerpt(name)}`;
+  const what =
+    name === '' ? `a range of all ${protocol} names` : `the ${protocol} name ${excerpt(name)}`;
   const reason = `${member} refused tenant ${tenant} ${what}${times}.`;
   const finding = { id: 'tenant-refused', level: 'warning', reason } as const;
   const change = "Change the client to use one of its tenant's prefixes";
   const show = `lockstep tenant show ${tenant}`;
   if (prefix === undefined) return { ...finding, remedy: `${change}.`, command: show };
-  if (owner !== undefined) {
-    const remedy = `The prefix ${excerpt(prefix)} is in use by tenant ${owner.name}. ${change}.`;
-    return { ...finding, remedy, command: show };
-  }
+  if (obstacle !== undefined)
+    return { ...finding, remedy: `${obstacle} ${change}.`, command: show };
   const remedy = `${change}, or add this prefix.`;
-  const command = `lockstep tenant set ${tenant} --add-prefix ${quoted(`${protocol}=${prefix}`)}`;
-  return { ...finding, remedy, command };
+  // A last star would be taken for a wildcard.
+  const flag = quoted(`${protocol}=${prefix}`).replace(/\*'$/, "\\x2a'");
+  return { ...finding, remedy, command: `lockstep tenant set ${tenant} --add-prefix ${flag}` };
 }

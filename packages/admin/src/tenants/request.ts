@@ -55,6 +55,7 @@ export function changeOf(state: StateView, body: Body): TenantChange {
   const { action, name } = headOf(body);
   const isNew = action === 'add';
   const added = prefixesIn(state, body, 'addPrefixes');
+  for (const one of added) refuseReserved(state, one);
   const isReplaced = (one: Prefix): boolean =>
     added.some(
       ({ space, prefix, isReadOnly }) =>
@@ -69,11 +70,30 @@ export function changeOf(state: StateView, body: Body): TenantChange {
     isNew,
     database,
     limits: limitsIn(body),
-    removePrefixes: prefixesIn(state, body, 'removePrefixes'),
+    removePrefixes: [...prefixesIn(state, body, 'removePrefixes'), ...widened(state, name, added)],
     addPrefixes: [...defaults, ...added],
     removeCredentials: removedCredentials(state, name, body),
     addCredentials: textsIn(body, 'addCertificates').map(credentialOfCertificate),
   };
+}
+
+function refuseReserved(state: StateView, { space, prefix }: Prefix): void {
+  const names = state.tenants!.spaces.find(({ name }) => name === space);
+  if (prefix === '' || !names?.isReserved?.(prefix)) return;
+  throw new ApiError(
+    400,
+    `the ${space} prefix '${printable(prefix)}' includes channels on which the server publishes`,
+    "a tenant can subscribe to its own locks' channels without it",
+  );
+}
+
+/** The tenant's own prefixes that shorter ones replace, as `pay` replaces `pay/`. */
+export function widened(state: StateView, name: string, added: readonly Prefix[]): Prefix[] {
+  const covers = (wide: Prefix, { space, prefix }: Prefix): boolean =>
+    wide.space === space && wide.prefix !== prefix && prefix.startsWith(wide.prefix);
+  return (tenantsOf(state).named(name)?.record.prefixes ?? []).filter(
+    (one) => !one.isReadOnly && added.some((wide) => !wide.isReadOnly && covers(wide, one)),
+  );
 }
 
 function databaseIn(state: StateView, body: Body): TenantChange['database'] {

@@ -5,6 +5,7 @@ import type { MemberCalls } from '../clients/member-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import type { AuthStatus, ClientGroup, ClientGroups, TenantDetail, TenantList } from './api.ts';
 import { type ChangeOptions, errorOf, TenantChanges } from './changes.ts';
+import { addSecretUse, ownSecretUse } from './secret-use.ts';
 import { groupClients, tenantList, tenantView } from './views.ts';
 
 export interface TenantRouteOptions extends ChangeOptions {
@@ -35,6 +36,9 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
     return { clients: answers.flat(), missing };
   }
 
+  const ownUse = async (ids: number[]) => ownSecretUse(replica, options.ports.clock, ids);
+  const askUse = options.calls?.declare('use of secrets', ownUse);
+
   async function list({ tenant }: ApiCall): Promise<TenantList> {
     await caughtUp(replica);
     if (tenant === undefined) return tenantList(replica.state);
@@ -48,7 +52,16 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
     await caughtUp(replica);
     const tenant = tenantsOf(replica.state).named(name);
     if (tenant === undefined) throw errorOf(unknownTenant(name));
-    return { ...tenantView(replica.state, tenant), ...(await clientsOf(name)) };
+    const view = tenantView(replica.state, tenant);
+    const ids = view.secrets.map(({ id }) => id);
+    const [{ clients, missing }, use] = await Promise.all([clientsOf(name), askUse?.(ids)]);
+    const silent = [...missing, ...(use?.missing ?? [])];
+    return {
+      ...view,
+      clients,
+      missing: [...new Map(silent.map((one) => [one.member, one])).values()],
+      secretUse: use?.answers.reduce(addSecretUse) ?? (await ownUse(ids)),
+    };
   }
 
   async function authStatus(): Promise<AuthStatus> {

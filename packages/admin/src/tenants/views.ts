@@ -49,12 +49,12 @@ export function tenantList(state: StateView): TenantList {
 
 export function groupClients(member: string, clients: readonly Client[]): ClientGroup[] {
   const groups = new Map<string, ClientGroup>();
-  for (const { connection, watches } of clients) {
+  for (const { connection, watches, secretId } of clients) {
     const { protocol, host: address } = connection;
-    const key = `${protocol} ${address}`;
+    const key = `${protocol} ${address} ${secretId}`;
     const { connections = 0, watches: others = 0 } = groups.get(key) ?? {};
     const counts = { connections: connections + 1, watches: others + watches };
-    groups.set(key, { member, protocol, address, ...counts });
+    groups.set(key, { member, protocol, address, ...(secretId && { secretId }), ...counts });
   }
   return [...groups.values()].sort((a, b) => b.connections - a.connections).slice(0, GROUPS_MAX);
 }

@@ -1,3 +1,4 @@
+import { status } from '@grpc/grpc-js';
 import type { ConnectOptions } from '../api.ts';
 import { checkMs, checkName, checkOptions } from '../arguments.ts';
 import { Limiter } from '../async/limiter.ts';
@@ -39,6 +40,7 @@ export class Connection {
   readonly #endpoints: readonly Endpoint[];
   readonly #orders: readonly AddressOrder[];
   readonly #user: { name: string; password: string } | undefined;
+  readonly #readSecret: ConnectOptions['readSecret'];
   readonly #limiter = new Limiter(CALLS_MAX);
   readonly #sessions = new Set<Session>();
   /** The last failure of each member since the last answer. */
@@ -48,12 +50,26 @@ export class Connection {
   #endpointIndex = 0;
   #failuresInARow = 0;
   #answeredAt = 0;
+  #wasRefused = false;
+  #refusedSecret: string | undefined;
   /** Undefined before the login, and empty while the cluster has authentication disabled. */
   #token: string | undefined;
 
   constructor(options: ConnectOptions) {
-    checkOptions(options, ['endpoints', 'tls', 'secret', 'user', 'password', 'timeout']);
-    const { secret, user, password, timeout = 10_000 } = options;
+    checkOptions(options, [
+      'endpoints',
+      'tls',
+      'secret',
+      'readSecret',
+      'user',
+      'password',
+      'timeout',
+    ]);
+    const { readSecret, secret = readSecret?.(), user, password, timeout = 10_000 } = options;
+    if (readSecret !== undefined && options.secret !== undefined) {
+      throw new TypeError('give secret or readSecret, not both');
+    }
+    this.#readSecret = readSecret;
     this.timeoutMs = checkMs('timeout', timeout, 100);
     this.#endpoints = endpointsOf(options);
     this.#orders = this.#endpoints.map(({ address }) => new AddressOrder(address));
@@ -143,7 +159,10 @@ export class Connection {
   }
 
   canLogInAgain(failure: Pick<Failure, 'details'>): boolean {
-    return this.#user !== undefined && needsLogin(failure);
+    if (!needsLogin(failure)) return false;
+    if (this.#readSecret === undefined) return this.#user !== undefined;
+    // After a revocation, the new secret may still arrive. At the start, one more is tried.
+    return this.#answeredAt > 0 || !this.#wasRefused;
   }
 
   /** Retires the session. Only the first report about a session has an effect. */
@@ -155,11 +174,15 @@ export class Connection {
       this.#failures.set(session.address, why);
     }
     this.#failuresInARow += 1;
+    // A member delays its refusal, so silence may be one too.
+    const mayBeRefusal = needsLogin(failure) || why === SILENCE.details;
+    this.#refusedSecret = mayBeRefusal ? this.#token : undefined;
     if (this.canLogInAgain(failure)) this.#token = undefined;
     else {
       this.#orders[this.#endpointIndex]!.failed(session.peer);
       this.#endpointIndex = (this.#endpointIndex + 1) % this.#endpoints.length;
     }
+    if (needsLogin(failure)) this.#wasRefused = true;
     this.#current = undefined;
     session.retire();
     setTimeout(() => {
@@ -193,6 +216,12 @@ export class Connection {
         if (isTransient(outcome.failure)) return undefined;
         throw refusalOf(outcome.failure);
       }
+    }
+    try {
+      this.#token = this.#readSecret?.(this.#refusedSecret).trim() ?? this.#token;
+    } catch (error) {
+      this.failed(session, { code: status.UNKNOWN, details: `readSecret failed: ${error}` });
+      return undefined;
     }
     session.useToken(this.#token ?? '');
     return session;

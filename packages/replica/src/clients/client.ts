@@ -52,6 +52,8 @@ export class Client {
   bytesOut = 0;
   /** Its open watches, subscriptions and blocking queries. The adapter keeps this current. */
   watches = 0;
+  /** The tenant's secret that it used last. The tenants' gate keeps this current. */
+  secretId?: number | undefined;
   /** Time on this member's event loop, including the apply of its commands. */
   workMs = 0;
   group: Group;

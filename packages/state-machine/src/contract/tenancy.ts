@@ -36,6 +36,8 @@ export interface NameSpace {
   stemOf?(name: ByteString): ByteString;
   /** Why no tenant can have a prefix. Apply calls it, so a change needs a feature level. */
   faultOf?(prefix: ByteString): string | undefined;
+  /** Whether a prefix has a name in common with those on which the server itself publishes. */
+  isReserved?(prefix: ByteString): boolean;
   /** The name whose owner also owns a high-water mark. At most one protocol has this. */
   nameOfFence?(resource: ByteString): ByteString;
   /** A tenant can own one of the databases from 1 to this. At most one protocol has them. */

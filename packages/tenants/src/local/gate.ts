@@ -1,11 +1,12 @@
 import type { ByteString, Clock, Principal } from '@lockstep/model';
 import { type Client, type Replica, readIndex } from '@lockstep/replica';
-import type { NameSpace } from '@lockstep/state-machine';
+import { FIRST_TENANT_PRINCIPAL, type NameSpace } from '@lockstep/state-machine';
 import { type TenantDirectory, tenantsOf } from '../state/directory.ts';
 import type { Tenant } from '../state/tenant.ts';
 import { type ConnectionCounts, Connections } from './connections.ts';
 import { type RefusedName, RefusedNames } from './refused-names.ts';
 import { credentialOfCertificate, hashOfSecret, isWellFormed, looksLikeSecret } from './secret.ts';
+import { SecretUse } from './secret-use.ts';
 import { Shares } from './shares.ts';
 import { WrongGuesses } from './wrong-guesses.ts';
 
@@ -22,6 +23,7 @@ export interface LoginAttempt {
 /** Authenticates tenants at one member, and closes the connections that lose their rights. */
 export class TenantGate {
   readonly shares: Shares;
+  readonly secretUse: SecretUse;
   readonly #replica: Replica;
   readonly #clock: Clock;
   readonly #guesses: WrongGuesses;
@@ -41,6 +43,8 @@ export class TenantGate {
     this.#replica = replica;
     this.#clock = clock;
     this.shares = new Shares(replica, clock, this);
+    this.secretUse = new SecretUse(clock);
+    replica.clients?.observeEnds((client) => this.secretUse.note(client, undefined));
     this.#guesses = new WrongGuesses(clock);
     this.#seenVersion = this.#directory.version;
     this.#requiredLogin = this.requiresLogin;
@@ -128,6 +132,10 @@ export class TenantGate {
     }
     this.shares.seat(client, tenant);
     client.tenant = tenant.name;
+    const used = tenant.record.credentials.find(
+      ({ number }) => FIRST_TENANT_PRINCIPAL + number === principal,
+    );
+    this.secretUse.note(client, used?.kind === 'secret' ? used.number : undefined);
     return true;
   }
 
@@ -137,6 +145,7 @@ export class TenantGate {
     this.shares.unseat(client);
     this.#exempt.delete(client);
     client.tenant = undefined;
+    this.secretUse.note(client, undefined);
   }
 
   /** The client has proved a password of its protocol, or is an administrator. */
@@ -176,9 +185,11 @@ export class TenantGate {
   /** Leaves out what the tenant has been given since. */
   refusals(): RefusedName[] {
     const spaces = this.#replica.state.tenants?.spaces ?? [];
-    return this.#refusals.list().filter(({ tenant, protocol, name }) => {
+    return this.#refusals.list().filter(({ tenant, protocol, name, wasReadable }) => {
       const space = spaces.find((one) => one.name === protocol)!;
-      return this.#directory.named(tenant)?.may('write', space, name) === false;
+      return (
+        this.#directory.named(tenant)?.may(wasReadable ? 'write' : 'read', space, name) === false
+      );
     });
   }
 
@@ -186,6 +197,7 @@ export class TenantGate {
     const directory = this.#directory;
     this.#seenVersion = directory.version;
     this.#secrets.clear();
+    this.secretUse.keepOnly((id) => directory.holderOf(FIRST_TENANT_PRINCIPAL + id) !== undefined);
     const closed = this.#connections.outdated(directory);
     const isNewlyRequired = this.requiresLogin && !this.#requiredLogin;
     this.#requiredLogin = this.requiresLogin;

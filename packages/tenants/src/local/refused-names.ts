@@ -12,6 +12,8 @@ export interface RefusedName {
   readonly name: ByteString;
   /** Undefined if no tenant can own the name's first segment. */
   readonly prefix: ByteString | undefined;
+  /** The tenant could read the name, so it was refused a write. */
+  readonly wasReadable?: boolean;
   readonly count: number;
   readonly lastAt: WallTimeMs;
 }
@@ -20,14 +22,24 @@ export interface RefusedName {
 export class RefusedNames {
   readonly #refusals = new Map<string, RefusedName>();
 
-  add({ name: tenant }: Tenant, space: NameSpace, refused: ByteString, lastAt: WallTimeMs): void {
+  add(rights: Tenant, space: NameSpace, refused: ByteString, lastAt: WallTimeMs): void {
+    const tenant = rights.name;
+    const wasReadable = rights.may('read', space, refused);
     // A copy, because a slice would keep a long name in memory.
     const name = [...refused.slice(0, NAME_BYTES_MAX)].join('');
     const prefix = prefixToAdd(space, name);
     const key = `${tenant} ${space.name} ${prefix}`;
     const count = (this.#refusals.get(key)?.count ?? 0) + 1;
     this.#refusals.delete(key);
-    this.#refusals.set(key, { tenant, protocol: space.name, name, prefix, count, lastAt });
+    this.#refusals.set(key, {
+      tenant,
+      protocol: space.name,
+      name,
+      prefix,
+      wasReadable,
+      count,
+      lastAt,
+    });
     if (this.#refusals.size > REMEMBERED_MAX) {
       this.#refusals.delete(this.#refusals.keys().next().value!);
     }

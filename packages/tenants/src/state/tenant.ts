@@ -11,6 +11,8 @@ import type {
 } from '@lockstep/state-machine';
 import type { Prefix, TenantRecord } from './record.ts';
 
+export const RESERVED_NAMES_LEVEL = 5;
+
 const NONE: readonly ByteString[] = [];
 /** Clients' names are cut to this length in messages. */
 const SHOWN_BYTES_MAX = 100;
@@ -142,27 +144,40 @@ export class Tenant implements TenantRights {
     return this.prefixes('write', space).some(isReached) ? 'some' : 'none';
   }
 
-  /** For an error message: why a name is refused, and how to allow it. It has one line. */
-  refusal(space: NameSpace, name: ByteString): ByteString {
+  /**
+   * For an error message: why a name is refused, and how to allow it. It has one line. A script can
+   * store the text, so apply must pass its feature level.
+   */
+  refusal(space: NameSpace, name: ByteString, featureLevel = RESERVED_NAMES_LEVEL): ByteString {
     const shown = (text: ByteString): ByteString => asAscii(text.slice(0, SHOWN_BYTES_MAX));
     if (this.database !== undefined && space.lastDatabase !== undefined) {
       return `tenant ${this.name} has its keys in ${space.name}/${this.database}`;
     }
     if (this.may('read', space, name)) return `tenant ${this.name} may only read '${shown(name)}'`;
     const refused = `tenant ${this.name} does not own '${shown(name)}'`;
-    const prefix = prefixToAdd(space, name);
+    const isCurrent = featureLevel >= RESERVED_NAMES_LEVEL;
+    const prefix = isCurrent ? prefixToAdd(space, name) : firstSegment(space, name);
     if (prefix === undefined) return refused;
-    const flag = /^[\w:/.-]+$/.test(prefix) ? `${space.name}=${prefix}` : `${space.name}=PREFIX`;
+    const escaped = prefix.replace(/[^\w:/.-]/g, asEscape);
+    const quoted = isCurrent ? `'${escaped}'` : 'PREFIX';
+    const flag = `${space.name}=${escaped === prefix ? prefix : quoted}`;
     const command = `lockstep tenant set ${this.name} --add-prefix ${flag}`;
     return `${refused}; an administrator can run: ${command}`;
   }
 }
 
-const asAscii = (text: ByteString): ByteString =>
-  printable(text.replace(/[\x80-\xff]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16)}`));
+const asEscape = (byte: ByteString): string =>
+  `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`;
 
-/** The first segment of a name, if a tenant can own it. */
+const asAscii = (text: ByteString): ByteString => printable(text.replace(/[\x80-\xff]/g, asEscape));
+
+/** The first segment of a name, if a tenant can be given it. */
 export function prefixToAdd(space: NameSpace, name: ByteString): ByteString | undefined {
+  const prefix = firstSegment(space, name);
+  return prefix === undefined || space.isReserved?.(prefix) ? undefined : prefix;
+}
+
+function firstSegment(space: NameSpace, name: ByteString): ByteString | undefined {
   const compared = comparedName(space, name).slice(0, SHOWN_BYTES_MAX);
   const prefix = (space.isTree ? /^\/[^/]+\// : /^\/?[^/:]+[/:]?/).exec(compared)?.[0];
   return prefix === undefined || space.faultOf?.(prefix) !== undefined ? undefined : prefix;

@@ -6,6 +6,7 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { LockstepError, printable } from '@lockstep/model';
 import { printJson, shellWord } from '../../client/output.ts';
+import { COLLECTOR } from '../../settings/options.ts';
 import {
   type Authority,
   createAuthority,
@@ -165,12 +166,15 @@ export async function createClient(name: string, flags: InitFlags): Promise<void
   const files = clientFolder(certificate, read(dir, 'ca/member-ca.pem'), members);
   createFolders(new Map([[folder, files]]));
   const tenant = name.toLowerCase().replaceAll('.', '-');
-  report(flags, { name, folder }, [
-    `Wrote ${folder}. The client needs ca.pem, ${CLIENT_CERTIFICATE} and ${CLIENT_KEY}.`,
+  const tryIt = [
     'Add its tenant, unless that exists, and try it:',
     '',
     `  ${runOf(join(dir, ADMIN))} lockstep tenant add ${tenant} --certificate ${name}`,
     `  ${runOf(folder)} lockstep lock ${tenant}/first -- printenv LOCKSTEP_TOKEN`,
+  ];
+  report(flags, { name, folder }, [
+    `Wrote ${folder}. The client needs ca.pem, ${CLIENT_CERTIFICATE} and ${CLIENT_KEY}.`,
+    ...(name === COLLECTOR ? ['It can read all metrics, and needs no tenant.'] : tryIt),
   ]);
 }
 

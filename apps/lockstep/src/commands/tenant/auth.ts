@@ -2,6 +2,7 @@ import { createInterface } from 'node:readline/promises';
 import type { AuthRequest, AuthStatus } from '@lockstep/admin/api';
 import { askAny, sendAny } from '../../client/admin-client.ts';
 import { printJson } from '../../client/output.ts';
+import { suggested } from '../../client/suggested-command.ts';
 import { printClients, type TenantFlags } from './show.ts';
 
 export interface AuthFlags extends TenantFlags {
@@ -47,7 +48,9 @@ export async function enableAuth(flags: AuthFlags): Promise<void> {
   if (flags.json) printJson(status);
   else if (!status.changed) console.log('Authentication is already enabled.');
   else {
-    console.log('Authentication is enabled. To undo it, run: lockstep auth disable');
+    console.log(
+      `Authentication is enabled. To undo it, run: ${suggested('lockstep auth disable')}`,
+    );
     printAnonymous(status, 'These anonymous clients were cut off:');
   }
   if (status.tenants === 0)

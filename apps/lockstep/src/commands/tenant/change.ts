@@ -4,8 +4,9 @@ import { formatBytes } from '@lockstep/model/internal';
 import { sendAny } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
 import { printJson } from '../../client/output.ts';
+import { suggested } from '../../client/suggested-command.ts';
 import { connectionExamples } from './examples.ts';
-import { printLines, STILL_OPEN, type TenantFlags, tenantLines } from './show.ts';
+import { printLines, stillOpen, type TenantFlags, tenantLines } from './show.ts';
 
 /** HTTP status while another tenant's data is being counted. The change is then retried. */
 const LOCKED = 423;
@@ -40,8 +41,8 @@ function replyLines({ action, secretId }: TenantRequest, reply: TenantReply): st
         '',
         `Give this secret to the clients of ${name}. It is shown only once:`,
         ...secretLines,
-        ...connectionExamples(name, reply.addresses ?? {}),
-        ...(reply.authEnabled ? [] : ['', STILL_OPEN]),
+        ...connectionExamples(reply),
+        ...(reply.authEnabled ? [] : ['', stillOpen()]),
       ];
     case 'set':
       return tenantLines(reply);
@@ -54,14 +55,20 @@ function replyLines({ action, secretId }: TenantRequest, reply: TenantReply): st
       return [
         `Added the secret with id ${reply.secretId} to ${name}. It is shown only once:`,
         ...secretLines,
-        `When all clients have it, revoke the old one: lockstep tenant secret revoke ${name} ID`,
+        `See which secrets are in use: ${suggested(`lockstep tenant show ${name}`)}`,
+        ...reply.secrets
+          .filter(({ id }) => id !== reply.secretId)
+          .map(({ id }) => {
+            const revoke = suggested(`lockstep tenant secret revoke ${name} ${id}`);
+            return `When no client needs secret ${id}: ${revoke}`;
+          }),
       ];
     case 'revoke-secret':
       return [
         `Revoked the secret with id ${secretId} of ${name}. It has ${reply.secrets.length} left.`,
         ...(reply.secrets.length > 0
           ? []
-          : [`To add one, run: lockstep tenant secret add ${name}`]),
+          : [`To add one, run: ${suggested(`lockstep tenant secret add ${name}`)}`]),
       ];
   }
 }

@@ -3,6 +3,7 @@ import { printable } from '@lockstep/model';
 import { formatBytes } from '@lockstep/model/internal';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { printJson } from '../../client/output.ts';
+import { suggested } from '../../client/suggested-command.ts';
 import { printTable } from '../../client/table.ts';
 
 export interface TenantFlags {
@@ -32,11 +33,11 @@ export async function printTenants({ admin, json }: TenantFlags): Promise<void> 
   );
   const of = list.capacityBytes === null ? '' : ` of ${formatBytes(list.capacityBytes)}`;
   console.log(`Quotas reserve ${formatBytes(list.reservedBytes)}${of}.`);
-  if (!list.authEnabled) console.log(STILL_OPEN);
+  if (!list.authEnabled) console.log(stillOpen());
 }
 
-export const STILL_OPEN =
-  'Anonymous clients can reach all data until you run: lockstep auth enable';
+export const stillOpen = (): string =>
+  `Anonymous clients can reach all data until you run: ${suggested('lockstep auth enable')}`;
 
 export function tenantLines(tenant: TenantView): string[] {
   const { prefixes, secrets, certificates, limitBytes } = tenant;
@@ -68,11 +69,20 @@ export function tenantLines(tenant: TenantView): string[] {
 
 export function printClients({ clients, missing }: ClientGroups): void {
   if (clients.length > 0) {
+    const hasSecrets = clients.some(({ secretId }) => secretId !== undefined);
     printTable(
-      ['member', 'protocol', 'address', 'connections', 'watches'],
-      clients.map((one) =>
-        [one.member, one.protocol, one.address, one.connections, one.watches].map(String),
-      ),
+      [
+        'member',
+        'protocol',
+        'address',
+        'connections',
+        'watches',
+        ...(hasSecrets ? ['secret'] : []),
+      ],
+      clients.map((one) => [
+        ...[one.member, one.protocol, one.address, one.connections, one.watches].map(String),
+        ...(hasSecrets ? [String(one.secretId ?? '-')] : []),
+      ]),
     );
   }
   for (const { member, reason } of missing) {
@@ -80,10 +90,27 @@ export function printClients({ clients, missing }: ClientGroups): void {
   }
 }
 
+function secretLines({ secretUse = [], secrets, missing }: TenantDetail): string[] {
+  const time = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`;
+  const unknown = missing.length > 0 ? `; unknown at ${missing.map((one) => one.member)}` : '';
+  return secretUse.map(({ id, connections, lastUsedAt, knownSince }, at) => {
+    const line = (use: string): string => `secret ${id}`.padEnd(14) + use + unknown;
+    if (connections > 0) return line(`in use by ${connections} of the connections`);
+    if (lastUsedAt !== null && lastUsedAt >= knownSince)
+      return line(`last used ${time(lastUsedAt)}`);
+    if (secrets[at]!.addedAt >= knownSince) return line('never used');
+    return line(`not used since a member started at ${time(knownSince)}`);
+  });
+}
+
 export async function printTenant(name: string, { admin, json }: TenantFlags): Promise<void> {
   const tenant = await askAny<TenantDetail>(admin, pathWith('/api/tenant', { name }));
   if (json) return printJson(tenant);
   const connections = tenant.clients.reduce((sum, one) => sum + one.connections, 0);
-  printLines([...tenantLines(tenant), `${'connections'.padEnd(14)}${connections}`]);
+  printLines([
+    ...tenantLines(tenant),
+    `${'connections'.padEnd(14)}${connections}`,
+    ...secretLines(tenant),
+  ]);
   printClients(tenant);
 }

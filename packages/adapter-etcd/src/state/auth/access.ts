@@ -48,7 +48,10 @@ export function tenantAccess(tenant: Tenant, onRefused?: (key: ByteString) => vo
   if (tenant.id === 0) return REVOKED;
   const check = (use: Use, { from, to }: KeyRange): EtcdErrorName | undefined => {
     if (tenant.mayRange(use, ETCD_NAMES, from, to)) return undefined;
-    onRefused?.(from);
+    // `etcdctl endpoint health` reads this key, and takes a refusal for success.
+    const isProbe = use === 'read' && from === 'health' && to === 'health\0';
+    // No prefix allows a range without an end.
+    if (!isProbe) onRefused?.(to === undefined ? '' : from);
     return 'PERMISSION_DENIED';
   };
   return {
