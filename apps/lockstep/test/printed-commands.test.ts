@@ -1,18 +1,9 @@
 // Every `lockstep …` that a message, an alarm or an operations page gives is a real command line.
-import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
 import { expect, it } from 'vitest';
+import { commandsIn, filesOf, stringsOf } from '../../../test/support/printed-commands.ts';
 import { createProgram } from '../src/cli/program.ts';
 import { commandsBelow } from '../src/cli/shared-flags.ts';
-
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const filesOf = (...patterns: string[]) =>
-  execFileSync('git', ['ls-files', ...patterns], { cwd: ROOT, encoding: 'utf8' })
-    .trim()
-    .split('\n')
-    .map((path) => ({ path, text: readFileSync(`${ROOT}/${path}`, 'utf8') }));
 
 /** Why the real parser refuses these words. Values are placeholders, so they are not checked. */
 function refusalOf(words: string[]): string | undefined {
@@ -43,18 +34,6 @@ function isName(words: string[]): boolean {
   return command !== undefined;
 }
 
-/** Each command with the text after it, up to where a quotation, a clause or a line ends. */
-function commandsIn(text: string, pattern: RegExp): string[][] {
-  return [...text.matchAll(pattern)].map(([, line]) =>
-    line
-      .replace(/"[^"]*"| '[^ ']+'| \.(?= |$)/g, (all) => (all[0] === ' ' ? ' TEXT' : 'TEXT'))
-      .split(/[`'"|;&>#)]|[,.:] |[,.:]$|\\n/)[0]
-      .replace(/\[options\]|…|\\+/g, '')
-      .trim()
-      .split(/\s+/),
-  );
-}
-
 function faultsOf(path: string, commands: string[][], mayMention: boolean): string[] {
   return commands.flatMap((words) => {
     const refusal = mayMention && isName(words) ? undefined : refusalOf(words);
@@ -72,11 +51,7 @@ it('messages and alarms', () => {
   const files = filesOf('apps/*/src/*.ts', 'packages/*/src/*.ts', 'deploy/prometheus/alerts.yaml');
   let count = 0;
   const faults = files.flatMap(({ path, text }) => {
-    const strings = text
-      .replace(/^\s*(\/\/|\/?\*).*$/gm, '')
-      .replace(/['`] \+\n\s*['`]| \\\\['`],\n\s*['`]/g, (all) => (all.includes('+') ? '' : ' '))
-      .replace(/\$\{suggested\(/g, '')
-      .replace(/\$\{(?:[^{}]|\{[^{}]*\})*\}|\{\}/g, 'VALUE');
+    const strings = stringsOf(text);
     // What follows "run" is to be pasted, so it must be complete.
     const pasted = commandsIn(strings, /\b(?:[Rr]un|first:|command:|root:) \\?['`]?lockstep (.*)/g);
     const quoted = commandsIn(strings, /(?:[`'(:] *|VALUE )lockstep (?=(.*))/g);
