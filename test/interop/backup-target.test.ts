@@ -128,7 +128,7 @@ describe('an S3 server', () => {
     const file = join(directory, 'config');
     writeFileSync(
       file,
-      '\ufeff[default]\r\nregion=eu-west-1\r\n[profile b]\r\nregion = eu-north-1 # x',
+      '\ufeff[default]\r\nRegion=eu-west-1\r\n[profile b]\r\nregion = eu-north-1 # x',
     );
     const files = { AWS_CONFIG_FILE: file, AWS_SHARED_CREDENTIALS_FILE: join(directory, 'none') };
     const regions: unknown[] = [];

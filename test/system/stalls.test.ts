@@ -135,6 +135,23 @@ describe.runIf(testsWithMount)('a hung mount', () => {
   });
 });
 
+it('work that is slow, or waits for the user, outlasts the limit', async () => {
+  const limit = new URL('../../apps/lockstep/dist/client/stall-limit.js', import.meta.url);
+  const script = join(fresh(), 'slow.mjs');
+  writeFileSync(
+    script,
+    `import { setTimeout as sleep } from 'node:timers/promises';
+    import { noteProgress, unwatched, watchForStall } from '${limit}';
+    watchForStall('the cause');
+    await unwatched(sleep(2500));
+    for (let step = 0; step < 25; step++) await sleep(100).then(noteProgress);
+    console.error('worked');
+    await sleep(600_000);`,
+  );
+  const err = expect.stringMatching(/^worked.*the cause/s);
+  expect(await run([process.execPath, script], IMPATIENT)).toEqual({ code: 'SIGTERM', err });
+});
+
 /** Runs a command with a disk of its own at `path`. */
 const onDisk = (path: string, kib: number): string[] => [
   ...['unshare', '-m', 'sh', '-c'],

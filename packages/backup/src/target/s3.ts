@@ -184,7 +184,8 @@ async function profileRegion(env: NodeJS.ProcessEnv): Promise<string> {
     ...(env.AWS_CONFIG_FILE && { configFilepath: env.AWS_CONFIG_FILE }),
     ...(env.AWS_SHARED_CREDENTIALS_FILE && { filepath: env.AWS_SHARED_CREDENTIALS_FILE }),
   });
-  return profiles[env.AWS_PROFILE || 'default']?.region || 'us-east-1';
+  const settings = Object.entries(profiles[env.AWS_PROFILE || 'default'] ?? {});
+  return settings.find(([key]) => key.toLowerCase() === 'region')?.[1] || 'us-east-1';
 }
 
 /** A bucket with Object Lock refuses a part without a checksum. FIPS mode has no MD5. */

@@ -1,6 +1,6 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, extname, join } from 'node:path';
 import {
   Archive,
   isTargetUrl,
@@ -38,8 +38,10 @@ function holdsTimeline(place: string): boolean {
   try {
     return isDirectory(place) && [basename(place), ...readdirSync(place)].some(isTimeline);
   } catch (error) {
-    // Only a target can read a share that refuses root.
-    if ((error as NodeJS.ErrnoException).code === 'EACCES' && process.getuid?.() === 0) return true;
+    // Only a target can read a share that refuses root. If even `stat` fails, the name must tell.
+    const { code, syscall } = error as NodeJS.ErrnoException;
+    const isFolder = syscall === 'scandir' || extname(place) === '';
+    if (code === 'EACCES' && isFolder && process.getuid?.() === 0) return true;
     throw error;
   }
 }
