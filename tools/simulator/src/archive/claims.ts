@@ -77,7 +77,9 @@ export class Claims {
 
     const older = pieces.filter(({ harm }) => {
       if (harm === undefined) return true;
-      if (harm.kind === 'expired') return ageOf(harm.atMs) < MINUTE_MS;
+      // An archive this small is listed as a whole several times a minute.
+      const isListed = harm.kind === 'lost' && this.troubledUntilMs === 0;
+      if (harm.kind === 'expired' || isListed) return ageOf(harm.atMs) < MINUTE_MS;
       return ageOf(Math.max(harm.atMs, this.troubledUntilMs)) < retentionMs;
     });
     if (!reaches(older, oldest!.last, end!.last)) fail(`all from ${oldest!.name} to ${end!.last}`);

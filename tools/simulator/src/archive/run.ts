@@ -42,12 +42,14 @@ const OUTAGES: readonly Outage[] = [
   'reply lost',
 ];
 const KINDS = [...HARMS, ...OUTAGES, 'kill', 'kill all', 'isolate', 'copy'] as const;
+type Kind = (typeof KINDS)[number];
 
 class ArchiveRun {
   readonly #world: World;
   readonly #stream: Stream;
   readonly #settings: Settings;
   readonly #schedule: Schedule;
+  readonly #kinds: readonly Kind[];
   readonly #bucket: Bucket;
   readonly #claims: Claims;
   readonly #clusters: ArchivedCluster[] = [];
@@ -70,10 +72,12 @@ class ArchiveRun {
       weather: { ...drawn.weather, tailShare: 0, lossShare: 0, ghostShare: 0 },
       tuning: { logEntriesMax: stream.pick([15, 100_000]), logEntriesTrailing: 5 },
     };
+    this.#kinds = stream.shuffled(KINDS).slice(0, stream.pick([1, 2, 4, 8]));
     this.#schedule = {
       snapshotIntervalMs: stream.pick([15_000, 50_000, 3_600_000, 3_600_000]),
       retentionMs: stream.pick([60_000, 150_000]),
-      readWithinMs: 150_000,
+      // A frequent read-back would hide what the listing misses.
+      readWithinMs: this.#kinds.includes('rotted') ? 150_000 : 3_600_000,
     };
     this.#bucket = new Bucket(world);
     this.#claims = new Claims(this.#bucket, this.#schedule);
@@ -83,7 +87,7 @@ class ArchiveRun {
     const [world, stream] = [this.#world, this.#stream];
     world.trace(() => `${this.#settings.members} members, ${JSON.stringify(this.#schedule)}`);
     for (const node of this.#addCluster('original').nodes) node.start();
-    const kinds = stream.shuffled(KINDS).slice(0, stream.pick([1, 2, 4, 8]));
+    const kinds = this.#kinds;
     for (let left = stream.between(1, 3 * kinds.length); left > 0; left--) {
       this.#after(stream.below(FAULTS_MS), () => this.#strike(stream.pick(kinds)));
     }
@@ -141,7 +145,7 @@ class ArchiveRun {
     }
   }
 
-  #strike(kind: (typeof KINDS)[number]): void {
+  #strike(kind: Kind): void {
     const [world, stream, bucket] = [this.#world, this.#stream, this.#bucket];
     const cluster = stream.pick(this.#clusters);
     const { nodes, wires } = cluster;
@@ -152,6 +156,7 @@ class ArchiveRun {
       const pieces = [...bucket.fates.values()].filter((one) => one.kind === wanted && !one.harm);
       if (pieces.length === 0) return;
       bucket.harm(stream.pick(pieces.slice(stream.pick([0, 0, -1]))), kind);
+      this.#hinderRepair();
     } else if (kind === 'copy') {
       if (nodes.length > 1 || this.#clusters.length > 1 || !node.isUp) return;
       this.#copy(node);
@@ -173,6 +178,17 @@ class ArchiveRun {
       } else for (const one of hitsAll ? nodes : [node]) this.#restart(one, forMs);
     }
     this.#struck.set(`archive ${kind}`, (this.#struck.get(`archive ${kind}`) ?? 0) + 1);
+  }
+
+  /** What damages a piece often keeps the check or the repair from working, too. */
+  #hinderRepair(): void {
+    const world = this.#world;
+    const kind = this.#kinds.find((one) => one === 'down' || one === 'full');
+    if (kind === undefined || world.stream(`hinder ${world.nowUs}`).chance(0.5)) return;
+    const untilMs = world.nowMs + 100_000;
+    world.trace(() => `${kind} until ${untilMs} at all`);
+    this.#bucket.outages.push({ kind, at: undefined, untilMs });
+    this.#claims.troubledUntilMs = Math.max(this.#claims.troubledUntilMs, untilMs);
   }
 
   #restart(node: SimNode, afterMs: number): void {
