@@ -219,21 +219,15 @@ it("one client's many wrong passwords delay no other login", async () => {
 });
 
 it.each([
-  { isHolder: true, bytes: 100, waits: false },
-  { isHolder: true, bytes: 60_000, waits: true },
-  { isHolder: false, bytes: 100, waits: true },
-])('only short input of a holder passes the queues: %o', ({ isHolder, bytes, waits }) => {
+  { bytes: 100, waits: false },
+  { bytes: 60_000, waits: true },
+])('only short input skips the queue: %o', ({ bytes, waits }) => {
   let nowMs = 0;
   const connection = newConnection({ post() {} }, () => nowMs);
-  if (isHolder) connection.noteRenewal(1, () => true);
-  const spend = () => {
+  connection.read(100, () => {});
+  connection.reads.run(() => {
     nowMs += 20;
-  };
-  for (const flow of [connection.calls, connection.reads]) flow.run(() => {});
-  for (const flow of [connection.writes, connection.events]) flow.run(spend);
-  nowMs += 1000;
-  connection.count(1);
-  connection.reads.run(spend);
+  });
   connection.read(bytes, () => {});
   expect(connection.calls.isHeld).toBe(waits);
 });

@@ -1,4 +1,5 @@
 import { LockstepError, runWhole } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { CommandWaiter } from '@lockstep/replica';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { zookeeperAdapter } from '../src/index.ts';
@@ -26,6 +27,7 @@ function spendTime(readingMs: number, transactionMs: (events: number) => number 
   world.time.monotonicMs = () => (nowMs += readingMs);
   const transaction = ({ events }) => {
     nowMs += transactionMs(events.length);
+    countWork(transactionMs(events.length) * WORK.ms);
   };
   world.replica.subscribe({ transaction, skipped() {}, changed() {} });
 }
@@ -169,20 +171,48 @@ function occupyLog(): () => void {
   return () => waiter?.failed(new LockstepError('OVERLOADED', 1));
 }
 
-test('a client that is held back is not read, keeps its session and hears from the server', () => {
+/** A holder with a session of 4 s, whose pipeline waits for room in the log. */
+function heldHolder(writes: number, bytes: number) {
   const client = world.connect({ timeoutMs: 4000 });
   client.create('/held', '', 1);
   const free = occupyLog();
-  times(2, () => client.send(OpCode.SetData, body.setData('/held', 'x'.repeat(500_000))));
-  for (let left = 10; left > 0; left--) {
-    world.time.advance(2000);
+  times(writes, () => client.send(OpCode.SetData, body.setData('/held', 'x'.repeat(bytes))));
+  const hasLock = () => quiet.ask(OpCode.Exists, body.read('/held')).error === 0;
+  return { client, free, hasLock };
+}
+
+test.each([10, 4000])(
+  'a silent holder loses its lock while writes of %i bytes are held',
+  (bytes) => {
+    const { client, hasLock } = heldHolder(200, bytes);
+    world.time.until('it is disconnected', () => client.closed !== undefined, 4000);
+    expect(hasLock()).toBe(true);
+    times(45, () => world.time.advance(100));
+    expect(hasLock()).toBe(false);
+  },
+);
+
+test.each([
+  ['arrive', 200, 4000, false],
+  ['cannot arrive', 10, 500_000, true],
+])('a held holder whose pings %s keeps its lock and hears from us', (_, writes, bytes, paused) => {
+  const { client, free, hasLock } = heldHolder(writes, bytes);
+  for (let left = 15; left > 0; left--) {
+    world.time.advance(1300);
     expect(new Set(summary(client.take()))).toEqual(new Set(['-2 ok']));
+    expect([hasLock(), client.paused]).toEqual([true, paused]);
+    if (!paused) client.send(OpCode.Ping, undefined, Xid.Ping);
   }
-  expect(client.paused).toBe(true);
   free();
-  expect(summary(client.take())).toEqual(['2 ok', '3 ok']);
+  expect(summary(client.take()).filter((one) => one !== '-2 ok')).toEqual(allOk(writes, 2));
   world.time.advance(8000);
   expect(client.closed).toBe('destroy');
+});
+
+test('a held client without ephemeral nodes is not read far ahead', () => {
+  occupyLog();
+  times(2, () => careless.send(OpCode.SetData, body.setData('/', 'x'.repeat(100_000))));
+  expect(careless.paused).toBe(true);
 });
 
 test('time held back does not count against the handshake', () => {
@@ -199,7 +229,7 @@ test('time held back does not count against the handshake', () => {
 });
 
 /** Other clients use up an iteration, and the next one does not come. Returns what ends that. */
-function occupyLoop(alsoRested = false): () => void {
+function occupyLoop(leavesReserve = false): () => void {
   let dispatch: (() => void) | undefined;
   const now = world.time.monotonicMs.bind(world.time);
   let spentMs = 0;
@@ -212,23 +242,19 @@ function occupyLoop(alsoRested = false): () => void {
   const spend = () => {
     spentMs += 5;
   };
-  const rested = busy.newFlow();
-  rested.run(() => {});
-  times(3, () => busy.newFlow().run(spend));
-  if (alsoRested) {
-    spentMs += 300;
-    busy.bytesIn++;
-    times(3, () => rested.run(spend));
-  }
+  const flows = times(3, () => busy.newFlow());
+  for (const flow of flows) flow.run(() => {});
+  for (const flow of flows.slice(Number(leavesReserve))) flow.run(spend);
   return () => dispatch!();
 }
 
-test("an idle client's ping does not wait for the work of others, but a read does", () => {
+test("an idle client's ping does not wait for the work of others, but a long listing does", () => {
   const client = world.connect({ timeoutMs: 4000 });
   client.create('/held', '', 1);
+  fill('/wide', 400);
   world.time.advance(1000);
   occupyLoop(true);
-  quiet.send(OpCode.Exists, body.read('/'));
+  quiet.send(OpCode.GetChildren, body.read('/wide'));
   expect(quiet.take()).toEqual([]);
   client.send(OpCode.Ping, undefined, Xid.Ping);
   expect(summary(client.take())).toEqual(['-2 ok']);
@@ -258,7 +284,7 @@ test('a ping that is held back is not answered in advance after the member stood
   expect(client.take()).toEqual([]);
 });
 
-test('a session whose first reply is held back does not expire', () => {
+test('a client whose first reply is held back is disconnected before its session expires', () => {
   const client = world.dial();
   let free: (() => void) | undefined;
   const transaction = vi.fn().mockImplementationOnce(() =>
@@ -268,11 +294,11 @@ test('a session whose first reply is held back does not expire', () => {
   );
   world.replica.subscribe({ transaction, skipped() {}, changed() {} });
   client.bytes(connectFrame({ timeoutMs: 4000 }));
-  times(10, () => world.time.advance(2000));
+  world.time.advance(2000);
   expect([client.writes, client.closed]).toEqual([0, undefined]);
+  world.time.advance(1500);
   free!();
-  world.settle();
-  expect(client.readAnswer().timeoutMs).toBe(4000);
+  expect([client.writes, client.closed]).toEqual([0, 'destroy']);
 });
 
 test('a close request that is held back still ends the session when its client leaves', () => {

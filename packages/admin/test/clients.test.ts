@@ -156,25 +156,41 @@ describe('alarms about load', () => {
     client.workMs += workMs;
   };
 
-  it('name a client that is held back for long, in one log line', async () => {
-    const { a, b, connect, pass, alarms, monitor } = watched();
-    const noisy = connect(b, '10.0.0.2', 2, { name: 'batch\n\x1b[2J' });
-    await pass(4, hold(noisy, 800));
-    expect(alarms(a)).toEqual([]);
-    await pass(40, hold(noisy, 800));
-    const reason = `n${b.id} is slowing down the redis client at 10.0.0.2:2 (name "batch\\n\\u001b[2J")`;
-    expect(alarms(a)).toMatchObject([
-      { id: 'client-held', reason: expect.stringContaining(reason) },
-    ]);
-    const lines = monitor(b).eventsAfter(0);
-    expect(lines.filter(({ text }) => text.includes('10.0.0.2'))).toHaveLength(1);
-    await pass(20);
-    expect(alarms(a)).toEqual([]);
-  });
+  it.each(['10.0.0.2', '10.0.0.3'])(
+    'name a client that is held for one at %s, once',
+    async (host) => {
+      const { a, b, connect, pass, alarms, monitor } = watched();
+      const noisy = connect(b, '10.0.0.2', 2, { name: 'batch\n\x1b[2J' });
+      const quiet = connect(b, host, 3);
+      const both = () => {
+        hold(noisy, 800)();
+        quiet.workMs++;
+      };
+      await pass(4, both);
+      expect(alarms(a)).toEqual([]);
+      await pass(40, both);
+      const reason = `n${b.id} is slowing down the redis client at 10.0.0.2:2 (name "batch\\n\\u001b[2J")`;
+      expect(alarms(a)).toMatchObject([
+        { id: 'client-held', reason: expect.stringContaining(reason) },
+      ]);
+      const lines = monitor(b).eventsAfter(0);
+      expect(lines.filter(({ text }) => text.includes('10.0.0.2'))).toHaveLength(1);
+      await pass(20);
+      expect(alarms(a)).toEqual([]);
+    },
+  );
 
   it('do not blame a client that only waits for a slow log', async () => {
     const { a, connect, pass, alarms } = watched();
-    await pass(30, hold(connect(a, '10.0.0.2', 2), 1));
+    const holds = ['10.0.0.2', '10.0.0.3'].map((host) => hold(connect(a, host, 2), 1));
+    await pass(30, () => holds.map((one) => one()));
+    expect(alarms(a)).toEqual([]);
+  });
+
+  it('do not blame the only client of a member that lacks CPU', async () => {
+    const { a, connect, pass, alarms } = watched();
+    const pool = [2, 3].map((port) => hold(connect(a, '10.0.0.2', port), 400));
+    await pass(30, () => pool.map((one) => one()));
     expect(alarms(a)).toEqual([]);
   });
 

@@ -1,3 +1,4 @@
 // For Lockstep's own packages. Any release may change these names.
 export { formatBytes } from './format-bytes.ts';
 export { millisecondsOf, parseGoDuration } from './go-duration.ts';
+export { countWork, takeWork, WORK } from './work-meter.ts';

@@ -14,6 +14,7 @@ import { type Cluster, SimNode } from './node.ts';
 import { Oracle } from './oracle.ts';
 import { Restores } from './restore/restores.ts';
 import { drawSettings, observersOf, type Settings } from './settings.ts';
+import { brokenPromises } from './sharing/promises.ts';
 import { Workload } from './workload/workload.ts';
 import { type Life, type Violation, World } from './world.ts';
 
@@ -53,6 +54,7 @@ export interface RunResult {
 /** Runs one seed: starts a cluster, injects faults, heals it and checks liveness. */
 export function runSeed(options: RunOptions): RunResult {
   const run = new Run(options);
+  run.sharing();
   const before = listenToProbes((name) => run.probe(name));
   try {
     run.faults();
@@ -140,6 +142,11 @@ class Run {
 
   #nodeOf(life: Life | undefined): SimNode | undefined {
     return life === undefined ? undefined : this.#nodes.find((node) => node.life === life);
+  }
+
+  sharing(): void {
+    const broken = this.#settings.checksSharing && brokenPromises(this.#world.seed)[0];
+    if (broken) this.#world.fail(...broken);
   }
 
   faults(): void {

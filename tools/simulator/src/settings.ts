@@ -63,6 +63,8 @@ export interface Settings {
   readonly setsFirstLevel?: boolean;
   /** Clients that flood a member. With any, work takes virtual time. Default: none. */
   readonly carelessClients?: number;
+  /** Adds a silent holder to the careless clients, and checks the scheduler's promises. */
+  readonly checksSharing?: boolean;
   /** The first part of `faultsMs`, in which no fault strikes. Default: 0. */
   readonly calmMs?: number;
   /** An operator divides the names between two tenants, and some clients act for them. */
@@ -99,6 +101,7 @@ export function drawSettings(world: World): Settings {
     return withUpgrade(drawn);
   }
   const isCareless = world.seed >= CARELESS_FROM && world.stream('careless clients').chance(0.25);
+  if (isCareless && world.seed >= SHARING_FROM) return withSharingChecks(drawn);
   return isCareless ? withCareless(drawn) : drawn;
 }
 
@@ -188,7 +191,11 @@ const LEVEL_4_UPGRADES_FROM = 7_000_000;
 const LOST_TERMS_FROM = 8_000_000;
 /** Lower seeds restore without clients, and never recover, so that their runs do not change. */
 const LASTING_CLIENTS_FROM = 7_000_000;
+/** Lower seeds have no silent holder and no generated clients, so that their runs do not change. */
+const SHARING_FROM = 9_000_000;
 const CALM_MS = 10_000;
+/** Further calm, in which a silent holder's session must end. */
+const SILENCE_MS = 3000;
 
 function drawClients(world: World, kind: string, narrow: boolean): number {
   const stream = world.stream(kind);
@@ -245,6 +252,12 @@ export function withCareless(settings: Settings): Settings {
     diskMeanUs: Math.min(settings.diskMeanUs, 500),
     preferredLeaders: '',
   };
+}
+
+export function withSharingChecks(drawn: Settings): Settings {
+  const settings = withCareless(drawn);
+  const [calmMs, faultsMs] = [CALM_MS + SILENCE_MS, settings.faultsMs + SILENCE_MS];
+  return { ...settings, checksSharing: true, calmMs, faultsMs };
 }
 
 /** Lower seeds have no preferred leaders. Tests and known defects depend on those runs. */

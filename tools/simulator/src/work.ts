@@ -1,3 +1,4 @@
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { ApplySink, StateMachine } from '@lockstep/state-machine';
 import type { World } from './world.ts';
 
@@ -15,6 +16,10 @@ const COSTLY_READ_US = 10_000;
 
 /** Makes a member's apply, and the reads of its requests, take virtual time. */
 export function chargeWork(world: World, machine: StateMachine): void {
+  const spend = (us: number): void => {
+    world.spend(us);
+    countWork((us * WORK.ms) / 1000);
+  };
   const begin = machine.begin.bind(machine);
   const get = machine.get.bind(machine);
   const charging = (sink: ApplySink): ApplySink => ({
@@ -22,10 +27,10 @@ export function chargeWork(world: World, machine: StateMachine): void {
     result: (...result) => sink.result(...result),
     renewed: (group, alive) => sink.renewed(group, alive),
     transaction(transaction) {
-      world.spend(TRANSACTION_US);
+      spend(TRANSACTION_US);
       for (const event of transaction.events) {
         if (event.kind !== 'change') continue;
-        world.spend(event.key.includes(COSTLY) ? COSTLY_CHANGE_US : CHANGE_US);
+        spend(event.key.includes(COSTLY) ? COSTLY_CHANGE_US : CHANGE_US);
       }
       sink.transaction(transaction);
     },
@@ -42,7 +47,7 @@ export function chargeWork(world: World, machine: StateMachine): void {
   machine.get = (keyspace, key) => {
     // Invariants read too, from the clients' events, and must take no time.
     if (world.running !== undefined) {
-      world.spend(!isApplying && key.includes(COSTLY) ? COSTLY_READ_US : READ_US);
+      spend(!isApplying && key.includes(COSTLY) ? COSTLY_READ_US : READ_US);
     }
     return get(keyspace, key);
   };

@@ -4,9 +4,9 @@ import { runSeed } from '../src/index.ts';
 import {
   type Settings,
   withBridge,
-  withCareless,
   withConsul,
   withRestores,
+  withSharingChecks,
   withTenants,
   withUpgrade,
 } from '../src/settings.ts';
@@ -134,7 +134,7 @@ describe('a simulated cluster', () => {
   it('lets renewing clients keep their leases beside careless ones, but only with the scheduler', () => {
     const run = (isFair: boolean) => {
       const adjust = (drawn: Settings): Settings => {
-        const settings = withCareless(drawn);
+        const settings = withSharingChecks(drawn);
         const alone = { members: 3, clientsPerNode: 0, doorClients: 0, faultsMs: settings.calmMs! };
         return { ...settings, ...alone, tuning: { ...settings.tuning, isFair } };
       };
@@ -146,6 +146,7 @@ describe('a simulated cluster', () => {
     for (const protocol of ['etcd', 'zookeeper', 'redis', 'consul']) {
       expect(counts.get(`${protocol} lease renewed beside careless clients`)).toBeGreaterThan(5);
     }
+    expect(counts.get('silent holder lost its lock')).toBeGreaterThan(0);
     expect(run(false).violation?.invariant).toBe('RenewerKeepsLease');
   });
 

@@ -104,7 +104,7 @@ export class PrefixScans {
       if (call.isAbandoned) return;
       this.#count++;
       call.onAbandoned = stop;
-      flow.run(() => {
+      flow.read('consul scan', 0, () => {
         if (call.onAbandoned !== stop) return false;
         const { done: isDone, value: records = 0 } = steps.next();
         if (!isDone && records <= recordsMax && skips === this.#skips) return true;

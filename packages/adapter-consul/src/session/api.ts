@@ -1,4 +1,5 @@
 import { type ByteString, LockstepError } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import { BlockingQueries, type Ports } from '../local/blocking-queries.ts';
@@ -118,11 +119,15 @@ export class ConsulApi {
       one.path.endsWith('/') ? path.startsWith(one.path) : path === one.path,
     );
     if (route?.isUrgent) this.#route(route, call);
-    else this.queries.flowOf(call).run(() => this.#route(route, call));
+    else
+      this.queries
+        .flowOf(call)
+        .read(route?.path ?? '/', call.body.length, () => this.#route(route, call));
   }
 
   #route(route: Route | undefined, call: Call): void {
     const { method } = call;
+    countWork(call.body.length * WORK.byte);
     const refusal = refusalOfScope(call, this.#context.datacenter);
     if (route === undefined) call.reply(unrouted(call));
     else if (!Object.hasOwn(route.methods, method)) call.reply(wrongMethod(route, method));

@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type BudgetHolder, MemoryBudget } from '@lockstep/listener';
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { Reply } from '../wire/call.ts';
 import type { HttpCall } from './connection.ts';
 
@@ -30,20 +31,23 @@ export class Sender {
     const sendWhole = (whole: string | Uint8Array): void => {
       const length = Buffer.byteLength(whole);
       if (length > SHORT_BYTES) this.#hold(socket, response, length);
+      countWork(2 * WORK.send);
       headers.push('Content-Length', String(length));
       response.writeHead(status, headers).end(whole);
       flow.client.bytesOut = socket.bytesWritten;
     };
     if (typeof body === 'string' || body instanceof Uint8Array) {
       if (body.length <= SHORT_BYTES) sendWhole(body);
-      else flow.run(() => sendWhole(body));
+      else flow.read('consul reply', body.length, () => sendWhole(body));
       return;
     }
     const pieces = body[Symbol.iterator]();
     let chunk = '';
     const step = (): boolean => {
+      if (!flow.mayRun('consul listing', items * ITEM_BYTES)) return true;
       for (let left = STEP_PIECES; chunk.length < CHUNK_CHARACTERS; left--) {
         if (left === 0) return true;
+        countWork(4 * WORK.item);
         const piece = pieces.next();
         if (piece.done !== true) chunk += piece.value;
         else {

@@ -254,16 +254,21 @@ export class EtcdServer {
   }
 
   /** Runs one short step of a call in its flow, unless the call is cancelled by then. */
-  step(call: Call, failed: (error: RpcError) => void, run: () => void): void {
-    this.connectionOf(call).reads.run(() => {
+  step(call: Call, failed: (error: RpcError) => void, run: () => void, kind = 'etcd step'): void {
+    this.connectionOf(call).reads.read(kind, 0, () => {
       if (call.cancelled) failed(CANCELLED);
       else run();
     });
   }
 
   /** Runs a linearizable read as a step of the call. */
-  read(call: Call, failed: (error: RpcError) => void, run: (clusterMs: number) => void): void {
-    this.readIndex(({ clusterMs }) => this.step(call, failed, () => run(clusterMs)), failed);
+  read(
+    call: Call,
+    failed: (error: RpcError) => void,
+    run: (clusterMs: number) => void,
+    kind?: string,
+  ): void {
+    this.readIndex(({ clusterMs }) => this.step(call, failed, () => run(clusterMs), kind), failed);
   }
 
   /** Runs `reached` once local state holds all that was committed before this call. */

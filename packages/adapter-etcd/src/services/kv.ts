@@ -96,7 +96,7 @@ export class KvService {
       if (bytes <= SMALL_REPLY_BYTES) done(undefined, rangeResponse(header, selection));
       else answerLarge(server, call, bytes, longRange(header, selection), done);
     };
-    this.#read(request.serializable, call, done, () => {
+    this.#read(kindOfRange(request), request.serializable, call, done, () => {
       const selection = this.#select(operation, call);
       if (typeof selection === 'string') done(rpcError(selection));
       else if (selection !== undefined) {
@@ -143,7 +143,7 @@ export class KvService {
     const operation = rangeOperation(request);
     const stream = (selection: Selection): void =>
       void new RangeStream(this.#server, selection, call);
-    this.#read(request.serializable, call, failed, () => {
+    this.#read(kindOfRange(request), request.serializable, call, failed, () => {
       const selection = this.#select(operation, call);
       if (typeof selection === 'string') failed(rpcError(selection));
       else if (selection === undefined) this.#scan(operation, call, failed, stream);
@@ -155,6 +155,7 @@ export class KvService {
 
   /** Reads local state if `serializable`, and otherwise waits for a read index first. */
   #read(
+    kind: string | undefined,
     serializable: boolean,
     call: Call,
     failed: (error: RpcError) => void,
@@ -162,8 +163,8 @@ export class KvService {
   ): void {
     const server = this.#server;
     if (serializable) server.replica.attend?.();
-    if (!serializable) server.read(call, failed, answer);
-    else if (server.replica.serving) server.step(call, failed, answer);
+    if (!serializable) server.read(call, failed, answer, kind);
+    else if (server.replica.serving) server.step(call, failed, answer, kind);
     else failed(rpcError('NO_LEADER'));
   }
 
@@ -254,7 +255,7 @@ export class KvService {
     const writer = new BinaryWriter();
     writeTxn(writer, request);
     const operation = readTxn(new BinaryReader(writer.take()));
-    this.#read(isSerializable(request), call, done, () => {
+    this.#read(kindOf(request), isSerializable(request), call, done, () => {
       const access = this.#server.identity.accessOf(call);
       const result = readTransaction(this.#server.replica.state, operation, access);
       if (result.kind === 'failure') done(rpcError(result.error));
@@ -276,6 +277,12 @@ export class KvService {
     const reply = new CommandReply<CompactResult, CompactionResponse>(done, answer);
     server.submit(writer, reply, done);
   }
+}
+
+function kindOfRange(request: RangeRequest): string {
+  if (!hasEnd(request)) return 'etcd get';
+  // Lock recipes look for one key of a range.
+  return request.limit === 1 ? 'etcd first of range' : 'etcd range';
 }
 
 /** Transactions of one kind are expected to cost about the same. */

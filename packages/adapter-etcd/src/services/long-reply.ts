@@ -1,7 +1,9 @@
 // Encodes large responses in steps. Protobuf messages concatenate, so a long repeated field is a
 // sequence of messages that each hold a part of it.
+
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import type { Sliced } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import {
   DeleteRangeResponse,
   RangeResponse,
@@ -67,6 +69,7 @@ function* slicesOf<T extends object, I>(
       part.push(convert(items[at]!));
     }
     slices.push(encodeMessage(codec, { ...empty, [field]: part }));
+    countWork(part.length * WORK.item + slices.at(-1)!.length * WORK.byte);
     yield;
   }
   return slices;

@@ -1,3 +1,4 @@
+import { countWork } from '@lockstep/model/internal';
 import { BudgetExceeded } from '@lockstep/state-machine';
 
 /** Counts a transaction's work. `spend` throws BudgetExceeded over the limit. */
@@ -28,7 +29,7 @@ const BYTES_PER_STEP = 64;
 export const bytesCost = (bytes: number): number => Math.floor(bytes / BYTES_PER_STEP);
 
 /** For requests of one operation, whose work is bounded by what the store holds. */
-export const UNCOUNTED: Work = { spend: () => undefined };
+export const UNCOUNTED: Work = { spend: countWork };
 
 /** The budget of a read-only transaction, which runs outside the log. */
 export class ReadWork implements Work {
@@ -39,6 +40,7 @@ export class ReadWork implements Work {
   }
 
   spend(steps: number): void {
+    countWork(Math.min(steps, Math.max(0, this.#left)));
     this.#left -= steps;
     if (this.#left < 0) throw new BudgetExceeded('read-only transaction over its budget');
   }

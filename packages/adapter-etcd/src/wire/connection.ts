@@ -11,8 +11,6 @@ const SMALL_WRITE_BYTES_MAX = 65_535;
 const WRITE_OVERHEAD_BYTES = 128;
 /** For transports that cannot stop reading. Further writes are refused. */
 const WAITING_BYTES_MAX = 256 * 1024 * 1024;
-/** Room for a keep-alive with the headers of a new call. */
-const RENEWAL_BYTES_MAX = 1024;
 const LEASES_PRUNED_MIN = 64;
 
 /**
@@ -81,9 +79,9 @@ export class ClientConnection {
     return this.#replies;
   }
 
-  /** Runs `task` in `calls`, to read input of this size. Short input may be a keep-alive. */
+  /** Runs `task` in `calls`, to read input of this size. */
   read(bytes: number, task: Task): void {
-    this.calls.run(task, bytes <= RENEWAL_BYTES_MAX && this.#leases !== undefined);
+    this.calls.read('etcd input', bytes, task);
   }
 
   /** Counts a request, or one message of a stream. */
@@ -99,8 +97,7 @@ export class ClientConnection {
     const readAhead = bytes > SMALL_WRITE_BYTES_MAX ? 0 : bytes + WRITE_OVERHEAD_BYTES;
     this.#waitingBytes += bytes;
     this.#readAheadBytes += readAhead;
-    flow.run(() => {
-      if (!flow.maySubmit(kind, bytes)) return true;
+    flow.write(kind, bytes, () => {
       this.#waitingBytes -= bytes;
       this.#readAheadBytes -= readAhead;
       submit(flow);
@@ -109,7 +106,6 @@ export class ClientConnection {
         this.#readOn = undefined;
         readOn();
       }
-      return false;
     });
     return true;
   }

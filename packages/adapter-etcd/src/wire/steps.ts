@@ -45,12 +45,13 @@ export function runSteps<T>(flow: Flow, call: Call, steps: Steps<T>, done: Done<
     }
     if (step.done === true) return end(undefined, step.value);
     if (step.value === undefined) return true;
-    step.value(() => flow.run(task));
+    step.value(resume);
     return false;
   };
+  const resume = (): void => flow.read('etcd slice', 0, task);
   // The flow of a closed connection drops its tasks, so clean up here.
   call.onCancelled(() => state === 'suspended' && end(CANCELLED));
-  flow.run(task);
+  resume();
 }
 
 /** Runs the steps inside the gate. */

@@ -6,6 +6,7 @@ import {
   type Principal,
   type WallTimeMs,
 } from '@lockstep/model';
+import { countWork } from '@lockstep/model/internal';
 import {
   BudgetExceeded,
   MEMORY_LIMIT_LEVEL,
@@ -211,6 +212,7 @@ export class CommandExecution implements Execution {
     }
     this.#spent += steps;
     const limit = this.reader.option(TRANSACTION_STEPS_OPTION);
+    countWork(Math.min(steps, limit));
     if (this.#spent > limit) throw new BudgetExceeded(`read spent ${this.#spent} of ${limit}`);
   }
 

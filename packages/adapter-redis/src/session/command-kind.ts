@@ -8,6 +8,7 @@ import { mayRunScript } from './administration.ts';
 const FEW_WORDS = 16;
 /** A script is told from others by its length and about this many of its bytes. */
 const SAMPLES = 32;
+const COUNT_DIGITS_MAX = 7;
 const SCRIPT_KINDS_MAX = 1024;
 /** Only the first commands of a transaction enter its kind. */
 const NAMED_COMMANDS_MAX = 4;
@@ -18,18 +19,31 @@ const scriptKinds = new Map<number, string>();
 export const sized = (kind: string, words: number): string =>
   words <= FEW_WORDS ? kind : `${kind} ${32 - Math.clz32(words)}`;
 
+/** The digits of the short numbers among the next arguments. They may count a loop's turns. */
+function digitsAfter({ buffer, ranges, count }: Request, at: number): number {
+  let digits = 0;
+  for (let word = at + 1; word < Math.min(count, FEW_WORDS); word++) {
+    const start = ranges[2 * word]!;
+    const length = ranges[2 * word + 1]! - start;
+    if (length <= COUNT_DIGITS_MAX && buffer[start]! >= 0x30 && buffer[start]! <= 0x39)
+      digits += length;
+  }
+  return digits;
+}
+
 /** The argument `at` is a script, a digest or a function's name. */
-function scriptKind({ buffer, ranges }: Request, at: number): string {
+function scriptKind(request: Request, at: number): string {
+  const { buffer, ranges } = request;
   const start = ranges[2 * at]!;
   const end = ranges[2 * at + 1]!;
   const stride = Math.max(1, Math.floor((end - start) / SAMPLES));
   let hash = end - start;
   for (let i = start; i < end; i += stride) hash = Math.imul(hash ^ buffer[i]!, 0x01000193);
-  hash >>>= 2;
+  hash = (hash >>> 2) ^ digitsAfter(request, at);
   const known = scriptKinds.get(hash);
   if (known !== undefined) return known;
   if (scriptKinds.size >= SCRIPT_KINDS_MAX) scriptKinds.clear();
-  const kind = `script ${hash}`;
+  const kind = `#script ${hash}`;
   scriptKinds.set(hash, kind);
   return kind;
 }
@@ -45,10 +59,13 @@ export function kindOf(spec: SessionCommand, request: Request): string {
     return sized(mayRunScript(spec) ? scriptKind(request, 1) : spec.name, request.count);
   }
   const argv = request.argv();
-  return sized(`guard ${kindOfWords(argv.slice(spec.wraps(argv)))}`, request.count);
+  return sized(`#guard ${kindOfWords(argv.slice(spec.wraps(argv)))}`, request.count);
 }
+
+export const kindOfRead = (spec: SessionCommand, argv: readonly ByteString[]): string =>
+  mayRunScript(spec) ? `#script ${kindOfWords(argv)}` : spec.name;
 
 export function kindOfTransaction({ held, words }: OpenTransaction): string {
   const kinds = held.slice(0, NAMED_COMMANDS_MAX).map(({ argv }) => kindOfWords(argv));
-  return sized(`exec ${kinds.join(' ')}`, words);
+  return sized(`#exec ${kinds.join(' ')}`, words);
 }

@@ -1,4 +1,5 @@
 import type { ByteString, LockstepError } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
@@ -16,7 +17,7 @@ import {
   TENANT_DENIED,
   WRONG_PASSWORD,
 } from '../wire/errors.ts';
-import { error, isQueued, NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import { error, isQueued, NULL_ARRAY, type Reply, replyBytes } from '../wire/reply.ts';
 import { mayRunScript, withAdminRight } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
 import { type Authentication, recordDeniedLogin } from './authentication.ts';
@@ -162,9 +163,12 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     // Subscriptions in a pipeline share one commit.
     const passed = this.#withheld > 0 && /^[ps]?subscribe$/.test(spec.name) ? this.#withheld : 0;
     if (spec.exclusive === true && this.#replies.length > passed) return false;
+    if (!session.mayRun(spec.name, size)) return false;
     session.lastCommand = spec.name;
     const argv = request.argv();
     const reply = runLocal(session, spec, argv);
+    // Such replies are texts and lists that were built just now.
+    countWork(replyBytes(reply) + argv.length * WORK.item);
     if (reply === WRONG_PASSWORD) this.#logInAgain(spec, argv, size);
     else this.#answer(spec, reply, size);
     this.#parser.limited = !session.authenticated;

@@ -1,4 +1,5 @@
 import { LIMITS } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { ClientSession } from '../local/client-session.ts';
 import { isProtocolError, type Request, type RequestParser } from '../wire/codec.ts';
 import { error } from '../wire/reply.ts';
@@ -10,6 +11,7 @@ import type { ReplyQueue } from './reply-queue.ts';
 const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 /** Read ahead while the scheduler holds the connection back. */
 const HELD_BYTES_MAX = 64 * 1024;
+const SHORT_BYTES_MAX = 4096;
 
 type InputOwner = Pick<ClientSession, 'closed' | 'flow' | 'end'>;
 
@@ -24,8 +26,10 @@ export class Input {
   #waiting: Request | undefined;
   /** The flow has the task that starts requests. */
   #isScheduled = false;
-  /** The waiting request found no room in the log. */
+  /** The waiting request was held by the scheduler. */
   #lacksRoom = false;
+  /** Received since the last step. */
+  #newBytes = 0;
   #paused = false;
   readonly #session: InputOwner;
   readonly #wire: Wire;
@@ -48,6 +52,7 @@ export class Input {
 
   receive(chunk: Buffer): void {
     this.#chunk = chunk;
+    this.#newBytes += chunk.length;
     this.proceed();
     this.#takeChunk();
     this.#throttle();
@@ -75,6 +80,12 @@ export class Input {
   }
 
   readonly #step = (): boolean => {
+    if (this.#waiting === undefined) {
+      const bytes = this.#newBytes;
+      if (bytes > SHORT_BYTES_MAX && !this.#session.flow.mayRun('redis input', bytes)) return true;
+      countWork(bytes * WORK.byte);
+      this.#newBytes = 0;
+    }
     this.#takeChunk();
     this.#lacksRoom = false;
     if ((this.#dispatcher.mayStart() && this.#next() && this.#hasInput) || this.#lacksRoom)
@@ -87,6 +98,12 @@ export class Input {
   /** Asks for room in the log. After false, the request is tried again when there is room. */
   maySubmit(kind: string, bytes: number): boolean {
     this.#lacksRoom = !this.#session.flow.maySubmit(kind, bytes);
+    return !this.#lacksRoom;
+  }
+
+  /** Like `maySubmit`, for a command that this member answers by itself. */
+  mayRun(kind: string, bytes: number): boolean {
+    this.#lacksRoom = !this.#session.flow.mayRun(kind, bytes);
     return !this.#lacksRoom;
   }
 

@@ -1,4 +1,5 @@
 import type { Flow } from '@lockstep/replica';
+import { kindOfRead } from './command-kind.ts';
 import type { ReadBatch, ReadSlot } from './slot.ts';
 
 /** The leader's times that came with a read index. */
@@ -32,6 +33,8 @@ export class ReadQueue {
   readonly #step = (): boolean => {
     const due = this.#due[0]!;
     const { slots } = due.batch;
+    const { spec, argv, sizeBytes } = slots[due.done]!;
+    if (!this.#flow.mayRun(kindOfRead(spec, argv), sizeBytes)) return true;
     this.#owner.answerRead(slots[due.done++]!, due.times);
     if (due.done === slots.length) this.#due.shift();
     if (this.#due.length > 0) return true;

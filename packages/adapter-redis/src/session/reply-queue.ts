@@ -1,4 +1,5 @@
 import { LIMITS, type Scheduler } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { Flow } from '@lockstep/replica';
 import type { BufferSizes, ServerStatistics } from '../local/client-session.ts';
 import { isError, type Reply, replyBytes } from '../wire/reply.ts';
@@ -158,13 +159,18 @@ export class ReplyQueue {
   /** Sends the output, or encodes one message or reply. */
   readonly #step = (): boolean => {
     if (this.#isFlushDue) {
+      if (!this.#flow.mayRun('redis output', this.#output.length)) return true;
       this.#flush();
       return true;
     }
     if (!this.isBehind && !this.#owner.isAuthor) this.#due.takeFrom(this.#deferred);
     const head = this.#writable;
-    if (head !== undefined) this.#write(head);
-    else if (!this.#due.isEmpty && !this.#isFull()) this.#due.writeNext(this.#output);
+    if (head !== undefined) {
+      const bytes = replyBytes(head.reply!);
+      if (!this.#flow.mayRun('redis reply', bytes)) return true;
+      countWork(bytes * WORK.byte);
+      this.#write(head);
+    } else if (!this.#due.isEmpty && !this.#isFull()) this.#due.writeNext(this.#output);
     else {
       this.#isScheduled = false;
       if (this.#output.length > 0 || this.#ending) this.#postFlush();
@@ -196,6 +202,7 @@ export class ReplyQueue {
     const { protocol } = this.#owner;
     const isMatched = message.kind !== 'matching';
     const bytes = isMatched ? replyBytes(message) : message.bytes;
+    countWork(WORK.event);
     this.#hasMessages = true;
     if (afterReply) this.#deferred.push(message, protocol, bytes);
     else if (isMatched && bytes <= SMALL_BYTES_MAX && this.#due.isEmpty) {
@@ -236,6 +243,7 @@ export class ReplyQueue {
 
   #send(): void {
     if (this.#output.length === 0) return;
+    countWork(WORK.send);
     this.#flow.client.bytesOut += this.#output.length;
     this.#wire.write(this.#output.take());
   }

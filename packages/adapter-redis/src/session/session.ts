@@ -154,6 +154,10 @@ export class Session implements ClientSession, Consumer {
     return this.#input.maySubmit(kind, bytes);
   }
 
+  mayRun(kind: string, bytes: number): boolean {
+    return this.#input.mayRun(kind, bytes);
+  }
+
   get hasSentAll(): boolean {
     return this.#input.hasSentAll;
   }

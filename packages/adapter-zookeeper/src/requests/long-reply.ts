@@ -1,4 +1,5 @@
 import type { Sliced } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import { FrameWriter } from '../wire/jute.ts';
 import type { Names, ReadResult } from './reads.ts';
 
@@ -57,6 +58,7 @@ function* writeNames(frames: FrameWriter, { keys, nameAt }: Names): Sliced<void>
   frames.int(keys.length);
   for (let at = 0; at < keys.length; ) {
     const end = Math.min(keys.length, at + NAMES_PER_STEP);
+    countWork((end - at) * WORK.visit);
     const full = frames.length + BYTES_PER_STEP;
     for (; at < end && frames.length < full; at++) frames.string(keys[at]!, nameAt);
     yield;

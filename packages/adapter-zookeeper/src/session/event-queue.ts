@@ -1,3 +1,4 @@
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { WatchEvent } from '../local/watches.ts';
 import { watchEventBytes, writeWatchEvent } from '../requests/records.ts';
 import type { FrameWriter } from '../wire/jute.ts';
@@ -34,6 +35,7 @@ export class EventQueue {
     const events = this.#events;
     for (const left = Math.max(0, this.bytes - STEP_BYTES); this.bytes > left; ) {
       const { type, path, zxid } = events[this.#next++]!;
+      countWork(WORK.item);
       writeWatchEvent(this.#frames, type, path, zxid);
       this.bytes -= watchEventBytes(path);
     }

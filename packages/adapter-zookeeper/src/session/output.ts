@@ -1,5 +1,6 @@
 import type { Backlogs, Consumer } from '@lockstep/listener';
 import { LIMITS } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { Client, Flow } from '@lockstep/replica';
 import type { Statistics } from '../local/statistics.ts';
 import type { WatchEvent } from '../local/watches.ts';
@@ -27,8 +28,6 @@ const WRITE_BYTES = 128 * 1024;
 /** The scheduler's charge for a command covers sending a reply of this size. */
 const PAID_BYTES_MAX = 1024;
 
-type Answers = 'command' | 'ping' | 'other';
-
 /** What a connection has to send. It has its own flow, so it never waits for room in the log. */
 export class Output implements Consumer {
   /** Encoded replies and events that are not written to the socket yet. */
@@ -42,8 +41,8 @@ export class Output implements Consumer {
   readonly #flow: Flow;
   readonly #flushed: () => void;
   #isDue = false;
-  /** What is due answers only commands, only commands and pings, or anything. */
-  #answers: Answers = 'command';
+  /** What is due answers only commands. */
+  #isPaid = true;
 
   constructor(session: OutputOwner, flushed: () => void) {
     this.#session = session;
@@ -79,14 +78,15 @@ export class Output implements Consumer {
 
   addEvent(event: WatchEvent): void {
     const { statistics, backlogs } = this.#session.server;
+    countWork(WORK.event);
     statistics.watchBytes += this.events.push(event);
     this.sendSoon();
     if (this.events.bytes > WRITE_BYTES) backlogs.grew(this);
   }
 
   /** Sends after the current callback, so that many frames share one write. */
-  sendSoon(answers: Answers = 'other'): void {
-    if (answers !== 'command' && this.#answers !== 'other') this.#answers = answers;
+  sendSoon(answersCommand = false): void {
+    this.#isPaid &&= answersCommand;
     if (this.#isDue) return;
     this.#isDue = true;
     this.#session.server.markDirty(this);
@@ -95,13 +95,13 @@ export class Output implements Consumer {
   /** For the server. */
   send(): void {
     const isShort = this.frames.length <= PAID_BYTES_MAX && this.events.bytes === 0;
-    const answers = isShort && this.#session.isOpen ? this.#answers : 'other';
-    this.#answers = 'command';
-    if (answers === 'command') {
+    const isPaid = this.#isPaid && isShort && this.#session.isOpen;
+    this.#isPaid = true;
+    if (isPaid) {
       this.#step();
       return;
     }
-    this.#flow.run(this.#step, answers === 'ping');
+    this.#flow.read('zookeeper output', this.frames.length + this.events.bytes, this.#step);
     if (this.#session.isHeld) this.#session.server.renewals.follow(this.#session);
   }
 
@@ -118,6 +118,7 @@ export class Output implements Consumer {
 
   flush(): void {
     if (this.isCutOff || this.frames.length === 0) return;
+    countWork(WORK.send);
     this.#session.client.bytesOut += this.frames.length;
     this.#session.wire.write(this.frames.take());
     this.#flushed();

@@ -7,6 +7,7 @@ export interface RenewedSession {
   readonly timeoutMs: number;
   readonly isOpen: boolean;
   readonly isHeld: boolean;
+  readonly heardAtMs: number;
   renewedAtMs: number;
   confirmedAtMs: number;
   renewing: boolean;
@@ -23,7 +24,9 @@ export interface RenewedSession {
  * and one sweep longer: it may expire late, but never early.
  *
  * While the scheduler holds a connection's requests back, its pings are not read. The session is
- * then renewed as if they were.
+ * then renewed as if they were, but only while bytes keep arriving. A connection that still has
+ * requests to serve is closed after two thirds of the timeout without any. So the last renewal is
+ * within one timeout of the last sign of life, and no reply follows the session's expiry.
  *
  * A connection is closed if its renewals are unconfirmed for two thirds of the timeout. After a
  * silence of that length, a ping, read or sync that comes first waits for its renewal.
@@ -42,11 +45,10 @@ export class Renewals {
   }
 
   touch(session: RenewedSession): void {
-    if (!session.renewing && this.#isDue(session)) {
-      this.#renew(session);
-      return;
-    }
-    this.follow(session);
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#isSilent(session, nowMs)) session.close();
+    else if (!session.renewing && this.#isDue(session, nowMs)) this.#renew(session);
+    else this.follow(session);
   }
 
   /** Renews the session when that is next due, and for as long as it is held back. */
@@ -100,8 +102,12 @@ export class Renewals {
     });
   }
 
-  #isDue(session: RenewedSession): boolean {
-    return this.#clock.monotonicMs() - session.renewedAtMs >= session.timeoutMs / 4;
+  #isSilent({ heardAtMs, timeoutMs }: RenewedSession, nowMs?: number): boolean {
+    return this.isUncertain(heardAtMs, timeoutMs, nowMs);
+  }
+
+  #isDue(session: RenewedSession, nowMs = this.#clock.monotonicMs()): boolean {
+    return nowMs - session.renewedAtMs >= session.timeoutMs / 4;
   }
 
   /**
@@ -118,11 +124,11 @@ export class Renewals {
   #sweep(): void {
     this.#timer = undefined;
     for (const session of [...this.#touched]) {
-      if (this.isInDoubt(session)) {
+      const { isHeld } = session;
+      if (this.isInDoubt(session) || (isHeld && this.#isSilent(session))) {
         session.close();
         continue;
       }
-      const { isHeld } = session;
       if (isHeld && !this.mayHaveExpired(session)) session.answerUnreadPing();
       if (session.renewing || !this.#isDue(session)) continue;
       if (!isHeld) this.#touched.delete(session);

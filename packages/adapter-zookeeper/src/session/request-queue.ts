@@ -104,6 +104,10 @@ export class RequestQueue {
     return this.#head !== undefined && !this.#head.waiting;
   }
 
+  get oldest(): Pending | undefined {
+    return this.#head;
+  }
+
   /** The next request to start, unless it must be held back. */
   get startable(): Pending | undefined {
     const next = this.#unstarted;

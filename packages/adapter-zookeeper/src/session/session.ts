@@ -6,6 +6,7 @@ import {
   type Sliced,
   type Timer,
 } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import { type Client, type Flow, readIndex } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { namesForAcls } from '../local/authentication.ts';
@@ -22,7 +23,7 @@ import { ZOOKEEPER_PROTOCOL } from '../state/events.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { FrameAssembler } from '../wire/frame-assembler.ts';
 import { type FrameWriter, JuteError, JuteReader } from '../wire/jute.ts';
-import { OpCode, Permission, Xid } from '../wire/opcodes.ts';
+import { Permission, Xid } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
 import { Access } from './access.ts';
 import { Handshake } from './handshake.ts';
@@ -45,8 +46,9 @@ const LINGER_MS = 5000;
 const READ_AHEAD_BYTES = 64 * 1024;
 /** The memory of a watch or a request, besides its bytes. */
 const OBJECT_BYTES = 250;
-/** A frame of a length, an xid and a type. */
-const PING_BYTES = 12;
+/** A session with ephemeral nodes is read this far ahead. */
+const HOLDER_READ_AHEAD_BYTES = 4 * 1024 * 1024;
+const SHORT_FRAME_BYTES = 4096;
 
 /**
  * One connection. Its requests run in its flow, and are answered strictly in order. A write does
@@ -82,6 +84,7 @@ export class Session implements Watcher, AclAuthor {
   readonly #handshake: Handshake;
   readonly #input: FrameAssembler;
   #paused = false;
+  #heardAtMs = 0;
   /** The flow has `#step` as a task. */
   #isWorking = false;
   /** The task was started inside apply, where nothing may be submitted. */
@@ -163,6 +166,15 @@ export class Session implements Watcher, AclAuthor {
     return (this.flow.isHeld || this.output.isHeld) && this.#isRenewed && !this.output.isBehind;
   }
 
+  /** When the client last gave a sign of life. A paused socket has unread bytes, or hides them. */
+  get heardAtMs(): number {
+    return this.#paused ? this.server.settings.clock.monotonicMs() : this.#heardAtMs;
+  }
+
+  #hear(): void {
+    this.#heardAtMs = this.server.settings.clock.monotonicMs();
+  }
+
   get #isRenewed(): boolean {
     return this.isOpen && !this.readOnly;
   }
@@ -171,8 +183,9 @@ export class Session implements Watcher, AclAuthor {
   receive(chunk: Buffer): void {
     if (this.#isOver || this.#phase === 'closing') return;
     this.client.bytesIn += chunk.length;
+    this.#hear();
     this.#input.push(chunk);
-    this.#pump(this.#input.length === PING_BYTES);
+    this.#pump();
   }
 
   /** The client has read some of what was written. */
@@ -180,7 +193,10 @@ export class Session implements Watcher, AclAuthor {
     if (this.#isOver) return;
     this.server.backlogs.progressed(this.output);
     // A slow client's pings are not read, so its progress on replies renews the session instead.
-    if (this.output.isBehind && this.#isRenewed) this.server.renewals.touch(this);
+    if (this.output.isBehind && this.#isRenewed) {
+      this.#hear();
+      this.server.renewals.touch(this);
+    }
     this.#postPump();
   }
 
@@ -235,11 +251,11 @@ export class Session implements Watcher, AclAuthor {
   }
 
   /** Gives the flow whatever can be done now. */
-  #pump(mayBePing = false): void {
+  #pump(): void {
     if (this.#isOver) return;
     if (!this.#isWorking) {
       this.#isWorking = true;
-      this.flow.run(this.#task, mayBePing);
+      this.flow.run(this.#task);
     }
     if (!this.#isWorking) return;
     if (this.isHeld) this.server.renewals.follow(this);
@@ -262,6 +278,7 @@ export class Session implements Watcher, AclAuthor {
     this.#waitsForClient = output.isBehind;
     if (this.#longReply !== undefined || queue.hasReady) {
       if (this.#waitsForClient) return false;
+      if (!this.#mayAnswer()) return true;
       if (this.#longReply?.next().done === true) this.#longReply = undefined;
       else if (!output.isInReply && !output.events.writeSome()) this.#answerOldest();
       output.sendSoon();
@@ -276,6 +293,20 @@ export class Session implements Watcher, AclAuthor {
     return hasAnswer || this.#hasRequests;
   }
 
+  #mayAnswer(): boolean {
+    if (this.#longReply !== undefined) return this.flow.mayRun('zookeeper slice');
+    const { readCost } = this.queue.oldest!;
+    return readCost <= 1 || this.flow.mayRun('zookeeper read', readCost * SHORT_FRAME_BYTES);
+  }
+
+  #mayParse(): boolean {
+    const { length } = this.#input;
+    const bytes = length <= SHORT_FRAME_BYTES ? 0 : this.#input.peek(4)!.readInt32BE();
+    return (
+      bytes <= SHORT_FRAME_BYTES || bytes > length || this.flow.mayRun('zookeeper input', bytes)
+    );
+  }
+
   /** Whether anything is left to read or to start. */
   get #hasRequests(): boolean {
     return this.#input.length > 0 || this.queue.startable !== undefined || this.#logins.hasWork;
@@ -287,6 +318,7 @@ export class Session implements Watcher, AclAuthor {
     if (this.#isBlocked() || (this.#phase === 'handshake' && this.#answerWord())) return false;
     // A reply follows all earlier events.
     if (this.output.events.writeSome() || this.#logins.admitEarly()) return true;
+    if (!this.#mayParse()) return true;
     const frame = this.#input.next();
     if (frame === 'incomplete') return false;
     if (frame === 'oversized') {
@@ -295,6 +327,7 @@ export class Session implements Watcher, AclAuthor {
       return false;
     }
     this.#hasNewFrames = true;
+    countWork(frame.length * WORK.byte);
     this.client.requests++;
     this.statistics.received++;
     this.server.statistics.received++;
@@ -334,12 +367,19 @@ export class Session implements Watcher, AclAuthor {
     const isFull = this.#input.length >= LIMITS.connectionBytesInFlightMax;
     const isReadOn = this.#phase === 'closing' || (this.#phase === 'opening' && !isFull);
     const hasEnough = this.#isWorking && this.#input.length >= READ_AHEAD_BYTES;
-    const blocked = (hasEnough || this.#isBlocked()) && !isReadOn;
+    const blocked = (hasEnough || this.#isBlocked()) && !isReadOn && !this.#isListenedTo;
     if (this.#isOver || blocked === this.#paused) return;
     this.#paused = blocked;
+    this.#hear();
     if (blocked && this.server.isCrowded) this.server.statistics.throttleWaits++;
     if (blocked) this.wire.pause();
     else this.wire.resume();
+  }
+
+  /** Others may wait for a holder's session to expire, so its silence must be noticed. */
+  get #isListenedTo(): boolean {
+    if (this.#input.length >= HOLDER_READ_AHEAD_BYTES || this.output.isBehind) return false;
+    return (this.server.state.lease(this.lease)?.keyCount ?? 0) > 0;
   }
 
   /** Resumes reading in a later callback, so that nothing is submitted from inside apply. */
@@ -391,6 +431,7 @@ export class Session implements Watcher, AclAuthor {
     this.timeoutMs = ttlMs;
     this.#command = { lease: handle, epoch };
     this.confirmedAtMs = this.renewedAtMs = submittedMs;
+    this.#hear();
     this.server.register(this);
     this.#beginRequests();
   }
@@ -440,7 +481,8 @@ export class Session implements Watcher, AclAuthor {
     const needs = this.#needsOf(request, head);
     const pending = new Pending(this, head, request, needs);
     if (needs === undefined && request.kind !== 'ping') this.server.settings.replica.attend?.();
-    if (needs === undefined && this.queue.isEmpty) {
+    if (needs !== 'log') pending.readCost = readCostOf(this.server.state, request, head.bytes);
+    if (needs === undefined && this.queue.isEmpty && pending.readCost <= 1) {
       this.#answer(pending, head.arrivedMs);
       return;
     }
@@ -453,7 +495,7 @@ export class Session implements Watcher, AclAuthor {
         this.#identities.encoded,
         this.#access.principal,
       );
-    } else pending.readCost = readCostOf(this.server.state, request, head.bytes);
+    }
     this.server.statistics.outstanding++;
     this.queue.push(pending);
     if (request.kind !== 'closeSession') return;
@@ -521,6 +563,7 @@ export class Session implements Watcher, AclAuthor {
 
   #answer(pending: Pending, nowMs: number): void {
     this.output.events.writeAll();
+    countWork(pending.readCost * WORK.item);
     const before = this.frames.length;
     const then = writeReply(this, pending);
     if (typeof then === 'string') this.#answered(pending, nowMs, this.frames.length - before, then);
@@ -545,8 +588,7 @@ export class Session implements Watcher, AclAuthor {
     settings.meter?.observe(latencyMs);
     statistics.answered(latencyMs, needs === 'log', bytes);
     this.statistics.answered(head.type, head.xid, zxid, nowMs, latencyMs);
-    if (needs === 'log') this.output.sendSoon('command');
-    else this.output.sendSoon(head.type === OpCode.Ping ? 'ping' : 'other');
+    this.output.sendSoon(needs === 'log');
     if (then === 'finish') this.finish();
     else if (then === 'close' || this.#watchesTooMuch()) this.close();
     else this.server.backlogs.grew(this.output);

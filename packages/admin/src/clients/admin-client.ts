@@ -5,6 +5,7 @@ import type { Socket } from 'node:net';
 import { certificateNameOf } from '@lockstep/listener';
 import { httpBytesOf } from '@lockstep/listener/internal';
 import type { Sliced } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { Client, Clients } from '@lockstep/replica';
 import { createSlicer } from '../slicer.ts';
 
@@ -61,8 +62,9 @@ export function runFor<T>(socket: Socket, work: Sliced<T>, done: (result: T) => 
     slicer.run(work, done, () => socket.destroyed);
     return;
   }
-  flow.run(() => {
+  flow.read('admin slice', 0, () => {
     for (let steps = 0; steps < STEPS_AT_ONCE; steps++) {
+      countWork(WORK.item);
       const step = work.next();
       if (step.done !== true) continue;
       flow.close();

@@ -1,4 +1,4 @@
-// Names the client that the scheduler has been holding back. It costs the most, so it is the cause.
+// Names the costly client that the scheduler has been holding back for the sake of other clients.
 import { printable } from '@lockstep/model';
 import type { Client } from '@lockstep/replica';
 import type { Alarm, ClientActivity, ClientIdentity } from '../api.ts';
@@ -8,6 +8,8 @@ import { addressOf } from './identity.ts';
 const HELD_SHARE_MIN = 0.5;
 /** A slow disk or a lost leader also holds clients back, but then they cause little work. */
 const WORK_SHARE_MIN = 0.05;
+/** At one address, a connection with less of the costliest one's work is another client. */
+const QUIET_SHARE_MAX = 0.1;
 const INTERVALS_TO_RAISE = 2;
 const INTERVALS_TO_CLEAR = 2;
 const HOSTS_MAX = 10_000;
@@ -17,6 +19,8 @@ interface HostLoad {
   heldMs: number;
   costliest: Client;
   costliestMs: number;
+  /** The least work of an active connection, apart from probes of the admin port. */
+  leastMs: number;
 }
 
 export class HeldAlarm {
@@ -31,14 +35,16 @@ export class HeldAlarm {
   }
 
   add(client: Client, { workMs, heldMs }: ClientActivity): void {
-    const { host } = client.connection;
+    const { host, protocol } = client.connection;
+    const leastMs = workMs > 0 && protocol !== 'admin' ? workMs : Number.POSITIVE_INFINITY;
     const load = this.#hosts.get(host);
     if (load !== undefined) {
       load.workMs += workMs;
       load.heldMs += heldMs;
+      load.leastMs = Math.min(load.leastMs, leastMs);
       if (workMs > load.costliestMs) [load.costliest, load.costliestMs] = [client, workMs];
     } else if (this.#hosts.size < HOSTS_MAX) {
-      this.#hosts.set(host, { workMs, heldMs, costliest: client, costliestMs: workMs });
+      this.#hosts.set(host, { workMs, heldMs, costliest: client, costliestMs: workMs, leastMs });
     }
   }
 
@@ -51,7 +57,12 @@ export class HeldAlarm {
         ({ heldMs, workMs }) => heldMs >= HELD_SHARE_MIN * ms && workMs >= WORK_SHARE_MIN * ms,
       )
       .sort((a, b) => b.workMs - a.workMs);
-    if (worst === undefined) {
+    const hasOtherClient = (load: HostLoad): boolean =>
+      load === worst
+        ? load.leastMs < QUIET_SHARE_MAX * load.costliestMs
+        : Number.isFinite(load.leastMs);
+    // A client that is alone waits only because the member is too slow, which `overloaded` reports.
+    if (worst === undefined || !loads.some(hasOtherClient)) {
       this.#heldIntervals = 0;
       if (++this.#calmIntervals >= INTERVALS_TO_CLEAR) this.alarms = [];
       return;

@@ -64,7 +64,8 @@ export class Clients {
 
   /** Admits fewer heavy commands for a while, so that a slower member can keep up. */
   slowDown(ms: number): void {
-    this.#host.dispatcher.slowDown(ms);
+    const { log, clock } = this.#host.dispatcher;
+    log.slowDown(clock.monotonicMs() + ms);
   }
 
   #regroup(client: Client): Group {

@@ -1,72 +1,77 @@
 import { type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
+import { countWork, takeWork, WORK } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Client, ClientHost } from './client.ts';
-import { type Cost, Costs, costOfBytes, isLightBeside, QUANTUM_MS, Trust } from './costs.ts';
-import type { Dispatcher, Waiting } from './dispatcher.ts';
-import type { Claim, Lane, QueueName } from './resource.ts';
-import { REST_MS, RunHistory } from './run-history.ts';
-import { Share } from './share.ts';
+import type { Dispatcher } from './dispatcher.ts';
+import { Kind } from './kinds.ts';
+import type { Lane, Waiting } from './lanes.ts';
+import type { Budget, Resource } from './resource.ts';
+import { QUANTUM_MS } from './share.ts';
 import type { CommandWaiter } from './submitter.ts';
 
-/** Charged for a step at least, so that a slice also ends where the clock does not advance. */
-const STEP_MS_MIN = 1 / 1024;
-/** A kind of command is new until it was measured this often. */
-const NEW_SAMPLES = 2;
-const KINDS_MAX = 16;
-/** The log's rested lane is for commands that are expected to cost at most this. */
-const RESTED_COMMAND_MS = 4;
+/** This many commands fill the window, if their expected cost cannot be trusted. */
+const UNTRUSTED_MAX = 3;
+
+/** What a command costs besides its apply: it is copied, checksummed, sent, stored and answered. */
+const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
 
 /** One step of a client's work. It returns true to be called again. It must not throw. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a task of one step returns nothing
 export type Task = () => boolean | void;
 
+/** A request for a resource, and who pays for it. */
+interface Claim {
+  readonly kind: Kind;
+  readonly budget: Budget | undefined;
+  readonly lane: Lane | undefined;
+}
+
+/** What a flow waits for, and then may use. */
+interface Turn {
+  readonly resource: Resource;
+  readonly lane: Lane;
+  /** Kept for the first step, because `Kinds` may drop it meanwhile. */
+  kind: Kind | undefined;
+  stepsMs: number;
+  commandsMs: number;
+}
+
 /**
  * A sequence of one client's work. Its tasks run in order, each as soon as that is fair to the
- * other flows.
+ * other flows. Adapters need `run`, `mayRun`, `maySubmit`, `submit`, `isHeld` and `close`.
  */
 export class Flow implements Waiting {
   readonly client: Client;
   readonly #host: ClientHost;
   readonly #dispatcher: Dispatcher;
-  readonly #loopShare = new Share<Waiting>(undefined, this);
-  readonly #logShare = new Share<Waiting>(undefined, this);
-  #costs: Costs | undefined;
   #tasks: (Task | undefined)[] = [];
   #next = 0;
-  #state: 'idle' | 'running' | 'waits-for-loop' | 'waits-for-log' = 'idle';
+  #state: 'idle' | 'running' | 'held' = 'idle';
   #isClosed = false;
-  readonly #runs = new RunHistory();
-  readonly #logTrust = new Trust();
-  #iteration = -1;
-  #iterationMs = 0;
-  /** When it last ran, waited or had a command applied. */
-  #nowMs = 0;
-  /** What the client had sent by then. */
-  #bytesIn = 0;
-  /** Expected cost of the commands that were submitted and are not yet applied. */
-  #inFlightMs = 0;
+  /** The kind of its steps that name none. */
+  readonly #plain = new Kind();
+  /** All its requests that name a kind. */
+  readonly #named = new Kind();
+  #awaited: Turn | undefined;
+  #turn: Turn | undefined;
+  #step: Claim | undefined;
+  #command: Claim | undefined;
+  /** Its use of the event loop since it was last idle. */
+  #busyMs = 0;
+  /** Its commands that are not yet applied, and their expected cost. */
   #inFlight = 0;
-  /** When it submitted its last command, if no other was in flight. */
-  #aloneSinceMs: number | undefined;
-  /** What it may still submit, after it has waited for room in the log. */
-  #grantedMs = 0;
-  #turn: QueueName = 'shared';
-  /** What `maySubmit` decided for the next command. */
-  #lane: Lane | undefined;
-  #cost: Cost | undefined;
-  #refused: Claim | undefined;
-  /** Its last command was cheap to apply. */
-  #wasLight = false;
+  #inFlightMs = 0;
 
   constructor(client: Client, host: ClientHost) {
     this.client = client;
     this.#host = host;
     this.#dispatcher = host.dispatcher;
+    this.#plain.add(0);
   }
 
   /** True while a task waits for the scheduler. Stop reading from the client meanwhile. */
   get isHeld(): boolean {
-    return this.#state === 'waits-for-loop' || this.#state === 'waits-for-log';
+    return this.#state === 'held';
   }
 
   /** Tasks that have not finished. */
@@ -75,87 +80,68 @@ export class Flow implements Waiting {
   }
 
   /**
-   * Runs the task after the flow's earlier ones: before this returns, unless it has to wait. Set
-   * `mayRenew` if it reads a few bytes that may be a renewal, or answers one. After a rest, these
-   * have a lane of their own.
+   * Runs the task after the flow's earlier ones: before this returns, unless it has to wait. The
+   * second argument has no effect.
    */
-  run(task: Task, mayRenew = false): void {
+  run(task: Task, _mayRenew?: boolean): void {
     if (this.#isClosed) return;
+    countWork(WORK.event);
     this.#tasks.push(task);
-    if (this.#state === 'idle') this.#proceed(mayRenew);
-  }
-
-  /** Runs long work step by step. `done` is not called once `isCancelled` is true. */
-  slice<T>(work: Sliced<T>, done: (result: T) => void, isCancelled?: () => boolean): void {
-    this.run(() => {
-      if (isCancelled?.() === true) return false;
-      const step = work.next();
-      if (step.done === true) done(step.value);
-      return step.done !== true;
-    });
+    if (this.#state === 'idle') this.#proceed();
   }
 
   /**
-   * Asks, inside a task, for room in the log. After false the task must return true without
-   * submitting: it is called again when there is room. Commands of one `kind` are expected to cost
-   * about the same.
+   * Asks, inside a task, before work that may be costly. After false the task must return true
+   * without doing it, and is called again later. Work of one kind and size should cost the same.
    */
+  mayRun(kind: string, bytes = 0): boolean {
+    const { loop } = this.#dispatcher;
+    const claim = this.#claim(loop, this.#kindOf(loop, kind, bytes), 0);
+    this.#step = claim ?? this.#step;
+    return claim !== undefined;
+  }
+
+  /** Like `mayRun`, for room in the log. */
   maySubmit(kind: string, bytes: number): boolean {
-    const { log, costs, isLeaderless, unlimited } = this.#dispatcher;
-    this.#costs ??= new Costs(KINDS_MAX, costs);
-    const cost = this.#costs.of(kind);
-    const certainMs = this.#inFlightMs + costOfBytes(bytes);
-    const ms = certainMs + cost.typicalMs;
-    const weight = ms >= QUANTUM_MS ? 'heavy' : cost.samples < NEW_SAMPLES ? 'new' : 'light';
-    const isRested = this.#runs.isRested && this.#inFlight === 0 && ms <= RESTED_COMMAND_MS;
-    const granted = this.#turn === 'shared' || isRested ? log[this.#turn] : undefined;
-    const isGranted = this.#grantedMs > 0 && granted?.hasRoom === true;
-    const group = this.client.group.log;
-    let lane: Lane | undefined = isGranted ? granted : log.laneFor(group, weight, ms);
-    if (isRested && log.rested.isFree) lane ??= log.rested;
-    // Without a leader nothing leaves the log's window, and each client must still get its error.
-    if (isLeaderless && this.#inFlight === 0) lane = unlimited;
-    this.#lane = lane;
-    this.#cost = cost;
-    this.#refused = undefined;
-    if (lane !== undefined) return true;
-    // A lock holder's first renewal may be a script that this member has never run.
-    const isTrusted = this.#logTrust.isEarned || (cost.samples === 0 && this.#wasLight);
-    const usualMs = this.#inFlight === 0 && cost.samples >= NEW_SAMPLES ? ms : undefined;
-    const { roundMs } = group.heavy;
-    const isCheap = weight === 'heavy' && usualMs !== undefined && isLightBeside(ms, roundMs);
-    const isExcused = (isTrusted || isCheap) && certainMs < QUANTUM_MS;
-    if (isExcused && usualMs !== undefined) this.#lane = log.laneFor(group, 'light', ms);
-    if (this.#lane !== undefined) return true;
-    this.#refused = { weight, isExcused, restedMs: isRested ? ms : undefined, usualMs };
-    return false;
+    const { log } = this.#dispatcher;
+    this.#command = this.#claim(log, this.#kindOf(log, kind, bytes), overheadMs(bytes));
+    return this.#command !== undefined;
   }
 
   /** `Replica.submit`, charged to this flow. It never waits, so ask `maySubmit` first. */
   submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence {
-    const { log, window } = this.#dispatcher;
-    const lane = this.#lane ?? log.shared;
-    const bytesMs = costOfBytes(command.length);
-    const expectedMs = (this.#cost?.expectedMs ?? 0) + bytesMs;
-    const share = log.payer(lane, this.#logShare, this.client.group.log);
-    const submitted = new Submitted(this, waiter, lane, share, this.#cost, expectedMs, bytesMs);
-    this.#lane = undefined;
-    this.#cost = undefined;
-    this.#aloneSinceMs = this.#inFlight++ === 0 ? this.#nowMs : undefined;
-    this.#inFlightMs += expectedMs;
-    this.#grantedMs -= expectedMs;
-    lane.usedMs += expectedMs;
-    if (lane === log.light) window.admitted(this.#nowMs);
-    log.charge(share, expectedMs, this.#nowMs);
+    const { log, clock } = this.#dispatcher;
+    const claim = this.#command ?? { kind: log.kinds.of('', 0), budget: log, lane: undefined };
+    const submitted = new Submitted(this, waiter, claim, command.length, clock.monotonicMs());
+    const ms = submitted.expectedMs;
+    this.#command = undefined;
+    this.#inFlight++;
+    this.#inFlightMs += ms;
+    const isTrusted = ++claim.kind.inFlight <= claim.kind.trusted;
+    submitted.roomMs = Math.max(ms, isTrusted ? 0 : log.limitMs / UNTRUSTED_MAX);
+    if (this.#turn !== undefined) this.#turn.commandsMs -= submitted.roomMs;
+    claim.budget?.use(submitted.roomMs);
+    claim.lane?.charge(ms);
     return this.#host.submit(command, submitted, unhurried);
   }
 
-  /** Runs `start` as a task, once the log has room for its command. `start` calls `submit`. */
+  /** `run`, with `mayRun` before each step. */
+  read(kind: string, bytes: number, task: Task): void {
+    this.run(() => !this.mayRun(kind, bytes) || task());
+  }
+
+  /** `run`, with `maySubmit` first. `start` calls `submit`. */
   write(kind: string, bytes: number, start: () => void): void {
-    this.run(() => {
-      if (!this.maySubmit(kind, bytes)) return true;
-      start();
-      return false;
+    this.run(() => !this.maySubmit(kind, bytes) || void start());
+  }
+
+  /** Runs long work step by step. `done` is not called once `isCancelled` is true. */
+  slice<T>(work: Sliced<T>, done: (result: T) => void, isCancelled?: () => boolean): void {
+    this.read('slice', 0, () => {
+      if (isCancelled?.() === true) return false;
+      const step = work.next();
+      if (step.done === true) done(step.value);
+      return step.done !== true;
     });
   }
 
@@ -167,100 +153,131 @@ export class Flow implements Waiting {
     this.client.forget(this);
   }
 
-  /** For the dispatcher. */
-  resume(turn: QueueName): void {
-    this.#nowMs = this.#dispatcher.clock.monotonicMs();
-    this.client.released(this.#nowMs);
-    this.#turn = turn;
-    if (this.#state === 'waits-for-log') this.#grantedMs = QUANTUM_MS;
-    this.#runFor(this.#dispatcher.loop[turn]);
-    this.#proceed(false);
+  /** Called by the dispatcher. */
+  resume(): void {
+    this.client.released(this.#dispatcher.clock.monotonicMs());
+    this.#turn = this.#awaited;
+    this.#proceed();
   }
 
-  /** For `Submitted`. */
+  /** Called by `Submitted`, before its waiter. */
   settled(submitted: Submitted, error: LockstepError | undefined): void {
-    const { lane, share, cost, expectedMs, bytesMs } = submitted;
     const dispatcher = this.#dispatcher;
-    lane.usedMs -= expectedMs;
-    this.#inFlightMs = --this.#inFlight === 0 ? 0 : this.#inFlightMs - expectedMs;
-    if (this.#inFlight === 0) this.#nowMs = dispatcher.clock.monotonicMs();
+    submitted.claim.budget?.use(-submitted.roomMs);
+    submitted.claim.kind.settled();
+    this.#inFlightMs = --this.#inFlight === 0 ? 0 : this.#inFlightMs - submitted.expectedMs;
     dispatcher.isLeaderless = error?.code === 'NO_LEADER' || error?.code === 'UNKNOWN_OUTCOME';
-    if (dispatcher.log.isDue) dispatcher.wake();
+    if (dispatcher.log.queue.waiting > 0) dispatcher.wake();
     if (error !== undefined) return;
-    const isQuiet = lane === dispatcher.log.light && this.#inFlight + this.backlog === 0;
-    if (isQuiet && this.#aloneSinceMs !== undefined) {
-      dispatcher.window.observe(this.#aloneSinceMs, this.#nowMs);
-    }
-    const applyMs = this.#host.applyMs();
-    cost?.add(applyMs);
-    this.#logTrust.observe(applyMs + bytesMs, this.client.group.log.heavy.roundMs);
-    this.#wasLight = applyMs + bytesMs < QUANTUM_MS;
-    dispatcher.log.charge(share, applyMs + bytesMs - expectedMs, this.#nowMs);
-    this.client.workMs += applyMs + bytesMs;
+    dispatcher.log.applied(submitted.atMs, dispatcher.clock.monotonicMs());
+    this.client.workMs += this.#host.applyMs();
   }
 
-  #proceed(mayRenew: boolean): void {
-    const { loop, renewals, clock, iteration } = this.#dispatcher;
-    const runs = this.#runs;
-    while (this.#state === 'idle' && this.backlog > 0) {
-      const nowMs = clock.monotonicMs();
-      const { bytesIn, group } = this.client;
-      if (nowMs - this.#nowMs >= REST_MS && this.#inFlight === 0) {
-        runs.wake(mayRenew || bytesIn !== this.#bytesIn);
-      }
-      this.#bytesIn = bytesIn;
-      this.#nowMs = nowMs;
-      if (this.#iteration !== iteration) this.#iterationMs = 0;
-      let lane = loop.laneFor(group.loop, this.#iterationMs < QUANTUM_MS ? runs.weight : 'heavy');
-      if (runs.isRested && mayRenew && renewals.hasRoom) lane = renewals;
-      else if (runs.isRested && loop.rested.isFree) lane ??= loop.rested;
-      if (lane !== undefined) {
-        this.#runFor(lane);
-        continue;
-      }
-      probe('flow waits for the event loop');
-      this.#state = 'waits-for-loop';
-      loop.wait(this.#loopShare, group.loop, runs.claim, nowMs);
-      this.client.held(nowMs);
-    }
+  /** Called by `Submitted`, after its waiter, whose work is a part of the command's. */
+  measured({ claim, bytes, expectedMs }: Submitted): void {
+    const ms = takeWork() / WORK.ms;
+    claim.kind.add(ms);
+    this.#named.add(ms);
+    claim.lane?.charge(ms + overheadMs(bytes) - expectedMs);
+    this.client.workMs += overheadMs(bytes) - overheadMs(0);
   }
 
-  /** Runs tasks for one quantum, or until one has to wait for the log. */
-  #runFor(lane: Lane): void {
+  #kindOf(resource: Resource, name: string, bytes: number): Kind {
+    const awaited = this.#turn?.resource === resource ? this.#turn.kind : undefined;
+    return awaited?.name === name ? awaited : resource.kinds.of(name, bytes);
+  }
+
+  /** Undefined if the request has to wait. `#awaited` then says where. */
+  #claim(resource: Resource, kind: Kind, extraMs: number): Claim | undefined {
+    const { log, isFair, isLeaderless } = this.#dispatcher;
+    const isLog = resource === log;
+    // Without a leader nothing leaves the window, and each client must still get its error.
+    if (!isFair || (isLog && isLeaderless && this.#inFlight === 0)) {
+      return { kind, budget: undefined, lane: undefined };
+    }
+    const ms = kind.expectedMs + extraMs;
+    const turn = this.#turn;
+    if (turn !== undefined && (isLog ? turn.commandsMs : turn.stepsMs) > 0) {
+      const { lane } = turn;
+      const budget = turn.resource === resource ? resource : undefined;
+      const fits = kind.isMeasured ? ms <= (lane.sizeMs ?? -1) : lane.sizeMs === undefined;
+      // A turn in the log includes the steps that parse and submit its commands.
+      if (kind === this.#plain || (fits && budget !== undefined)) return { kind, budget, lane };
+    }
+    if (resource.isFree) return { kind, budget: resource, lane: undefined };
+    const usedMs = isLog ? this.#inFlightMs : this.#busyMs;
+    const demandMs = Math.max(ms, Math.min(QUANTUM_MS, ms + usedMs));
+    const lanes = isLog ? this.client.group.log : this.client.group.loop;
+    const lane = lanes.laneFor(kind, demandMs, this.#named.expectedMs < QUANTUM_MS);
+    if (resource.letsPass(lane, demandMs)) return { kind, budget: resource.reserve, lane };
+    const turnMs = Math.min(QUANTUM_MS, lane.sizeMs ?? QUANTUM_MS);
+    this.#awaited = { resource, lane, kind, stepsMs: turnMs, commandsMs: turnMs };
+    return undefined;
+  }
+
+  /** Runs tasks until none is left, or one has to wait. */
+  #proceed(): void {
     const dispatcher = this.#dispatcher;
-    const startMs = this.#nowMs;
-    const chargedBefore = dispatcher.chargedMs;
-    let steps = 0;
-    let ms = 0;
+    const outerWork = takeWork();
+    let nowMs = dispatcher.clock.monotonicMs();
     this.#state = 'running';
-    this.#refused = undefined;
+    this.#awaited = undefined;
     try {
-      while (this.backlog > 0 && ms < QUANTUM_MS && this.#refused === undefined) {
-        this.#step();
-        this.#nowMs = dispatcher.clock.monotonicMs();
-        ms = Math.max(this.#nowMs - startMs, ++steps * STEP_MS_MIN);
+      while (this.backlog > 0 && this.#awaited === undefined) {
+        this.#step = this.#claim(dispatcher.loop, this.#plain, 0);
+        if (this.#step !== undefined) nowMs = this.#runStep(nowMs);
       }
     } finally {
       this.#state = 'idle';
-      this.#grantedMs = 0;
+      this.#turn = undefined;
+      countWork(outerWork);
+      dispatcher.wake();
     }
-    this.#charge(lane, Math.max(STEP_MS_MIN, ms - (dispatcher.chargedMs - chargedBefore)));
-    if (this.#refused === undefined || this.backlog === 0) return;
-    probe('flow waits for room in the log');
-    this.#state = 'waits-for-log';
-    const group = this.client.group.log;
-    dispatcher.log.wait(this.#logShare, group, this.#refused, this.#nowMs);
-    this.client.held(this.#nowMs);
+    if (this.backlog === 0) this.#busyMs = 0;
+    else this.#wait(this.#awaited!, nowMs);
   }
 
-  #step(): void {
+  #wait({ resource, lane }: Turn, nowMs: number): void {
+    if (resource === this.#dispatcher.log) probe('flow waits for room in the log');
+    else probe('flow waits for the event loop');
+    this.#state = 'held';
+    this.client.held(nowMs);
+    lane.push(this);
+  }
+
+  /** Returns the time at its end. */
+  #runStep(startMs: number): number {
+    const dispatcher = this.#dispatcher;
+    const { chargedMs } = dispatcher;
+    const traffic = trafficOf(this.client);
+    this.#runTask();
+    const ms = (WORK.step + takeWork() + trafficOf(this.client) - traffic) / WORK.ms;
+    const endMs = dispatcher.clock.monotonicMs();
+    const tookMs = Math.max(0, endMs - startMs - (dispatcher.chargedMs - chargedMs));
+    // The meter can miss work, and the clock includes pauses. So the clock counts up to a quantum.
+    const dueMs = Math.max(ms, Math.min(QUANTUM_MS, tookMs));
+    const { kind, budget, lane } = this.#step!;
+    kind.add(ms);
+    if (kind !== this.#plain) this.#named.add(ms);
+    budget?.use(Math.max(ms, tookMs));
+    if (budget !== undefined) this.#busyMs += ms;
+    if (this.#turn !== undefined) {
+      this.#turn.stepsMs -= dueMs;
+      this.#turn.kind = undefined;
+    }
+    lane?.charge(dueMs);
+    this.client.workMs += tookMs;
+    dispatcher.chargedMs += tookMs;
+    return endMs;
+  }
+
+  #runTask(): void {
     let isRepeated = false;
     try {
       isRepeated = this.#tasks[this.#next]!() === true;
     } finally {
       if (!isRepeated && !this.#isClosed) this.#dropTask();
-      this.#lane = undefined;
-      this.#cost = undefined;
+      this.#command = undefined;
     }
   }
 
@@ -272,56 +289,45 @@ export class Flow implements Waiting {
     else return;
     this.#next = 0;
   }
-
-  #charge(lane: Lane, ms: number): void {
-    const dispatcher = this.#dispatcher;
-    const { loop, iteration } = dispatcher;
-    this.#iterationMs = ms + (this.#iteration === iteration ? this.#iterationMs : 0);
-    this.#iteration = iteration;
-    this.#runs.add(ms, this.client.group.loop.heavy.roundMs, this.#refused !== undefined);
-    this.client.workMs += ms;
-    lane.usedMs += ms;
-    loop.charge(loop.payer(lane, this.#loopShare, this.client.group.loop), ms, this.#nowMs);
-    dispatcher.chargedMs += ms;
-    dispatcher.wake();
-  }
 }
+
+const trafficOf = ({ requests, bytesIn, bytesOut }: Client): number =>
+  requests * WORK.step + (bytesIn + bytesOut) * WORK.byte;
 
 /** A flow's command on its way through the log. */
 export class Submitted implements CommandWaiter {
   readonly flow: Flow;
-  readonly waiter: CommandWaiter | undefined;
-  readonly lane: Lane;
-  readonly share: Share<Waiting>;
-  readonly cost: Cost | undefined;
+  readonly claim: Claim;
+  readonly bytes: number;
   readonly expectedMs: number;
-  readonly bytesMs: number;
+  readonly atMs: number;
+  /** What it holds of the window. */
+  roomMs = 0;
+  readonly #waiter: CommandWaiter | undefined;
 
   constructor(
     flow: Flow,
     waiter: CommandWaiter | undefined,
-    lane: Lane,
-    share: Share<Waiting>,
-    cost: Cost | undefined,
-    expectedMs: number,
-    bytesMs: number,
+    claim: Claim,
+    bytes: number,
+    atMs: number,
   ) {
     this.flow = flow;
-    this.waiter = waiter;
-    this.lane = lane;
-    this.share = share;
-    this.cost = cost;
-    this.expectedMs = expectedMs;
-    this.bytesMs = bytesMs;
+    this.claim = claim;
+    this.bytes = bytes;
+    this.expectedMs = claim.kind.expectedMs + overheadMs(bytes);
+    this.atMs = atMs;
+    this.#waiter = waiter;
   }
 
   applied(outcome: CommandOutcome): void {
     this.flow.settled(this, undefined);
-    this.waiter?.applied(outcome);
+    this.#waiter?.applied(outcome);
+    this.flow.measured(this);
   }
 
   failed(error: LockstepError): void {
     this.flow.settled(this, error);
-    this.waiter?.failed(error);
+    this.#waiter?.failed(error);
   }
 }

@@ -1,132 +1,73 @@
-const ROUND_DECAY = 0.95;
+// Rule 4 of decision 17: deficit round robin, as a tree of groups and their lanes.
 
-/**
- * A node in a tree that divides one resource by start-time fair queueing. Each node serves the
- * waiting child with the lowest tag, and a tag grows by what its owner uses. A child that was idle
- * continues from its parent's virtual time, so it cannot save up.
- */
-export class Share<T> {
-  #parent: Share<T> | undefined;
-  readonly #owner: T | undefined;
-  #tag = 0;
-  /** The tag of the child that was served last. */
-  #virtualTime = 0;
-  #roundMs = 0;
-  /** The waiting children: a binary heap by `#key`, then by `#arrival`. */
-  readonly #waiting: Share<T>[] = [];
-  #arrivals = 0;
-  /** The tag when it was last sorted. `#first` sorts it again if it was charged since. */
-  #key = 0;
-  #arrival = 0;
-  #isWaiting = false;
+/** What each waiting share may use per round. */
+export const QUANTUM_MS = 1;
 
-  /** Only a leaf has an owner. */
-  constructor(parent?: Share<T>, owner?: T) {
+export class Share {
+  /** The number of flows that wait at or below it. */
+  waiting = 0;
+  readonly #parent: Share | undefined;
+  readonly #debtMsMax: number;
+  /** The children in the order of their turns. One that has stopped waiting leaves at its turn. */
+  readonly #ring: Share[] = [];
+  #isInRing = false;
+  #leftInRound = 0;
+  /** Grows by a quantum per round. A child is in debt once it has used this much. */
+  #allowedMs = QUANTUM_MS;
+  #usedMs = 0;
+
+  constructor(parent?: Share, debtMsMax = Number.POSITIVE_INFINITY) {
+    this.#debtMsMax = debtMsMax;
     this.#parent = parent;
-    this.#owner = owner;
   }
 
-  get hasWaiting(): boolean {
-    return this.#waiting.length > 0;
+  /** Whether it or its group has used up its part of this round, while another waits. */
+  get isInDebt(): boolean {
+    const parent = this.#parent;
+    if (parent === undefined) return false;
+    return (parent.waiting > this.waiting && this.#usedMs >= parent.#allowedMs) || parent.isInDebt;
   }
 
-  /** About the largest of its children's recent charges. */
-  get roundMs(): number {
-    return this.#roundMs;
-  }
-
-  /** How much more it has used than the siblings that wait. */
-  get leadMs(): number {
-    const parent = this.#parent!;
-    const others = parent.#waiting.length - (this.#isWaiting ? 1 : 0);
-    return others === 0 ? 0 : this.#tag - parent.#virtualTime;
-  }
-
-  /** The tag with which a new child comes after one round of the present ones. */
-  get lastTag(): number {
-    return this.#virtualTime + this.#roundMs;
-  }
-
-  /** Moves a leaf that is not waiting below `parent`, and forgets what it has used. */
-  restartAt(parent: Share<T>, tag = 0): void {
-    this.#parent = parent;
-    this.#tag = Math.max(tag, parent.#virtualTime);
-  }
-
-  /** Forgets what a leaf that is not waiting has used beyond `ms` more than its siblings. */
-  forgiveAbove(ms: number): void {
-    this.#tag = Math.min(this.#tag, this.#parent!.#virtualTime + ms);
-  }
-
-  isBelow(parent: Share<T>): boolean {
-    return this.#parent === parent;
-  }
-
-  /** Adds to the use of this node and its ancestors. A negative amount corrects an estimate. */
+  /** Use is free while no sibling waits. A negative amount corrects an estimate. */
   charge(ms: number): void {
     const parent = this.#parent;
     if (parent === undefined) return;
-    this.#tag = Math.max(this.#tag, parent.#virtualTime) + ms;
-    parent.#roundMs = Math.max(ms, parent.#roundMs * ROUND_DECAY);
+    this.#dropSavings(parent);
+    if (parent.waiting > this.waiting) this.#usedMs += ms;
+    this.#usedMs = Math.min(this.#usedMs, parent.#allowedMs + this.#debtMsMax);
     parent.charge(ms);
   }
 
-  /** With `isFirst`, it precedes the siblings that have the same tag. */
-  wait(isFirst = false): void {
+  /** The leaf whose turn it is. Call it only while a flow waits. */
+  next(): Share {
+    const ring = this.#ring;
+    while (ring.length > 0) {
+      if (this.#leftInRound === 0) {
+        this.#leftInRound = ring.length;
+        this.#allowedMs += QUANTUM_MS;
+      }
+      const child = ring[0]!;
+      if (child.waiting > 0 && child.#usedMs < this.#allowedMs) return child.next();
+      ring.shift();
+      this.#leftInRound--;
+      child.#isInRing = child.waiting > 0;
+      if (child.#isInRing) ring.push(child);
+    }
+    return this;
+  }
+
+  protected countWaiting(change: 1 | -1): void {
     const parent = this.#parent;
-    if (parent === undefined || this.#isWaiting) return;
-    this.#isWaiting = true;
-    this.#tag = Math.max(this.#tag, parent.#virtualTime);
-    this.#key = this.#tag;
-    this.#arrival = ++parent.#arrivals - (isFirst ? Number.MAX_SAFE_INTEGER : 0);
-    parent.#siftUp(this);
-    parent.wait();
+    this.waiting += change;
+    if (parent === undefined) return;
+    this.#dropSavings(parent);
+    if (!this.#isInRing) parent.#ring.push(this);
+    this.#isInRing = true;
+    parent.countWaiting(change);
   }
 
-  /** Removes the leaf that is next, and returns its owner. Call only if `hasWaiting`. */
-  take(): T {
-    const child = this.#first();
-    this.#virtualTime = Math.max(this.#virtualTime, child.#tag);
-    const owner = child.#owner ?? child.take();
-    if (child.hasWaiting) return owner;
-    child.#isWaiting = false;
-    const last = this.#waiting.pop()!;
-    if (last !== child) this.#siftDown(last);
-    return owner;
-  }
-
-  #first(): Share<T> {
-    for (;;) {
-      const child = this.#waiting[0]!;
-      if (child.#key === child.#tag) return child;
-      child.#key = child.#tag;
-      this.#siftDown(child);
-    }
-  }
-
-  #precedes(other: Share<T>): boolean {
-    return this.#key === other.#key ? this.#arrival < other.#arrival : this.#key < other.#key;
-  }
-
-  #siftUp(child: Share<T>): void {
-    const heap = this.#waiting;
-    let at = heap.length;
-    for (; at > 0 && child.#precedes(heap[(at - 1) >> 1]!); at = (at - 1) >> 1) {
-      heap[at] = heap[(at - 1) >> 1]!;
-    }
-    heap[at] = child;
-  }
-
-  /** Replaces the top of the heap with `child`. */
-  #siftDown(child: Share<T>): void {
-    const heap = this.#waiting;
-    let at = 0;
-    for (let next = 1; next < heap.length; next = 2 * at + 1) {
-      if (next + 1 < heap.length && heap[next + 1]!.#precedes(heap[next]!)) next++;
-      if (!heap[next]!.#precedes(child)) break;
-      heap[at] = heap[next]!;
-      at = next;
-    }
-    heap[at] = child;
+  /** An idle share repays its debt, but cannot save up. */
+  #dropSavings(parent: Share): void {
+    if (!this.#isInRing) this.#usedMs = Math.max(this.#usedMs, parent.#allowedMs - QUANTUM_MS);
   }
 }

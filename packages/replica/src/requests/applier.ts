@@ -1,4 +1,5 @@
 import { type Clock, decodeEntry, type Index, invariant, LIMITS } from '@lockstep/model';
+import { takeWork } from '@lockstep/model/internal';
 import { type Configuration, type Entry, EntryType } from '@lockstep/raft';
 import type { ApplySink, StateMachine } from '@lockstep/state-machine';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
@@ -84,6 +85,8 @@ export class Applier {
     for (;;) {
       if (this.#entry === undefined && !this.#beginNext(backlogBytesMax)) return false;
       this.#chargedMs = chargedMs();
+      // The scheduler reads the meter for each command.
+      takeWork();
       if (!this.#machine.next()) this.#finish();
       // Check after every transaction, since any one may use its whole budget.
       this.#startedMs = clock.monotonicMs();

@@ -15,6 +15,7 @@ import {
   type Sequence,
   type Timer,
 } from '@lockstep/model';
+import { takeWork } from '@lockstep/model/internal';
 import {
   type ApplySink,
   type CommandOutcome,
@@ -341,8 +342,10 @@ class LocalMember implements LocalReplica, ApplySink {
     const bytes = encodeEntry({ kind, time, wall, renewals, runs });
     const { state } = this;
     state.begin(state.appliedIndex + 1, Math.max(1, state.appliedTerm), decodeEntry(bytes), this);
-    do this.#transactionStartMs = this.#options.clock.monotonicMs();
-    while (state.next());
+    do {
+      this.#transactionStartMs = this.#options.clock.monotonicMs();
+      takeWork();
+    } while (state.next());
     bytes.fill(0xee);
   }
 

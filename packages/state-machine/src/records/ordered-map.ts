@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import sortedBTree from 'sorted-btree';
 import { bulkLoad } from 'sorted-btree/extended/bulkLoad.js';
 
@@ -39,6 +40,7 @@ export class OrderedMap<T> {
   ): void {
     for (const pair of this.#tree.entries(from, [])) {
       if (to !== undefined && pair[0] >= to) return;
+      countWork(WORK.visit);
       if (visit(pair[0], pair[1]) === false) return;
     }
   }
@@ -56,6 +58,7 @@ export class OrderedMap<T> {
     for (;;) {
       const pair = y === undefined || (x !== undefined && x[0] < y[0]) ? x : y;
       if (pair === undefined || (to !== undefined && pair[0] >= to)) return;
+      countWork(WORK.visit);
       if (visit(pair[1]) === false) return;
       if (pair === x) x = ours.next().value;
       else y = theirs.next().value;

@@ -9,6 +9,7 @@ import type {
   WallTimeMs,
 } from '@lockstep/model';
 import { invariant } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
   BridgeHead,
@@ -102,6 +103,7 @@ export class StoreReader implements StateReader {
     visit: (key: ByteString, record: LiveRecord<V>) => boolean | undefined,
   ): void {
     for (const slot of this.store.table(keyspace).generation.slots.values()) {
+      countWork(WORK.visit);
       if (visit(slot.key, slot.record as LiveRecord<V>) === false) return;
     }
   }

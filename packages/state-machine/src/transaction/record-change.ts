@@ -1,4 +1,5 @@
 import type { ByteString, Revision } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { AnyKeyspace, ChangeEvent, LiveRecord, LockNote } from '../contract.ts';
 import type { HistoryTable } from '../records/history.ts';
 import { recordMemory } from '../records/memory-cost.ts';
@@ -43,6 +44,7 @@ export function commitChange(store: Store, change: RecordChange): void {
   const { slot, record, previous } = change;
   const { generation } = slot;
   const { table } = generation;
+  if (record === slot.record) countWork(WORK.change);
   table.lastRevision = change.revision;
   generation.memoryBytes -= recordMemory(change.keyspace, slot.key, previous);
   const memory = recordMemory(change.keyspace, slot.key, record);
@@ -77,6 +79,7 @@ function commitSlot(store: Store, slot: Slot): void {
   encodeRecord(checkpoint.begin(), codec, record);
   const bytes = checkpoint.seal(slot.table, key);
   setSlotHash(slot, checkpoint.hasher.a, checkpoint.hasher.b);
+  countWork(bytes.length * WORK.byte);
   checkpoint.setRecord(generation.prefix, key, bytes);
 }
 

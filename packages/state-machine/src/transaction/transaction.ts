@@ -16,6 +16,7 @@ import {
   type Term,
   type Token,
 } from '@lockstep/model';
+import { countWork } from '@lockstep/model/internal';
 import {
   type AnyKeyspace,
   BudgetExceeded,
@@ -409,6 +410,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
   }
 
   spend(steps: number): void {
+    countWork(Math.min(steps, Math.max(0, this.stepsLeft)));
     this.#spent += steps;
     if (this.#spent > this.#budget) {
       throw new BudgetExceeded(`transaction spent ${this.#spent} of ${this.#budget} steps`);

@@ -2,6 +2,9 @@ import type { Mutant } from '../mutant.ts';
 
 /** The simulator's first seed that can have careless clients. */
 const firstSeed = 5_000_000;
+/** The first that can have generated clients and a silent holder. */
+const firstCheckedSeed = 9_000_000;
+const CLIENTS = 'packages/replica/src/clients';
 
 export const SHARING: readonly Mutant[] = [
   {
@@ -14,6 +17,110 @@ export const SHARING: readonly Mutant[] = [
         file: 'packages/replica/src/replica.ts',
         find: 'loop.settings.isFair',
         replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'one-kind',
+    title: 'all requests are expected to cost the same',
+    firstSeed: firstCheckedSeed,
+    killedBy: ['QuietGoesFirst', 'CheapSkipsQueue'],
+    edits: [
+      {
+        file: `${CLIENTS}/flow.ts`,
+        find: 'resource.kinds.of(name, bytes)',
+        replace: "resource.kinds.of('', 0)",
+      },
+    ],
+  },
+  {
+    name: 'no-window',
+    title: 'the log admits any amount of work',
+    firstSeed: firstCheckedSeed,
+    killedBy: ['QuietGoesFirst'],
+    edits: [
+      {
+        file: `${CLIENTS}/flow.ts`,
+        find: 'submitted.roomMs = Math.max(ms,',
+        replace: 'submitted.roomMs = Math.min(0,',
+      },
+    ],
+  },
+  {
+    name: 'no-slow-start',
+    title: 'one cheap command earns its kind a whole window',
+    firstSeed: firstCheckedSeed,
+    killedBy: ['SurpriseIsBounded'],
+    edits: [
+      {
+        file: `${CLIENTS}/kinds.ts`,
+        find: '2 * this.inFlight--',
+        replace: '1000 * this.inFlight--',
+      },
+    ],
+  },
+  {
+    name: 'one-lane',
+    title: 'cheap requests queue behind costly ones',
+    firstSeed: firstCheckedSeed,
+    killedBy: ['QuietGoesFirst', 'CheapSkipsQueue'],
+    edits: [
+      {
+        file: `${CLIENTS}/lanes.ts`,
+        find: 'while (isMeasured && demandMs > SIZES_MS[size]!) size++;',
+        replace: 'if (isMeasured) size = SIZES_MS.length - 1;',
+      },
+    ],
+  },
+  {
+    name: 'turns-are-free',
+    title: 'a share keeps its turn for as long as it has work',
+    firstSeed: firstCheckedSeed,
+    killedBy: ['NoStarvation'],
+    edits: [
+      {
+        file: `${CLIENTS}/share.ts`,
+        find: 'this.#usedMs += ms;',
+        replace: 'this.#usedMs += 0;',
+      },
+    ],
+  },
+  {
+    name: 'debt-is-forgiven',
+    title: 'a costly turn counts no more than a cheap one',
+    firstSeed: firstCheckedSeed,
+    killedBy: ['EqualShares'],
+    edits: [
+      {
+        file: `${CLIENTS}/share.ts`,
+        find: 'parent.#allowedMs + this.#debtMsMax',
+        replace: 'parent.#allowedMs',
+      },
+    ],
+  },
+  {
+    name: 'no-reserve',
+    title: 'a cheap request waits until a large one is applied',
+    firstSeed: firstCheckedSeed,
+    killedBy: ['CheapSkipsQueue'],
+    edits: [
+      {
+        file: `${CLIENTS}/resource.ts`,
+        find: 'new Budget(RESERVE_MS)',
+        replace: 'new Budget(0)',
+      },
+    ],
+  },
+  {
+    name: 'held-session-lives',
+    title: 'a ZooKeeper session is renewed for as long as it is held back',
+    firstSeed: firstCheckedSeed,
+    killedBy: ['SilentHolderExpires'],
+    edits: [
+      {
+        file: 'packages/adapter-zookeeper/src/session/renewals.ts',
+        find: 'return this.isUncertain(heardAtMs, timeoutMs, nowMs);',
+        replace: 'return false;',
       },
     ],
   },

@@ -66,8 +66,15 @@ export class CarelessClient extends ProtocolClient {
     };
     watch();
     for (const connection of connections) {
+      const ping = (): void =>
+        this.later(TTL_MS / 3, () => {
+          if (isOver) return;
+          connection.renew(() => {});
+          ping();
+        });
       connection.open((failure) => {
         if (failure !== undefined) end(failure);
+        if (protocol === 'zookeeper') ping();
         for (let i = 0; i < REQUESTS / connections.length && !isOver; i++)
           connection[kind](answered);
       });

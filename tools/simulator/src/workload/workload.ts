@@ -31,6 +31,7 @@ import { RedisRepeatingClient } from './redis-repeating-client.ts';
 import { RedisSubscriber } from './redis-subscriber.ts';
 import { RedisSubscriberCounter } from './redis-subscriber-counter.ts';
 import { RenewingClient } from './renewing-client.ts';
+import { SilentHolder } from './silent-holder.ts';
 import { actingForTenants, TenantOperator } from './tenant-operator.ts';
 import { OpenSessions, ZooKeeperClient } from './zookeeper-client.ts';
 import { ZooKeeperLockClient } from './zookeeper-lock-client.ts';
@@ -155,6 +156,8 @@ export class Workload {
     if (settings.hasTenants && settings.hasDatabaseTenant) {
       clients.push(new DatabaseTenant(context('database')));
     }
+    if (settings.carelessClients && settings.checksSharing)
+      clients.push(new SilentHolder(context('silent')));
     for (let i = 0; i < (settings.carelessClients ?? 0); i++) {
       clients.push(new CarelessClient(context(`careless${i}`)));
       for (const protocol of PROTOCOLS) {

@@ -78,7 +78,7 @@ export class WatchOutput {
       return;
     }
     this.#unsentBytes += bytes;
-    this.#flow.run(() => {
+    this.#flow.read('etcd events', bytes, () => {
       this.#unsentBytes -= bytes;
       if (this.closed) return;
       const events = eventsOf(changes, wantsPrevious);

@@ -1,0 +1,34 @@
+// Counts the work of the request that is running, for the scheduler. The rest of the code only
+// adds to the meter, so it never affects a result, and any release may change the prices.
+
+/** Prices in the steps of a transaction's budget, which take about 40 ns. */
+export const WORK = {
+  ms: 25_000,
+  /** One step of a flow, such as parsing a short request. */
+  step: 150,
+  /** Visiting a record in a scan. */
+  visit: 5,
+  /** Encoding one item of a long reply. */
+  item: 15,
+  /** Changing a record, with its part of the checkpoint. */
+  change: 250,
+  /** Queueing an event for a watcher, or a task for a flow. */
+  event: 25,
+  /** One write to a socket. */
+  send: 600,
+  /** Receiving or sending a byte. */
+  byte: 1 / 16,
+} as const;
+
+const meter = { steps: 0 };
+
+export function countWork(steps: number): void {
+  meter.steps += steps;
+}
+
+/** Returns what was counted since the last call. */
+export function takeWork(): number {
+  const { steps } = meter;
+  meter.steps = 0;
+  return steps;
+}

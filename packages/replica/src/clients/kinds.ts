@@ -1,0 +1,51 @@
+// Rule 1 of decision 17: a request is expected to cost what its kind cost at this member.
+
+const UNMEASURED_MS = 4;
+/** Each cheaper request moves the expectation by this part of the difference. */
+const DECAY = 1 / 8;
+const KINDS_MAX = 4096;
+
+export class Kind {
+  /** It begins with `#` if clients can invent any number of such kinds, as with scripts. */
+  readonly name: string;
+  isMeasured = false;
+  /** The recent peak. */
+  expectedMs = UNMEASURED_MS;
+  /** Its commands that are not yet applied, and for how many at once the expectation is trusted. */
+  inFlight = 0;
+  trusted = 0;
+
+  constructor(name = '') {
+    this.name = name;
+  }
+
+  add(ms: number): void {
+    const decayedMs = this.isMeasured ? this.expectedMs + DECAY * (ms - this.expectedMs) : 0;
+    this.expectedMs = Math.max(ms, decayedMs);
+    this.isMeasured = true;
+  }
+
+  /** The trust doubles with each round trip that uses it, as in TCP's slow start. */
+  settled(): void {
+    this.trusted = Math.max(2 * this.inFlight--, this.trusted - DECAY);
+  }
+}
+
+/** Clients choose some kinds, such as scripts, so those that are no longer used are dropped. */
+export class Kinds {
+  #recent = new Map<string, Kind[]>();
+  #older = new Map<string, Kind[]>();
+
+  /** Each doubling of the size from 256 bytes on is a kind of its own. */
+  of(name: string, bytes: number): Kind {
+    let sizes = this.#recent.get(name);
+    if (sizes === undefined) {
+      sizes = this.#older.get(name) ?? [];
+      if (this.#recent.size >= KINDS_MAX) [this.#older, this.#recent] = [this.#recent, new Map()];
+      this.#recent.set(name, sizes);
+    }
+    const size = 32 - Math.clz32(bytes >> 8);
+    sizes[size] ??= new Kind(name);
+    return sizes[size];
+  }
+}

@@ -1,0 +1,152 @@
+// The real scheduler before a model of the log. Without Raft and adapters, a run can afford 1,000
+// connections.
+import { countWork, takeWork, WORK } from '@lockstep/model/internal';
+import { Clients, type CommandWaiter } from '@lockstep/replica';
+
+export interface Request {
+  readonly type: 'read' | 'write';
+  readonly kind: string;
+  readonly ms: number;
+  readonly bytes?: number;
+}
+
+export interface Program {
+  readonly host: string;
+  readonly connections: number;
+  readonly depth: number;
+  readonly pauseMs: number;
+  /** `together`: all connections wait for the last reply. `reconnecting`: one for each request. */
+  readonly manner: 'steady' | 'together' | 'reconnecting';
+  /** A connection's request with this number. */
+  request(number: number): Request;
+}
+
+interface Connection {
+  send(request: Request, done: () => void): void;
+  isHeld(): boolean;
+  close(): void;
+}
+
+/** The work that was done for a program so far, and its longest wait. */
+interface Progress {
+  workMs(): number;
+  worstMs(): number;
+}
+
+export const BYTES = new Uint8Array(1_000_000);
+const PARSE_MS = 0.005;
+/** What a command takes besides its apply. */
+const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
+export const costOf = ({ type, ms, bytes = 0 }: Request): number =>
+  ms + PARSE_MS + (type === 'write' ? overheadMs(bytes) : 0);
+
+export const times = <T>(count: number, make: (index: number) => T): T[] =>
+  Array.from({ length: count }, (_, index) => make(index));
+
+/** Time passes by the member's work. A command is applied `commitMs` after it was submitted. */
+export class Member {
+  nowMs = 0;
+  readonly #posted: (() => void)[] = [];
+  readonly #timers: { atMs: number; callback(): void }[] = [];
+  readonly #log: { atMs: number; request: Request; waiter: CommandWaiter }[] = [];
+  readonly #clients: Clients;
+  #request!: Request;
+  #appliedMs = 0;
+
+  constructor(commitMs: number) {
+    const replica = {
+      member: 1,
+      applying: { ms: () => this.#appliedMs, waiterOf: () => undefined },
+      submit: (_: Uint8Array, waiter?: CommandWaiter) =>
+        this.#log.push({ atMs: this.nowMs + commitMs, request: this.#request, waiter: waiter! }),
+    };
+    const clock = { monotonicMs: () => this.nowMs };
+    const scheduler = { post: (callback: () => void) => void this.#posted.push(callback) };
+    this.#clients = new Clients(replica, { clock, scheduler });
+  }
+
+  after(ms: number, callback: () => void): void {
+    const atMs = this.nowMs + ms;
+    const at = this.#timers.findLastIndex((timer) => timer.atMs <= atMs);
+    this.#timers.splice(at + 1, 0, { atMs, callback });
+  }
+
+  connect(host: string): Connection {
+    const client = this.#clients.connect({ protocol: 'x', host, describe: () => ({}), close() {} });
+    const flow = client.newFlow();
+    const send = (request: Request, done: () => void): void => {
+      const { type, kind, ms, bytes = 0 } = request;
+      flow.run(() => {
+        if (!(type === 'read' ? flow.mayRun(kind) : flow.maySubmit(kind, bytes))) return true;
+        this.nowMs += PARSE_MS;
+        this.#request = request;
+        if (type === 'write') flow.submit(BYTES.subarray(0, bytes), { applied: done, failed() {} });
+        else {
+          this.#work(ms);
+          done();
+        }
+        return false;
+      });
+    };
+    return { send, isHeld: () => flow.isHeld, close: () => client.end() };
+  }
+
+  start({ host, connections, depth, pauseMs, manner, request }: Program): Progress {
+    const unanswered = new Set<{ sentMs: number }>();
+    const resting: (() => void)[] = [];
+    let workMs = 0;
+    let worstMs = 0;
+    times(connections, () => {
+      const kept = this.connect(host);
+      let sent = 0;
+      const sendAfter = (ms: number): void => {
+        const wait = { sentMs: this.nowMs + ms };
+        unanswered.add(wait);
+        this.after(ms, () => {
+          const connection = manner === 'reconnecting' ? this.connect(host) : kept;
+          const next = request(sent++);
+          connection.send(next, () => {
+            unanswered.delete(wait);
+            workMs += costOf(next);
+            worstMs = Math.max(worstMs, this.nowMs - wait.sentMs);
+            if (connection !== kept) connection.close();
+            resting.push(() => sendAfter(pauseMs));
+            if (manner === 'together' && unanswered.size > 0) return;
+            for (const wake of resting.splice(0)) wake();
+          });
+        });
+      };
+      times(depth, () => sendAfter(0));
+    });
+    return {
+      workMs: () => workMs,
+      worstMs: () => Math.max(worstMs, ...[...unanswered].map((one) => this.nowMs - one.sentMs)),
+    };
+  }
+
+  runFor(ms: number, isDone = (): boolean => false): void {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs && !isDone(); this.nowMs += 0.1) {
+      const due = this.#timers.findLastIndex(({ atMs }) => atMs <= this.nowMs) + 1;
+      for (const { callback } of this.#timers.splice(0, due)) callback();
+      this.#applySlice();
+      for (const callback of this.#posted.splice(0)) callback();
+    }
+  }
+
+  #applySlice(): void {
+    const startMs = this.nowMs;
+    while (this.#log.length > 0 && this.#log[0]!.atMs <= startMs && this.nowMs < startMs + 5) {
+      const { request, waiter } = this.#log.shift()!;
+      takeWork();
+      this.nowMs += overheadMs(request.bytes ?? 0);
+      this.#appliedMs = request.ms;
+      this.#work(request.ms);
+      waiter.applied({ kind: 'done', result: undefined, revision: 0 });
+    }
+  }
+
+  #work(ms: number): void {
+    this.nowMs += ms;
+    countWork(ms * WORK.ms);
+  }
+}

@@ -1,0 +1,112 @@
+// The promises of decision 17, beside generated clients.
+import { Stream } from '../seed.ts';
+import { Draws } from './draws.ts';
+import { Member, type Program, type Request, times } from './member.ts';
+
+const HOST = '10.0.0.1';
+const QUIET_MS_MAX = 250;
+export const SINGLE = {
+  host: HOST,
+  connections: 1,
+  depth: 1,
+  pauseMs: 0,
+  manner: 'steady',
+} as const;
+
+export const write = (kind: string, ms: number, bytes = 0): Request => ({
+  type: 'write',
+  kind,
+  ms,
+  bytes,
+});
+export const inTurn =
+  (...requests: Request[]): Program['request'] =>
+  (number) =>
+    requests[number % requests.length]!;
+
+const LOCK = write('lock', 0.02);
+const LOCKING = inTurn(LOCK, write('#renew', 0.06), { type: 'read', kind: 'owner', ms: 0.01 });
+
+export function isServed(member: Member, request: Request, withinMs: number): boolean {
+  let isDone = false;
+  member.connect(HOST).send(request, () => {
+    isDone = true;
+  });
+  member.runFor(withinMs, () => isDone);
+  return isDone;
+}
+
+/** False if all is well. */
+type Complaint = string | false;
+
+function quietBeside(member: Member, program: Program, boundMs: number, pauseMs = 10): Complaint {
+  const quiet = member.start({ ...SINGLE, pauseMs, request: LOCKING });
+  member.runFor(2 * pauseMs + 20);
+  member.start(program);
+  member.runFor(2000);
+  return quiet.worstMs() >= boundMs && `a quiet client waits ${Math.round(quiet.worstMs())} ms`;
+}
+
+const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
+  /** Any request is served within a few turns of all other connections. */
+  NoStarvation(member, draws) {
+    const programs = times(draws.count(3), () => draws.program(draws.pick(HOST, HOST, 'other')));
+    for (const program of programs) member.start(program);
+    member.runFor(draws.between(1, 1000));
+    const roundMs = programs.reduce((ms, one) => ms + one.connections * (1 + one.dearestMs), 0);
+    const boundMs = Math.round(500 + 4 * roundMs);
+    const request = draws.program(HOST).request(0);
+    return !isServed(member, request, boundMs) && `a request still waits after ${boundMs} ms`;
+  },
+
+  QuietGoesFirst(member, draws) {
+    const program = draws.program(draws.pick(HOST, HOST, HOST, 'other'));
+    return quietBeside(member, program, QUIET_MS_MAX + program.dearestMs, draws.between(1, 400));
+  },
+
+  /** The program sends the quiet client's own kind of request. */
+  OneRound(member, draws) {
+    const [connections, ms] = [draws.count(500), draws.between(0.02, 2)];
+    const program = { ...SINGLE, connections, request: () => write('#renew', ms) };
+    return quietBeside(member, program, 50 + 1.25 * connections * (ms + 0.1));
+  },
+
+  /** A script was cheap whenever one client polled with it, and is costly when a pool sends it. */
+  SurpriseIsBounded(member, draws) {
+    times(draws.count(50), () => isServed(member, write('#drain', 0.02), 100));
+    const [connections, ms] = [draws.count(1000), draws.between(1, 25)];
+    const program = { ...SINGLE, connections, request: () => write('#drain', ms) };
+    return quietBeside(member, program, QUIET_MS_MAX + ms);
+  },
+
+  CheapSkipsQueue(member, draws) {
+    isServed(member, LOCK, 100);
+    const costly = write('report', draws.between(2, 25));
+    member.start({ ...SINGLE, depth: 100, request: () => costly });
+    member.runFor(draws.between(50, 500));
+    const quiet = member.connect(HOST);
+    quiet.send(LOCK, () => {});
+    return quiet.isHeld() && 'a lock request is held beside one pipeline';
+  },
+
+  /** Two addresses keep the same resource busy. */
+  EqualShares(member, draws) {
+    const type = draws.pick<Request['type']>('read', 'write');
+    const [one, other] = [HOST, 'other'].map((host) => {
+      const program = draws.program(host, type);
+      const depth = Math.ceil(2000 / program.connections);
+      return member.start({ ...program, depth, pauseMs: 0, manner: 'steady' });
+    });
+    member.runFor(2000);
+    const percent = (100 * one!.workMs()) / (one!.workMs() + other!.workMs());
+    return !(percent >= 40 && percent <= 60) && `one of two addresses gets ${percent.toFixed(1)}%`;
+  },
+};
+
+export function brokenPromises(seed: number): [name: string, complaint: string][] {
+  return Object.entries(PROMISES).flatMap(([name, check]) => {
+    const draws = new Draws(new Stream(seed, name));
+    const complaint = check(new Member(draws.between(0.2, 5)), draws);
+    return complaint === false ? [] : [[name, complaint]];
+  });
+}

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest';
+import { isLong } from '../../../test/support/rounds.ts';
+import { Member, times } from '../src/sharing/member.ts';
+import { brokenPromises, inTurn, isServed, SINGLE, write } from '../src/sharing/promises.ts';
+
+it.each(times(isLong ? 1000 : 40, (index) => index + 1))(
+  'the scheduler keeps its promises beside the clients of seed %i',
+  (seed) => expect(brokenPromises(seed)).toEqual([]),
+);
+
+it('serves a large write beside clients that mix cheap commands with scripts', () => {
+  const member = new Member(1);
+  const request = inTurn(...times(5, () => write('set', 0.02)), write('#script', 3));
+  member.start({ ...SINGLE, connections: 80, request });
+  member.runFor(3000);
+  expect(isServed(member, write('set', 0.02, 150_000), 1000)).toBe(true);
+});
