@@ -415,6 +415,7 @@ describe('the scheduler', () => {
   it('serves that holder before the events of watchers that have rested too', () => {
     const member = openMember();
     const [holder, ...watchers] = times(2000, () => member.connect());
+    member.slowed.add(0.9);
     holder.read(0.9);
     for (const { read } of watchers) read(0.5);
     member.time.settle();

@@ -176,9 +176,11 @@ export class Flow implements Waiting {
   /** Called by `Submitted`, after its waiter, whose work is a part of the command's. */
   measured({ claim, bytes, expectedMs }: Submitted): void {
     const ms = takeWork() / WORK.ms;
+    const excessMs = ms + overheadMs(bytes) - expectedMs;
+    // A new kind kept others out of the window, however cheap it was.
+    if (claim.kind.isMeasured || excessMs > 0) claim.lane?.charge(excessMs);
     claim.kind.add(ms);
     this.#named.add(ms);
-    claim.lane?.charge(ms + overheadMs(bytes) - expectedMs);
     this.client.workMs += overheadMs(bytes) - overheadMs(0);
   }
 

@@ -34,6 +34,8 @@ interface Progress {
 }
 
 export const BYTES = new Uint8Array(1_000_000);
+/** The first command of a kind counts at least this much towards a share. */
+const NEW_KIND_MS = 4;
 const PARSE_MS = 0.005;
 /** What a command takes besides its apply. */
 const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
@@ -94,6 +96,7 @@ export class Member {
   start({ host, connections, depth, pauseMs, manner, request }: Program): Progress {
     const unanswered = new Set<{ sentMs: number }>();
     const resting: (() => void)[] = [];
+    const kinds = new Set<string>();
     let workMs = 0;
     let worstMs = 0;
     times(connections, () => {
@@ -107,7 +110,9 @@ export class Member {
           const next = request(sent++);
           connection.send(next, () => {
             unanswered.delete(wait);
-            workMs += costOf(next);
+            const isNew = next.type === 'write' && !kinds.has(next.kind);
+            kinds.add(next.kind);
+            workMs += costOf(isNew ? { ...next, ms: Math.max(next.ms, NEW_KIND_MS) } : next);
             worstMs = Math.max(worstMs, this.nowMs - wait.sentMs);
             if (connection !== kept) connection.close();
             resting.push(() => sendAfter(pauseMs));
