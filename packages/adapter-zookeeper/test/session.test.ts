@@ -15,6 +15,9 @@ beforeEach(() => {
 describe('order on one connection', () => {
   test('reads behind writes see those writes, events come first, the ping comes last', () => {
     client.create('/n', '0');
+    // The scheduler admits only a few commands of a kind that it has not seen.
+    for (let i = 0; i < 5; i++) client.send(OpCode.SetData, body.setData('/n', ''));
+    client.take();
     client.segment(() => {
       for (let i = 1; i <= 5; i++) {
         client.send(OpCode.SetData, body.setData('/n', String(i)), i * 10);

@@ -285,6 +285,7 @@ describe('multi', () => {
     client.create('/large', 'x'.repeat(900_000));
     const read = [OpCode.GetData, body.read('/large')] as const;
     client.send(OpCode.MultiRead, body.multi(...Array.from({ length: 5000 }, () => read)));
+    world.settle();
     expect(client.closed).toBe('destroy');
     expect(world.connect().ask(OpCode.Exists, body.read('/large')).error).toBe(0);
   });

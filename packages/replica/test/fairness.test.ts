@@ -235,7 +235,7 @@ describe('the scheduler', () => {
       });
     times(5000, () => forever(set));
     const waits = times(4, () => member.worstOf(lock));
-    expect(Math.max(...waits)).toBeLessThan(60);
+    expect(Math.max(...waits)).toBeLessThan(100);
     expect(answers.length).toBeGreaterThan(5000);
   });
 

@@ -118,7 +118,8 @@ export class Flow implements Waiting {
     this.#inFlight++;
     this.#inFlightMs += ms;
     const isTrusted = ++claim.kind.inFlight <= claim.kind.trusted;
-    submitted.roomMs = Math.max(ms, isTrusted ? 0 : log.limitMs / UNTRUSTED_MAX);
+    const knownMs = claim.kind.isMeasured ? ms : overheadMs(command.length);
+    submitted.roomMs = Math.max(knownMs, isTrusted ? 0 : log.limitMs / UNTRUSTED_MAX);
     if (this.#turn !== undefined) this.#turn.commandsMs -= submitted.roomMs;
     claim.budget?.use(submitted.roomMs);
     claim.lane?.charge(ms);

@@ -1,6 +1,6 @@
 import { Resource } from './resource.ts';
 
-const LIMIT_MS = { min: 3, start: 4, max: 32, growth: 1 };
+const LIMIT_MS = { min: 2, start: 4, max: 32, growth: 1 };
 /** A command is late if it takes this much longer than the fastest. */
 const DELAY_MS_MAX = 20;
 
@@ -10,7 +10,8 @@ const DELAY_MS_MAX = 20;
  */
 export class Window extends Resource {
   #fastestMs = Number.POSITIVE_INFINITY;
-  #changedMs = Number.NEGATIVE_INFINITY;
+  #grownMs = Number.NEGATIVE_INFINITY;
+  #cutMs = Number.NEGATIVE_INFINITY;
 
   constructor() {
     super(LIMIT_MS.start);
@@ -19,20 +20,22 @@ export class Window extends Resource {
   /** Keeps the lowest limit until then. */
   slowDown(untilMs: number): void {
     this.limitMs = LIMIT_MS.min;
-    this.#changedMs = untilMs;
+    this.#cutMs = untilMs;
   }
 
   applied(submittedMs: number, nowMs: number): void {
     const tookMs = nowMs - submittedMs;
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
-    // What was submitted before the last change says nothing about the present limit.
-    if (submittedMs < this.#changedMs) return;
-    const isLate = tookMs > this.#fastestMs + DELAY_MS_MAX;
-    if (!isLate && this.queue.waiting === 0) return;
-    // A delay that the lowest limit does not remove may be the distance to a new leader.
-    if (isLate && this.limitMs === LIMIT_MS.min) this.#fastestMs += LIMIT_MS.growth;
-    const limitMs = isLate ? this.limitMs / 2 : this.limitMs + LIMIT_MS.growth;
-    this.limitMs = Math.min(LIMIT_MS.max, Math.max(LIMIT_MS.min, limitMs));
-    this.#changedMs = nowMs;
+    // What was submitted before a change says nothing about the new limit.
+    if (submittedMs < this.#cutMs) return;
+    if (tookMs > this.#fastestMs + DELAY_MS_MAX) {
+      // A delay that the lowest limit does not remove may be the distance to a new leader.
+      if (this.limitMs === LIMIT_MS.min) this.#fastestMs += LIMIT_MS.growth;
+      this.limitMs = Math.max(LIMIT_MS.min, this.limitMs / 2);
+      this.#cutMs = nowMs;
+    } else if (this.queue.waiting > 0 && submittedMs >= this.#grownMs) {
+      this.limitMs = Math.min(LIMIT_MS.max, this.limitMs + LIMIT_MS.growth);
+      this.#grownMs = nowMs;
+    }
   }
 }

@@ -41,7 +41,7 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: `${CLIENTS}/flow.ts`,
-        find: 'submitted.roomMs = Math.max(ms,',
+        find: 'submitted.roomMs = Math.max(knownMs,',
         replace: 'submitted.roomMs = Math.min(0,',
       },
     ],
