@@ -2,7 +2,7 @@ import type { StateView } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
 import { expect, test } from 'vitest';
 import type { BackupView, ClusterView } from '../src/api.ts';
-import { backupAlarms } from '../src/backup/monitoring.ts';
+import { backupAlarms, backupRoute } from '../src/backup/monitoring.ts';
 import { viewForTenant } from '../src/tenants/monitoring.ts';
 
 const backup: BackupView = {
@@ -49,6 +49,17 @@ test.each<[Partial<BackupView>, string[]]>([
 ])('a backup with %j raises its alarm', (change, expected) => {
   const alarms = backupAlarms('n2', { ...backup, ...change });
   expect(alarms.map(({ level, id, reason }) => `${level} ${id}: ${reason}`)).toEqual(expected);
+});
+
+test('the status has the alarms of its own moment, not those of the last tick', async () => {
+  const alarms = backupAlarms('n2', {
+    ...backup,
+    newest: undefined,
+    damage: { at: 1, reason: '' },
+  });
+  const view = { backup: { ...backup, unchecked: 'overdue' }, alarms } as unknown as ClusterView;
+  const answer = backupRoute(() => view).answer as () => Promise<unknown>;
+  expect(await answer()).toMatchObject({ alarms: [{ id: 'backup-unchecked' }] });
 });
 
 test('a tenant does not learn where the backup is', () => {

@@ -83,7 +83,11 @@ export const backupRoute = (view: () => ClusterView): ApiRoute => ({
   path: '/api/backup',
   answer: async (): Promise<BackupReport> => {
     const { self, backup, alarms } = view();
-    return { self, backup, alarms: alarms.filter(({ id }) => id.startsWith('backup-')) };
+    const all = alarms.filter(({ id }) => id.startsWith('backup-'));
+    if (backup === undefined) return { self, backup, alarms: all };
+    // The monitor's alarms are a second old. Those of the checks must agree with the points.
+    const others = all.filter(({ id }) => id !== 'backup-damaged' && id !== 'backup-unchecked');
+    return { self, backup, alarms: [...checkAlarms(backup), ...others] };
   },
 });
 
