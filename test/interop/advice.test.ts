@@ -125,6 +125,12 @@ describe.runIf(canRun)('on a cluster from `init`', () => {
     expect(await run(`${PAY} redis-cli EXISTS pay:stuck`)).toBe('0');
   });
 
+  it('`elect` does not wait for a secret that is wrong from the start', async () => {
+    await run(`echo lst_${'0'.repeat(40)} >wrong`);
+    const printed = await attempt(`${PAY} lockstep elect --secret-file wrong pay/boss -- true`);
+    expect(printed).toMatch(/^failed: .*wrong or was revoked/);
+  });
+
   it('`lock` and `elect` follow a rotation, which `tenant show` makes visible', async () => {
     // `early` gets a second line before the revocation, and `late` is replaced after it.
     await run(`echo ${secretIn(added)} | tee early >late`);

@@ -41,6 +41,7 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   `${ADMIN} lockstep tenant set sales --max-leases 20000`,
   'lockstep backup keygen backup-key',
   'lockstep backup status',
+  'lockstep backup verify archive',
   'lockstep fence sql mysql --remove',
   'lockstep fence sql postgresql',
   'lockstep init member n2=127.0.0.1',
