@@ -14,6 +14,7 @@ import {
   levelError,
   type StateMachine,
 } from '@lockstep/state-machine';
+import { UndoneRecorder } from './backup/undone-recorder.ts';
 import {
   type CheckpointViewDone,
   CheckpointViews,
@@ -128,6 +129,7 @@ class Member implements MemberReplica {
   #configuration: Configuration | undefined;
   #closing = false;
   #featureLevel = 0;
+  readonly #undone = new UndoneRecorder();
 
   constructor(loop: Loop, recovered: Recovered, handlers: RecoveryHandlers) {
     this.#loop = loop;
@@ -393,6 +395,7 @@ class Member implements MemberReplica {
     const { inContact } = this;
     const { leader } = loop.raft;
     const { serving } = this;
+    if (serving && inContact) this.#undone.check(this);
     const { configuration } = loop;
     const same = inContact === this.#inContact && leader === this.#leader;
     const reported = serving === this.#servingReported && configuration === this.#configuration;

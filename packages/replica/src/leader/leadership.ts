@@ -1,7 +1,6 @@
 import { EntryKind, encodeEntry, entryStamps, type MemberId, probe } from '@lockstep/model';
 import type { Entry, Raft } from '@lockstep/raft';
 import { encodeRaiseFeatureLevel, type StateMachine } from '@lockstep/state-machine';
-import { dueUndoneRecord } from '@lockstep/state-machine/internal';
 import type { Contact } from '../membership/contact.ts';
 import { dueMemberRenewals } from '../membership/member-lease.ts';
 import type { RestoredStart } from '../options.ts';
@@ -58,7 +57,7 @@ export function tickDue(raft: Raft, machine: StateMachine, clusterMs: number): b
   return machine.nextDeadline !== 0 && clusterMs >= machine.nextDeadline;
 }
 
-/** Proposes what a leader adds itself, such as member lease renewals and feature level raises. */
+/** Proposes what a leader adds itself: member lease renewals and feature level raises. */
 export class LeaderDuties {
   readonly #running: () => readonly LevelSupport[];
   #renewedUpTo = 0;
@@ -82,11 +81,6 @@ export class LeaderDuties {
       const group = dueMemberRenewals(machine, contact, id, incarnation, clusterMs, nowMs);
       if (group !== undefined) {
         proposer.takeRenewals(group);
-        this.#renewedUpTo = raft.lastIndex + 1;
-      }
-      const undone = dueUndoneRecord(machine);
-      if (undone !== undefined) {
-        proposer.takeOwn(undone);
         this.#renewedUpTo = raft.lastIndex + 1;
       }
       const level = dueFeatureLevel(machine, this.#running());

@@ -2,7 +2,7 @@
 // lets the adapters recognize such clients. Apply never reads it.
 //
 // From level 5 on it is an option that no extension declares, so it cannot be listed or set. Below
-// that level each restored member keeps it outside the state, until a leader can propose it.
+// that level each restored member keeps it outside the state, until it can submit it.
 import {
   type BinaryReader,
   BinaryWriter,

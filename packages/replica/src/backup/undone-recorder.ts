@@ -1,0 +1,17 @@
+import { dueUndoneRecord } from '@lockstep/state-machine/internal';
+import type { Replica } from '../contract.ts';
+
+/** Submits what a restore below level 5 undid, so that members who joined later learn of it. */
+export class UndoneRecorder {
+  #isPending = false;
+
+  check(replica: Pick<Replica, 'state' | 'submit'>): void {
+    const command = this.#isPending ? undefined : dueUndoneRecord(replica.state);
+    if (command === undefined) return;
+    this.#isPending = true;
+    const done = (): void => {
+      this.#isPending = false;
+    };
+    replica.submit(command, { applied: done, failed: done });
+  }
+}
