@@ -18,7 +18,7 @@ const putOf = (key: string, value: Buffer, lease = 0n) => ({
   ignoreLease: false,
 });
 
-function putMany(connection: GrpcConnection, prefix: string, lease?: bigint): Promise<void> {
+export function putMany(connection: GrpcConnection, prefix: string, lease?: bigint): Promise<void> {
   const success = times(PUTS_PER_TXN, (i) => {
     const put = putOf(`${prefix}/${i}`, Buffer.from('value'), lease);
     return field(2, field(2, encodeMessage(KV.put.request, put)));

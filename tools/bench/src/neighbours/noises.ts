@@ -1,5 +1,6 @@
 import { CONSUL_NOISES } from './consul-noises.ts';
 import { ETCD_NOISES } from './etcd-noises.ts';
+import { FLEET_NOISES } from './fleet-noises.ts';
 import type { Noise } from './noise.ts';
 import { REDIS_NOISES } from './redis-noises.ts';
 import { ZOOKEEPER_NOISES } from './zookeeper-noises.ts';
@@ -9,6 +10,7 @@ export const NOISES: readonly Noise[] = [
   ...ETCD_NOISES,
   ...ZOOKEEPER_NOISES,
   ...CONSUL_NOISES,
+  ...FLEET_NOISES,
 ];
 
 /** The noise with this id, or else those whose id starts with it. */

@@ -10,7 +10,7 @@ const WATCHERS = 300;
 /** A session of this length pings by itself. */
 const openSession = (port: number): Promise<ZooKeeper> => ZooKeeper.open(port, 30_000);
 
-async function openAt(port: number, path: string): Promise<ZooKeeper> {
+export async function openAt(port: number, path: string): Promise<ZooKeeper> {
   const session = await openSession(port);
   await askZooKeeper(session, Op.create, body.create(path), NODE_EXISTS);
   return session;
