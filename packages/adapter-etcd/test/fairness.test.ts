@@ -1,3 +1,4 @@
+import { countWork, WORK } from '@lockstep/model/internal';
 import { type ClientHttp2Session, connect } from 'node:http2';
 import { runWhole } from '@lockstep/model';
 import type { Client } from '@lockstep/replica';
@@ -119,19 +120,15 @@ it("a holder's keep-alive does not wait for a turn on the event loop", async () 
   stream.send({ ID });
   await stream.next();
   await new Promise(setImmediate);
-  // Others use up every lane of an iteration, and the next one does not come.
+  // Costly reads use up an iteration, and the next one does not come.
   const post = vi.spyOn(nodeScheduler, 'post').mockImplementation(() => {});
   const other = { protocol: 'other', host: '127.0.0.2', describe: () => ({}), close() {} };
   const busy = server.replica.clients!.connect(other);
-  const flows = Array.from({ length: 4 }, () => busy.newFlow());
-  for (const flow of [...Array(8).fill(flows[0]), flows[3]]) flow.run(() => {});
   const spend = () => {
     server.clock.aheadMs += 20;
+    countWork(20 * WORK.ms);
   };
-  for (const flow of flows.slice(0, 3)) flow.run(spend);
-  server.clock.aheadMs += 1000;
-  busy.bytesIn++;
-  flows[3].run(spend);
+  for (let flows = 0; flows < 4; flows++) busy.newFlow().read('report', 0, spend);
   const held = post.mock.calls.map(([callback]) => callback);
   post.mockRestore();
   try {
@@ -225,7 +222,7 @@ it.each([
   let nowMs = 0;
   const connection = newConnection({ post() {} }, () => nowMs);
   connection.read(100, () => {});
-  connection.reads.run(() => {
+  connection.reads.read('report', 0, () => {
     nowMs += 20;
   });
   connection.read(bytes, () => {});

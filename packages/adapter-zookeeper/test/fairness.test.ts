@@ -1,5 +1,5 @@
-import { LockstepError, runWhole } from '@lockstep/model';
 import { countWork, WORK } from '@lockstep/model/internal';
+import { LockstepError, runWhole } from '@lockstep/model';
 import type { CommandWaiter } from '@lockstep/replica';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { zookeeperAdapter } from '../src/index.ts';
@@ -100,7 +100,7 @@ test.each([
 
 test('a long listing shows one moment, and the event of a later change follows it', () => {
   const names = fill('/wide', 10_000);
-  spendTime(0.5);
+  spendTime(2);
   careless.send(OpCode.GetChildren, body.read('/wide', true));
   quietReply(OpCode.Delete, body.version(`/wide/${names.at(-1)}`));
   expect(careless.arrived()).toEqual([]);
@@ -229,7 +229,7 @@ test('time held back does not count against the handshake', () => {
 });
 
 /** Other clients use up an iteration, and the next one does not come. Returns what ends that. */
-function occupyLoop(leavesReserve = false): () => void {
+function occupyLoop(isOnlyCostly = false): () => void {
   let dispatch: (() => void) | undefined;
   const now = world.time.monotonicMs.bind(world.time);
   let spentMs = 0;
@@ -240,11 +240,10 @@ function occupyLoop(leavesReserve = false): () => void {
   const other = { protocol: 'other', host: '127.0.0.2', describe: () => ({}), close() {} };
   const busy = world.replica.clients.connect(other);
   const spend = () => {
-    spentMs += 5;
+    spentMs += 10;
   };
-  const flows = times(3, () => busy.newFlow());
-  for (const flow of flows) flow.run(() => {});
-  for (const flow of flows.slice(Number(leavesReserve))) flow.run(spend);
+  busy.newFlow().read('report', 0, spend);
+  if (!isOnlyCostly) busy.newFlow().run(spend);
   return () => dispatch!();
 }
 

@@ -1,4 +1,5 @@
 import type { Principal } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import { TENANT_FULL } from '@lockstep/tenants';
 import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
 import { TXN_REVISED_LEVEL } from '../state/keyspaces.ts';
@@ -22,9 +23,6 @@ function voidReply(reason: string, cause: string | undefined): Reply {
   return textReply(500, `The request was not applied (${reason}). Retry it.`);
 }
 
-/** Parsing and answering an operation costs the member as much as this many bytes of a value. */
-const OPERATION_BYTES = 1000;
-
 export interface Write<R> {
   /** Commands of one kind cost about the same to apply. */
   readonly kind: string;
@@ -41,11 +39,15 @@ export interface Write<R> {
 export function submit<R>({ queries }: Context, call: Call, write: Write<R>): void {
   const { refused = (reply: Reply) => call.reply(reply) } = write;
   const flow = queries.flowOf(call);
-  const bytes = call.path.length + call.body.length + (write.operations ?? 1) * OPERATION_BYTES;
+  const bytes = call.path.length + call.body.length;
+  // Each operation was parsed from JSON, and is decoded again at apply.
+  const work = (write.operations ?? 1) * WORK.step;
+  countWork(work);
   flow.write(write.kind, bytes, () => {
     if (call.isAbandoned) return;
     flow.submit(write.encode(call.principal), {
       applied(outcome) {
+        countWork(work);
         if (outcome.kind === 'done') write.applied(outcome.result as R);
         else refused(voidReply(outcome.reason, outcome.cause));
       },

@@ -168,7 +168,7 @@ export class ReplyQueue {
     if (head !== undefined) {
       const bytes = replyBytes(head.reply!);
       if (!this.#flow.mayRun('redis reply', bytes)) return true;
-      countWork(bytes * WORK.byte);
+      countWork(4 * bytes * WORK.byte);
       this.#write(head);
     } else if (!this.#due.isEmpty && !this.#isFull()) this.#due.writeNext(this.#output);
     else {

@@ -65,7 +65,7 @@ export class Clients {
   /** Admits fewer heavy commands for a while, so that a slower member can keep up. */
   slowDown(ms: number): void {
     const { log, clock } = this.#host.dispatcher;
-    log.slowDown(clock.monotonicMs() + ms);
+    log.costly.slowDown(clock.monotonicMs() + ms);
   }
 
   #regroup(client: Client): Group {

@@ -1,11 +1,13 @@
 import type { Clock, Scheduler } from '@lockstep/model';
+import { Budget, type Limits, Window } from './budget.ts';
 import { Lanes } from './lanes.ts';
 import { Resource } from './resource.ts';
-import { Window } from './window.ts';
 
-/** Clients' steps per iteration of the event loop. */
+/** Cheap steps and costly ones each get this much of an iteration of the event loop. */
 const SLICE_MS = 8;
 const OVERRUN_MS_MAX = 4 * SLICE_MS;
+const CHEAP_WINDOW: Limits = { minMs: 16, maxMs: 48, delayMs: 100 };
+const COSTLY_WINDOW: Limits = { minMs: 2, maxMs: 32, delayMs: 20 };
 
 export interface SchedulerPorts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -20,8 +22,8 @@ export interface Group {
 
 /** Holds a member's two resources, and resumes the waiting flows once per iteration. */
 export class Dispatcher {
-  readonly loop = new Resource(SLICE_MS);
-  readonly log = new Window();
+  readonly loop = new Resource(new Budget(SLICE_MS), new Budget(SLICE_MS));
+  readonly log = new Resource(new Window(CHEAP_WINDOW), new Window(COSTLY_WINDOW));
   readonly clock: SchedulerPorts['clock'];
   /** False: no flow ever waits. */
   readonly isFair: boolean;
@@ -52,11 +54,11 @@ export class Dispatcher {
   readonly #dispatch = (): void => {
     const { loop, log } = this;
     this.#isPosted = false;
-    loop.usedMs = Math.min(OVERRUN_MS_MAX, Math.max(0, loop.usedMs - SLICE_MS));
-    loop.reserve.usedMs = 0;
+    loop.cheap.usedMs = 0;
+    loop.costly.usedMs = Math.min(OVERRUN_MS_MAX, Math.max(0, loop.costly.usedMs - SLICE_MS));
     const endMs = this.chargedMs + SLICE_MS;
-    while (log.isDue && this.chargedMs < endMs) log.serveNext();
-    while (loop.isDue) loop.serveNext();
-    if (log.isDue || loop.usedMs > 0) this.wake();
+    while (this.chargedMs < endMs && log.serveNext());
+    while (loop.serveNext());
+    if (loop.costly.usedMs > 0) this.wake();
   };
 }

@@ -1,11 +1,12 @@
 import { type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
 import { countWork, takeWork, WORK } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
+import type { Budget } from './budget.ts';
 import type { Client, ClientHost } from './client.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { Kind } from './kinds.ts';
 import type { Lane, Waiting } from './lanes.ts';
-import type { Budget, Resource } from './resource.ts';
+import type { Resource } from './resource.ts';
 import { QUANTUM_MS } from './share.ts';
 import type { CommandWaiter } from './submitter.ts';
 
@@ -111,7 +112,11 @@ export class Flow implements Waiting {
   /** `Replica.submit`, charged to this flow. It never waits, so ask `maySubmit` first. */
   submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence {
     const { log, clock } = this.#dispatcher;
-    const claim = this.#command ?? { kind: log.kinds.of('', 0), budget: log, lane: undefined };
+    const claim = this.#command ?? {
+      kind: log.kinds.of('', 0),
+      budget: log.costly,
+      lane: undefined,
+    };
     const submitted = new Submitted(this, waiter, claim, command.length, clock.monotonicMs());
     const ms = submitted.expectedMs;
     this.#command = undefined;
@@ -119,7 +124,10 @@ export class Flow implements Waiting {
     this.#inFlightMs += ms;
     const isTrusted = ++claim.kind.inFlight <= claim.kind.trusted;
     const knownMs = claim.kind.isMeasured ? ms : overheadMs(command.length);
-    submitted.roomMs = Math.max(knownMs, isTrusted ? 0 : log.limitMs / UNTRUSTED_MAX);
+    submitted.roomMs = Math.max(
+      knownMs,
+      isTrusted ? 0 : (claim.budget?.limitMs ?? 0) / UNTRUSTED_MAX,
+    );
     if (this.#turn !== undefined) this.#turn.commandsMs -= submitted.roomMs;
     claim.budget?.use(submitted.roomMs);
     claim.lane?.charge(ms);
@@ -164,14 +172,17 @@ export class Flow implements Waiting {
   /** Called by `Submitted`, before its waiter. */
   settled(submitted: Submitted, error: LockstepError | undefined): void {
     const dispatcher = this.#dispatcher;
+    if (error === undefined) {
+      const nowMs = dispatcher.clock.monotonicMs();
+      dispatcher.log.cheap.applied(submitted.atMs, nowMs);
+      dispatcher.log.costly.applied(submitted.atMs, nowMs);
+      this.client.workMs += this.#host.applyMs();
+    }
     submitted.claim.budget?.use(-submitted.roomMs);
     submitted.claim.kind.settled();
     this.#inFlightMs = --this.#inFlight === 0 ? 0 : this.#inFlightMs - submitted.expectedMs;
     dispatcher.isLeaderless = error?.code === 'NO_LEADER' || error?.code === 'UNKNOWN_OUTCOME';
     if (dispatcher.log.queue.waiting > 0) dispatcher.wake();
-    if (error !== undefined) return;
-    dispatcher.log.applied(submitted.atMs, dispatcher.clock.monotonicMs());
-    this.client.workMs += this.#host.applyMs();
   }
 
   /** Called by `Submitted`, after its waiter, whose work is a part of the command's. */
@@ -202,17 +213,18 @@ export class Flow implements Waiting {
     const turn = this.#turn;
     if (turn !== undefined && (isLog ? turn.commandsMs : turn.stepsMs) > 0) {
       const { lane } = turn;
-      const budget = turn.resource === resource ? resource : undefined;
+      const budget = turn.resource === resource ? resource.budgetFor(lane.sizeMs) : undefined;
       const fits = kind.isMeasured ? ms <= (lane.sizeMs ?? -1) : lane.sizeMs === undefined;
       // A turn in the log includes the steps that parse and submit its commands.
       if (kind === this.#plain || (fits && budget !== undefined)) return { kind, budget, lane };
     }
-    if (resource.isFree) return { kind, budget: resource, lane: undefined };
     const usedMs = isLog ? this.#inFlightMs : this.#busyMs;
     const demandMs = Math.max(ms, Math.min(QUANTUM_MS, ms + usedMs));
+    const budget = resource.budgetFor(demandMs);
+    if (resource.queue.waiting === 0 && budget.hasRoom) return { kind, budget, lane: undefined };
     const lanes = isLog ? this.client.group.log : this.client.group.loop;
     const lane = lanes.laneFor(kind, demandMs, this.#named.expectedMs < QUANTUM_MS);
-    if (resource.letsPass(lane, demandMs)) return { kind, budget: resource.reserve, lane };
+    if (resource.letsSkip(lane, budget)) return { kind, budget, lane };
     const turnMs = Math.min(QUANTUM_MS, lane.sizeMs ?? QUANTUM_MS);
     this.#awaited = { resource, lane, kind, stepsMs: turnMs, commandsMs: turnMs };
     return undefined;

@@ -1,47 +1,36 @@
-// Rules 2 and 5 of decision 17: a limit for all requests, and a reserve for sparse ones.
+// Rules 2 and 5 of decision 17: one queue before two budgets, for cheap and for costly requests.
+import type { Budget } from './budget.ts';
 import { Kinds } from './kinds.ts';
 import type { Lane } from './lanes.ts';
-import { QUANTUM_MS, Share } from './share.ts';
+import { Share } from './share.ts';
 
-const RESERVE_MS = 2;
-
-/** Any room admits a request of any size, so one request can overshoot the limit. */
-export class Budget {
-  usedMs = 0;
-  limitMs: number;
-
-  constructor(limitMs: number) {
-    this.limitMs = limitMs;
-  }
-
-  use(ms: number): void {
-    this.usedMs += ms;
-  }
-
-  get hasRoom(): boolean {
-    return this.usedMs < this.limitMs;
-  }
-}
+const CHEAP_MS_MAX = 1 / 2;
 
 /** Time on the event loop, or room in the log. */
-export class Resource extends Budget {
-  readonly reserve = new Budget(RESERVE_MS);
+export class Resource<B extends Budget = Budget> {
   readonly queue = new Share();
   readonly kinds = new Kinds();
+  readonly cheap: B;
+  readonly costly: B;
 
-  get isFree(): boolean {
-    return this.queue.waiting === 0 && this.hasRoom;
+  constructor(cheap: B, costly: B) {
+    this.cheap = cheap;
+    this.costly = costly;
   }
 
-  get isDue(): boolean {
-    return this.queue.waiting > 0 && this.hasRoom;
+  budgetFor(demandMs = Number.POSITIVE_INFINITY): Budget {
+    return demandMs <= CHEAP_MS_MAX ? this.cheap : this.costly;
   }
 
-  letsPass(lane: Lane, demandMs: number): boolean {
-    return demandMs < QUANTUM_MS && lane.waiting === 0 && !lane.isInDebt && this.reserve.hasRoom;
+  letsSkip(lane: Lane, budget: Budget): boolean {
+    return budget === this.cheap && budget.hasRoom && lane.waiting === 0 && !lane.isInDebt;
   }
 
-  serveNext(): void {
-    (this.queue.next() as Lane).shift().resume();
+  /** False if no flow waits, or the next one finds no room. */
+  serveNext(): boolean {
+    const lane = this.queue.waiting > 0 ? (this.queue.next() as Lane) : undefined;
+    if (lane === undefined || !this.budgetFor(lane.sizeMs).hasRoom) return false;
+    lane.shift().resume();
+    return true;
   }
 }

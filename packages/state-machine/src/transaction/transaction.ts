@@ -410,7 +410,8 @@ export class MachineTransaction extends StoreReader implements Transaction {
   }
 
   spend(steps: number): void {
-    countWork(Math.min(steps, Math.max(0, this.stepsLeft)));
+    // The budget's prices are for the worst case, and changes are counted apart.
+    countWork(Math.min(steps, Math.max(0, this.stepsLeft)) / 2);
     this.#spent += steps;
     if (this.#spent > this.#budget) {
       throw new BudgetExceeded(`transaction spent ${this.#spent} of ${this.#budget} steps`);

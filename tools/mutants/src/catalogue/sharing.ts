@@ -99,15 +99,15 @@ export const SHARING: readonly Mutant[] = [
     ],
   },
   {
-    name: 'no-reserve',
+    name: 'no-skipping',
     title: 'a cheap request waits until a large one is applied',
     firstSeed: firstCheckedSeed,
     killedBy: ['CheapSkipsQueue'],
     edits: [
       {
         file: `${CLIENTS}/resource.ts`,
-        find: 'new Budget(RESERVE_MS)',
-        replace: 'new Budget(0)',
+        find: 'return budget === this.cheap &&',
+        replace: 'return false &&',
       },
     ],
   },
