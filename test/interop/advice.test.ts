@@ -112,9 +112,10 @@ describe.runIf(canRun)('on a cluster from `init`', () => {
     await run(findings[0].command);
   });
 
-  it('a tenant with a certificate is told how to change its keys and locks', async () => {
+  it('a tenant with a certificate changes its keys and locks', async () => {
+    await run(`${PAY} redis-cli LOCK ACQUIRE pay/first me PX 600000`);
     for (const line of ['put pay/a 1', 'del pay/a', 'unlock pay/first --force']) {
-      expect(await attempt(`${PAY} lockstep ${line}`)).toMatch(/^failed: .*the protocol's client/);
+      expect(await attempt(`${PAY} lockstep ${line}`)).toMatch(/^(stored|deleted|released) /);
     }
   });
 

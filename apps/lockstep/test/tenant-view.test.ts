@@ -1,4 +1,4 @@
-// What the admin port shows to a tenant. The data is written before the tenants are added.
+// What the admin port lets a tenant see and change. The data is older than the tenants.
 import { once } from 'node:events';
 import { gateOf, tenantsOf } from '@lockstep/tenants';
 import {
@@ -8,13 +8,15 @@ import {
   revokeSecrets,
   setAuth,
 } from '@lockstep/tenants/testing';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import WebSocket from 'ws';
 import { sign } from '../../../packages/admin/src/admin-token.ts';
-import { body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';
+import { Flow } from '../../../packages/replica/src/clients/flow.ts';
+import { body, Op, requestFrame, ZooKeeper } from '../../../test/support/zookeeper.ts';
 import { operatedMember } from './operated-member.ts';
 
 const EPHEMERAL_SEQUENTIAL = 3;
+const SET_ACL = 7;
 const PROTOCOLS = ['etcd', 'zookeeper', 'redis', 'consul'];
 const keyIn = (protocol: string, name: string): string =>
   `${protocol === 'zookeeper' ? '/' : ''}${name}/key`;
@@ -64,7 +66,7 @@ async function twoTenants(more = {}) {
     onTestFinished(() => socket.terminate());
     return opened;
   }
-  return { ...member, pay, other, ask, read, stream };
+  return { ...member, pay, other, ask, read, stream, zookeeper };
 }
 
 it('serves only probes and metrics to anonymous callers once a login is required', async () => {
@@ -114,7 +116,11 @@ describe('a tenant at the admin port', () => {
       '/locks',
       '/metrics',
     ];
-    expect(open.sort()).toEqual(paths.map((path) => `GET ${path}`));
+    expect(open.sort()).toEqual([
+      ...paths.map((path) => `GET ${path}`),
+      'POST /api/key',
+      'POST /api/unlock',
+    ]);
   });
 
   it("sees its own locks, and another's as free", async () => {
@@ -238,12 +244,7 @@ describe('a tenant at the admin port', () => {
 
   it('is told that only an administrator can change the cluster', async () => {
     const { run, pay } = await twoTenants();
-    for (const line of [
-      'unlock lock:pay:x --force',
-      'put pay/a b',
-      'auth disable',
-      'upgrade finalize',
-    ]) {
+    for (const line of ['auth disable', 'upgrade finalize']) {
       await expect(run(...line.split(' '), '--secret', pay.secret), line).rejects.toThrow(
         /tenant pay may not use POST .*needs an administrator/,
       );
@@ -280,6 +281,156 @@ describe('a tenant at the admin port', () => {
     await revokeSecrets(replica, 'pay');
     await addSecret(replica, 'pay');
     await expect.poll(() => session(again)).toMatchObject({ mayRead: false });
+  });
+});
+
+describe("a tenant's put, del and unlock", () => {
+  async function writing(level = 5) {
+    const member = await twoTenants();
+    await member.raise(level);
+    /** The command's output or its error. */
+    const typed = (line: string, { secret } = member.pay): Promise<string> =>
+      member.run(...line.split(' '), '--secret', secret).then(
+        ({ out }) => out,
+        ({ message }) => message,
+      );
+    const held = async () => (await member.get('locks')).locks.map(({ name }) => name);
+    return { ...member, typed, held };
+  }
+  const locksOf = (name: string): string[] => [
+    `/${name}/lock`,
+    `lock:${name}:x`,
+    `${name}/both`,
+    `${name}/lock`,
+    `${name}/lock/.lock`,
+  ];
+  const prefixesOf = (name: string, isReadOnly: boolean) =>
+    PROTOCOLS.map((space) => ({ space, prefix: keyIn(space, name).slice(0, -3), isReadOnly }));
+
+  it('need feature level 5', async () => {
+    const { typed } = await writing(4);
+    for (const line of ['put pay/a b', 'unlock pay/lock --force'])
+      expect(await typed(line)).toContain('level 5');
+  });
+
+  it('change its own keys and locks, and push no record out of the audit log', async () => {
+    const { typed, held, read, cluster } = await writing();
+    for (const protocol of PROTOCOLS) {
+      const key = `--protocol ${protocol} ${keyIn(protocol, 'pay/new')}`;
+      expect(await typed(`put ${key} value`)).toMatch(/^stored/);
+      expect(await typed(`get ${key} --json`)).toMatch(/"text": ?"value"/);
+      expect(await typed(`del ${key}`)).toMatch(/^deleted/);
+      expect(await typed(`get ${key}`)).toContain('has no key');
+    }
+    for (const name of locksOf('pay'))
+      expect(await typed(`unlock ${name} --force --reason stuck`)).toMatch(/^released/);
+    expect(await held()).toEqual(locksOf('other'));
+    expect((await read('lock?protocol=bridge&name=pay/both')).history).toContainEqual(
+      expect.objectContaining({ cause: 'unlock', by: 'its tenant', reason: 'stuck' }),
+    );
+    const events = JSON.stringify(cluster.eventsAfter(0));
+    expect(events).toContain('other/both');
+    expect(events).not.toMatch(/pay\/new|stuck/);
+  });
+
+  it("neither change nor reveal another's, and do not change what it may only read", async () => {
+    const { typed, held, replica } = await writing();
+    for (const name of locksOf('other'))
+      expect(await typed(`unlock ${name} --token 1`)).toContain('is not held');
+    await changeTenant(replica, { name: 'pay', addPrefixes: prefixesOf('other', true) });
+    const { revision } = replica.state;
+    for (const protocol of PROTOCOLS) {
+      for (const owner of ['other', 'nobody']) {
+        const key = `--protocol ${protocol} ${keyIn(protocol, owner)}`;
+        for (const line of [`put ${key} x`, `del ${key} --if-revision 1`])
+          expect(await typed(line)).toContain('tenant pay may not change');
+      }
+    }
+    expect(await typed('del --protocol consul/services pay/web')).toContain('may not change');
+    for (const name of ['/other/lock', 'other/both', 'other/lock', 'other/lock/.lock'])
+      expect(await typed(`unlock ${name} --force`)).toContain('tenant pay may not change');
+    expect([replica.state.revision, (await held()).length]).toEqual([revision, 10]);
+  });
+
+  it('stay within its quota and its Redis database', async () => {
+    const { typed, replica, connect } = await writing();
+    const database = { number: 3, adoptsKeys: false };
+    const shop = await addTenant(replica, 'shop', { quotaBytes: 65_536, database });
+    for (const protocol of ['etcd', 'zookeeper', 'redis/3', 'consul']) {
+      const put = `put --protocol ${protocol} ${keyIn(protocol, 'shop')}`;
+      expect(await typed(`${put} ${'x'.repeat(70_000)}`, shop)).toContain('reached its quota');
+    }
+    expect(await typed(`put pay/a ${'x'.repeat(3 << 20)}`)).toMatch(/more than \d+ bytes/);
+    expect(await typed(`put --protocol zookeeper /pay${'/a'.repeat(2000)} x`)).toContain(
+      'too deep',
+    );
+    expect(await typed('put --protocol redis any 1', shop)).toContain('--protocol redis/3');
+    expect(await typed('put --protocol redis/3 pay:a 1')).toContain('may not change');
+    await typed('put --protocol redis/3 any 1', shop);
+    const redis = await connect();
+    await redis.call('AUTH', shop.secret);
+    expect(await redis.call('GET', 'any')).toBe('1');
+    await redis.call('LOCK', 'ACQUIRE', 'pay:a', 'me', 'EX', 3600);
+    expect(await typed('unlock 3:pay:a --force')).toContain('is not held');
+    expect(await typed('unlock 3:pay:a --force', shop)).toMatch(/^released/);
+  });
+
+  it('wait for the scheduler, and are checked again when they are applied', async () => {
+    const { typed, replica, held } = await writing();
+    const { write } = Flow.prototype;
+    // The secret is revoked in the log just before the command.
+    const spy = vi.spyOn(Flow.prototype, 'write').mockImplementation(function (...args) {
+      void revokeSecrets(replica, 'pay');
+      write.apply(this, args);
+    });
+    onTestFinished(() => spy.mockRestore());
+    for (const line of ['del --protocol redis lock:pay:x', 'unlock pay/both --force'])
+      await typed(line, await addSecret(replica, 'pay'));
+    expect(spy).toHaveBeenCalledTimes(2);
+    expect(await held()).toHaveLength(10);
+  });
+
+  it("release a bridged lock in its holder's protocol, and end no session or delay", async () => {
+    const { typed, held, etcd, zookeeper, consul, session } = await writing();
+    const [lease, id] = [await etcd.grant(3600), await session({ LockDelay: '15s' })];
+    await etcd.put('other/second/1', '', undefined, lease);
+    await consul(`PUT kv/pay/delayed?acquire=${id}`);
+    await etcd.put(`pay/both/${lease.toString(16)}`, '', undefined, lease);
+    await zookeeper.call(Op.create, body.create('/pay/both/x__lock__', '', EPHEMERAL_SEQUENTIAL));
+    for (const protocol of ['redis', 'etcd', 'zookeeper'])
+      expect(await typed('unlock pay/both --force')).toContain(`from ${protocol}`);
+    await consul(`PUT kv/pay/both/.lock?acquire=${id}`);
+    expect(await typed('unlock pay/both --force')).toContain('from consul');
+    expect(await held()).toEqual(expect.arrayContaining([...locksOf('other'), 'pay/delayed']));
+    expect((await etcd.prefix('other/second/')).kvs).toHaveLength(1);
+    await consul(`PUT session/destroy/${id}`);
+    expect(await typed('unlock pay/delayed --force')).toContain('lock-delay');
+  });
+
+  it("obey ZooKeeper's ACLs, with the identity sasl:NAME", async () => {
+    const { typed, zookeeper, pay } = await writing();
+    await zookeeper.call(Op.create, body.create('/pay/both/x__lock__', '', EPHEMERAL_SEQUENTIAL));
+    await typed('unlock pay/both --force');
+    const lines = [
+      'put --protocol zookeeper /pay/key x',
+      'put --protocol zookeeper /pay/a/b x',
+      'del --protocol zookeeper /pay/key',
+      'unlock /pay/lock --force',
+      'unlock pay/both --force',
+    ];
+    zookeeper.write(requestFrame(-4, Op.auth, body.auth('digest', `pay:${pay.secret}`)));
+    for (const [id, expected] of [
+      ['ops', /ACL/],
+      ['pay', /^(stored|deleted|released)/],
+    ] as const) {
+      const acl = [
+        { perms: 31, scheme: 'sasl', id },
+        { perms: 16, scheme: 'world', id: 'anyone' },
+      ];
+      for (const path of ['/pay', '/pay/key', '/pay/lock', '/pay/both'])
+        expect((await zookeeper.call(SET_ACL, body.setAcl(path, acl))).error).toBe(0);
+      for (const line of lines) expect(await typed(line), line).toMatch(expected);
+    }
   });
 });
 

@@ -1,10 +1,14 @@
 import type { IncomingMessage } from 'node:http';
 import { holdBody } from '@lockstep/listener/internal';
-import { isTrusted, untrusted } from './guard.ts';
+import { countWork, WORK } from '@lockstep/model/internal';
+import { inFlow } from './clients/admin-client.ts';
+import { isTrusted, tenantOfRequest, untrusted } from './guard.ts';
 
 export type Answer = (status: number, body: object) => void;
 
 const BODY_BYTES_MAX = 64 * 1024;
+/** Parsing cannot be interrupted. This is enough for a value of 1 MiB in base64. */
+const TENANT_BODY_BYTES_MAX = 1536 * 1024;
 
 /**
  * Reads the JSON object of a write request. The caller must be trusted. The content type must be
@@ -36,17 +40,26 @@ export function readJson(
     answer(415, { error: 'send content-type: application/json' });
     return;
   }
+  const isTenant = tenantOfRequest(request) !== undefined;
+  const limit = isTenant ? Math.min(bytesMax, TENANT_BODY_BYTES_MAX) : bytesMax;
   const chunks: Buffer[] = [];
   let size = 0;
   request.on('data', (chunk: Buffer) => {
     size += chunk.length;
-    if (size > bytesMax) return;
+    if (size > limit) return;
     chunks.push(chunk);
     holdBody(request, chunk.length);
   });
+  const parse = (): void => take(parseObject(Buffer.concat(chunks).toString()));
   request.on('end', () => {
-    if (size > bytesMax) answer(413, { error: `more than ${bytesMax} bytes` });
-    else take(parseObject(Buffer.concat(chunks).toString()));
+    if (size > limit) answer(413, { error: `more than ${limit} bytes` });
+    else if (!isTenant) parse();
+    else {
+      void inFlow(request.socket, () => {
+        countWork(size * WORK.byte);
+        parse();
+      });
+    }
   });
 }
 

@@ -140,7 +140,7 @@ function answer(
   const isOpen = route === undefined ? isOpenToTenants(request, path) : route.tenants === true;
   if (tenant !== undefined && (!isOpen || (path === '/locks' && !options.tenantLocks))) {
     const error = `tenant ${tenant.rights().name} may not use ${request.method} ${path}`;
-    reply(403, { error, hint: TENANT_HINTS.get(path) ?? TENANT_HINT });
+    reply(403, { error, hint: TENANT_HINT });
     return;
   }
   if (route !== undefined) {
@@ -207,16 +207,7 @@ function answer(
 }
 
 const TENANT_HINT =
-  'that needs an administrator; a tenant can only read its own locks, keys, leases and clients';
-
-const TENANT_HINTS: ReadonlyMap<string, string> = new Map([
-  ['/api/key', "that needs an administrator; a tenant changes its keys with the protocol's client"],
-  [
-    '/api/unlock',
-    "that needs an administrator; a tenant frees its lock with the protocol's client: by LOCK " +
-      "FORCE in Redis, and otherwise by deleting the holder's key",
-  ],
-]);
+  'that needs an administrator; a tenant can only use its own locks, keys, leases and clients';
 
 const PATHS = '/health /livez /readyz /status /locks /members /options /metrics /snapshot';
 

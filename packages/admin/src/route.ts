@@ -3,7 +3,7 @@ import { LockstepError } from '@lockstep/model';
 import type { ApiFailure } from './api.ts';
 import type { AdministrativeAct, Audit } from './audit.ts';
 import { callerOf, tenantOfRequest } from './guard.ts';
-import { readJsonBody } from './json-body.ts';
+import { readJson, readJsonBody } from './json-body.ts';
 import { send } from './send.ts';
 import type { TenantCaller } from './tenants/tenant-scope.ts';
 
@@ -11,7 +11,7 @@ import type { TenantCaller } from './tenants/tenant-scope.ts';
 export interface ApiRoute {
   readonly method: 'GET' | 'POST';
   readonly path: string;
-  /** It shows `call.tenant` only that tenant's part. Other routes are closed to tenants. */
+  /** It confines `call.tenant` to that tenant's part. Other routes are closed to tenants. */
   readonly tenants?: true;
   /** The largest body of a POST. Defaults to 64 KiB. */
   readonly bodyBytesMax?: number;
@@ -49,14 +49,18 @@ export function callRoute(
   audit: Audit | undefined,
 ): void {
   const reply = (status: number, body: object): void => send(response, status, body);
+  const tenant = tenantOfRequest(request);
   const run = async (body: ApiCall['body']): Promise<void> => {
     const url = request.url ?? '';
     const query = new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : '');
     const caller = callerOf(request);
-    const record: ApiCall['audit'] = (act) => audit?.({ ...act, caller });
+    const record: ApiCall['audit'] = (act) => {
+      // A tenant's writes could push the administrators' acts out of the log.
+      if (tenant === undefined) audit?.({ ...act, caller });
+    };
     try {
       const call = { query, body, caller, request, response, audit: record };
-      const answer = await route.answer({ ...call, tenant: tenantOfRequest(request) });
+      const answer = await route.answer({ ...call, tenant });
       if (answer !== undefined) reply(200, answer);
     } catch (error) {
       if (response.headersSent) response.destroy();
@@ -64,6 +68,7 @@ export function callRoute(
     }
   };
   if (route.method === 'GET') void run({});
+  else if (tenant && route.tenants) readJson(request, reply, run, route.bodyBytesMax);
   else readJsonBody(request, reply, run, route.bodyBytesMax);
 }
 

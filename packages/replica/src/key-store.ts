@@ -6,6 +6,8 @@ export interface KeyStore {
   /** The adapter's name, with a suffix if it has several stores. */
   readonly name: string;
   readonly keyspace: AnyKeyspace;
+  /** Tenants may write: with a tenant's principal, its commands obey the protocol's rules. */
+  readonly enforcesTenants?: true;
   /** Each of these characters ends a folder. */
   readonly separators: string;
   /**
@@ -47,6 +49,7 @@ export interface KeyWrite {
   readonly ifRevision: Revision | undefined;
   /** The key stays attached to its lease. */
   readonly keepsLease: boolean;
+  readonly byTenant?: boolean;
 }
 
 export interface KeyRefusal {

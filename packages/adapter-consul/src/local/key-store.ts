@@ -17,6 +17,7 @@ export const nameSession = (lease: Lease): LeaseName => ({
 export const consulKeyStore: KeyStore = {
   name: 'consul',
   keyspace: ENTRIES,
+  enforcesTenants: true,
   separators: '/',
 
   read(state, key) {

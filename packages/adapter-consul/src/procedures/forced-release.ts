@@ -1,4 +1,4 @@
-import { forcedReleaseProcedure } from '@lockstep/state-machine';
+import { forcedReleaseProcedure, isTenantPrincipal } from '@lockstep/state-machine';
 import { breakHold } from '../state/entry-writes.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { ProcedureId } from './ids.ts';
@@ -7,7 +7,10 @@ export const forcedRelease = forcedReleaseProcedure(
   ProcedureId.ForcedRelease,
   'consul.forced-release',
   (tx, { key, token }) => {
-    if (holdOf(tx, key)?.token !== token) return false;
+    const hold = holdOf(tx, key);
+    if (hold?.token !== token) return false;
+    // No Consul client can end a lock-delay.
+    if (hold.value.session === '' && isTenantPrincipal(tx.principal)) return false;
     breakHold(tx, key);
     return true;
   },

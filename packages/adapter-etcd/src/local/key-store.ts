@@ -40,6 +40,7 @@ function comparisonsOf(key: Buffer, modRevision: number | undefined): Compare[] 
 export const etcdKeyStore: KeyStore = {
   name: 'etcd',
   keyspace: ETCD,
+  enforcesTenants: true,
   separators: '/',
   read(state, key) {
     const record = state.get(ETCD, key);

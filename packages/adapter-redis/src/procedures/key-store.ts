@@ -59,6 +59,7 @@ function keyStoreOf(db: number): KeyStore {
   return {
     name: db === 0 ? 'redis' : `redis/${db}`,
     keyspace,
+    enforcesTenants: true,
     separators: ':/',
     sizes: (state) => keySizes(state, db, keyspace),
     *candidates(state) {

@@ -28,6 +28,8 @@ const PERMISSION_LETTERS = [
 ] as const;
 
 const REFUSALS: Readonly<Record<number, string>> = {
+  [ErrorCode.NoAuth]:
+    'the ACL of the node or its parent must allow this to world:anyone or sasl:TENANT',
   [ErrorCode.NotEmpty]: 'the node has children; delete them first',
   [ErrorCode.NoChildrenForEphemerals]: 'an ephemeral node cannot have children',
   [ErrorCode.QuotaExceeded]: 'the store or a quota above this node is full; delete something first',
@@ -72,6 +74,7 @@ function* pathsBelow(state: StateView, prefix: ByteString, deep: boolean): Itera
 export const zookeeperKeyStore: KeyStore = {
   name: 'zookeeper',
   keyspace: ZOOKEEPER_KEYSPACE,
+  enforcesTenants: true,
   separators: '/',
   *sizes(state) {
     const { codec } = ZOOKEEPER_KEYSPACE;
@@ -98,11 +101,17 @@ export const zookeeperKeyStore: KeyStore = {
     const isPut = (record?.value as NodeValue | undefined)?.mzxid === revision;
     return record === undefined || isPut ? pathOfNodeKey(key) : undefined;
   },
-  encode(state, { key: path, value: data, ifRevision }) {
+  encode(state, { key: path, value: data, ifRevision, byTenant }) {
     if (!isValidPath(path)) return { refused: 'a ZooKeeper path looks like /app/config' };
     if (isSystemPath(path)) return { refused: 'this node belongs to the server' };
     if (state.featureLevel < (adminWrite.since ?? 0)) {
       return { refused: 'this needs feature level 3; finish upgrading the members' };
+    }
+    // Each missing parent stores its whole path.
+    const isCostly =
+      byTenant && path.split('/').length * path.length > LIMITS.commandBytesMaxZooKeeper;
+    if (isCostly && data !== undefined && findNode(state, parentPath(path)) === undefined) {
+      return { refused: 'the path is too deep; create its parents first' };
     }
     const command = adminWriteCommand({ path, data, ifZxid: ifRevision });
     if (command.length <= LIMITS.commandBytesMaxZooKeeper) return command;

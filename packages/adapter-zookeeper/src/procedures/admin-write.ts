@@ -1,12 +1,12 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
-import { adminChange, createWithParents } from '../state/admin-change.ts';
+import { callerChange, createWithParents } from '../state/admin-change.ts';
 import { admitCreate } from '../state/locks/bridge-claims.ts';
 import { findNode, NodeMode, nodeKey } from '../state/tree.ts';
 import type { TreeChange } from '../state/tree-change.ts';
 import { ErrorCode } from '../wire/errors.ts';
 
-/** A put or delete through the admin port, which has no session and passes every ACL. */
+/** A put or delete through the admin port, which has no session. */
 export interface AdminWrite {
   readonly path: ByteString;
   /** Undefined deletes the node. */
@@ -48,7 +48,7 @@ export const adminWrite: Procedure<AdminWrite, number> = {
     if (tx.outOfSpace && data !== undefined) return ErrorCode.QuotaExceeded;
     const mzxid = findNode(tx, path)?.mzxid ?? 0;
     if (ifZxid !== undefined && ifZxid !== mzxid) return ErrorCode.BadVersion;
-    const change = adminChange(tx);
+    const change = callerChange(tx);
     const error = applyWrite(change, write);
     if (error === ErrorCode.Ok) change.commit();
     return error;

@@ -1,7 +1,7 @@
 import { ProcedureFamily } from '@lockstep/model';
 import { forcedReleaseProcedure } from '@lockstep/state-machine';
+import { callerChange } from '../state/admin-change.ts';
 import { findRecord, NodeMode, pathOfNodeKey } from '../state/tree.ts';
-import { TreeChange } from '../state/tree-change.ts';
 
 /** Deletes a holder's ephemeral node, which fires the next waiter's watch. Its session stays. */
 export const forcedRelease = forcedReleaseProcedure(
@@ -12,7 +12,8 @@ export const forcedRelease = forcedReleaseProcedure(
     const node = path === undefined ? undefined : findRecord(tx, key);
     if (path === undefined || node?.mode !== NodeMode.Ephemeral) return false;
     if (node.czxid !== token) return false;
-    const change = new TreeChange(tx, { identities: () => [], lease: 0, sessionId: () => 0n });
+    const change = callerChange(tx);
+    if (!change.mayDelete(path)) return false;
     change.remove(path);
     change.commit();
     return true;

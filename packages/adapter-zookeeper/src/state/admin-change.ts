@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { Transaction } from '@lockstep/state-machine';
+import { tenantOf } from '@lockstep/tenants';
 import { ErrorCode } from '../wire/errors.ts';
 import { parentPath } from '../wire/paths.ts';
 import { type Acl, OPEN_ACL } from './acl.ts';
@@ -11,6 +12,14 @@ const SUPER = [{ scheme: 'super', id: '' }];
 /** A change that the cluster makes itself: it has no session and passes every ACL. */
 export const adminChange = (tx: Transaction): TreeChange =>
   new TreeChange(tx, { identities: () => SUPER, lease: 0, sessionId: () => 0n });
+
+/** A change through the admin port. A tenant has only the identity that all its logins share. */
+export function callerChange(tx: Transaction): TreeChange {
+  const tenant = tenantOf(tx, tx.principal);
+  if (tenant === undefined) return adminChange(tx);
+  const identities = [{ scheme: 'sasl', id: tenant.name }];
+  return new TreeChange(tx, { identities: () => identities, lease: 0, sessionId: () => 0n });
+}
 
 /**
  * Creates a node and its missing parents, with the ACL of the nearest node above. Returns an

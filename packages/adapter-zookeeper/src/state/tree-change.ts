@@ -94,6 +94,11 @@ export class TreeChange implements Drafts {
     }
   }
 
+  /** The node must exist. */
+  mayDelete(path: ByteString): boolean {
+    return this.#allowed(this.find(nodeKey(parentPath(path)))!.acl, Permission.Delete);
+  }
+
   /** Removes a childless node without checking ACLs or versions. */
   remove(path: ByteString): void {
     const key = nodeKey(path);

@@ -7,7 +7,6 @@ import {
   keyBytes,
   keyText,
   type Replica,
-  submitted,
 } from '@lockstep/replica';
 import type {
   KeyChangeReply,
@@ -21,7 +20,8 @@ import { clientOf } from '../clients/admin-client.ts';
 import { inSlices, wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
-import { mayReadKey } from '../tenants/tenant-scope.ts';
+import { mayReadKey, mayUseKey, spaceOf, type TenantCaller } from '../tenants/tenant-scope.ts';
+import { mayNotChange, submitAsCaller } from '../tenants/tenant-writes.ts';
 import { parseBytes } from './json-bytes.ts';
 import { listKeys } from './key-listing.ts';
 import { checkRevision, readAt, recordOf } from './key-records.ts';
@@ -60,7 +60,13 @@ export function keyRoutes(replica: Replica, adapters: readonly KeySource[]): Api
       answer: (call) => keys.history(call),
     },
     { method: 'GET', path: '/api/watch', tenants: true, answer: (call) => keys.watch(call) },
-    { method: 'POST', path: '/api/key', bodyBytesMax, answer: (call) => keys.change(call) },
+    {
+      method: 'POST',
+      path: '/api/key',
+      tenants: true,
+      bodyBytesMax,
+      answer: (call) => keys.change(call),
+    },
   ];
 }
 
@@ -73,6 +79,15 @@ function readableKey({ query, tenant }: ApiCall, store: KeyStore): ByteString {
   const key = keyOf(query.get('key'));
   if (mayReadKey(tenant, store, key)) return key;
   throw new ApiError(403, `tenant ${tenant!.rights().name} does not own this key`);
+}
+
+/** Apply checks again, but its answer could show whether another tenant's key exists. */
+function checkWritable(tenant: TenantCaller, store: KeyStore, key: ByteString): void {
+  const [rights, space] = [tenant.rights(), spaceOf(store)];
+  if (store.enforcesTenants && mayUseKey(rights, 'write', store, key)) return;
+  const database = space?.lastDatabase && rights.database;
+  const hint = database ? `use --protocol ${space.name}/${database}` : undefined;
+  throw mayNotChange(tenant, `this ${store.name} key`, hint);
 }
 
 function pageLimit({ query }: ApiCall): number {
@@ -184,13 +199,20 @@ class Keys {
     return undefined;
   }
 
-  async change({ body, audit }: ApiCall): Promise<KeyChangeReply> {
+  async change(call: ApiCall): Promise<KeyChangeReply> {
+    const { body, audit, tenant } = call;
     const store = this.#store(body.protocol);
     const key = keyOf(body.key);
+    if (tenant !== undefined) checkWritable(tenant, store, key);
     const write = await this.#writeOf(store, key, body);
-    const command = store.encode(this.#replica.state, write);
+    const command = store.encode(this.#replica.state, { ...write, byTenant: !!tenant });
     if ('refused' in command) throw new ApiError(400, command.refused);
-    const applied = await submitted(this.#replica, command);
+    const applied = await submitAsCaller(
+      this.#replica,
+      call,
+      `${body.action} ${store.name}`,
+      command,
+    );
     if (applied.kind === 'void') {
       if (applied.reason === 'bridged') {
         throw new ApiError(409, 'the key belongs to a bridged lock', 'use `lockstep unlock`');

@@ -2,6 +2,9 @@ import type { ByteString, Revision, Token, WallTimeMs } from '@lockstep/model';
 import type { LockEnding, Replica } from '@lockstep/replica';
 import { type EntryKind, Journal, type JournalEntry } from './journal.ts';
 
+/** Other tenants may read a lock's history, so it has no tenant's name or address. */
+export const BY_TENANT = 'its tenant';
+
 const MIB = 1024 * 1024;
 const HISTORY_EVENTS_MAX = 100;
 const REMOVALS_MAX = 64;
@@ -43,7 +46,7 @@ export class LockLog {
   ): void {
     const position = this.revision || this.#replica.state.revision + 0.5;
     this.recent.append(source, key, kind, owner, token, ms, position, this.wall);
-    if (typeof kind !== 'string' && kind.cause === 'unlock') {
+    if (typeof kind !== 'string' && kind.cause === 'unlock' && kind.by !== BY_TENANT) {
       this.#unlocks.append(source, key, kind, owner, token, ms, position, this.wall);
     }
   }

@@ -17,9 +17,11 @@ import {
   type AppliedTransaction,
   type BoundPlace,
   bridgedLock,
+  contendersOf,
   FENCED_WRITE,
   type LockRow,
   type PlaceKind,
+  type Use,
 } from '@lockstep/state-machine';
 import type { Metric } from 'prom-client';
 import { type Authors, LockAuthors } from '../clients/authors.ts';
@@ -111,14 +113,19 @@ export class LockMonitor {
   }
 
   /** A tenant sees no lock of an adapter that does not say where its locks are. */
-  shows(tenant: TenantCaller | undefined, source: LockSource, key: ByteString): boolean {
+  shows(
+    tenant: TenantCaller | undefined,
+    source: LockSource,
+    key: ByteString,
+    use: Use = 'read',
+  ): boolean {
     if (tenant === undefined) return true;
     const places = this.#placesOf(source, key);
-    const mayRead = ({ keyspace: id, location }: BoundPlace): boolean => {
+    const mayUse = ({ keyspace: id, location }: BoundPlace): boolean => {
       const keyspace = this.#kinds.get(id)?.kind.keyspace;
-      return keyspace !== undefined && tenant.rights().mayAt('read', keyspace, location);
+      return keyspace !== undefined && tenant.rights().mayAt(use, keyspace, location);
     };
-    return places.length > 0 && places.every(mayRead);
+    return places.length > 0 && places.every(mayUse);
   }
 
   /** The holders, then the first waiters. On a bridge, the places' inspectors add identifiers. */
@@ -135,9 +142,8 @@ export class LockMonitor {
     const [holders, queue] = of(source, key);
     if (source !== this.#bridge) return [holders, queue];
     const identifiers = new Map<LeaseHandle | undefined, ByteString | undefined>();
-    for (const { keyspace, location } of this.#placesOf(source, key)) {
-      const { kind, number } = this.#kinds.get(keyspace)!;
-      for (const party of of(this.sources[number]!, location + (kind.suffix ?? '')).flat()) {
+    for (const place of this.#placesOf(source, key)) {
+      for (const party of of(...this.#lockAt(place)).flat()) {
         if (party.leaseHandle !== undefined) identifiers.set(party.leaseHandle, party.identifier);
       }
     }
@@ -146,6 +152,19 @@ export class LockMonitor {
       identifier: identifiers.get(party.leaseHandle),
     });
     return [holders.map(named), queue.map(named)];
+  }
+
+  /** A held lock as its holder's protocol knows it. That differs only for a bridged lock. */
+  unbridged(source: LockSource, key: ByteString): [LockSource, ByteString] {
+    if (source !== this.#bridge) return [source, key];
+    const [head] = contendersOf(this.replica.state, key, 1);
+    return this.#lockAt(this.#placesOf(source, key)[head!.place]!);
+  }
+
+  #lockAt(place: BoundPlace): [LockSource, ByteString] {
+    const { kind, number } = this.#kinds.get(place.keyspace)!;
+    const source = this.sources[number]!;
+    return [source, source.inspector.keyAt?.(place) ?? place.location + (kind.suffix ?? '')];
   }
 
   #placesOf(source: LockSource, key: ByteString): readonly BoundPlace[] {

@@ -31,7 +31,7 @@ export function lockRoutes(monitor: LockMonitor): ApiRoute[] {
   return [
     { method: 'GET', path: '/api/locks', tenants: true, answer: list },
     { method: 'GET', path: '/api/lock', tenants: true, answer: (call) => detail(monitor, call) },
-    { method: 'POST', path: '/api/unlock', answer: (call) => unlock(monitor, call) },
+    { method: 'POST', path: '/api/unlock', tenants: true, answer: (call) => unlock(monitor, call) },
   ];
 }
 

@@ -1,10 +1,12 @@
 import type { ByteString } from '@lockstep/model';
-import { caughtUp, submitted } from '@lockstep/replica';
+import { caughtUp } from '@lockstep/replica';
 import { FORCED_RELEASE_LEVEL, levelHold } from '@lockstep/state-machine';
 import type { Lock, UnlockReply } from '../api.ts';
 import { requireLevel } from '../feature-level.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
+import { mayNotChange, submitAsCaller } from '../tenants/tenant-writes.ts';
+import { BY_TENANT } from './lock-log.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { requireSource } from './lock-query.ts';
 import { holderOrWaiterOf, type LockSource } from './lock-source.ts';
@@ -29,7 +31,13 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
       "start or upgrade them, or delete the holder's key with that protocol's own client";
     throw new ApiError(409, 'unlock needs every member to have started with this release', hint);
   }
-  const { source, key, lock } = findHeld(sources, name, clusterMs);
+  const { tenant } = call;
+  const visible = sources.filter((one) => monitor.shows(tenant, one, one.keyOf(name)));
+  const { source, key, lock } = findHeld(visible, name, clusterMs);
+  if (tenant !== undefined) {
+    if (!monitor.shows(tenant, source, key, 'write')) throw mayNotChange(tenant, 'this lock');
+    if (lock.closed) throw mayNotChange(tenant, 'a lock-delay', 'wait, or ask an administrator');
+  }
   const holders = source.inspector.holders(key, clusterMs).map(holderOrWaiterOf);
   // A closed lock has a token and no holder.
   const held = new Set([lock.token, ...holders.flatMap((holder) => holder.token ?? [])]);
@@ -41,13 +49,23 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
     const subject = `${source.protocol} ${name} (token ${tokens.join(', ')})`;
     call.audit({ action, subject, reason: reason || undefined });
   };
-  const command = source.inspector.releaseCommand(key, tokens, call.caller, reason);
-  const outcome = await submitted(replica, command).catch((error: { outcome?: string }) => {
+  // The bridge's own release would bypass the rules of the holder's protocol.
+  const [{ inspector, protocol }, at] = tenant ? monitor.unbridged(source, key) : [source, key];
+  const command = inspector.releaseCommand(at, tokens, tenant ? BY_TENANT : call.caller, reason);
+  const submitted = submitAsCaller(replica, call, `unlock ${protocol}`, command);
+  const outcome = await submitted.catch((error: { outcome?: string }) => {
     if (error.outcome === 'unknown') audit('release lock (outcome unknown)');
     throw error;
   });
   if (outcome.kind === 'void') {
     throw new ApiError(503, `the release was not applied (${outcome.reason})`, 'try again');
+  }
+  if (
+    outcome.result === 0 &&
+    tenant &&
+    inspector.holders(at, clusterMs).some((one) => one.token === tokens[0])
+  ) {
+    throw mayNotChange(tenant, 'this lock', 'an ACL protects its holder; ask an administrator');
   }
   if (outcome.result === 0)
     throw conflict(`lock '${name}' is no longer held with token ${tokens[0]}`);

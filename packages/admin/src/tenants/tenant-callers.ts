@@ -126,6 +126,7 @@ export class TenantCallers {
       return undefined;
     }
     setTenant(request, {
+      principal,
       rights: () => tenantOf(this.#replica.state, principal)!,
       mayWatch: () => this.gate.mayWatch(principal),
     });

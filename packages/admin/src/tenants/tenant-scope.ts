@@ -1,5 +1,5 @@
 // What a tenant may see at the admin port. Without a tenant, each function lets everything pass.
-import type { ByteString } from '@lockstep/model';
+import type { ByteString, Principal } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
 import type { NameSpace, Use } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
@@ -7,6 +7,7 @@ import type { Identified } from '../clients/identify.ts';
 
 /** A caller that has proved to be a tenant. */
 export interface TenantCaller {
+  readonly principal: Principal;
   /** Its rights at this moment. Once its credential is revoked, they allow nothing. */
   rights(): Tenant;
   mayWatch(): boolean;

@@ -30,6 +30,8 @@ export interface LockInspector {
   releaseCommand(key: ByteString, tokens: readonly Token[], by: string, reason: string): Uint8Array;
   /** Where a bridge would bind this lock. Defaults to the key in the adapter's first keyspace. */
   placeOf?(key: ByteString): BoundPlace;
+  /** The inverse of `placeOf`. Defaults to the location, with the suffix of the place's kind. */
+  keyAt?(place: BoundPlace): ByteString;
   /** What one place adds to `counts`. Defaults to the summary of the key at its location. */
   countsAt?(place: BoundPlace): { readonly held: number; readonly waiters: number };
   /** Whether this inspector lists another protocol's lock as its own row, hiding the original. */

@@ -38,8 +38,8 @@ export function encodeForcedRelease(procedure: number, release: ForcedRelease): 
 }
 
 /**
- * An adapter's procedure for forced releases; its result is the number of holders removed. It
- * checks no client permissions: only the admin port proposes it. `release` must compare the token.
+ * An adapter's procedure for forced releases; its result is the number of holders removed. Only
+ * the admin port proposes it, for an administrator or a tenant. `release` must compare the token.
  */
 export function forcedReleaseProcedure(
   id: number,

@@ -85,6 +85,11 @@ class RedisLockInspector implements LockInspector {
     return { keyspace: keyspaceOf(db).id, location };
   }
 
+  keyAt({ keyspace, location }: BoundPlace): string {
+    const db = redisKeyspaces.findIndex(({ id }) => id === keyspace);
+    return lockKey(db, location);
+  }
+
   countsAt({ keyspace: id, location }: BoundPlace): { held: number; waiters: number } {
     const keyspace = redisKeyspaces.find((one) => one.id === id)!;
     const state = this.#state;

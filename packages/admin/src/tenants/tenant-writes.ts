@@ -1,0 +1,38 @@
+// A tenant's commands carry its principal, so apply checks them like those of its other clients.
+import { decodeCommand, encodeCommand } from '@lockstep/model';
+import { type Replica, submitted } from '@lockstep/replica';
+import { type CommandOutcome, TENANT_FULL } from '@lockstep/state-machine';
+import { clientOf } from '../clients/admin-client.ts';
+import { requireLevel } from '../feature-level.ts';
+import { type ApiCall, ApiError } from '../route.ts';
+import type { TenantCaller } from './tenant-scope.ts';
+
+/** Older members would apply these commands without checking ZooKeeper's ACLs. */
+const TENANT_WRITES_LEVEL = 5;
+
+export const mayNotChange = (
+  tenant: TenantCaller,
+  what: string,
+  hint = 'a tenant changes only the keys and locks under its own prefixes',
+): ApiError => new ApiError(403, `tenant ${tenant.rights().name} may not change ${what}`, hint);
+
+/** Submits with the caller's rights. A tenant's command waits for the scheduler, as that `kind`. */
+export async function submitAsCaller(
+  replica: Replica,
+  { tenant, request: { socket } }: ApiCall,
+  kind: string,
+  command: Uint8Array,
+): Promise<CommandOutcome> {
+  if (tenant === undefined) return submitted(replica, command);
+  requireLevel(replica.state, TENANT_WRITES_LEVEL);
+  const own = encodeCommand({ ...decodeCommand(command), principal: tenant.principal });
+  const flow = clientOf(socket)!.newFlow();
+  // If the connection closes first, the flow drops the command and the request with it.
+  const outcome = await new Promise<CommandOutcome>((applied, failed) =>
+    flow.write(`admin ${kind}`, own.length, () => flow.submit(own, { applied, failed })),
+  ).finally(() => flow.close());
+  if (outcome.kind !== 'void') return outcome;
+  if (outcome.reason === 'denied') throw mayNotChange(tenant, 'a name that this request needs');
+  if (outcome.cause !== TENANT_FULL) return outcome;
+  throw new ApiError(507, TENANT_FULL, 'delete keys, or ask an administrator for a larger quota');
+}
