@@ -7,7 +7,8 @@ import type { Identified } from '../clients/identify.ts';
 
 /** A caller that has proved to be a tenant. */
 export interface TenantCaller {
-  readonly principal: Principal;
+  /** Without it, the caller can only read. */
+  readonly principal?: Principal;
   /** Its rights at this moment. Once its credential is revoked, they allow nothing. */
   rights(): Tenant;
   mayWatch(): boolean;

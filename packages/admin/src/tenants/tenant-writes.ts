@@ -25,6 +25,7 @@ export async function submitAsCaller(
 ): Promise<CommandOutcome> {
   if (tenant === undefined) return submitted(replica, command);
   requireLevel(replica.state, TENANT_WRITES_LEVEL);
+  if (tenant.principal === undefined) throw mayNotChange(tenant, 'anything');
   const own = encodeCommand({ ...decodeCommand(command), principal: tenant.principal });
   const flow = clientOf(socket)!.newFlow();
   // If the connection closes first, the flow drops the command and the request with it.
