@@ -7,7 +7,9 @@ export {
   boundsShares,
   cacheBytesMax,
   chargeToLease,
+  isTight,
   keyspaceMemory,
   notePressure,
   pressuresOf,
+  unclaimedBytes,
 } from './tenancy/shares.ts';

@@ -19,6 +19,7 @@ import {
 } from './keyspace-numbers.ts';
 import { loseLock } from './lock-delay.ts';
 import { notifyKeyspace } from './notification.ts';
+import { releaseDeposit } from './release-deposit.ts';
 import { ScanIndex } from './scan.ts';
 import { type KeptScript, ScriptIndex, ScriptUses } from './script-index.ts';
 import { REDIS_NAMES } from './tenant-names.ts';
@@ -36,6 +37,7 @@ function redisKeyspace(db: number): RedisKeyspace {
       space: REDIS_NAMES,
       database: db,
       extraBytes: (reader, { value }) => elementBytes(reader, db, value),
+      depositBytes: releaseDeposit,
     },
     // A lock's value is its owner, so setting the same value again is not a new grant.
     changesOwner: (before, after) =>

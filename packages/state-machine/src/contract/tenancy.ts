@@ -62,6 +62,8 @@ export interface NamedRecords<V = unknown> {
   nameAt?(location: ByteString): ByteString;
   /** Memory of the record's parts in a shared keyspace. The record must be put when they change. */
   extraBytes?(reader: StateReader, record: LiveRecord<V>): number;
+  /** From level 5: what releasing this lock will add. It is charged while the lock is held. */
+  depositBytes?(key: ByteString, record: LiveRecord<V>): number;
   /** True for a change that only follows from another one, such as a parent's count of children. */
   isBookkeeping?(change: ChangeEvent): boolean;
 }

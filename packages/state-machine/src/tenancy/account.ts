@@ -16,7 +16,7 @@ export type Pressure = 'history' | 'scripts' | 'deletions';
 /** A tenant's records in one generation of a keyspace. */
 interface Part {
   bytes: number;
-  /** `NamedRecords.extraBytes` as last counted, where it was not 0. */
+  /** `extraCharge` as last counted, where it was not 0. */
   readonly extras: Map<Slot, number>;
 }
 
@@ -79,6 +79,15 @@ export class Account {
     else this.#rows.set(row, after);
     if (row instanceof LeaseRow) this.leases += Math.sign(after) - Math.sign(before);
     this.#add(after - before);
+  }
+
+  /** Its charge in the keyspaces that the running transaction has cleared. */
+  get clearedBytes(): number {
+    let sum = 0;
+    for (const [generation, { bytes }] of this.#parts) {
+      if (generation !== generation.table.generation) sum += bytes;
+    }
+    return sum;
   }
 
   forgetCleared(): void {

@@ -2,7 +2,6 @@ import type { ByteString, Index, LeaseHandle, Sliced } from '@lockstep/model';
 import type {
   AnyKeyspace,
   Extension,
-  LiveRecord,
   NamedRecords,
   NameSpace,
   StateReader,
@@ -40,17 +39,21 @@ const ITEMS_PER_ENTRY = 10_000;
 /** A store this small is counted within the transaction that changes the prefixes. */
 const ITEMS_AT_ONCE = 1000;
 const ITEMS_PER_SLICE = 256;
-/** A tenant without a quota may take this much of the shared space that the others leave. */
+/** Of several tenants without a quota, each may take this much of what the others leave. */
 const POOL_SHARE = 0.9;
 /** A tenant that has rewritten less than this is not the cause of an early compaction. */
 const HISTORY_SHARE_NOTED = 0.05;
 
-export const extraCharge = (
+/** What a slot's present record costs beyond its own memory. */
+export function extraCharge(
   rule: NamedRecords,
   reader: StateReader,
-  record?: LiveRecord,
-): number =>
-  record === undefined || rule.extraBytes === undefined ? 0 : rule.extraBytes(reader, record);
+  { key, record }: Slot,
+): number {
+  if (record === undefined) return 0;
+  const deposit = reader.featureLevel >= TENANT_SHARES_LEVEL ? rule.depositBytes?.(key, record) : 0;
+  return (rule.extraBytes?.(reader, record) ?? 0) + (deposit ?? 0);
+}
 
 /**
  * Keeps each tenant's usage equal to a recount. Members visit the store in different orders, so
@@ -66,6 +69,9 @@ export class Ledger implements TenantState {
   readonly #pool: Pool = { bytes: 0 };
   #accounts = new Map<TenantId, Account>();
   #version = 0;
+  /** The number of tenants without a quota. */
+  #sharers = 0;
+  #hasDeposits = false;
   /** The items that the present count has yet to visit. */
   #uncounted: Iterator<Slot | SystemRow> | undefined;
 
@@ -91,6 +97,21 @@ export class Ledger implements TenantState {
   get capacityBytes(): number {
     const { quotaBytes, memoryLimitBytes } = this.#store;
     return Math.floor(TENANTS_SHARE * Math.min(quotaBytes, memoryLimitBytes || quotaBytes));
+  }
+
+  /** The space that no quota reserves and no tenant uses. Apply must not read it. */
+  get unclaimedBytes(): number {
+    return Math.max(0, this.capacityBytes - this.directory.reservedBytes - this.#pool.bytes);
+  }
+
+  /** Whether the cluster has used half of the space that it keeps back from tenants. */
+  get isTight(): boolean {
+    const { liveBytes, quotaBytes, memoryBytes, memoryLimitBytes } = this.#store;
+    const used = Math.max(
+      liveBytes / quotaBytes,
+      memoryLimitBytes && memoryBytes / memoryLimitBytes,
+    );
+    return used > (1 + TENANTS_SHARE) / 2;
   }
 
   get isCounting(): boolean {
@@ -150,7 +171,9 @@ export class Ledger implements TenantState {
   limitOf(tenant: Pick<TenantRights, 'quotaBytes'>, account: Account): number {
     const space = this.spaceOf(tenant, account);
     const isShared =
-      tenant.quotaBytes === 0 && this.#store.meta.featureLevel >= TENANT_SHARES_LEVEL;
+      tenant.quotaBytes === 0 &&
+      this.#sharers > 1 &&
+      this.#store.meta.featureLevel >= TENANT_SHARES_LEVEL;
     return isShared ? Math.floor(POOL_SHARE * space) : space;
   }
 
@@ -187,7 +210,7 @@ export class Ledger implements TenantState {
         const { definition } = item.generation.table;
         if (tenant.mayRecord('write', definition, item.key)) {
           bytes += recordCharge(definition, item.key, item.record);
-          bytes += extraCharge(namedRecordsOf(definition)!, this.#reader, item.record);
+          bytes += extraCharge(namedRecordsOf(definition)!, this.#reader, item);
         }
       } else if (item instanceof LeaseRow) {
         const isOwn = item.tenant !== 0 && item.tenant === tenant.id;
@@ -204,6 +227,7 @@ export class Ledger implements TenantState {
 
   /** Call it for each transaction, just before its commit. */
   record(tx: MachineTransaction): void {
+    this.#followLevel();
     const hasNewAccount = this.directory.version !== this.#version && this.#followTenants();
     for (const event of tx.events) {
       if (event instanceof RecordChange) this.#recordChange(event);
@@ -223,7 +247,25 @@ export class Ledger implements TenantState {
   }
 
   loaded(): void {
+    this.#followLevel();
     if (this.#followTenants()) this.#count(Number.POSITIVE_INFINITY);
+  }
+
+  /** Charges the locks that were taken before the level that has deposits. */
+  #followLevel(): void {
+    if (this.#hasDeposits || this.#store.meta.featureLevel < TENANT_SHARES_LEVEL) return;
+    this.#hasDeposits = true;
+    if (this.#accounts.size === 0) return;
+    for (const { definition, generation } of this.#store.tables) {
+      const rule = namedRecordsOf(definition);
+      if (rule?.depositBytes === undefined) continue;
+      for (const slot of generation.slots.values()) {
+        const extra = extraCharge(rule, this.#reader, slot);
+        if (extra === 0) continue;
+        const account = this.#accounts.get(this.#ownerOfKey(rule, slot.key));
+        if (account?.counted?.has(slot) !== false) account?.chargeSlot(slot, 0, 0, extra);
+      }
+    }
   }
 
   /** Opens and closes accounts. Returns true if one needs a count. */
@@ -233,6 +275,7 @@ export class Ledger implements TenantState {
     this.#version = this.directory.version;
     this.#accounts = new Map();
     this.#pool.bytes = 0;
+    this.#sharers = 0;
     for (const { id, prefixVersion, quotaBytes } of this.directory.all()) {
       let account = former.get(id);
       if (account?.prefixVersion !== prefixVersion) {
@@ -240,7 +283,10 @@ export class Ledger implements TenantState {
         hasNewAccount = true;
       }
       account.pool = quotaBytes === 0 ? this.#pool : undefined;
-      if (quotaBytes === 0) this.#pool.bytes += account.bytes;
+      if (quotaBytes === 0) {
+        this.#pool.bytes += account.bytes;
+        this.#sharers++;
+      }
       this.#accounts.set(id, account);
     }
     if (hasNewAccount) this.#uncounted = ownableItems(this.#store);
@@ -252,7 +298,7 @@ export class Ledger implements TenantState {
     if (rule === undefined || slot.generation !== slot.generation.table.generation) return;
     const account = this.#accounts.get(this.#ownerOfKey(rule, key));
     if (account === undefined) return;
-    const extra = record === slot.record ? extraCharge(rule, this.#reader, record) : undefined;
+    const extra = record === slot.record ? extraCharge(rule, this.#reader, slot) : undefined;
     const before = recordCharge(keyspace, key, previous);
     if (keyspace.history) account.historyBytes += before;
     account.chargeSlot(slot, before, recordCharge(keyspace, key, record), extra);
@@ -283,7 +329,7 @@ export class Ledger implements TenantState {
     const rule = namedRecordsOf(definition)!;
     const account = this.#accounts.get(this.#ownerOfKey(rule, key));
     if (account?.counted === undefined || account.counted.has(slot)) return;
-    const extra = extraCharge(rule, this.#reader, record);
+    const extra = extraCharge(rule, this.#reader, slot);
     account.chargeSlot(slot, 0, recordCharge(definition, key, record), extra);
   }
 }

@@ -1,4 +1,4 @@
-// Libraries renew and release with ordinary writes, so those are recognized by their effect.
+// A known library's release is paid for by `depositBytes`. Others are recognized by their effect.
 import type { TenantRights } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { namedRecordsOf, recordCharge } from './charges.ts';
@@ -10,7 +10,7 @@ const LOCK_BYTES_MAX = 2048;
 const LOCK_RECORDS_MAX = 16;
 
 /**
- * `release`: it adds only markers, which expire and are named after a key that it changes.
+ * `release`: it adds only markers, which expire and are named after a key that it deletes.
  * `upkeep`: it adds a few bytes to a small key that expires, or moves something between small keys.
  */
 export type Purpose = 'release' | 'upkeep' | 'other';
@@ -35,7 +35,7 @@ export function purposeOf(
   const kept = effects.filter(({ before, after }) => before > 0 && after <= before);
   const grownBytes = grown.reduce((sum, { before, after }) => sum + after - before, 0);
   const isMarker = ({ name, before, expires }: Effect): boolean =>
-    before === 0 && expires && kept.some((lock) => name.includes(lock.name));
+    before === 0 && expires && kept.some((lock) => lock.after === 0 && name.includes(lock.name));
   if (dataBytes <= grownBytes && grown.every(isMarker)) return 'release';
   if (grown.some(({ after }) => after > LOCK_BYTES_MAX)) return 'other';
   const renews = dataBytes <= SLACK_BYTES && grown.every(({ expires }) => expires);

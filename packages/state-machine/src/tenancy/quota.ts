@@ -49,15 +49,17 @@ export function fitsQuota(tx: MachineTransaction, tenant: TenantRights, ledger: 
 
 function growthOf(tx: MachineTransaction, tenant: TenantRights, account: Account): Growth {
   const growth: Growth = { dataBytes: 0, leaseBytes: 0, leases: 0, deletesKey: false };
+  if (tx.events.some(({ kind }) => kind === 'clear')) growth.dataBytes -= account.clearedBytes;
   for (const event of tx.events) {
     if (!(event instanceof RecordChange)) continue;
     const { keyspace, key, slot, record, previous } = event;
+    if (slot.generation !== slot.generation.table.generation) continue;
     const rule = namedRecordsOf(keyspace);
     if (rule === undefined || !tenant.mayRecord('write', keyspace, key)) continue;
     growth.dataBytes += recordCharge(keyspace, key, record) - recordCharge(keyspace, key, previous);
     if (record === undefined) growth.deletesKey = true;
-    if (rule.extraBytes !== undefined && record === slot.record) {
-      growth.dataBytes += extraCharge(rule, tx, record) - account.extraOf(slot);
+    if (record === slot.record) {
+      growth.dataBytes += extraCharge(rule, tx, slot) - account.extraOf(slot);
     }
   }
   for (const row of tx.rows) {

@@ -20,6 +20,16 @@ export const boundsShares = (reader: StateReader): boolean =>
 export const cacheBytesMax = (reader: StateReader): number =>
   boundsShares(reader) ? CACHE_SHARE * reader.tenants!.capacityBytes : Number.POSITIVE_INFINITY;
 
+/** Whether space that no quota counts must be given back. */
+export const isTight = (reader: StateReader): boolean => ledgerOf(reader)?.isTight === true;
+
+export const unclaimedBytes = (reader: StateReader): number =>
+  ledgerOf(reader)?.unclaimedBytes ?? 0;
+
+/** Whether to leave out records that no quota counts, and that no lock needs to be safe. */
+export const savesSpace = (reader: StateReader): boolean =>
+  reader.outOfSpace || (boundsShares(reader) && isTight(reader));
+
 /** As of the last commit. */
 export const keyspaceMemory = (tx: Transaction, keyspace: AnyKeyspace): number =>
   (tx as MachineTransaction).store.table(keyspace).generation.memoryBytes;
