@@ -8,7 +8,7 @@ import { TestAuthority } from '../support/certificates.ts';
 import { Cluster } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
-import { addTenant, setAuth } from '../support/tenants.ts';
+import { addTenant, SMALL_QUOTA, setAuth, whileOverfull } from '../support/tenants.ts';
 import { until } from '../support/until.ts';
 import { type Stage, takeTurns } from './bridge/matrix/contender.ts';
 import { ROWS } from './bridge/matrix/rows.ts';
@@ -58,7 +58,11 @@ describe.runIf(isLong)('as a tenant', () => {
     // What npm etcd3, the Python libraries and tooz put before a name.
     const prefixes = ['election/pay/', '/locks/pay/', '/tooz/lockspay/'];
     const addPrefixes = prefixes.map((prefix) => ({ protocol: 'etcd', prefix }));
-    const secret = await addTenant(admin, 'pay', { addPrefixes, certificates: ['payments'] });
+    const secret = await addTenant(admin, 'pay', {
+      addPrefixes,
+      certificates: ['payments'],
+      quotaBytes: SMALL_QUOTA,
+    });
     await setAuth(admin, true);
     const addresses = { etcd, Consul, Redis: etcd, ZooKeeper: etcd };
     const common = { directory: cluster.directory, signal: ending.signal };
@@ -78,7 +82,14 @@ describe.runIf(isLong)('as a tenant', () => {
       titleOf(row),
       async () => {
         const stage = BY_CERTIFICATE.test(row.library) ? byCertificate : bySecret;
-        await takeTurns(row.runner.open(stage, row.recipe), `pay/job${i}`);
+        const acquire = row.runner.open(stage, row.recipe);
+        const held = await acquire(`pay/job${i}`);
+        const requireLogin = (is: boolean) => setAuth(admin, is);
+        await whileOverfull('redis', cluster.members[0]!.ports.redis, requireLogin, async () => {
+          await held.renew?.();
+          await held.release();
+        });
+        await takeTurns(acquire, `pay/job${i}`);
         const refused = await fetch(`http://${admin}/api/tenants/findings`);
         expect(await refused.json()).toEqual({ findings: [] });
       },

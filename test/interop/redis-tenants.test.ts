@@ -9,8 +9,8 @@ import { gateOf } from '@lockstep/tenants';
 import { addTenant, setAuth } from '@lockstep/tenants/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type OpenServer, openServer } from '../../packages/adapter-redis/test/open-server.ts';
-import { RawClient } from '../support/redis.ts';
 import { isLong } from '../support/rounds.ts';
+import { SMALL_QUOTA, whileOverfull } from '../support/tenants.ts';
 import type { Stage } from './bridge/matrix/contender.ts';
 import { ROWS } from './bridge/matrix/rows.ts';
 import { titleOf } from './bridge/matrix/table.ts';
@@ -33,19 +33,8 @@ async function loggingIn(secret: string): Promise<string> {
   return `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 }
 
-/** Runs `act` while the tenant has used up its quota, and as much of its reserve as it can. */
-async function whileFull(act: () => Promise<unknown>): Promise<void> {
-  const client = await RawClient.open(Number(stage.addresses.Redis.split(':')[1]));
-  const swap =
-    'redis.call("del", KEYS[1]) return redis.call("set", KEYS[1], string.rep("x", ARGV[1]))';
-  const fits = async (bytes: number) =>
-    (await client.call('EVAL', swap, 1, 'pay:filler', bytes)) === '+OK\r\n';
-  for (let [bytes, step] = [0, 2 ** 17]; step >= 1; step /= 2) {
-    while (await fits(bytes + step)) bytes += step;
-  }
-  expect(await client.call('APPEND', 'pay:filler', 'x')).toMatch(/^-OOM/);
-  await act().finally(() => client.call('DEL', 'pay:filler').then(() => client.close()));
-}
+const whileFull = (act: () => Promise<unknown>): Promise<void> =>
+  whileOverfull('redis', server.port, (is) => setAuth(server.replica, is), act);
 
 beforeAll(async () => {
   setMaxListeners(0, ending.signal);
@@ -53,7 +42,7 @@ beforeAll(async () => {
   // The drivers' own names: Spring's registry, tooz's member id, and a multi-lock's second lock.
   const names = ['REGISTRY', 'matrix', 'PAY:'];
   const prefixes = names.map((prefix) => ({ space: 'redis', prefix, isReadOnly: false }));
-  const { secret } = await addTenant(server.replica, 'pay', { prefixes, quotaBytes: 256 * 1024 });
+  const { secret } = await addTenant(server.replica, 'pay', { prefixes, quotaBytes: SMALL_QUOTA });
   await setAuth(server.replica, true);
   const Redis = await loggingIn(secret);
   const addresses = { Redis, etcd: Redis, ZooKeeper: Redis, Consul: Redis };

@@ -10,8 +10,8 @@ import { lockstep, lockstepJson } from './run-command.ts';
 const extensions = ADAPTERS.map(({ adapter }) => adapter.extension);
 
 /** `awaited` stands for the Redis locks that clients wait for outside a queue. */
-export async function operatedMember(awaited: readonly string[] = [], more = {}) {
-  const member = await bridgedMember(4);
+export async function operatedMember(awaited: readonly string[] = [], more = {}, level = 4) {
+  const member = await bridgedMember(level);
   const { replica, clock } = member;
   const cluster = new ClusterMonitor({
     replica,
@@ -20,6 +20,7 @@ export async function operatedMember(awaited: readonly string[] = [], more = {})
   });
   const context = {
     replica,
+    settings: { 'trusted-ca-file': '' },
     monitor: cluster,
     metrics: new Metrics(replica),
     audit: cluster.audit,

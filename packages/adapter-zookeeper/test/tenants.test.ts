@@ -1,3 +1,4 @@
+import { LeaseKind } from '@lockstep/model';
 import {
   type AddedTenant,
   addSecret,
@@ -461,4 +462,14 @@ describe('limits', () => {
     expect(second.ask(OpCode.SetWatches, watches).error).toBe(QuotaExceeded);
     expect(second.closed).toBe('end');
   });
+});
+
+test("a tenant's readers keep their sessions when all lose their connections at once", async () => {
+  const { world, web, as } = await twoTenants({}, { leasesMax: 5 });
+  const readers = Array.from({ length: 40 }, () => as(web));
+  const sessions = (): number => world.replica.state.leaseCount(LeaseKind.ZooKeeper);
+  const before = sessions();
+  for (const reader of readers) reader.session.close();
+  world.settle();
+  expect([before, sessions()]).toEqual([42, 42]);
 });

@@ -11,6 +11,8 @@ import {
   isTrustedSocket,
   isTrustRestricted,
 } from '@lockstep/listener';
+import type { StateReader } from '@lockstep/state-machine';
+import { credentialOfCertificate, tenantsOf } from '@lockstep/tenants';
 import { type AdminToken, bearerOf } from './admin-token.ts';
 import type { ApiFailure } from './api.ts';
 import { isConsolePath } from './console-files.ts';
@@ -44,7 +46,7 @@ export interface AccessRules {
   readonly names?: readonly string[];
   /** True while only trusted callers may read clients' data. Defaults to true if a token is set. */
   readonly guarded?: () => boolean;
-  /** Common names of the certificates that get the metrics about tenants. */
+  /** If there are any, only certificates with these common names get the metrics about tenants. */
   readonly metricsNames?: readonly string[];
   /** Called for each request or login with a wrong token. */
   readonly onWrongToken?: (caller: string) => void;
@@ -95,11 +97,18 @@ export function isOpenToTenants({ method }: IncomingMessage, path: string): bool
   );
 }
 
-/** A certificate that is no tenant's is not enough: its tenant may have been removed. */
-export function mayLearnTenants(request: IncomingMessage, rules: AccessRules): boolean {
+/** Collectors often have only an ordinary client certificate, but so have removed tenants. */
+export function mayLearnTenants(
+  request: IncomingMessage,
+  rules: AccessRules,
+  state: StateReader,
+): boolean {
   if (tenantOfRequest(request) !== undefined) return false;
-  const name = certificateNameOf(request.socket);
-  return mayRead(request, rules) || rules.metricsNames?.some((one) => one === name) === true;
+  if (mayRead(request, rules)) return true;
+  if ((request.socket as TLSSocket).authorized !== true) return false;
+  const name = certificateNameOf(request.socket) ?? '';
+  if (rules.metricsNames?.length) return rules.metricsNames.includes(name);
+  return !tenantsOf(state).settings.retired?.includes(credentialOfCertificate(name).value);
 }
 
 /** Whether a request changes the cluster or reads clients' data. */

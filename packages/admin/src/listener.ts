@@ -193,7 +193,7 @@ function answer(
       sendSnapshot(options.replica, request, response, reply, options.audit);
       return;
     case '/metrics':
-      (mayLearnTenants(request, options)
+      (mayLearnTenants(request, options, options.replica.state)
         ? options.metrics.textWithTenants()
         : options.metrics.text()
       ).then(

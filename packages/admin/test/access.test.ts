@@ -3,7 +3,9 @@ import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { Agent, request as tlsRequest } from 'node:https';
 import { Credentials } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
-import { addTenant } from '@lockstep/tenants/testing';
+import { submitted } from '@lockstep/replica';
+import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
+import { addTenant, changeTenant, removeTenant } from '@lockstep/tenants/testing';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TestAuthority } from '../../../test/support/certificates.ts';
 import { type AdministrativeAct, describeAct } from '../src/index.ts';
@@ -177,6 +179,26 @@ describe('the admin port over TLS, with a token and admin certificates', () => {
       401,
     );
   });
+
+  it.each([
+    [[], [true, false]],
+    [['app'], [false, true]],
+  ])(
+    "gives tenants' metrics to %j, or else to all but former tenants",
+    async (metricsNames, get) => {
+      const metrics = { text: async () => '', textWithTenants: async () => 'tenants' };
+      const { ask, replica } = await openSecure({}, { metrics, metricsNames });
+      const learns = async (name: string) =>
+        (await ask('/metrics', {}, undefined, as[`clients ${name}`])).text === 'tenants';
+      await submitted(replica, encodeRaiseFeatureLevel(5));
+      await addTenant(replica, 'pay', { certificates: ['app'] });
+      await changeTenant(replica, { name: 'pay', removeCredentials: [1] });
+      expect([await learns('ada'), await learns('app')]).toEqual(get);
+      await addTenant(replica, 'web', { certificates: ['ada'] });
+      await removeTenant(replica, 'web');
+      expect(await learns('ada')).toBe(false);
+    },
+  );
 
   it('learns the tenants before it trusts a certificate, if it has not joined yet', async () => {
     const { ask, replica } = await openSecure({}, { token: undefined });

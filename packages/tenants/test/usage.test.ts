@@ -3,8 +3,8 @@ import { encodeRaiseFeatureLevel, QUOTA_OPTION, TENANT_FULL } from '@lockstep/st
 import { chargeToLease } from '@lockstep/state-machine/internal';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { defaultPrefixes, encodeChange } from '../src/index.ts';
-import { addTenant, changeTenant } from '../src/testing/index.ts';
+import { defaultPrefixes, encodeChange, tenantsOf } from '../src/index.ts';
+import { addTenant, changeTenant, removeTenant } from '../src/testing/index.ts';
 import { type Act, grant, KEYS, openWorld, recounted, SHARED, usage, VERSIONED } from './world.ts';
 
 const KIB = 1024;
@@ -164,20 +164,21 @@ it.each([
       for (let i = 0; run(who, act(i)) === 'done'; i++) expect(i).toBeLessThan(3000);
     };
     run(principal, timed('a/lock', '9'));
+    for (let i = 0; i < 100; i++) run(principal, timed(`a/held${i}`, '1'));
     fill((i) => timed(`a/${i}`, 'x'.repeat(500)));
     fill((i) => (tx) => tx.put(KEYS, `b/${i}`, 'x'.repeat(4 * KIB)), other.principal);
     fill((i) => (tx) => grant(tx, i + 1));
     fill((i) => (tx) => [tx.delete(KEYS, 'a/0'), tx.put(KEYS, 'a/0', 'x'.repeat(100 * i))]);
     fill((i) => (tx) => tx.put(KEYS, 'a/1', 'x'.repeat(500 + i)));
     expect(run(principal, timed('a/lock', '10'))).toBe(outcome);
-    fill((i) => timed(`a/${2 + (i % 200)}`, 'x'.repeat(560 + 60 * Math.floor(i / 200))));
+    fill((i) => timed(`a/${2 + (i % 150)}`, 'x'.repeat(560 + 60 * Math.floor(i / 150))));
 
     const release =
       (i: number): Act =>
-      (tx) => [timed('a/lock', '1')(tx), timed(`a/latch:{a/lock}:${i}`, '0')(tx)];
+      (tx) => [tx.delete(KEYS, `a/held${i}`), timed(`a/latch:{a/held${i}}`, 'x'.repeat(400))(tx)];
     for (let i = 0; i < 50; i++) expect(run(principal, release(i))).toBe(outcome);
     expect(run(principal, timed('a/new-lock', '1'))).toBe('no-space');
-    fill(release);
+    fill((i) => release(50 + i));
     expect(state.outOfSpace).toBe(false);
   },
 );
@@ -248,4 +249,23 @@ it('a cluster without tenants does not compact early', async () => {
   const { state, run } = await openWorld({ [QUOTA_OPTION.name]: MIB });
   for (let i = 0; i < 12; i++) run(0, (tx) => tx.put(VERSIONED, 'x', 'x'.repeat(100 * KIB)));
   expect([state.outOfSpace, state.compactedRevision(VERSIONED)]).toEqual([true, 0]);
+});
+
+it('the only tenant without a quota keeps its space at level 5', async () => {
+  const { replica, run, apply } = await openWorld({ [QUOTA_OPTION.name]: 1000 * KIB });
+  const { principal } = await addTenant(replica, 'a');
+  expect(run(principal, (tx) => tx.put(KEYS, 'a/x', 'x'.repeat(780 * KIB)))).toBe('done');
+  apply(encodeRaiseFeatureLevel(5));
+  expect(run(principal, (tx) => tx.put(KEYS, 'a/lock', ''))).toBe('done');
+});
+
+it.each([
+  [4, undefined],
+  [5, ['app']],
+])('at level %i, the stored names of removed certificates are %j', async (level, names) => {
+  const { replica, apply, reloaded } = await openWorld();
+  apply(encodeRaiseFeatureLevel(level));
+  await addTenant(replica, 'a', { certificates: ['app'] });
+  await removeTenant(replica, 'a');
+  expect(tenantsOf(reloaded()).settings.retired).toEqual(names);
 });

@@ -11,6 +11,7 @@ import {
 } from '../../../packages/adapter-zookeeper/test/open-server.ts';
 import { addTenant, setAuth } from '../../../packages/tenants/src/testing/index.ts';
 import { isLong } from '../../support/rounds.ts';
+import { SMALL_QUOTA, whileOverfull } from '../../support/tenants.ts';
 import { until } from '../../support/until.ts';
 import type { Stage } from '../bridge/matrix/contender.ts';
 import { ROWS } from '../bridge/matrix/rows.ts';
@@ -33,7 +34,7 @@ beforeAll(async () => {
     prefix,
     isReadOnly: false,
   }));
-  ({ secret } = await addTenant(server.replica, 'pay', { prefixes }));
+  ({ secret } = await addTenant(server.replica, 'pay', { prefixes, quotaBytes: SMALL_QUOTA }));
   await setAuth(server.replica, true);
   vi.stubEnv('ZOOKEEPER_DIGEST', `pay:${secret}`);
   const addresses = { ZooKeeper: server.address, etcd: '', Redis: '', Consul: '' };
@@ -55,8 +56,13 @@ for (const [at, row] of ROWS.filter(({ protocol }) => protocol === 'ZooKeeper').
       listZookeeperLocks(server.replica.state).some((lock) => lock.name.includes(name));
     const hold = await runner.open(stage, recipe)(`pay/${name}`);
     expect(isHeld()).toBe(true);
-    await hold.release();
-    await until(() => !isHeld(), 60_000);
+    const port = Number(server.address.split(':')[1]);
+    const requireLogin = (is: boolean) => setAuth(server.replica, is);
+    await whileOverfull('zookeeper', port, requireLogin, async () => {
+      await hold.renew?.();
+      await hold.release();
+      await until(() => !isHeld(), 60_000);
+    });
   });
 }
 

@@ -4,7 +4,7 @@ import { expect, onTestFinished } from 'vitest';
 import { WatchCreateRequest, WatchRequest } from '../../../packages/adapter-etcd/src/gen/rpc.ts';
 import type { TenantLimits } from '../../../packages/admin/src/tenants/api.ts';
 import { PROTOCOLS, type Protocol } from '../../support/tenant-clients.ts';
-import { addTenant } from '../../support/tenants.ts';
+import { addTenant, changeTenant } from '../../support/tenants.ts';
 import { body, Op } from '../../support/zookeeper.ts';
 import { type Actor, KIB, MIB } from './actor.ts';
 
@@ -59,6 +59,13 @@ async function pile(
   await tenant.loses();
 }
 
+/** Leaves little space that subscriptions could borrow. */
+async function reserveTheRest({ ports }: Actor): Promise<void> {
+  const [admin, name] = [`127.0.0.1:${ports.admin}`, 'idle'];
+  await addTenant(admin, name, { quotaBytes: 11.5 * MIB });
+  onTestFinished(async () => void (await changeTenant(admin, { action: 'remove', name })));
+}
+
 export const ROWS: Readonly<Record<string, Row>> = {
   'Keys, nodes, elements and services': {
     async exhaust(tenant) {
@@ -94,6 +101,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
   },
   'ZooKeeper sessions that never wrote': {
     leasesMax: 20,
+    connectionsMax: 20,
     async exhaust(tenant) {
       const leases = async (): Promise<number> => {
         const listed = await fetch(`http://127.0.0.1:${tenant.ports.admin}/api/leases?limit=1000`);
@@ -106,6 +114,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
   },
   'Redis subscriptions': {
     async exhaust(tenant, neighbour) {
+      await reserveTheRest(tenant);
       const client = await tenant.redis();
       const subscribe = (i: number) => client.call('SUBSCRIBE', `${tenant.name}:${i}${text(4000)}`);
       await untilRefused(/^-OOM the subscriptions/, 200, subscribe);
@@ -116,6 +125,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
   },
   'Redis patterns': {
     async exhaust(tenant, neighbour) {
+      await reserveTheRest(tenant);
       const subscribe = async (i: number) =>
         (await tenant.redis()).call('PSUBSCRIBE', ...list(200, (n) => `${tenant.name}:${i}:${n}*`));
       await repeat(6, subscribe);
@@ -125,7 +135,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
       expect(await publisher.call('EVAL', script, 0)).toBe(':0\r\n');
       await listener.call('PSUBSCRIBE', 'neighbour:*');
       expect(await publisher.call('EVAL', script, 0)).toBe(':1000\r\n');
-      await untilRefused(/^-OOM the subscriptions/, 4, subscribe);
+      await untilRefused(/^-OOM the subscriptions/, 8, (i) => subscribe(6 + i));
     },
   },
   'Redis scripts': {

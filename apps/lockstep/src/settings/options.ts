@@ -23,7 +23,7 @@ const closable: Value = { kind: 'address', closable: true };
 
 const file = <N extends string>(name: N, doc: string) =>
   ({ name, type: { kind: 'file' }, default: '', scope: 'member', doc }) as const;
-/** The certificate name that gets tenants' metrics by default. */
+/** The certificate name that `lockstep init` puts in `metrics-names`. */
 export const COLLECTOR = 'prometheus';
 
 const list = <N extends string>(name: N, doc: string) =>
@@ -418,10 +418,7 @@ export const OPTIONS = [
   ),
   file('admin-ca-file', 'CA that issues admin certificates (PEM). Other clients are not admins.'),
   list('admin-names', 'Common names of the client certificates that may administer the cluster.'),
-  {
-    ...list('metrics-names', "Common names of the client certificates that get tenants' metrics."),
-    default: COLLECTOR,
-  },
+  list('metrics-names', "Common names of the only client certificates that get tenants' metrics."),
   {
     name: 'auth-token',
     type: { kind: 'text' },

@@ -4,7 +4,6 @@ import { hasStrictBindings, lockPlaceAt } from '@lockstep/state-machine';
 import { boundsShares } from '@lockstep/state-machine/internal';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import type { PubSub, SubscriptionKind } from '../local/pubsub.ts';
-import { subscriptionBytes, subscriptionBytesMax } from '../local/subscription-space.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { placeName } from '../state/locks/bridge.ts';
@@ -39,9 +38,8 @@ export function refusesMore(
   if (count > NAMES_MAX) return tooMany('subscriptions of a connection');
   if (tenant === undefined) return undefined;
   const { gate } = server;
-  const bytesMax = subscriptionBytesMax(server, tenant);
-  const taken = gate.shares.subscriptions.takenBy(tenant.id);
-  if (names.reduce((sum, name) => sum + subscriptionBytes(name), taken) > bytesMax) {
+  if (!gate.shares.subscriptions.fits(tenant.id, names)) {
+    const bytesMax = gate.shares.subscriptions.limitOf(tenant.id);
     gate.shares.refuse(tenant, 'subscriptions');
     return error(
       `OOM the subscriptions of tenant ${tenant.name} may take ${formatBytes(bytesMax)} at this ` +

@@ -31,6 +31,7 @@ export function connectionOf(
     host,
     port: port === undefined ? undefined : Number(port),
     certificateName,
+    database: () => session.db,
     heldBytes: () => heldBytes(session),
     describe() {
       const lease = connectionLease(server.replica.state, id);

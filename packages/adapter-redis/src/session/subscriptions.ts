@@ -2,7 +2,6 @@ import type { ByteString } from '@lockstep/model';
 import type { TenantGate } from '@lockstep/tenants';
 import type { ServerContext } from '../local/client-session.ts';
 import type { PubSub, Subscriber, SubscriptionKind } from '../local/pubsub.ts';
-import { SUBSCRIBER_BYTES, subscriptionBytes } from '../local/subscription-space.ts';
 
 /** Per step after the connection has closed. */
 const DROPPED_MAX = 256;
@@ -38,21 +37,20 @@ export class Subscriptions {
 
   add(kind: SubscriptionKind, name: ByteString): void {
     if (this.size === 0) this.#tenant = this.#subscriber.tenant;
-    if (!this.#names[kind].has(name)) this.#charge(1, name);
+    if (!this.#names[kind].has(name)) this.#charge(1, kind, name);
     this.#names[kind].add(name);
     this.#pubsub.of(this.#tenant?.database).subscribe(kind, name, this.#subscriber);
   }
 
   delete(kind: SubscriptionKind, name: ByteString): void {
-    if (this.#names[kind].delete(name)) this.#charge(-1, name);
+    if (this.#names[kind].delete(name)) this.#charge(-1, kind, name);
     this.#pubsub.of(this.#tenant?.database).unsubscribe(kind, name, this.#subscriber);
   }
 
   /** Call it while the name is not in its set. */
-  #charge(sign: 1 | -1, name: ByteString): void {
+  #charge(sign: 1 | -1, kind: SubscriptionKind, name: ByteString): void {
     if (this.#tenant === undefined) return;
-    const bytes = subscriptionBytes(name) + (this.size === 0 ? SUBSCRIBER_BYTES : 0);
-    this.#gate.shares.subscriptions.take(this.#tenant.id, sign * bytes);
+    this.#gate.shares.subscriptions.count(this.#tenant.id, sign, kind, name, this.size === 0);
   }
 
   /** In the order of subscription. */

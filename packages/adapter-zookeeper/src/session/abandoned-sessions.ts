@@ -1,6 +1,6 @@
 import type { LeaseHandle } from '@lockstep/model';
 import type { Client } from '@lockstep/replica';
-import { MEMORY_COST } from '@lockstep/state-machine/internal';
+import { isTight, MEMORY_COST } from '@lockstep/state-machine/internal';
 import { gateOf, type TenantId, tenantsOf } from '@lockstep/tenants';
 import type { ServerSettings } from '../local/settings.ts';
 import { closeSessionCommand } from '../procedures/sessions.ts';
@@ -32,7 +32,9 @@ export class AbandonedSessions {
     sessions.delete(handle);
     this.#byTenant.set(tenant.id, sessions.set(handle, epoch));
     const bytes = (SHARE * state.tenants!.capacityBytes) / state.members().length;
-    const keptMax = Math.max(KEPT_MIN, Math.min(tenant.leasesMax, bytes / MEMORY_COST.lease));
+    // All its clients can lose their connections at once, as when a proxy restarts.
+    const keptMin = Math.max(KEPT_MIN, isTight(state) ? 0 : tenant.record.connectionsMax);
+    const keptMax = Math.max(keptMin, Math.min(tenant.leasesMax, bytes / MEMORY_COST.lease));
     for (const [lease, epoch] of sessions) {
       if (sessions.size <= keptMax) return;
       sessions.delete(lease);

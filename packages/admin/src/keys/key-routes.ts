@@ -44,7 +44,7 @@ export function keyRoutes(replica: Replica, adapters: readonly KeySource[]): Api
       method: 'GET',
       path: '/api/protocols',
       tenants: true,
-      answer: async ({ tenant }) => keys.protocols(tenant !== undefined),
+      answer: async ({ tenant }) => keys.protocols(tenant !== undefined, tenant?.rights().database),
     },
     {
       method: 'GET',
@@ -103,12 +103,17 @@ class Keys {
     this.#adapters = adapters;
   }
 
-  /** An adapter's additional stores are listed only while they have keys, and not to tenants. */
-  protocols(onlyFirst: boolean): ProtocolList {
+  /** Additional stores are listed while they have keys. A tenant gets only its own database. */
+  protocols(onlyFirst: boolean, database?: number): ProtocolList {
     const { state } = this.#replica;
+    const isOwn = ({ tenants: rule }: KeyStore['keyspace']): boolean =>
+      database !== undefined && rule !== 'shared' && rule?.database === database;
     const protocols = this.#adapters.flatMap(({ keys = [] }) =>
       keys
-        .filter(({ keyspace }, at) => at === 0 || (!onlyFirst && state.size(keyspace) > 0))
+        .filter(
+          ({ keyspace }, at) =>
+            at === 0 || isOwn(keyspace) || (!onlyFirst && state.size(keyspace) > 0),
+        )
         .map(({ name, keyspace }, at) => ({
           name,
           history: keyspace.history,

@@ -6,7 +6,7 @@ import { OneAtATime } from '../one-at-a-time.ts';
 import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
-import { ownClients } from '../tenants/tenant-scope.ts';
+import { historyStart, ownClients } from '../tenants/tenant-scope.ts';
 import { withHolderClients } from './holder-clients.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf, type LockFilter, requireSource } from './lock-query.ts';
@@ -64,7 +64,11 @@ async function detail(monitor: LockMonitor, { query, tenant }: ApiCall): Promise
   const [holders, queue] = monitor.parties(source, key, clusterMs, WAITERS_SHOWN);
   const parties = [...holders, ...queue];
   const waiters = inspector.summary(key, clusterMs, true)?.waiters ?? 0;
-  const history = monitor.log.history(source.number, key).flatMap((one) => source.event(one) ?? []);
+  const start = historyStart(monitor.replica.state, tenant);
+  const history = monitor.log
+    .history(source.number, key)
+    .filter(({ position }) => position > start)
+    .flatMap((one) => source.event(one) ?? []);
   const found = ownClients(
     tenant,
     await monitor.identify(parties.map((one) => wantedOf(source.protocol, key, one))),

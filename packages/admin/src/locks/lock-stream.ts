@@ -6,6 +6,7 @@ import { countBytes, inFlow, runFor } from '../clients/admin-client.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { viewForTenant } from '../tenants/monitoring.ts';
+import { historyStart } from '../tenants/tenant-scope.ts';
 import { takeUpgrade } from '../upgrade.ts';
 import {
   type ChangeBatch,
@@ -118,7 +119,11 @@ export class LockStream implements ApiRoute {
     if (!client.isOpen) return;
     const { prefix, all, tenant } = client.filter;
     // Changes of plain keys are recorded only while a client wants them.
-    const resumed = since !== undefined && !all && log.isCompleteAfter(since);
+    const resumed =
+      since !== undefined &&
+      !all &&
+      since >= historyStart(replica.state, tenant) &&
+      log.isCompleteAfter(since);
     const revision = resumed ? since : replica.state.revision;
     client.cursor = resumed ? log.recent.firstAfter(since) : log.recent.end;
     client.interruptions = log.interruptions;

@@ -69,9 +69,18 @@ interface SecretUse {
   readonly knownSince: number;
 }
 
+/** What a tenant's Redis subscriptions take at one member. */
+export interface SubscriptionUse {
+  readonly member: string;
+  readonly usedBytes: number;
+  /** Null without any limit. */
+  readonly limitBytes: number | null;
+}
+
 /** `GET /api/tenant?name=`. */
 export interface TenantDetail extends TenantView, ClientGroups {
   readonly secretUse?: readonly SecretUse[];
+  readonly subscriptions?: readonly SubscriptionUse[];
 }
 
 /** `POST /api/tenants`. `add` also gives the default prefixes and a first secret. */

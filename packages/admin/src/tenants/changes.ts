@@ -20,6 +20,7 @@ import {
   unknownTenant,
 } from '@lockstep/tenants';
 import { type AdministrativeAct, reasonOf } from '../audit.ts';
+import type { MemberCalls } from '../clients/member-calls.ts';
 import { requireLevel } from '../feature-level.ts';
 import { isTrustedUnnamed, NAME_ADMINISTRATORS } from '../guard.ts';
 import { inSlices } from '../replica-calls.ts';
@@ -31,6 +32,8 @@ import { tenantView } from './views.ts';
 
 export interface ChangeOptions {
   readonly replica: Replica;
+  /** Without it, only this member's clients are known. */
+  readonly calls?: MemberCalls | undefined;
   readonly ports: { readonly clock: Clock; readonly random: Random };
   /** The served protocols whose adapters do not enforce tenants. */
   unconfined(): readonly string[];
@@ -60,10 +63,18 @@ export const errorOf = ({ kind, message, hint }: Refusal): ApiError =>
 export class TenantChanges {
   readonly #options: ChangeOptions;
   readonly #replica: Replica;
+  readonly #usersOf: (database: number) => Promise<string[]>;
 
   constructor(options: ChangeOptions) {
     this.#options = options;
     this.#replica = options.replica;
+    const ownUsers = async (database: number): Promise<string[]> => {
+      const clients = [...(options.replica.clients?.all() ?? [])];
+      const there = clients.filter(({ connection }) => connection.database?.() === database);
+      return [...new Set(there.flatMap(({ tenant }) => tenant ?? []))];
+    };
+    const askAll = options.calls?.declare('tenants in a database', ownUsers);
+    this.#usersOf = askAll ? async (database) => (await askAll(database)).answers.flat() : ownUsers;
   }
 
   async change(call: ApiCall): Promise<TenantReply> {
@@ -159,10 +170,22 @@ export class TenantChanges {
     );
   }
 
+  /** A database that is used only for locks is empty most of the time. */
+  async #checkUnused(database: number): Promise<void> {
+    const [user] = await this.#usersOf(database);
+    if (user === undefined) return;
+    throw new ApiError(
+      409,
+      `clients of tenant ${user} have selected Redis database ${database}, and would be refused`,
+      'choose another database, or move those clients first',
+    );
+  }
+
   /** Apply checks everything again, apart from the use under new prefixes, which needs a scan. */
   async #review(call: ApiCall, change: TenantChange): Promise<void> {
     const planned = planChange(this.#replica.state, change);
     if (planned instanceof Refusal) throw errorOf(planned);
+    if (change.database !== undefined) await this.#checkUnused(change.database.number);
     const former = tenantsOf(this.#replica.state).named(change.name);
     const had = former?.record.credentials ?? [];
     this.#checkRemoval(had.filter(({ number }) => change.removeCredentials?.includes(number)));

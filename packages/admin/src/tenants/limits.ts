@@ -16,6 +16,8 @@ import {
 import type { Alarm } from '../api.ts';
 
 const NEARLY_FULL = 0.9;
+/** The first of these factors that fits is advised. Each ends the alarm. */
+const RAISES = [2, 1.5, 1.15];
 const TENANTS_NAMED_MAX = 5;
 const FINDING_MS = 3_600_000;
 const FINDINGS_MAX = 20;
@@ -60,18 +62,23 @@ function quotaAlarm(state: StateView, full: readonly Use[]): Alarm[] {
     bytes,
   } = full[0]!;
   const who = full.length === 1 ? 'A tenant is' : 'Tenants are';
-  const mebibytes = Math.ceil((2 * Math.max(bytes, quotaBytes)) / 2 ** 20);
-  const limits = { quotaBytes: mebibytes * 2 ** 20 };
-  const fits = !(planChange(state, { name, isNew: false, limits }) instanceof Refusal);
+  const fits = (mebibytes: number): boolean => {
+    const limits = { quotaBytes: mebibytes * 2 ** 20 };
+    return !(planChange(state, { name, isNew: false, limits }) instanceof Refusal);
+  };
+  const mebibytes = RAISES.map((factor) =>
+    Math.ceil((factor * Math.max(bytes, quotaBytes)) / 2 ** 20),
+  ).find(fits);
+  const raise = mebibytes
+    ? ', or an administrator can raise its quota'
+    : `. The cluster has no room for a larger quota: lower another one, or ${MORE_SPACE}`;
   return [
     {
       id: 'tenant-quota',
       level: 'warning',
       reason: `${who} at or near the quota: ${listed(full, bytesUsed)}.`,
-      remedy:
-        'A full tenant cannot add data or take new locks. It must delete keys, or an ' +
-        'administrator can raise its quota.',
-      command: fits
+      remedy: `A full tenant cannot add data or take new locks. It must delete keys${raise}.`,
+      command: mebibytes
         ? `lockstep tenant set ${name} --quota ${mebibytes}MiB`
         : 'lockstep tenant list',
     },

@@ -1,17 +1,20 @@
 import { isTrustRestricted } from '@lockstep/listener';
 import { caughtUp, memberName } from '@lockstep/replica';
 import { gateOf, tenantsOf, unknownTenant } from '@lockstep/tenants';
-import type { MemberCalls } from '../clients/member-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
-import type { AuthStatus, ClientGroup, ClientGroups, TenantDetail, TenantList } from './api.ts';
+import type {
+  AuthStatus,
+  ClientGroup,
+  ClientGroups,
+  SubscriptionUse,
+  TenantDetail,
+  TenantList,
+} from './api.ts';
 import { type ChangeOptions, errorOf, TenantChanges } from './changes.ts';
 import { addSecretUse, ownSecretUse } from './secret-use.ts';
-import { groupClients, tenantList, tenantView } from './views.ts';
+import { finite, groupClients, tenantList, tenantView } from './views.ts';
 
-export interface TenantRouteOptions extends ChangeOptions {
-  /** Without it, only this member's clients are listed. */
-  readonly calls?: MemberCalls | undefined;
-}
+export interface TenantRouteOptions extends ChangeOptions {}
 
 /** The routes that show and change tenants, and turn authentication on and off. */
 export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
@@ -39,6 +42,13 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
   const ownUse = async (ids: number[]) => ownSecretUse(replica, options.ports.clock, ids);
   const askUse = options.calls?.declare('use of secrets', ownUse);
 
+  const ownSpace = async (tenant: number): Promise<SubscriptionUse> => ({
+    member: memberName(replica.state, replica.member),
+    usedBytes: gate.shares.subscriptions.takenBy(tenant),
+    limitBytes: finite(gate.shares.subscriptions.limitOf(tenant)),
+  });
+  const askSpace = options.calls?.declare('space of subscriptions', ownSpace);
+
   async function list({ tenant }: ApiCall): Promise<TenantList> {
     await caughtUp(replica);
     if (tenant === undefined) return tenantList(replica.state);
@@ -54,12 +64,17 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
     if (tenant === undefined) throw errorOf(unknownTenant(name));
     const view = tenantView(replica.state, tenant);
     const ids = view.secrets.map(({ id }) => id);
-    const [{ clients, missing }, use] = await Promise.all([clientsOf(name), askUse?.(ids)]);
+    const [{ clients, missing }, use, space] = await Promise.all([
+      clientsOf(name),
+      askUse?.(ids),
+      askSpace?.(tenant.id),
+    ]);
     const silent = [...missing, ...(use?.missing ?? [])];
     return {
       ...view,
       clients,
       missing: [...new Map(silent.map((one) => [one.member, one])).values()],
+      subscriptions: space?.answers ?? [await ownSpace(tenant.id)],
       secretUse: use?.answers.reduce(addSecretUse) ?? (await ownUse(ids)),
     };
   }

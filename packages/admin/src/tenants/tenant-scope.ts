@@ -1,8 +1,9 @@
 // What a tenant may see at the admin port. Without a tenant, each function lets everything pass.
 import type { ByteString, Principal } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
-import type { NameSpace, Use } from '@lockstep/state-machine';
+import type { NameSpace, StateReader, Use } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
+import { TENANTS } from '@lockstep/tenants/internal';
 import type { Identified } from '../clients/identify.ts';
 
 /** A caller that has proved to be a tenant. */
@@ -29,6 +30,12 @@ export function mayReadKey(
   key: ByteString,
 ): boolean {
   return tenant === undefined || mayUseKey(tenant.rights(), 'read', store, key);
+}
+
+/** Lock events up to this revision are hidden, because others may have used the tenant's database. */
+export function historyStart(state: StateReader, tenant: TenantCaller | undefined): number {
+  const rights = tenant?.rights();
+  return rights?.database === undefined ? 0 : state.get(TENANTS, rights.name)!.createRevision;
 }
 
 /** A lock under a shared prefix may be held by a client that is not the tenant's. */

@@ -7,7 +7,7 @@ import type { ClientGroup, TenantList, TenantView } from './api.ts';
 /** A member reports its groups with the most connections. */
 const GROUPS_MAX = 1000;
 
-const finite = (bytes: number): number | null => (Number.isFinite(bytes) ? bytes : null);
+export const finite = (bytes: number): number | null => (Number.isFinite(bytes) ? bytes : null);
 
 export function tenantView(state: StateView, tenant: Tenant): TenantView {
   const { quotaBytes, leasesMax, connectionsMax, watchesMax, credentials } = tenant.record;

@@ -12,6 +12,8 @@ export interface Connection {
   /** The common name of its verified certificate. */
   readonly certificateName?: string | undefined;
   describe(): ClientDescription;
+  /** The Redis database that it has selected. */
+  database?(): number;
   /** Estimates the memory kept for it: buffers, requests and watches. It must be cheap. */
   heldBytes?(): number;
   /** Closes the connection at once, as an administrator asked. The adapter then calls `end`. */

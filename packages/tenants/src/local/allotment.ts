@@ -3,6 +3,8 @@ import type { TenantId } from '@lockstep/state-machine';
 /** A tenant may take this much of what the other tenants leave. */
 const SHARE = 0.75;
 
+export const shareOf = (left: number): number => Math.ceil(SHARE * Math.max(0, left));
+
 /** Divides a limit among tenants so that none of them can use it up. */
 export class Allotment {
   readonly #taken = new Map<TenantId, number>();
@@ -14,7 +16,7 @@ export class Allotment {
 
   /** The most that the tenant may have now, if the limit for all is `size`. */
   limitOf(tenant: TenantId, size: number): number {
-    return Math.ceil(SHARE * Math.max(0, size - this.#total + this.takenBy(tenant)));
+    return shareOf(size - this.#total + this.takenBy(tenant));
   }
 
   /** A negative amount gives back. */

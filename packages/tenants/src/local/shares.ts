@@ -2,11 +2,12 @@
 import type { Clock, WallTimeMs } from '@lockstep/model';
 import type { Client, Replica } from '@lockstep/replica';
 import type { TenantId } from '@lockstep/state-machine';
-import { type Pressure, pressuresOf } from '@lockstep/state-machine/internal';
+import { isTight, type Pressure, pressuresOf } from '@lockstep/state-machine/internal';
 import { tenantOf, tenantsOf } from '../state/directory.ts';
 import type { Tenant } from '../state/tenant.ts';
 import { Allotment } from './allotment.ts';
 import type { TenantGate } from './gate.ts';
+import { SubscriptionSpace } from './subscription-space.ts';
 
 export type ReachedLimit =
   | Pressure
@@ -37,8 +38,7 @@ interface Holder {
 const heldBy = ({ connection }: Client): number => connection.heldBytes?.() ?? 0;
 
 export class Shares {
-  /** The bytes that this member's subscriptions take in the replicated state. */
-  readonly subscriptions: Allotment = new Allotment();
+  readonly subscriptions: SubscriptionSpace;
   readonly #replica: Replica;
   readonly #clock: Clock;
   readonly #gate: TenantGate;
@@ -52,6 +52,7 @@ export class Shares {
     this.#replica = replica;
     this.#clock = clock;
     this.#gate = gate;
+    this.subscriptions = new SubscriptionSpace(replica);
     replica.clients?.observeEnds((client) => this.unseat(client));
   }
 
@@ -141,6 +142,27 @@ export class Shares {
     }
     this.#limitMemory([...holders.values()]);
     this.#limitSilent(anonymous);
+    if (isTight(this.#replica.state)) this.#reclaimSubscriptions();
+  }
+
+  /** Closes the largest subscribers of a tenant that has borrowed space which data now needs. */
+  #reclaimSubscriptions(): void {
+    const { subscriptions } = this;
+    const tenant = tenantsOf(this.#replica.state).byId(subscriptions.overdrawn() ?? 0);
+    if (tenant === undefined) return;
+    this.refuse(tenant, 'subscriptions');
+    const clients = [...(this.#replica.clients?.all() ?? [])]
+      .filter((one) => one.tenant === tenant.name && one.connection.protocol === 'redis')
+      .sort((a, b) => b.watches - a.watches);
+    // A closed connection gives its subscriptions back in steps.
+    if (clients.some((one) => this.#closed.has(one))) return;
+    const part = 1 - subscriptions.limitOf(tenant.id) / subscriptions.takenBy(tenant.id);
+    let excess = part * clients.reduce((sum, { watches }) => sum + watches, 0);
+    for (const client of clients) {
+      if (excess <= 0) return;
+      excess -= client.watches;
+      this.#close(client);
+    }
   }
 
   /** Closes the largest connections of the largest holder until all fit. */

@@ -15,6 +15,7 @@ import {
 } from '../state/change.ts';
 import { TENANTS, tenantsOf } from '../state/directory.ts';
 import {
+  type Credential,
   DATABASES_LEVEL,
   LIMIT_NAMES,
   readChoice,
@@ -88,6 +89,11 @@ const changeTenant: Procedure<TenantChange, Tenant | Refusal> = {
       lastCredential: settings.lastCredential + (change.addCredentials?.length ?? 0),
       count: needsCount ? { tenant: tenant.id, endsAt: endOfCount(tx) } : settings.count,
     });
+    const had = tenants.named(change.name)?.record.credentials ?? [];
+    retire(
+      tx,
+      had.filter(({ number }) => change.removeCredentials?.includes(number)),
+    );
     tx.put(TENANTS, change.name, tenant.record);
     for (const { space, prefix, isReadOnly } of change.addPrefixes ?? []) {
       if (!isReadOnly) tx.tenants!.prefixAdded(tx, space, prefix);
@@ -107,6 +113,15 @@ const addWithDatabase: Procedure<TenantChange, Tenant | Refusal> = {
   }),
 };
 
+/** A removed certificate stays valid, and would otherwise pass for a metrics collector's. */
+function retire(tx: Transaction, removed: readonly Credential[]): void {
+  const names = removed.filter(({ kind }) => kind === 'certificate').map(({ value }) => value);
+  if (names.length === 0 || tx.featureLevel < DATABASES_LEVEL) return;
+  const { settings } = tenantsOf(tx);
+  const retired = [...new Set([...(settings.retired ?? []), ...names])];
+  tx.put(TENANTS, SETTINGS_KEY, { ...settings, retired });
+}
+
 function endOfCount(tx: Transaction): number {
   const entries = tx.tenants!.countEntries;
   return entries === 0 ? 0 : tx.entryIndex + entries - 1;
@@ -125,6 +140,7 @@ const removeTenant: Procedure<string, Tenant | Refusal> = {
     const tenant = tenantsOf(tx).named(name);
     if (tenant === undefined) return unknownTenant(name);
     tx.delete(TENANTS, name);
+    retire(tx, tenant.record.credentials);
     // Otherwise its keys would pass to the tenants whose prefixes they happen to have.
     if (tenant.database !== undefined && isInUse(tx, tenant.database)) {
       const { settings } = tenantsOf(tx);

@@ -18,7 +18,7 @@ import { TENANTS } from '../state/directory.ts';
 import {
   DATABASES_LEVEL,
   INITIAL_SETTINGS,
-  namesDatabase,
+  needsLevel5,
   readList,
   SETTINGS_KEY,
   type StoredValue,
@@ -65,7 +65,7 @@ export function* restoreCommands(rows: Iterable<Uint8Array>): Generator<Uint8Arr
   let level = 0;
   for (const row of rows) {
     const { value } = restoreRecord.decode(new BinaryReader(row));
-    const { id, version, since = 0 } = namesDatabase(value) ? restoreWithDatabase : restoreRecord;
+    const { id, version, since = 0 } = needsLevel5(value) ? restoreWithDatabase : restoreRecord;
     if (since > level) yield encodeRaiseFeatureLevel(since);
     level = Math.max(level, since);
     yield writeCommandHead(new BinaryWriter(256), id, version).raw(row).take();

@@ -67,6 +67,8 @@ export interface Settings {
   readonly count: { readonly tenant: TenantId; readonly endsAt: Index };
   /** Databases with the data of a removed tenant. No prefix applies in them. */
   readonly abandoned?: readonly number[];
+  /** The certificate names that were taken from tenants. */
+  readonly retired?: readonly ByteString[];
 }
 
 export const SETTINGS_KEY = '';
@@ -82,12 +84,13 @@ export type StoredValue = TenantRecord | Settings;
 
 export const DATABASES_LEVEL = 5;
 
-/** Such a value needs `DATABASES_LEVEL`. */
-export const namesDatabase = (value: StoredValue): boolean =>
-  value.kind === 'tenant' ? value.database !== undefined : Boolean(value.abandoned?.length);
+export const needsLevel5 = (value: StoredValue): boolean =>
+  value.kind === 'tenant'
+    ? value.database !== undefined
+    : Boolean(value.abandoned?.length || value.retired?.length);
 
-/** The last two have their databases after the tag, and continue like the first two. */
-const VALUE_KINDS = ['settings', 'tenant', 'settings+databases', 'tenant+database'] as const;
+/** The last two have the fields of level 5 after the tag, and continue like the first two. */
+const VALUE_KINDS = ['settings', 'tenant', 'settings+removed', 'tenant+database'] as const;
 const CREDENTIAL_KINDS = ['secret', 'certificate'] as const;
 
 export function readChoice<T>(reader: BinaryReader, choices: readonly T[], what: string): T {
@@ -131,12 +134,15 @@ export function readCredential(reader: BinaryReader): NewCredential {
 }
 
 function writeHead(writer: BinaryWriter, value: StoredValue): void {
-  if (!namesDatabase(value)) writer.u8(VALUE_KINDS.indexOf(value.kind));
+  if (!needsLevel5(value)) writer.u8(VALUE_KINDS.indexOf(value.kind));
   else if (value.kind === 'tenant') {
     writer.u8(VALUE_KINDS.indexOf('tenant+database')).varint(value.database!);
   } else {
-    writer.u8(VALUE_KINDS.indexOf('settings+databases')).varint(value.abandoned!.length);
-    for (const database of value.abandoned!) writer.varint(database);
+    const { abandoned = [], retired = [] } = value;
+    writer.u8(VALUE_KINDS.indexOf('settings+removed')).varint(abandoned.length);
+    for (const database of abandoned) writer.varint(database);
+    writer.varint(retired.length);
+    for (const name of retired) writer.byteString(name);
   }
 }
 
@@ -158,10 +164,13 @@ function encode(writer: BinaryWriter, value: StoredValue): void {
 
 function decode(reader: BinaryReader): StoredValue {
   const kind = readChoice(reader, VALUE_KINDS, 'kind of tenant record');
-  if (kind === 'settings' || kind === 'settings+databases') {
+  if (kind === 'settings' || kind === 'settings+removed') {
     return {
       kind: 'settings',
-      ...(kind !== 'settings' && { abandoned: readList(reader, () => reader.varint()) }),
+      ...(kind !== 'settings' && {
+        abandoned: readList(reader, () => reader.varint()),
+        retired: readList(reader, () => reader.byteString()),
+      }),
       auth: readChoice(reader, AUTH_MODES, 'mode of authentication'),
       lastTenant: reader.varint(),
       lastCredential: reader.varint(),
@@ -190,11 +199,13 @@ function decode(reader: BinaryReader): StoredValue {
 const ITEM_BYTES = 128;
 
 function sizeBytes(value: StoredValue): number {
-  if (value.kind === 'settings') return ITEM_BYTES;
-  const texts = [
-    ...value.prefixes.map((p) => p.prefix),
-    ...value.credentials.map((c) => c.value + (c.loginKey ?? '')),
-  ];
+  const texts =
+    value.kind === 'settings'
+      ? (value.retired ?? [])
+      : [
+          ...value.prefixes.map((p) => p.prefix),
+          ...value.credentials.map((c) => c.value + (c.loginKey ?? '')),
+        ];
   return texts.reduce((sum, text) => sum + ITEM_BYTES + text.length, ITEM_BYTES);
 }
 

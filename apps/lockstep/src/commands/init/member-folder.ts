@@ -1,10 +1,12 @@
 // What a member's folder contains. Later commands read the members back from these folders.
+
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { readConfigFile } from '../../settings/config-file.ts';
 import { formatAddress, parseAddress, parseList } from '../../settings/option-value.ts';
 import type { OptionName } from '../../settings/options.ts';
+import { COLLECTOR } from '../../settings/options.ts';
 import type { KeyedCertificate } from '../certificates.ts';
 import type { Folder } from './folders.ts';
 import {
@@ -93,6 +95,9 @@ function settingsOf(member: PlannedMember, { members, state, listen }: Shared): 
     section('Only this certificate and this token may administer the cluster.', {
       'admin-names': ADMIN,
       'admin-token-file': 'admin-token',
+    }),
+    section("Of the other certificates, only this one gets tenants' metrics.", {
+      'metrics-names': COLLECTOR,
     }),
   ].join('\n');
 }

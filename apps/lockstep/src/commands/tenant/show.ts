@@ -23,13 +23,20 @@ function quotaText({ quotaBytes, usedBytes }: TenantView): string {
   return `${formatBytes(quotaBytes)} (${Math.floor((100 * usedBytes) / quotaBytes)} % used)`;
 }
 
+function listedQuota(tenant: TenantView): string {
+  const { quotaBytes, usedBytes, limitBytes } = tenant;
+  if (quotaBytes > 0 || limitBytes === null) return quotaText(tenant);
+  if (limitBytes === 0) return 'none (no space left)';
+  return `none (${Math.floor((100 * usedBytes) / limitBytes)} % of ${formatBytes(limitBytes)} used)`;
+}
+
 export async function printTenants({ admin, json }: TenantFlags): Promise<void> {
   const list = await askAny<TenantList>(admin, '/api/tenants');
   if (json) return printJson(list);
   if (list.tenants.length === 0) return console.log('no tenants; see `lockstep tenant add`');
   printTable(
     ['name', 'used', 'quota', 'leases'],
-    list.tenants.map((one) => [one.name, usedText(one), quotaText(one), String(one.leases)]),
+    list.tenants.map((one) => [one.name, usedText(one), listedQuota(one), String(one.leases)]),
   );
   const of = list.capacityBytes === null ? '' : ` of ${formatBytes(list.capacityBytes)}`;
   console.log(`Quotas reserve ${formatBytes(list.reservedBytes)}${of}.`);
@@ -103,12 +110,20 @@ function secretLines({ secretUse = [], secrets, missing }: TenantDetail): string
   });
 }
 
+function subscriptionLines({ subscriptions = [] }: TenantDetail): string[] {
+  return subscriptions.map(({ member, usedBytes, limitBytes }) => {
+    const of = limitBytes === null ? '' : ` of ${formatBytes(limitBytes)}`;
+    return `subscriptions ${formatBytes(usedBytes)}${of} at ${member}`;
+  });
+}
+
 export async function printTenant(name: string, { admin, json }: TenantFlags): Promise<void> {
   const tenant = await askAny<TenantDetail>(admin, pathWith('/api/tenant', { name }));
   if (json) return printJson(tenant);
   const connections = tenant.clients.reduce((sum, one) => sum + one.connections, 0);
   printLines([
     ...tenantLines(tenant),
+    ...subscriptionLines(tenant),
     `${'connections'.padEnd(14)}${connections}`,
     ...secretLines(tenant),
   ]);

@@ -326,7 +326,8 @@ function history(session: ClientSession, argv: readonly ByteString[]): Reply {
   if (!isCount || rest.length > 0) throw new CommandError(SYNTAX_ERROR);
   const count = text === undefined ? Number.POSITIVE_INFINITY : Number(requireInteger(text));
   if (count < 1) throw new CommandError(NOT_POSITIVE);
-  const events = session.server.lockHistory.of(session.db, argv[2]!).slice(0, count);
+  const { lockHistory, replica } = session.server;
+  const events = lockHistory.of(replica.state, session.db, argv[2]!).slice(0, count);
   return events.map(({ name, token, owner, wallMs, client }): Reply => {
     const items: Reply[] = ['event', name, 'token', token, 'owner', owner];
     return { kind: 'map', items: [...items, 'time', wallMs, 'client', client] };

@@ -1,5 +1,6 @@
 import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
 import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
+import { tenantsOf } from '@lockstep/tenants';
 import { lockKey } from '../../state/locks/recognize.ts';
 import type { RedisRecord } from '../../state/value.ts';
 import { ownerOf } from '../../state/value.ts';
@@ -168,7 +169,7 @@ export class LockHistory {
     const before = ownerOf(previous as RedisRecord | undefined);
     if (after === undefined && before === undefined) return;
     if (key.length > NAME_BYTES_MAX || (after ?? before)!.length > NAME_BYTES_MAX) return;
-    const lock = this.#touched(lockKey(db, key));
+    const lock = this.#touched(nameOf(state, db, key));
     const { bytes } = lock;
     const flush = this.#flushOf(db, lock);
     if (flush !== undefined) lock.add(flush);
@@ -234,12 +235,18 @@ export class LockHistory {
   }
 
   /** Newest first. */
-  of(db: number, key: ByteString): readonly LockEvent[] {
-    const lock = this.#locks.get(lockKey(db, key));
+  of(state: StateReader, db: number, key: ByteString): readonly LockEvent[] {
+    const lock = this.#locks.get(nameOf(state, db, key));
     if (lock === undefined) return [];
     const flush = this.#flushOf(db, lock);
     return flush === undefined ? lock.events() : [flush, ...lock.events()];
   }
+}
+
+/** Each owner of a database has a history of its own. No key contains the separator. */
+function nameOf(state: StateReader, db: number, key: ByteString): string {
+  const owner = db === 0 ? undefined : tenantsOf(state).ownerOfDatabase(db);
+  return owner === undefined ? lockKey(db, key) : `${lockKey(db, key)}\u0100${owner}`;
 }
 
 /** Whether a request that did not name the owner brought a lock's expiry forward. */
