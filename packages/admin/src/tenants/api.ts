@@ -70,7 +70,7 @@ interface SecretUse {
 }
 
 /** What a tenant's Redis subscriptions take at one member. */
-export interface SubscriptionUse {
+interface SubscriptionUse {
   readonly member: string;
   readonly usedBytes: number;
   /** Null without any limit. */

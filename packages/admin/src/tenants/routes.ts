@@ -2,14 +2,7 @@ import { isTrustRestricted } from '@lockstep/listener';
 import { caughtUp, memberName } from '@lockstep/replica';
 import { gateOf, tenantsOf, unknownTenant } from '@lockstep/tenants';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
-import type {
-  AuthStatus,
-  ClientGroup,
-  ClientGroups,
-  SubscriptionUse,
-  TenantDetail,
-  TenantList,
-} from './api.ts';
+import type { AuthStatus, ClientGroup, ClientGroups, TenantDetail, TenantList } from './api.ts';
 import { type ChangeOptions, errorOf, TenantChanges } from './changes.ts';
 import { addSecretUse, ownSecretUse } from './secret-use.ts';
 import { finite, groupClients, tenantList, tenantView } from './views.ts';
@@ -42,7 +35,7 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
   const ownUse = async (ids: number[]) => ownSecretUse(replica, options.ports.clock, ids);
   const askUse = options.calls?.declare('use of secrets', ownUse);
 
-  const ownSpace = async (tenant: number): Promise<SubscriptionUse> => ({
+  const ownSpace = async (tenant: number) => ({
     member: memberName(replica.state, replica.member),
     usedBytes: gate.shares.subscriptions.takenBy(tenant),
     limitBytes: finite(gate.shares.subscriptions.limitOf(tenant)),

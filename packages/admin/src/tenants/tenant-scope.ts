@@ -32,7 +32,7 @@ export function mayReadKey(
   return tenant === undefined || mayUseKey(tenant.rights(), 'read', store, key);
 }
 
-/** Lock events up to this revision are hidden, because others may have used the tenant's database. */
+/** Lock events up to this revision are hidden: others may have used the tenant's database. */
 export function historyStart(state: StateReader, tenant: TenantCaller | undefined): number {
   const rights = tenant?.rights();
   return rights?.database === undefined ? 0 : state.get(TENANTS, rights.name)!.createRevision;

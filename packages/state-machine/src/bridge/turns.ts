@@ -1,7 +1,7 @@
 // Turns keep a position in the queue for clients that poll a key. See docs/internals/bridge.md.
 import { type ByteString, probe } from '@lockstep/model';
 import type { AnyKeyspace, StateReader } from '../contract.ts';
-import { savesSpace } from '../tenancy/shares.ts';
+import { savesSpace } from '../store/tight-space.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import type { BridgedLock, LockPlace } from './bindings.ts';
 import {
@@ -75,7 +75,7 @@ export function queueTurn(
   mayBeRelease: boolean,
 ): void {
   // Skipping the turn is safe: the client is refused either way.
-  if (savesSpace(tx) || headOf(tx, lockPlace.lock.name) === undefined) return;
+  if (savesSpace(tx.store) || headOf(tx, lockPlace.lock.name) === undefined) return;
   if (claimant !== ANYONE) {
     const hasTurn = hasOwnTurn(tx, lockPlace, claimant);
     const isRepeat = isPolling(tx, lockPlace, claimant);

@@ -1,7 +1,7 @@
 // Tracks which places have clients, since removing a bridge frees the lock at every place.
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '../contract.ts';
-import { savesSpace } from '../tenancy/shares.ts';
+import { savesSpace } from '../store/tight-space.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import type { BridgedLock, LockPlace } from './bindings.ts';
 import { contendersOf, POLLERS, Role, ticketKey } from './queue.ts';
@@ -23,7 +23,7 @@ export function useLeftMs(reader: StateReader, lockPlace: LockPlace): number {
 }
 
 export function noteUse(tx: MachineTransaction, lockPlace: LockPlace): void {
-  if (!savesSpace(tx))
+  if (!savesSpace(tx.store))
     tx.put(POLLERS, useKey(lockPlace), true, { deadline: tx.time + useLastsMs(tx) });
 }
 
@@ -35,7 +35,7 @@ export function placesInUse(tx: MachineTransaction, lock: BridgedLock): string[]
     if (queued.has(place)) return kind.name;
     if (kind.form !== 'key') return [];
     // A full store notes no pollers.
-    const isPolled = savesSpace(tx) || useLeftMs(tx, { lock, place }) > 0;
+    const isPolled = savesSpace(tx.store) || useLeftMs(tx, { lock, place }) > 0;
     return isPolled || kind.isAwaited?.(tx, location) ? kind.name : [];
   });
 }

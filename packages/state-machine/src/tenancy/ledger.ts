@@ -21,6 +21,7 @@ import { TENANT_SHARES_LEVEL } from '../store/feature-level.ts';
 import { LeaseRow } from '../store/lease-table.ts';
 import type { StoreReader } from '../store/state-reader.ts';
 import type { Store } from '../store/store.ts';
+import { isTight } from '../store/tight-space.ts';
 import { RecordChange } from '../transaction/record-change.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { Account, type Pool } from './account.ts';
@@ -104,14 +105,8 @@ export class Ledger implements TenantState {
     return Math.max(0, this.capacityBytes - this.directory.reservedBytes - this.#pool.bytes);
   }
 
-  /** Whether the cluster has used half of the space that it keeps back from tenants. */
   get isTight(): boolean {
-    const { liveBytes, quotaBytes, memoryBytes, memoryLimitBytes } = this.#store;
-    const used = Math.max(
-      liveBytes / quotaBytes,
-      memoryLimitBytes && memoryBytes / memoryLimitBytes,
-    );
-    return used > (1 + TENANTS_SHARE) / 2;
+    return isTight(this.#store);
   }
 
   get isCounting(): boolean {

@@ -26,10 +26,6 @@ export const isTight = (reader: StateReader): boolean => ledgerOf(reader)?.isTig
 export const unclaimedBytes = (reader: StateReader): number =>
   ledgerOf(reader)?.unclaimedBytes ?? 0;
 
-/** Whether to leave out records that no quota counts, and that no lock needs to be safe. */
-export const savesSpace = (reader: StateReader): boolean =>
-  reader.outOfSpace || (boundsShares(reader) && isTight(reader));
-
 /** As of the last commit. */
 export const keyspaceMemory = (tx: Transaction, keyspace: AnyKeyspace): number =>
   (tx as MachineTransaction).store.table(keyspace).generation.memoryBytes;

@@ -34,7 +34,7 @@ export class SubscriptionSpace {
     return this.#uses.get(tenant)?.bytes ?? 0;
   }
 
-  /** `isOnly`: its connection has no other subscription. Each connection keeps a copy of the name. */
+  /** `isOnly`: its connection has no other subscription. Each connection copies the name. */
   count(tenant: TenantId, sign: 1 | -1, kind: string, name: ByteString, isOnly: boolean): void {
     const use = this.#uses.get(tenant) ?? { bytes: 0, counts: new NameMap<number>() };
     const key = `${kind} ${name}`;

@@ -27,7 +27,8 @@ function listedQuota(tenant: TenantView): string {
   const { quotaBytes, usedBytes, limitBytes } = tenant;
   if (quotaBytes > 0 || limitBytes === null) return quotaText(tenant);
   if (limitBytes === 0) return 'none (no space left)';
-  return `none (${Math.floor((100 * usedBytes) / limitBytes)} % of ${formatBytes(limitBytes)} used)`;
+  const percent = Math.floor((100 * usedBytes) / limitBytes);
+  return `none (${percent} % of ${formatBytes(limitBytes)} used)`;
 }
 
 export async function printTenants({ admin, json }: TenantFlags): Promise<void> {
