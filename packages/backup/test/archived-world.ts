@@ -15,7 +15,7 @@ import {
   readSummary,
 } from '../src/format/index.ts';
 import { MemoryTarget } from '../src/target/memory.ts';
-import { type Bytes, readAll, type StoredFile } from '../src/target/target.ts';
+import { type Bytes, readAll, type StoredFile, TargetError } from '../src/target/target.ts';
 
 /** A target that can fail or hang, and says when it waits for the bytes of a piece. */
 export class TestTarget extends MemoryTarget {
@@ -23,6 +23,12 @@ export class TestTarget extends MemoryTarget {
   hangs = false;
   reading = 0;
   puts = 0;
+  readonly unreadable = new Set<string>();
+
+  override async *get(name: string, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
+    if (this.unreadable.has(name)) throw new TargetError('failed', `read ${name}`, 'EIO');
+    yield* super.get(name, signal);
+  }
 
   override async put(name: string, bytes: Bytes, signal?: AbortSignal): Promise<boolean> {
     this.puts++;

@@ -27,7 +27,15 @@ function usedBytes(): number {
 test("the memory for an encrypted snapshot does not grow with the store's size", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const target = await openTarget(directory);
+  const target = Object.assign(await openTarget(directory), { reading: 0 });
+  // Virtual time must wait for the real files, or the jobs' limits run out.
+  const awaited = <T>(call: Promise<T>): Promise<T> => {
+    target.reading++;
+    return call.finally(() => target.reading--);
+  };
+  const [put, list] = [target.put.bind(target), target.list.bind(target)];
+  target.put = (...args) => awaited(put(...args));
+  target.list = (...args) => awaited(list(...args));
   const recipients = [(await newKeyPair()).publicKey];
   const encryption = { recipients, cipher: await encryptTo(recipients) };
   const samples: number[] = [];

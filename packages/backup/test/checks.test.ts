@@ -98,6 +98,88 @@ describe('damage is reported and repaired', () => {
   });
 });
 
+describe('an unreadable file', () => {
+  test('is repaired if the newest point needs it, and expires', async () => {
+    const settings = { readWithinMs: MINUTE, retentionMs: 2 * MINUTE, snapshotIntervalMs: MINUTE };
+    const { cluster, target } = await running(ONE, () => settings);
+    const { name } = target.pieces('snapshot')[0]!;
+    target.unreadable.add(name);
+    await cluster.run(50_000, false, 500);
+    expect(cluster.status().progress!.damage?.reason).toContain('EIO');
+    await expectSafe(cluster);
+    await cluster.run(4 * MINUTE, false, 500);
+    expect(cluster.status().failures).toBe(0);
+    expect(target.files.has(name)).toBe(false);
+  });
+
+  test('moves the oldest point if it is older', async () => {
+    const settings = { snapshotIntervalMs: 10_000, retentionMs: 4 * MINUTE };
+    const { cluster, target } = await running(ONE, () => settings);
+    await cluster.run(20_000, true, 500);
+    target.unreadable.add(target.pieces('log')[0]!.name);
+    await cluster.run(3 * MINUTE, false, 500);
+    await expectSafe(cluster);
+  });
+
+  test.each(['writer', 'snapshot/', '/'])('like %s does not stop a restart', async (part) => {
+    const { cluster, target } = await running(ONE);
+    for (const name of target.files.keys()) if (name.includes(part)) target.unreadable.add(name);
+    restart(cluster);
+    await cluster.run(10_000, true, 500);
+    await cluster.run(MINUTE, false, 500);
+    await expectSafe(cluster);
+  });
+
+  test('is no damage while no file can be read', async () => {
+    const { cluster, target } = await running(ONE, () => ({ readWithinMs: MINUTE }));
+    vi.spyOn(target.unreadable, 'has').mockReturnValue(true);
+    await cluster.run(2 * MINUTE, false, 500);
+    expect(cluster.status()).toMatchObject({
+      unchecked: 'overdue',
+      progress: { damage: undefined },
+    });
+  });
+
+  test('is damage to a restore only if another can be read', async () => {
+    const { target } = await running(ONE);
+    const archive = await Archive.open(target);
+    const { snapshots, logs } = archive.timeline();
+    for (const { name } of logs) target.unreadable.add(name);
+    expect(await archive.summary(logs[0]!)).toBeUndefined();
+    expect(archive.describeDamage(logs[0]!.name)).toContain('EIO');
+    expect((await archive.confirmHighest()).unconfirmed).toBe(logs.at(-1));
+    target.unreadable.add(snapshots[0]!.name);
+    await expect(archive.snapshot(snapshots[0]!)).rejects.toThrow('EIO');
+  });
+});
+
+test('a target that cuts every snapshot gets few repairs, and none counts as safe', async () => {
+  const { cluster, target } = await running(ONE);
+  HARMS.truncated(target, target.pieces('snapshot')[0]!);
+  const set = target.files.set.bind(target.files);
+  target.files.set = (name, bytes) =>
+    set(name, /snapshot\//.test(name) ? bytes.subarray(0, 9) : bytes);
+  await cluster.run(30_000);
+  for (let step = 0; step < 600; step++) {
+    await cluster.run(500, false, 500);
+    expect(cluster.status().progress!.end).toBeUndefined();
+  }
+  expect(target.pieces('snapshot').length).toBeLessThan(8);
+  target.files.set = set;
+  await cluster.run(4 * MINUTE, false, 500);
+  await expectSafe(cluster);
+});
+
+test('the first listing after a restart is overdue after a minute', async () => {
+  const { cluster, target } = await running({ ...ONE, wal: true });
+  restart(cluster);
+  const list = target.list.bind(target);
+  target.list = (prefix) =>
+    prefix.endsWith('notes/') && cluster.status().progress ? Promise.reject(FULL) : list(prefix);
+  await cluster.run(70_000, false, 500);
+  expect(cluster.status().unchecked).toBe('overdue');
+});
+
 test('a target that cannot be listed or read does not count as checked', async () => {
   const settings = { readWithinMs: 2 * MINUTE, snapshotIntervalMs: 30_000 };
   const { cluster, target } = await running(ONE, () => settings);
@@ -141,6 +223,19 @@ describe('a gap that ends at a snapshot', () => {
     await expectSafe(cluster);
   });
 
+  test('is none if 0.4.0, which writes no notes, left it after a rollback', async () => {
+    const { cluster, target } = await running({ ...SHORT_LOG, ...ONE });
+    const earlier = new Set(target.files.keys());
+    target.failure = FULL;
+    await cluster.run(50_000, true);
+    target.failure = undefined;
+    await cluster.run(MINUTE, false, 500);
+    for (const name of target.files.keys()) {
+      if (name.includes('notes/') && !earlier.has(name)) target.files.delete(name);
+    }
+    expect(await gapsIn(target)).toMatchObject([{ isLost: false }]);
+  });
+
   test.each([false, true])('is none if no member kept it (restart: %s)', async (restarts) => {
     const { cluster, target } = await running({ ...SHORT_LOG, ...ONE });
     const lastStored = target.pieces('log').at(-1)!;
@@ -175,6 +270,11 @@ test.each(['stopped', 'running'])('a copy of a %s cluster gets its own folder', 
   }
   for (const one of [original, copy]) await expectSafe(one);
   expect(copy.status().progress!.timeline).not.toBe(original.status().progress!.timeline);
+  for (const one of [original, copy]) {
+    restart(one);
+    await one.run(10_000);
+    await expectSafe(one);
+  }
   expect(target.timelines).toHaveLength(kind === 'stopped' ? 2 : 3);
 });
 

@@ -1,13 +1,15 @@
 import { expect, it } from 'vitest';
 import { isLong } from '../../../test/support/rounds.ts';
-import { ARCHIVE_SEEDS_FROM, simulate } from '../src/archive/run.ts';
+import { ARCHIVE_SEEDS_FROM, LASTING_FAULTS_FROM, simulate } from '../src/archive/run.ts';
 
 it('what members call safe can be restored, whatever the target does', async () => {
   let claims = 0;
   for (let at = 0; at < (isLong ? 100 : 5); at++) {
-    const { seed, violation, counts } = await simulate({ seed: ARCHIVE_SEEDS_FROM + at });
-    expect(violation, `seed ${seed}`).toBeUndefined();
-    claims += counts.get('claims of safety')!;
+    for (const first of [ARCHIVE_SEEDS_FROM, LASTING_FAULTS_FROM]) {
+      const { seed, violation, counts } = await simulate({ seed: first + at });
+      expect(violation, `seed ${seed}`).toBeUndefined();
+      claims += counts.get('claims of safety')!;
+    }
   }
   expect(claims).toBeGreaterThan(500);
 });

@@ -78,6 +78,9 @@ const HOUR_MS = 60 * 60_000;
 /** At the start, a member waits this long to hear from the others. */
 const START_MS = 1500;
 const LAST_UPLOAD_MS = 2000;
+/** The pause after a repair. It doubles until a listing this much later finds the repair intact. */
+const REPAIR_PAUSE_MS = 10_000;
+const REPAIR_PAUSE_MS_MAX = 30 * 60_000;
 /** The limit is above those of the built-in targets, whose errors say more. */
 const QUICK = { idleMsMax: 40_000, pauseMsMax: 4000 };
 /** The last step of an upload can sync the whole file. */
@@ -109,6 +112,7 @@ export class Archiver {
   #hasOtherKeys = false;
   #seesArchive = true;
   #probed = { subject: '', atMs: 0 };
+  #repaired = { atMs: Number.NEGATIVE_INFINITY, pauseMs: 0 };
   #prunedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ArchiverOptions) {
@@ -186,6 +190,7 @@ export class Archiver {
       for (const job of Object.values(this.#jobs)) job.endPause();
     this.#hadFailed = this.#hasFailed;
     this.#exchange();
+    if (this.#hasRepairLasted) this.#repaired.pauseMs = 0;
     const isStarting = clock.monotonicMs() - this.#startedMs < START_MS;
     if (isStarting && replica.state.members().length > 1) return;
     if (!hasJoined(replica) || !replica.serving || this.#directory === '') return;
@@ -400,10 +405,21 @@ export class Archiver {
     this.#options.say('warn', `The backup has a gap: ${gap}. It resumes with a snapshot.`);
   }
 
+  get #repairAgeMs(): number {
+    return this.#options.clock.monotonicMs() - this.#repaired.atMs;
+  }
+
+  get #hasRepairLasted(): boolean {
+    const listedMs = this.#checks?.ages.listedMs;
+    if (listedMs === undefined || reliable(this.#progress!).end === undefined) return false;
+    return this.#repairAgeMs - listedMs >= REPAIR_PAUSE_MS;
+  }
+
   get #isSnapshotDue(): boolean {
     const { replica, snapshotIntervalMs, retentionMs } = this.#options;
     const { snapshot, end, keys } = this.#progress!;
     if (!this.#mayStore) return false;
+    if (isBroken(this.#progress!) && this.#repairAgeMs < this.#repaired.pauseMs) return false;
     if (snapshot === undefined || end === undefined || isBroken(this.#progress!)) return true;
     if (replica.state.appliedIndex <= snapshot.last) return false;
     if (keys !== this.#keys || !(this.#continues(end) || this.#continues(snapshot))) return true;
@@ -428,9 +444,18 @@ export class Archiver {
       if (!this.#mayStore || this.#progress?.timeline !== timeline) return;
       const hasGap = stored !== undefined && stored.last < last;
       if (hasGap) await this.#recordGap(run, timeline, stored.last, last);
+      await putNote(run, timeline, { kind: 'tracked', number: last });
       const snapshot = await this.#put(run, timeline, piece);
+      const isRepair = isBroken(this.#progress);
+      if (isRepair) {
+        const pauseMs = Math.min(
+          REPAIR_PAUSE_MS_MAX,
+          2 * this.#repaired.pauseMs || REPAIR_PAUSE_MS,
+        );
+        this.#repaired = { atMs: run.clock.monotonicMs(), pauseMs };
+      }
       const news = { snapshot, end: snapshot, oldest: oldest ?? snapshot, keys: this.#keys };
-      this.#advance(timeline, { ...news, floor: hasGap ? last : 0 });
+      this.#advance(timeline, { ...news, floor: hasGap ? last : 0, repair: isRepair ? last : 0 });
     });
   }
 

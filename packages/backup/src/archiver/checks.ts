@@ -1,15 +1,16 @@
 // Checks that what was stored can still be restored. It needs no secret key.
 import { crc32 } from 'node:zlib';
 import { BinaryFormatError, type Clock, type Index, UnknownFormatError } from '@lockstep/model';
-import type { Summary } from '../format/index.ts';
+import { type NamedPiece, parsePieceName, type Summary } from '../format/index.ts';
 import { noteName } from '../format/notes.ts';
 import { checkedSummary } from '../format/piece.ts';
 import { chainAfter, describeGap, gapsOf, type Piece } from '../restore/timeline.ts';
-import { TargetError } from '../target/target.ts';
+import { isRefusal, TargetError } from '../target/target.ts';
 import { floorOf, forEachSlice, listNotes, listPieces, putNote } from './folder.ts';
 import type { History } from './history.ts';
 import type { Run } from './job.ts';
-import { ABANDONED, type Point, type Progress, pointOf } from './progress.ts';
+import { ABANDONED, isBroken, isUnproven, type Point, type Progress, pointOf } from './progress.ts';
+import { readStored } from './reading.ts';
 
 /** When the last complete listing and read-back began, or how long ago. */
 export interface CheckTimes {
@@ -43,14 +44,15 @@ const PIECE_MS = 40;
 /** How many sizes are kept of pieces before the newest snapshot. */
 const OLDER_SIZES_MAX = 5000;
 
-const floorAfter = ({ kind, last }: Piece): Index => (kind === 'log' ? last : last + 1);
+const floorAfter = ({ kind, last }: NamedPiece): Index => (kind === 'log' ? last : last + 1);
 
 /** The checks of one timeline. The *chain* is its newest snapshot and the log pieces after it. */
 export class Checks {
   readonly timeline: string;
   readonly #options: ChecksOptions;
   readonly #times: CheckTimes = {};
-  readonly #begunMs: number;
+  /** When there first was a snapshot to check. */
+  #begunMs: number | undefined;
   /** The pieces that a running member has stored, or that this one has read. */
   readonly #known = new Map<string, Point>();
   /** The floors of the damage that was reported. */
@@ -65,7 +67,6 @@ export class Checks {
   constructor(options: ChecksOptions) {
     this.timeline = options.timeline;
     this.#options = options;
-    this.#begunMs = options.clock.monotonicMs();
   }
 
   get ages(): CheckTimes {
@@ -77,8 +78,8 @@ export class Checks {
   get unchecked(): 'pending' | 'overdue' | undefined {
     const { clock, readWithinMs } = this.#options;
     const { listedMs, readMs } = this.ages;
-    const ownMs = clock.monotonicMs() - this.#begunMs;
-    if ((listedMs ?? 0) > LIST_WITHIN_MS || (readMs ?? ownMs) > readWithinMs) return 'overdue';
+    const ownMs = this.#begunMs === undefined ? 0 : clock.monotonicMs() - this.#begunMs;
+    if ((listedMs ?? ownMs) > LIST_WITHIN_MS || (readMs ?? ownMs) > readWithinMs) return 'overdue';
     return listedMs === undefined || readMs === undefined ? 'pending' : undefined;
   }
 
@@ -93,6 +94,7 @@ export class Checks {
 
   /** Remembers the sizes of the newest pieces. */
   remember({ snapshot, end }: Progress): void {
+    if (snapshot !== undefined) this.#begunMs ??= this.#options.clock.monotonicMs();
     for (const point of [snapshot, end]) if (point?.size) this.#known.set(point.name, point);
     for (const { name, last } of this.#known.values()) {
       if (this.#known.size <= OLDER_SIZES_MAX || last >= (snapshot?.last ?? 0)) break;
@@ -139,8 +141,6 @@ export class Checks {
     }
     this.#unknown = chain.filter(({ name }) => !this.#known.has(name));
     await this.#storeNotes(run);
-    if (notes.some(({ kind }) => kind === 'since')) return;
-    await putNote(run, timeline, { kind: 'since', number: base });
   }
 
   /** What is missing from a listing, each with its floor, in ascending order. */
@@ -179,14 +179,23 @@ export class Checks {
   }
 
   get isReadingDue(): boolean {
-    return this.#pass !== undefined || this.#unknown.length > 0;
+    return this.#pass !== undefined || this.#unknown.length > 0 || this.#repair !== undefined;
+  }
+
+  /** The snapshot that must be read before any point is named again. */
+  get #repair(): NamedPiece | undefined {
+    const progress = this.#options.progress();
+    if (!isUnproven(progress) || isBroken(progress)) return undefined;
+    return parsePieceName(progress.snapshot!.name);
   }
 
   /** Reads the chain. Pieces that no running member is known to have stored come first. */
   async readChain(run: Run): Promise<void> {
-    const { progress, history } = this.#options;
+    const { progress, history, advance } = this.#options;
     const read = new Set<string>();
     for (;;) {
+      const repair = this.#repair;
+      if (repair && (await this.#read(run, repair))) advance({ proven: repair.last });
       const queue = this.#unknown.length > 0 ? this.#unknown : (this.#pass?.left ?? []);
       const piece = queue.at(-1);
       if (piece === undefined) break;
@@ -265,33 +274,37 @@ export class Checks {
   }
 
   /** Undefined if the piece is damaged or gone. */
-  async #read(run: Run, piece: Piece): Promise<Summary | undefined> {
+  async #read(run: Run, piece: NamedPiece): Promise<Summary | undefined> {
     const { name } = piece;
+    const floor = floorAfter(piece);
+    const stored = this.#options.progress();
+    // Thousands of pieces can be unreadable. Those that no named point needs get one attempt.
+    const isNeeded = floor > Math.max(stored.oldest?.last ?? 0, stored.floor ?? 0);
+    const newest = [stored.end, stored.snapshot].flatMap((point) => point?.name ?? []);
+    const check = (bytes: AsyncIterable<Uint8Array>): Promise<Summary> =>
+      checkedSummary(name, this.#paced(run, bytes));
     try {
-      return await checkedSummary(name, this.#paced(run.get(name)));
+      return await (isNeeded ? readStored(run, name, check, newest) : check(run.get(name)));
     } catch (error) {
-      const floor = floorAfter(piece);
       if (error instanceof TargetError && error.fault === 'missing') {
         // An older piece may have expired. If it was lost, the next listing shows that.
         const isInChain = floor > this.#options.progress().snapshot!.last;
         if (isInChain) this.#found(`${name} is missing`, floor);
       } else if (error instanceof BinaryFormatError || error instanceof UnknownFormatError) {
         this.#found(`${name} is damaged: ${error.message}`, floor);
-      } else throw error;
+      } else if (isNeeded || !isRefusal(error)) throw error;
     }
     await this.#storeNotes(run);
   }
 
-  async *#paced(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
-    const pause = (ms: number): Promise<void> =>
-      new Promise((resolve) => this.#options.clock.setTimer(ms, resolve));
+  async *#paced(run: Run, bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
     let owedMs = 0;
-    await pause(PIECE_MS);
+    await run.pause(PIECE_MS);
     for await (const part of bytes) {
       yield part;
       owedMs += part.length / BYTES_PER_MS;
       if (owedMs < PIECE_MS) continue;
-      await pause(owedMs);
+      await run.pause(owedMs);
       owedMs = 0;
     }
   }

@@ -7,6 +7,7 @@ import { readAll } from '../target/target.ts';
 import { putNote } from './folder.ts';
 import type { Run } from './job.ts';
 import type { Journal } from './journal.ts';
+import { readStored, unlessDamaged } from './reading.ts';
 
 export type Verdict = 'own' | 'other' | 'unknown';
 
@@ -33,7 +34,8 @@ export class History {
   }
 
   async compareWriter(run: Run, timeline: string, note: Note): Promise<Verdict> {
-    const text = utf8Text(await readAll(run.get(noteName(timeline, note))));
+    const bytes = await readStored(run, noteName(timeline, note), readAll).catch(unlessDamaged);
+    const text = bytes === undefined ? '' : utf8Text(bytes);
     const [index, term, wall] = /^(\d+) (\d+) ([\d.]+)\n$/.exec(text)?.slice(1).map(Number) ?? [];
     return index === undefined ? 'unknown' : this.compare(index, { term: term!, wall: wall! });
   }

@@ -11,13 +11,15 @@ const LIMIT_FACTOR_MAX = 8;
 export class Run implements Pick<Target, 'put' | 'get' | 'list' | 'delete'> {
   /** The time since its last progress. */
   idleMs = 0;
+  readonly clock: Clock;
   readonly #target: Target;
   readonly #abort = new AbortController();
   readonly #waiting = new Set<(reason: unknown) => void>();
   /** The call to the target that it waits for. */
   #action: string | undefined;
 
-  constructor(target: Target) {
+  constructor(target: Target, clock: Clock) {
+    this.clock = clock;
     this.#target = target;
   }
 
@@ -50,6 +52,10 @@ export class Run implements Pick<Target, 'put' | 'get' | 'list' | 'delete'> {
 
   delete(name: string): Promise<void> {
     return this.#call('delete', name, (signal) => this.#target.delete(name, signal));
+  }
+
+  pause(ms: number): Promise<void> {
+    return new Promise((resolve) => this.clock.setTimer(ms, resolve));
   }
 
   /** Settles like `promise`, or rejects when the run is aborted: a target may ignore its signal. */
@@ -128,7 +134,7 @@ export class Job {
 
   /** Resolves when the run has ended, also if it failed. */
   start(work: (run: Run) => Promise<void>): Promise<void> {
-    const run = new Run(this.#target);
+    const run = new Run(this.#target, this.#clock);
     this.#run = run;
     this.#wasSlow = false;
     this.running = run

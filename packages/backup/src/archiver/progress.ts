@@ -30,6 +30,9 @@ export interface Progress {
   readonly floor?: Index | undefined;
   /** The last damage. It can be that of the timeline before. */
   readonly damage?: Damage | undefined;
+  /** The last snapshot that was stored as a repair, and the last that was then read back intact. */
+  readonly repair?: Index | undefined;
+  readonly proven?: Index | undefined;
   /** The slow read-back has read all pieces whose turn came before this time. */
   readonly sweptAt?: WallTimeMs | undefined;
 }
@@ -48,6 +51,9 @@ export const pointOf = ({ name, last, revision, wallMax }: NamedPiece): Point =>
 export const isBroken = ({ snapshot, floor = 0 }: Progress): boolean =>
   (snapshot?.last ?? 0) < floor;
 
+/** What damaged a piece may damage its replacement too, so a repair must be read back. */
+export const isUnproven = ({ repair = 0, proven = 0 }: Progress): boolean => proven < repair;
+
 const later = (a: Point | undefined, b: Point | undefined): Point | undefined =>
   (b?.last ?? -1) > (a?.last ?? -1) ? b : a;
 
@@ -62,6 +68,8 @@ export function merged(known: Progress, news: Partial<Progress>): Progress {
     keys: snapshot === known.snapshot ? known.keys : news.keys,
     floor: Math.max(known.floor ?? 0, news.floor ?? 0),
     damage: (news.damage?.at ?? 0) > (known.damage?.at ?? 0) ? news.damage : known.damage,
+    repair: Math.max(known.repair ?? 0, news.repair ?? 0),
+    proven: Math.max(known.proven ?? 0, news.proven ?? 0),
     sweptAt: Math.max(known.sweptAt ?? 0, news.sweptAt ?? 0),
   };
 }
@@ -69,7 +77,7 @@ export function merged(known: Progress, news: Partial<Progress>): Progress {
 /** The part that may be shown as safe: every point from `oldest` to `end` can be restored. */
 export function reliable(progress: Progress): Progress {
   const { oldest, snapshot, end, floor = 0 } = progress;
-  if (end === undefined || isBroken(progress)) {
+  if (end === undefined || isBroken(progress) || isUnproven(progress)) {
     return { ...progress, oldest: undefined, snapshot: undefined, end: undefined };
   }
   const reachesBack = oldest !== undefined && oldest.last >= floor;

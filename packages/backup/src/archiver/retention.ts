@@ -9,6 +9,7 @@ import { noteName } from '../format/notes.ts';
 import { TargetError } from '../target/target.ts';
 import { listNotes, listPieces, putNote } from './folder.ts';
 import type { Run } from './job.ts';
+import { readStored } from './reading.ts';
 
 export interface Expired {
   /** The oldest snapshot that remains. */
@@ -28,7 +29,9 @@ export async function findExpired(
   let old: NamedPiece[] = snapshots;
   for (const { name, wallMax } of snapshots.toReversed()) {
     if (Math.abs(now.wall - wallMax) >= retentionMs) {
-      const summary = await readSummary(name, run.get(name)).catch(unlessUnreadable);
+      const summary = await readStored(run, name, (bytes) => readSummary(name, bytes)).catch(
+        unlessUnreadable,
+      );
       if (summary !== undefined && now.time - summary.time >= retentionMs) break;
     }
     old = old.slice(0, -1);
@@ -39,7 +42,10 @@ export async function findExpired(
     if (pieces.length === 0) return undefined;
     // The oldest kept points will depend on this snapshot alone.
     const base = old.find((one) => !pieces.includes(one))!;
-    const isIntact = await checkPiece(run.get(base.name)).then(() => true, unlessUnreadable);
+    const isIntact = await readStored(run, base.name, checkPiece).then(
+      () => true,
+      unlessUnreadable,
+    );
     if (isIntact) return { base, pieces };
     old = old.slice(0, old.indexOf(base));
   }
@@ -58,9 +64,7 @@ export async function deleteExpired(
   if (keptSnapshot) await putNote(run, timeline, { kind: 'gap', first: 0, number: base.last });
   const keptLog = await deleteEach(run, names('log'));
   const all = await listNotes(run, timeline);
-  const notes = all.filter(
-    ({ kind, number }) => (kind === 'gap' || kind === 'damaged') && number < base.last,
-  );
+  const notes = all.filter(({ kind, number }) => kind !== 'writer' && number < base.last);
   const keptNote = await deleteEach(
     run,
     notes.map((note) => noteName(timeline, note)),

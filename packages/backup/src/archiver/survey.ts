@@ -1,6 +1,6 @@
 // Finds where the backup continues, when no running member knows.
 import { createHash } from 'node:crypto';
-import { BinaryFormatError, UnknownFormatError } from '@lockstep/model';
+import { UnknownFormatError } from '@lockstep/model';
 import { caughtUp, type Replica } from '@lockstep/replica';
 import {
   MEMBERS_PREFIX,
@@ -15,6 +15,7 @@ import { floorOf, listNotes, listPieces } from './folder.ts';
 import type { History } from './history.ts';
 import type { Run } from './job.ts';
 import { ABANDONED, type Progress, pointOf } from './progress.ts';
+import { readStored, unlessDamaged } from './reading.ts';
 
 export interface Surveyed {
   readonly replica: Replica;
@@ -52,6 +53,11 @@ export async function survey(parts: Surveyed): Promise<Found> {
   const left = own.at(-1);
   const found = left !== undefined && left !== abandoned && (await read(parts, left));
   if (found) return found;
+  // The newest can be that of a copy. An older one must end with an entry of this cluster.
+  for (const timeline of [...new Set(own)].reverse().slice(1)) {
+    const older = abandoned === undefined ? await read(parts, timeline) : undefined;
+    if (older?.progress.end !== undefined) return older;
+  }
   // A member that is cut off must not begin a timeline of its own.
   await caughtUp(replica);
   const taken = [left, abandoned].map((name = '') => parseTimeline(name)?.begunMs ?? 0);
@@ -72,10 +78,7 @@ async function read({ run, history }: Surveyed, timeline: string): Promise<Found
   const end = (await listPieces(run, timeline, 'log', snapshot?.last)).at(-1) ?? snapshot;
   if (end === undefined) return { progress: { timeline, floor }, writer };
   const summaryOf = ({ name }: NamedPiece): Promise<Summary | undefined> =>
-    readSummary(name, run.get(name)).catch((error) => {
-      if (error instanceof BinaryFormatError) return undefined;
-      throw error;
-    });
+    readStored(run, name, (bytes) => readSummary(name, bytes)).catch(unlessDamaged);
   try {
     const summary = await summaryOf(end);
     const verdict = await history.compare(end.last, summary);

@@ -4,12 +4,12 @@ import type { Index } from '@lockstep/model';
 
 /**
  * - `gap`: the entries `first` to `number` were never stored, or have expired.
- * - `since`: every such gap after index `number` has a note.
+ * - `tracked`: if such a gap ends at the snapshot at `number`, it has a note.
  * - `damaged`: damage was reported that only a snapshot at `number` or later gets around.
  * - `writer`: a cluster began or continued the timeline for the `number`th time.
  */
 export interface Note {
-  readonly kind: 'gap' | 'since' | 'damaged' | 'writer';
+  readonly kind: 'gap' | 'tracked' | 'damaged' | 'writer';
   readonly first?: Index;
   readonly number: number;
 }
@@ -19,7 +19,7 @@ export const notesPrefix = (timeline: string): string => `${timeline}/notes/`;
 export const noteName = (timeline: string, { kind, first, number }: Note): string =>
   `${notesPrefix(timeline)}${kind}-${first === undefined ? '' : `${first}-`}${number}`;
 
-const NOTE = /^(?:gap-(\d{1,16})|(since|damaged|writer))-(\d{1,16})$/;
+const NOTE = /^(?:gap-(\d{1,16})|(tracked|damaged|writer))-(\d{1,16})$/;
 
 /** The timeline's notes among `files`, ascending by number. */
 export function notesIn(timeline: string, files: readonly { readonly name: string }[]): Note[] {

@@ -10,7 +10,13 @@ import {
   type StoredEntry,
   type Summary,
 } from '../format/index.ts';
-import { type StoredFile, type Target, TargetError } from '../target/target.ts';
+import {
+  isRefusal,
+  readsAny,
+  type StoredFile,
+  type Target,
+  TargetError,
+} from '../target/target.ts';
 import { HeldBytes } from './held-bytes.ts';
 import { endOf, type Piece, type Point, type Timeline, timelinesOf } from './timeline.ts';
 
@@ -98,7 +104,9 @@ export class Archive {
         return { highest: endOf(piece), unconfirmed };
       } catch (error) {
         const isUnreadable =
-          error instanceof BinaryFormatError || error instanceof UnknownFormatError;
+          error instanceof BinaryFormatError ||
+          error instanceof UnknownFormatError ||
+          (await this.#isOnlyRefused(piece, error));
         if (!isUnreadable && !(error instanceof TargetError && error.fault === 'missing'))
           throw error;
         unconfirmed ??= piece;
@@ -199,6 +207,17 @@ export class Archive {
     }
   }
 
+  /** If other pieces are refused too, the credentials are at fault and nothing is damaged. */
+  async #isOnlyRefused(piece: Piece, error: unknown): Promise<boolean> {
+    if (!isRefusal(error)) return false;
+    const { snapshots, logs } = this.timeline(piece.timeline);
+    const others = [...logs.slice(-1), ...snapshots.slice(-2)].map(({ name }) => name);
+    return readsAny(
+      this.target,
+      others.filter((name) => name !== piece.name),
+    );
+  }
+
   async #judged<T>(piece: Piece, read: () => Promise<T>): Promise<T | undefined> {
     try {
       return await read();
@@ -206,8 +225,12 @@ export class Archive {
       if (error instanceof UnknownFormatError) throw fromNewerVersion(piece, error);
       if (error instanceof TargetError && error.fault === 'missing') {
         this.damaged.set(piece.name, 'it was deleted while the archive was read');
-      } else if (error instanceof BinaryFormatError || error instanceof DecryptionError) {
-        this.damaged.set(piece.name, error.message);
+      } else if (
+        error instanceof BinaryFormatError ||
+        error instanceof DecryptionError ||
+        (await this.#isOnlyRefused(piece, error))
+      ) {
+        this.damaged.set(piece.name, (error as Error).message);
       } else throw error;
       return undefined;
     }

@@ -113,8 +113,10 @@ function isRealGap(
   if (notes.some((note) => note.kind === 'gap' && note.first! <= first && last <= note.number)) {
     return true;
   }
-  // 0.4.0 wrote no notes. Its real gaps end at a snapshot.
-  const isRecorded = notes.some(({ kind, number }) => kind === 'since' && number < first);
+  // 0.4.0 writes no notes, also after a rollback. Its real gaps end at a snapshot.
+  const isRecorded = notes.some(
+    ({ kind, number }) => kind === 'tracked' && number === before.index,
+  );
   return !isRecorded && last >= before.index;
 }
 

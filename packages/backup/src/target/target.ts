@@ -49,6 +49,25 @@ export class TargetError extends Error {
   }
 }
 
+/** The target answered, but did not give a file that it has. */
+export const isRefusal = (error: unknown): error is TargetError =>
+  error instanceof TargetError && error.fault !== 'missing' && error.fault !== 'unreachable';
+
+/** Whether the beginning of one of these files can be read. */
+export async function readsAny(
+  target: Pick<Target, 'get'>,
+  names: readonly string[],
+): Promise<boolean> {
+  for (const name of names) {
+    try {
+      for await (const _ of target.get(name)) return true;
+    } catch (error) {
+      if (!(error instanceof TargetError) || error.fault === 'unreachable') throw error;
+    }
+  }
+  return false;
+}
+
 /** No part is empty or begins with a dot, so a name cannot leave the target. */
 export const isName = (name: string): boolean => /^\w[\w.-]*(\/\w[\w.-]*)*$/.test(name);
 

@@ -16,7 +16,27 @@ const mutant = (name: string, title: string, ...changes: Change[]): Mutant => ({
   })),
 });
 
+/** These need the seeds with unreadable files and cut repairs. */
+const LASTING: readonly Mutant[] = [
+  mutant('unreadable-unseen', 'a piece that cannot be read is never damage', [
+    'reading',
+    'throw new BinaryFormatError(error.message);',
+    'throw error;',
+  ]),
+  mutant('repair-unread', 'a repair counts as safe before it is read back', [
+    'progress',
+    'proven < repair',
+    'false',
+  ]),
+  mutant('repair-loop', 'repairs follow each other without a pause', [
+    'archiver',
+    'this.#repairAgeMs < this.#repaired.pauseMs',
+    'false',
+  ]),
+].map((one) => ({ ...one, firstSeed: 20_500_000 }));
+
 export const ARCHIVE: readonly Mutant[] = [
+  ...LASTING,
   mutant('lost-log-unseen', 'the listing does not follow the log from the snapshot', [
     'checks',
     'end === undefined || reached >= end.last',
@@ -49,7 +69,7 @@ export const ARCHIVE: readonly Mutant[] = [
   ]),
   mutant('check-never-overdue', 'points count as safe while the target cannot be listed', [
     'checks',
-    '(listedMs ?? 0) > LIST_WITHIN_MS',
+    '(listedMs ?? ownMs) > LIST_WITHIN_MS',
     'false',
   ]),
   mutant('damage-hidden', 'points count as safe while the repair fails', [

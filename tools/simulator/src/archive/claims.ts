@@ -67,10 +67,14 @@ export class Claims {
       world.fail('SafePointRestores', `n${node.id} of the ${cluster.name} relies on ${why}`);
     const pieces = [...fates.values()].filter((piece) => piece.timeline === timeline);
     this.checked++;
+    if (this.#bucket.cutRepairs.has(snapshot!.name)) fail(`the cut repair ${snapshot!.name}`);
 
     const newest = pieces.filter(({ harm }) => {
       if (harm === undefined) return true;
-      const needsRead = harm.kind === 'rotted' || (harm.kind === 'cut' && this.troubledUntilMs > 0);
+      const needsRead =
+        harm.kind === 'rotted' ||
+        harm.kind === 'sealed' ||
+        (harm.kind === 'cut' && this.troubledUntilMs > 0);
       return ageOf(harm.atMs) < (needsRead ? readWithinMs : MINUTE_MS);
     });
     if (!reaches(newest, snapshot!.last, end!.last)) fail(`${snapshot!.name} up to ${end!.last}`);

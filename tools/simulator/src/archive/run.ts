@@ -11,7 +11,7 @@ import { drawSettings, type Settings } from '../settings.ts';
 import { beginLife, World } from '../world.ts';
 import { ArchivedCluster, type Schedule } from './archived-cluster.ts';
 import { Claims } from './claims.ts';
-import { Bucket, type Harm, type Outage } from './target.ts';
+import { Bucket, type Outage } from './target.ts';
 
 export const ARCHIVE_SEEDS_FROM = 20_000_000;
 
@@ -24,6 +24,9 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
   return isArchiveSeed(options.seed) ? new ArchiveRun(options).run() : runSeed(options);
 }
 
+/** From here on, some runs also have unreadable files, or a target that cuts every snapshot. */
+export const LASTING_FAULTS_FROM = 20_500_000;
+const LASTING = ['sealed', 'cutting'] as const;
 const SLICE_US = 50_000;
 const FAULTS_MS = 120_000;
 /** Longer than the archiver waits for a listing that never answers. */
@@ -31,7 +34,7 @@ const REST_MS = 15 * 60_000;
 const TAKEOVER_MS = 30_000;
 /** The most entries that a single member has logged, but not applied. */
 const UNAPPLIED_MAX = 2;
-const HARMS: readonly Harm[] = ['lost', 'cut', 'rotted'];
+const HARMS = ['lost', 'cut', 'rotted'] as const;
 const OUTAGES: readonly Outage[] = [
   'down',
   'full',
@@ -50,6 +53,7 @@ class ArchiveRun {
   readonly #settings: Settings;
   readonly #schedule: Schedule;
   readonly #kinds: readonly Kind[];
+  readonly #lasting: (typeof LASTING)[number] | undefined;
   readonly #bucket: Bucket;
   readonly #claims: Claims;
   readonly #clusters: ArchivedCluster[] = [];
@@ -73,12 +77,20 @@ class ArchiveRun {
       tuning: { logEntriesMax: stream.pick([15, 100_000]), logEntriesTrailing: 5 },
     };
     this.#kinds = stream.shuffled(KINDS).slice(0, stream.pick([1, 2, 4, 8]));
+    this.#lasting =
+      seed < LASTING_FAULTS_FROM
+        ? undefined
+        : world.stream('lasting').pick([...LASTING, undefined]);
     this.#schedule = {
       snapshotIntervalMs: stream.pick([15_000, 50_000, 3_600_000, 3_600_000]),
       retentionMs: stream.pick([60_000, 150_000]),
       // A frequent read-back would hide what the listing misses.
-      readWithinMs: this.#kinds.includes('rotted') ? 150_000 : 3_600_000,
+      readWithinMs: this.#kinds.includes('rotted') || this.#lasting ? 150_000 : 3_600_000,
     };
+    if (this.#lasting === 'sealed' && world.stream('lasting schedule').chance(0.7)) {
+      // A scheduled snapshot would hide that no repair comes.
+      this.#schedule = { ...this.#schedule, snapshotIntervalMs: 3_600_000, retentionMs: 3_600_000 };
+    }
     this.#bucket = new Bucket(world);
     this.#claims = new Claims(this.#bucket, this.#schedule);
   }
@@ -90,6 +102,10 @@ class ArchiveRun {
     const kinds = this.#kinds;
     for (let left = stream.between(1, 3 * kinds.length); left > 0; left--) {
       this.#after(stream.below(FAULTS_MS), () => this.#strike(stream.pick(kinds)));
+    }
+    if (this.#lasting !== undefined) {
+      const own = world.stream('lasting fault');
+      this.#after(own.below(FAULTS_MS), () => this.#strikeLasting(own));
     }
     this.#writesUntilMs = stream.pick([0.5, 1, 1.5]) * FAULTS_MS;
     await this.#advance(() => world.nowMs > FAULTS_MS);
@@ -131,7 +147,7 @@ class ArchiveRun {
   }
 
   get #isHarmed(): boolean {
-    return [...HARMS, 'copy'].some((kind) => this.#struck.has(`archive ${kind}`));
+    return [...HARMS, ...LASTING, 'copy'].some((kind) => this.#struck.has(`archive ${kind}`));
   }
 
   #checkCalm(cluster: ArchivedCluster): void {
@@ -180,6 +196,25 @@ class ArchiveRun {
     this.#struck.set(`archive ${kind}`, (this.#struck.get(`archive ${kind}`) ?? 0) + 1);
   }
 
+  #strikeLasting(stream: Stream): void {
+    const [bucket, claims] = [this.#bucket, this.#claims];
+    const pieces = [...bucket.fates.values()].filter(({ harm }) => harm === undefined);
+    const newest = pieces.findLast(({ kind }) => kind === 'snapshot');
+    if (newest === undefined) return;
+    this.#struck.set(`archive ${this.#lasting}`, 1);
+    if (this.#lasting === 'cutting') {
+      bucket.harm(newest, 'cut');
+      bucket.cutsUntilMs = this.#world.nowMs + 100_000;
+      claims.troubledUntilMs = Math.max(claims.troubledUntilMs, bucket.cutsUntilMs);
+    } else if (stream.chance(0.7))
+      bucket.harm(stream.pick([newest, stream.pick(pieces)]), 'sealed');
+    else {
+      // The provider's key is lost, so the notes cannot be read either.
+      for (const name of bucket.files.keys()) bucket.sealed.add(name);
+      for (const piece of pieces) bucket.harm(piece, 'sealed');
+    }
+  }
+
   /** What damages a piece often keeps the check or the repair from working, too. */
   #hinderRepair(): void {
     const world = this.#world;
@@ -221,7 +256,9 @@ class ArchiveRun {
   async #restoreAll(): Promise<void> {
     const world = this.#world;
     const target = new MemoryTarget();
-    for (const [name, bytes] of this.#bucket.files) target.files.set(name, bytes);
+    for (const [name, bytes] of this.#bucket.files) {
+      if (!this.#bucket.sealed.has(name)) target.files.set(name, bytes);
+    }
     const archive = await Archive.open(target);
     for (const cluster of this.#clusters) {
       const [node, { progress }] = cluster.statuses()[0]!;

@@ -10,7 +10,8 @@ import {
 import type { Stream } from '../seed.ts';
 import type { Life, World } from '../world.ts';
 
-export type Harm = 'lost' | 'cut' | 'rotted';
+/** A sealed file is listed, but each read of it is refused. */
+export type Harm = 'lost' | 'cut' | 'rotted' | 'sealed';
 export type Outage = 'down' | 'full' | 'unreadable' | 'locked' | 'late' | 'hung' | 'reply lost';
 type Call = 'put' | 'get' | 'list' | 'delete';
 
@@ -20,6 +21,9 @@ const REFUSED: Partial<Record<Outage, readonly Call[]>> = {
   unreadable: ['get'],
   locked: ['delete'],
 };
+
+/** How many cut repairs one process may store in the 100 s that the fault lasts. */
+const CUT_REPAIRS_MAX = 5;
 
 /** What really happened to a piece. */
 export interface Fate extends NamedPiece {
@@ -33,6 +37,11 @@ export interface Fate extends NamedPiece {
 export class Bucket {
   readonly files = new Map<string, Buffer>();
   readonly fates = new Map<string, Fate>();
+  readonly sealed = new Set<string>();
+  /** Until then, every new snapshot is cut. */
+  cutsUntilMs = 0;
+  /** Those of them that a member stored after it had reported the newest snapshot as damaged. */
+  readonly cutRepairs = new Set<string>();
   /** Without `at`, an outage hits all members. */
   outages: { readonly kind: Outage; readonly at: unknown; readonly untilMs: number }[] = [];
   readonly world: World;
@@ -48,6 +57,7 @@ export class Bucket {
     const at = this.stream.below(bytes.length);
     bytes[at]! ^= 1;
     if (kind === 'lost') this.files.delete(piece.name);
+    else if (kind === 'sealed') this.sealed.add(piece.name);
     else this.files.set(piece.name, kind === 'cut' ? bytes.subarray(0, at) : bytes);
     piece.harm = { kind, atMs: this.world.nowMs };
     this.world.trace(() => `${piece.name} is ${kind}`);
@@ -61,6 +71,8 @@ export class SimTarget implements Target {
   readonly #node: unknown;
   readonly #life: Life;
   readonly #writer: string;
+  readonly #sent = new Set<string>();
+  #cutRepairs = 0;
 
   constructor(bucket: Bucket, node: { readonly life: Life }, writer: string) {
     this.#bucket = bucket;
@@ -72,19 +84,36 @@ export class SimTarget implements Target {
   async put(name: string, bytes: Bytes): Promise<boolean> {
     const { files, fates, world } = this.#bucket;
     const content = await readAll(bytes);
+    this.#sent.add(name);
     return this.#ask('put', name, () => {
       if (files.has(name)) return false;
       world.trace(() => `n${this.#life.node} of the ${this.#writer} stores ${name}`);
       files.set(name, content);
       const piece = parsePieceName(name);
       if (piece) fates.set(name, { ...piece, writer: this.#writer, storedMs: world.nowMs });
+      if (piece?.kind === 'snapshot' && world.nowMs < this.#bucket.cutsUntilMs) this.#cut(piece);
       return true;
     });
+  }
+
+  #cut({ name, timeline }: NamedPiece): void {
+    const { fates, cutRepairs, world } = this.#bucket;
+    this.#bucket.harm(fates.get(name)!, 'cut');
+    const others = [...fates.values()].filter(
+      (one) => one.kind === 'snapshot' && one.timeline === timeline && one.name !== name,
+    );
+    const newest = Math.max(...others.map(({ last }) => last));
+    if (!this.#sent.has(`${timeline}/notes/damaged-${newest + 1}`)) return;
+    cutRepairs.add(name);
+    if (++this.#cutRepairs > CUT_REPAIRS_MAX) {
+      world.fail('RepairsBackOff', `n${this.#life.node} stored ${this.#cutRepairs} in a row`);
+    }
   }
 
   async *get(name: string): AsyncGenerator<Uint8Array> {
     const content = await this.#ask('get', name, () => this.#bucket.files.get(name));
     if (content === undefined) throw new TargetError('missing', `get ${name}`, 'no such file');
+    if (this.#bucket.sealed.has(name)) throw new TargetError('failed', `get ${name}`, 'sealed');
     yield content;
   }
 
