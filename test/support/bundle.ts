@@ -23,7 +23,13 @@ const LOADER = fileURLToPath(new URL('./bundle-loader.js', import.meta.url));
 /** These packages load files of their own by path. */
 const UNBUNDLED = ['classic-level', '@grpc/grpc-js', 'msgpackr-extract'];
 /** Few commands load these, and they would slow every start. */
-const LOADED_LATER = ['@aws-sdk/client-s3', '@smithy/core', 'age-encryption'];
+const LOADED_LATER = [
+  '@aws-sdk/client-s3',
+  '@smithy/core',
+  'age-encryption',
+  'agent-base',
+  'https-proxy-agent',
+];
 
 /** Gives each module the `import.meta.url` of its real file, and removes the top-level `await`. */
 const asScript = (main: string): Plugin => ({

@@ -36,7 +36,8 @@ describe('a directory', () => {
     ['755', '700', '600'],
     ['770', '770', '640'],
     ['2775', '770', '640'],
-    ['777', '777', '644'],
+    ['777', '700', '600'],
+    ['2777', '770', '640'],
     ['1777', '700', '600'],
   ])('with mode %s gets folders with %s and files with %s', async (mode, folders, files) => {
     const share = fresh();

@@ -3,8 +3,9 @@
 import * as fs from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
-const [OWNER, GROUP, OTHERS, SETGID, STICKY] = [0o700, 0o070, 0o007, 0o2000, 0o1000];
+const [OWNER, GROUP, ALL_WRITE, SETGID, STICKY] = [0o700, 0o070, 0o002, 0o2000, 0o1000];
 const NOBODY = 65534;
+const readsAsOwner = process.argv.includes('--read-as-owner');
 
 /** @type {(code: string) => (error: any) => undefined} */
 const unless = (code) => (error) => {
@@ -21,16 +22,15 @@ async function withFile(path, flags, use) {
 const sync = (path) => withFile(path, 'r', (file) => file.sync());
 
 /**
- * Members can have different user ids, so all who can write to a folder get access to what is made
- * in it. A sticky folder such as /tmp is for users who do not trust each other, and shares nothing.
+ * Members can have different user ids, so a group that can write to a folder gets access to what is
+ * made in it. A folder that is sticky or open to all shares nothing, unless it has the setgid bit.
  * @type {(path: string, mask: number, make: (mode: number) => Promise<unknown>) => Promise<void>}
  */
 async function makeShared(path, mask, make) {
   const { mode, gid } = await fs.stat(dirname(path));
-  const group = mode & 0o020 && (mode & SETGID || !(mode & STICKY)) ? GROUP : 0;
-  const others = mode & 0o002 && !(mode & STICKY) ? OTHERS : 0;
-  await make((OWNER | (mode & (group | others))) & mask);
-  if (!group || others || mode & SETGID) return;
+  const group = mode & 0o020 && (mode & SETGID || !(mode & (STICKY | ALL_WRITE))) ? GROUP : 0;
+  await make((OWNER | (mode & group)) & mask);
+  if (!group || mode & SETGID) return;
   // This user's own group must not get the access that is meant for the folder's group.
   await fs.chown(path, -1, gid).catch(() => fs.chmod(path, OWNER & mask).catch(unless('EPERM')));
 }
@@ -54,7 +54,7 @@ const nearestStat = (path) => fs.stat(path).catch(() => nearestStat(dirname(path
 function reading(path, read) {
   const wasRoot = process.getuid?.() === 0;
   return read().catch(async (error) => {
-    if (!wasRoot || error.code !== 'EACCES') throw error;
+    if (!readsAsOwner || !wasRoot || error.code !== 'EACCES') throw error;
     const { uid, gid } = await nearestStat(path);
     if (uid === 0 && gid === 0) throw error;
     if (process.getuid?.() === 0) {

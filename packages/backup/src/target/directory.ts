@@ -44,9 +44,9 @@ export class DirectoryTarget implements Target {
   readonly #files: FileProcess;
   #sweptAt = 0;
 
-  constructor(path: string, limitMs: number) {
+  constructor(path: string, limitMs: number, readsAsOwner: boolean) {
     this.url = resolve(path);
-    this.#files = new FileProcess(limitMs);
+    this.#files = new FileProcess(limitMs, readsAsOwner);
   }
 
   async put(name: string, bytes: Bytes, signal?: AbortSignal): Promise<boolean> {

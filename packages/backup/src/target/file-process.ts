@@ -54,13 +54,15 @@ const childFailure = (why: string): FileCallError =>
 
 export class FileProcess {
   readonly #limitMs: number;
+  readonly #flags: string[];
   readonly #waiting = new Map<number, (answer: Answer) => void>();
   readonly #alive = new Set<ChildProcess>();
   #child: ChildProcess | undefined;
   #idle: NodeJS.Timeout | undefined;
   #lastId = 0;
 
-  constructor(limitMs: number) {
+  constructor(limitMs: number, readsAsOwner: boolean) {
+    this.#flags = readsAsOwner ? ['--read-as-owner'] : [];
     this.#limitMs = limitMs;
   }
 
@@ -99,7 +101,7 @@ export class FileProcess {
   #start(): ChildProcess {
     if (this.#alive.size >= CHILDREN_MAX) throw this.#hung();
     try {
-      this.#child = fork(SCRIPT, {
+      this.#child = fork(SCRIPT, this.#flags, {
         execArgv: ['--max-semi-space-size=1'],
         env: { ...process.env, NODE_OPTIONS: undefined, NODE_EXTRA_CA_CERTS: undefined },
         serialization: 'advanced',

@@ -10,6 +10,8 @@ export interface TargetOptions {
    * directory has one, which may take as long as those three.
    */
   readonly timeoutMs?: number;
+  /** If a directory refuses root, all further calls are made as its owner. Only for readers. */
+  readonly readsAsOwner?: boolean;
 }
 
 export type TargetAddress =
@@ -39,8 +41,9 @@ export function parseTarget(url: string): TargetAddress {
 /** Does no I/O on the target. For S3 it loads the client, which blocks for some 100 ms. */
 export async function openTarget(url: string, options: TargetOptions = {}): Promise<Target> {
   const address = parseTarget(url);
-  const { env = process.env, timeoutMs = 20_000 } = options;
-  if ('directory' in address) return new DirectoryTarget(address.directory, 3 * timeoutMs);
+  const { env = process.env, timeoutMs = 20_000, readsAsOwner = false } = options;
+  if ('directory' in address)
+    return new DirectoryTarget(address.directory, 3 * timeoutMs, readsAsOwner);
   const { S3Target } = await import('./s3.ts');
   return new S3Target(address.bucket, address.prefix, env, timeoutMs);
 }

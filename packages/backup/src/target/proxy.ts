@@ -1,32 +1,32 @@
 // HTTPS_PROXY and NO_PROXY, which neither the S3 client nor Node.js 20 reads.
-import { request as requestPlain } from 'node:http';
-import { Agent, type RequestOptions, request as requestSecure } from 'node:https';
-import { BlockList, isIP } from 'node:net';
-import type { Duplex } from 'node:stream';
-import { type ConnectionOptions, connect } from 'node:tls';
-import { urlToHttpOptions } from 'node:url';
+import type { ClientRequest } from 'node:http';
+import { BlockList, isIP, type Socket } from 'node:net';
+import { checkServerIdentity, connect } from 'node:tls';
+import { Agent, type AgentConnectOpts } from 'agent-base';
+import { HttpsProxyAgent } from 'https-proxy-agent';
+
+type Destination = AgentConnectOpts & { secureEndpoint: true; host: string };
 
 /** Undefined if no proxy is set. */
 export function proxyAgent(env: NodeJS.ProcessEnv, timeoutMs: number): Agent | undefined {
   const proxy = (env.https_proxy || env.HTTPS_PROXY)?.trim();
   if (!proxy) return undefined;
   const exempt = (env.no_proxy || env.NO_PROXY || '').toLowerCase().match(/[^\s,]+/g) ?? [];
-  const createConnection = (
-    options: RequestOptions & ConnectionOptions,
-    done: (error: Error | null, socket?: Duplex) => void,
-  ): Duplex | undefined => {
-    const host = options.host!;
-    const address = `${isIP(host) === 6 ? `[${host}]` : host}:${options.port}`;
-    if (exempt.some((entry) => covers(entry, host, address))) return connect(options);
-    tunnel(proxy, address, timeoutMs)
-      .then((socket) => connect({ ...options, socket }))
-      .then(
-        (socket) => done(null, socket),
-        ({ message, code }) =>
-          done(new Error(`the proxy in HTTPS_PROXY failed: ${message || code}`)),
-      );
-  };
-  return Object.assign(new Agent({ keepAlive: true }), { createConnection });
+  class Routing extends Agent {
+    override isSecureEndpoint(): boolean {
+      return true;
+    }
+
+    async connect(request: ClientRequest, to: Destination): Promise<Socket> {
+      const address = `${isIP(to.host) === 6 ? `[${to.host}]` : to.host}:${to.port}`;
+      if (exempt.some((entry) => covers(entry, to.host, address))) return connect(to);
+      return tunnel(proxy!, request, to, timeoutMs).catch(({ name, message, code }) => {
+        const why = name === 'AbortError' ? 'it does not answer' : message || code;
+        throw new Error(`the proxy in HTTPS_PROXY failed for ${address}: ${why}`);
+      });
+    }
+  }
+  return new Routing({ keepAlive: true });
 }
 
 /** An entry is `*`, a range of addresses, or a host with its subdomains and an optional port. */
@@ -43,33 +43,30 @@ function covers(entry: string, host: string, address: string): boolean {
 }
 
 /** Its errors do not repeat `proxy`, which may hold a password. */
-function tunnel(proxy: string, address: string, timeout: number): Promise<Duplex> {
-  return new Promise((resolve, reject) => {
-    const url = proxy.includes('://') ? proxy : `http://${proxy}`;
-    if (!/^https?:/i.test(url) || !URL.canParse(url)) {
-      throw new Error('its address must be http://HOST:PORT or https://HOST:PORT');
-    }
-    const { protocol, hostname, port, auth } = urlToHttpOptions(new URL(url));
-    const login = auth && {
-      'proxy-authorization': `Basic ${Buffer.from(auth).toString('base64')}`,
-    };
-    const request = (protocol === 'https:' ? requestSecure : requestPlain)({
-      hostname,
-      port,
-      // Otherwise the proxy's certificate is checked against the Host header.
-      servername: isIP(hostname!) ? '' : hostname!,
-      method: 'CONNECT',
-      path: address,
-      headers: { host: address, ...login },
-      agent: false,
-      timeout,
-    });
-    request.on('timeout', () => request.destroy(new Error('it does not answer')));
-    request.on('connect', ({ statusCode }, socket) => {
-      if (statusCode === 200) return resolve(socket.setTimeout(0));
-      socket.destroy();
-      reject(new Error(`it answered HTTP ${statusCode} for ${address}`));
-    });
-    request.on('error', reject).end();
+async function tunnel(
+  proxy: string,
+  request: ClientRequest,
+  to: Destination,
+  timeoutMs: number,
+): Promise<Socket> {
+  const url = proxy.includes('://') ? proxy : `http://${proxy}`;
+  if (!/^https?:/i.test(url) || !URL.canParse(url)) {
+    throw new Error('its address must be http://HOST:PORT or https://HOST:PORT');
+  }
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(), timeoutMs);
+  let status = 0;
+  request.once('proxyConnect', ({ statusCode }) => {
+    status = statusCode;
   });
+  const socket = await new HttpsProxyAgent(url, { signal: late.signal })
+    // For an IP address, the library would check the certificate against the proxy's name.
+    .connect(request, {
+      ...to,
+      checkServerIdentity: (_, cert) => checkServerIdentity(to.host, cert),
+    })
+    .finally(() => clearTimeout(timer));
+  // The library would pass the proxy's refusal on as the answer of S3.
+  if (status !== 200) throw new Error(`it answered HTTP ${status}`);
+  return socket;
 }

@@ -1,8 +1,9 @@
 // Only `openTarget` loads this file, because the S3 client takes long to load.
 import { createHash, getFips, type Hash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import { type CompletedPart, S3, type S3ServiceException } from '@aws-sdk/client-s3';
-import { parseKnownFiles } from '@smithy/core/config';
+import { getHomeDir, parseKnownFiles } from '@smithy/core/config';
 import { inParts } from './parts.ts';
 import { proxyAgent } from './proxy.ts';
 import {
@@ -46,7 +47,7 @@ export class S3Target implements Target {
     const session = env.AWS_SESSION_TOKEN ? { sessionToken: env.AWS_SESSION_TOKEN } : {};
     const pathStyle = env.AWS_S3_FORCE_PATH_STYLE?.toLowerCase();
     const httpsAgent = proxyAgent(env, timeoutMs);
-    let region: Promise<string> | undefined;
+    let region = env.AWS_REGION || env.AWS_DEFAULT_REGION;
     // Its notice about future versions of Node.js is not for Lockstep's users.
     process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED ??= 'true';
     this.#client = new S3({
@@ -54,7 +55,7 @@ export class S3Target implements Target {
       // Without these, the client tries profiles, web identities and the machine's role.
       ...(accessKeyId &&
         secretAccessKey && { credentials: { accessKeyId, secretAccessKey, ...session } }),
-      region: env.AWS_REGION || env.AWS_DEFAULT_REGION || (() => (region ??= profileRegion(env))),
+      region: region || (async () => (region ||= await profileRegion(env))),
       followRegionRedirects: true,
       forcePathStyle: pathStyle ? pathStyle === 'true' || pathStyle === '1' : Boolean(endpoint),
       // Many servers refuse the newer checksums, so uploads carry Content-MD5.
@@ -180,12 +181,21 @@ export class S3Target implements Target {
 
 /** The client's own lookup would go on to ask the cloud's metadata service, and has no default. */
 async function profileRegion(env: NodeJS.ProcessEnv): Promise<string> {
-  const profiles = await parseKnownFiles({
-    ...(env.AWS_CONFIG_FILE && { configFilepath: env.AWS_CONFIG_FILE }),
-    ...(env.AWS_SHARED_CREDENTIALS_FILE && { filepath: env.AWS_SHARED_CREDENTIALS_FILE }),
-  });
+  const home = getHomeDir();
+  const pathOf = (given: string | undefined, name: string): string =>
+    (given || `~/.aws/${name}`).replace(/^~(?=\/)/, () => home);
+  const configFilepath = pathOf(env.AWS_CONFIG_FILE, 'config');
+  const filepath = pathOf(env.AWS_SHARED_CREDENTIALS_FILE, 'credentials');
+  const profiles = await parseKnownFiles({ configFilepath, filepath, ignoreCache: true });
   const settings = Object.entries(profiles[env.AWS_PROFILE || 'default'] ?? {});
-  return settings.find(([key]) => key.toLowerCase() === 'region')?.[1] || 'us-east-1';
+  const region = settings.find(([key]) => key.toLowerCase() === 'region')?.[1];
+  if (region) return region;
+  for (const path of [configFilepath, filepath]) {
+    if (!/\r[^\r\n]/.test(await readFile(path, 'utf8').catch(() => ''))) continue;
+    const why = `${path} has lines that end with CR alone; save it with LF or CRLF`;
+    throw new TargetError('failed', 'read the AWS profile', why);
+  }
+  return 'us-east-1';
 }
 
 /** A bucket with Object Lock refuses a part without a checksum. FIPS mode has no MD5. */
@@ -217,6 +227,7 @@ const statusOf = (error: unknown): number | undefined =>
 
 function explained(error: unknown, action: string, signal: AbortSignal | undefined): unknown {
   if (signal?.aborted) return signal.reason;
+  if (error instanceof TargetError) return error;
   const [fault, why] = faultOf(error as NodeJS.ErrnoException);
   return new TargetError(fault, action, why);
 }

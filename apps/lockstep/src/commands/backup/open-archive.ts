@@ -74,6 +74,7 @@ export async function openArchive(
   try {
     target = await openTarget(expandHome(folder === undefined ? place : dirname(place)), {
       timeoutMs,
+      readsAsOwner: true,
     });
   } catch (error) {
     throw new LockstepError('INVALID_OPTION', 'archive', 'address', (error as Error).message);
