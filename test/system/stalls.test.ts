@@ -1,7 +1,15 @@
 // Commands and members whose disk, mount, proxy or server fails them.
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import { type AddressInfo, connect, createServer as createTcpServer, type Server } from 'node:net';
@@ -115,6 +123,7 @@ describe.runIf(testsWithMount)('a hung mount', () => {
       ['backup', 'keygen', join(place, 'key')],
       ['snapshot', 'restore', place, '--data-dir', fresh()],
       ['snapshot', 'restore', intact, '--data-dir', join(place, 'data')],
+      ['serve', '--data-dir', join(place, 'data')],
     ];
     const env = { ...mount.env, ...IMPATIENT };
     const ends = await Promise.all(commands.map((words) => run([...LOCKSTEP, ...words], env)));
@@ -150,6 +159,23 @@ it('work that is slow, or waits for the user, outlasts the limit', async () => {
   );
   const err = expect.stringMatching(/^worked.*the cause/s);
   expect(await run([process.execPath, script], IMPATIENT)).toEqual({ code: 'SIGTERM', err });
+});
+
+it('a key may come slowly from a pipe', async () => {
+  const slowly = ['bash', '-c', 'exec "$@" --decrypt-with <(sleep 5; echo no key)', '-'];
+  const words = [...slowly, ...LOCKSTEP, 'backup', 'verify', fresh()];
+  expect(await run(words, { LOCKSTEP_STALL_TIMEOUT: '2s' })).toMatchObject({ code: 2 });
+});
+
+it.runIf(testsWithMount && process.getuid?.() === 0)('only a reader gives up root', async () => {
+  const place = await archived();
+  chmodSync(root, 0o711);
+  chownSync(place, 61_234, 61_234);
+  const { env } = hangingMount(place, { squashesRoot: true });
+  expect(await run([...LOCKSTEP, 'backup', 'list', place], env)).toMatchObject({ code: 0 });
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await expect((await openTarget(place)).list('')).rejects.toMatchObject({ fault: 'denied' });
 });
 
 /** Runs a command with a disk of its own at `path`. */
@@ -204,6 +230,15 @@ describe('a server that falls silent', () => {
       failure(/stopped sending/),
     );
     expect(readdirSync(place)).toEqual([]);
+  });
+
+  it('ends `member promote --wait`', async () => {
+    const members = [{ id: 2, name: 'n2', role: 'learner', caughtUp: false, addresses: {} }];
+    const admin = await addressOf(
+      createServer((_, answer) => answer.end(JSON.stringify({ members }))),
+    );
+    const words = ['member', 'promote', 'n2', '--wait', '--admin', admin];
+    expect(await run([...LOCKSTEP, ...words], IMPATIENT)).toEqual(failure(/no progress.*n2/));
   });
 
   it('ends `import redis`', async () => {
@@ -261,5 +296,12 @@ describe('S3', () => {
     }
     const NO_PROXY = '27.0.0.1,127.0.0.1:1,127.1.0.0/16';
     await expect(list({ HTTPS_PROXY: proxy, NO_PROXY })).rejects.toThrow(/HTTPS_PROXY.*HTTP 407/);
+
+    const HTTPS_PROXY = await addressOf(createTcpServer((socket) => socket.resume()));
+    const target = await openTarget('s3://bucket', {
+      env: { ...env, HTTPS_PROXY },
+      timeoutMs: 200,
+    });
+    await expect(target.list('')).rejects.toThrow('does not answer');
   });
 });

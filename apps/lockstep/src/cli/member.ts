@@ -35,7 +35,7 @@ export function declareMember(program: Command): void {
     );
 
   changing('promote <member>', `Promote a learner to a voter, once it has caught up. ${MEMBER}`)
-    .option('--wait', 'Also wait for a learner that is not running or makes no progress.')
+    .option('--wait', 'Also wait for a learner that is not running yet.')
     .action(async (which: string, flags: AdminFlags) =>
       (await loadMemberCommands()).promoteMember(which, flags),
     );

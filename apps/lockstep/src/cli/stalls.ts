@@ -1,8 +1,11 @@
 import { printable } from '@lockstep/model';
 import type { Command } from 'commander';
 
-/** The commands that work on files. The others limit each request to a server. */
-const ON_FILES = /^(backup (?!status)|snapshot|recover|init|certs|config)/;
+/**
+ * The commands that work on files. The others limit each request to a server. The action of `serve`
+ * ends when the member has opened its ports.
+ */
+const ON_FILES = /^(backup (?!status)|snapshot|recover|init|certs|config|serve)/;
 
 const wordsOf = (command: Command): string[] =>
   command.parent === null ? [] : [...wordsOf(command.parent), command.name()];
@@ -16,6 +19,16 @@ export function limitStalls(program: Command): Command {
       if (!ON_FILES.test(name)) return;
       const { watchForStall } = await import('../client/stall-limit.ts');
       const { dataDir, dir, config } = command.opts<Record<string, string | undefined>>();
+      if (name === 'serve') {
+        const data = printable(dataDir ?? 'the data directory');
+        const files = `${data} and the files with settings, certificates and secrets`;
+        // After SIGTERM a member exits with 0, and its supervisor would not restart it.
+        dismiss = watchForStall(
+          `a disk or mount does not answer, or is full; check ${files}`,
+          'SIGKILL',
+        );
+        return;
+      }
       const file = /^(backup|snapshot)/.test(name) ? command.args[0] : undefined;
       const paths = [file, dataDir, dir, config].filter((path) => path && !path.includes('://'));
       const places = printable(paths.join(', ')) || 'the working directory';

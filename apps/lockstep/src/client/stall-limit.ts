@@ -10,6 +10,7 @@ const DAY_MS = 86_400_000;
 export interface StallWatch {
   readonly limitMs: number;
   readonly message: string;
+  readonly signal: NodeJS.Signals;
   /** One counter each: steps that were made, and waits that are exempt now. */
   readonly steps: Int32Array;
   readonly exempt: Int32Array;
@@ -52,9 +53,9 @@ export function unlessStalled<T>(wait: Promise<T>, cause: string): Promise<T> {
  * Ends the process if it makes no progress. A thread does that, because a file call can block the
  * event loop. Returns the function that cancels this.
  */
-export function watchForStall(cause: string): () => void {
+export function watchForStall(cause: string, signal: NodeJS.Signals = 'SIGTERM'): () => void {
   const message = `lockstep: ${describeStall(cause)}`;
-  const workerData: StallWatch = { limitMs: stallLimitMs(), message, steps, exempt };
+  const workerData: StallWatch = { limitMs: stallLimitMs(), message, signal, steps, exempt };
   const thread = new Worker(new URL('./stall-thread.js', import.meta.url), { workerData });
   // PID 1 ignores the signals that it sends to itself.
   thread.on('message', () => process.exit(1)).unref();

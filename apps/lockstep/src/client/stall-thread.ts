@@ -12,7 +12,7 @@ const BUSY_SHARE = 0.05;
 const BUSY_BLOCKS = 128;
 const CLEAN_UP_MS = 3000;
 
-const { limitMs, message, steps, exempt } = workerData as StallWatch;
+const { limitMs, message, signal, steps, exempt } = workerData as StallWatch;
 const tickMs = limitMs / TICKS;
 
 /** Grows by at least 1 in a tick with progress. */
@@ -31,7 +31,7 @@ try {
   writeSync(2, `\n${message}\n`);
 } finally {
   // An ordinary exit would wait for the call that hangs. SIGTERM lets the command remove its files.
-  process.kill(process.pid, 'SIGTERM');
+  process.kill(process.pid, signal);
   await sleep(CLEAN_UP_MS);
   process.kill(process.pid, 'SIGKILL');
   parentPort?.postMessage('alive');

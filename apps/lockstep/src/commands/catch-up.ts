@@ -4,6 +4,7 @@ import type { ClusterView, MemberView } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
 import { askAny, askMembers, askOne } from '../client/admin-client.ts';
 import { Progress } from '../client/progress.ts';
+import { describeStall, stallLimitMs } from '../client/stall-limit.ts';
 
 const POLL_MS = 500;
 const STALLED_MS = 30_000;
@@ -11,7 +12,7 @@ const STALLED_MS = 30_000;
 /**
  * Waits until a new member has caught up, or votes if it was added as a voter. Shows how much of
  * the snapshot or the log it has. Unless `patient`, it stops when the member is not running or
- * makes no progress.
+ * makes no progress. Otherwise it fails at the stall limit.
  */
 export async function awaitCatchUp(
   addresses: readonly string[],
@@ -39,6 +40,10 @@ export async function awaitCatchUp(
       if (member === undefined) throw new Error('the member was removed while it was catching up');
       if (hasCaughtUp(member) || (!patient && performance.now() - movedAt > STALLED_MS)) return;
       const name = member.name || member.peerAddress;
+      if (patient && performance.now() - movedAt > stallLimitMs()) {
+        const advice = 'it stays in the cluster, so start it or check its log';
+        throw new Error(describeStall(`${name} is not running or not catching up; ${advice}`));
+      }
       const [view, sent] = await Promise.all([viewOf(addresses, id), snapshotSent(members, id)]);
       if (sent !== undefined)
         show(`Sending a snapshot to ${name}`, 'bytes', sent.bytes, sent.total);

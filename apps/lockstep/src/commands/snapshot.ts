@@ -1,6 +1,5 @@
-import { createWriteStream, renameSync, rmSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { pipeline } from 'node:stream/promises';
 import { BoltReader, etcdContents } from '@lockstep/adapter-etcd';
 import { type Cipher, HeldBytes } from '@lockstep/backup';
 import type { CheckpointSnapshot } from '@lockstep/model';
@@ -28,6 +27,7 @@ interface Contents {
 
 /** A member waits for a read index and writes its checkpoint before it answers. */
 const START_MS_MAX = 120_000;
+const SYNC_BYTES = 16 * 1024 * 1024;
 
 /** `lockstep snapshot save`. Prefers a member that has a quorum. */
 export async function saveSnapshot(
@@ -88,7 +88,7 @@ async function download(
     }
   }
   try {
-    await pipeline(encrypt?.(received()) ?? received(), createWriteStream(path, { mode: 0o600 }));
+    await writeInSteps(path, encrypt?.(received()) ?? received());
     return plain;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error;
@@ -96,6 +96,23 @@ async function download(
   } finally {
     body.destroy();
     progress.finish();
+  }
+}
+
+/** One sync of a whole snapshot to a slow mount would look like a stall. */
+async function writeInSteps(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  const file = await open(path, 'w', 0o600);
+  try {
+    let unsynced = 0;
+    for await (const chunk of chunks) {
+      await file.appendFile(chunk);
+      unsynced += chunk.length;
+      if (unsynced < SYNC_BYTES) continue;
+      await file.datasync();
+      unsynced = 0;
+    }
+  } finally {
+    await file.close();
   }
 }
 

@@ -12,6 +12,7 @@ import {
   NodeFileSystem,
 } from '@lockstep/storage';
 import { RESTORE_MARKER, refuseIncomplete, syncName } from '@lockstep/storage/internal';
+import { unwatched } from '../client/stall-limit.ts';
 import type { Settings } from '../settings/settings.ts';
 import {
   hex64,
@@ -80,7 +81,7 @@ export async function openMemberData(
     // A restore may have been killed just after it wrote the identity file.
     rmSync(join(path, RESTORE_MARKER), { force: true });
     const { directory, initial } = await openOrCreate(fileSystem, path, settings, (fresh) =>
-      bootstrapOrJoin(fresh, say, peers),
+      unwatched(bootstrapOrJoin(fresh, say, peers)),
     );
     const { identity } = directory;
     checkAccess(path, [identity.log ?? 'wal', join('images', directory.image ?? '')]);

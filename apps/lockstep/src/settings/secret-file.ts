@@ -17,7 +17,7 @@ const LOOK_MS = 1000;
 /** A pipe, such as `<(command)`, can be read only once. */
 const piped = new Map<string, string>();
 
-function isPipe(path: string): boolean {
+export function isPipe(path: string): boolean {
   try {
     return !statSync(expandHome(path)).isFile();
   } catch {

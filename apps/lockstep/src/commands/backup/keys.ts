@@ -3,7 +3,9 @@ import { type Cipher, decryptWith, encryptTo, newKeyPair } from '@lockstep/backu
 import { LockstepError, printable } from '@lockstep/model';
 import { syncName } from '@lockstep/storage/internal';
 import { printJson, shellWord } from '../../client/output.ts';
+import { unwatched } from '../../client/stall-limit.ts';
 import { parseList } from '../../settings/option-value.ts';
+import { isPipe } from '../../settings/secret-file.ts';
 import { readTextFile } from '../../settings/text-file.ts';
 
 /** `lockstep backup keygen`. The file is the same as that of `age-keygen`. */
@@ -32,7 +34,10 @@ export async function readKeyFile(path: string | undefined): Promise<Cipher | un
     const why = 'pass the name of the file that holds the key';
     throw new LockstepError('INVALID_OPTION', '--decrypt-with', 'AGE-SECRET-KEY-…', why);
   }
-  return decryptWith(readTextFile('--decrypt-with', path)).catch(({ message }: Error) => {
+  const read = (): string => readTextFile('--decrypt-with', path);
+  // The program behind a pipe may ask for a passphrase.
+  const text = isPipe(path) ? await unwatched(Promise.resolve().then(read)) : read();
+  return decryptWith(text).catch(({ message }: Error) => {
     throw new LockstepError('INVALID_OPTION', '--decrypt-with', `'${path}'`, message);
   });
 }
