@@ -1,6 +1,6 @@
 // The backup page's steps, on three machines whose services have different user ids.
 import { chmodSync, chownSync, cpSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { hangingMount, testsWithMount } from '../support/hanging-mount.ts';
 import { freePortRange } from '../support/ports.ts';
@@ -10,15 +10,16 @@ import { ROOT } from '../support/tarballs.ts';
 
 const PATIENCE = { timeout: 90_000, interval: 1000 };
 
-it('the unit can write where the page mounts the share', () => {
+it('the unit can write to the share without naming its mount', () => {
   const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
   const [, path] = /Mount it at `(.*?)`/.exec(read('docs/operations/backup.md'))!;
-  expect(read('deploy/lockstep.service')).toContain(`\nReadWritePaths=-${path}\n`);
+  expect(read('deploy/lockstep.service')).toContain(`\nReadWritePaths=-${dirname(path!)}\n`);
 });
 
-it.runIf(canRunService && testsWithMount && isLong)(
-  'three members share a directory, and root restores them one by one under root_squash',
-  async () => {
+it.runIf(canRunService && testsWithMount && isLong).for(['a time', 'the newest point'])(
+  'three members share a directory, and root restores %s under root_squash',
+  { timeout: 300_000 },
+  async (point) => {
     const office = new Machine();
     const share = join(office.root, 'share');
     mkdirSync(share);
@@ -54,17 +55,25 @@ it.runIf(canRunService && testsWithMount && isLong)(
 
     const mount = Object.entries(hangingMount(share, { squashesRoot: true }).env);
     const steps = blockOf('operations/backup.md', 'systemctl stop')
-      .replace(/s3:\S+ --at ".*?"/, `${share} --at ${time}`)
+      .replace(/s3:\S+ --at ".*?"/, point === 'a time' ? `${share} --at ${time}` : share)
       .replace('lockstep snapshot', `${mount.map((pair) => pair.join('=')).join(' ')} $&`);
-    for (const machine of machines.slice(0, 2)) await machine.follow(steps);
+    const start = blockOf('operations/backup.md', 'systemctl start');
+    if (point === 'the newest point') {
+      for (const block of [steps, start])
+        for (const machine of machines) await machine.follow(block);
+      for (const machine of machines) await machine.ready();
+      expect(admin('get k').trim()).toBe('later');
+      return;
+    }
+    // With a time, a member can also be restored after the others have started.
+    for (const machine of machines.slice(0, 2)) await machine.follow(steps + start);
     await machines[0]!.ready();
     expect(admin('get k').trim()).toBe('wanted');
     await store('new');
     expect(readdirSync(share).filter((name) => name.includes('-'))).toHaveLength(2);
-    expect(await machines[2]!.follow(steps)).not.toMatch(/warning/i);
+    expect(await machines[2]!.follow(steps + start)).not.toMatch(/warning/i);
     await machines[2]!.ready();
     await machines[0]!.stop();
     expect(admin('get k').trim()).toBe('new');
   },
-  300_000,
 );

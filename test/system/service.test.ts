@@ -12,7 +12,9 @@ import { ZooKeeper } from '../support/zookeeper.ts';
 
 const INSTALL = blockOf('install.md', 'systemctl enable');
 // The page says that a file can take the place of the archive.
-const RESTORE = blockOf('operations/backup.md', 'systemctl stop')
+const RESTORE = ['systemctl stop', 'systemctl start']
+  .map((text) => blockOf('operations/backup.md', text))
+  .join('')
   .replace(/s3:\S+ --at ".*?"/, 'backup.snap')
   .replace(/\\\n +/, '');
 const save = (machine: Machine): string =>

@@ -1,6 +1,7 @@
 import {
   createReadStream,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readFileSync,
   renameSync,
@@ -66,6 +67,22 @@ describe('with a key', () => {
     const config = join(fresh(), 'lockstep.yaml');
     writeFileSync(config, `backup-to: ${fresh()}`);
     expect(await printed('--config', config)).not.toMatch(/--backup-to|not encrypted/);
+  });
+
+  it('the start command takes no keys from a snapshot that was not restored', async () => {
+    const { place, archive, flags } = await encrypted();
+    archive.recipients = [];
+    await archive.snapshot();
+    const { out } = await lockstep(
+      'snapshot',
+      'restore',
+      place,
+      '--data-dir',
+      fresh(),
+      ...flags,
+      ...at(35),
+    );
+    expect(out).toMatch(/Warning: .*other keys.*rehearsal.* --backup-encrypt-to PUBLIC_KEY\n/s);
   });
 
   it('restore and verify name the pieces that are not encrypted', async () => {
@@ -197,11 +214,16 @@ describe('a point', () => {
     await archive.entry(80, 800).entry(200, 900).log(8, { deletions });
     const [time] = /\S+ \S+Z(?=.*redis)/.exec((await lockstep('backup', 'list', place)).out)!;
     expect((await restore(place, '--at', time)).archive.warnings).toEqual([
-      expect.stringMatching(/AFTER the deletion of 9 of 9 keys in redis\/0.*--at-index 7\./),
+      expect.stringMatching(
+        /AFTER the deletion of 9 of 9 keys in redis\/0.*--cluster \S+ --at-index 7 /,
+      ),
     ]);
     for (const seconds of [79.999, 150]) {
       expect((await restore(place, ...at(seconds))).archive.warnings).toEqual([]);
     }
+    await new WrittenArchive(place, '00000000000000cd').entry(10, 5).snapshot();
+    const [flags] = /--.*index \d+/.exec((await lockstep('backup', 'list', place)).out)!;
+    expect(await indexOf(place, ...flags.split(' '))).toBe(7);
   });
 
   it('is refused for what is no archive', async () => {
@@ -213,6 +235,13 @@ describe('a point', () => {
 });
 
 describe('a fault', () => {
+  it('that the cluster found is shown by the list', async () => {
+    const { place, archive } = await ordinary();
+    mkdirSync(join(place, archive.timeline, 'notes'));
+    writeFileSync(join(place, archive.timeline, 'notes/damaged-3'), '\n');
+    expect((await lockstep('backup', 'list', place)).out).toMatch(/damage.*before \S+ 09:00:40/);
+  });
+
   it('of a log piece is named with the last point, and the restore leaves nothing', async () => {
     const { place, late } = await ordinary();
     expect(await verify(place)).toMatchObject({ code: 0, out: expect.stringContaining('all 5') });

@@ -152,7 +152,7 @@ function refusalAlarms({ name, instruments, nowMs }: OwnFacts): Alarm[] {
   ];
 }
 
-const quoted = (path: string): string => `'${path.replaceAll("'", "'\\''")}'`;
+export const quoted = (path: string): string => `'${path.replaceAll("'", "'\\''")}'`;
 
 function faultAlarms({ path, fault }: CertificateFile, { name }: OwnFacts): Alarm[] {
   if (fault === undefined) return [];

@@ -71,3 +71,9 @@ test('a tenant does not learn where the backup is', () => {
   );
   expect(JSON.stringify(view)).not.toContain('bucket');
 });
+
+test('the advice after damage ends with a command that can be pasted', () => {
+  const damage = { at: Date.now(), reason: 'a piece is missing' };
+  const [alarm] = backupAlarms('n1', { ...backup, target: '/my share', damage });
+  expect(alarm!.remedy).toMatch(/: lockstep backup verify '\/my share' --decrypt-with KEY_FILE$/);
+});

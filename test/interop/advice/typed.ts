@@ -42,6 +42,7 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   'lockstep backup keygen backup-key',
   'lockstep backup status',
   'lockstep backup verify archive',
+  'lockstep backup verify archive --decrypt-with backup-key',
   'lockstep fence sql mysql --remove',
   'lockstep fence sql postgresql',
   'lockstep init member n2=127.0.0.1',

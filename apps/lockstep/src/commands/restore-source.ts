@@ -21,8 +21,8 @@ export interface RestoreSource {
   readonly json?: object;
   /** The word for the source in the output. Defaults to `file`. */
   readonly noun?: string;
-  /** Flags for `serve` that continue the backup. */
-  readonly backupFlags?: string | undefined;
+  /** Flags for `serve` that continue the backup. Known after `fill`. */
+  readonly backup?: { readonly flags: string; readonly warning?: string } | undefined;
   /** Flags for `serve` that replace --listen-peer in the output. */
   readonly serveFlags?: string | undefined;
 }

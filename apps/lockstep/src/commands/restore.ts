@@ -197,12 +197,17 @@ function conclusion(
   const start = `lockstep serve --name ${self.name} --data-dir ${shellWord(directory)}`;
   const files = [configPath && `--config ${shellWord(configPath)}`, source.serveFlags];
   const flags = files.filter((flag) => flag).join(' ');
-  const backup = hasBackup || !source.backupFlags ? '' : ` ${source.backupFlags}`;
+  const backup = hasBackup || !source.backup ? '' : ` ${source.backup.flags}`;
+  const warning = backup && source.backup?.warning;
   return [
     `Restored member ${self.name} into ${directory} (new cluster ${cluster}).`,
     ...(source.summary ?? []),
     ...describeFloor(made.revisionBefore, made.floor),
     ...OLD_HOLDERS,
+    ...(warning ? [`Warning: ${warning}`] : []),
+    ...(source.backup
+      ? ['For a rehearsal, leave out the backup flags and settings: they write to the archive.']
+      : []),
     `Next: ${others.length === 0 ? '' : `${repeat}. Then `}start this member's service,`,
     `or run this${flags === '' ? ', adding your other --listen-* and TLS flags' : ''}:`,
     `  ${start} ${flags || `--listen-peer ${shellWord(self.dialAddress)}`}${backup}`,

@@ -1,5 +1,6 @@
 import type { Metric } from 'prom-client';
 import type { Alarm, BackupReport, BackupView, ClusterView } from '../api.ts';
+import { quoted } from '../own-alarms.ts';
 import type { ApiRoute } from '../route.ts';
 import { scrapedNumber } from '../scraped.ts';
 
@@ -44,18 +45,24 @@ export function backupAlarms(name: string, backup: BackupView | undefined): Alar
   return alarms;
 }
 
-function checkAlarms({ target, newest, damage, unchecked }: BackupView): Alarm[] {
+function checkAlarms({ target, encrypted, newest, damage, unchecked }: BackupView): Alarm[] {
   const alarms: Alarm[] = [];
   if (damage !== undefined && newest === undefined) {
     const reason = `The backup is damaged: ${damage.reason}.`;
-    const remedy = `A new snapshot repairs it. If this lasts, check that ${target} is writable.`;
+    const remedy =
+      'A new snapshot repairs it. ' +
+      `If this lasts, check that ${target} stores and returns whole files.`;
     alarms.push({ id: 'backup-damaged', level: 'error', reason, remedy, command });
   } else if (damage !== undefined && Math.abs(Date.now() - damage.at) < DAMAGE_SHOWN_MS) {
+    const place = quoted(target);
+    const verify = encrypted
+      ? `lockstep backup verify ${place} --decrypt-with KEY_FILE`
+      : `lockstep backup verify ${place}`;
     alarms.push({
       id: 'backup-damaged',
       level: 'warning',
       reason: `The backup was damaged: ${damage.reason}. The newest point avoids the damage.`,
-      remedy: `Find the cause. To see the lost points, run lockstep backup verify ${target}.`,
+      remedy: `Find the cause. To see the lost points, run: ${verify}`,
       command,
     });
   }

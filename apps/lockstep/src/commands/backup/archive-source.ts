@@ -2,13 +2,13 @@ import {
   type Archive,
   describePoint,
   formatTime,
+  type Piece,
   type Point,
   parseTimeline,
   piecesFor,
   readSummary,
   replay,
   resolvePoint,
-  TargetError,
   type Timeline,
   type Wanted,
 } from '@lockstep/backup';
@@ -38,13 +38,17 @@ export async function openArchivePoint(
   const deletions =
     wall === undefined ? [] : await deletionWarnings(archive, timeline, index, wall);
   let point: Point;
+  let backup: RestoreSource['backup'];
   const warnings = (): string[] => [
     ...damaged().map((damage) => `${damage}. Other pieces were used instead.`),
     ...plainWarnings([...archive.plain]).map((warning) => `${warning}.`),
     ...deletions,
     ...(alsoIndex === undefined
       ? []
-      : [`The clock went backwards after this point. --at-index ${alsoIndex} also fits the time.`]),
+      : [
+          'The clock went backwards after this point. ' +
+            `--cluster ${timeline.name} --at-index ${alsoIndex} also fits the time.`,
+        ]),
     ...(wanted.by === 'revision' && point.revision < wanted.value
       ? [`The next log entry goes beyond revision ${wanted.value}, and cannot be split.`]
       : []),
@@ -58,6 +62,7 @@ export async function openArchivePoint(
       await replay(archive, timeline, index, checkpoint);
       const { revision, wall } = checkpoint.machine;
       point = { index, revision, wall };
+      backup = await continuation(archive, timeline, index, flags.keyFile !== undefined);
     },
     close: () => archive.target.close(),
     highest,
@@ -71,7 +76,9 @@ export async function openArchivePoint(
       );
     },
     noun: `point, with --cluster ${timeline.name} --at-index ${index}`,
-    backupFlags: await backupFlags(archive, timeline),
+    get backup() {
+      return backup;
+    },
     get damaged() {
       return damaged();
     },
@@ -107,7 +114,7 @@ function onlyClusterAt({ timelines }: Archive, wall: number | undefined): string
 
 async function deletionWarnings(
   archive: Archive,
-  { logs }: Timeline,
+  { name, logs }: Timeline,
   index: number,
   wall: number,
 ): Promise<string[]> {
@@ -121,22 +128,33 @@ async function deletionWarnings(
       ({ keys, keysBefore, keyspace, ...start }) =>
         `This state is AFTER the deletion of ${keys} of ${keysBefore} keys in ${keyspace} began, ` +
         `at ${formatTime(start.wall)}. For the state before it, restore into an empty directory ` +
-        `with --at-index ${start.index - 1}.`,
+        `with --cluster ${name} --at-index ${start.index - 1} instead of --at.`,
     );
 }
 
-/** With the keys of the newest snapshot, which may have replaced those of the restored point. */
-async function backupFlags(
-  { target }: Archive,
-  { snapshots }: Timeline,
-): Promise<string | undefined> {
-  for (const { name } of snapshots.toReversed()) {
-    const summary = await readSummary(name, target.get(name)).catch((error: unknown) => {
-      if (error instanceof TargetError && error.fault === 'unreachable') throw error;
-    });
-    if (!summary) continue;
-    const keys = summary.recipients.join(',');
-    const encrypt = keys && ` --backup-encrypt-to ${shellWord(keys)}`;
-    return printable(`--backup-to ${shellWord(target.url)}${encrypt}`);
+/** Headers are not authenticated, so the newest and the restored snapshot must agree on keys. */
+async function continuation(
+  archive: Archive,
+  timeline: Timeline,
+  index: number,
+  hasKey: boolean,
+): Promise<NonNullable<RestoreSource['backup']>> {
+  const { target } = archive;
+  const keysOf = ({ name }: Piece): Promise<string | undefined> =>
+    readSummary(name, target.get(name)).then(
+      ({ recipients }) => recipients.toSorted().join(','),
+      () => undefined,
+    );
+  const keys = await keysOf(piecesFor(archive, timeline, index)[0]);
+  const newest = await keysOf(archive.intact(timeline).snapshots.at(-1)!);
+  const to = `--backup-to ${shellWord(target.url)}`;
+  if (keys !== undefined && keys === newest && (keys !== '' || !hasKey)) {
+    return { flags: printable(keys === '' ? to : `${to} --backup-encrypt-to ${shellWord(keys)}`) };
   }
+  return {
+    flags: printable(`${to} --backup-encrypt-to PUBLIC_KEY`),
+    warning:
+      'Some snapshots have other keys, have none, or cannot be read. ' +
+      'Replace PUBLIC_KEY with your key.',
+  };
 }

@@ -34,7 +34,7 @@ export async function listArchive(
   archive.target.close();
   const damaged = [...archive.damaged.keys()].map((name) => archive.describeDamage(name));
   if (json) return printJson({ archive: archive.target.url, clusters, damaged });
-  clusters.forEach(print);
+  for (const one of clusters) print(one, archive.timelines.length > 1);
   for (const damage of damaged) console.log(printable(`Warning: ${damage}.`));
 }
 
@@ -42,12 +42,16 @@ async function listed(archive: Archive, timeline: Timeline) {
   const ranges = rangesOf(timeline);
   const newest = timeline.snapshots.at(-1);
   const deletions = await deletionsIn(archive, timeline.logs);
+  const floor = timeline.notes?.findLast(({ kind }) => kind === 'damaged')?.number ?? 0;
+  const hasDamage = timeline.snapshots.some(({ last }) => last < floor);
+  const repairedAt = timeline.snapshots.find(({ last }) => last >= floor)?.wallMax;
   return {
     cluster: timeline.name,
     sizeBytes: [...timeline.snapshots, ...timeline.logs].reduce((sum, { size }) => sum + size, 0),
     encryptedTo: (newest && (await archive.summary(newest)))?.recipients,
     ranges: ranges.map(({ from, to, snapshots }) => ({ from, to, snapshots: snapshots.length })),
     gaps: gapsOf(timeline),
+    damage: hasDamage ? { repairedAt } : undefined,
     deletions: deletions.map((deletion) => {
       const before = deletion.index - 1;
       const isKept = ranges.some(({ from, to }) => from.index <= before && before <= to.index);
@@ -69,7 +73,11 @@ export async function deletionsIn(archive: Archive, logs: readonly Piece[]): Pro
   return [...found.values()].sort((a, b) => a.index - b.index);
 }
 
-function print({ cluster, sizeBytes, encryptedTo, ranges, gaps, deletions }: Listed): void {
+function print(
+  { cluster, sizeBytes, encryptedTo, ranges, gaps, damage, deletions }: Listed,
+  hasOthers: boolean,
+): void {
+  const choice = hasOthers ? `--cluster ${cluster} ` : '';
   const keys = encryptedTo?.length ? `encrypted to ${encryptedTo.join(', ')}` : 'not encrypted';
   console.log(
     printable(`Cluster ${cluster}: ${formatBytes(sizeBytes)}${encryptedTo ? `, ${keys}` : ''}`),
@@ -87,6 +95,13 @@ function print({ cluster, sizeBytes, encryptedTo, ranges, gaps, deletions }: Lis
     );
   }
   for (const gap of gaps) console.log(`Gap: ${describeGap(gap)}.`);
+  if (damage !== undefined) {
+    const before = damage.repairedAt ? ` before ${formatTime(damage.repairedAt)}` : '';
+    console.log(
+      `Warning: the cluster found damage, so points${before} may be lost. ` +
+        'Verify the archive to see which.',
+    );
+  }
   if (deletions.length === 0) return;
   const part = `, the newest ${DELETIONS_SHOWN} of ${deletions.length} (--json shows all)`;
   console.log(`Large deletions${deletions.length > DELETIONS_SHOWN ? part : ''}:`);
@@ -98,7 +113,7 @@ function print({ cluster, sizeBytes, encryptedTo, ranges, gaps, deletions }: Lis
         formatTime(wall),
         keyspace,
         `${keys} of ${keysBefore}`,
-        restoreIndex === undefined ? 'not stored' : `--at-index ${restoreIndex}`,
+        restoreIndex === undefined ? 'not stored' : `${choice}--at-index ${restoreIndex}`,
       ]),
   );
 }
