@@ -124,10 +124,8 @@ it("a holder's keep-alive does not wait for a turn on the event loop", async () 
   const post = vi.spyOn(nodeScheduler, 'post').mockImplementation(() => {});
   const other = { protocol: 'other', host: '127.0.0.2', describe: () => ({}), close() {} };
   const busy = server.replica.clients!.connect(other);
-  const spend = () => {
-    server.clock.aheadMs += 20;
-    countWork(20 * WORK.ms);
-  };
+  vi.spyOn(server.clock, 'monotonicMs').mockReturnValue(server.clock.monotonicMs());
+  const spend = () => countWork(20 * WORK.ms);
   for (let flows = 0; flows < 4; flows++) busy.newFlow().read('report', 0, spend);
   const held = post.mock.calls.map(([callback]) => callback);
   post.mockRestore();

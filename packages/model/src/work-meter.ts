@@ -1,5 +1,5 @@
-// Counts the work of the request that is running, for the scheduler. The rest of the code only
-// adds to the meter, so it never affects a result, and any release may change the prices.
+// Counts the work of the request that is running, for the scheduler. No result may depend on
+// the meter, so any release may change the prices.
 
 /** Prices in the steps of a transaction's budget, which take about 40 ns. */
 export const WORK = {

@@ -1,4 +1,5 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
+import { countWork, takeWork } from '@lockstep/model/internal';
 import {
   type KeyspaceDefinition,
   MEMORY_LIMIT_LEVEL,
@@ -211,6 +212,14 @@ function noteDropped(tx: Transaction, key: ByteString, db: number): void {
 
 /** Frees one batch of the oldest dropped collection. */
 export function freeDropped(tx: Transaction): void {
+  // Another client may have dropped it, so the scheduler must not charge this command.
+  const ownWork = takeWork();
+  freeOldest(tx);
+  takeWork();
+  countWork(ownWork);
+}
+
+function freeOldest(tx: Transaction): void {
   // One record is LAST_NUMBER, which is not a dropped collection.
   if (tx.size(collectionKeyspace) < 2) return;
   let dropped: { readonly key: ByteString; readonly db: number } | undefined;

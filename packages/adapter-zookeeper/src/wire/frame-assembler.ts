@@ -35,7 +35,7 @@ export class FrameAssembler {
     const needed = kept + chunk.length;
     if (!this.#owned || this.#end + chunk.length > this.#buffer.length) {
       const fits = this.#owned && needed <= this.#buffer.length;
-      const target = fits ? this.#buffer : Buffer.allocUnsafeSlow(needed * 2);
+      const target = fits ? this.#buffer : Buffer.allocUnsafeSlow(Math.max(needed, 2 * kept));
       this.#buffer.copy(target, 0, this.#start, this.#end);
       this.#buffer = target;
       this.#start = 0;

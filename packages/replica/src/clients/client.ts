@@ -59,6 +59,8 @@ export class Client {
   /** Time on this member's event loop, including the apply of its commands. */
   workMs = 0;
   group: Group;
+  /** Its requests since the last one that cost a quantum. */
+  streak = 0;
   readonly #host: ClientHost;
   readonly #flows = new Set<Flow>();
   #tenant: string | undefined;

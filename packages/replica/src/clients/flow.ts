@@ -1,5 +1,5 @@
-import { type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
 import { countWork, takeWork, WORK } from '@lockstep/model/internal';
+import { type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Budget } from './budget.ts';
 import type { Client, ClientHost } from './client.ts';
@@ -51,8 +51,6 @@ export class Flow implements Waiting {
   #isClosed = false;
   /** The kind of its steps that name none. */
   readonly #plain = new Kind();
-  /** All its requests that name a kind. */
-  readonly #named = new Kind();
   #awaited: Turn | undefined;
   #turn: Turn | undefined;
   #step: Claim | undefined;
@@ -192,8 +190,12 @@ export class Flow implements Waiting {
     // A new kind kept others out of the window, however cheap it was.
     if (claim.kind.isMeasured || excessMs > 0) claim.lane?.charge(excessMs);
     claim.kind.add(ms);
-    this.#named.add(ms);
+    this.#record(ms + overheadMs(bytes));
     this.client.workMs += overheadMs(bytes) - overheadMs(0);
+  }
+
+  #record(ms: number): void {
+    this.client.streak = ms < QUANTUM_MS ? this.client.streak + 1 : 0;
   }
 
   #kindOf(resource: Resource, name: string, bytes: number): Kind {
@@ -223,7 +225,7 @@ export class Flow implements Waiting {
     const budget = resource.budgetFor(demandMs);
     if (resource.queue.waiting === 0 && budget.hasRoom) return { kind, budget, lane: undefined };
     const lanes = isLog ? this.client.group.log : this.client.group.loop;
-    const lane = lanes.laneFor(kind, demandMs, this.#named.expectedMs < QUANTUM_MS);
+    const lane = lanes.laneFor(kind, demandMs, this.client.streak);
     if (resource.letsSkip(lane, budget)) return { kind, budget, lane };
     const turnMs = Math.min(QUANTUM_MS, lane.sizeMs ?? QUANTUM_MS);
     this.#awaited = { resource, lane, kind, stepsMs: turnMs, commandsMs: turnMs };
@@ -273,7 +275,7 @@ export class Flow implements Waiting {
     const dueMs = Math.max(ms, Math.min(QUANTUM_MS, tookMs));
     const { kind, budget, lane } = this.#step!;
     kind.add(ms);
-    if (kind !== this.#plain) this.#named.add(ms);
+    if (kind !== this.#plain) this.#record(ms);
     budget?.use(Math.max(ms, tookMs));
     if (budget !== undefined) this.#busyMs += ms;
     if (this.#turn !== undefined) {
@@ -306,8 +308,8 @@ export class Flow implements Waiting {
   }
 }
 
-const trafficOf = ({ requests, bytesIn, bytesOut }: Client): number =>
-  requests * WORK.step + (bytesIn + bytesOut) * WORK.byte;
+const trafficOf = ({ requests, bytesOut }: Client): number =>
+  requests * WORK.step + bytesOut * WORK.byte;
 
 /** A flow's command on its way through the log. */
 export class Submitted implements CommandWaiter {

@@ -1,9 +1,10 @@
 // Rule 3 of decision 17: flows wait behind those of their group that ask for about as much.
 import type { Kind } from './kinds.ts';
-import { QUANTUM_MS, Share } from './share.ts';
+import { Share } from './share.ts';
 
 /** The largest demand of each lane. */
 const SIZES_MS = [1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4, Number.POSITIVE_INFINITY];
+const LONG_STREAK = 16;
 
 export interface Waiting {
   /** Runs its turn. */
@@ -38,13 +39,13 @@ export class Lanes extends Share {
   readonly #lanes: Lane[] = [];
 
   /**
-   * A kind can look costly or unknown because of what other flows sent. So a flow whose own
-   * requests were cheap does not wait behind those whose requests were not.
+   * A crowd can fill any lane with requests that look like a lock. So each lane exists three times,
+   * for connections with no, a short or a long streak of small requests.
    */
-  laneFor({ isMeasured, name }: Kind, demandMs: number, wasFlowCheap: boolean): Lane {
+  laneFor({ isMeasured, name }: Kind, demandMs: number, streak: number): Lane {
     let size = isMeasured ? 0 : SIZES_MS.length + Number(name.startsWith('#'));
     while (isMeasured && demandMs > SIZES_MS[size]!) size++;
-    const index = 2 * size + Number(demandMs > QUANTUM_MS && wasFlowCheap);
+    const index = 3 * size + Number(streak > 0) + Number(streak >= LONG_STREAK);
     this.#lanes[index] ??= new Lane(this, SIZES_MS[size]);
     return this.#lanes[index];
   }
