@@ -1,5 +1,5 @@
-import { countWork, takeWork, WORK } from '@lockstep/model/internal';
 import { type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
+import { countWork, takeWork, WORK } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Budget } from './budget.ts';
 import type { Client, ClientHost } from './client.ts';
