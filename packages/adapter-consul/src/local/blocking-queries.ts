@@ -27,6 +27,7 @@ const UNREPEATABLE_WAIT_MS = 100;
 const JITTER = 1 / 16;
 /** So many woken queries are handed to their flows in one iteration of the event loop. */
 const WAKE_BATCH = 1024;
+const READ = 'consul read';
 
 const TOO_MANY = textReply(
   429,
@@ -130,7 +131,7 @@ export class BlockingQueries {
 
   /** Runs `then` in the call's flow once the state is new enough, or fails the call. */
   whenCurrent(call: Call, options: ReadOptions, then: () => void): void {
-    const reached = (): void => this.flowOf(call).run(then);
+    const reached = (): void => this.flowOf(call).read(READ, 0, then);
     if (options.consistency === 'stale') this.#replica.attend?.();
     if (this.contact.allowsLocal(options) && hasJoined(this.#replica)) reached();
     else readIndex(this.#replica, { reached, failed: (why) => this.#fail(call, why) });
@@ -241,7 +242,7 @@ export class BlockingQueries {
     const { call, options, read } = query;
     this.#end(query);
     const answer = (): void => this.#look(call, options, read, 0);
-    if (this.#isDraining) this.flowOf(call).run(answer);
+    if (this.#isDraining) this.flowOf(call).read(READ, 0, answer);
     else this.whenCurrent(call, options, answer);
   }
 
@@ -270,7 +271,7 @@ export class BlockingQueries {
       if (left-- === 0) break;
       const { call, options, read, endsAtMs } = query;
       this.#end(query);
-      this.flowOf(call).run(() => this.#look(call, options, read, endsAtMs));
+      this.flowOf(call).read(READ, 0, () => this.#look(call, options, read, endsAtMs));
     }
     this.#isWaking = this.#woken.size > 0;
     if (this.#isWaking) this.#ports.scheduler.post(this.#resumeWoken);

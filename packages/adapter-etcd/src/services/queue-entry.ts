@@ -176,7 +176,7 @@ export class QueueEntry {
 
   /** Finding the predecessor visits the whole queue, so it is this client's work. */
   #look(): void {
-    this.#server.connectionOf(this.#call).reads.run(() => this.#decide());
+    this.#server.connectionOf(this.#call).reads.read('etcd queue', 0, () => this.#decide());
   }
 
   /** Grants, waits or fails. Local state is recent enough, since our own put is applied. */

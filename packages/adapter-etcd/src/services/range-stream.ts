@@ -77,7 +77,7 @@ export class RangeStream {
       const head = { ...part, rows: part.rows.slice(0, count), count: 0, more: false };
       const rest = { ...part, rows: part.rows.slice(count) };
       this.#call.send({ rangeResponse: rangeResponse(undefined, head) }, () =>
-        flow.run(() => this.#send(rest)),
+        flow.read('etcd slice', 0, () => this.#send(rest)),
       );
       return;
     }
@@ -85,7 +85,7 @@ export class RangeStream {
     const response = rangeResponse(last ? this.#header : undefined, part);
     this.#call.send(
       { rangeResponse: response },
-      last ? undefined : () => flow.run(() => this.#next()),
+      last ? undefined : () => flow.read('etcd slice', 0, () => this.#next()),
     );
     if (last) this.#call.end();
   }

@@ -83,7 +83,7 @@ export function inFlow<T>(socket: Socket, step: () => T): Promise<T | undefined>
     const closed = (): void => resolve(undefined);
     if (socket.destroyed) return closed();
     socket.once('close', closed);
-    flow.run(() => {
+    flow.read('admin step', 0, () => {
       socket.off('close', closed);
       flow.close();
       try {

@@ -37,11 +37,11 @@ export const SHARING: readonly Mutant[] = [
     name: 'no-window',
     title: 'the log admits any amount of work',
     firstSeed: firstCheckedSeed,
-    killedBy: ['QuietGoesFirst'],
+    killedBy: ['QuietGoesFirst', 'SurpriseIsBounded'],
     edits: [
       {
         file: `${CLIENTS}/flow.ts`,
-        find: 'submitted.roomMs = Math.max(knownMs,',
+        find: 'submitted.roomMs = Math.max( knownMs,',
         replace: 'submitted.roomMs = Math.min(0,',
       },
     ],
@@ -76,7 +76,7 @@ export const SHARING: readonly Mutant[] = [
     name: 'turns-are-free',
     title: 'a share keeps its turn for as long as it has work',
     firstSeed: firstCheckedSeed,
-    killedBy: ['NoStarvation'],
+    killedBy: ['NoStarvation', 'EqualShares'],
     edits: [
       {
         file: `${CLIENTS}/share.ts`,

@@ -72,9 +72,9 @@ export class CarelessClient extends ProtocolClient {
           connection.renew(() => {});
           ping();
         });
+      if (protocol === 'zookeeper') ping();
       connection.open((failure) => {
         if (failure !== undefined) end(failure);
-        if (protocol === 'zookeeper') ping();
         for (let i = 0; i < REQUESTS / connections.length && !isOver; i++)
           connection[kind](answered);
       });

@@ -79,7 +79,8 @@ const zookeeper: Connect = ({ world, name }, adapters, key, timeoutMs) => {
     },
     write: (done) => ask(OpCode.SetData, bodies.setData(path, key, -1), done),
     read: (done) => ask(OpCode.GetData, bodies.read(path, false), done),
-    renew: (done) => ask(OpCode.Ping, () => {}, done, Xid.Ping),
+    renew: (done) =>
+      connection.isOpen ? ask(OpCode.Ping, () => {}, done, Xid.Ping) : done('not connected'),
     close: () => connection.close(),
   };
 };

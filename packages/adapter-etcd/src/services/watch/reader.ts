@@ -90,14 +90,15 @@ export class HistoryReader {
       return;
     }
     this.#server.replica.readHistory(stretch.missing, (error, records) => {
-      if (error === undefined) this.#flow.run(() => this.#append(watcher, stretch, records));
+      if (error === undefined)
+        this.#flow.read('etcd history', 0, () => this.#append(watcher, stretch, records));
       else if (error.code === 'COMPACTED') this.#again();
       else this.#running = false;
     });
   }
 
   #again(): void {
-    this.#flow.run(() => this.#step());
+    this.#flow.read('etcd history', 0, () => this.#step());
   }
 
   #endCompacted(watcher: Watcher, compacted: Revision): void {

@@ -115,7 +115,7 @@ export class Gateway {
     http.on('end', () => {
       clearTimeout(timer);
       reader.endInput();
-      connection.calls.run(() => {
+      connection.calls.read('etcd gateway', 0, () => {
         if (request === undefined) connection.count(0);
         request ??= fromJson(endpoint.requests.type, {});
         error ??= this.#refusal(endpoint, http, request);
