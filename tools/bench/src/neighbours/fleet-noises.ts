@@ -1,4 +1,4 @@
-// Programs with many workers. Each worker sends little, and most requests look cheaper than they are.
+// Programs with many workers. Each sends little, and most requests look cheaper than they are.
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdApi } from '@lockstep/adapter-etcd';
@@ -51,7 +51,8 @@ export const FLEET_NOISES: readonly Noise[] = [
       let sent = 0;
       return {
         send() {
-          const script = `for i = 1, ARGV[1] do redis.call("INCR", KEYS[1]) end return "${name}:${++sent}"`;
+          const loop = 'for i = 1, ARGV[1] do redis.call("INCR", KEYS[1]) end';
+          const script = `${loop} return "${name}:${++sent}"`;
           return askRedis(connection, ['EVAL', script, '1', 'done', sent % 4 === 0 ? '2000' : '1']);
         },
         close: () => connection.close(),
