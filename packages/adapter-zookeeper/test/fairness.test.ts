@@ -1,5 +1,5 @@
-import { countWork, WORK } from '@lockstep/model/internal';
 import { LockstepError, runWhole } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
 import type { CommandWaiter } from '@lockstep/replica';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { zookeeperAdapter } from '../src/index.ts';

@@ -56,7 +56,10 @@ afterAll(async () => {
 
 async function doctor(): Promise<string> {
   let printed = '';
-  const collect = (text: unknown): boolean => (printed += text) !== '';
+  const collect = (text: unknown): boolean => {
+    printed += text;
+    return true;
+  };
   const spies = [
     vi.spyOn(console, 'log').mockImplementation(collect),
     vi.spyOn(process.stdout, 'write').mockImplementation(collect),

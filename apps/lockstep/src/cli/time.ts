@@ -9,7 +9,7 @@ const ZONE = String.raw`(?<zone>z|(?:utc|gmt)?[+-]\d\d(?::?\d\d)?|utc|gmt)?`;
 
 const FORMS = [
   // ISO 8601 and its relatives. systemd adds the weekday, and Go the zone's name after the offset.
-  String.raw`${WEEKDAY}${DATE}[t _]${CLOCK} ?${ZONE}(?: [a-z]+)?`,
+  `${WEEKDAY}${DATE}[t _]${CLOCK} ?${ZONE}(?: [a-z]+)?`,
   // Mail and HTTP headers.
   String.raw`${WEEKDAY}(?<day>\d\d?) (?<month>[a-z]{3}) (?<year>\d{4}) ${CLOCK} ?${ZONE}`,
   // The output of `date`.
