@@ -68,6 +68,14 @@ it("a database that another tenant's client has selected is not given away", asy
   expect(await run('tenant add pay --redis-database 3')).toContain('all of database 3');
 });
 
+it('a command does not inherit the secret of an earlier one in its process', async () => {
+  const { replica, tenant, run } = await open();
+  await tenant('shop');
+  const { secret } = await addTenant(replica, 'pay');
+  expect(await run(`tenant list --secret ${secret}`)).not.toContain('shop');
+  expect(await run('tenant list')).toContain('shop');
+});
+
 it("a tenant's console lists its own database, and no other", async () => {
   const { tenant } = await open();
   const [pay, shop] = [await tenant('pay', { database }), await tenant('shop')];

@@ -112,7 +112,7 @@ export function completeSharedFlags(program: Command): void {
     trustMembers(given);
     // An administrator who has just added a tenant often has its secret in a variable.
     const isTyped = (given.secret ?? given.secretFile) !== undefined;
-    if (isTyped || !managesTenants(command)) useTenantSecret(given);
+    useTenantSecret(isTyped || !managesTenants(command) ? given : undefined);
     rememberConnection(typedConnectionFlags(command), env.LOCKSTEP_RUN);
     if (usesAdmin) useAdminToken(given, command.opts<AdminFlags>().admin);
   });

@@ -34,9 +34,9 @@ let secret: SecretSource | undefined;
 export const tenantSecret = (): string | undefined => secret?.();
 export const tenantSecretSource = (): SecretSource | undefined => secret;
 
-/** Throws INVALID_OPTION. */
-export function useTenantSecret(given: SecretFlags): void {
-  secret = tenantSecretOf(given);
+/** With undefined, no secret is used, not even a variable's. Throws INVALID_OPTION. */
+export function useTenantSecret(given: SecretFlags | undefined): void {
+  secret = given && tenantSecretOf(given);
 }
 
 let token: string | undefined;
