@@ -4,7 +4,7 @@ import type { DeferringRaft } from '@lockstep/raft';
 /** Several consecutive commits slower than this suggest that a deferred follower may be faster. */
 const SLOW_COMMIT_MS = 1;
 const SLOW_COMMITS_MAX = 3;
-/** All followers may be that slow: trying the others more often would only cost frames. */
+/** Minimum time between reports. If all followers are slow, each report only costs frames. */
 const REPORT_PAUSE_MS = 250;
 
 /** Releases deferred messages within `delayMs`, and reports when the chosen quorum is slow. */

@@ -48,13 +48,26 @@ import { PeerOutbox } from './peer-outbox.ts';
 import { ProgressWatch } from './progress-watch.ts';
 import { raftConfigOf } from './raft-config.ts';
 
-/** A follower whose leader's socket is gone waits 50–200 ms instead of its timeout. */
+/** When its connection to the leader closes, a follower campaigns after 50–200 ms. */
 const LEADER_LOST_MS = 200;
 
 /**
  * A member's loop. Inputs only enqueue work and wake it. Each iteration steps the inputs, ticks,
  * gathers commands, takes Raft's work, sends one frame per peer, appends to the log and applies for
  * one time slice.
+ *
+ * Invariants:
+ * - Iterations never overlap or nest. `wake` only schedules one, and work that an iteration leaves
+ *   over schedules the next.
+ * - A message that must hold after a crash, such as a vote or an acknowledgement of entries, is
+ *   sent only after its append is durable (`#stepAppended`). That includes messages to this member
+ *   itself. Other messages leave before the append, so that the members' disks work in parallel.
+ * - Entries are applied in log order, and only when they are committed and durable on this member.
+ * - A read is answered only after the state machine has applied its read index.
+ * - This member advances cluster time only while it leads and has contact with a quorum.
+ * - While a damaged log waits for peers (`pausedFor`), Raft does not tick, and nothing is appended
+ *   or applied.
+ * - An exception in an iteration stops the member, because its state may be half changed.
  */
 export class Loop implements NetworkHandler {
   readonly options: ReplicaOptions;
@@ -78,7 +91,7 @@ export class Loop implements NetworkHandler {
   clients: Clients | undefined;
   /** Called at the end of each iteration: serving, contact or leader may have changed. */
   afterIteration: () => void = () => {};
-  /** Called when the cluster has voided this incarnation. */
+  /** Called when the cluster has ended this incarnation, and no longer applies its commands. */
   expired: (incarnation: number) => void = () => {};
   stopped = false;
   readonly trust: Trust;
@@ -161,7 +174,7 @@ export class Loop implements NetworkHandler {
       member,
       (id) => this.isLinked(id) && this.contact.heardWithin(id, 3 * heartbeatMs, this.nowMs),
     );
-    // A finished installation replaces the log, so its position takes precedence.
+    // An installed snapshot replaces the log, so the snapshot's position takes precedence.
     const start = recovered.installed ?? recovered.position;
     if (start.term > this.raft.term) this.raft.abstainThrough(start.term);
     this.compaction = new LogCompaction(this.log, this.raft, settings, start);
@@ -420,7 +433,8 @@ export class Loop implements NetworkHandler {
       raft.appliedTo(appliedIndex);
       this.log.setApplied(appliedIndex, this.configuration);
     }
-    // A member that waits for its disk, or has no clients, must not slow the others.
+    // Reporting a lag slows the clients of all members. Do not report one if apply only waits for
+    // the disk, or if no client here would notice it.
     const isBehind = more && Boolean(this.clients?.count);
     this.#lag.update(appliedIndex, isBehind ? this.applier.waiting : 0, nowMs);
     this.reader.applied(appliedIndex);
@@ -432,8 +446,9 @@ export class Loop implements NetworkHandler {
   }
 
   /**
-   * On an idle follower, apply runs once per `deferralMs` so that it delays no acknowledgement. The
-   * commit of the last entry causes another iteration, which applies at once.
+   * A follower on which no client waits applies only once per `deferralMs`, so that applying does
+   * not delay its acknowledgements. Nothing stays unapplied: it postpones only while its log has
+   * uncommitted entries, and their commit starts another iteration.
    */
   #postponesApply(nowMs: number): boolean {
     const { raft, forwarder, reader, renewals, settings } = this;
@@ -445,6 +460,7 @@ export class Loop implements NetworkHandler {
     return false;
   }
 
+  /** Reports durable appends to Raft, and releases the messages that waited for them. */
   #stepAppended(): void {
     for (const { sequence, after } of this.#appender.take()) {
       this.raft.appendDone(sequence);

@@ -115,7 +115,7 @@ export class Meter {
     this.#askLeader();
   }
 
-  /** Only the leader knows how much there is to catch up with. */
+  /** Measures the time to catch up. A read index shows when the leader's commits are applied. */
   #askLeader(): void {
     const following = this.#following;
     if (following === undefined || following.asked) return;

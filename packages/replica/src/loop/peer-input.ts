@@ -30,11 +30,11 @@ export interface PeerInputOptions {
   readonly subscribers: Subscribers;
   readonly repair: {
     received(from: MemberId, payload: Uint8Array): void;
-    /** True when log repair keeps this message from Raft. */
+    /** True if Raft must not get this message, because the log is being repaired. */
     holds(from: MemberId, message: PeerMessage): boolean;
   };
   readonly inquiry: { holds(from: MemberId, message: PeerMessage): boolean };
-  /** Last number applied here of that member's incarnation; 0 when unknown. */
+  /** The sequence number of that incarnation's last command applied here; 0 when unknown. */
   lastSequence(member: MemberId, incarnation: Incarnation): Sequence;
   /** This member leads and can take commands. */
   leads(): boolean;
@@ -127,7 +127,7 @@ export class PeerInput {
         }
         return;
       case 'clock':
-        // A stamp from an earlier connection may come from another process of that member.
+        // A sample from an earlier connection may come from another process of that member.
         if (this.#options.linkOf(link.member) === link.link) {
           contact.received(link.member, message, nowMs);
         }

@@ -72,12 +72,13 @@ interface Touched extends LockPlace {
  * docs/internals/bridge.md.
  */
 export class BridgeWrites implements BridgePart {
-  /** The claims that the strict rules would have refused. */
+  /** Claims that pass now but are refused from `STRICT_BRIDGE_LEVEL` on. `doctor` lists them. */
   readonly #foreseen: RefusalLog;
   readonly #tx: MachineTransaction;
   readonly #bindings: KeyspaceTable;
   /** Events below this index have been processed, or were caused by the bridge itself. */
   #seen = 0;
+  /** False for expiries and system commands, which cannot be undone. */
   #mayRefuse = true;
   /** Work that is deferred to the end of the transaction, in order. */
   #requests: (() => void)[] = [];
@@ -122,14 +123,18 @@ export class BridgeWrites implements BridgePart {
     const turn = reservedTurn(tx, lockPlace, this.#claimantAt(lockPlace));
     const kind = kindOf(tx, lock, place);
     if (turn === undefined || kind.form !== 'key' || this.#seen < tx.events.length) return;
-    // Scripts read before they write, so only a record can stop them. `showHead` deletes it later.
+    // The turn is reserved for another client. A script reads the key before it writes, so the key
+    // must look taken. `showHead` deletes this mirror at the end of the transaction.
     probe('bridged turn kept for its claimant');
     kind.putMirror(tx, key, mirroredOwner(tx, lock, turn), turn.deadline);
     this.acceptChanges();
     this.#requests.push(() => this.#moved.set(lock.name, lock));
   }
 
-  /** Requests run after the check of a tenant's writes, so they skip the locks of others. */
+  /**
+   * The bridged place at this key, unless the tenant may not write the key. Deferred requests run
+   * after the tenant's writes were checked, so that check would not catch them.
+   */
   #requestedPlace(keyspace: AnyKeyspace, key: ByteString): LockPlace | undefined {
     const lockPlace = lockPlaceAt(this.#tx, keyspace, key);
     const isForeign = lockPlace && this.#tx.tenant?.mayRecord('write', keyspace, key) === false;
@@ -323,7 +328,8 @@ export class BridgeWrites implements BridgePart {
       this.#evict(lock, contender.ticket, delay);
       return;
     }
-    // A closed lock has a new token, which nobody holds.
+    // A record with the same token keeps its position. So does a lock that a delay has closed,
+    // although closing gave it a new token.
     if (
       record !== undefined &&
       (record.token === before?.token || isClosed(tx, kind.keyspace, key))
@@ -334,7 +340,7 @@ export class BridgeWrites implements BridgePart {
     this.#moved.set(lock.name, lock);
   }
 
-  /** Only a lost holder causes a delay: `#mayRefuse` is false for expiries and system commands. */
+  /** A delay follows only a holder that an expiry or a system command removed, not a release. */
   #delayAfterLoss(
     { lock, kind, key, wasClosed }: Touched,
     contender: BridgeContender,
@@ -347,6 +353,19 @@ export class BridgeWrites implements BridgePart {
     return delayByRule(tx, lock, record === undefined ? 0 : record.deadline - tx.time);
   }
 
+  /**
+   * Queues a client's record that is not in the queue yet. `#leave` has run for all changes, so a
+   * record that was deleted or got a new token has already lost its old position.
+   *
+   * Invariants:
+   * - Every record that claims the lock is in the queue. A record that cannot be queued undoes
+   *   the transaction, or is deleted if the transaction cannot be undone.
+   * - A record's ticket is its token, and a new ticket is above all others in the queue. Only the
+   *   head holds the lock, so tokens rise in the order of the grants.
+   * - At a single-key place, having the record means holding the lock. So that record is the head:
+   *   either the queue was empty, or the record replaces the turn or waiter that was the head.
+   * - Each contender is one holder. A shared lock is never queued.
+   */
   #join(change: Touched): void {
     const tx = this.#tx;
     const { lock, kind, key, place } = change;
@@ -355,12 +374,14 @@ export class BridgeWrites implements BridgePart {
     const record = tx.get(kind.keyspace, key);
     const head = headOf(tx, lock.name);
     const isReserved = reservedTurn(tx, change, this.#claimantAt(change)) !== undefined;
+    // The head is a turn or a waiter that leaves this key free, and this client may take it.
     const isItsTurn =
       head !== undefined && belongsTo(head, place) && head.role !== Role.Record && !isReserved;
     this.#moved.set(lock.name, lock);
     if (record === undefined) {
       if (isReserved && change.before === undefined) this.#refuse(change, key, Cause.OutOfTurn);
-      // Taken and released within the transaction: the ticket is used up.
+      // The client took and released the key within this transaction. That uses up the turn, so
+      // that its ticket is not granted twice.
       if (isItsTurn && head.role === Role.Turn && change.before === undefined) {
         dequeue(tx, lock, head);
         turnTaken(tx, change, head, this.#claimantAt(change));
@@ -369,6 +390,7 @@ export class BridgeWrites implements BridgePart {
     }
     const owner = kind.ownerOf(tx, key);
     const isShared = tx.lockNote(kind.keyspace, key)?.sharers !== undefined;
+    // `ticketFor` gave the record the head's ticket as its token when the record was created.
     if (!isShared && isItsTurn && record.token === head.ticket) {
       takeOver(tx, lock, head, claim, owner);
       if (head.role !== Role.Turn) return;
@@ -376,10 +398,13 @@ export class BridgeWrites implements BridgePart {
       turnTaken(tx, change, head, this.#claimantAt(change));
       return;
     }
+    // Any other record joins the tail. Clients at a queue place decide for themselves who is next,
+    // so they must sort it last too.
     const isLast = kind.form === 'queue' ? (kind.isNewest?.(tx, key) ?? true) : !head;
     if (!isShared && isLast && enqueue(tx, lock, claim, record.token, owner)) return;
     const notLast = kind.form === 'queue' ? Cause.NotLast : Cause.OutOfTurn;
     this.#refuse(change, key, isShared ? Cause.Shared : isLast ? Cause.NoMirror : notLast);
+    // Reached only if the transaction cannot be undone.
     kind.remove(tx, key);
   }
 
