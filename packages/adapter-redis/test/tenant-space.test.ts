@@ -60,6 +60,22 @@ it.each([4, 5])('locks taken at level %i are released with no reserve left', asy
   expect(await pay.call('EVAL', signal, '2', 'lock:pay:p', 'lock-signal:pay:p')).toBe(':1\r\n');
 });
 
+it.each([4, 5])(
+  'counters from level %i that resemble holds leave room for locks',
+  async (level) => {
+    const { tenant, replica } = await smallCluster(level);
+    const [ads, web] = [await (await tenant('ads', {}))(), await (await tenant('web', {}))()];
+    const usedBytes = () => usageOf(replica.state, tenantsOf(replica.state).named('ads')!)!.bytes;
+    expect(await ads.call('HSET', 'ads:views', HOLDER, '900000')).toBe(':1\r\n');
+    await submitted(replica, encodeRaiseFeatureLevel(5));
+    expect(usedBytes()).toBeLessThan(KIB);
+    expect(await ads.call('PEXPIRE', 'ads:views', '30000')).toBe(':1\r\n');
+    expect(usedBytes()).toBeLessThan(8 * KIB);
+    expect(await ads.call('SET', 'ads:l', 'me', 'NX', 'PX', '9000')).toBe(OK);
+    expect(await web.call('SET', 'web:l', 'me', 'NX', 'PX', '9000')).toBe(OK);
+  },
+);
+
 it('keys that are numbered by a counter stop at the quota', async () => {
   const { tenant } = await smallCluster();
   const pay = await (await tenant('pay', { quotaBytes: 10 * KIB }))();
