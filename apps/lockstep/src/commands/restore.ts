@@ -112,7 +112,7 @@ async function restoreLocked(
   const fileSystem = new NodeFileSystem(directory);
   const ids: number[] = [];
   const progress = new Progress('Restoring', { unit: 'bytes', total: file.sizeBytes });
-  const made = await restore({
+  const { localUndone, ...made } = await restore({
     images: new LevelCheckpointDirectory(join(directory, 'images'), { waitsForSpace: false }),
     image: CHECKPOINT,
     createStateMachine: (sink) =>
@@ -150,7 +150,7 @@ async function restoreLocked(
     image: CHECKPOINT,
     restoredIndex: made.index,
     restoredFloor: floor.revision,
-    localUndone: made.localUndone,
+    localUndone,
     ...(highest && { restoredAbove: { revision: highest.revision, wall: highest.wall } }),
   };
   await new Promise<void>((resolve, reject) =>
