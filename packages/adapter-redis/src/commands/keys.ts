@@ -8,9 +8,11 @@ import type { ScanIndex } from '../state/scan.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { elementBytes, type RedisValue, writtenBytes } from '../state/value.ts';
 import { deleteKey, dropFormer, putRecord, writing } from '../values/access.ts';
+import { PageBudget } from '../values/page-budget.ts';
 import {
   keyPageOf,
   matches,
+  pageReply,
   parseCursor,
   parseScanOptions,
   recordOnPage,
@@ -175,12 +177,12 @@ function scan(execution: Execution, argv: readonly ByteString[]): Reply {
   const { count, pattern, other } = parseScanOptions(argv, 2, 'TYPE');
   const kind = other?.toLowerCase();
   if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
-  const page = keyPageOf(execution, indexOf(execution), cursor, count);
-  const matched = page.keys.filter((key) => {
-    if (!matches(execution, pattern, key)) return false;
-    return kind === undefined || recordOnPage(execution, key)?.value.kind === kind;
+  const budget = new PageBudget(execution, pattern);
+  const page = keyPageOf(execution, indexOf(execution), cursor, count, budget);
+  return pageReply(budget, page, (key) => {
+    if (!matches(execution, pattern, key)) return [];
+    return kind === undefined || recordOnPage(execution, key)?.value.kind === kind ? [key] : [];
   });
-  return [String(page.next), matched];
 }
 
 function randomkey(execution: Execution): Reply {

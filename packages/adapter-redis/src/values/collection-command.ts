@@ -12,7 +12,15 @@ import { CommandError, NOT_AN_INTEGER } from '../wire/errors.ts';
 import { clampInteger, parseInteger } from '../wire/integer.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
 import { membersOf, memberValue } from './members.ts';
-import { matches, pageOf, parseCursor, parseScanOptions, SCAN_CURSOR_MAX } from './scan-options.ts';
+import { PageBudget } from './page-budget.ts';
+import {
+  matches,
+  pageOf,
+  pageReply,
+  parseCursor,
+  parseScanOptions,
+  SCAN_CURSOR_MAX,
+} from './scan-options.ts';
 
 const LEVEL = 2;
 
@@ -69,24 +77,16 @@ export function scanCommand(
     if (value === undefined) return ['0', []];
     const { count, pattern, flagged } = parseScanOptions(argv, 3, undefined, flagName);
     if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
-    const [next, elements] = elementsFrom(execution, value, cursor, count);
-    const found = elements.filter(({ name }) => matches(execution, pattern, name));
-    return [String(next), flatItems(found, flagged ? withoutValue! : shown)];
+    const itemsOf = flagged ? withoutValue! : shown;
+    const isWanted = ({ name }: Element): boolean => matches(execution, pattern, name);
+    if (value.elements !== undefined) {
+      return ['0', flatItems([...membersOf(execution, value)].filter(isWanted), itemsOf)];
+    }
+    const { names } = elementsOf(execution.reader, execution.db, value);
+    const budget = new PageBudget(execution, pattern);
+    return pageReply(budget, pageOf(execution, names, cursor, count, budget), (name) => {
+      const element = { name, value: memberValue(execution, value, name)! };
+      return isWanted(element) ? itemsOf(element) : [];
+    });
   };
-}
-
-function elementsFrom(
-  execution: Execution,
-  value: Collection,
-  cursor: number,
-  count: number,
-): readonly [next: number, elements: readonly Element[]] {
-  if (value.elements !== undefined) return [0, [...membersOf(execution, value)]];
-  const { names } = elementsOf(execution.reader, execution.db, value);
-  const page = pageOf(execution, names, cursor, count);
-  const elements = page.keys.map((name) => ({
-    name,
-    value: memberValue(execution, value, name)!,
-  }));
-  return [page.next, elements];
 }

@@ -7,6 +7,8 @@ import type { RedisRecord } from '../state/value.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
+import type { Reply } from '../wire/reply.ts';
+import type { PageBudget } from './page-budget.ts';
 
 /** Hashes have 48 bits, so a cursor from here on is past the end. */
 export const SCAN_CURSOR_MAX = 2 ** 48;
@@ -70,9 +72,11 @@ export function pageOf(
   index: ScanIndex,
   cursor: number,
   count: number,
+  budget?: PageBudget,
 ): ScanPage {
   const isCounted = execution.reader.featureLevel >= COUNTED_LEVEL;
-  const page = index.page(cursor, isCounted ? Math.min(count, PAGE_MAX) : count);
+  const namesMax = Math.min(PAGE_MAX, budget?.namesMax ?? PAGE_MAX);
+  const page = index.page(cursor, isCounted ? Math.min(count, namesMax) : count);
   execution.spend(page.keys.length * (isCounted ? NAME_STEPS : 1));
   return page;
 }
@@ -93,14 +97,35 @@ export function keyPageOf(
   index: ScanIndex,
   cursor: number,
   count: number,
+  budget?: PageBudget,
 ): ScanPage {
-  if (seesAllKeys(execution)) return pageOf(execution, index, cursor, count);
-  const page = pageOf(execution, index, cursor, Math.max(count, TENANT_PAGE_MIN));
+  if (seesAllKeys(execution)) return pageOf(execution, index, cursor, count, budget);
+  const page = pageOf(execution, index, cursor, Math.max(count, TENANT_PAGE_MIN), budget);
   const keys = page.keys.filter((key) => isVisible(execution, key));
   if (page.next === 0) return { keys, next: 0 };
   const afterOwn = keys.length === 0 ? 0 : scanHash(keys.at(-1)!) + 1;
   const next = Math.max(afterOwn, page.next - (page.next % CURSOR_STEP));
   return { keys, next: next > cursor ? next : page.next };
+}
+
+/**
+ * The reply of a scan, with the items of as many names as the budget allows. It covers at least the
+ * names with the first hash, so that the cursor advances.
+ */
+export function pageReply(
+  budget: PageBudget,
+  { keys, next }: ScanPage,
+  itemsOf: (name: ByteString) => readonly Reply[],
+): Reply {
+  const found: Reply[] = [];
+  const mayEndAt = (name: ByteString): boolean => scanHash(name) !== scanHash(keys[0]!);
+  for (const name of keys) {
+    if (!budget.mayExamine(name) && mayEndAt(name)) return [String(scanHash(name)), found];
+    const items = itemsOf(name);
+    if (!budget.reserve(items) && mayEndAt(name)) return [String(scanHash(name)), found];
+    found.push(...items);
+  }
+  return [String(next), found];
 }
 
 /** Reads and charges for the record of a key on a page. */

@@ -77,6 +77,11 @@ export class Matcher {
   }
 }
 
+/** The most that one match can add to `budgetSteps`: each byte may restart the whole pattern. */
+export function budgetStepsMax(pattern: ByteString, text: ByteString): number {
+  return Math.min(STEPS_MAX, ATTEMPT_STEPS + (text.length + 1) * (3 * pattern.length + 6)) >> 1;
+}
+
 /** The next position that can match after a star. `indexOf` finds a literal much faster. */
 function nextStart(first: string, text: ByteString, from: number): number {
   if (first === '?' || first === '[' || first === '\\') return from;

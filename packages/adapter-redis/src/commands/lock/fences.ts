@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../../state/command.ts';
+import { PageBudget } from '../../values/page-budget.ts';
 import { matches, parseScanOptions } from '../../values/scan-options.ts';
 import { CommandError } from '../../wire/errors.ts';
 import type { Reply } from '../../wire/reply.ts';
@@ -30,13 +31,16 @@ function listFences(execution: Execution, argv: readonly ByteString[]): Reply {
   let next: ByteString = EDGE;
   let namesLeft = Math.min(count, PAGE_MAX);
   let bytesLeft = PAGE_BYTES_MAX;
-  let last: ByteString = '';
+  let last: ByteString | undefined;
+  const budget = new PageBudget(execution, pattern);
   execution.reader.fences((resource, token) => {
-    if (namesLeft-- === 0 || bytesLeft <= 0) {
+    const fits = budget.reserve([resource, token]) && budget.mayExamine(resource);
+    if (last !== undefined && (namesLeft === 0 || bytesLeft <= 0 || !fits)) {
       next = cursorAt(shortestAfter(last, resource));
       return false;
     }
     last = resource;
+    namesLeft--;
     bytesLeft -= resource.length;
     execution.spend(NAME_STEPS);
     if (matches(execution, pattern, resource)) found.push(resource, token);

@@ -3,9 +3,11 @@ import type { Execution } from '../../state/command.ts';
 import { keyspaceOf } from '../../state/keyspaces.ts';
 import { lockOwner } from '../../state/locks/recognize.ts';
 import type { ScanIndex } from '../../state/scan.ts';
+import { PageBudget } from '../../values/page-budget.ts';
 import {
   keyPageOf,
   matches,
+  pageReply,
   parseCursor,
   parseScanOptions,
   recordOnPage,
@@ -19,12 +21,12 @@ export function listLocks(execution: Execution, argv: readonly ByteString[]): Re
   const { count, pattern, other: owner } = parseScanOptions(argv, 3, 'OWNER');
   if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
   const { reader, db } = execution;
-  const page = keyPageOf(execution, reader.index<ScanIndex>(keyspaceOf(db)), cursor, count);
-  const found = page.keys.filter((key) => {
+  const budget = new PageBudget(execution, pattern);
+  const page = keyPageOf(execution, reader.index<ScanIndex>(keyspaceOf(db)), cursor, count, budget);
+  return pageReply(budget, page, (key) => {
     const record = recordOnPage(execution, key);
     const holder = record && lockOwner(reader, keyspaceOf(db), key, record);
-    if (holder === undefined || (owner !== undefined && holder !== owner)) return false;
-    return matches(execution, pattern, key);
+    if (holder === undefined || (owner !== undefined && holder !== owner)) return [];
+    return matches(execution, pattern, key) ? [key] : [];
   });
-  return [String(page.next), found];
 }
