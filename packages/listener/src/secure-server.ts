@@ -42,7 +42,9 @@ export function secure<S extends Server>(
 ): S {
   const refusals = new RefusalLog(credentials.log, () => performance.now());
   const refused = (address: string | undefined, reason: string): void =>
-    refusals.add(`${address ?? 'a client'} was refused: ${reason}`);
+    refusals.add(
+      `${address?.replace(/^::ffff:(?=\d+\.)/, '') ?? 'a client'} was refused: ${reason}`,
+    );
   followRenewals(server, credentials);
   const hasExpired = endSessionsAtExpiry(server);
   const serve = server.listeners('secureConnection');

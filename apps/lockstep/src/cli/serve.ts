@@ -31,7 +31,8 @@ configuration file work too. Settings that have no effect are logged at startup.
     const { readServeSettings } = await import('../settings/sources.ts');
     const { serve } = await import('../commands/serve.ts');
     const { checkOverriddenData } = await import('../member/overridden-data.ts');
-    const read = readServeSettings(givenFlags(command), process.env);
+    const { withDualStack } = await import('../settings/dual-stack.ts');
+    const read = await withDualStack(readServeSettings(givenFlags(command), process.env));
     return serve(read.settings, [...read.warnings, ...checkOverriddenData(read)], read.zoo);
   });
 }

@@ -1,6 +1,7 @@
 import { printable } from '@lockstep/model';
 import { printJson } from '../client/output.ts';
 import { printTable } from '../client/table.ts';
+import { withDualStack } from '../settings/dual-stack.ts';
 import { OPTIONS, type Option } from '../settings/options.ts';
 import { readServeSettings } from '../settings/sources.ts';
 import { checkStart } from './start-check.ts';
@@ -20,7 +21,7 @@ export async function printConfig(
   flags: Readonly<Record<string, string>>,
   json: boolean,
 ): Promise<void> {
-  const read = readServeSettings(flags, process.env);
+  const read = await withDualStack(readServeSettings(flags, process.env));
   const { settings, origins, zoo } = read;
   const warnings = [...read.warnings];
   const log = { info() {}, warn: (text: string) => void warnings.push(text) };

@@ -24,6 +24,8 @@ export interface ZooCfg {
   /** Initial values for cluster options that are still unset. */
   readonly seeds: Seeds;
   readonly jaasRules: JaasRules;
+  /** ZooKeeper's JVM options turn IPv6 off. */
+  readonly prefersIpv4: boolean;
   /** One warning for each setting that is not applied as written. */
   readonly notes: readonly string[];
   /** The `notes` that are serious enough to refuse a first start. */
@@ -86,7 +88,20 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
     return key === undefined ? (servers.own?.origin ?? path) : file.originOf(key);
   };
   const origins = Object.fromEntries(Object.keys(options).map((name) => [name, originOf(name)]));
-  return { options, origins, server, seeds, dataDirectories, jaasRules, notes, mistakes };
+  const prefersIpv4 = findJvmOptions(path, surroundings.environment).some(
+    ({ key, isTrue }) => key === 'java.net.preferIPv4Stack' && isTrue,
+  );
+  return {
+    options,
+    origins,
+    server,
+    seeds,
+    dataDirectories,
+    jaasRules,
+    prefersIpv4,
+    notes,
+    mistakes,
+  };
 }
 
 /** The zoo.cfg key behind each option, for errors. Other options come from `server.N`. */

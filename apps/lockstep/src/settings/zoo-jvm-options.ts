@@ -9,6 +9,7 @@ export interface JvmOption {
   readonly origin: string;
   /** Without the prefix `zookeeper.`. The value is left out: it may be a secret. */
   readonly key: string;
+  readonly isTrue: boolean;
 }
 
 /** Variables read by the JVM and by the start scripts of ZooKeeper, Kafka and Debian. */
@@ -20,17 +21,21 @@ const SCRIPTS = ['java.env', 'zookeeper-env.sh', 'environment'];
 const DEBIAN = { directory: '/etc/zookeeper/', script: '/etc/default/zookeeper' };
 const FILE_BYTES_MAX = 1024 * 1024;
 
-const keysIn = (text: string): string[] =>
-  [...text.matchAll(/(?<![\w-])-D(?:zookeeper\.)?([\w.]+)/g)].map(([, key]) => key!);
+const OPTION = /(?<![\w-])-D(?:zookeeper\.)?([\w.]+)(=["']?true\b)?/g;
+
+const optionsIn = (text: string, origin: string): JvmOption[] =>
+  [...text.matchAll(OPTION)].map(([, key, on]) => ({
+    origin,
+    key: key!,
+    isTrue: on !== undefined,
+  }));
 
 /** The `-D` options in the environment and in the scripts beside zoo.cfg, which are not run. */
 export function findJvmOptions(zooCfg: string, environment: Environment): JvmOption[] {
   const scripts = SCRIPTS.map((name) => join(dirname(zooCfg), name));
   if (resolve(zooCfg).startsWith(DEBIAN.directory)) scripts.push(DEBIAN.script);
   return [
-    ...VARIABLES.flatMap((origin) =>
-      keysIn(environment[origin] ?? '').map((key) => ({ origin, key })),
-    ),
+    ...VARIABLES.flatMap((origin) => optionsIn(environment[origin] ?? '', origin)),
     ...scripts.flatMap(optionsInScript),
   ];
 }
@@ -43,7 +48,7 @@ function optionsInScript(path: string): JvmOption[] {
       const line = whole.replace(/(^|\s)#.*/, '');
       variable = /^\s*(?:export\s+)?(\w+)\+?=/.exec(line)?.[1] ?? variable;
       if (variable.includes('CLIENT')) return [];
-      return keysIn(line).map((key) => ({ origin: `${path}:${at + 1}`, key }));
+      return optionsIn(line, `${path}:${at + 1}`);
     });
 }
 

@@ -58,7 +58,7 @@ export function startAdminServers(
 }
 
 function listenError(error: NodeJS.ErrnoException, { host, port }: HostPort): LockstepError {
-  const address = `${host}:${port}`;
+  const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
   const flag = 'admin.serverPort';
   if (error.code === 'EADDRINUSE') return new LockstepError('ADDRESS_IN_USE', address, flag);
   return new LockstepError('INVALID_OPTION', flag, address, error.message);
