@@ -124,7 +124,7 @@ it('a member that starts late applies the data and the users before it answers',
   for (const member of [n1, n2]) member.signal('SIGSTOP');
   await started(n3);
   const [late, lateRedis] = [etcdAt(n3), await redisAt(n3)];
-  expect(await lateRedis.call('PING')).toBe('PONG');
+  expect(String(await lateRedis.call('PING'))).toContain('MASTERDOWN');
   const key = Buffer.from('secret');
   const watch = new Watch(
     late.stream(WATCH.watch, () => undefined),

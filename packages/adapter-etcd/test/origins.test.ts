@@ -95,6 +95,15 @@ it.each([
   expect(response).toContain(`Access-Control-Allow-Origin: ${allowed}\r\n`);
 });
 
+it("OPTIONS checks health, unless it is a browser's preflight", async () => {
+  await start(MINE);
+  server.replica.setContact(false);
+  expect(await ask('OPTIONS /readyz', LOCAL)).toMatch(/^HTTP\/1\.1 503 /);
+  const preflight = 'Access-Control-Request-Method: GET\r\n';
+  const response = await ask('OPTIONS /readyz', LOCAL, 'https://mine.example', preflight);
+  expect(response).toMatch(/^HTTP\/1\.1 200 /);
+});
+
 it('refuses names that --host-whitelist does not list', async () => {
   await start({ hosts: ['etcd.example'] });
   expect(await put('rebound.example')).toMatch(/^HTTP\/1\.1 421 [\s\S]*--host-whitelist/);

@@ -22,8 +22,10 @@ import type { TenantCaller } from './tenants/tenant-scope.ts';
 /** Routes outside `/api` that return clients' data. */
 const CONTENTS: readonly string[] = ['/snapshot', '/locks'];
 const LOGIN: readonly string[] = ['/api/session', '/api/login', '/api/logout'];
+/** They also answer OPTIONS, which is the default method of HAProxy's checks. */
+export const HEALTH_PATHS: readonly string[] = ['/health', '/livez', '/readyz'];
 /** Probes and collectors use many host names, and get no client data. */
-const PROBES: readonly string[] = ['/health', '/livez', '/readyz', '/metrics'];
+const PROBES: readonly string[] = [...HEALTH_PATHS, '/metrics'];
 
 export const NAME_ADMINISTRATORS =
   "run the command on a Linux member's machine as root or as the member's user, or start the " +
@@ -93,6 +95,7 @@ export function isOpenToTenants({ method }: IncomingMessage, path: string): bool
   const isRead = method === 'GET' || method === 'HEAD';
   return (
     LOGIN.includes(path) ||
+    (method === 'OPTIONS' && HEALTH_PATHS.includes(path)) ||
     (isRead && (PROBES.includes(path) || isConsolePath(path) || path === '/locks'))
   );
 }

@@ -11,6 +11,7 @@ import { connect, countRequest } from './clients/admin-client.ts';
 import { isConsolePath, sendConsoleFile } from './console-files.ts';
 import {
   type AccessRules,
+  HEALTH_PATHS,
   isOpenToTenants,
   mayLearnTenants,
   refusalOf,
@@ -155,7 +156,8 @@ function answer(
     changeMembers(options, request, reply);
     return;
   }
-  if (request.method !== 'GET' && request.method !== 'HEAD') {
+  const isCheck = request.method === 'OPTIONS' && HEALTH_PATHS.includes(path);
+  if (request.method !== 'GET' && request.method !== 'HEAD' && !isCheck) {
     reply(405, { error: 'method not allowed; use GET, or POST for /options and /members' });
     return;
   }

@@ -54,12 +54,17 @@ export function createHttpServer(
       response.setHeader('Access-Control-Allow-Origin', origin);
       for (const [name, value] of Object.entries(CORS)) response.setHeader(name, value);
     }
-    if (request.method === 'OPTIONS') return void response.writeHead(200).end();
+    const isProbe = /^\/(livez|readyz)(\/|$)/.test(url.pathname);
+    // etcd answers every OPTIONS with 200, but HAProxy checks health with that method by default.
+    const isCheck =
+      request.method === 'OPTIONS' &&
+      request.headers['access-control-request-method'] === undefined &&
+      (isProbe || url.pathname === '/health');
+    if (request.method === 'OPTIONS' && !isCheck) return void response.writeHead(200).end();
     if (gateway?.handle(url.pathname, request, response)) return;
     const handler = HANDLERS[url.pathname];
-    const isProbe = /^\/(livez|readyz)(\/|$)/.test(url.pathname);
     if (handler === undefined && !isProbe) return text(response, 404, NOT_FOUND);
-    if (request.method !== 'GET' && request.method !== 'HEAD') {
+    if (request.method !== 'GET' && request.method !== 'HEAD' && !isCheck) {
       response.setHeader('Allow', 'GET');
       return text(response, 405, 'Method Not Allowed\n');
     }

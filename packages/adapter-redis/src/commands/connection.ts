@@ -2,7 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import { looksLikeSecret } from '@lockstep/tenants';
 import { usersOf } from '../acl/user-table.ts';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
-import { isReplica } from '../local/modes.ts';
+import { isCutOff, isReplica } from '../local/modes.ts';
 import type { SessionOptions } from '../local/session-options.ts';
 import { type DatabaseUser, databaseFrom } from '../state/keyspaces.ts';
 import { reportedVersion } from '../state/version.ts';
@@ -19,11 +19,13 @@ const HELLO_NEEDS_AUTH =
   '<user> <pass> option can be used to authenticate the client and select the RESP protocol ' +
   'version at the same time';
 const BAD_NAME = 'ERR Client names cannot contain spaces, newlines or special characters.';
+/** Redis's code for a replica that has lost its master. Clients retry on it. */
+const NO_QUORUM = error('MASTERDOWN This member has no contact with a quorum.');
 
 function ping(session: ClientSession, argv: readonly ByteString[]): Reply {
   if (argv.length > 2) return wrongArity('ping');
   if (session.protocol === 2 && session.subscribed) return ['pong', argv[1] ?? ''];
-  return argv[1] ?? PONG;
+  return isCutOff(session.server, session.mode) ? NO_QUORUM : (argv[1] ?? PONG);
 }
 
 /** Parses SELECT's argument, for connections and scripts. Throws if it is invalid. */

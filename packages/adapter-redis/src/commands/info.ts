@@ -3,7 +3,7 @@ import type { StateReader } from '@lockstep/state-machine';
 import { usageOf } from '@lockstep/tenants';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { percentile } from '../local/command-log.ts';
-import { isReplica, publishedMembers } from '../local/modes.ts';
+import { isReplica, masterOfReplica } from '../local/modes.ts';
 import { maySee } from '../local/session-options.ts';
 import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
 import type { ScanIndex } from '../state/scan.ts';
@@ -95,8 +95,7 @@ const statistics: Section = ({ server }) => [
 
 function roleFields(server: ServerContext, mode: PortMode): Fields {
   if (!isReplica(server, mode)) return [['role', 'master']];
-  const { leader } = server.replica.status();
-  const master = publishedMembers(server, 'redis-cluster').find(({ member }) => member === leader);
+  const master = masterOfReplica(server, mode);
   return [
     ['role', 'slave'],
     ['master_host', master?.host ?? ''],

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
-import { isReplica, publishedMembers } from '../local/modes.ts';
+import { isCutOff, isReplica, masterOfReplica } from '../local/modes.ts';
 import type { Execution } from '../state/command.ts';
 import { NOT_POSITIVE } from '../wire/errors.ts';
 import { parseInteger, requireInteger } from '../wire/integer.ts';
@@ -39,11 +39,10 @@ function waitaof(session: ClientSession, argv: readonly ByteString[]): Reply {
 function role({ server, mode }: ClientSession): Reply {
   if (mode === 'sentinel') return ['sentinel', [server.sentinelName]];
   if (isReplica(server, mode)) {
-    const { leader, appliedIndex } = server.replica.status();
-    const master = publishedMembers(server, 'redis-cluster').find(
-      ({ member }) => member === leader,
-    );
-    return ['slave', master?.host ?? '', master?.port ?? 0, 'connected', appliedIndex];
+    const { appliedIndex } = server.replica.status();
+    const master = masterOfReplica(server, mode);
+    const link = isCutOff(server, mode) ? 'connect' : 'connected';
+    return ['slave', master?.host ?? '', master?.port ?? 0, link, appliedIndex];
   }
   return ['master', server.replica.state.appliedIndex, []];
 }

@@ -15,6 +15,7 @@ import type { LockHistory } from './locks/history.ts';
 import type { LockInterest, LockNews } from './locks/news.ts';
 import type { Matching } from './pattern-table.ts';
 import type { PubSub, Subscriber, SubscriptionKind } from './pubsub.ts';
+import type { QuorumWatch } from './quorum-watch.ts';
 import type { MasterNews } from './sentinel-master.ts';
 import type { TrackingMode, TrackingTable } from './tracking.ts';
 
@@ -209,6 +210,7 @@ export interface ServerContext {
   /** The name that SENTINEL MASTERS lists. Queries for any other name are answered too. */
   readonly sentinelName: ByteString;
   readonly masterNews: MasterNews;
+  readonly quorum: QuorumWatch;
   readonly startedMs: number;
   readonly runId: ByteString;
   readonly sessions: ReadonlyMap<number, ClientSession>;

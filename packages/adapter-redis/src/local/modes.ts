@@ -4,10 +4,28 @@ import { sha1 } from '../wire/sha1.ts';
 import type { PortMode } from '../wire/wire.ts';
 import type { ServerContext } from './client-session.ts';
 
-/** In Cluster mode, a member that is not the leader reports as a replica, but accepts writes. */
+/** Whether health checks must fail. As in Redis, a Sentinel passes them without a quorum. */
+export function isCutOff(server: ServerContext, mode: PortMode): boolean {
+  return mode !== 'sentinel' && server.quorum.isLost;
+}
+
+/**
+ * A member that is cut off reports as a replica whose link is down. In Cluster mode, every member
+ * but the leader reports as a replica, and still accepts writes.
+ */
 export function isReplica(server: ServerContext, mode: PortMode): boolean {
   const { leader, member } = server.replica.status();
-  return mode === 'cluster' && leader !== member;
+  return isCutOff(server, mode) || (mode === 'cluster' && leader !== member);
+}
+
+/** The master that a replica names. Undefined if it knows none. */
+export function masterOfReplica(
+  server: ServerContext,
+  mode: PortMode,
+): PublishedMember | undefined {
+  if (isCutOff(server, mode)) return undefined;
+  const { leader } = server.replica.status();
+  return publishedMembers(server, 'redis-cluster').find(({ member }) => member === leader);
 }
 
 /** A member as Sentinel and Cluster clients see it. */

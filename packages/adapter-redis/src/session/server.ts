@@ -34,6 +34,7 @@ import { LockNews } from '../local/locks/news.ts';
 import { publishMessage, publishNotification } from '../local/messages.ts';
 import { showCall } from '../local/monitor.ts';
 import { PubSub } from '../local/pubsub.ts';
+import { QuorumWatch } from '../local/quorum-watch.ts';
 import { MasterNews } from '../local/sentinel-master.ts';
 import { initialSettings } from '../local/settings.ts';
 import { TrackingTable } from '../local/tracking.ts';
@@ -142,6 +143,7 @@ export class RedisServer implements EventSink {
       port,
       sentinelName,
       masterNews: new MasterNews(),
+      quorum: new QuorumWatch(replica, clock),
       startedMs: clock.monotonicMs(),
       runId: randomHex(random, 20),
       sessions: this.#sessions,
@@ -381,6 +383,7 @@ export class RedisServer implements EventSink {
 
   /** A new incarnation closes all connections, because their locks and waiters are gone. */
   changed(): void {
+    this.context.quorum.update();
     this.context.masterNews.changed(this.context);
     const { incarnation } = this.context.replica;
     if (incarnation === this.#incarnation) return;
