@@ -1,6 +1,7 @@
 import type { ServerOptions } from 'node:http';
 import type { Socket } from 'node:net';
-import { bind, type Credentials, createHttpServer, keepFilesFree } from '@lockstep/listener';
+import { bind, type Credentials, createHttpServer } from '@lockstep/listener';
+import { limitClients } from '@lockstep/listener/internal';
 import { clientsOf, type OpenAdapter, type RequestMeter } from '@lockstep/replica';
 import { Access, type AccessOptions } from './session/access.ts';
 import { ConsulApi, type ConsulApiOptions } from './session/api.ts';
@@ -19,6 +20,12 @@ export interface ConsulOptions extends ConsulApiOptions, AccessOptions {
 export interface OpenConsul extends OpenAdapter {
   readonly port: number;
 }
+
+const FULL = 'This member has too many connections. Retry later, or use another member.';
+/** Consul answers 429 at its limit on connections. */
+const TOO_MANY_CONNECTIONS =
+  'HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nContent-Type: text/plain\r\n' +
+  `Content-Length: ${FULL.length}\r\n\r\n${FULL}`;
 
 function serverOptions({ receiveTimeoutMs = 60_000 }: ConsulOptions): ServerOptions {
   return {
@@ -51,7 +58,7 @@ export function openConsul(
     front.accept(socket),
   );
   server.on('clientError', (error, socket) => front.unreadable(server, error, socket as Socket));
-  keepFilesFree(server);
+  limitClients(server, 'consul', { reply: TOO_MANY_CONNECTIONS });
   bind(server, { address: options.address, flag: '--listen-consul' }, (error, listener) => {
     if (listener === undefined) {
       api.queries.close();

@@ -77,6 +77,7 @@ export interface RedisServerHandle {
 }
 
 const CLIENTS_MAX = 10_000;
+const TOO_MANY_CLIENTS = '-ERR max number of clients reached\r\n';
 const PROBE_MS = 1000;
 const nodeScheduler: Scheduler = { post: (callback) => process.nextTick(callback) };
 
@@ -94,7 +95,11 @@ export function startRedisServer(
     redlockAddresses = [],
   } = options;
   let core: RedisServer | undefined;
+  const onRefusal = (): void => {
+    if (core !== undefined) core.context.statistics.rejectedConnections++;
+  };
   const inMode = (mode: PortMode, home?: number) => ({
+    whenFull: { reply: TOO_MANY_CLIENTS, onRefusal },
     onSocket(socket: Socket): void {
       if (core === undefined) socket.destroy();
       else attach(core, socket, { mode, ...(home !== undefined && { home }) }, options.forwarder);
@@ -169,7 +174,7 @@ function attach(
   const isClosed = server !== core && (port.mode === 'cluster' || port.home !== undefined);
   const session = isClosed ? undefined : server.accept(wireOf(socket, port, core.context.clock));
   if (session === undefined) {
-    socket.end(isClosed ? UNFORWARDED : '-ERR max number of clients reached\r\n');
+    socket.end(isClosed ? UNFORWARDED : TOO_MANY_CLIENTS);
     socket.on('error', () => socket.destroy());
     socket.resume();
     return;

@@ -63,11 +63,15 @@ export function startZookeeperServer(
   const onHandshake: ListenOptions['onHandshake'] = (step) => {
     if (server !== undefined) server.statistics.tlsHandshakes[step]++;
   };
+  const onRefusal = (): void => {
+    if (server !== undefined) server.statistics.connectionsRejected++;
+  };
+  const shared = { onSocket, whenFull: { onRefusal } };
   const listeners = [
-    ...(address === undefined ? [] : [{ address, flag: '--listen-zookeeper', onSocket }]),
+    ...(address === undefined ? [] : [{ address, flag: '--listen-zookeeper', ...shared }]),
     ...(secure === undefined
       ? []
-      : [{ ...secure, flag: '--listen-zookeeper-tls', onSocket, onHandshake }]),
+      : [{ ...secure, flag: '--listen-zookeeper-tls', ...shared, onHandshake }]),
   ];
   listenAll(listeners, (error, listener) => {
     if (listener === undefined) return done(error);

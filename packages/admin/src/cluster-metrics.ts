@@ -1,5 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
+import { limitRefusals } from '@lockstep/listener/internal';
 import { Gauge, type Metric } from 'prom-client';
 import { backupMetrics } from './backup/monitoring.ts';
 import type { ClusterMonitor } from './cluster-monitor.ts';
@@ -34,6 +35,13 @@ export function clusterMetrics(monitor: ClusterMonitor, dataDirectory: string): 
       'lockstep_last_snapshot_timestamp_seconds',
       'When the last snapshot download from this member began; 0 if none has since startup.',
       () => monitor.lastSnapshotAt / 1000,
+    ),
+    scrapedNumbers(
+      'counter',
+      'lockstep_limit_refusals_total',
+      'Clients that this member refused or disconnected at a limit.',
+      'limit',
+      () => [...limitRefusals],
     ),
     ...backupMetrics(() => monitor.backup()),
     freeDiskSpace(dataDirectory),

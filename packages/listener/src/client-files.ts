@@ -1,12 +1,17 @@
-import type { Server } from 'node:net';
+import type { Server, Socket } from 'node:net';
+import { Server as TlsServer } from 'node:tls';
 import { HandshakePool } from './handshakes.ts';
+import { clientOn, countRefusal } from './limit-refusals.ts';
 import { openFilesMax } from './open-files.ts';
+import { turnAway } from './turn-away.ts';
 
 /** File descriptors reserved for the log, the checkpoint, peers and the admin port. */
 const OWN_FILES = 256;
 
 /** Connections of each port that is open to clients. */
 const ports = new Map<Server, number>();
+/** The ports that accept an excess connection in order to send it an error. */
+const answering = new WeakSet<Server>();
 let clientsMax: number | undefined;
 
 /** With fewer descriptors left, each new connection evicts an unfinished TLS handshake. */
@@ -30,6 +35,22 @@ export const clientHandshakesOf = (server: Server): HandshakePool | undefined =>
  * closed at once, so that their clients try another member.
  */
 export function keepFilesFree(server: Server): void {
+  limitClients(server, 'client');
+}
+
+/** What a port does with a connection for which no descriptor is left. */
+export interface WhenFull {
+  /** The protocol's error. It is not sent over TLS, where it would need a handshake. */
+  readonly reply?: string;
+  readonly onRefusal?: () => void;
+}
+
+/** Like `keepFilesFree`, for a named port. Add the server's connection listeners first. */
+export function limitClients(server: Server, port: string, whenFull: WhenFull = {}): void {
+  const refused = (host: string | undefined): void => {
+    countRefusal('open-files', clientOn(port, host));
+    whenFull.onRefusal?.();
+  };
   const count = (change: number): void => {
     const clients = ports.get(server);
     if (clients === undefined) return;
@@ -46,6 +67,20 @@ export function keepFilesFree(server: Server): void {
     socket.once('close', () => count(-1));
   });
   server.on('close', () => ports.delete(server));
+  server.on('drop', (connection) => refused(connection?.remoteAddress));
+  const { reply } = whenFull;
+  if (reply === undefined || server instanceof TlsServer) return;
+  answering.add(server);
+  const serve = server.listeners('connection');
+  server.removeAllListeners('connection');
+  server.on('connection', (socket: Socket) => {
+    if (filesLeft() > 0 || ports.get(server) === 0) {
+      for (const listener of serve) listener.call(server, socket);
+      return;
+    }
+    refused(socket.remoteAddress);
+    turnAway(socket, reply);
+  });
 }
 
 function filesLeft(): number {
@@ -57,8 +92,10 @@ function filesLeft(): number {
 
 /** Lets each port use the descriptors that the others do not. */
 function limitPorts(left: number): void {
-  // Node.js treats 0 as no limit.
-  for (const [server, clients] of ports) server.maxConnections = Math.max(1, clients + left);
+  for (const [server, clients] of ports) {
+    // Node.js treats 0 as no limit.
+    if (!answering.has(server)) server.maxConnections = Math.max(1, clients + left);
+  }
 }
 
 /** How many connections the client ports keep without closing any. */

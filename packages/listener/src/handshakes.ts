@@ -1,6 +1,7 @@
 // Unfinished TLS handshakes cost an unauthenticated client nothing, so they are limited.
 import type { Socket } from 'node:net';
 import type { Server } from 'node:tls';
+import { countRefusal } from './limit-refusals.ts';
 
 /** Counted from the connect. Node.js's own timeout restarts with every byte and closes nothing. */
 const HANDSHAKE_MS_MAX = 10_000;
@@ -48,7 +49,9 @@ export class HandshakePool {
       if (chosen === undefined || this.#countOf(one) > this.#countOf(chosen)) chosen = one;
       if (++compared === CANDIDATES_MAX) break;
     }
-    chosen?.abort('too many TLS handshakes are unfinished');
+    if (chosen === undefined) return;
+    countRefusal('tls-handshakes');
+    chosen.abort('too many TLS handshakes are unfinished');
   }
 
   #countOf({ address }: Handshake): number {

@@ -1,3 +1,10 @@
 // For Lockstep's own packages. These names can change in any release.
-export { clientPlaces, whenFilesRunShort } from './client-files.ts';
+export { clientPlaces, limitClients, whenFilesRunShort } from './client-files.ts';
+export {
+  clientOn,
+  countRefusal,
+  type LimitName,
+  limitRefusals,
+  observeLimitRefusals,
+} from './limit-refusals.ts';
 export { holdBody, holdRequest, httpBytesOf } from './open-requests.ts';

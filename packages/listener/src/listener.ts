@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { invariant, LockstepError } from '@lockstep/model';
-import { keepFilesFree } from './client-files.ts';
+import { limitClients, type WhenFull } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
 import type { OnHandshake } from './handshakes.ts';
 import { secure, tlsOptions } from './secure-server.ts';
@@ -18,6 +18,7 @@ export interface ListenOptions {
   /** Application protocols that a TLS client may choose from, the preferred one first. */
   readonly protocols?: readonly string[];
   readonly onHandshake?: OnHandshake;
+  readonly whenFull?: WhenFull;
 }
 
 /** The TLS port of an adapter that also has a plain port. */
@@ -43,7 +44,7 @@ export function listen(
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
   const server = createSocketServer(options, onSocket);
-  keepFilesFree(server);
+  limitClients(server, options.flag.replace(/^--listen-/, ''), options.whenFull);
   bind(server, options, done);
 }
 

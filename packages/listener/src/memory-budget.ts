@@ -1,3 +1,5 @@
+import { countRefusal } from './limit-refusals.ts';
+
 /** Holds bytes for a client: an incomplete frame or request, or an unread reply. */
 export interface BudgetHolder {
   /** The holder is evicted: it must free the bytes and fail its client. */
@@ -48,6 +50,7 @@ export class MemoryBudget {
       if (oldest === spared) return;
       this.#held.delete(oldest);
       this.#bytes -= bytes;
+      countRefusal('buffer-memory');
       oldest.giveUp();
     }
   }

@@ -1,4 +1,5 @@
 import type { Server, Socket } from 'node:net';
+import { clientOn, countRefusal } from '@lockstep/listener/internal';
 
 /** Limits open connections per IP address, so that one client cannot use them all. */
 export class ConnectionLimiter {
@@ -15,7 +16,10 @@ export class ConnectionLimiter {
   /** Reserves a slot. Returns undefined if the total or the address's share is used up. */
   take(address: string): { leave(): void } | undefined {
     const taken = this.#taken.get(address) ?? 0;
-    if (this.#count >= this.#total || taken >= this.#share) return undefined;
+    if (this.#count >= this.#total || taken >= this.#share) {
+      countRefusal('peer-connections', clientOn('peer', address));
+      return undefined;
+    }
     this.#count += 1;
     this.#taken.set(address, taken + 1);
     return { leave: () => this.#leave(address) };
@@ -48,5 +52,5 @@ export function limitConnections(
 
 /** Omits the port, which differs with each attempt. */
 export function originOf(socket: Socket): string {
-  return socket.remoteAddress ?? 'an incoming connection';
+  return socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '') ?? 'an incoming connection';
 }

@@ -1,5 +1,5 @@
 import { RefusalLog } from '@lockstep/listener';
-import { clientPlaces, whenFilesRunShort } from '@lockstep/listener/internal';
+import { clientPlaces, countRefusal, whenFilesRunShort } from '@lockstep/listener/internal';
 import { LockstepError } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import { encodeAuth, gateOf, TENANTS_LEVEL, tenantsOf } from '@lockstep/tenants';
@@ -64,6 +64,10 @@ export function startAuthentication(
   }, SEED_CHECK_MS);
   const { shares } = gate;
   shares.limitConnections(clientPlaces());
+  shares.onRefusal = (tenant) =>
+    tenant === undefined
+      ? countRefusal('awaited-logins')
+      : countRefusal('tenant', `a client of tenant ${tenant.name}`);
   whenFilesRunShort(() => shares.makeRoom());
   const sharesTimer = setInterval(() => shares.enforce(), SHARES_CHECK_MS);
   return {

@@ -9,6 +9,7 @@ import {
   serveStartupProbes,
 } from '@lockstep/admin';
 import { AcceptFirst, observeAccepts, restrictTrust } from '@lockstep/listener';
+import { observeLimitRefusals } from '@lockstep/listener/internal';
 import { type FileError, LockstepError } from '@lockstep/model';
 import {
   hasJoined,
@@ -56,6 +57,7 @@ import {
 } from '../member/initial-cluster.ts';
 import { describeCluster, describeToNonMember } from '../member/introduction.ts';
 import { KnownAddresses } from '../member/known-addresses.ts';
+import { LimitReport } from '../member/limit-report.ts';
 import { openMemberLog } from '../member/member-log.ts';
 import { watchMembership } from '../member/membership-check.ts';
 import { startMonitor } from '../member/monitoring.ts';
@@ -99,6 +101,8 @@ export async function serve(
   restrictTrust(security.namesAdministrators === true);
   const [admin] = listenAddressesOf(settings, 'listen-admin', security);
   const closeProbes = admin && (await serveStartupProbes(admin.address, admin.credentials));
+  const limits = new LimitReport(nodeClock, (text) => log.warn(text));
+  observeLimitRefusals(limits.refused);
   const instruments = new Instruments();
   const prepared = adapters.map((one) =>
     one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo, log }),
@@ -146,6 +150,7 @@ export async function serve(
     access: () => memberAccess(adapters, settings, replica.state, zoo),
   });
   events = monitor;
+  monitor.addCheck(() => limits.alarms(monitor.nameOf(replica.member)));
   const keyspaces = adapters
     .flatMap(({ adapter }) => adapter.keys ?? [])
     .map((one) => one.keyspace);

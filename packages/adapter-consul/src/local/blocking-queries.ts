@@ -1,3 +1,4 @@
+import { clientOn, countRefusal } from '@lockstep/listener/internal';
 import type { ByteString, Clock, LockstepError, Random, Scheduler, Timer } from '@lockstep/model';
 import {
   type Clients,
@@ -186,12 +187,18 @@ export class BlockingQueries {
   }
 
   #refusalToWait({ principal = 0 }: Call): Reply | undefined {
-    if (this.#open.size >= QUERIES_MAX) return TOO_MANY;
+    if (this.#open.size >= QUERIES_MAX) {
+      countRefusal('open-requests', clientOn('consul'));
+      return TOO_MANY;
+    }
     const tenant = tenantOf(this.#replica.state, principal);
     if (tenant === undefined) return undefined;
     // A tenant leaves as many as it takes: the holder of a Go lock gives up when it gets no query.
     const taken = this.#openOfTenant.get(tenant.id) ?? 0;
-    if (taken >= QUERIES_MAX - this.#open.size) return TOO_MANY_OF_TENANT;
+    if (taken >= QUERIES_MAX - this.#open.size) {
+      countRefusal('open-requests', `a client of tenant ${tenant.name}`);
+      return TOO_MANY_OF_TENANT;
+    }
     const mayWatch = gateOf(this.#replica, this.#ports.clock).mayWatch(principal);
     return mayWatch ? undefined : TOO_MANY_OF_TENANT;
   }

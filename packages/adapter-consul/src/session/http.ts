@@ -1,5 +1,6 @@
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
+import { clientOn, countRefusal } from '@lockstep/listener/internal';
 import { type Clock, EMPTY_BYTES } from '@lockstep/model';
 import { type Clients, NOT_TIMED, type Replica, type RequestMeter } from '@lockstep/replica';
 import { type Call, type Reply, type Slot, textReply } from '../wire/call.ts';
@@ -142,6 +143,7 @@ export class HttpFront implements CallHost {
     const { calls, client } = connection;
     for (const earlier of calls) if (earlier.response.writableFinished) calls.delete(earlier);
     if (calls.size >= PIPELINED_MAX) {
+      countRefusal('open-requests', clientOn('consul', connection.host));
       socket.destroy();
       return;
     }
@@ -206,7 +208,9 @@ export class HttpFront implements CallHost {
   #hold(call: HttpCall, bytes: number): boolean {
     call.heldBytes += bytes;
     this.#heldBytes += bytes;
-    return this.#heldBytes <= REQUESTS_BYTES_MAX || call.heldBytes <= SMALL_BYTES;
+    if (this.#heldBytes <= REQUESTS_BYTES_MAX || call.heldBytes <= SMALL_BYTES) return true;
+    countRefusal('open-requests', clientOn('consul', call.connection.host));
+    return false;
   }
 
   #release(call: HttpCall): void {

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { clientOn, countRefusal } from '@lockstep/listener/internal';
 import { HTTP2_LIMITS } from './limits.ts';
 import { WINDOW_BYTES_FIRST } from './protocol.ts';
 
@@ -68,6 +69,9 @@ export class Output {
   control(frame: Buffer): void {
     this.#controlBytes += frame.length;
     if (this.#controlBytes > controlBytesMax) {
+      if (!this.#socket.destroyed) {
+        countRefusal('unread-replies', clientOn('etcd', this.#socket.remoteAddress));
+      }
       this.#socket.destroy();
       return;
     }

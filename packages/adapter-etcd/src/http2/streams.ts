@@ -1,3 +1,4 @@
+import { clientOn, countRefusal } from '@lockstep/listener/internal';
 import { Allowance } from './allowance.ts';
 import { type Headers, isRequest } from './header-reader.ts';
 import { HTTP2_LIMITS } from './limits.ts';
@@ -107,7 +108,9 @@ export class Streams implements StreamCarrier {
 
   /** Resets are limited, since each may leave work running. */
   #countReset(): void {
-    if (!this.#resets.take()) throw new ConnectionError(enhanceYourCalm, 'too many resets');
+    if (this.#resets.take()) return;
+    countRefusal('open-requests', clientOn('etcd'));
+    throw new ConnectionError(enhanceYourCalm, 'too many resets');
   }
 
   /** Resets a stream for a client's fault. It is counted like a reset by the client. */
@@ -173,6 +176,7 @@ export class Streams implements StreamCarrier {
     }
     if (!isLast) this.#leave(id);
     const fault = typeof headers === 'number' ? headers : protocolError;
+    if (isFull) countRefusal('open-requests', clientOn('etcd'));
     this.#refuse(id, isFull ? refusedStream : fault);
   }
 

@@ -1,3 +1,4 @@
+import { limitRefusals } from '@lockstep/listener/internal';
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
 import { usageOf } from '@lockstep/tenants';
@@ -91,6 +92,8 @@ const statistics: Section = ({ server }) => [
   ['tracking_total_prefixes', server.tracking.prefixes],
   ['total_error_replies', server.statistics.errors],
   ['redlock_on_one_cluster', server.redlock.seen],
+  // Of all protocols.
+  ['limit_refusals', [...limitRefusals.values()].reduce((sum, count) => sum + count, 0)],
 ];
 
 function roleFields(server: ServerContext, mode: PortMode): Fields {

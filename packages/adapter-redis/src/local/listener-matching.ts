@@ -1,3 +1,4 @@
+import { clientOn, countRefusal } from '@lockstep/listener/internal';
 import { Matcher } from '../wire/glob.ts';
 
 interface Listener {
@@ -19,7 +20,12 @@ export class ListenerMatching {
   of(listener: Listener): Matcher {
     let matcher = this.#matchers.get(listener);
     if (matcher === undefined) {
-      matcher = new Matcher(undefined, () => listener.destroy());
+      let isClosed = false;
+      matcher = new Matcher(undefined, () => {
+        if (!isClosed) countRefusal('redis-patterns', clientOn('redis'));
+        isClosed = true;
+        listener.destroy();
+      });
       this.#matchers.set(listener, matcher);
     }
     return matcher;

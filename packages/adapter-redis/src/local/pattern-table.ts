@@ -1,3 +1,4 @@
+import { clientOn, countRefusal } from '@lockstep/listener/internal';
 import type { ByteString } from '@lockstep/model';
 import { Matcher } from '../wire/glob.ts';
 import type { PushReply } from '../wire/reply.ts';
@@ -109,7 +110,10 @@ function* matchAll(
   let sliceEnd = SLICE_STEPS;
   for (const pattern of patterns) {
     const fits = matcher.matches(pattern, channel);
-    if (matcher.isSpent) return subscriber.destroy();
+    if (matcher.isSpent) {
+      countRefusal('redis-patterns', clientOn('redis'));
+      return subscriber.destroy();
+    }
     if (!fits && matcher.steps < sliceEnd) continue;
     sliceEnd = matcher.steps + SLICE_STEPS;
     yield fits ? pushOf(pattern, channel, message) : undefined;

@@ -1,4 +1,5 @@
 import type { Consumer } from '@lockstep/listener';
+import { clientOn } from '@lockstep/listener/internal';
 import type { Connection } from '@lockstep/replica';
 import type { ClientSession } from '../local/client-session.ts';
 import { connectionLease } from '../state/lock-session.ts';
@@ -45,3 +46,7 @@ export function connectionOf(
     close: () => session.destroy(),
   };
 }
+
+/** Names the client at `host:port` in a refusal. */
+export const clientAt = (address: string): string =>
+  clientOn('redis', address.replace(/:\d+$/, ''));

@@ -1,4 +1,5 @@
 import { type Audit, Backlogs, type IsProtected } from '@lockstep/listener';
+import { countRefusal } from '@lockstep/listener/internal';
 import {
   BinaryFormatError,
   BinaryWriter,
@@ -47,6 +48,7 @@ import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
 import type { Wire } from '../wire/wire.ts';
 import { AuditQueue } from './audit-queue.ts';
+import { clientAt } from './connection.ts';
 import { KeyMisses } from './key-miss.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { Session } from './session.ts';
@@ -183,6 +185,7 @@ export class RedisServer implements EventSink {
     statistics.connections++;
     if (this.#sessions.size >= this.#options.clientsMax && !gate.shares.makeRoom(REDIS_PROTOCOL)) {
       statistics.rejectedConnections++;
+      countRefusal('redis-max-clients', clientAt(wire.address));
       return undefined;
     }
     const session = new Session(this, wire, this.#nextId());

@@ -1,4 +1,5 @@
 import type { Consumer } from '@lockstep/listener';
+import { countRefusal } from '@lockstep/listener/internal';
 import { type ByteString, LIMITS, type Principal } from '@lockstep/model';
 import type { Flow } from '@lockstep/replica';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
@@ -16,7 +17,7 @@ import { isError, type Reply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
 import type { PortMode, Wire } from '../wire/wire.ts';
 import { Authentication } from './authentication.ts';
-import { connectionOf } from './connection.ts';
+import { clientAt, connectionOf } from './connection.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Input } from './input.ts';
 import type { Message } from './message-queue.ts';
@@ -136,6 +137,7 @@ export class Session implements ClientSession, Consumer {
   }
 
   cutOff(): void {
+    countRefusal('unread-replies', clientAt(this.address));
     this.destroy();
   }
 

@@ -5,7 +5,7 @@ import { closeSessionCommand } from '../procedures/sessions.ts';
 interface AwaitedSession {
   readonly lease: LeaseHandle;
   readonly isUnproven: boolean;
-  close(): void;
+  closeAtLimit(limit: 'awaited-logins'): void;
 }
 
 const WAITING_MAX = 1000;
@@ -32,7 +32,7 @@ export class AwaitedLogins {
     if (this.#since.size >= WAITING_MAX) {
       const [oldest, sinceMs] = this.#since.entries().next().value!;
       if (nowMs - sinceMs < GRACE_MS) return false;
-      oldest.close();
+      oldest.closeAtLimit('awaited-logins');
     }
     this.#since.set(session, nowMs);
     return true;

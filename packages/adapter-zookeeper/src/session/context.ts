@@ -1,5 +1,6 @@
 // What the code that handles a request sees of its session and server. `Session` and `Server`
 // import that code, and document these members.
+import type { LimitName } from '@lockstep/listener/internal';
 import type { LeaseHandle, Revision } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import type { TenantGate } from '@lockstep/tenants';
@@ -30,4 +31,5 @@ export interface SessionContext extends OutputOwner, Watcher {
   countSent(): void;
   resume(): void;
   finish(): void;
+  closeAtLimit(limit: LimitName): void;
 }

@@ -133,7 +133,7 @@ export class Handshake implements CommandWaiter {
     this.#submittedMs = settings.clock.monotonicMs();
     if (request.sessionId === 0n) {
       if (this.#session.isUnproven && !server.awaitedLogins.add(this.#session)) {
-        this.#session.close();
+        this.#session.closeAtLimit('awaited-logins');
         return;
       }
       const password = new Uint8Array(PASSWORD_BYTES);

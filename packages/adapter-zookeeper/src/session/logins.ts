@@ -72,7 +72,7 @@ export class Logins {
       this.#early.push([head, request]);
       this.#earlyBytes += head.bytes;
       const isFull = this.#early.length > LIMITS.connectionRequestsInFlightMax;
-      if (isFull || this.#earlyBytes > EARLY_BYTES_MAX) session.close();
+      if (isFull || this.#earlyBytes > EARLY_BYTES_MAX) session.closeAtLimit('open-requests');
     } else {
       // No login came first, so the waiting requests are refused before this one is answered.
       if (this.#early.length > 0 && request.kind !== 'ping') {

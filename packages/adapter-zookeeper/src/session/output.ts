@@ -1,4 +1,5 @@
 import type { Backlogs, Consumer } from '@lockstep/listener';
+import { clientOn, countRefusal } from '@lockstep/listener/internal';
 import { LIMITS } from '@lockstep/model';
 import { countWork, WORK } from '@lockstep/model/internal';
 import type { Client, Flow } from '@lockstep/replica';
@@ -70,6 +71,9 @@ export class Output implements Consumer {
 
   /** May be called while watches fire, so the connection closes after the current callback. */
   cutOff(): void {
+    if (!this.isCutOff) {
+      countRefusal('unread-replies', clientOn('zookeeper', this.#session.wire.address));
+    }
     this.isCutOff = true;
     this.frames.take();
     this.events.clear();

@@ -1,4 +1,5 @@
 import { Backlogs, TimeSlicer, WorkQueue } from '@lockstep/listener';
+import { clientOn, countRefusal, type LimitName } from '@lockstep/listener/internal';
 import {
   type LeaseHandle,
   LeaseKind,
@@ -141,15 +142,10 @@ export class Server implements EventSink {
    * Returns undefined above a connection limit. The caller then closes the socket without a reply.
    */
   accept(wire: Wire): Session | undefined {
-    const { connectionsPerAddressMax, connectionsMax } = this.settings;
-    const present = this.#perAddress.get(wire.address) ?? 0;
-    const isFull =
-      (connectionsPerAddressMax > 0 && present >= connectionsPerAddressMax) ||
-      (connectionsMax > 0 &&
-        this.#connections.size >= connectionsMax &&
-        !this.gate.shares.makeRoom(ZOOKEEPER_PROTOCOL));
-    if (isFull || !this.#tokens.take()) {
+    const limit = this.#limitReachedBy(wire);
+    if (limit !== undefined) {
       this.statistics.connectionsRejected++;
+      countRefusal(limit, clientOn('zookeeper', wire.address));
       return undefined;
     }
     this.#perAddress.set(wire.address, (this.#perAddress.get(wire.address) ?? 0) + 1);
@@ -157,6 +153,18 @@ export class Server implements EventSink {
     const session = new Session(this, wire);
     this.#connections.add(session);
     return session;
+  }
+
+  #limitReachedBy({ address }: Wire): LimitName | undefined {
+    const { connectionsPerAddressMax, connectionsMax } = this.settings;
+    const present = this.#perAddress.get(address) ?? 0;
+    if (connectionsPerAddressMax > 0 && present >= connectionsPerAddressMax) {
+      return 'zookeeper-connections-per-address';
+    }
+    const isFull = connectionsMax > 0 && this.#connections.size >= connectionsMax;
+    if (isFull && !this.gate.shares.makeRoom(ZOOKEEPER_PROTOCOL))
+      return 'zookeeper-max-connections';
+    return this.#tokens.take() ? undefined : 'zookeeper-connection-throttle';
   }
 
   /** The attach event has already closed any older connection of this session. */

@@ -1,3 +1,4 @@
+import { clientOn, countRefusal, type LimitName } from '@lockstep/listener/internal';
 import {
   type CommandSession,
   type LeaseHandle,
@@ -323,7 +324,7 @@ export class Session implements Watcher, AclAuthor {
     if (frame === 'incomplete') return false;
     if (frame === 'oversized') {
       this.server.statistics.requestsTooLarge++;
-      this.close();
+      this.closeAtLimit('zookeeper-request-size');
       return false;
     }
     this.#hasNewFrames = true;
@@ -590,7 +591,8 @@ export class Session implements Watcher, AclAuthor {
     this.statistics.answered(head.type, head.xid, zxid, nowMs, latencyMs);
     this.output.sendSoon(needs === 'log');
     if (then === 'finish') this.finish();
-    else if (then === 'close' || this.#watchesTooMuch()) this.close();
+    else if (then === 'close') this.close();
+    else if (this.#watchesTooMuch()) this.closeAtLimit('zookeeper-watches');
     else this.server.backlogs.grew(this.output);
   }
 
@@ -610,6 +612,12 @@ export class Session implements Watcher, AclAuthor {
     this.countSent();
     if (isPastLogin) this.output.flush();
     else this.output.sendSoon();
+  }
+
+  /** The protocol has no error for this, so only the member can report it. */
+  closeAtLimit(limit: LimitName): void {
+    countRefusal(limit, clientOn('zookeeper', this.wire.address));
+    this.close();
   }
 
   #watchesTooMuch(): boolean {

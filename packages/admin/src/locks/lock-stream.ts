@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { clientOn, countRefusal } from '@lockstep/listener/internal';
 import { WebSocketServer } from 'ws';
 import type { ClusterEvent, ClusterView, Lock } from '../api.ts';
 import { countBytes, inFlow, runFor } from '../clients/admin-client.ts';
@@ -70,12 +71,14 @@ export class LockStream implements ApiRoute {
     const filter = filterOf(call);
     const since = wholeNumber('since', query.get('since'));
     if (this.#clients.size >= CLIENTS_MAX) {
+      countRefusal('open-requests', clientOn('admin', request.socket.remoteAddress));
       const hint = 'close a console, or use another member';
       throw new ApiError(429, `this member already serves ${CLIENTS_MAX} streams`, hint);
     }
     const ids = [...this.#clients].flatMap((one) => one.filter.tenant?.rights().id ?? []);
     const own = ids.filter((id) => id === tenant?.rights().id);
     if (tenant && (own.length >= CLIENTS_PER_TENANT_MAX || ids.length >= TENANTS_CLIENTS_MAX)) {
+      countRefusal('open-requests', `a client of tenant ${tenant.rights().name}`);
       throw new ApiError(
         429,
         'this member serves no more streams to this tenant',

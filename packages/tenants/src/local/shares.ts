@@ -38,6 +38,8 @@ interface Holder {
 const heldBy = ({ connection }: Client): number => connection.heldBytes?.() ?? 0;
 
 export class Shares {
+  /** Called when a limit refuses a tenant's client, or one that has not logged in. */
+  onRefusal: (tenant: Tenant | undefined) => void = () => {};
   readonly subscriptions: SubscriptionSpace;
   readonly #replica: Replica;
   readonly #clock: Clock;
@@ -100,6 +102,7 @@ export class Shares {
         protocol === ALL_PORTS ? connection.port !== undefined : connection.protocol === protocol;
       if (!isThere || !this.#isAnonymous(client) || connection.protocol === 'admin') continue;
       if (!this.#gate.requiresLogin && this.#certifiedTenant(client) === undefined) continue;
+      this.onRefusal(undefined);
       this.#close(client);
       return true;
     }
@@ -107,7 +110,9 @@ export class Shares {
   }
 
   /** Remembers for `doctor` that the tenant has reached a limit. */
-  refuse({ id }: Tenant, limit: ReachedLimit): false {
+  refuse(tenant: Tenant, limit: ReachedLimit): false {
+    const { id } = tenant;
+    this.onRefusal(tenant);
     this.#reached.set(id, (this.#reached.get(id) ?? new Map()).set(limit, this.#clock.wallMs()));
     return false;
   }
@@ -182,6 +187,7 @@ export class Shares {
       this.#close(client);
       const tenant = tenantsOf(state).named(largest.name ?? '');
       if (tenant !== undefined) this.refuse(tenant, 'memory');
+      else this.onRefusal(undefined);
     }
   }
 
@@ -199,7 +205,10 @@ export class Shares {
       this.#close(client);
     }
     const atAdmin = clients.filter(({ connection }) => connection.protocol === 'admin');
-    for (const client of atAdmin.slice(0, -SILENT_ADMIN_CONNECTIONS_MAX)) this.#close(client);
+    for (const client of atAdmin.slice(0, -SILENT_ADMIN_CONNECTIONS_MAX)) {
+      this.onRefusal(undefined);
+      this.#close(client);
+    }
   }
 
   #isAnonymous(client: Client): boolean {
