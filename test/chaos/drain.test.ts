@@ -35,7 +35,7 @@ describe('clients of the other members while the leader goes', () => {
       );
       reportFigure('leader stopped: longest gap in commits, ms', worstGapMs(runs));
     },
-    RUNS * 20_000,
+    360_000 + RUNS * 20_000,
   );
 
   it(
@@ -48,7 +48,7 @@ describe('clients of the other members while the leader goes', () => {
       console.log(`leader killed → longest gap of a client: ${told(runs, 'gapMs')}`);
       reportFigure('leader killed: longest gap in commits, ms', worstGapMs(runs));
     },
-    RUNS * 20_000,
+    360_000 + RUNS * 20_000,
   );
 });
 

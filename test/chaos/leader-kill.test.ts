@@ -61,7 +61,7 @@ describe('the leader is killed under load on all doors', () => {
     }
     console.log(`leader killed → all doors serve: ${slowest.map(Math.round).join(', ')} ms`);
     reportFigure('leader killed: until all protocols serve, ms', Math.max(...slowest));
-  }, 240_000);
+  });
 
   it('no acknowledged write is lost, each is applied once, tokens rise', async () => {
     await Promise.all(writers.map((writer) => writer.stop()));
@@ -112,7 +112,7 @@ describe('the leader is killed under load on all doors', () => {
     expect(judge(writers)).toEqual([]);
     const hashes = await cluster.stateHashes();
     expect(new Set(hashes).size, hashes.join(' ')).toBe(1);
-  }, 60_000);
+  });
 
   it('SCAN goes on at the other members, and sees every key that stayed', async () => {
     const keys = Array.from({ length: 2000 }, (_, i) => `scanned:${i}`);
@@ -144,7 +144,7 @@ describe('the leader is killed under load on all doors', () => {
     expect(leaving.every((key) => seen.has(key))).toBe(false);
     leader.start();
     await cluster.allHealthy();
-  }, 120_000);
+  });
 });
 
 /** When each door of the member acknowledged a write again. */

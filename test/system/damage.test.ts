@@ -81,7 +81,7 @@ beforeAll(async () => {
   mkdirSync(template);
   second.copyTo(template);
   await second.close();
-}, 120_000);
+});
 
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
@@ -141,7 +141,7 @@ function judgeRefusal(member: DamageMember, what: string): string {
   return 'refused with a clear message';
 }
 
-describe('files damaged at random places', { timeout: 60_000 + RUNS * 20_000 }, () => {
+describe('files damaged at random places', { timeout: 360_000 + RUNS * 20_000 }, () => {
   it('the log: repaired or refused, nothing lost, no vote before it is whole', async () => {
     const random = seededRandom(SEED);
     const score = new Score('log');

@@ -61,7 +61,7 @@ describe.skipIf(OLD === undefined || HELD === FEATURE_LEVEL)('a held upgrade', (
     [n1, n2, n3] = cluster.members;
     await until(async () => (await levelAt(n1)) === HELD, 60_000);
     await withClients(n1, (clients) => writeKeys(clients, 'before', HELD));
-  }, 240_000);
+  });
   afterAll(() => cluster?.stop());
 
   it('is not finalized while members run the old version, which store the same state', async () => {

@@ -28,5 +28,5 @@ describe('members restarted one by one', () => {
     // Each was at one of the members that stopped.
     expect(sessions.reconnects).toBeGreaterThanOrEqual(SESSIONS);
     sessions.close();
-  }, 180_000);
+  });
 });

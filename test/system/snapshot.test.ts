@@ -112,7 +112,7 @@ describe('a snapshot of all doors', () => {
     const outcome = await there.ask('alice', 'kv/range', range);
     await fresh.stop();
     expect(outcome).toBe('16 etcdserver: invalid auth token');
-  }, 120_000);
+  });
 
   it('is refused when a byte of it is another, or when it is cut', () => {
     const bytes = readFileSync(file);

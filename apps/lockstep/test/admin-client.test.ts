@@ -206,7 +206,7 @@ describe('as a process', () => {
     const out = Buffer.concat(await child.stdout.toArray()).toString();
     expect(out).toBe('5 put a = v\n6 put b = v\n6 put c = v\n7 put d = v\n');
     expect(urls).toEqual(['/api/watch?prefix=k', '/api/watch?prefix=k&since=5']);
-  }, 60_000);
+  });
 
   it('Ctrl-C during snapshot save leaves no file', async () => {
     const target = mkdtempSync(join(directory, 'save-'));
@@ -216,5 +216,5 @@ describe('as a process', () => {
     child.kill('SIGINT');
     expect(await once(child, 'exit')).toEqual([null, 'SIGINT']);
     expect(readdirSync(target)).toEqual([]);
-  }, 60_000);
+  });
 });

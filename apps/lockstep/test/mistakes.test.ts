@@ -147,11 +147,11 @@ describe('the command line', () => {
     const tls = ['--cacert', cacert, '--cert', ada.cert, '--key', ada.key];
     const output = await run('locks', '--json', '--admin', `https://127.0.0.1:${tlsPort}`, ...tls);
     expect(output).toContain('"locks"');
-  }, 30_000);
+  });
 
   it('does not print a password that is part of an address', async () => {
     const output = await run('lock', '--redis', `redis://:s3cret@127.0.0.1:${redisPort}`, 'job');
     expect(output).toContain('--password');
     expect(output).not.toContain('s3cret');
-  }, 30_000);
+  });
 });

@@ -82,4 +82,4 @@ it('a client may write a pipeline of 40 MB before it reads, as redis-py does', a
   await new Promise((written) => socket.write(pipeline, written));
   socket.resume();
   expect(await run()).toBeGreaterThan(40_000_000);
-}, 60_000);
+});

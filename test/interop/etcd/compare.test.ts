@@ -57,7 +57,7 @@ describe.runIf((ETCD && ETCD_NEWEST) || required)('the script of etcd requests',
     await Promise.all(targets.map((target) => target.close()));
   });
 
-  it.each(FILES)('%s is answered as by etcd', { timeout: 120_000 }, async (file) => {
+  it.each(FILES)('%s is answered as by etcd', async (file) => {
     const [newest, old, ours] = players;
     const surprises: string[] = [];
     for (const line of readScript(file, readFileSync(new URL(file, FOLDER), 'utf8'))) {
