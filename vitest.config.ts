@@ -133,7 +133,8 @@ export default defineConfig(({ mode }) => ({
         name: 'simulation',
         ...files(mode, SIMULATION, [], { quick: QUICK_SIMULATION }),
         ...computing,
-        testTimeout: 600_000,
+        // CI runs them at a low priority, so they may get a small part of a core.
+        testTimeout: 1_800_000,
       }),
       onBuild({
         name: 'system',

@@ -22,7 +22,7 @@ describe('the tarball, installed offline in an empty project', () => {
   beforeAll(async () => {
     await installInto(project, '--offline', ...(await pack(ROOT, directory)));
     demo = await InstalledDemo.start(bin);
-  }, 600_000);
+  }, 1_200_000);
   afterAll(() => demo?.stop());
 
   it.skipIf(!hasClients)("runs the README's example", () => demo.expectReadmeExample());
@@ -98,14 +98,14 @@ describe.runIf(isLong && hasClients)('from a fresh clone that is deleted afterwa
     }
   }
 
-  it('installs by git URL', { timeout: 600_000 }, () =>
+  it('installs by git URL', { timeout: 1_200_000 }, () =>
     expectWorks(async (clone, project) => {
       await installInto(project, `git+file://${clone}`);
       return join(project, 'node_modules/.bin');
     }),
   );
 
-  it('packs before npm ci, and installs globally', { timeout: 600_000 }, () =>
+  it('packs before npm ci, and installs globally', { timeout: 1_200_000 }, () =>
     expectWorks(async (clone, prefix) => {
       await run(
         clone,
