@@ -78,7 +78,8 @@ export function refusal(own: Handshake, theirs: Handshake): string | undefined {
     return `peer protocol ${theirs.protocol} is not ${own.protocol}: upgrade the older member`;
   }
   if (theirs.cluster !== own.cluster) {
-    return `cluster ${theirs.cluster} is not ${own.cluster}: check --initial-cluster and token`;
+    const advice = 'check --initial-cluster and token, and --data-dir after a restore';
+    return `cluster ${theirs.cluster} is not ${own.cluster}: ${advice}`;
   }
   if (theirs.member === own.member) return `member ${own.member} is this member: check addresses`;
   if (theirs.target !== own.member) {
