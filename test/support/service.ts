@@ -74,10 +74,9 @@ export class Machine {
   async follow(block: string): Promise<string> {
     let printed = '';
     for (const line of block.replaceAll('\\\n', '').trim().split('\n')) {
-      const command = this.#here(line.trim()).replace(
-        /^chown -R lockstep/,
-        `chown -R ${this.#uid}`,
-      );
+      const command = this.#here(line.trim())
+        .replace(/^chown -R lockstep/, `chown -R ${this.#uid}`)
+        .replace('$(npm root -g)/lockstep-server/', '');
       if (command === 'systemctl stop lockstep') await this.stop();
       else if (/^systemctl (start|enable --now) lockstep$/.test(command)) await this.start();
       else if (!command.startsWith('useradd ')) printed += this.shell(command);
