@@ -134,7 +134,7 @@ export default defineConfig(({ mode }) => ({
         ...files(mode, SIMULATION, [], { quick: QUICK_SIMULATION }),
         ...computing,
         // CI runs them at a low priority, so they may get a small part of a core.
-        testTimeout: 1_800_000,
+        testTimeout: 3_600_000,
       }),
       onBuild({
         name: 'system',

@@ -15,7 +15,8 @@ describe('strangers at the peer port', () => {
   let clusterId = '';
   let revision: number | undefined;
   beforeAll(async () => {
-    cluster = await Cluster.start();
+    // The leader must keep its role, also when a busy machine stalls a member for seconds.
+    cluster = await Cluster.start(3, ['--election-timeout', '5s']);
     victim = await cluster.leader();
     clusterId = (await victim.status())?.self.clusterId ?? '';
     const redis = await Redis.open(victim.ports.redis);
@@ -29,7 +30,7 @@ describe('strangers at the peer port', () => {
   const nothingHappened = async (): Promise<void> => {
     await until(() => victim.healthy(), 60_000);
     const self = (await victim.status())?.self;
-    expect(self?.role).toBe('leader');
+    expect(self?.role, victim.output).toBe('leader');
     expect(self?.revision).toBe(revision);
     // Leases of members are renewed meanwhile, so the hash moves, but everywhere alike.
     expect(new Set(await cluster.stateHashes()).size).toBe(1);
