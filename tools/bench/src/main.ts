@@ -1,7 +1,7 @@
 // Compares this build with the baselines, with another build, or with itself under other flags.
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
-import { pickRows, RESTART_ROWS, ROWS, withClients } from './headline/rows.ts';
+import { ALL_ROWS, pickRows, withClients } from './headline/rows.ts';
 import { benchHeadline, type HeadlineOptions } from './headline/run.ts';
 import { countOf, existingPath, numberOf, text, wordsOf } from './options.ts';
 import { LOCKSTEP } from './processes.ts';
@@ -15,7 +15,7 @@ const USAGE = `npm run bench -- [options]
   --seconds N           of each turn (default 1)
   --warm-up N           seconds for each new cluster (default 20)
   --keys N              keys or znodes of the restart rows (default 1000000)
-  --restarts N          measured restarts of each side (default 3)
+  --restarts N          measured restarts of each side, and starts for the first seconds (default 3)
   --each-turn           also print the rates of each turn
   --chart FILE          draw the ratios as SVG
   --port N              the first of 400 ports on loopback (default 25000)
@@ -30,7 +30,7 @@ The other side, instead of the baselines:
   --against-flags=TEXT  its flags of lockstep serve
 
 Rows:
-${[...ROWS, ...RESTART_ROWS].map(({ id, title }) => `  ${id.padEnd(27)}${title}`).join('\n')}
+${ALL_ROWS.map(({ id, title }) => `  ${id.padEnd(29)}${title}`).join('\n')}
 `;
 
 const OPTIONS = {
@@ -61,10 +61,10 @@ function readOptions(): HeadlineOptions | undefined {
   const against = values.against === 'self' ? LOCKSTEP : values.against;
   if (values['against-flags'] && !against) throw new Error('--against-flags needs --against');
   if (chart !== undefined) existingPath('chart', dirname(chart));
-  const { rows, restartRows } = pickRows(values.rows);
+  const { rows, ...others } = pickRows(values.rows);
   return {
     rows: clients === undefined ? rows : withClients(rows, countOf('clients', clients, 1, 10_000)),
-    restartRows,
+    ...others,
     valueBytes: countOf('value', values.value, 0),
     turns: countOf('turns', values.turns),
     turnMs: numberOf('seconds', values.seconds, 0.1, 3600) * 1000,

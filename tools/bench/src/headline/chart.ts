@@ -39,16 +39,28 @@ function drawSection({ title, subtitle, bars }: Section, top: number): string[] 
   ];
 }
 
-export function drawChart(results: readonly Result[], costs: readonly Cost[]): string {
+const barsOf = (results: readonly Result[]): Section['bars'] =>
+  results.map((result) => {
+    const ratio = ratioOf(result);
+    return { ...ratio, title: result.title, isAhead: ratio.median >= 1 };
+  });
+
+export function drawChart(
+  results: readonly Result[],
+  starts: readonly Result[],
+  costs: readonly Cost[],
+): string {
   const rates: Section = {
     title: "Lockstep's operations per second, divided by the baseline's",
     subtitle:
       'Median and range of alternating turns. ' +
       'Three members on each side, but only one Redis server.',
-    bars: results.map((result) => {
-      const ratio = ratioOf(result);
-      return { ...ratio, title: result.title, isAhead: ratio.median >= 1 };
-    }),
+    bars: barsOf(results),
+  };
+  const firstSeconds: Section = {
+    title: "A new cluster's operations per second, divided by its warm rate",
+    subtitle: 'The baseline here is the same Lockstep cluster, after the warm-up.',
+    bars: barsOf(starts),
   };
   const restarts: Section = {
     title: "Lockstep's restart time and memory, divided by the baseline's",
@@ -58,7 +70,7 @@ export function drawChart(results: readonly Result[], costs: readonly Cost[]): s
       .filter(({ median }) => !Number.isNaN(median))
       .map((bar) => ({ ...bar, isAhead: bar.median <= 1 })),
   };
-  const sections = [rates, restarts].filter(({ bars }) => bars.length > 0);
+  const sections = [rates, firstSeconds, restarts].filter(({ bars }) => bars.length > 0);
   const drawn: string[] = [];
   let height = 0;
   for (const section of sections) {

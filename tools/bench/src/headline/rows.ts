@@ -109,6 +109,7 @@ export const ROWS: readonly Row[] = [
   over('zones', contended('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock')),
   single('etcd-lock', 'etcd Mutex', 'etcd-mutex', 'leader'),
   single('etcd-lock', 'etcd Mutex', 'etcd-mutex', 'follower'),
+  many('etcd-lock', 'etcd Mutex', 'etcd-own-mutex', 100),
   contended('etcd-lock', 'etcd Mutex', 'etcd-mutex'),
   acquire('etcd-mutex', 'etcd Mutex'),
   many('etcd-put', 'etcd put', 'etcd-put', 100),
@@ -131,6 +132,13 @@ export const ROWS: readonly Row[] = [
   ...consulRows('consul-lock', 'Consul acquire and release'),
 ];
 
+/** A new cluster against itself when it is warm. */
+export const FIRST_SECONDS_ROWS: readonly Row[] = [
+  many('first-seconds-etcd', 'First 5 s: etcd Mutex', 'etcd-own-mutex', 100),
+  many('first-seconds-zookeeper', 'First 5 s: ZooKeeper lock', 'zookeeper-own-lock', 100),
+  many('first-seconds-redis', 'First 5 s: Redis lock', 'redis-lock', 500),
+];
+
 export const RESTART_ROWS: readonly RestartRow[] = [
   { id: 'restart-etcd', title: 'Restart with etcd keys', protocol: 'etcd', noun: 'etcd keys' },
   { id: 'restart-zookeeper', title: 'Restart with znodes', protocol: 'zookeeper', noun: 'znodes' },
@@ -140,12 +148,28 @@ export function withClients(rows: readonly Row[], clients: number): Row[] {
   return rows.map((row) => ({ ...row, clients, title: `${row.id}, run with ${clients} clients` }));
 }
 
+export const ALL_ROWS: readonly (Row | RestartRow)[] = [
+  ...ROWS,
+  ...FIRST_SECONDS_ROWS,
+  ...RESTART_ROWS,
+];
+
+export interface PickedRows {
+  readonly rows: readonly Row[];
+  readonly firstSecondsRows: readonly Row[];
+  readonly restartRows: readonly RestartRow[];
+}
+
 /** The rows whose id starts with one of the comma-separated prefixes. */
-export function pickRows(list: string): { rows: Row[]; restartRows: RestartRow[] } {
+export function pickRows(list: string): PickedRows {
   const prefixes = list.split(',');
-  const ids = [...ROWS, ...RESTART_ROWS].map(({ id }) => id);
+  const ids = ALL_ROWS.map(({ id }) => id);
   const unknown = prefixes.find((prefix) => !ids.some((id) => id.startsWith(prefix)));
   if (unknown !== undefined) throw new Error(`--rows: no row starts with '${unknown}'`);
   const isPicked = ({ id }: { id: string }) => prefixes.some((prefix) => id.startsWith(prefix));
-  return { rows: ROWS.filter(isPicked), restartRows: RESTART_ROWS.filter(isPicked) };
+  return {
+    rows: ROWS.filter(isPicked),
+    firstSecondsRows: FIRST_SECONDS_ROWS.filter(isPicked),
+    restartRows: RESTART_ROWS.filter(isPicked),
+  };
 }

@@ -3,11 +3,12 @@
 import { writeFileSync } from 'node:fs';
 import { LOCKSTEP } from '../processes.ts';
 import { drawChart } from './chart.ts';
+import { measureFirstSeconds } from './first-seconds.ts';
 import { type Generator, type Load, startGenerator, type Turn } from './generator.ts';
 import { type OpenNetwork, openNetwork } from './networks.ts';
 import { buildProgram } from './program.ts';
 import { measureRestarts, type RestartOptions } from './restart.ts';
-import type { Baseline, RestartRow, Row } from './rows.ts';
+import type { Baseline, PickedRows, Row } from './rows.ts';
 import { type Side, startBaseline, startLockstepSide } from './sides.ts';
 import {
   COST_HEADER,
@@ -20,9 +21,7 @@ import {
 } from './table.ts';
 import { addTenants } from './tenants.ts';
 
-export interface HeadlineOptions extends RestartOptions {
-  readonly rows: readonly Row[];
-  readonly restartRows: readonly RestartRow[];
+export interface HeadlineOptions extends RestartOptions, PickedRows {
   readonly turns: number;
   readonly turnMs: number;
   readonly warmUpMs: number;
@@ -150,6 +149,18 @@ async function benchRates(options: HeadlineOptions): Promise<Result[]> {
   return results;
 }
 
+async function benchFirstSeconds(options: HeadlineOptions): Promise<Result[]> {
+  if (options.firstSecondsRows.length === 0) return [];
+  console.log(`\nMedians of ${options.restarts} new clusters, as new / warm\n\n${HEADER}`);
+  const results: Result[] = [];
+  for (const row of options.firstSecondsRows) {
+    const result = await measureFirstSeconds(row, options);
+    console.log(formatResult(result));
+    results.push(result);
+  }
+  return results;
+}
+
 async function benchRestarts(options: HeadlineOptions): Promise<Cost[]> {
   const { restartRows, restarts, against = 'baseline' } = options;
   if (restartRows.length === 0) return [];
@@ -169,6 +180,8 @@ async function benchRestarts(options: HeadlineOptions): Promise<Cost[]> {
 
 export async function benchHeadline(options: HeadlineOptions): Promise<void> {
   buildProgram();
-  const [results, costs] = [await benchRates(options), await benchRestarts(options)];
-  if (options.chart !== undefined) writeFileSync(options.chart, drawChart(results, costs));
+  const results = await benchRates(options);
+  const starts = await benchFirstSeconds(options);
+  const costs = await benchRestarts(options);
+  if (options.chart !== undefined) writeFileSync(options.chart, drawChart(results, starts, costs));
 }
