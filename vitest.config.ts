@@ -51,7 +51,7 @@ const processes = (alone: number): TestUserConfig => ({
   execArgv: ['--liftoff-only'],
   maxWorkers: isPooled ? Math.min(2 * availableParallelism(), 8) : alone,
   sequence: { groupOrder: isPooled ? 1 : alone },
-  globalSetup: ['test/support/bundle.ts'],
+  globalSetup: ['test/support/command-setup.ts'],
   // Far beyond what they take: a busy machine must not fail one.
   testTimeout: 360_000,
   hookTimeout: 360_000,

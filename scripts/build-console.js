@@ -1,11 +1,8 @@
 // Builds apps/console into static files, unless they are newer than every source. Running members
 // read those files, so a build with nothing to do must leave them alone.
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { CONSOLE, ROOT } from './workspace.js';
-
-/** @type {(path: string) => number} */
-const changedAt = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+import { CONSOLE, changedAt, ROOT } from './workspace.js';
 
 const source = join(CONSOLE, 'src');
 const inputs = [

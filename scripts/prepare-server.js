@@ -132,6 +132,7 @@ if (isPacking()) {
     throw new Error(`the root is at ${version} and the app at ${app.version}; run npm run release`);
   }
   build(APP);
+  runNode(join(ROOT, 'scripts', 'build-bundle.js'), []);
   rmSync(STAGE, { recursive: true, force: true });
   const packages = [...runtimePackages()];
   for (const directory of packages) stage(directory);

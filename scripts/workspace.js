@@ -1,6 +1,6 @@
 // What the packing scripts share. They are JavaScript because they run before the first build.
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -18,6 +18,9 @@ import { fileURLToPath } from 'node:url';
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 export const APP = join(ROOT, 'apps', 'lockstep');
 export const CONSOLE = join(ROOT, 'apps', 'console');
+
+/** @type {(path: string) => number} */
+export const changedAt = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 
 /** @type {(directory: string) => Manifest} */
 export const readManifest = (directory) =>

@@ -2,12 +2,10 @@
 // each file system, so every cut tests both. No other member can make up for a lost write.
 import { execFileSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { cpSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
-import { bundle } from '../support/bundle.ts';
-import { freePorts } from '../support/ports.ts';
-import { spawnTied } from '../support/processes.ts';
+import { bundle } from '../../scripts/bundle.js';
 import { Redis, type Reply } from '../support/redis.ts';
 import { pack, ROOT, run } from '../support/tarballs.ts';
 import { pass, until } from '../support/until.ts';
@@ -31,53 +29,26 @@ const serve = (directory: string, peer: number, redis: string): string[] => [
   ...['etcd', 'zookeeper', 'admin'].flatMap((name) => [`--listen-${name}`, 'none']),
 ];
 
-/** Writes the bundle's code cache again, with all that a member compiles on its way to `ready`. */
-async function cacheCodeOfMember(main: string): Promise<void> {
-  rmSync(join(main, '../bundle.cjs.cache'));
-  const [peer, redis] = await freePorts(2);
-  const args = serve(mkdtempSync(join(workspace.directory, 'data-')), peer!, `127.0.0.1:${redis}`);
-  const member = spawnTied(process.execPath, [main, ...args], { env: { PATH: process.env.PATH } });
-  let log = '';
-  for (const stream of [member.stdout!, member.stderr!]) {
-    stream.on('data', (bytes: Buffer) => {
-      log += bytes;
-    });
-  }
-  await until(
-    () => log.includes(' is ready: '),
-    STEP_MS,
-    () => log,
-  );
-  member.kill('SIGTERM');
-  await until(
-    () => member.exitCode === 0,
-    STEP_MS,
-    () => log,
-  );
-}
+/** For each file that syncs: its code, and the code without the sync. */
+const SYNCS = [
+  ['storage/dist/node-file-system.js', 'fs.constants.O_DSYNC', '0'],
+  ['storage/dist/level-checkpoint-store.js', 'batch.write({ sync })', 'batch.write()'],
+] as const;
 
 beforeAll(async () => {
   const [tarball] = await pack(ROOT, workspace.directory);
   await run(workspace.share, 'tar', '-xf', tarball!);
-  const modules = join(workspace.share, 'package/dist/node_modules');
-  const bundleAs = async (name: string): Promise<string> => {
-    const directory = join(modules, 'lockstep', name);
-    mkdirSync(directory);
-    const main = await bundle(join(modules, 'lockstep/dist/main.js'), directory);
-    await cacheCodeOfMember(main);
-    return main;
-  };
-  builds.real = await bundleAs('real');
-  for (const [name, sync, none] of [
-    ['node-file-system.js', 'fs.constants.O_DSYNC', '0'],
-    ['level-checkpoint-store.js', 'batch.write({ sync })', 'batch.write()'],
-  ] as const) {
-    const file = join(modules, '@lockstep/storage/dist', name);
-    const source = readFileSync(file, 'utf8');
+  const app = join(workspace.share, 'package/dist/node_modules/lockstep');
+  builds.real = join(app, 'dist/main.js');
+  builds.unsynced = join(app, 'unsynced/main.js');
+  cpSync(builds.real, builds.unsynced);
+  const removeSyncs = (path: string, source: string): string => {
+    const [, sync, none] = SYNCS.find(([file]) => path.endsWith(file)) ?? [];
+    if (sync === undefined) return source;
     expect(source).toContain(sync);
-    writeFileSync(file, source.replace(sync, none));
-  }
-  builds.unsynced = await bundleAs('unsynced');
+    return source.replace(sync, none!);
+  };
+  await bundle(join(ROOT, 'apps/lockstep/dist/run.js'), join(app, 'unsynced/bundle'), removeSyncs);
   workspace.makeShareDisk();
 });
 

@@ -6,13 +6,17 @@ import { fileURLToPath } from 'node:url';
 import type { ClusterStatus, LockTable, MemberStatus } from '../../packages/admin/src/index.ts';
 import { freePorts } from './ports.ts';
 import { memberEnvironment, spawnTied } from './processes.ts';
+import { isLong } from './rounds.ts';
 import { tally } from './tally.ts';
 import { until } from './until.ts';
 
-/** This build; as bundled by bundle.ts when the tests have done that. */
+const built = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+
+/** This build's command. */
 export const MAIN =
-  process.env.TEST_BUNDLED_MAIN ??
-  fileURLToPath(new URL('../../apps/lockstep/dist/main.js', import.meta.url));
+  process.versions.v8.startsWith('11.') && !isLong
+    ? built('./lockstep.js')
+    : built('../../apps/lockstep/dist/main.js');
 
 export interface MemberPorts {
   readonly peer: number;

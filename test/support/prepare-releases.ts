@@ -1,9 +1,17 @@
-// Builds the releases that `npm run test:all` runs, and bundles their commands. `.ci/run` does this
-// once beforehand; otherwise several test files would build the same release at the same time.
-import { mkdirSync } from 'node:fs';
-import { dirname } from 'node:path';
-import { bundle } from './bundle.ts';
+// Builds the releases that `npm run test:all` runs, and bundles their commands as this one is.
+// `.ci/run` does this once beforehand; otherwise several test files would build the same release at
+// the same time.
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { bundle } from '../../scripts/bundle.js';
 import { bundledMain, previousBuild, RELEASES } from './previous-build.ts';
+
+const here = (path: string): string => join(import.meta.dirname, path);
+
+/** Gives a release's main.js the exports of today's run.js. */
+const asEntry = (source: string): string =>
+  `${source.replace(/^(?!#!|import )/m, 'export async function run() {\n')}\n}
+  export const preload = () => import('./commands/serve.js');`;
 
 const run = RELEASES.filter((release) => release === RELEASES.at(-1) || release.featureLevel === 3);
 for (const release of run) {
@@ -11,6 +19,14 @@ for (const release of run) {
   if (main === undefined) throw new Error(missing);
   const bundled = bundledMain(main);
   if (bundled === main) continue;
-  mkdirSync(dirname(bundled), { recursive: true });
-  await bundle(main, dirname(bundled));
+  const directory = dirname(bundled);
+  mkdirSync(directory, { recursive: true });
+  await bundle(main, join(directory, 'bundle'), (path, source) =>
+    path === main ? asEntry(source) : source,
+  );
+  copyFileSync(here('../../apps/lockstep/dist/main.js'), join(directory, 'loader.js'));
+  copyFileSync(here('optimize-later.js'), join(directory, 'optimize-later.js'));
+  const later = "if (process.argv[2] === 'serve') await import('./optimize-later.js');";
+  const isV8Eleven = process.versions.v8.startsWith('11.');
+  writeFileSync(bundled, `await import('./loader.js');\n${isV8Eleven ? later : ''}`);
 }

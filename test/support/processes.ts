@@ -26,7 +26,7 @@ export function memberEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !OF_TESTS.test(name)));
 }
 
-/** The CAs that npm may need to reach its registry. bundle.ts hides them from other programs. */
+/** The CAs that npm may need to reach its registry. command-setup.ts hides them from other programs. */
 export function registryEnvironment(): NodeJS.ProcessEnv {
   const file = process.env.TEST_EXTRA_CA_CERTS;
   return file === undefined ? {} : { NODE_EXTRA_CA_CERTS: file };

@@ -181,7 +181,7 @@ it('promote waits for a running learner to catch up', async () => {
 });
 
 describe('as a process', () => {
-  const main = process.env.TEST_BUNDLED_MAIN ?? join(import.meta.dirname, '../dist/main.js');
+  const main = join(import.meta.dirname, '../dist/main.js');
   const start = (...words: string[]) => spawn(process.execPath, [main, ...words]);
 
   it('watch resumes within a revision and prints each change once', async () => {

@@ -1,7 +1,7 @@
 import { vi } from 'vitest';
 import { createProgram } from '../src/cli/program.ts';
 
-/** Runs a command in this process. It rejects with the error that `main.ts` would print. */
+/** Runs a command in this process. It rejects with the error that `run.ts` would print. */
 export async function lockstep(...words: string[]) {
   const printed = { out: '', err: '' };
   const capture = (method: 'log' | 'error', stream: 'out' | 'err') =>

@@ -7,6 +7,7 @@ import { AUTH } from '../../../packages/adapter-etcd/src/wire/api.ts';
 import { Etcd } from '../../support/etcd.ts';
 import { Redis } from '../../support/redis.ts';
 import { isLong } from '../../support/rounds.ts';
+import { expectSourceInStack } from '../../support/stack.ts';
 import { installInto, pack, ROOT, run } from '../../support/tarballs.ts';
 import { hasClients, InstalledDemo } from './readme-example.ts';
 
@@ -55,16 +56,23 @@ describe('the tarball, installed offline in an empty project', () => {
     etcd.close();
   });
 
-  it('can load every command, also those that are imported on demand', async () => {
-    const app = join(installed, 'dist/node_modules/lockstep/dist/cli');
-    const imports = readdirSync(app)
-      .filter((file) => file.endsWith('.js'))
-      .flatMap((file) => readFileSync(join(app, file), 'utf8').match(/import\('.*?'\)/g) ?? [])
-      .concat("import('../commands/tour.js')", "import('@lockstep/fencing')")
-      .map((call) => `await ${call}`);
-    expect(imports.length).toBeGreaterThan(5);
-    await run(app, process.execPath, '--input-type=module', '-e', imports.join(';'));
+  it('has every package that the bundle loads on demand', async () => {
+    const app = join(installed, 'dist/node_modules/lockstep/dist');
+    const bundle = readFileSync(join(app, 'bundle/lockstep.js'), 'utf8');
+    const loads = (bundle.match(/(?<=exports = )__createRequire\(.*\);/g) ?? []).filter(
+      // It is optional, and fits one platform.
+      (load) => !load.includes('msgpackr-extract'),
+    );
+    expect(loads.length).toBeGreaterThan(5);
+    const program = `
+      const { createRequire: __createRequire } = require('node:module');
+      const __mainUrl = require('node:url').pathToFileURL('main.js');
+      ${loads.join('')}
+      import('@lockstep/fencing');`;
+    await run(app, process.execPath, '-e', program);
   });
+
+  it('names our source files in a stack trace', () => expectSourceInStack(join(bin, 'lockstep')));
 
   it('is under 60 MB, with licences and without tests or tools', () => {
     const files = readdirSync(installed, { recursive: true, encoding: 'utf8' });

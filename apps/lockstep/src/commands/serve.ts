@@ -87,7 +87,6 @@ export async function serve(
   adapters: readonly Registration[] = ADAPTERS,
 ): Promise<void> {
   boundHeapGrowth();
-  compileEarly();
   const log = openMemberLog(settings);
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);
@@ -213,6 +212,7 @@ export async function serve(
   process.on('uncaughtException', (error) => {
     if (!isLateGrpcJsResponse(error)) die(error, log);
   });
+  compileEarly();
   announceWhenReady(settings, initial, portsOf(settings, adapters), replica, log);
 }
 

@@ -1,0 +1,137 @@
+// Makes the files that apps/lockstep/src/main.ts loads: the command as one script, the origin of each
+// of its lines, and V8's code cache for it.
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { SourceMap } from 'node:module';
+import { join, relative, resolve, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+import { withOrdinaryNames } from './private-names.js';
+
+/** These load files of their own by path. */
+const UNBUNDLED = ['classic-level', '@grpc/grpc-js', 'msgpackr-extract'];
+/** Few members load these, and their code would slow every start. */
+const LOADED_LATER = [
+  '@aws-sdk/client-s3',
+  '@smithy/core',
+  'age-encryption',
+  'agent-base',
+  'https-proxy-agent',
+];
+
+/** A code cache fits only the Node.js that made it. */
+export const CACHE = `${process.version}-${process.platform}-${process.arch}.cache`;
+
+/** @type {(root: string, path: string) => string} */
+const inClone = (root, path) => relative(root, path).split(sep).join('/');
+
+/**
+ * The code for a module's own URL at run time. The same relative path leads there from the app's
+ * dist/ in a clone, where node_modules links to the packages, and in the tarball.
+ * @param {string} root
+ * @param {string} path
+ */
+function urlAtRunTime(root, path) {
+  const fromMain = inClone(root, path)
+    .replace(/^packages\//, 'node_modules/@lockstep/')
+    .replace(/^node_modules\//, '../../../$&')
+    .replace(/^apps\/lockstep\//, '../');
+  return `new URL(${JSON.stringify(fromMain)}, __mainUrl)`;
+}
+
+/**
+ * Lets each module find its files, and the packages outside the bundle, from its real place.
+ * @type {(root: string, edit: Edit) => import('esbuild').Plugin}
+ */
+const inPlace = (root, edit) => ({
+  name: 'in place',
+  setup(bundler) {
+    bundler.onLoad({ filter: /\.js$/, namespace: 'file' }, ({ path }) => {
+      const edited = edit(path, readFileSync(path, 'utf8'));
+      const name = inClone(root, path);
+      const source = name.includes('node_modules/') ? edited : withOrdinaryNames(edited, name);
+      return { contents: source.replaceAll('import.meta.url', `${urlAtRunTime(root, path)}.href`) };
+    });
+    const outside = new RegExp(`^(${[...UNBUNDLED, ...LOADED_LATER].join('|')})(/|$)`);
+    bundler.onResolve({ filter: outside }, ({ path, importer }) => ({
+      namespace: 'outside',
+      path: `__createRequire(${urlAtRunTime(root, importer)})(${JSON.stringify(path)})`,
+    }));
+    bundler.onLoad({ filter: /./, namespace: 'outside' }, ({ path }) => ({
+      contents: `module.exports = ${path};`,
+    }));
+  },
+});
+
+/**
+ * @param {string} script
+ * @param {import('node:module').SourceMapPayload} payload
+ * @param {(source: string) => string} nameOf
+ */
+function originsOf(script, payload, nameOf) {
+  const map = new SourceMap(payload);
+  const indexes = new Map(payload.sources.map((source, index) => [source, index]));
+  const entries = script.split('\n').map((text, line) => {
+    const entry = map.findEntry(line, text.length - text.trimStart().length);
+    return 'originalSource' in entry ? entry : undefined;
+  });
+  return {
+    files: payload.sources.map(nameOf),
+    file: entries.map((entry) => indexes.get(entry?.originalSource ?? '') ?? -1),
+    line: entries.map((entry) => (entry?.originalLine ?? 0) + 1),
+  };
+}
+
+/** @type {(unit: string) => string} */
+const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+
+/**
+ * @typedef {(path: string, source: string) => string} Edit
+ *
+ * Bundles `entry`, a file in the app's dist/ that exports `run`, into a new folder `directory`.
+ * @param {string} entry
+ * @param {string} directory
+ * @param {Edit} edit changes a module's source
+ */
+export async function bundle(entry, directory, edit = (_, source) => source) {
+  const root = resolve(entry, '../../../..');
+  const draft = `${directory}.${process.pid}`;
+  const { outputFiles } = await build({
+    entryPoints: [entry],
+    absWorkingDir: root,
+    outfile: join(draft, 'lockstep.js'),
+    write: false,
+    bundle: true,
+    format: 'cjs',
+    platform: 'node',
+    sourcemap: 'external',
+    sourcesContent: false,
+    // A script has no `import()`.
+    supported: { 'dynamic-import': false },
+    banner: { js: "(function (module, require, __createRequire, __mainUrl) {'use strict';" },
+    footer: { js: '})' },
+    plugins: [inPlace(root, edit)],
+  });
+  const [map = '', script = ''] = outputFiles.map(({ text }) => text);
+  const origins = originsOf(script, JSON.parse(map), (path) => inClone(root, resolve(draft, path)));
+  mkdirSync(draft, { recursive: true });
+  // Node reads ASCII fastest. esbuild escapes everything but regular expressions and comments.
+  writeFileSync(join(draft, 'lockstep.js'), script.replace(/[\x80-\uffff]/g, escaped));
+  writeFileSync(join(draft, 'origins.json'), JSON.stringify(origins));
+  cacheCode(draft);
+  // V8 would accept an old cache for new source of the same length, so all files change together.
+  rmSync(directory, { recursive: true, force: true });
+  renameSync(draft, directory);
+}
+
+/**
+ * Adds the code cache for this Node.js. It is made in a new process, whose V8 has default flags.
+ * @param {string} directory
+ */
+export function cacheCode(directory) {
+  const program = fileURLToPath(new URL('./cache-code.js', import.meta.url));
+  const files = [join(directory, 'lockstep.js'), join(directory, CACHE)];
+  execFileSync(process.execPath, [program, ...files], {
+    env: { ...process.env, NODE_OPTIONS: '' },
+  });
+}

@@ -1,0 +1,19 @@
+// node cache-code.js SCRIPT CACHE: loads a bundle, and stores the bytecode that V8 has made for that.
+// To store every function would cost a start more than it saves.
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { pathToFileURL } from 'node:url';
+import v8 from 'node:v8';
+import { Script } from 'node:vm';
+
+const [source = '', cache = ''] = process.argv.slice(2);
+// V8 accepts a cache only under the flags with which it was written.
+v8.setFlagsFromString = () => {};
+// The cache keeps this name, which main.ts looks for in stack traces.
+const script = new Script(readFileSync(source, 'latin1'), { filename: 'lockstep-bundle' });
+const main = new URL('../main.js', pathToFileURL(source));
+const bundle = { exports: { preload: async () => {} } };
+script.runInThisContext()(bundle, createRequire(main), createRequire, main.href);
+await bundle.exports.preload();
+writeFileSync(`${cache}.${process.pid}`, script.createCachedData());
+renameSync(`${cache}.${process.pid}`, cache);
