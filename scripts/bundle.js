@@ -1,7 +1,7 @@
 // Makes the files that apps/lockstep/src/main.ts loads: the command as one script, the origin of each
 // of its lines, and V8's code cache for it.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { SourceMap } from 'node:module';
 import { join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -120,8 +120,9 @@ export async function bundle(entry, directory, edit = (_, source) => source) {
   writeFileSync(join(draft, 'origins.json'), JSON.stringify(origins));
   cacheCode(draft);
   // V8 would accept an old cache for new source of the same length, so all files change together.
-  rmSync(directory, { recursive: true, force: true });
+  if (existsSync(directory)) renameSync(directory, `${draft}.old`);
   renameSync(draft, directory);
+  rmSync(`${draft}.old`, { recursive: true, force: true });
 }
 
 /**

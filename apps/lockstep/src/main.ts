@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Starts `run.ts` from the bundle that scripts/bundle.js has made. Finding and compiling hundreds of
+// Starts `run.ts` from the bundle that scripts/bundle.js has made. Finding and compiling a thousand
 // modules would take most of a start. The bundle is a script, because Node.js 20 has no code cache
 // for modules.
 import { createRequire } from 'node:module';

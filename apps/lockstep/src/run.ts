@@ -22,7 +22,7 @@ export async function run(): Promise<void> {
   }
 }
 
-/** Loads what most starts need, and runs no command. The build caches the code that this compiles. */
+/** Loads what most starts need, and runs no command. The build caches the compiled code. */
 export async function preload(): Promise<void> {
   limitStalls(createProgram());
   await import('./commands/serve.ts');
