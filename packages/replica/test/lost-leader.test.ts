@@ -24,16 +24,3 @@ describe('a killed leader is replaced sooner than the election timeout', () => {
     expect(world.leader).toBeDefined();
   });
 });
-
-it('a cluster of one member leads at once, when it is new and after a restart', () => {
-  const world = new World({ members: 1 });
-  const only = world.member(1);
-  for (const text of ['first', 'second']) {
-    world.time.advance(50);
-    only.write(text);
-    world.time.advance(50);
-    expect(only.has(text)).toBe(true);
-    world.kill(only);
-    world.start(only);
-  }
-});

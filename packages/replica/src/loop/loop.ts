@@ -24,7 +24,6 @@ import { LogCompaction } from '../log/log-compaction.ts';
 import { Contact } from '../membership/contact.ts';
 import { memberName } from '../membership/member-names.ts';
 import { MembershipKeeper } from '../membership/membership.ts';
-import { isOnlyVoter } from '../membership/next-configuration.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
 import { HashChecks } from '../recovery/hash-checks.ts';
 import { LogRepair } from '../recovery/log-repair.ts';
@@ -122,7 +121,6 @@ export class Loop implements NetworkHandler {
   #machine: StateMachine;
   #writer: CheckpointWriter;
   #checkpointLost: boolean;
-  #mayCampaignAtOnce = true;
   #posted = false;
   #applyDueMs = 0;
   #tickDue = false;
@@ -418,7 +416,6 @@ export class Loop implements NetworkHandler {
     this.positions.compareHistories();
     this.clusterClock.advance(nowMs, this.quorumLive);
     if (this.#tickDue) this.#tick(nowMs);
-    if (this.#mayCampaignAtOnce) this.#campaignIfAlone();
     this.#gatherer.followLeader(nowMs);
     this.#gatherer.gather(nowMs);
     this.reader.ask(raft);
@@ -446,18 +443,6 @@ export class Loop implements NetworkHandler {
     if (this.settings.deferralMs) this.attention.update(this.subscribers.listening, nowMs);
     if (more) this.#applyDueMs = 0;
     if (more || raft.hasReady()) this.wake();
-  }
-
-  /**
-   * A member that starts as the whole cluster has no leader to wait for. With learners it does
-   * wait, which gives them time to report that its directory is an older copy.
-   */
-  #campaignIfAlone(): void {
-    const { raft, configuration, settings } = this;
-    const isAlone =
-      isOnlyVoter(configuration, settings.member) && configuration.learners.length === 0;
-    this.#mayCampaignAtOnce = isAlone && raft.role === 'follower';
-    if (this.#mayCampaignAtOnce) raft.campaign();
   }
 
   /**
