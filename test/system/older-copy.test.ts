@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
+import { operatorAt } from '../support/bridge-operator.ts';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { Redis } from '../support/redis.ts';
 import { until } from '../support/until.ts';
@@ -55,6 +56,32 @@ it('a member on an older copy stops, stays stopped, and serves on its current di
   renameSync(`${directory}-current`, directory);
   await start(member);
   expect(await call(member, 'GET', 'key')).toBe('newer');
+});
+
+// Only the wait before its first campaign lets the others reach it. If it led at once, it would
+// refuse them as strangers and grant their locks a second time.
+it('a copy from the time when the member was the whole cluster stops too', async () => {
+  cluster = await Cluster.start(1, ['--election-timeout', '5s']);
+  const first = cluster.members[0]!;
+  const directory = join(cluster.directory, first.name);
+  await first.stop();
+  cpSync(directory, `${directory}-older`, { recursive: true });
+  await start(first);
+  const second = await cluster.newcomer();
+  const add = ['member', 'add', second.name, '--peer', `127.0.0.1:${second.peerPort}`];
+  await operatorAt(first).lockstep(...add);
+  cluster.admit(second);
+  // It then dials several times within the first member's wait.
+  (second.args as string[]).push('--election-timeout', '1s');
+  await start(second);
+  await Promise.all([first.stop(), second.stop('SIGTERM')]);
+  rmSync(directory, { recursive: true });
+  renameSync(`${directory}-older`, directory);
+
+  second.start();
+  const output = await refusalOf(first);
+  expect(output).toContain('is an older copy');
+  expect(output).not.toContain('is ready');
 });
 
 it('a single member and `recover` replace a damaged checkpoint from a whole log', async () => {
