@@ -7,7 +7,8 @@ import { APP, changedAt, ROOT } from './workspace.js';
 const directory = join(APP, 'dist', 'bundle');
 const packages = readdirSync(join(ROOT, 'packages')).map((name) => join(ROOT, 'packages', name));
 const inputs = [
-  join(ROOT, 'package-lock.json'),
+  // npm writes this file whenever it installs.
+  join(ROOT, 'node_modules', '.package-lock.json'),
   ...['bundle.js', 'cache-code.js', 'private-names.js'].map((name) => join(ROOT, 'scripts', name)),
   // tsc writes this file whenever it compiles a package.
   ...[APP, ...packages].map((folder) => join(folder, 'dist', '.tsbuildinfo')),

@@ -1,5 +1,5 @@
-// Makes the files that apps/lockstep/src/main.ts loads: the command as one script, the origin of each
-// of its lines, and V8's code cache for it.
+// Makes the files that apps/lockstep/src/main.ts loads: the command as one script, the origin of
+// each of its lines, and V8's code cache for it.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { SourceMap } from 'node:module';
@@ -10,14 +10,8 @@ import { withOrdinaryNames } from './private-names.js';
 
 /** These load files of their own by path. */
 const UNBUNDLED = ['classic-level', '@grpc/grpc-js', 'msgpackr-extract'];
-/** Few members load these, and their code would slow every start. */
-const LOADED_LATER = [
-  '@aws-sdk/client-s3',
-  '@smithy/core',
-  'age-encryption',
-  'agent-base',
-  'https-proxy-agent',
-];
+/** Few members load these. They are loaded with `require`, so none may be an ES module. */
+const LOADED_LATER = ['@aws-sdk/client-s3', '@smithy/core', 'agent-base', 'https-proxy-agent'];
 
 /** A code cache fits only the Node.js that made it. */
 export const CACHE = `${process.version}-${process.platform}-${process.arch}.cache`;
@@ -119,7 +113,6 @@ export async function bundle(entry, directory, edit = (_, source) => source) {
   writeFileSync(join(draft, 'lockstep.js'), script.replace(/[\x80-\uffff]/g, escaped));
   writeFileSync(join(draft, 'origins.json'), JSON.stringify(origins));
   cacheCode(draft);
-  // V8 would accept an old cache for new source of the same length, so all files change together.
   if (existsSync(directory)) renameSync(directory, `${draft}.old`);
   renameSync(draft, directory);
   rmSync(`${draft}.old`, { recursive: true, force: true });

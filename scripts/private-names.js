@@ -1,13 +1,13 @@
 // V8 reaches a `#private` member through a keyed lookup, which is slower than a named one. tsc has
-// already checked the privacy, so the bundle uses ordinary names. Those are enumerable: never spread
-// or serialize an instance of a class that has private fields.
+// already checked the privacy, so the bundle uses ordinary names. Those are enumerable: never
+// spread or serialize an instance of a class that has private fields.
 import { createHash } from 'node:crypto';
 import { parseAst } from 'vite';
 
 /** @typedef {{ type: string, start: number, end: number, [key: string]: any }} Node */
 
 /**
- * Renames `#name` to `name$` and a suffix for its class, so that it cannot meet a name of a subclass.
+ * Renames `#name` to `name$` and a suffix for its class, which keeps it apart from a subclass's.
  * Every line keeps its number.
  * @param {string} source
  * @param {string} path of the module in the clone

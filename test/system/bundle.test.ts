@@ -1,19 +1,20 @@
 // The command is shipped as a bundle. All tests that start it test that; these test what differs.
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { withOrdinaryNames } from '../../scripts/private-names.js';
 import { runSeed } from '../../tools/simulator/src/index.ts';
-import { expectSourceInStack } from '../support/stack.ts';
+import { expectSourceInStack, stackInside } from '../support/stack.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const LOCKSTEP = join(ROOT, 'apps/lockstep/bin/lockstep.js');
 
 it('a stack trace names our source file and line', () => expectSourceInStack(LOCKSTEP));
 
-it('V8 accepts the code cache', () => {
+/** Runs a command, after a line that says whether V8 rejected a cache; undefined if it got none. */
+function lockstep(main: string, ...words: string[]) {
   const spy = `
     import vm from 'node:vm';
     vm.Script = class extends vm.Script {
@@ -22,8 +23,59 @@ it('V8 accepts the code cache', () => {
         console.log('rejected:', this.cachedDataRejected);
       }
     };`;
-  const words = [`--import=data:text/javascript,${encodeURIComponent(spy)}`, LOCKSTEP, '--version'];
-  expect(execFileSync(process.execPath, words, { encoding: 'utf8' })).toMatch(/^rejected: false\n/);
+  const preload = `--import=data:text/javascript,${encodeURIComponent(spy)}`;
+  return spawnSync(process.execPath, [preload, main, ...words], { encoding: 'utf8' });
+}
+
+function besideBuild(): string {
+  const directory = mkdtempSync(join(ROOT, 'apps/lockstep/.bundle-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return directory;
+}
+
+/** A copy of the command, in which `change` has rewritten the files with that ending. */
+function damaged(ending: string, change: (bytes: Buffer) => Buffer | string): string {
+  const directory = besideBuild();
+  for (const name of ['main.js', 'bundle']) {
+    cpSync(join(ROOT, 'apps/lockstep/dist', name), join(directory, name), { recursive: true });
+  }
+  for (const name of readdirSync(join(directory, 'bundle')).filter((one) => one.endsWith(ending))) {
+    const file = join(directory, 'bundle', name);
+    writeFileSync(file, change(readFileSync(file)));
+  }
+  return join(directory, 'main.js');
+}
+
+it('V8 accepts the code cache', () => {
+  expect(lockstep(LOCKSTEP, '--version').stdout).toMatch(/^rejected: false\n/);
+});
+
+it('a damaged code cache is not run', () => {
+  const main = damaged('.cache', (bytes) => bytes.fill(0, 1_000_000, 1_004_096));
+  expect(lockstep(main, '--help').stdout).toMatch(/^rejected: undefined\nUsage: lockstep/);
+});
+
+it('an edit of the script takes effect, even if it keeps the length', () => {
+  const main = damaged('.js', (bytes) => `${bytes}`.replace('Run one member.', 'Run ONE member.'));
+  expect(lockstep(main, '--help').stdout).toContain('Run ONE member.');
+});
+
+it.each([0, 1000])('a script that is cut to %i bytes is named, with the remedy', (length) => {
+  const { status, stderr } = lockstep(damaged('.js', (bytes) => bytes.subarray(0, length)));
+  expect(stderr).toMatch(/^lockstep: cannot load .*lockstep\.js: .*; install it again/);
+  expect(status).toBe(1);
+});
+
+it('a damaged table of origins leaves stack traces unmapped', () => {
+  const main = damaged('.json', (bytes) => bytes.subarray(0, 1000));
+  expect(stackInside(main)).toMatch(/^Error\n.* at .*lockstep-bundle:\d+/s);
+});
+
+it('encrypts where `require` cannot load ES modules, as on Node.js 22.11', () => {
+  const key = join(besideBuild(), 'key');
+  const words = ['--no-experimental-require-module', LOCKSTEP, 'backup', 'keygen', key];
+  execFileSync(process.execPath, words);
+  expect(readFileSync(key, 'utf8')).toContain('AGE-SECRET-KEY-');
 });
 
 describe('private members with ordinary names', () => {
@@ -50,9 +102,7 @@ describe('private members with ordinary names', () => {
   });
 
   it('give a simulated cluster the same history', async () => {
-    const directory = mkdtempSync(join(ROOT, 'apps/lockstep/.bundle-'));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
-    const outfile = join(directory, 'simulator.js');
+    const outfile = join(besideBuild(), 'simulator.js');
     const contents = `
       import { runSeed } from './tools/simulator/dist/index.js';
       console.log(runSeed({ seed: 3 }).digest);`;

@@ -21,7 +21,9 @@ type Bundle = (
 const require = createRequire(import.meta.url);
 // An `import` of node:fs would load all of its lazy parts.
 const { existsSync, readFileSync } = require('node:fs') as typeof import('node:fs');
+const { fileURLToPath } = require('node:url') as typeof import('node:url');
 const { Script } = require('node:vm') as typeof import('node:vm');
+const { crc32 } = require('node:zlib') as typeof import('node:zlib');
 
 const SCRIPT_NAME = 'lockstep-bundle';
 const FRAME = /^ {4}at .*/gm;
@@ -32,13 +34,27 @@ const RENAMED = /(\w+)\$[0-9a-f]{9,}\b/g;
 
 const inBundle = (name: string): URL => new URL(`bundle/${name}`, import.meta.url);
 
+function readIfPresent(name: string): Buffer | undefined {
+  return existsSync(inBundle(name)) ? readFileSync(inBundle(name)) : undefined;
+}
+
+/** A damaged table must not hide the error whose stack is being read. */
+function parseOrigins(json: Buffer | undefined): Origins {
+  try {
+    const { files, file, line } = JSON.parse(String(json)) as Origins;
+    return { files: [...files], file: [...file], line: [...line] };
+  } catch {
+    return { files: [], file: [], line: [] };
+  }
+}
+
 /** Node's own source maps would be parsed at every start. This table is parsed on first use. */
 function nameSourcesInStacks(): void {
   // Read it now: an upgrade may replace the file under a running member.
-  const json = readFileSync(inBundle('origins.json'));
+  const json = readIfPresent('origins.json');
   let origins: Origins | undefined;
   const originOf = (position: string, inScript: string): string => {
-    origins ??= JSON.parse(json.toString()) as Origins;
+    origins ??= parseOrigins(json);
     const index = Number(inScript) - 1;
     const file = origins.files[origins.file[index] ?? -1];
     return file === undefined ? position : `${file}:${origins.line[index]}`;
@@ -53,22 +69,34 @@ function nameSourcesInStacks(): void {
   };
 }
 
-/** V8 ignores a cache that was made under other flags, and then compiles the source. */
-function loadBundle(): { run(): Promise<void> } {
-  const cache = inBundle(`${process.version}-${process.platform}-${process.arch}.cache`);
-  const script = new Script(readFileSync(inBundle('lockstep.js'), 'latin1'), {
-    filename: SCRIPT_NAME,
-    cachedData: existsSync(cache) ? readFileSync(cache) : undefined,
-  });
-  const module = { exports: {} };
-  (script.runInThisContext() as Bundle)(module, require, createRequire, import.meta.url);
-  return module.exports as { run(): Promise<void> };
+/**
+ * V8 would run a damaged cache, or one for another source of the same length. So the file ends with
+ * a checksum of the source and the code.
+ */
+function cachedCodeFor(source: Buffer): Buffer | undefined {
+  const cache = readIfPresent(`${process.version}-${process.platform}-${process.arch}.cache`);
+  if (cache === undefined || cache.length < 4) return undefined;
+  const code = cache.subarray(0, -4);
+  return crc32(code, crc32(source)) === cache.readUInt32LE(code.length) ? code : undefined;
 }
 
-if (existsSync(inBundle('lockstep.js'))) {
-  nameSourcesInStacks();
-  await loadBundle().run();
-} else {
-  console.error('lockstep: not built yet; run `npm run build` in the repository first');
-  process.exitCode = 1;
+function compileBundle(): Bundle {
+  const path = inBundle('lockstep.js');
+  try {
+    const source = readFileSync(path);
+    const options = { filename: SCRIPT_NAME, cachedData: cachedCodeFor(source) };
+    const bundle: unknown = new Script(source.toString('latin1'), options).runInThisContext();
+    if (typeof bundle !== 'function') throw new Error('it holds no program');
+    return bundle as Bundle;
+  } catch (error) {
+    const cause = `cannot load ${fileURLToPath(path)}: ${(error as Error).message}`;
+    console.error(`lockstep: ${cause}; install it again, or run \`npm run build\` in a clone`);
+    process.exit(1);
+  }
 }
+
+const bundle = { exports: {} };
+const load = compileBundle();
+nameSourcesInStacks();
+load(bundle, require, createRequire, import.meta.url);
+await (bundle.exports as typeof import('./run.ts')).run();

@@ -63,7 +63,7 @@ describe('the tarball, installed offline in an empty project', () => {
       // It is optional, and fits one platform.
       (load) => !load.includes('msgpackr-extract'),
     );
-    expect(loads.length).toBeGreaterThan(5);
+    expect(loads.length).toBeGreaterThan(4);
     const program = `
       const { createRequire: __createRequire } = require('node:module');
       const __mainUrl = require('node:url').pathToFileURL('main.js');
