@@ -56,6 +56,18 @@ describe('the tarball, installed offline in an empty project', () => {
     etcd.close();
   });
 
+  // Workers and child processes import the modules themselves, not the bundle.
+  it('can load every command, also those that are imported on demand', async () => {
+    const app = join(installed, 'dist/node_modules/lockstep/dist/cli');
+    const imports = readdirSync(app)
+      .filter((file) => file.endsWith('.js'))
+      .flatMap((file) => readFileSync(join(app, file), 'utf8').match(/import\('.*?'\)/g) ?? [])
+      .concat("import('../commands/tour.js')", "import('@lockstep/fencing')")
+      .map((call) => `await ${call}`);
+    expect(imports.length).toBeGreaterThan(5);
+    await run(app, process.execPath, '--input-type=module', '-e', imports.join(';'));
+  });
+
   it('has every package that the bundle loads on demand', async () => {
     const app = join(installed, 'dist/node_modules/lockstep/dist');
     const bundle = readFileSync(join(app, 'bundle/lockstep.js'), 'utf8');
