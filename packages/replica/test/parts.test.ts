@@ -310,6 +310,37 @@ describe('the proposer', () => {
     expect(texts()).toEqual(['a g']);
   });
 
+  it('proposes a command once, however often its origin sends it over one link', () => {
+    const { proposer, go, texts } = proposing();
+    proposer.takeRun(link(2, 1), run(1, 'a', 'b'), 0);
+    go();
+    proposer.takeRun(link(2, 1), run(1, 'a', 'b'), 0);
+    go();
+    proposer.takeRun(link(2, 1), run(1, 'a', 'b', 'c'), 0);
+    go();
+    expect(texts()).toEqual(['a b', 'c']);
+  });
+
+  it('proposes again what followed a lost first run, and is therefore void', () => {
+    const { proposer, go, texts } = proposing();
+    proposer.takeRun(link(2, 1), run(3, 'c', 'd'), 0);
+    go();
+    proposer.takeRun(link(2, 1), run(1, 'a'), 0);
+    proposer.takeRun(link(2, 1), run(2, 'b', 'c'), 0);
+    proposer.takeRun(link(2, 1), run(4, 'd'), 0);
+    go();
+    expect(texts()).toEqual(['c d', 'a b c d']);
+  });
+
+  it('proposes its own commands once, however long their commit takes', () => {
+    const { forwarder, go, texts } = proposing();
+    forwarder.submit(body('own'), undefined, 100_000);
+    go();
+    forwarder.tick(5000, 1000);
+    go();
+    expect(texts()).toEqual(['own']);
+  });
+
   it('takes runs from the newest link only', () => {
     const { proposer, go, texts } = proposing();
     proposer.takeRun(link(2, 5), run(1, 'new'), 0);

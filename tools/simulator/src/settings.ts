@@ -83,6 +83,12 @@ export interface Settings {
 
 export const isCalm = (world: World, { calmMs = 0 }: Settings): boolean => world.nowMs < calmMs;
 
+/** With one small append in flight at a time, a cluster can serve only a few clients. */
+export const isNarrow = ({
+  inflightBytesMax = MIB,
+  inflightAppendsMax,
+}: Partial<Tuning>): boolean => inflightBytesMax < MIB || inflightAppendsMax === 1;
+
 /** Ids of the initial observers, which follow those of the initial voters. */
 export const observersOf = ({ members, observers = 0 }: Settings): number[] =>
   Array.from({ length: observers }, (_, at) => members + at + 1);
@@ -113,8 +119,7 @@ function drawBasics(world: World): Settings {
   const rate = () =>
     skewed ? CLOCK_RATE_MIN + stream.fraction() * (CLOCK_RATE_MAX - CLOCK_RATE_MIN) : 1;
   const tuning = drawTuning(stream);
-  // With one small append in flight at a time, a cluster can serve only a few clients.
-  const narrow = tuning.inflightBytesMax! < MIB || tuning.inflightAppendsMax === 1;
+  const narrow = isNarrow(tuning);
   return {
     members,
     faultsMs: stream.between(5_000, 18_000),

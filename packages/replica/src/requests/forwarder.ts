@@ -27,7 +27,7 @@ const NOBODY: Target = { leader: NO_MEMBER, link: 0, term: 0 };
 /**
  * Sends this member's commands to the leader, in order and over one connection. Resends from the
  * lowest unapplied sequence when the leader, term or connection changes, after a refusal or a
- * voided gap, and after an election timeout without progress.
+ * voided gap, and to another member after an election timeout without progress.
  */
 export class Forwarder {
   readonly pending = new PendingCommands();
@@ -209,6 +209,7 @@ export class Forwarder {
       pending.empty(command);
       waiter?.failed(new LockstepError(handed ? 'UNKNOWN_OUTCOME' : 'NO_LEADER'));
     }
+    if (this.#target.leader === this.#member) return;
     const waits = this.#next > pending.first || this.#refused;
     if (!waits || pending.count === 0 || nowMs - this.#progressMs <= stuckMs) return;
     probe('commands sent again for want of progress');

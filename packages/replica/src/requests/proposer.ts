@@ -19,7 +19,8 @@ import type { Forwarder } from './forwarder.ts';
 interface Origin {
   readonly incarnation: Incarnation;
   readonly link: number;
-  /** The next sequence expected on this connection. */
+  /** The sequences from `start` to before `expected` are gathered or in the log, in order. */
+  start: Sequence;
   expected: Sequence;
 }
 
@@ -30,7 +31,8 @@ export interface EntryTimes {
 
 /**
  * Batches the commands and renewals of all members into entries on the leader. Accepts an origin's
- * runs only from its newest connection and without gaps, so they enter the log in order.
+ * runs only from its newest connection and without gaps, so they enter the log in order. It leaves
+ * out what it already has: origins resend when commits are slow, and copies would slow them more.
  */
 export class Proposer {
   readonly #member: MemberId;
@@ -78,10 +80,10 @@ export class Proposer {
       probe('run over a former link dropped');
       return 0;
     }
-    if (known?.link !== link.link || known.incarnation !== incarnation) {
-      // On each connection the origin restarts after its last applied sequence. Apply voids
-      // repeats.
-      known = { incarnation, link: link.link, expected: first };
+    if (known?.link !== link.link || known.incarnation !== incarnation || first < known.start) {
+      // The origin restarts after its last applied sequence: on each connection, and if the first
+      // run on it was lost, which voids the later ones. Apply voids repeats.
+      known = { incarnation, link: link.link, start: first, expected: first };
       this.#origins.set(origin, known);
     }
     known.expected = Math.max(known.expected, applied + 1);
@@ -89,8 +91,12 @@ export class Proposer {
       probe('run with numbers missing before it');
       return known.expected;
     }
-    known.expected = Math.max(known.expected, first + commands.length);
-    this.#runs.push(run);
+    const { expected } = known;
+    const end = first + commands.length;
+    if (end <= expected) return 0;
+    known.expected = end;
+    if (first === expected) this.#runs.push(run);
+    else this.#runs.push({ ...run, first: expected, commands: commands.slice(expected - first) });
     return 0;
   }
 

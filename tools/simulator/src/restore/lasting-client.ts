@@ -4,7 +4,6 @@ import type { World } from '../world.ts';
 import { LASTING_SESSIONS, type LastingSession } from './lasting-sessions.ts';
 
 const PATIENCE_MS = 1000;
-const CLIENTS_PER_KIND = 3;
 
 /** The cluster that is running. */
 export interface Host {
@@ -82,7 +81,7 @@ export class LastingClient {
   }
 }
 
-export const lastingClients = (count: Count): LastingClient[] =>
+export const lastingClients = (perKind: number, count: Count): LastingClient[] =>
   Object.keys(LASTING_SESSIONS).flatMap((kind) =>
-    Array.from({ length: CLIENTS_PER_KIND }, (_, number) => new LastingClient(kind, number, count)),
+    Array.from({ length: perKind }, (_, number) => new LastingClient(kind, number, count)),
   );

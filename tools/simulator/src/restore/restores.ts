@@ -4,7 +4,7 @@ import { RestoredWatch } from '../invariants/restored.ts';
 import type { SimNode } from '../node.ts';
 import type { Oracle } from '../oracle.ts';
 import type { Stream } from '../seed.ts';
-import { oldLevelOf, type Settings } from '../settings.ts';
+import { isNarrow, oldLevelOf, type Settings } from '../settings.ts';
 import { World } from '../world.ts';
 import { type Backup, BackupJob } from './backup.ts';
 import { type LastingClient, lastingClients } from './lasting-client.ts';
@@ -47,7 +47,9 @@ export class Restores {
     this.#oracle = oracle;
     this.#settings = { ...settings, setsFirstLevel: true, carelessClients: 0 };
     this.#stream = world.stream('restore operator');
-    this.#clients = settings.hasLastingClients ? lastingClients((what) => oracle.count(what)) : [];
+    const perKind = isNarrow(settings.tuning) ? 1 : 3;
+    const count = (what: string): void => oracle.count(what);
+    this.#clients = settings.hasLastingClients ? lastingClients(perKind, count) : [];
     this.#job = new BackupJob(world, nodes, this.#stream.below(settings.faultsMs));
     oracle.history.listeners.push({
       transaction: ({ revision }) => {
