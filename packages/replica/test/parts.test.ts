@@ -272,6 +272,8 @@ describe('the proposer', () => {
     commands: texts.map(body),
   });
 
+  const applied = (sequence = 0, index = 0) => ({ sequence, index });
+
   function proposing() {
     const forwarder = new Forwarder(1, 1, 1 << 20);
     forwarder.retarget(1, 0, 1, 0);
@@ -282,7 +284,13 @@ describe('the proposer', () => {
       if (answer === 'ok') entries.push(decodeEntry(data[0]!));
       return answer;
     };
-    const raft = { propose, awaitedBy: () => {} } as unknown as DeferringRaft;
+    const raft = {
+      propose,
+      awaitedBy: () => {},
+      get lastIndex() {
+        return entries.length;
+      },
+    } as unknown as DeferringRaft;
     const proposer = new Proposer(1, forwarder);
     const times = { clusterMs: 10, wallMs: 20 };
     const go = (held = false) => proposer.propose(raft, () => times, held, 0);
@@ -293,43 +301,57 @@ describe('the proposer', () => {
 
   it('takes the runs of an origin without holes and names the number it wants', () => {
     const { proposer, go, texts } = proposing();
-    expect(proposer.takeRun(link(2, 1), run(4, 'd', 'e'), 0)).toBe(0);
-    expect(proposer.takeRun(link(2, 1), run(7, 'g'), 0)).toBe(6);
-    expect(proposer.takeRun(link(2, 1), run(6, 'f'), 0)).toBe(0);
+    expect(proposer.takeRun(link(2, 1), run(4, 'd', 'e'), applied())).toBe(0);
+    expect(proposer.takeRun(link(2, 1), run(7, 'g'), applied())).toBe(6);
+    expect(proposer.takeRun(link(2, 1), run(6, 'f'), applied())).toBe(0);
     go();
     expect(texts()).toEqual(['d e f']);
   });
 
   it('goes on behind what is applied, though another link brought it', () => {
     const { proposer, go, texts } = proposing();
-    proposer.takeRun(link(2, 1), run(1, 'a'), 0);
+    proposer.takeRun(link(2, 1), run(1, 'a'), applied());
     // The origin has learnt from the log that 2 to 6 are applied, and begins behind them.
-    expect(proposer.takeRun(link(2, 1), run(7, 'g'), 5)).toBe(6);
-    expect(proposer.takeRun(link(2, 1), run(7, 'g'), 6)).toBe(0);
+    expect(proposer.takeRun(link(2, 1), run(7, 'g'), applied(5))).toBe(6);
+    expect(proposer.takeRun(link(2, 1), run(7, 'g'), applied(6))).toBe(0);
     go();
     expect(texts()).toEqual(['a g']);
   });
 
   it('proposes a command once, however often its origin sends it over one link', () => {
     const { proposer, go, texts } = proposing();
-    proposer.takeRun(link(2, 1), run(1, 'a', 'b'), 0);
+    proposer.takeRun(link(2, 1), run(1, 'a', 'b'), applied());
     go();
-    proposer.takeRun(link(2, 1), run(1, 'a', 'b'), 0);
+    proposer.takeRun(link(2, 1), run(1, 'a', 'b'), applied());
     go();
-    proposer.takeRun(link(2, 1), run(1, 'a', 'b', 'c'), 0);
+    proposer.takeRun(link(2, 1), run(1, 'a', 'b', 'c'), applied());
     go();
     expect(texts()).toEqual(['a b', 'c']);
   });
 
   it('proposes again what followed a lost first run, and is therefore void', () => {
     const { proposer, go, texts } = proposing();
-    proposer.takeRun(link(2, 1), run(3, 'c', 'd'), 0);
+    proposer.takeRun(link(2, 1), run(3, 'c', 'd'), applied());
     go();
-    proposer.takeRun(link(2, 1), run(1, 'a'), 0);
-    proposer.takeRun(link(2, 1), run(2, 'b', 'c'), 0);
-    proposer.takeRun(link(2, 1), run(4, 'd'), 0);
+    proposer.takeRun(link(2, 1), run(1, 'a'), applied());
+    proposer.takeRun(link(2, 1), run(2, 'b', 'c'), applied());
+    proposer.takeRun(link(2, 1), run(4, 'd'), applied());
     go();
     expect(texts()).toEqual(['c d', 'a b c d']);
+  });
+
+  it('proposes again what was void, but not what was applied', () => {
+    const { proposer, go, texts } = proposing();
+    proposer.takeRun(link(2, 1), run(1, 'a'), applied());
+    go();
+    proposer.takeRun(link(2, 1), run(1, 'a', 'b'), applied(1, 1));
+    go();
+    proposer.takeRun(link(2, 1), run(2, 'b'), applied(1, 1));
+    go();
+    expect(texts()).toEqual(['a', 'b']);
+    proposer.takeRun(link(2, 1), run(2, 'b'), applied(1, 2));
+    go();
+    expect(texts()).toEqual(['a', 'b', 'b']);
   });
 
   it('proposes its own commands once, however long their commit takes', () => {
@@ -343,22 +365,22 @@ describe('the proposer', () => {
 
   it('takes runs from the newest link only', () => {
     const { proposer, go, texts } = proposing();
-    proposer.takeRun(link(2, 5), run(1, 'new'), 0);
-    proposer.takeRun(link(2, 4), run(1, 'old'), 0);
+    proposer.takeRun(link(2, 5), run(1, 'new'), applied());
+    proposer.takeRun(link(2, 4), run(1, 'old'), applied());
     go();
     expect(texts()).toEqual(['new']);
   });
 
   it('takes no run that claims another origin than its link', () => {
     const { proposer, go, texts } = proposing();
-    proposer.takeRun(link(3, 1), run(1, 'forged'), 0);
+    proposer.takeRun(link(3, 1), run(1, 'forged'), applied());
     go();
     expect(texts()).toEqual([]);
   });
 
   it('keeps everything in order when raft refuses for a while', () => {
     const { forwarder, proposer, answers, go, texts } = proposing();
-    proposer.takeRun(link(2, 1), run(1, 'a'), 0);
+    proposer.takeRun(link(2, 1), run(1, 'a'), applied());
     forwarder.submit(body('own'), undefined, 100);
     answers.push('overloaded');
     expect(go()).toBe(0);
@@ -369,7 +391,7 @@ describe('the proposer', () => {
 
   it('lets renewals pass while proposals are held', () => {
     const { proposer, entries, go, texts } = proposing();
-    proposer.takeRun(link(2, 1), run(1, 'a'), 0);
+    proposer.takeRun(link(2, 1), run(1, 'a'), applied());
     proposer.takeRenewals({ origin: 2, incarnation: 1, ticket: 3, leases: [9] });
     go(true);
     expect(entries.map((entry) => [entry.renewals.length, entry.runs.length])).toEqual([[1, 0]]);

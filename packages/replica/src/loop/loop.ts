@@ -206,7 +206,10 @@ export class Loop implements NetworkHandler {
       forwarder: this.forwarder,
       proposer: this.#proposer,
       leads: () => this.leads,
-      lastSequence: (origin, incarnation) => this.machine.lastSequence(origin, incarnation),
+      applied: (origin, incarnation) => ({
+        index: this.machine.appliedIndex,
+        sequence: this.machine.lastSequence(origin, incarnation),
+      }),
       subscribers: this.subscribers,
       repair: this.repair,
       inquiry: this.inquiry,

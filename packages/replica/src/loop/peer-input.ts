@@ -4,7 +4,6 @@ import {
   type LinkInfo,
   type MemberId,
   probe,
-  type Sequence,
 } from '@lockstep/model';
 import type { Message, Raft } from '@lockstep/raft';
 import {
@@ -17,7 +16,7 @@ import type { Contact } from '../membership/contact.ts';
 import { LOG_REPAIR } from '../recovery/log-repair-message.ts';
 import type { Forwarder } from '../requests/forwarder.ts';
 
-import type { EntryTimes, Proposer } from '../requests/proposer.ts';
+import type { Applied, EntryTimes, Proposer } from '../requests/proposer.ts';
 import type { Subscribers } from '../requests/subscribers.ts';
 
 export interface PeerInputOptions {
@@ -34,8 +33,8 @@ export interface PeerInputOptions {
     holds(from: MemberId, message: PeerMessage): boolean;
   };
   readonly inquiry: { holds(from: MemberId, message: PeerMessage): boolean };
-  /** The sequence number of that incarnation's last command applied here; 0 when unknown. */
-  lastSequence(member: MemberId, incarnation: Incarnation): Sequence;
+  /** The sequence is that of the incarnation's last command applied here; 0 when unknown. */
+  applied(member: MemberId, incarnation: Incarnation): Applied;
   /** This member leads and can take commands. */
   leads(): boolean;
   /** Number of the current connection to a member, or 0 if there is none. */
@@ -163,7 +162,7 @@ export class PeerInput {
       return;
     }
     if (leads) proposer.enterTerm(raft.term);
-    const applied = this.#options.lastSequence(run.origin, run.incarnation);
+    const applied = this.#options.applied(run.origin, run.incarnation);
     const wanted = leads ? proposer.takeRun(link, run, applied) : 0;
     if (leads && wanted === 0) return;
     const { incarnation } = run;

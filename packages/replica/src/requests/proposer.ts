@@ -2,6 +2,7 @@ import {
   EntryKind,
   encodeEntry,
   type Incarnation,
+  type Index,
   LIMITS,
   type LinkInfo,
   type LogEntry,
@@ -22,6 +23,15 @@ interface Origin {
   /** The sequences from `start` to before `expected` are gathered or in the log, in order. */
   start: Sequence;
   expected: Sequence;
+  /** Its runs that were not yet seen applied: their entries, and their last sequences. */
+  readonly proposed: { readonly index: Index; readonly last: Sequence }[];
+}
+
+/** How far the leader has applied its log, and an origin's incarnation. */
+export interface Applied {
+  readonly index: Index;
+  /** It may have arrived over another connection. */
+  readonly sequence: Sequence;
 }
 
 export interface EntryTimes {
@@ -69,10 +79,9 @@ export class Proposer {
 
   /**
    * Takes a forwarded run. Returns the expected sequence if there is a gap before the run, and 0 if
-   * it was taken or is obsolete. `applied` is the last applied sequence of the origin's
-   * incarnation, which may have arrived over another connection.
+   * it was taken or is obsolete.
    */
-  takeRun(link: LinkInfo, run: Run, applied: Sequence): Sequence {
+  takeRun(link: LinkInfo, run: Run, applied: Applied): Sequence {
     const { origin, incarnation, first, commands } = run;
     if (origin !== link.member || first === 0) return 0;
     let known = this.#origins.get(origin);
@@ -80,13 +89,14 @@ export class Proposer {
       probe('run over a former link dropped');
       return 0;
     }
-    if (known?.link !== link.link || known.incarnation !== incarnation || first < known.start) {
-      // The origin restarts after its last applied sequence: on each connection, and if the first
-      // run on it was lost, which voids the later ones. Apply voids repeats.
-      known = { incarnation, link: link.link, start: first, expected: first };
+    if (known?.link !== link.link || known.incarnation !== incarnation) known = undefined;
+    // The origin restarts after its last applied sequence: on each connection, and when its runs
+    // were void. It may know that before the leader does. Apply voids repeats.
+    if (known === undefined || first < known.start || hasVoidRun(known, applied)) {
+      known = { incarnation, link: link.link, start: first, expected: first, proposed: [] };
       this.#origins.set(origin, known);
     }
-    known.expected = Math.max(known.expected, applied + 1);
+    known.expected = Math.max(known.expected, applied.sequence + 1);
     if (first > known.expected) {
       probe('run with numbers missing before it');
       return known.expected;
@@ -125,7 +135,7 @@ export class Proposer {
       if (this.proposeEntry(raft, entry) !== 'ok') return count;
       for (const { origin } of entry.runs) raft.awaitedBy(origin);
       for (const { origin } of entry.renewals) raft.awaitedBy(origin);
-      this.#consume(entry, nowMs);
+      this.#consume(entry, raft.lastIndex, nowMs);
     }
   }
 
@@ -161,7 +171,7 @@ export class Proposer {
     if (own !== undefined) runs.push(own);
   }
 
-  #consume(entry: LogEntry, nowMs: number): void {
+  #consume(entry: LogEntry, index: Index, nowMs: number): void {
     this.#renewals = [];
     this.#commands = [];
     this.#tick = false;
@@ -170,10 +180,21 @@ export class Proposer {
     for (const run of entry.runs) {
       if (run.first === 0) continue;
       commands += run.commands.length;
-      if (run === this.#runs[forwarded]) forwarded++;
-      else this.#forwarder.handed(run, nowMs);
+      if (run === this.#runs[forwarded]) {
+        forwarded++;
+        const last = run.first + run.commands.length - 1;
+        this.#origins.get(run.origin)?.proposed.push({ index, last });
+      } else this.#forwarder.handed(run, nowMs);
     }
     if (forwarded > 0) this.#runs = this.#runs.slice(forwarded);
     if (commands > 0) this.lastEntry = { commands, madeMs: nowMs };
   }
+}
+
+/** Forgets the runs whose entries are applied. A snapshot can hide a void one from its origin. */
+function hasVoidRun({ proposed }: Origin, { index, sequence }: Applied): boolean {
+  while (proposed.length > 0 && proposed[0]!.index <= index) {
+    if (proposed.shift()!.last > sequence) return true;
+  }
+  return false;
 }
