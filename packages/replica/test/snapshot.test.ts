@@ -47,6 +47,22 @@ function stepUntilStream(world: World, late: TestMember): void {
 }
 
 describe('a member that lags behind the log', () => {
+  it('learns from the state that its incarnation has expired meanwhile', () => {
+    const { world, leader, late } = lagging({ cutWhileAway: true });
+    const { incarnation } = late.replica;
+    world.time.advance(30_000);
+    const { appliedIndex } = leader.replica.state;
+    let count = 0;
+    world.time.until('the expiry is compacted', () => {
+      leader.write(`x${count++}`);
+      return leader.log.baseIndex > appliedIndex;
+    });
+    world.rejoin(late);
+    caughtUp(world, late, leader);
+    world.time.advance(1000);
+    expect(late.replica.incarnation).toBe(incarnation + 1);
+  });
+
   it('gets the state streamed, verified and installed, and replicates on', () => {
     const { world, leader, late, count } = lagging();
     world.start(late);

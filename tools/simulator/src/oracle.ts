@@ -55,6 +55,7 @@ export class Oracle implements Observer {
   readonly contacts: Contacts;
   readonly deferrals: Deferrals;
   readonly notices: Notices;
+  readonly #incarnations: Incarnations;
   readonly #world: World;
   readonly #settings: Settings;
   readonly #stream;
@@ -75,7 +76,7 @@ export class Oracle implements Observer {
     this.commands = new Commands(world, this.history, settings);
     this.tokens = new Tokens(world, this.history);
     this.streams = new Streams(world, this.history);
-    new Incarnations(world, this.history);
+    this.#incarnations = new Incarnations(world, this.history);
     new Attachments(world, this.history);
     this.promises = new Promises(world, this.history);
     this.heldLevel = settings.hasUpgrade ? new HeldLevel(world, settings) : undefined;
@@ -132,6 +133,7 @@ export class Oracle implements Observer {
   opened(node: SimNode, replica: MemberReplica): void {
     this.deferrals.opened(node, replica);
     this.streams.opened(node, replica);
+    this.#incarnations.opened(replica);
     for (const opening of this.openings) opening(node, replica);
   }
 
@@ -155,6 +157,7 @@ export class Oracle implements Observer {
     if (node === undefined) return;
     this.#world.trace(() => `n${node.id} probe: ${name}`);
     if (name === 'follower commits on a notice') this.notices.used(node);
+    if (name === 'incarnation expired') this.#incarnations.noticed(node.replica!);
     // ImageWhole: on an undamaged disk, checkpoint and log are consistent after any crash.
     if (name !== 'image set aside' || node.damaged || node.isWiped) return;
     this.#world.fail(

@@ -5,6 +5,7 @@ import type { StateMachine } from '@lockstep/state-machine';
 import { loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 import type { Loop } from '../loop/loop.ts';
+import { hasMemberLease } from '../membership/member-lease.ts';
 import { openWriter, type RecoveryHandlers } from '../recovery/recovery.ts';
 
 export type InstallDone = (failure: string | undefined) => void;
@@ -104,6 +105,9 @@ export class SnapshotInstall {
     const last = machine.lastSequence(loop.settings.member, forwarder.incarnation);
     forwarder.skipTo(last, loop.nowMs);
     loop.membership.updatePeers(configuration);
+    if (last > 0 && !hasMemberLease(machine, loop.settings.member)) {
+      loop.expired(forwarder.incarnation);
+    }
     loop.subscribers.skipped(former.machine.revision, machine.revision);
     former.writer.retire((store) => store.close(() => this.#done(undefined)));
     loop.wake();

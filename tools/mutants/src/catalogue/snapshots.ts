@@ -102,4 +102,15 @@ export const SNAPSHOTS: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'expiry-hidden-by-snapshot',
+    title: 'a member does not learn from a snapshot that its incarnation has expired',
+    edits: [
+      {
+        file: 'packages/replica/src/snapshot/snapshot-install.ts',
+        find: 'loop.expired(forwarder.incarnation);',
+        replace: '',
+      },
+    ],
+  },
 ];
