@@ -4,7 +4,14 @@ import type { CommandWaiter } from '@lockstep/replica';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { zookeeperAdapter } from '../src/index.ts';
 import { OpCode, Xid } from '../src/wire/opcodes.ts';
-import { body, connectFrame, type Message, type MultiOperation, readMulti } from './frames.ts';
+import {
+  body,
+  connectFrame,
+  type Message,
+  type MultiOperation,
+  readMulti,
+  requestFrame,
+} from './frames.ts';
 import { type Client, ServerWorld, summary } from './server-world.ts';
 
 const times = <T>(length: number, make: (i: number) => T) =>
@@ -257,6 +264,15 @@ test("an idle client's ping does not wait for the work of others, but a long lis
   expect(quiet.take()).toEqual([]);
   client.send(OpCode.Ping, undefined, Xid.Ping);
   expect(summary(client.take())).toEqual(['-2 ok']);
+});
+
+test('of 1,000 large requests that begin at once, few are read further', () => {
+  const clients = times(1000, () => world.connect());
+  const frame = requestFrame(1, OpCode.SetData, body.setData('/', 'x'.repeat(100_000)));
+  for (const client of clients) client.bytes(frame.subarray(0, 65_536));
+  expect(clients.filter(({ paused }) => !paused).length).toBeLessThan(100);
+  world.settle();
+  expect(clients.filter(({ paused }) => paused)).toEqual([]);
 });
 
 test('a ping that is held back is answered before kazoo gives up', () => {

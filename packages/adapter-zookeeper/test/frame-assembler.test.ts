@@ -30,6 +30,33 @@ test('frames come out whole however the stream is cut', () => {
   );
 });
 
+test('large frames come out whole, also when several chunks arrive before one is taken', () => {
+  const sizes = fc.array(fc.integer({ min: 0, max: 9000 }), { maxLength: 12 });
+  const cut = fc.record({ bytes: fc.constantFrom(1, 3, 700, 1024, 5000), isRead: fc.boolean() });
+  fc.assert(
+    fc.property(sizes, fc.array(cut, { maxLength: 40 }), (lengths, cuts) => {
+      const wanted = lengths.map((length, i) => Buffer.alloc(length, `payload ${i}`));
+      const stream = Buffer.concat(wanted.map(frame));
+      const assembler = new FrameAssembler(9000);
+      const found: string[] = [];
+      let at = 0;
+      for (const { bytes, isRead } of [...cuts, { bytes: stream.length, isRead: true }]) {
+        assembler.push(Buffer.from(stream.subarray(at, at + bytes)));
+        at += bytes;
+        if (!isRead) continue;
+        const views = [];
+        for (let next = assembler.next(); typeof next !== 'string'; next = assembler.next()) {
+          views.push(next);
+        }
+        found.push(...views.map(String));
+      }
+      expect(found).toEqual(wanted.map(String));
+      expect(assembler.length).toBe(0);
+    }),
+    { seed: 1 },
+  );
+});
+
 test('a length over the limit or below zero is told apart from an incomplete frame', () => {
   const assembler = new FrameAssembler(10);
   assembler.push(Buffer.from([0, 0, 0, 10, 1]));

@@ -3,6 +3,7 @@ import { createServer as createTlsServer } from 'node:tls';
 import { invariant, LockstepError } from '@lockstep/model';
 import { limitClients, type WhenFull } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
+import { pauseFirmly } from './firm-pause.ts';
 import type { OnHandshake } from './handshakes.ts';
 import { secure, tlsOptions } from './secure-server.ts';
 import { removeStaleSocket, SOCKET_PATH_BYTES_MAX, socketPathOf } from './socket-file.ts';
@@ -43,7 +44,10 @@ export function listen(
   onSocket: (socket: Socket) => void,
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
-  const server = createSocketServer(options, onSocket);
+  const server = createSocketServer(options, (socket) => {
+    pauseFirmly(socket);
+    onSocket(socket);
+  });
   limitClients(server, options.flag.replace(/^--listen-/, ''), options.whenFull);
   bind(server, options, done);
 }

@@ -134,7 +134,7 @@ export class Input {
 
   /** Pauses the socket while no request can start and too much input is buffered. */
   #throttle(): void {
-    const full = this.#parser.buffered > HELD_BYTES_MAX && this.#hasReadEnough();
+    const full = this.#parser.buffered >= HELD_BYTES_MAX && this.#hasReadEnough();
     if (full === this.#paused || this.#session.closed) return;
     this.#paused = full;
     if (full) this.#wire.pause();

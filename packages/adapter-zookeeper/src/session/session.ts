@@ -84,6 +84,8 @@ export class Session implements Watcher, AclAuthor {
   #phase: Phase = 'handshake';
   readonly #handshake: Handshake;
   readonly #input: FrameAssembler;
+  /** Received since the flow last paid for its input. */
+  #newBytes = 0;
   #paused = false;
   #heardAtMs = 0;
   /** The flow has `#step` as a task. */
@@ -184,6 +186,7 @@ export class Session implements Watcher, AclAuthor {
   receive(chunk: Buffer): void {
     if (this.#isOver || this.#phase === 'closing') return;
     this.client.bytesIn += chunk.length;
+    this.#newBytes += chunk.length;
     this.#hear();
     this.#input.push(chunk);
     this.#pump();
@@ -300,7 +303,16 @@ export class Session implements Watcher, AclAuthor {
     return readCost <= 1 || this.flow.mayRun('zookeeper read', readCost * SHORT_FRAME_BYTES);
   }
 
+  /** Pays for much new input in a step of its own, so that a held flow is not read further. */
   #mayParse(): boolean {
+    if (this.#newBytes > SHORT_FRAME_BYTES) {
+      const paid = Math.min(this.#newBytes, READ_AHEAD_BYTES);
+      if (!this.flow.mayRun('zookeeper bytes', paid)) return false;
+      countWork(paid * WORK.byte);
+      this.#newBytes -= paid;
+      return false;
+    }
+    this.#newBytes = 0;
     const { length } = this.#input;
     const bytes = length <= SHORT_FRAME_BYTES ? 0 : this.#input.peek(4)!.readInt32BE();
     return (

@@ -1,6 +1,5 @@
 // Programs with many workers. Each sends little, and most requests look cheaper than they are.
 import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdApi } from '@lockstep/adapter-etcd';
 import { RawClient } from '../../../../test/support/redis.ts';
 import { BodyReader, body, Op } from '../../../../test/support/zookeeper.ts';
@@ -14,7 +13,6 @@ import { openAt } from './zookeeper-noises.ts';
 
 const { KV, MAINTENANCE } = etcdApi;
 const EPHEMERAL_SEQUENTIAL = 3;
-const REPORT = body.setData('/report', 'v'.repeat(100_000));
 const JOBS = Buffer.concat([field(1, Buffer.from('jobs/')), field(2, Buffer.from('jobs0'))]);
 /** Fields of a RangeRequest: limit 1, in descending order, by mod revision. */
 const NEWEST = Buffer.from([3 * 8, 1, 5 * 8, 2, 6 * 8, 3]);
@@ -107,23 +105,6 @@ export const FLEET_NOISES: readonly Noise[] = [
         () => askZooKeeper(session, Op.delete, body.delete(path)),
       );
       return { send, close: () => session.close() };
-    },
-  },
-  {
-    id: 'zookeeper-reports',
-    protocol: 'zookeeper',
-    title: 'writes 100 KB in each of 1,000 sessions, all at the start of a second',
-    connections: 1000,
-    async open(port, name) {
-      const session = await openAt(port, '/report');
-      return {
-        async send() {
-          // The connection that times one request must not include the pause.
-          if (name !== 'single') await sleep(1000 - (Date.now() % 1000));
-          await askZooKeeper(session, Op.setData, REPORT);
-        },
-        close: () => session.close(),
-      };
     },
   },
   {

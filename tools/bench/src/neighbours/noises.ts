@@ -3,6 +3,7 @@ import { ETCD_NOISES } from './etcd-noises.ts';
 import { FLEET_NOISES } from './fleet-noises.ts';
 import type { Noise } from './noise.ts';
 import { REDIS_NOISES } from './redis-noises.ts';
+import { REPORT_NOISES } from './report-noises.ts';
 import { ZOOKEEPER_NOISES } from './zookeeper-noises.ts';
 
 export const NOISES: readonly Noise[] = [
@@ -11,6 +12,7 @@ export const NOISES: readonly Noise[] = [
   ...ZOOKEEPER_NOISES,
   ...CONSUL_NOISES,
   ...FLEET_NOISES,
+  ...REPORT_NOISES,
 ];
 
 /** The noise with this id, or else those whose id starts with it. */

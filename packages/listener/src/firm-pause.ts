@@ -1,0 +1,30 @@
+import type { Socket } from 'node:net';
+
+/** After a chunk of this size, more input is likely to wait. A full TLS record is larger. */
+const LARGE_CHUNK_BYTES = 8 * 1024;
+
+/**
+ * Node.js goes on reading a paused socket until its own buffer is full. For a thousand connections
+ * that is 64 MB of work which the scheduler cannot hold back. So a socket that is paused during a
+ * large chunk leaves the rest in the kernel. After a small one it reads on, to notice a disconnect.
+ */
+export function pauseFirmly(socket: Socket): void {
+  const { push, _read: read } = socket;
+  let isStopped = false;
+  socket.push = (chunk: Buffer | null, encoding?: BufferEncoding): boolean => {
+    // A socket with a `readable` listener counts as paused, and may never be resumed.
+    const mayStop = chunk !== null && chunk.length >= LARGE_CHUNK_BYTES && !socket.isPaused();
+    const wantsMore = push.call(socket, chunk, encoding);
+    if (mayStop && socket.isPaused()) {
+      isStopped = true;
+      socket.once('resume', () => {
+        isStopped = false;
+      });
+    }
+    return wantsMore && !isStopped;
+  };
+  socket._read = (size: number): void => {
+    if (isStopped) socket.once('resume', () => read.call(socket, size));
+    else read.call(socket, size);
+  };
+}
