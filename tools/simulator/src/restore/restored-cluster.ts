@@ -10,7 +10,7 @@ import type { RestoredWatch } from '../invariants/restored.ts';
 import { Wires } from '../network.ts';
 import { SimNode } from '../node.ts';
 import type { Stream } from '../seed.ts';
-import type { Settings } from '../settings.ts';
+import { isNarrow, type Settings } from '../settings.ts';
 import { CURRENT, holding } from '../software.ts';
 import type { World } from '../world.ts';
 import { type Backup, BackupJob } from './backup.ts';
@@ -153,6 +153,7 @@ export class RestoredCluster implements Host {
       this.#acquire(node);
       const { replica } = node;
       if (!node.isUp || replica === undefined || replica.status().pendingCommands > 4) return;
+      if (this.#makesRoom(node)) return;
       const name = `restored:${++this.#requests}`;
       const words = ['LOCK', 'ACQUIRE', name, 'owner', 'PX', '300'];
       const client = { principal: 0, db: 0, client: undefined };
@@ -164,6 +165,12 @@ export class RestoredCluster implements Host {
         failed: () => {},
       });
     });
+  }
+
+  /** These requests alone fill a narrow link, and a follower on a full link cannot catch up. */
+  #makesRoom(node: SimNode): boolean {
+    const othersWait = this.#granting.has(node) && this.#granting.size < this.#nodes.length;
+    return othersWait && isNarrow(this.#settings.tuning);
   }
 
   #after(ms: number, run: () => void): void {
