@@ -5,13 +5,13 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { SourceMap } from 'node:module';
 import { join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
-import { withOrdinaryNames } from './private-names.js';
 
 /** These load files of their own by path. */
 const UNBUNDLED = ['classic-level', '@grpc/grpc-js', 'msgpackr-extract'];
 /** Few members load these. They are loaded with `require`, so none may be an ES module. */
 const LOADED_LATER = ['@aws-sdk/client-s3', '@smithy/core', 'agent-base', 'https-proxy-agent'];
+
+const CACHE_MS_MAX = 600_000;
 
 /** A code cache fits only the Node.js that made it. */
 export const CACHE = `${process.version}-${process.platform}-${process.arch}.cache`;
@@ -39,7 +39,8 @@ function urlAtRunTime(root, path) {
  */
 const inPlace = (root, edit) => ({
   name: 'in place',
-  setup(bundler) {
+  async setup(bundler) {
+    const { withOrdinaryNames } = await import('./private-names.js');
     bundler.onLoad({ filter: /\.js$/, namespace: 'file' }, ({ path }) => {
       const edited = edit(path, readFileSync(path, 'utf8'));
       const name = inClone(root, path);
@@ -90,6 +91,8 @@ const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')
 export async function bundle(entry, directory, edit = (_, source) => source) {
   const root = resolve(entry, '../../../..');
   const draft = `${directory}.${process.pid}`;
+  // Most builds find the bundle current, and need not load the bundler.
+  const { build } = await import('esbuild');
   const { outputFiles } = await build({
     entryPoints: [entry],
     absWorkingDir: root,
@@ -127,5 +130,6 @@ export function cacheCode(directory) {
   const files = [join(directory, 'lockstep.js'), join(directory, CACHE)];
   execFileSync(process.execPath, [program, ...files], {
     env: { ...process.env, NODE_OPTIONS: '' },
+    timeout: CACHE_MS_MAX,
   });
 }
