@@ -11,7 +11,7 @@ import { pack, ROOT, run } from '../support/tarballs.ts';
 import { pass, until } from '../support/until.ts';
 import { ADDRESS, Guest, STEP_MS, Workspace } from './guest.ts';
 
-const CUTS = Number(process.env.LOCKSTEP_POWER_CUTS ?? 25);
+const CUTS = Number(process.env.LOCKSTEP_POWER_CUTS ?? 50);
 const FILE_SYSTEMS = ['ext4', 'xfs'] as const;
 const PORTS = [6379, 6380] as const;
 const CLIENTS = 4;
