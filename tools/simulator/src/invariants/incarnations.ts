@@ -38,7 +38,7 @@ export class Incarnations {
       if (!hasBegun || isAlive || this.#noticed.get(member) === incarnation) return;
       this.#world.fail('ExpiryNoticed', `member ${member} goes on in incarnation ${incarnation}`);
     };
-    replica.subscribe({ transaction: () => {}, skipped });
+    replica.subscribe({ transaction: () => {}, skipped, idle: true });
   }
 
   #transaction({ events }: AppliedTransaction): void {
