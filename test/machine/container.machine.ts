@@ -1,6 +1,6 @@
 // The Dockerfile and the install page's commands. buildah builds the image on the host, because the
 // build is too slow under emulation. Podman runs it in the guest, under the name `docker`.
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Redis, RedisError } from '../support/redis.ts';
@@ -12,6 +12,8 @@ const [BUILD, RUN, STATUS] = blockOf('install.md', 'docker build')
   .replaceAll('\\\n', '')
   .split('\n') as [string, string, string];
 const MIB = 1024 * 1024;
+const MEMORY_PAGE = readFileSync(join(ROOT, 'docs/operations/memory.md'), 'utf8');
+const PROMISED_MIB = Number(/\| 512 MiB \| (\d+) MiB/.exec(MEMORY_PAGE)![1]);
 
 const workspace = new Workspace();
 let guest: Guest;
@@ -80,7 +82,7 @@ it('a member from `lockstep init` serves TLS', async () => {
   await guest.run(`cp -rp ${workspace.share}/lockstep-cluster/* .`);
   await guest.run(blockOf('install.md', 'chown -R 1000'));
   await guest.waitFor(`admin/run curl -fsS https://${ADDRESS}:7070/readyz`);
-  expect(await guest.run(STATUS)).toContain('leader');
+  expect(await guest.run(blockOf('install.md', '--entrypoint'))).toContain('leader');
 });
 
 /** Writes new keys until the member refuses them, and returns how many it took. */
@@ -110,14 +112,16 @@ it.for([100_000, 36])(
       onTestFinished(() => redis.close());
       return redis;
     };
+    // The limit is on the process's own cgroup, which lies below the one that Podman reports.
     const cgroup = async (file: string): Promise<string> =>
-      guest.run(`cat /sys/fs/cgroup${await inspect('CgroupPath')}/${file}`);
+      guest.run(`cat /sys/fs/cgroup$(cut -d: -f3 /proc/${await inspect('Pid')}/cgroup)/${file}`);
 
     const first = await connect();
     expect(Number(await cgroup('memory.max'))).toBe(512 * MIB);
+    expect(await guest.run('docker logs lockstep')).toContain(`limit for data ${PROMISED_MIB} MiB`);
     const count = await fill(first, valueBytes);
-    // The memory page promises 86 MiB, and counts less than 400 bytes for a key.
-    expect(count * (valueBytes + 400)).toBeGreaterThan(80 * MIB);
+    // A key counts less than 400 bytes, and a new member holds a little already.
+    expect(count * (valueBytes + 400)).toBeGreaterThan(0.93 * PROMISED_MIB * MIB);
     await guest.run('docker exec lockstep lockstep snapshot save /var/lib/lockstep/full.snap');
     expect(await cgroup('memory.events')).toMatch(/^oom_kill 0$/m);
     const peak = await guest.run(`grep VmHWM /proc/${await inspect('Pid')}/status`);
