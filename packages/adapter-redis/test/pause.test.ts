@@ -34,7 +34,7 @@ it('sees the end of a blocked client that it has stopped reading', async () => {
   const served = await accepted;
   client.write(`BLPOP list 0\r\n${'PING\r\n'.repeat(400_000)}`);
   await once(served, 'pause');
-  while (served.readableLength < served.readableHighWaterMark) await other.call('PING');
+  while (served._handle.reading) await other.call('PING');
   server.clock.advance(1000);
   expect(await other.call('INFO', 'clients')).toContain('blocked_clients:1');
   client.resetAndDestroy();
