@@ -38,6 +38,8 @@ function serverOptions({ receiveTimeoutMs = 60_000 }: ConsulOptions): ServerOpti
     keepAliveInitialDelay: 300_000,
     // Fits the longest key, with every byte escaped.
     maxHeaderSize: 32 * 1024,
+    // Node.js 20's default. With more, an upload that waits for its slot is read twice.
+    highWaterMark: 16 * 1024,
   };
 }
 
