@@ -38,7 +38,7 @@ function serverOptions({ receiveTimeoutMs = 60_000 }: ConsulOptions): ServerOpti
     keepAliveInitialDelay: 300_000,
     // Fits the longest key, with every byte escaped.
     maxHeaderSize: 32 * 1024,
-    // Node.js 20's default. With more, an upload that waits for its slot is read twice.
+    // Node.js 20's default. With more, a waiting upload is read twice as far, as it is with TLS.
     highWaterMark: 16 * 1024,
   };
 }

@@ -218,7 +218,7 @@ function wireOf(socket: Socket, { mode, home }: Pick<Wire, 'mode' | 'home'>, clo
   };
 }
 
-/** A paused socket does not report a disconnect, but an empty write to it does. */
+/** A paused socket does not report a reset, but an empty write to it does. */
 function probeWhileUnread(socket: Socket, clock: Clock): Timer {
   const probe = () => {
     if (socket.writable && socket.writableLength === 0) socket.write('');
