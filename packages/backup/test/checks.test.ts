@@ -332,3 +332,21 @@ describe('when deletes are refused, retention', () => {
     await expectSafe(cluster);
   });
 });
+
+test('a first snapshot whose reply was lost does not count as the start of a lost log', async () => {
+  const target = new TestTarget();
+  const put = target.put.bind(target);
+  vi.spyOn(target, 'put').mockImplementation(async (name, ...rest) => {
+    const isFirst = name.includes('/snapshot/') && target.pieces('snapshot').length === 0;
+    const isNew = await put(name, ...rest);
+    if (isFirst) throw new TargetError('unreachable', `put ${name}`, 'no reply');
+    return isNew;
+  });
+  const cluster = new ArchivedWorld(ONE, undefined, target);
+  await cluster.run(20_000, true);
+  await cluster.run(2 * MINUTE, false, 500);
+  expect(target.pieces('snapshot')).toHaveLength(2);
+  expect((await gapsIn(target)).filter(({ isLost }) => isLost)).toEqual([]);
+  expect(cluster.said.filter((text) => /damaged|gap/.test(text))).toEqual([]);
+  await expectSafe(cluster);
+});

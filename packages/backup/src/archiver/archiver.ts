@@ -13,7 +13,7 @@ import {
 } from '../format/index.ts';
 import type { Target } from '../target/target.ts';
 import { Checks, type CheckTimes } from './checks.ts';
-import { listPieces, putNote } from './folder.ts';
+import { disownEarlierAttempts, listPieces, putNote } from './folder.ts';
 import { History } from './history.ts';
 import { Job, type Run } from './job.ts';
 import { Journal } from './journal.ts';
@@ -444,6 +444,7 @@ export class Archiver {
       if (!this.#mayStore || this.#progress?.timeline !== timeline) return;
       const hasGap = stored !== undefined && stored.last < last;
       if (hasGap) await this.#recordGap(run, timeline, stored.last, last);
+      else if (stored === undefined) await disownEarlierAttempts(run, timeline, last);
       await putNote(run, timeline, { kind: 'tracked', number: last });
       const snapshot = await this.#put(run, timeline, piece);
       const isRepair = isBroken(this.#progress);

@@ -47,3 +47,14 @@ export const putNote = (run: Run, timeline: string, note: Note, text = ''): Prom
 /** See `Progress.floor`. */
 export const floorOf = (notes: readonly Note[]): Index =>
   notes.findLast(({ kind }) => kind === 'gap' || kind === 'damaged')?.number ?? 0;
+
+/** An attempt at the first snapshot may be stored without a reply. No log follows that one. */
+export async function disownEarlierAttempts(
+  run: Run,
+  timeline: string,
+  last: number,
+): Promise<void> {
+  const notes = await listNotes(run, timeline);
+  if (!notes.some(({ kind, number }) => kind === 'tracked' && number < last)) return;
+  await putNote(run, timeline, { kind: 'gap', first: 0, number: last });
+}
