@@ -2,6 +2,7 @@ import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model
 import { countWork, WORK } from '@lockstep/model/internal';
 import { createStateMachine } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
+import { Clients } from '../src/clients/clients.ts';
 import { createLocalReplica, LocalCheckpoint } from '../src/index.ts';
 import { ApplyLag } from '../src/requests/apply-lag.ts';
 import { VirtualTime } from './virtual-time.ts';
@@ -583,4 +584,18 @@ describe('a member that applies slowly', () => {
     expect(sent.length).toBeGreaterThan(1);
     expect([lag.received(sent[0]), lag.received('other'), slowed]).toEqual([true, false, [100]]);
   });
+});
+
+it('sends unhurried commands once a flow waits for their room', () => {
+  const time = new VirtualTime();
+  let hurried = 0;
+  const submitter = { member: 1, submit: () => 1, hurry: () => void hurried++ };
+  const clients = new Clients(submitter, { clock: time, scheduler: time });
+  const connection = { protocol: 'x', host: '10.0.0.1', describe: () => ({}), close() {} };
+  const flow = clients.connect(connection).newFlow();
+  for (let sent = 0; !flow.isHeld; sent++) {
+    expect([hurried, sent < 100]).toEqual([0, true]);
+    flow.write('join', 10, () => flow.submit(new Uint8Array(10), undefined, true));
+  }
+  expect(hurried).toBe(1);
 });

@@ -35,6 +35,8 @@ export interface ClientDescription {
 export interface ClientHost {
   readonly dispatcher: Dispatcher;
   submit(command: Uint8Array, submitted: Submitted, unhurried: boolean | undefined): Sequence;
+  /** Unhurried commands must not keep their room while a flow waits for it. */
+  hurry?(): void;
   /** How long the command that is being applied has taken. */
   applyMs(): number;
   /** Moves the client to the group of its tenant, or else of its address. */

@@ -21,6 +21,7 @@ export class Clients {
     this.#host = {
       dispatcher: new Dispatcher(ports, isFair),
       submit: (command, waiter, unhurried): Sequence => replica.submit(command, waiter, unhurried),
+      hurry: () => replica.hurry?.(),
       applyMs: () => replica.applying?.ms() ?? 0,
       regroup: (client) => this.#regroup(client),
       ended: (client) => {

@@ -255,8 +255,10 @@ export class Flow implements Waiting {
   }
 
   #wait({ resource, lane }: Turn, nowMs: number): void {
-    if (resource === this.#dispatcher.log) probe('flow waits for room in the log');
-    else probe('flow waits for the event loop');
+    if (resource === this.#dispatcher.log) {
+      probe('flow waits for room in the log');
+      this.#host.hurry?.();
+    } else probe('flow waits for the event loop');
     this.#state = 'held';
     this.client.held(nowMs);
     lane.push(this);

@@ -6,6 +6,8 @@ export interface Submitter {
   readonly member: MemberId;
   readonly applying?: Applying | undefined;
   submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence;
+  /** Sends the unhurried commands now. */
+  hurry?(): void;
 }
 
 /** The transaction that is being applied, as the scheduler sees it. */
