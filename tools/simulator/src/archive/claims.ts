@@ -18,6 +18,15 @@ function reaches(pieces: readonly Fate[], from: number, to: number): boolean {
   return reached >= to;
 }
 
+/** When the first snapshot that makes the piece unnecessary was stored. Infinite in the chain. */
+function leftChainMs(pieces: readonly Fate[], piece: Fate, newest: number): number {
+  const from = piece.kind === 'snapshot' ? piece.last + 1 : piece.last;
+  const later = pieces.filter(
+    ({ kind, last }) => kind === 'snapshot' && from <= last && last <= newest,
+  );
+  return Math.min(...later.map(({ storedMs }) => storedMs));
+}
+
 export class Claims {
   /** How many claims of safety were checked. */
   checked = 0;
@@ -79,12 +88,15 @@ export class Claims {
     });
     if (!reaches(newest, snapshot!.last, end!.last)) fail(`${snapshot!.name} up to ${end!.last}`);
 
-    const older = pieces.filter(({ harm }) => {
+    const older = pieces.filter((piece) => {
+      const { harm } = piece;
       if (harm === undefined) return true;
       // An archive this small is listed as a whole several times a minute.
       const isListed = harm.kind === 'lost' && this.troubledUntilMs === 0;
       if (harm.kind === 'expired' || isListed) return ageOf(harm.atMs) < MINUTE_MS;
-      return ageOf(Math.max(harm.atMs, this.troubledUntilMs)) < retentionMs;
+      // The slow read-back takes over once a piece has left the chain, which is checked above.
+      const leftMs = leftChainMs(pieces, piece, snapshot!.last);
+      return ageOf(Math.max(harm.atMs, this.troubledUntilMs, leftMs)) < retentionMs;
     });
     if (!reaches(older, oldest!.last, end!.last)) fail(`all from ${oldest!.name} to ${end!.last}`);
 
