@@ -95,6 +95,9 @@ export class BridgedLock {
       const waiters = this.contenders.map((label) => label.replace('redis ', ''));
       this.#beliefs.removed(this.#places, waiters, this.#queue.length > 0, time);
     }
+    const isStrict = this.#heldLevel?.hasRisen ?? true;
+    const isLevel3 = !isStrict && this.#heldLevel?.held === 3;
+    if (!wasBound && this.isBound && isLevel3) this.#beliefs.boundAtLevel3();
     if (isTouched || wasBound !== this.isBound) {
       this.#beliefs.check(this.#places, this.isBound);
       const holders = this.#places.holders();
@@ -106,7 +109,6 @@ export class BridgedLock {
     const poller = this.isBound ? pollerIn(args, this.redisKeys) : undefined;
     if (poller === undefined || this.#places.holders()[0]?.id === poller) return;
     // Level 3 has no open turns, and removes a bridge although clients poll.
-    const isStrict = this.#heldLevel?.hasRisen ?? true;
     if (!isStrict) this.#turns.mayLast();
     this.#turns.refused(poller, this.#revision, time);
     if (isStrict) this.#beliefs.refused(poller, time);
