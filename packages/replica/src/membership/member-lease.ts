@@ -5,10 +5,6 @@ import type { Contact } from './contact.ts';
 /** Ticket of the leader's own renewals: no member waits for them. */
 export const NO_TICKET = 0;
 
-/** False once the member's last incarnation has expired. */
-export const hasMemberLease = (machine: StateMachine, member: MemberId): boolean =>
-  [...machine.leases(LeaseKind.Member)].some(({ id }) => id === BigInt(member));
-
 /**
  * Renews the leases of the leader and of recently heard members, once half of a lease is used. A
  * silent member loses its incarnation, and with it its waiters and connection-bound locks.

@@ -1,11 +1,10 @@
 import type { CheckpointStore, Index } from '@lockstep/model';
-import { probe } from '@lockstep/model';
+import { LeaseKind, probe } from '@lockstep/model';
 import type { SnapshotMeta } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import { loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 import type { Loop } from '../loop/loop.ts';
-import { hasMemberLease } from '../membership/member-lease.ts';
 import { openWriter, type RecoveryHandlers } from '../recovery/recovery.ts';
 
 export type InstallDone = (failure: string | undefined) => void;
@@ -105,7 +104,8 @@ export class SnapshotInstall {
     const last = machine.lastSequence(loop.settings.member, forwarder.incarnation);
     forwarder.skipTo(last, loop.nowMs);
     loop.membership.updatePeers(configuration);
-    if (last > 0 && !hasMemberLease(machine, loop.settings.member)) {
+    const lease = machine.leaseById(LeaseKind.Member, BigInt(loop.settings.member));
+    if (last > 0 && lease === undefined) {
       loop.expired(forwarder.incarnation);
     }
     loop.subscribers.skipped(former.machine.revision, machine.revision);
