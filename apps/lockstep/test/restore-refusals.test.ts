@@ -89,6 +89,20 @@ it("a restore that fails half way keeps a service's directory from starting empt
   await expect(served(data)).rejects.toThrow('a restore did not finish');
 });
 
+it('`recover` refuses a log that ends before the term in the term files', async () => {
+  await served(data);
+  const older = join(root, 'older');
+  fs.cpSync(data, older, { recursive: true });
+  await served(data);
+  for (const name of ['term-1', 'term-2']) fs.copyFileSync(join(data, name), join(older, name));
+  setClock(NOW_MS + DAY_MS);
+  const recovery = lockstep('recover', '--yes', '--data-dir', older);
+  await expect(recovery).rejects.toThrow('was durable, but the log ends before it');
+  const copy = fs.readFileSync(join(data, 'term-1'));
+  await recover();
+  expect(fs.readFileSync(join(data, 'term-1'))).toEqual(copy);
+});
+
 describe('an empty file that is named like a piece', () => {
   async function named(claim: number): Promise<string> {
     await archive.entry(10, 100).snapshot();

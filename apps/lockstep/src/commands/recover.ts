@@ -109,6 +109,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
       ...ports,
       directory: identity.log ?? 'wal',
       mustExist: directory.image !== undefined,
+      checkedAgainst: directory,
     }),
     openLog: openWal(fileSystem, { ...ports, directory: log }),
     images: new LevelCheckpointDirectory(join(dataDir, 'images'), { waitsForSpace: false }),

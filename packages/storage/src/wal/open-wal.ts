@@ -22,6 +22,8 @@ export interface WalOptions {
    * and vote there. A member must give it at every start or never; offline tools leave it out.
    */
   readonly owner?: DataDirectory;
+  /** For offline tools: the log is checked against the copies there, which are not written. */
+  readonly checkedAgainst?: DataDirectory;
   /** A missing log is damaged, not new. Default: whether `owner` has a checkpoint. */
   readonly mustExist?: boolean;
   readonly segmentBytes?: number;
@@ -34,7 +36,7 @@ export interface WalOptions {
   readonly spaceRetryMs?: number;
 }
 
-type Settings = Required<Omit<WalOptions, 'owner'>>;
+type Settings = Required<Omit<WalOptions, 'owner' | 'checkedAgainst'>>;
 
 const MEBIBYTE = 1024 * 1024;
 
@@ -66,8 +68,10 @@ export function openWal(fileSystem: FileSystem, options: WalOptions): OpenLog {
       (next: Done) => fileSystem.makeDirectory(directory, tolerate('EEXIST', next)),
       (next: Done) => fileSystem.syncDirectory(parentOf(directory), next),
       (next: Done) => {
-        if (copies === undefined) return next(undefined);
-        copies.read((error, found) => {
+        const { checkedAgainst } = options;
+        const source = copies ?? (checkedAgainst && new TermCopies(fileSystem, checkedAgainst));
+        if (source === undefined) return next(undefined);
+        source.read((error, found) => {
           copied = found;
           next(error);
         });
