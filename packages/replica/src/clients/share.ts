@@ -2,6 +2,8 @@
 
 /** What each waiting share may use per round. */
 export const QUANTUM_MS = 1;
+/** What a waiting share may keep of the rounds that it could not use. */
+const SAVINGS_MS_MAX = 128;
 
 export class Share {
   /** The number of flows that wait at or below it. */
@@ -35,6 +37,8 @@ export class Share {
     this.#dropSavings(parent);
     if (parent.waiting > this.waiting) this.#usedMs += ms;
     this.#usedMs = Math.min(this.#usedMs, parent.#allowedMs + this.#debtMsMax);
+    // It has held room in vain, and could do so for many round trips before it is in debt.
+    if (ms <= -QUANTUM_MS && parent.#ring[0] === this) parent.#passTurn();
     parent.charge(ms);
   }
 
@@ -42,18 +46,22 @@ export class Share {
   next(): Share {
     const ring = this.#ring;
     while (ring.length > 0) {
-      if (this.#leftInRound === 0) {
+      if (this.#leftInRound <= 0) {
         this.#leftInRound = ring.length;
         this.#allowedMs += QUANTUM_MS;
       }
       const child = ring[0]!;
       if (child.waiting > 0 && child.#usedMs < this.#allowedMs) return child.next();
-      ring.shift();
-      this.#leftInRound--;
-      child.#isInRing = child.waiting > 0;
-      if (child.#isInRing) ring.push(child);
+      this.#passTurn();
     }
     return this;
+  }
+
+  #passTurn(): void {
+    const child = this.#ring.shift()!;
+    this.#leftInRound--;
+    child.#isInRing = child.waiting > 0;
+    if (child.#isInRing) this.#ring.push(child);
   }
 
   protected countWaiting(change: 1 | -1): void {
@@ -68,6 +76,7 @@ export class Share {
 
   /** An idle share repays its debt, but cannot save up. */
   #dropSavings(parent: Share): void {
-    if (!this.#isInRing) this.#usedMs = Math.max(this.#usedMs, parent.#allowedMs - QUANTUM_MS);
+    const savedMsMax = this.#isInRing ? SAVINGS_MS_MAX : QUANTUM_MS;
+    this.#usedMs = Math.max(this.#usedMs, parent.#allowedMs - savedMsMax);
   }
 }

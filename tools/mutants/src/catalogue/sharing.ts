@@ -99,6 +99,19 @@ export const SHARING: readonly Mutant[] = [
     ],
   },
   {
+    name: 'refund-keeps-turn',
+    title: 'a share whose commands are cheaper than expected keeps its turn',
+    firstSeed: firstCheckedSeed,
+    killedBy: ['OverestimateDelaysNobody'],
+    edits: [
+      {
+        file: `${CLIENTS}/share.ts`,
+        find: 'if (ms <= -QUANTUM_MS &&',
+        replace: 'if (false &&',
+      },
+    ],
+  },
+  {
     name: 'no-skipping',
     title: 'a cheap request waits until a large one is applied',
     firstSeed: firstCheckedSeed,

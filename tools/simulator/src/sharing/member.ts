@@ -48,6 +48,7 @@ export const times = <T>(count: number, make: (index: number) => T): T[] =>
 /** Time passes by the member's work. A command is applied `commitMs` after it was submitted. */
 export class Member {
   nowMs = 0;
+  commitMs: number;
   readonly #posted: (() => void)[] = [];
   readonly #timers: { atMs: number; callback(): void }[] = [];
   readonly #log: { atMs: number; request: Request; waiter: CommandWaiter }[] = [];
@@ -56,11 +57,16 @@ export class Member {
   #appliedMs = 0;
 
   constructor(commitMs: number) {
+    this.commitMs = commitMs;
     const replica = {
       member: 1,
       applying: { ms: () => this.#appliedMs, waiterOf: () => undefined },
       submit: (_: Uint8Array, waiter?: CommandWaiter) =>
-        this.#log.push({ atMs: this.nowMs + commitMs, request: this.#request, waiter: waiter! }),
+        this.#log.push({
+          atMs: this.nowMs + this.commitMs,
+          request: this.#request,
+          waiter: waiter!,
+        }),
     };
     const clock = { monotonicMs: () => this.nowMs };
     const scheduler = { post: (callback: () => void) => void this.#posted.push(callback) };

@@ -5,6 +5,7 @@ import { Member, type Program, type Request, times } from './member.ts';
 
 const HOST = '10.0.0.1';
 const QUIET_MS_MAX = 250;
+const ROUND_TRIPS_MAX = 8;
 export const SINGLE = {
   host: HOST,
   connections: 1,
@@ -77,6 +78,19 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
     const [connections, ms] = [draws.count(1000), draws.between(1, 25)];
     const program = { ...SINGLE, connections, request: () => write('#drain', ms) };
     return quietBeside(member, program, QUIET_MS_MAX + ms);
+  },
+
+  /** A kind was costly, and is cheap when a pool sends it. Each command holds room in vain. */
+  OverestimateDelaysNobody(member, draws) {
+    const host = draws.pick(HOST, 'other');
+    const ms = draws.between(2, 25);
+    isServed(member, write('#drain', ms), 100);
+    member.commitMs = draws.between(30, 150);
+    member.start({ ...SINGLE, host, connections: 500, request: () => write('#drain', 0.02) });
+    member.runFor(draws.between(1, 3 * member.commitMs));
+    const boundMs = Math.round(ROUND_TRIPS_MAX * member.commitMs);
+    const isLate = !isServed(member, write('#new', 0.06), boundMs);
+    return isLate && `a first renewal still waits after ${boundMs} ms`;
   },
 
   CheapSkipsQueue(member, draws) {
