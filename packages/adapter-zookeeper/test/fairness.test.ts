@@ -266,14 +266,17 @@ test("an idle client's ping does not wait for the work of others, but a long lis
   expect(summary(client.take())).toEqual(['-2 ok']);
 });
 
-test('of 1,000 large requests that begin at once, few are read further', () => {
-  const clients = times(1000, () => world.connect());
-  const frame = requestFrame(1, OpCode.SetData, body.setData('/', 'x'.repeat(100_000)));
-  for (const client of clients) client.bytes(frame.subarray(0, 65_536));
-  expect(clients.filter(({ paused }) => !paused).length).toBeLessThan(100);
-  world.settle();
-  expect(clients.filter(({ paused }) => paused)).toEqual([]);
-});
+test.each([32_768, 65_536])(
+  'of 1,000 large requests that begin with %i bytes, few are read further',
+  (bytes) => {
+    const clients = times(1000, () => world.connect());
+    const frame = requestFrame(1, OpCode.SetData, body.setData('/', 'x'.repeat(100_000)));
+    for (const client of clients) client.bytes(frame.subarray(0, bytes));
+    expect(clients.filter(({ paused }) => !paused).length).toBeLessThan(100);
+    world.settle();
+    expect(clients.filter(({ paused }) => paused)).toEqual([]);
+  },
+);
 
 test('a ping that is held back is answered before kazoo gives up', () => {
   const client = world.connect({ timeoutMs: 4000 });

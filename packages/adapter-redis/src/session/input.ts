@@ -1,5 +1,4 @@
 import { LIMITS } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
 import type { ClientSession } from '../local/client-session.ts';
 import { isProtocolError, type Request, type RequestParser } from '../wire/codec.ts';
 import { error } from '../wire/reply.ts';
@@ -9,9 +8,6 @@ import type { ReplyQueue } from './reply-queue.ts';
 
 /** Many clients write a whole pipeline before they read, so pausing early would deadlock. */
 const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
-/** Read ahead while the scheduler holds the connection back. */
-const HELD_BYTES_MAX = 64 * 1024;
-const SHORT_BYTES_MAX = 4096;
 
 type InputOwner = Pick<ClientSession, 'closed' | 'flow' | 'end'>;
 
@@ -28,8 +24,6 @@ export class Input {
   #isScheduled = false;
   /** The waiting request was held by the scheduler. */
   #lacksRoom = false;
-  /** Received since the last step. */
-  #newBytes = 0;
   #paused = false;
   readonly #session: InputOwner;
   readonly #wire: Wire;
@@ -52,7 +46,7 @@ export class Input {
 
   receive(chunk: Buffer): void {
     this.#chunk = chunk;
-    this.#newBytes += chunk.length;
+    this.#session.flow.received(chunk.length);
     this.proceed();
     this.#takeChunk();
     this.#throttle();
@@ -80,12 +74,7 @@ export class Input {
   }
 
   readonly #step = (): boolean => {
-    if (this.#waiting === undefined) {
-      const bytes = this.#newBytes;
-      if (bytes > SHORT_BYTES_MAX && !this.#session.flow.mayRun('redis input', bytes)) return true;
-      countWork(bytes * WORK.byte);
-      this.#newBytes = 0;
-    }
+    if (this.#waiting === undefined && !this.#session.flow.mayParse()) return true;
     this.#takeChunk();
     this.#lacksRoom = false;
     if ((this.#dispatcher.mayStart() && this.#next() && this.#hasInput) || this.#lacksRoom)
@@ -134,17 +123,16 @@ export class Input {
 
   /** Pauses the socket while no request can start and too much input is buffered. */
   #throttle(): void {
-    const full = this.#parser.buffered >= HELD_BYTES_MAX && this.#hasReadEnough();
+    const full = this.#session.flow.hasEnough(this.#parser.buffered) || this.#isFull();
     if (full === this.#paused || this.#session.closed) return;
     this.#paused = full;
     if (full) this.#wire.pause();
     else this.#wire.resume();
   }
 
-  #hasReadEnough(): boolean {
-    if (this.#session.flow.isHeld) return true;
+  #isFull(): boolean {
     const readsAhead = !this.#parser.limited && this.#replies.isFull;
     const bytesMax = readsAhead ? READ_AHEAD_BYTES_MAX : LIMITS.connectionBytesInFlightMax;
-    return !this.#dispatcher.mayStart() && this.#parser.buffered > bytesMax;
+    return this.#parser.buffered > bytesMax && !this.#dispatcher.mayStart();
   }
 }

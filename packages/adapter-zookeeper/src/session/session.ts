@@ -43,8 +43,6 @@ type Phase = 'handshake' | 'opening' | 'open' | 'closing' | 'finished' | 'closed
 
 /** How long a client may keep its side open after the server has closed its own. */
 const LINGER_MS = 5000;
-/** A connection that the scheduler holds back is not read beyond this. */
-const READ_AHEAD_BYTES = 64 * 1024;
 /** The memory of a watch or a request, besides its bytes. */
 const OBJECT_BYTES = 250;
 /** A session with ephemeral nodes is read this far ahead. */
@@ -84,8 +82,6 @@ export class Session implements Watcher, AclAuthor {
   #phase: Phase = 'handshake';
   readonly #handshake: Handshake;
   readonly #input: FrameAssembler;
-  /** Received since the flow last paid for its input. */
-  #newBytes = 0;
   #paused = false;
   #heardAtMs = 0;
   /** The flow has `#step` as a task. */
@@ -186,7 +182,7 @@ export class Session implements Watcher, AclAuthor {
   receive(chunk: Buffer): void {
     if (this.#isOver || this.#phase === 'closing') return;
     this.client.bytesIn += chunk.length;
-    this.#newBytes += chunk.length;
+    this.flow.received(chunk.length);
     this.#hear();
     this.#input.push(chunk);
     this.#pump();
@@ -303,16 +299,8 @@ export class Session implements Watcher, AclAuthor {
     return readCost <= 1 || this.flow.mayRun('zookeeper read', readCost * SHORT_FRAME_BYTES);
   }
 
-  /** Pays for much new input in a step of its own, so that a held flow is not read further. */
   #mayParse(): boolean {
-    if (this.#newBytes > SHORT_FRAME_BYTES) {
-      const paid = Math.min(this.#newBytes, READ_AHEAD_BYTES);
-      if (!this.flow.mayRun('zookeeper bytes', paid)) return false;
-      countWork(paid * WORK.byte);
-      this.#newBytes -= paid;
-      return false;
-    }
-    this.#newBytes = 0;
+    if (!this.flow.mayParse()) return false;
     const { length } = this.#input;
     const bytes = length <= SHORT_FRAME_BYTES ? 0 : this.#input.peek(4)!.readInt32BE();
     return (
@@ -379,7 +367,7 @@ export class Session implements Watcher, AclAuthor {
     // Keep reading during the handshake: a paused socket does not report a disconnect.
     const isFull = this.#input.length >= LIMITS.connectionBytesInFlightMax;
     const isReadOn = this.#phase === 'closing' || (this.#phase === 'opening' && !isFull);
-    const hasEnough = this.#isWorking && this.#input.length >= READ_AHEAD_BYTES;
+    const hasEnough = this.flow.hasEnough(this.#input.length);
     const blocked = (hasEnough || this.#isBlocked()) && !isReadOn && !this.#isListenedTo;
     if (this.#isOver || blocked === this.#paused) return;
     this.#paused = blocked;

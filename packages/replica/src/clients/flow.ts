@@ -12,6 +12,11 @@ import type { CommandWaiter } from './submitter.ts';
 
 /** This many commands fill the window, if their expected cost cannot be trusted. */
 const UNTRUSTED_MAX = 3;
+/** A held flow is read this far ahead. Less than one read, or a crowd's requests are read whole. */
+const READ_AHEAD_BYTES = 16 * 1024;
+/** Input beyond this size is paid for in steps of its own, each for at most one read. */
+const SHORT_INPUT_BYTES = 4096;
+const READ_BYTES = 64 * 1024;
 
 /** What a command costs besides its apply: it is copied, checksummed, sent, stored and answered. */
 const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
@@ -39,7 +44,8 @@ interface Turn {
 
 /**
  * A sequence of one client's work. Its tasks run in order, each as soon as that is fair to the
- * other flows. Adapters need `run`, `mayRun`, `maySubmit`, `submit`, `isHeld` and `close`.
+ * other flows. Adapters need `run`, `mayRun`, `maySubmit`, `submit` and `close`. Those that read a
+ * socket also need `received`, `mayParse` and `hasEnough`.
  */
 export class Flow implements Waiting {
   readonly client: Client;
@@ -60,6 +66,7 @@ export class Flow implements Waiting {
   /** Its commands that are not yet applied, and their expected cost. */
   #inFlight = 0;
   #inFlightMs = 0;
+  #unpaidBytes = 0;
 
   constructor(client: Client, host: ClientHost) {
     this.client = client;
@@ -87,6 +94,25 @@ export class Flow implements Waiting {
     countWork(WORK.event);
     this.#tasks.push(task);
     if (this.#state === 'idle') this.#proceed();
+  }
+
+  received(bytes: number): void {
+    this.#unpaidBytes += bytes;
+  }
+
+  /** Like `mayRun`, before parsing what was received. */
+  mayParse(): boolean {
+    const bytes = Math.min(this.#unpaidBytes, READ_BYTES);
+    const isShort = bytes <= SHORT_INPUT_BYTES;
+    if (!isShort && !this.mayRun('input', bytes)) return false;
+    countWork(bytes * WORK.byte);
+    this.#unpaidBytes -= bytes;
+    return isShort;
+  }
+
+  /** Whether to stop reading from a client of which this much is buffered. */
+  hasEnough(bufferedBytes: number): boolean {
+    return this.isHeld && bufferedBytes >= READ_AHEAD_BYTES;
   }
 
   /**
