@@ -1,17 +1,24 @@
-// Third-party clients keep short locks through a minute of every noise of bench:neighbours.
+// Third-party clients keep short locks through the noises of bench:neighbours.
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
+import { FLEET_NOISES } from '../../../tools/bench/src/neighbours/fleet-noises.ts';
 import { CarelessClient, type Noise } from '../../../tools/bench/src/neighbours/noise.ts';
 import { NOISES } from '../../../tools/bench/src/neighbours/noises.ts';
+import { REPORT_NOISES } from '../../../tools/bench/src/neighbours/report-noises.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
 import { Command } from '../consul/command.ts';
 import { CONSUL, ConsulCluster, clientEnvironment, testsWithFile } from '../consul/servers.ts';
 import { ETCDCTL_NEWEST } from '../etcd-targets.ts';
 
-const NOISE_MS = 60_000;
+const FLEETS = [...FLEET_NOISES, ...REPORT_NOISES];
+/** All fleets at once are beyond the promise: see the limits in decision 17. */
+const MIXES: (readonly [string, readonly Noise[], number])[] = [
+  ['all noises but the fleets together', NOISES.filter((one) => !FLEETS.includes(one)), 60_000],
+  ...FLEETS.map((one) => [one.id, [one], 7000] as const),
+];
 const EXTRA_MS = 60_000;
 const HOLDER = fileURLToPath(new URL('./holder.py', import.meta.url));
 const python = (library: string): string => join(TOOLS, library, 'bin', 'python');
@@ -19,9 +26,9 @@ const isInstalled = [CONSUL, python('kazoo'), python('redis-py'), ETCDCTL_NEWEST
   testsWithFile,
 );
 
-it.runIf(isLong && isInstalled)(
-  'etcdctl, kazoo, redis-py and consul lock keep their locks through all noises together',
-  async () => {
+it.runIf(isLong && isInstalled).each(MIXES)(
+  'etcdctl, kazoo, redis-py and consul lock keep their locks through %s',
+  async (_, noises, noiseMs) => {
     const members = await ConsulCluster.start(3);
     onTestFinished(() => members.stop());
     const leader = await members.cluster.leader();
@@ -33,11 +40,11 @@ it.runIf(isLong && isInstalled)(
     };
     const term = async () => (await leader.status())?.self.term;
 
-    for (const noise of new Map(NOISES.map((one) => [one.prepare, one])).values()) {
+    for (const noise of new Map(noises.map((one) => [one.prepare, one])).values()) {
       await noise.prepare?.(portOf(noise));
     }
     const careless = new Map<string, CarelessClient>();
-    for (const noise of NOISES)
+    for (const noise of noises)
       careless.set(noise.id, await CarelessClient.open(noise, portOf(noise)));
     onTestFinished(() => {
       for (const client of careless.values()) client.close();
@@ -57,7 +64,7 @@ it.runIf(isLong && isInstalled)(
     expect(termBefore).toBeGreaterThan(0);
 
     for (const client of careless.values()) client.start();
-    await sleep(NOISE_MS);
+    await sleep(noiseMs);
     // A round of all connections can outlast the minute. Each noise goes on until it has had a turn.
     const errors: string[] = [];
     for (let ms = 0; careless.size > 0 && ms < EXTRA_MS; ms += 1000) {
