@@ -16,6 +16,7 @@ const USAGE = `npm run bench -- [options]
   --warm-up N           seconds for each new cluster (default 20)
   --keys N              keys or znodes of the restart rows (default 1000000)
   --restarts N          measured restarts of each side, and starts for the first seconds (default 3)
+  --together            both sides run at once, which compares CPU per operation more closely
   --each-turn           also print the rates of each turn
   --chart FILE          draw the ratios as SVG
   --port N              the first of 400 ports on loopback (default 25000)
@@ -42,6 +43,7 @@ const OPTIONS = {
   'warm-up': text('20'),
   keys: text('1000000'),
   restarts: text('3'),
+  together: { type: 'boolean', default: false },
   'each-turn': { type: 'boolean', default: false },
   chart: { type: 'string' },
   port: text('25000'),
@@ -71,6 +73,7 @@ function readOptions(): HeadlineOptions | undefined {
     warmUpMs: numberOf('warm-up', values['warm-up'], 0, 3600) * 1000,
     keys: countOf('keys', values.keys),
     restarts: countOf('restarts', values.restarts),
+    isTogether: values.together,
     printsTurns: values['each-turn'],
     chart,
     port: countOf('port', values.port, 1, 65_000),

@@ -30,6 +30,8 @@ export interface HeadlineOptions extends RestartOptions, PickedRows {
   readonly tenants: number;
   readonly chart: string | undefined;
   readonly printsTurns: boolean;
+  /** Both sides take their turns at once. They meet the same machine, but compete for it. */
+  readonly isTogether: boolean;
   /** The first of the 400 ports that a run may use. */
   readonly port: number;
 }
@@ -75,10 +77,10 @@ async function measure(sides: Both<Side>, row: Row, options: HeadlineOptions): P
   const start = (side: 0 | 1): Promise<Generator[]> =>
     Promise.all([loads[side], ...beside].map((load) => startGenerator(sides[side], load)));
   const [ours, baseline] = [await start(0), await start(1)];
-  const inOrder = async (ms: number): Promise<Both<Turn[]>> => [
-    await turnOf(ours, ms),
-    await turnOf(baseline, ms),
-  ];
+  const inOrder = async (ms: number): Promise<Both<Turn[]>> =>
+    options.isTogether
+      ? Promise.all([turnOf(ours, ms), turnOf(baseline, ms)])
+      : [await turnOf(ours, ms), await turnOf(baseline, ms)];
   if (options.warmUpMs > 0) await inOrder(Math.min(ROW_WARM_UP_MS, options.warmUpMs));
   const pairs: Both<Turn[]>[] = [];
   // Alternate strictly, so that each side inherits the other's background work equally often.

@@ -24,7 +24,7 @@ export interface Measurement {
   readonly singleMs: number;
   readonly quiet: readonly QuietReport[];
   readonly elections: number;
-  readonly careless: Pick<CarelessClient, 'answered' | 'errors' | 'firstError'>;
+  readonly careless: Pick<CarelessClient, 'answered' | 'worstMs' | 'errors' | 'firstError'>;
   readonly hasFinished: boolean;
   /** The requests answered for each of two careless clients. Undefined if not measured. */
   readonly shares: readonly number[] | undefined;

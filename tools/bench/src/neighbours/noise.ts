@@ -60,6 +60,8 @@ export class Countdown {
 export class CarelessClient {
   answered = 0;
   errors = 0;
+  /** The longest time until a reply. With one request per connection, it is a round over them. */
+  worstMs = 0;
   firstError: string | undefined;
   readonly #noise: Noise;
   readonly #requesters: readonly Requester[];
@@ -100,7 +102,9 @@ export class CarelessClient {
   async #loop(requester: Requester): Promise<void> {
     while (this.#isSending) {
       try {
+        const sentAtMs = performance.now();
         await requester.send();
+        this.worstMs = Math.max(this.worstMs, performance.now() - sentAtMs);
         this.answered++;
       } catch (error) {
         this.errors++;

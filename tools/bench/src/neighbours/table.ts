@@ -42,7 +42,7 @@ export function formatRow(noise: string, target: string, measurement: Measuremen
     `${elections}`,
     `${lost} of ${quiet.length}`,
     fractions ? `${fractions.map((one) => Math.round(100 * one)).join('/')} of ${total}` : '',
-    `${careless.answered} answered, ${errors}, ${hasFinished ? 'finished' : 'unfinished'}`,
+    `${careless.answered} answered within ${ms(careless.worstMs)} ms, ${errors}, ${hasFinished ? 'finished' : 'unfinished'}`,
     Object.entries(misses)
       .flatMap(([name, isMissed]) => (isMissed ? [name] : []))
       .join(', ') || 'none',
