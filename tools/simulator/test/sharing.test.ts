@@ -15,3 +15,11 @@ it('serves a large write beside clients that mix cheap commands with scripts', (
   member.runFor(3000);
   expect(isServed(member, write('set', 0.02, 150_000), 1000)).toBe(true);
 });
+
+it('lets a program save nothing while nobody else waits', () => {
+  const member = new Member(2);
+  const varied = (number) => write('#script', number % 4 === 0 && member.nowMs < 10_000 ? 8 : 5);
+  member.start({ ...SINGLE, connections: 200, request: varied });
+  member.runFor(13_000);
+  expect(isServed(member, write('#lock', 0.06), 50)).toBe(true);
+});

@@ -3,7 +3,7 @@
 /** What each waiting share may use per round. */
 export const QUANTUM_MS = 1;
 /** What a waiting share may keep of the rounds that it could not use. */
-const SAVINGS_MS_MAX = 128;
+const SAVINGS_MS_MAX = 64;
 
 export class Share {
   /** The number of flows that wait at or below it. */
@@ -35,10 +35,11 @@ export class Share {
     const parent = this.#parent;
     if (parent === undefined) return;
     this.#dropSavings(parent);
-    if (parent.waiting > this.waiting) this.#usedMs += ms;
+    const isContested = parent.waiting > this.waiting;
+    if (isContested) this.#usedMs += ms;
     this.#usedMs = Math.min(this.#usedMs, parent.#allowedMs + this.#debtMsMax);
     // It has held room in vain, and could do so for many round trips before it is in debt.
-    if (ms <= -QUANTUM_MS && parent.#ring[0] === this) parent.#passTurn();
+    if (ms <= -QUANTUM_MS && isContested && parent.#ring[0] === this) parent.#passTurn();
     parent.charge(ms);
   }
 
