@@ -14,6 +14,9 @@ const POLL_MS = 100;
 /** It gives up after this long without any reply. */
 const PATIENCE_MS = 8000;
 
+/** How many replies each member has given to careless clients. */
+const replies = new WeakMap<MemberAdapters, number>();
+
 /** A random member, if it has a leader and the cluster has agreed on the feature level. */
 export function pickReady({ members, stream }: ProtocolContext): MemberAdapters | undefined {
   const adapters = members.pick(stream, false);
@@ -24,7 +27,8 @@ export function pickReady({ members, stream }: ProtocolContext): MemberAdapters 
 
 /**
  * Sends hundreds of costly writes or reads at once, on one connection or many.
- * SlowedNotRefused: without faults it gets no error, and its replies keep coming.
+ * SlowedNotRefused: without faults it gets no error, and its replies keep coming. A lane is first
+ * in, first out, so each of them can follow one flood of each other careless client.
  */
 export class CarelessClient extends ProtocolClient {
   protected act(): void {
@@ -45,6 +49,9 @@ export class CarelessClient extends ProtocolClient {
     );
     let left = REQUESTS;
     let heardMs = world.nowMs;
+    const aheadMax = REQUESTS * ((settings.carelessClients ?? 1) - 1);
+    const given = (): number => replies.get(adapters) ?? 0;
+    let [givenAtReply, givenAtPoll] = [given(), given()];
     let isOver = false;
     const end: Done = (failure) => {
       if (isOver) return;
@@ -58,9 +65,13 @@ export class CarelessClient extends ProtocolClient {
     };
     const answered: Done = (failure) => {
       heardMs = world.nowMs;
+      givenAtReply = given() + 1;
+      replies.set(adapters, givenAtReply);
       if (failure !== undefined || --left === 0) end(failure);
     };
     const watch = (): void => {
+      if (given() > givenAtPoll && given() - givenAtReply <= aheadMax) heardMs = world.nowMs;
+      givenAtPoll = given();
       if (world.nowMs - heardMs > PATIENCE_MS) end('no reply');
       if (!isOver) this.later(POLL_MS, watch);
     };
