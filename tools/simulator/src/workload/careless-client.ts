@@ -14,8 +14,11 @@ const POLL_MS = 100;
 /** It gives up after this long without any reply. */
 const PATIENCE_MS = 8000;
 
-/** How many replies each member has given to careless clients. */
-const replies = new WeakMap<MemberAdapters, number>();
+/** How many reads and writes of careless clients each member has answered. */
+const replies = {
+  read: new WeakMap<MemberAdapters, number>(),
+  write: new WeakMap<MemberAdapters, number>(),
+};
 
 /** A random member, if it has a leader and the cluster has agreed on the feature level. */
 export function pickReady({ members, stream }: ProtocolContext): MemberAdapters | undefined {
@@ -28,7 +31,7 @@ export function pickReady({ members, stream }: ProtocolContext): MemberAdapters 
 /**
  * Sends hundreds of costly writes or reads at once, on one connection or many.
  * SlowedNotRefused: without faults it gets no error, and its replies keep coming. A lane is first
- * in, first out, so each of them can follow one flood of each other careless client.
+ * in, first out, so each of them can follow one flood of the same kind by each other client.
  */
 export class CarelessClient extends ProtocolClient {
   protected act(): void {
@@ -50,7 +53,7 @@ export class CarelessClient extends ProtocolClient {
     let left = REQUESTS;
     let heardMs = world.nowMs;
     const aheadMax = REQUESTS * ((settings.carelessClients ?? 1) - 1);
-    const given = (): number => replies.get(adapters) ?? 0;
+    const given = (): number => replies[kind].get(adapters) ?? 0;
     let [givenAtReply, givenAtPoll] = [given(), given()];
     let isOver = false;
     const end: Done = (failure) => {
@@ -66,7 +69,7 @@ export class CarelessClient extends ProtocolClient {
     const answered: Done = (failure) => {
       heardMs = world.nowMs;
       givenAtReply = given() + 1;
-      replies.set(adapters, givenAtReply);
+      replies[kind].set(adapters, givenAtReply);
       if (failure !== undefined || --left === 0) end(failure);
     };
     const watch = (): void => {
@@ -85,6 +88,7 @@ export class CarelessClient extends ProtocolClient {
         });
       if (protocol === 'zookeeper') ping();
       connection.open((failure) => {
+        heardMs = world.nowMs;
         if (failure !== undefined) end(failure);
         for (let i = 0; i < REQUESTS / connections.length && !isOver; i++)
           connection[kind](answered);
