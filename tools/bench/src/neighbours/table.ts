@@ -33,6 +33,7 @@ export function formatRow(noise: string, target: string, measurement: Measuremen
   };
   const cause = JSON.stringify(careless.firstError?.slice(0, 60).replaceAll('|', '/'));
   const errors = careless.errors === 0 ? 'no errors' : `${careless.errors} errors (${cause})`;
+  const answered = `${careless.answered} answered within ${ms(careless.worstMs)} ms`;
   return line([
     noise,
     target,
@@ -42,7 +43,7 @@ export function formatRow(noise: string, target: string, measurement: Measuremen
     `${elections}`,
     `${lost} of ${quiet.length}`,
     fractions ? `${fractions.map((one) => Math.round(100 * one)).join('/')} of ${total}` : '',
-    `${careless.answered} answered within ${ms(careless.worstMs)} ms, ${errors}, ${hasFinished ? 'finished' : 'unfinished'}`,
+    `${answered}, ${errors}, ${hasFinished ? 'finished' : 'unfinished'}`,
     Object.entries(misses)
       .flatMap(([name, isMissed]) => (isMissed ? [name] : []))
       .join(', ') || 'none',
