@@ -328,7 +328,6 @@ export class Session implements Watcher, AclAuthor {
       return false;
     }
     this.#hasNewFrames = true;
-    countWork(frame.length * WORK.byte);
     this.client.requests++;
     this.statistics.received++;
     this.server.statistics.received++;
