@@ -1,4 +1,4 @@
-import type { Clock, Scheduler } from '@lockstep/model';
+import type { Clock, Scheduler, Timer } from '@lockstep/model';
 import { Budget, type Limits, Window } from './budget.ts';
 import { Lanes } from './lanes.ts';
 import { Resource } from './resource.ts';
@@ -10,7 +10,8 @@ const CHEAP_WINDOW: Limits = { minMs: 16, maxMs: 48, delayMs: 100 };
 const COSTLY_WINDOW: Limits = { minMs: 2, maxMs: 32, delayMs: 20 };
 
 export interface SchedulerPorts {
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** Without timers, costly steps do not leave time for the log. */
+  readonly clock: Pick<Clock, 'monotonicMs'> & Partial<Pick<Clock, 'setTimer'>>;
   readonly scheduler: Scheduler;
 }
 
@@ -33,6 +34,8 @@ export class Dispatcher {
   chargedMs = 0;
   readonly #scheduler: Scheduler;
   #isPosted = false;
+  #dispatchedMs = 0;
+  #timer: Timer | undefined;
 
   constructor({ clock, scheduler }: SchedulerPorts, isFair: boolean) {
     this.clock = clock;
@@ -52,13 +55,21 @@ export class Dispatcher {
   }
 
   readonly #dispatch = (): void => {
-    const { loop, log } = this;
+    const { loop, log, clock } = this;
+    const nowMs = clock.monotonicMs();
+    // A commit takes several iterations. With a costly step in each, the log would get no time.
+    const isYielding = log.queue.waiting > 0 && clock.setTimer !== undefined;
+    const repaidMs = isYielding ? (nowMs - this.#dispatchedMs) / 2 : SLICE_MS;
     this.#isPosted = false;
+    this.#dispatchedMs = nowMs;
+    this.#timer?.cancel();
     loop.cheap.usedMs = 0;
-    loop.costly.usedMs = Math.min(OVERRUN_MS_MAX, Math.max(0, loop.costly.usedMs - SLICE_MS));
+    loop.costly.usedMs = Math.min(OVERRUN_MS_MAX, Math.max(0, loop.costly.usedMs - repaidMs));
     const endMs = this.chargedMs + SLICE_MS;
     while (this.chargedMs < endMs && log.serveNext());
     while (loop.serveNext());
-    if (loop.costly.usedMs > 0) this.wake();
+    if (loop.costly.usedMs === 0) return;
+    if (isYielding) this.#timer = clock.setTimer?.(1, () => this.wake());
+    else this.wake();
   };
 }

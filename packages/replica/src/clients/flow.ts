@@ -155,6 +155,7 @@ export class Flow implements Waiting {
     if (this.#turn !== undefined) this.#turn.commandsMs -= submitted.roomMs;
     claim.budget?.use(submitted.roomMs);
     claim.lane?.charge(ms);
+    claim.lane?.submitted(submitted);
     return this.#host.submit(command, submitted, unhurried);
   }
 
@@ -204,6 +205,7 @@ export class Flow implements Waiting {
     }
     submitted.claim.budget?.use(-submitted.roomMs);
     submitted.claim.kind.settled();
+    submitted.claim.lane?.settled(submitted);
     this.#inFlightMs = --this.#inFlight === 0 ? 0 : this.#inFlightMs - submitted.expectedMs;
     dispatcher.isLeaderless = error?.code === 'NO_LEADER' || error?.code === 'UNKNOWN_OUTCOME';
     if (dispatcher.log.queue.waiting > 0) dispatcher.wake();

@@ -14,6 +14,7 @@ export class Share {
   readonly #ring: Share[] = [];
   #isInRing = false;
   #leftInRound = 0;
+  #firstOfTurn: object | undefined;
   /** Grows by a quantum per round. A child is in debt once it has used this much. */
   #allowedMs = QUANTUM_MS;
   #usedMs = 0;
@@ -35,12 +36,27 @@ export class Share {
     const parent = this.#parent;
     if (parent === undefined) return;
     this.#dropSavings(parent);
-    const isContested = parent.waiting > this.waiting;
-    if (isContested) this.#usedMs += ms;
+    if (parent.waiting > this.waiting) this.#usedMs += ms;
     this.#usedMs = Math.min(this.#usedMs, parent.#allowedMs + this.#debtMsMax);
-    // It has held room in vain, and could do so for many round trips before it is in debt.
-    if (ms <= -QUANTUM_MS && isContested && parent.#ring[0] === this) parent.#passTurn();
     parent.charge(ms);
+  }
+
+  submitted(command: object): void {
+    const parent = this.#parent;
+    if (parent === undefined) return;
+    if (parent.#ring[0] === this) parent.#firstOfTurn ??= command;
+    parent.submitted(command);
+  }
+
+  /** A turn lasts one round trip at most, because commands can hold more room than they cost. */
+  settled(command: object): void {
+    const parent = this.#parent;
+    if (parent === undefined) return;
+    if (parent.#firstOfTurn === command) {
+      parent.#firstOfTurn = undefined;
+      if (parent.waiting > this.waiting) parent.#passTurn();
+    }
+    parent.settled(command);
   }
 
   /** The leaf whose turn it is. Call it only while a flow waits. */
@@ -61,6 +77,7 @@ export class Share {
   #passTurn(): void {
     const child = this.#ring.shift()!;
     this.#leftInRound--;
+    this.#firstOfTurn = undefined;
     child.#isInRing = child.waiting > 0;
     if (child.#isInRing) this.#ring.push(child);
   }

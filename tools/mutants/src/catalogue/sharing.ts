@@ -106,8 +106,21 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: `${CLIENTS}/share.ts`,
-        find: 'if (ms <= -QUANTUM_MS &&',
-        replace: 'if (false &&',
+        find: 'parent.#firstOfTurn ??= command;',
+        replace: 'parent.#firstOfTurn = undefined;',
+      },
+    ],
+  },
+  {
+    name: 'reads-never-yield',
+    title: 'costly reads take every iteration while commands wait',
+    firstSeed: firstCheckedSeed,
+    killedBy: ['ReadsLeaveTimeForWrites'],
+    edits: [
+      {
+        file: `${CLIENTS}/dispatcher.ts`,
+        find: 'const isYielding = log.queue.waiting > 0',
+        replace: 'const isYielding = log.queue.waiting < 0',
       },
     ],
   },

@@ -1,5 +1,6 @@
 // The real scheduler before a model of the log. Without Raft and adapters, a run can afford 1,000
 // connections.
+import type { Timer } from '@lockstep/model';
 import { countWork, takeWork, WORK } from '@lockstep/model/internal';
 import { Clients, type CommandWaiter } from '@lockstep/replica';
 
@@ -68,15 +69,16 @@ export class Member {
           waiter: waiter!,
         }),
     };
-    const clock = { monotonicMs: () => this.nowMs };
+    const clock = { monotonicMs: () => this.nowMs, setTimer: this.after.bind(this) };
     const scheduler = { post: (callback: () => void) => void this.#posted.push(callback) };
     this.#clients = new Clients(replica, { clock, scheduler });
   }
 
-  after(ms: number, callback: () => void): void {
-    const atMs = this.nowMs + ms;
-    const at = this.#timers.findLastIndex((timer) => timer.atMs <= atMs);
-    this.#timers.splice(at + 1, 0, { atMs, callback });
+  after(ms: number, callback: () => void): Timer {
+    const timer = { atMs: this.nowMs + ms, callback };
+    const at = this.#timers.findLastIndex(({ atMs }) => atMs <= timer.atMs);
+    this.#timers.splice(at + 1, 0, timer);
+    return { cancel: () => Object.assign(timer, { callback() {} }) };
   }
 
   connect(host: string): Connection {
@@ -138,7 +140,7 @@ export class Member {
   runFor(ms: number, isDone = (): boolean => false): void {
     for (const endMs = this.nowMs + ms; this.nowMs < endMs && !isDone(); this.nowMs += 0.1) {
       const due = this.#timers.findLastIndex(({ atMs }) => atMs <= this.nowMs) + 1;
-      for (const { callback } of this.#timers.splice(0, due)) callback();
+      for (const timer of this.#timers.splice(0, due)) timer.callback();
       this.#applySlice();
       for (const callback of this.#posted.splice(0)) callback();
     }

@@ -115,6 +115,18 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
     const percent = (100 * one!.workMs()) / (one!.workMs() + other!.workMs());
     return !(percent >= 40 && percent <= 60) && `one of two addresses gets ${percent.toFixed(1)}%`;
   },
+
+  /** One address keeps the event loop busy, and another the log, which commits quickly. */
+  ReadsLeaveTimeForWrites(member, draws) {
+    member.commitMs = draws.between(0.2, 1);
+    const [reader, writer] = (['read', 'write'] as const).map((type) => {
+      const request = { type, kind: type, ms: draws.between(1, 25) };
+      return member.start({ ...SINGLE, host: type, connections: 100, request: () => request });
+    });
+    member.runFor(2000);
+    const percent = (100 * writer!.workMs()) / (reader!.workMs() + writer!.workMs());
+    return !(percent >= 40) && `the writer gets ${percent.toFixed(1)}%`;
+  },
 };
 
 export function brokenPromises(seed: number): [name: string, complaint: string][] {
