@@ -10,7 +10,7 @@ const CHEAP_WINDOW: Limits = { minMs: 16, maxMs: 48, delayMs: 100 };
 const COSTLY_WINDOW: Limits = { minMs: 2, maxMs: 32, delayMs: 20 };
 
 export interface SchedulerPorts {
-  /** Without timers, costly steps do not leave time for the log. */
+  /** With `setTimer`, costly steps leave time for flows that wait for the log. Time must pass. */
   readonly clock: Pick<Clock, 'monotonicMs'> & Partial<Pick<Clock, 'setTimer'>>;
   readonly scheduler: Scheduler;
 }

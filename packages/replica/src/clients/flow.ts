@@ -155,7 +155,7 @@ export class Flow implements Waiting {
     if (this.#turn !== undefined) this.#turn.commandsMs -= submitted.roomMs;
     claim.budget?.use(submitted.roomMs);
     claim.lane?.charge(ms);
-    claim.lane?.submitted(submitted);
+    if (claim.lane === this.#turn?.lane) claim.lane?.submitted(submitted);
     return this.#host.submit(command, submitted, unhurried);
   }
 

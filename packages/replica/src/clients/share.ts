@@ -48,7 +48,7 @@ export class Share {
     parent.submitted(command);
   }
 
-  /** A turn lasts one round trip at most, because commands can hold more room than they cost. */
+  /** A turn ends with its first command, because commands can hold more room than they cost. */
   settled(command: object): void {
     const parent = this.#parent;
     if (parent === undefined) return;

@@ -50,6 +50,8 @@ export const times = <T>(count: number, make: (index: number) => T): T[] =>
 export class Member {
   nowMs = 0;
   commitMs: number;
+  /** Commits happen at multiples of this, as when commands share an entry. */
+  batchMs = 0.001;
   readonly #posted: (() => void)[] = [];
   readonly #timers: { atMs: number; callback(): void }[] = [];
   readonly #log: { atMs: number; request: Request; waiter: CommandWaiter }[] = [];
@@ -64,7 +66,7 @@ export class Member {
       applying: { ms: () => this.#appliedMs, waiterOf: () => undefined },
       submit: (_: Uint8Array, waiter?: CommandWaiter) =>
         this.#log.push({
-          atMs: this.nowMs + this.commitMs,
+          atMs: Math.ceil((this.nowMs + this.commitMs) / this.batchMs) * this.batchMs,
           request: this.#request,
           waiter: waiter!,
         }),

@@ -80,15 +80,17 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
     return quietBeside(member, program, QUIET_MS_MAX + ms);
   },
 
-  /** A kind was costly, and is cheap when a pool sends it. Each command holds room in vain. */
+  /** A costly kind is mostly cheap when a pool sends it. Its commands hold room in vain. */
   OverestimateDelaysNobody(member, draws) {
-    const host = draws.pick(HOST, 'other');
-    const ms = draws.between(2, 25);
-    isServed(member, write('#drain', ms), 100);
-    member.commitMs = draws.between(30, 150);
-    member.start({ ...SINGLE, host, connections: 500, request: () => write('#drain', 0.02) });
+    const [host, ms, every] = [draws.pick(HOST, 'other'), draws.between(2, 25), draws.count(1000)];
+    for (const request of [LOCK, write('#drain', ms)]) isServed(member, request, 100);
+    [member.commitMs, member.batchMs] = [draws.between(30, 150), draws.between(1, 10)];
+    let sent = 0;
+    const request = (): Request => write('#drain', ++sent % every === 0 ? ms : 0.02);
+    member.start({ ...SINGLE, connections: draws.pick(0, 3), request: () => LOCK });
+    member.start({ ...SINGLE, host, connections: 500, request });
     member.runFor(draws.between(1, 3 * member.commitMs));
-    const boundMs = Math.round(ROUND_TRIPS_MAX * member.commitMs);
+    const boundMs = Math.round(ROUND_TRIPS_MAX * (member.commitMs + member.batchMs) + ms);
     const isLate = !isServed(member, write('#new', 0.06), boundMs);
     return isLate && `a first renewal still waits after ${boundMs} ms`;
   },
