@@ -11,6 +11,8 @@ const BTree: BTreeClass =
 
 const compare = (a: ByteString, b: ByteString): number => (a < b ? -1 : a > b ? 1 : 0);
 
+const STOP = { break: true } as const;
+
 /** Keys in byte order, in a B+ tree. Callers keep a hash table beside it for fast exact lookups. */
 export class OrderedMap<T> {
   #tree = new BTree<ByteString, T>(undefined, compare);
@@ -38,11 +40,13 @@ export class OrderedMap<T> {
     to: ByteString | undefined,
     visit: (key: ByteString, item: T) => boolean | undefined,
   ): void {
-    for (const pair of this.#tree.entries(from, [])) {
-      if (to !== undefined && pair[0] >= to) return;
+    const end = to ?? this.#tree.maxKey();
+    if (end === undefined) return;
+    // Creating one of the library's iterators costs several times more than a short scan.
+    this.#tree.forRange(from, end, to === undefined, (key, item) => {
       countWork(WORK.visit);
-      if (visit(pair[0], pair[1]) === false) return;
-    }
+      return visit(key, item) === false ? STOP : undefined;
+    });
   }
 
   /** Like `scan`, over two maps that share no key. */
