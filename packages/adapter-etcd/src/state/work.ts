@@ -50,17 +50,17 @@ export class ReadWork implements Work {
  * From this level on a transaction's largest scans are free, and keys-only reads pay for no value.
  */
 export const FREE_SCANS_LEVEL = 3;
-/** Enough to read a prefix and delete it. */
-const FREE_SCANS = 2;
 
 /**
- * A plain Range or DeleteRange may visit every key, so a transaction's largest scans are free too.
- * The budget bounds the rest, so that one request cannot scan the store many times.
+ * A plain Range or DeleteRange may visit every key, so a transaction's two largest scans are free
+ * too: enough to read a prefix and delete it. The budget bounds the rest, so that one request
+ * cannot scan the store many times.
  */
 export class FreeScans implements Work {
   readonly #budget: Work;
-  /** Costs of the largest scans so far, ascending. */
-  readonly #largest = Array<number>(FREE_SCANS).fill(0);
+  /** Costs of the two largest scans so far. */
+  #largest = 0;
+  #second = 0;
   /** Cost of the running scan. */
   #current: number | undefined;
 
@@ -71,8 +71,8 @@ export class FreeScans implements Work {
   scan<T>(run: () => T): T {
     this.#current = 0;
     const result = run();
-    this.#largest[0] = Math.max(this.#largest[0]!, this.#current);
-    this.#largest.sort((a, b) => a - b);
+    this.#second = Math.max(this.#second, Math.min(this.#largest, this.#current));
+    this.#largest = Math.max(this.#largest, this.#current);
     this.#current = undefined;
     return result;
   }
@@ -83,7 +83,7 @@ export class FreeScans implements Work {
       this.#budget.spend(steps);
       return;
     }
-    const due = Math.min(steps, this.#largest[0]! - this.#current);
+    const due = Math.min(steps, this.#second - this.#current);
     this.#current += steps;
     if (due > 0) this.#budget.spend(due);
   }
