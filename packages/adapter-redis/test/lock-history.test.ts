@@ -63,6 +63,7 @@ describe('how LOCK HISTORY says that a lock was lost', () => {
       ['SET KEY data IFEQ me', 'release'],
       [`EVAL ${script('del')} 1 KEY me`, 'release'],
       [`EvalSha SHA 1 KEY ${'x '.repeat(40)}me`, 'release'],
+      [`EvaL ${script('del')} 1 KEY me`, 'release'],
       ['GUARD KEY TOKEN DEL KEY', 'release'],
       ['WATCH KEY; MULTI; DEL KEY; EXEC', 'release'],
       ['LOCK WATCH KEY TOKEN; MULTI; DEL KEY; EXEC', 'release'],

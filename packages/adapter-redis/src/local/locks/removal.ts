@@ -57,7 +57,7 @@ function removalOf(transaction: AppliedTransaction, lock: RemovedLock): Removal 
 }
 
 function removalBy(argv: Words, lock: RemovedLock): Removal | undefined {
-  switch (upper(argv[0]!)) {
+  switch (argv[0]!.toUpperCase()) {
     case 'EVALSHA':
     case 'EVAL':
     case 'FCALL':
@@ -74,7 +74,7 @@ function removalBy(argv: Words, lock: RemovedLock): Removal | undefined {
     case 'SET':
       return argv[2] === lock.owner || argv.slice(3).some(isEquality) ? 'release' : undefined;
     case 'GUARD':
-      if (upper(argv[1]!) === 'HIGH') return removalBy(argv.slice(4), lock);
+      if (argv[1]!.toUpperCase() === 'HIGH') return removalBy(argv.slice(4), lock);
       if (argv[1] === lock.key && Number(argv[2]) === lock.token) return 'release';
       return removalBy(argv.slice(3), lock);
     case 'RENAME':
@@ -111,10 +111,6 @@ function search({ events }: AppliedTransaction): Findings {
   }
   return searched;
 }
-
-/** Most clients send upper case, and converting costs more than the rest of this file. */
-const upper = (word: ByteString): string =>
-  word.charCodeAt(0) < 97 && word.charCodeAt(word.length - 1) < 97 ? word : word.toUpperCase();
 
 const isEquality = (word: ByteString): boolean => /^IFD?EQ$/i.test(word);
 
