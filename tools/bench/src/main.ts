@@ -64,6 +64,9 @@ function readOptions(): HeadlineOptions | undefined {
   if (values['against-flags'] && !against) throw new Error('--against-flags needs --against');
   if (chart !== undefined) existingPath('chart', dirname(chart));
   const { rows, ...others } = pickRows(values.rows);
+  if (values.together && others.firstSecondsRows.length + others.restartRows.length > 0) {
+    throw new Error('--together cannot measure first seconds or restarts; choose other --rows');
+  }
   return {
     rows: clients === undefined ? rows : withClients(rows, countOf('clients', clients, 1, 10_000)),
     ...others,

@@ -77,14 +77,14 @@ async function measure(sides: Both<Side>, row: Row, options: HeadlineOptions): P
   const start = (side: 0 | 1): Promise<Generator[]> =>
     Promise.all([loads[side], ...beside].map((load) => startGenerator(sides[side], load)));
   const [ours, baseline] = [await start(0), await start(1)];
-  const inOrder = async (ms: number): Promise<Both<Turn[]>> =>
+  const runTurns = async (ms: number): Promise<Both<Turn[]>> =>
     options.isTogether
       ? Promise.all([turnOf(ours, ms), turnOf(baseline, ms)])
       : [await turnOf(ours, ms), await turnOf(baseline, ms)];
-  if (options.warmUpMs > 0) await inOrder(Math.min(ROW_WARM_UP_MS, options.warmUpMs));
+  if (options.warmUpMs > 0) await runTurns(Math.min(ROW_WARM_UP_MS, options.warmUpMs));
   const pairs: Both<Turn[]>[] = [];
   // Alternate strictly, so that each side inherits the other's background work equally often.
-  while (pairs.length < options.turns) pairs.push(await inOrder(options.turnMs));
+  while (pairs.length < options.turns) pairs.push(await runTurns(options.turnMs));
   await Promise.all([...ours, ...baseline].map((generator) => generator.close()));
   return [row, ...beside].map(({ title }, index) => ({
     title,
