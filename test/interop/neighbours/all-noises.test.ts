@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
+import { ACCIDENT_NOISES } from '../../../tools/bench/src/neighbours/accident-noises.ts';
 import { FLEET_NOISES } from '../../../tools/bench/src/neighbours/fleet-noises.ts';
 import { CarelessClient, type Noise } from '../../../tools/bench/src/neighbours/noise.ts';
 import { NOISES } from '../../../tools/bench/src/neighbours/noises.ts';
@@ -13,7 +14,7 @@ import { Command } from '../consul/command.ts';
 import { CONSUL, ConsulCluster, clientEnvironment, testsWithFile } from '../consul/servers.ts';
 import { ETCDCTL_NEWEST } from '../etcd-targets.ts';
 
-const FLEETS = [...FLEET_NOISES, ...REPORT_NOISES];
+const FLEETS = [...FLEET_NOISES, ...REPORT_NOISES, ...ACCIDENT_NOISES];
 /** All fleets at once are beyond the promise: see the limits in decision 17. */
 const MIXES: (readonly [string, readonly Noise[], number])[] = [
   ['all noises but the fleets together', NOISES.filter((one) => !FLEETS.includes(one)), 60_000],

@@ -1,3 +1,4 @@
+import { ACCIDENT_NOISES } from './accident-noises.ts';
 import { CONSUL_NOISES } from './consul-noises.ts';
 import { ETCD_NOISES } from './etcd-noises.ts';
 import { FLEET_NOISES } from './fleet-noises.ts';
@@ -13,6 +14,7 @@ export const NOISES: readonly Noise[] = [
   ...CONSUL_NOISES,
   ...FLEET_NOISES,
   ...REPORT_NOISES,
+  ...ACCIDENT_NOISES,
 ];
 
 /** The noise with this id, or else those whose id starts with it. */
