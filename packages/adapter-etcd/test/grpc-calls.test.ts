@@ -134,6 +134,25 @@ it('keeps a deadline, also of a request without end', async () => {
   stream.end(frame);
 });
 
+it('ends no call before its client does, because clientv3 would send the write again', async () => {
+  server.replica.setContact(false);
+  const roundTrip = () => ask('/no/Method', framed(b('')));
+  await roundTrip();
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const answered = vi.fn();
+  const late = ask(KV.put.path, framed(put('a')), { 'grpc-timeout': '1S' }).finally(answered);
+  await roundTrip();
+  // The member's clock may run 10 % fast, and the client's 10 % slow.
+  vi.advanceTimersByTime(1225);
+  await roundTrip();
+  await roundTrip();
+  expect(answered).not.toHaveBeenCalled();
+  vi.advanceTimersByTime(100);
+  expect((await late).status).toBe('4 Deadline%20exceeded');
+  vi.useRealTimers();
+});
+
 it('does nothing for a call whose deadline it cannot read', async () => {
   const { status } = await ask(KV.put.path, framed(put('a')), { 'grpc-timeout': 'soon' });
   expect(status).toBe('13 Invalid%20grpc-timeout%20value%20%22soon%22');

@@ -15,6 +15,7 @@ import type { GrpcMethods, GrpcTransport, Method } from '../grpc/methods.ts';
 import { Peer, type Shared } from '../grpc/peer.ts';
 import { type CallContext, GrpcJsCall } from './call.ts';
 import { ConnectionMemory } from './connection-memory.ts';
+import { postponeDeadline } from './deadline.ts';
 
 const MEASURE_INTERVAL_MS = 100;
 /** The caller of `drain` decides how long to wait, and then closes the sockets. */
@@ -71,6 +72,7 @@ export class GrpcJsServer implements GrpcTransport {
 
   #createServer(context: CallContext): Server {
     const server = new Server({
+      interceptors: [postponeDeadline],
       'grpc.enable_channelz': 0,
       'grpc.max_concurrent_streams': HTTP2_LIMITS.streamsMax,
       'grpc.keepalive_time_ms': HTTP2_LIMITS.silenceMsMax,

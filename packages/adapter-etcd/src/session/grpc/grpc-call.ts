@@ -11,7 +11,7 @@ import { MessageReader } from './message-reader.ts';
 import type { Method, MethodCall } from './methods.ts';
 import type { Peer } from './peer.ts';
 import { HEAD, OK, REFUSALS, refusalBlock, refusals, SMALL_RESPONSE_BYTES } from './status.ts';
-import { timeoutMs } from './timeout.ts';
+import { timeoutMs, withGraceMs } from './timeout.ts';
 import { unpack } from './unpack.ts';
 
 /** A method that refuses every call. */
@@ -66,7 +66,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     if (timeout === undefined) return;
     const ms = timeoutMs(timeout);
     if (ms === undefined) this.#method = refusing(refusals.timeout(timeout));
-    else this.#timer = setTimeout(() => this.end(REFUSALS.tooLate), ms);
+    else this.#timer = setTimeout(() => this.end(REFUSALS.tooLate), withGraceMs(ms));
   }
 
   metadata(name: string): string | undefined {

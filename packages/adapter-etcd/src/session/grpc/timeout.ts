@@ -15,3 +15,10 @@ export function timeoutMs(header: string): number | undefined {
   if (unit === undefined) return undefined;
   return Math.min(Number(count) * UNIT_MS[unit]!, TIMER_MS_MAX);
 }
+
+/**
+ * When the member ends a gRPC call with this timeout. The client's own timer must fire first,
+ * although clocks differ and Node's timers can be early. If clientv3 gets DEADLINE_EXCEEDED before
+ * its own deadline, it sends the request again, and a write would be applied twice.
+ */
+export const withGraceMs = (ms: number): number => Math.min(1.25 * ms + 20, TIMER_MS_MAX);
