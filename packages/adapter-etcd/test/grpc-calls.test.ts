@@ -123,33 +123,38 @@ it('refuses a request of no message, or of two', async () => {
   expect(await stored('a')).toBeUndefined();
 });
 
+/** After DEADLINE_EXCEEDED, clientv3 would send even a write again. */
+const TIMED_OUT = '14 etcdserver:%20request%20timed%20out';
+
 it('keeps a deadline, also of a request without end', async () => {
   server.replica.setContact(false);
-  const late = '4 Deadline%20exceeded';
   const frame = framed(put('a'));
-  expect((await ask(KV.put.path, frame, { 'grpc-timeout': '5m' })).status).toBe(late);
+  expect((await ask(KV.put.path, frame, { 'grpc-timeout': '5m' })).status).toBe(TIMED_OUT);
   const stream = open(KV.put.path, { 'grpc-timeout': '5000u' });
   stream.write(frame);
-  expect((await answer(stream)).status).toBe(late);
+  expect((await answer(stream)).status).toBe(TIMED_OUT);
   stream.end(frame);
 });
 
-it('ends no call before its client does, because clientv3 would send the write again', async () => {
+it.each([
+  ['1S', 1000],
+  ['2592000S', 1.7e9],
+])('lets the client end a call of %s first', async (timeout, ms) => {
   server.replica.setContact(false);
   const roundTrip = () => ask('/no/Method', framed(b('')));
   await roundTrip();
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const answered = vi.fn();
-  const late = ask(KV.put.path, framed(put('a')), { 'grpc-timeout': '1S' }).finally(answered);
+  const late = ask(KV.put.path, framed(put('a')), { 'grpc-timeout': timeout }).finally(answered);
   await roundTrip();
   // The member's clock may run 10 % fast, and the client's 10 % slow.
-  vi.advanceTimersByTime(1225);
+  vi.advanceTimersByTime(1.225 * ms);
   await roundTrip();
   await roundTrip();
   expect(answered).not.toHaveBeenCalled();
-  vi.advanceTimersByTime(100);
-  expect((await late).status).toBe('4 Deadline%20exceeded');
+  vi.advanceTimersByTime(0.1 * ms);
+  expect((await late).status).toBe(TIMED_OUT);
   vi.useRealTimers();
 });
 

@@ -121,6 +121,6 @@ it('forgets a client that says goodbye while it is not read', async () => {
 
 it('keeps a deadline', async () => {
   const call = stream({ 'grpc-timeout': '5m' });
-  expect((await answer(call)).status).toBe('4 Deadline%20exceeded');
+  expect((await answer(call)).status).toBe('14 etcdserver:%20request%20timed%20out');
   call.end();
 });

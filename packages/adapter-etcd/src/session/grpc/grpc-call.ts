@@ -10,7 +10,15 @@ import { PREFIX_BYTES } from '../message-stream.ts';
 import { MessageReader } from './message-reader.ts';
 import type { Method, MethodCall } from './methods.ts';
 import type { Peer } from './peer.ts';
-import { HEAD, OK, REFUSALS, refusalBlock, refusals, SMALL_RESPONSE_BYTES } from './status.ts';
+import {
+  HEAD,
+  OK,
+  REFUSALS,
+  refusalBlock,
+  refusals,
+  SMALL_RESPONSE_BYTES,
+  TIMED_OUT,
+} from './status.ts';
 import { timeoutMs, withGraceMs } from './timeout.ts';
 import { unpack } from './unpack.ts';
 
@@ -66,7 +74,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     if (timeout === undefined) return;
     const ms = timeoutMs(timeout);
     if (ms === undefined) this.#method = refusing(refusals.timeout(timeout));
-    else this.#timer = setTimeout(() => this.end(REFUSALS.tooLate), withGraceMs(ms));
+    else this.#timer = setTimeout(() => this.end(TIMED_OUT), withGraceMs(ms));
   }
 
   metadata(name: string): string | undefined {

@@ -1,5 +1,5 @@
 import { headerBlock } from '../../http2/header-block.ts';
-import type { RpcError } from '../../wire/call.ts';
+import { type RpcError, rpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
 
 const { Internal, DeadlineExceeded, ResourceExhausted, Unimplemented, Unknown } = StatusCode;
@@ -21,6 +21,12 @@ export const REFUSALS = {
   tooLate: { code: DeadlineExceeded, message: 'Deadline exceeded' },
   failed: { code: Unknown, message: 'Unknown error' },
 } as const satisfies Record<string, RpcError>;
+
+/**
+ * Ends a gRPC call at its deadline. After DEADLINE_EXCEEDED, clientv3 sends even a write again,
+ * unless its own timer has fired.
+ */
+export const TIMED_OUT: RpcError = rpcError('TIMED_OUT');
 
 export const refusals = {
   method: (path: string): RpcError => ({

@@ -16,9 +16,5 @@ export function timeoutMs(header: string): number | undefined {
   return Math.min(Number(count) * UNIT_MS[unit]!, TIMER_MS_MAX);
 }
 
-/**
- * When the member ends a gRPC call with this timeout. The client's own timer must fire first,
- * although clocks differ and Node's timers can be early. If clientv3 gets DEADLINE_EXCEEDED before
- * its own deadline, it sends the request again, and a write would be applied twice.
- */
+/** The client's own timer should fire first, although clocks differ and Node's can be early. */
 export const withGraceMs = (ms: number): number => Math.min(1.25 * ms + 20, TIMER_MS_MAX);
