@@ -2,28 +2,16 @@
 import { Agent, request } from 'node:http';
 import { etcdApi } from '@lockstep/adapter-etcd';
 import { encode, RawClient } from '../../../../test/support/redis.ts';
-import {
-  BodyReader,
-  body,
-  multiError,
-  Op,
-  type ZooKeeper,
-} from '../../../../test/support/zookeeper.ts';
+import { body, Op } from '../../../../test/support/zookeeper.ts';
 import { askRedis, askRedisAt, askZooKeeper, expectReply } from '../requests.ts';
 import { ConsulConnection } from './consul-client.ts';
-import { call, callFramed, field, grpcFrame } from './etcd-client.ts';
+import { call, callFramed, field, grpcFrame, numberField } from './etcd-client.ts';
 import { putMany } from './etcd-noises.ts';
 import { GrpcConnection } from './grpc-connection.ts';
-import { inSequence, type Noise, times } from './noise.ts';
-import { openAt } from './zookeeper-noises.ts';
+import { inSequence, inTurn, type Noise, times } from './noise.ts';
+import { commit, openAt } from './zookeeper-noises.ts';
 
 const { KV, MAINTENANCE, WATCH } = etcdApi;
-
-/** Each call runs the next of `steps`, in a circle. */
-function inTurn(...steps: (() => Promise<unknown>)[]): () => Promise<unknown> {
-  let sent = 0;
-  return () => steps[sent++ % steps.length]!();
-}
 
 /** Rejects a reply that is too short to hold the data that was asked for. */
 function expectBytes(length: number, least: number): void {
@@ -116,14 +104,6 @@ const PODS = 2000;
 const PODS_PER_UPDATE = 5;
 const POD = Buffer.alloc(300, 'p');
 const ALL_PODS = Buffer.concat([field(1, Buffer.from('pods/')), field(2, Buffer.from('pods0'))]);
-
-/** protobuf varint field. */
-function numberField(number: number, value: number): Buffer {
-  const bytes = [number * 8];
-  let rest = value;
-  for (; rest >= 128; rest = Math.floor(rest / 128)) bytes.push((rest % 128) + 128);
-  return Buffer.from([...bytes, rest]);
-}
 
 /** Puts `count` pods in one transaction, and returns its revision. */
 async function putPods(
@@ -243,11 +223,6 @@ const createSettings = (parent: string) =>
   body.multi(
     ...times(SETTINGS, (i) => [Op.create, body.create(`${parent}/${i}`, SETTING)] as const),
   );
-
-async function commit(session: ZooKeeper, multi: Buffer): Promise<void> {
-  const error = multiError(new BodyReader((await askZooKeeper(session, Op.multi, multi)).body));
-  if (error !== 0) throw new Error(`ZooKeeper error ${error}`);
-}
 
 const migration: Noise = {
   id: 'zookeeper-migration',

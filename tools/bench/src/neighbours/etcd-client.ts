@@ -1,15 +1,20 @@
 import { encodeMessage, type Rpc } from '@lockstep/adapter-etcd';
 import type { GrpcConnection } from './grpc-connection.ts';
 
-/** protobuf length-delimited field. */
-export function field(number: number, value: Buffer): Buffer {
-  const length: number[] = [];
-  for (let rest = value.length; ; rest = Math.floor(rest / 128)) {
-    length.push(rest >= 128 ? (rest % 128) + 128 : rest);
-    if (rest < 128) break;
-  }
-  return Buffer.concat([Buffer.from([number * 8 + 2, ...length]), value]);
+function varint(value: number): number[] {
+  const bytes: number[] = [];
+  let rest = value;
+  for (; rest >= 128; rest = Math.floor(rest / 128)) bytes.push((rest % 128) + 128);
+  return [...bytes, rest];
 }
+
+/** protobuf length-delimited field. */
+export const field = (number: number, value: Buffer): Buffer =>
+  Buffer.concat([Buffer.from([number * 8 + 2, ...varint(value.length)]), value]);
+
+/** protobuf varint field. */
+export const numberField = (number: number, value: number): Buffer =>
+  Buffer.from([number * 8, ...varint(value)]);
 
 /** A message with gRPC's 5-byte prefix. */
 export function grpcFrame(message: Buffer): Buffer {

@@ -8,7 +8,7 @@ import { ConsulConnection } from './consul-client.ts';
 import { call, callFramed, field, grpcFrame } from './etcd-client.ts';
 import { putMany } from './etcd-noises.ts';
 import { GrpcConnection } from './grpc-connection.ts';
-import { type Noise, times } from './noise.ts';
+import { inTurn, type Noise, times } from './noise.ts';
 import { openAt } from './zookeeper-noises.ts';
 
 const { KV, MAINTENANCE } = etcdApi;
@@ -131,9 +131,3 @@ export const FLEET_NOISES: readonly Noise[] = [
     },
   },
 ];
-
-/** Each call runs the next of `steps`, in a circle. */
-function inTurn(...steps: (() => Promise<unknown>)[]): () => Promise<unknown> {
-  let sent = 0;
-  return () => steps[sent++ % steps.length]!();
-}

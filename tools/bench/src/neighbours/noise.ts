@@ -39,6 +39,12 @@ export async function inSequence(count: number, step: (index: number) => unknown
   for (let index = 0; index < count; index++) await step(index);
 }
 
+/** Each call runs the next of `steps`, in a circle. */
+export function inTurn(...steps: (() => Promise<unknown>)[]): () => Promise<unknown> {
+  let sent = 0;
+  return () => steps[sent++ % steps.length]!();
+}
+
 /** Lets a writer wait until each of its watchers has been notified. */
 export class Countdown {
   #left = 0;

@@ -16,11 +16,15 @@ export async function openAt(port: number, path: string): Promise<ZooKeeper> {
   return session;
 }
 
+/** Sends a multi, and rejects if any of its operations fails. */
+export async function commit(session: ZooKeeper, multi: Buffer): Promise<void> {
+  const error = multiError(new BodyReader((await askZooKeeper(session, Op.multi, multi)).body));
+  if (error !== 0) throw new Error(`ZooKeeper error ${error}`);
+}
+
 async function createMany(session: ZooKeeper, prefix: string, flags: number): Promise<void> {
   const create = (i: number) => [Op.create, body.create(`${prefix}-${i}`, '', flags)] as const;
-  const request = body.multi(...times(NODES_PER_MULTI, create));
-  const error = multiError(new BodyReader((await askZooKeeper(session, Op.multi, request)).body));
-  if (error !== 0) throw new Error(`ZooKeeper error ${error}`);
+  await commit(session, body.multi(...times(NODES_PER_MULTI, create)));
 }
 
 const writing =
