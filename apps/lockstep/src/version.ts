@@ -14,9 +14,10 @@ export const VERSION: string = unreleased ? `${version}+dev` : version;
 
 /**
  * The release that a member runs. Release 0.2.0 reports itself as 0.1.0, at feature level 2.
- * Release 0.3.0 reports 0.2.0+dev, and release 0.4.0 reports 0.3.0+dev.
+ * Releases 0.3.0 to 0.5.0 report the release before them, followed by `+dev`.
  */
 export function releaseOf(member: { version: string; featureLevel: number }): string {
+  if (member.version === '0.4.0+dev') return '0.5.0';
   if (member.version === '0.3.0+dev') return '0.4.0';
   if (member.version === '0.2.0+dev') return '0.3.0';
   return member.version === '0.1.0' && member.featureLevel === 2 ? '0.2.0' : member.version;
