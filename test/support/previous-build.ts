@@ -19,6 +19,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.2.0', commit: 'e1a3074', featureLevel: 2 },
   { version: '0.3.0', commit: '398e866', featureLevel: 3 },
   { version: '0.4.0', commit: '137f542', featureLevel: 4 },
+  { version: '0.5.0', commit: '0f8fba0', featureLevel: 5 },
 ];
 
 const LATEST = RELEASES.at(-1)!;

@@ -16,7 +16,7 @@ export interface Option {
 const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 
 /** `FEATURE_LEVEL` of the state machine, which every command would otherwise load at its start. */
-const FEATURE_LEVEL_MAX = 5;
+const FEATURE_LEVEL_MAX = 6;
 
 const address: Value = { kind: 'address' };
 const closable: Value = { kind: 'address', closable: true };

@@ -15,13 +15,14 @@
  *    ZooKeeper's server lines in member records. docs/internals/formats.md has the list.
  * 4. Bridged locks queue or refuse whatever could be a claim; tenants; Consul's services; Redis
  *    forwarding; durable notices.
- * 5. Not released yet. Redis forwarding: lists in a cut-over's plan, and what clients have used.
+ * 5. Lists in a Redis cut-over's plan; tenants' databases and shares; what a restore undid.
+ * 6. Not released yet.
  *
  * A new procedure, version of a procedure or option names its level as `since`, a command of Redis
  * as `level`. Code that writes other new things (kinds of entries, frames, checkpoint rows)
  * checks `StateView.featureLevel` first.
  */
-export const FEATURE_LEVEL = 5;
+export const FEATURE_LEVEL = 6;
 
 /** Oldest level at which this software can take part. */
 export const FEATURE_LEVEL_OLDEST = 1;
