@@ -103,7 +103,7 @@ describe('the command that npm links', () => {
   it('is in the repository, so that npm ci before the first build can link it', () => {
     const linked = fileURLToPath(new URL('../../apps/lockstep/bin/lockstep.js', import.meta.url));
     const { status, stdout } = spawnSync(linked, ['--version'], { encoding: 'utf8' });
-    expect(stdout).toMatch(/^\d+\.\d+\.\d+(\+dev)?\n$/);
+    expect(stdout).toMatch(/^\d+\.\d+\.\d+(-dev)?\n$/);
     expect(status).toBe(0);
   });
 });
