@@ -1,7 +1,7 @@
 // Builds the releases that `npm run test:all` runs, and bundles their commands as this one is.
 // `.ci/run` does this once beforehand; otherwise several test files would build the same release at
 // the same time.
-import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { bundle } from '../../scripts/bundle.js';
 import { bundledMain, previousBuild, RELEASES } from './previous-build.ts';
@@ -13,15 +13,15 @@ const asEntry = (source: string): string =>
   `${source.replace(/^(?!#!|import )/m, 'export async function run() {\n')}\n}
   export const preload = () => import('./commands/serve.js');`;
 
-const run = RELEASES.filter((release) => release === RELEASES.at(-1) || release.featureLevel === 3);
-for (const release of run) {
+for (const release of RELEASES.filter(({ featureLevel }) => featureLevel >= 3)) {
   const { main, missing } = previousBuild(release);
   if (main === undefined) throw new Error(missing);
   const bundled = bundledMain(main);
   if (bundled === main) continue;
   const directory = dirname(bundled);
   mkdirSync(directory, { recursive: true });
-  await bundle(main, join(directory, 'bundle'), (path, source) =>
+  const run = join(main, '../run.js');
+  await bundle(existsSync(run) ? run : main, join(directory, 'bundle'), (path, source) =>
     path === main ? asEntry(source) : source,
   );
   copyFileSync(here('../../apps/lockstep/dist/main.js'), join(directory, 'loader.js'));

@@ -77,6 +77,9 @@ function build(commit: string, directory: string): void {
   execFileSync('tar', ['-x'], { cwd: directory, input: archive });
   run('npm', 'ci', '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund');
   run('npx', 'tsc', '-b', 'apps/lockstep');
+  // From 0.5.0 on, the command starts from a bundle.
+  const bundler = join(directory, 'scripts/build-bundle.js');
+  if (existsSync(bundler)) run(process.execPath, bundler);
 }
 
 function commitOf({ version, commit }: Release): string {

@@ -4,7 +4,7 @@ import { operatorAt } from '../support/bridge-operator.ts';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { freePort } from '../support/ports.ts';
-import { previousBuild } from '../support/previous-build.ts';
+import { previousBuild, RELEASES } from '../support/previous-build.ts';
 import { Redis } from '../support/redis.ts';
 import { savePoint } from '../support/restore.ts';
 import { until } from '../support/until.ts';
@@ -169,25 +169,22 @@ it('expires sessions across several restores, after a restart and at a later mem
   expect(await resume(later, sawKept)).toBe('resumed');
 });
 
-const OLD = previousBuild().main;
+const OLD = previousBuild(RELEASES[3]).main;
 
-it.runIf(OLD)(
-  'the last release runs on a restored directory, and keeps what was undone',
-  async () => {
-    const cluster = await Cluster.start(1, [], { main: OLD! });
-    onTestFinished(() => cluster.stop());
-    const member = cluster.members[0]!;
-    const [a, b, c] = await Promise.all(['/a', '/b', '/c'].map((path) => holding(member, path)));
-    const restore = await savePoint(cluster, 'restore');
-    const sawUndone = await holding(member, '/undone', a);
-    const sawItToo = await holding(member, '/undone-too', c);
-    await restore();
-    const sawKept = await holding(member, '/kept', b);
-    await member.stop('SIGTERM');
-    member.main = MAIN;
-    member.start();
-    expect(await resume(member, sawUndone)).toBe('expired');
-    expect(await resume(member, sawKept)).toBe('resumed');
-    expect(await resume(await addedTo(cluster), sawItToo)).toBe('expired');
-  },
-);
+it.runIf(OLD)('0.4.0 runs on a restored directory, and keeps what was undone', async () => {
+  const cluster = await Cluster.start(1, [], { main: OLD! });
+  onTestFinished(() => cluster.stop());
+  const member = cluster.members[0]!;
+  const [a, b, c] = await Promise.all(['/a', '/b', '/c'].map((path) => holding(member, path)));
+  const restore = await savePoint(cluster, 'restore');
+  const sawUndone = await holding(member, '/undone', a);
+  const sawItToo = await holding(member, '/undone-too', c);
+  await restore();
+  const sawKept = await holding(member, '/kept', b);
+  await member.stop('SIGTERM');
+  member.main = MAIN;
+  member.start();
+  expect(await resume(member, sawUndone)).toBe('expired');
+  expect(await resume(member, sawKept)).toBe('resumed');
+  expect(await resume(await addedTo(cluster), sawItToo)).toBe('expired');
+});

@@ -94,6 +94,9 @@ export async function writeLockAndUsers(
   if (level < 4) return;
   await tenants({ action: 'add', name: 'team', quotaBytes: 2 ** 20 });
   await call('SET team:key counted');
+  if (level < 5) return;
+  await tenants({ action: 'add', name: 'owner', quotaBytes: 2 ** 20, redisDatabase: 3 });
+  for (const line of ['SELECT 3', 'SET key counted', 'SELECT 0']) await call(line);
 }
 
 const READ_BY_TYPE = {

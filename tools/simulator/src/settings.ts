@@ -95,7 +95,7 @@ export const observersOf = ({ members, observers = 0 }: Settings): number[] =>
 
 export function drawSettings(world: World): Settings {
   const hasTenants = world.seed >= TENANTS_FROM && world.stream('tenants').chance(1 / 3);
-  const oldLevel = world.seed < LEVEL_4_UPGRADES_FROM ? 3 : world.stream('old level').pick([3, 4]);
+  const oldLevel = drawOldLevel(world);
   const drawn = {
     ...drawBasics(world),
     hasTenants,
@@ -192,6 +192,7 @@ const DATABASE_TENANT_FROM = 9_000_000;
 const UPGRADES_FROM = 6_000_000;
 /** Lower seeds upgrade only from level 3, so that their runs do not change. */
 const LEVEL_4_UPGRADES_FROM = 7_000_000;
+const LEVEL_5_UPGRADES_FROM = 30_000_000;
 /** Lower seeds lose no terms, so that their runs do not change. */
 const LOST_TERMS_FROM = 8_000_000;
 /** Lower seeds restore without clients, and never recover, so that their runs do not change. */
@@ -206,6 +207,11 @@ function drawClients(world: World, kind: string, narrow: boolean): number {
   const stream = world.stream(kind);
   if (!stream.chance(1 / 3)) return 0;
   return narrow ? 1 : stream.between(1, 3);
+}
+
+function drawOldLevel(world: World): number {
+  if (world.seed < LEVEL_4_UPGRADES_FROM) return 3;
+  return world.stream('old level').pick(world.seed < LEVEL_5_UPGRADES_FROM ? [3, 4] : [3, 4, 5, 5]);
 }
 
 function drawRestores(world: World): number {
