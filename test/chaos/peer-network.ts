@@ -8,6 +8,8 @@ interface Rule {
   /** Bytes from these members are kept back, as by a network that loses packets. */
   readonly held: ReadonlySet<number>;
   readonly delayMs: number;
+  /** When that many bytes from that member will have passed the link. Default: at once. */
+  readonly passedAt?: (from: number, bytes: number) => number;
 }
 
 const OPEN: Rule = { cut: false, held: new Set(), delayMs: 0 };
@@ -19,6 +21,8 @@ const nameOf = (a: number, b: number): string => `${Math.min(a, b)}-${Math.max(a
  * or be slow. What was kept back arrives when the link heals, as TCP would send it again.
  */
 export class PeerNetwork {
+  /** What has entered the narrow links. */
+  narrowBytes = 0;
   readonly #rules = new Map<string, Rule>();
   readonly #passages = new Set<Passage>();
   readonly #servers: Server[] = [];
@@ -50,6 +54,18 @@ export class PeerNetwork {
     this.#set(a, b, { ...OPEN, delayMs });
   }
 
+  /** All connections of the pair share one queue without a limit in each direction. */
+  narrow(a: number, b: number, bitsPerSecond: number, roundTripMs: number): void {
+    const busyUntil = new Map<number, number>();
+    const passedAt = (from: number, bytes: number): number => {
+      const start = Math.max(performance.now(), busyUntil.get(from) ?? 0);
+      busyUntil.set(from, start + (bytes * 8000) / bitsPerSecond);
+      this.narrowBytes += bytes;
+      return busyUntil.get(from)!;
+    };
+    this.#set(a, b, { ...OPEN, delayMs: roundTripMs / 2, passedAt });
+  }
+
   heal(): void {
     this.#rules.clear();
     for (const passage of this.#passages) passage.update();
@@ -79,6 +95,7 @@ interface Lane {
 
 /** A held lane takes this much, then lets the sender's buffers fill up. */
 const LANE_BYTES_MAX = 4 << 20;
+const PACKET_BYTES = 1460;
 
 /** Whether a connection begins, as far as it has come, as the links between members do. */
 function isLink(header: Buffer): boolean {
@@ -163,10 +180,23 @@ class Passage {
       }
       if (bytes.length === 0) return;
     }
-    lane.queue.push({ chunk: bytes, at: performance.now() + this.#rule().delayMs });
+    this.#enqueue(lane, bytes);
     lane.queuedBytes += bytes.length;
     this.#flush(lane);
     if (lane.queuedBytes > LANE_BYTES_MAX) lane.from.pause();
+  }
+
+  #enqueue(lane: Lane, bytes: Buffer): void {
+    const { delayMs, passedAt } = this.#rule();
+    if (passedAt === undefined) {
+      lane.queue.push({ chunk: bytes, at: performance.now() + delayMs });
+      return;
+    }
+    const from = lane === this.#out ? this.#members!.dialler : this.#members!.target;
+    for (let start = 0; start < bytes.length; start += PACKET_BYTES) {
+      const chunk = bytes.subarray(start, start + PACKET_BYTES);
+      lane.queue.push({ chunk, at: passedAt(from, chunk.length) + delayMs });
+    }
   }
 
   /** How much of the beginning was passed on: the HTTP request. */

@@ -77,6 +77,11 @@ export interface NetworkHandler {
   linkDown(info: LinkInfo): void;
   /** `frame` is owned by the handler. */
   frame(info: LinkInfo, frame: Uint8Array, channel: 'control' | 'bulk'): void;
+  /**
+   * More of a slow frame has arrived from that member (`in`), or at that member (`out`). On a slow
+   * link one frame can take minutes, and this is the only sign of life meanwhile.
+   */
+  advanced?(info: LinkInfo, channel: 'control' | 'bulk', direction: 'in' | 'out'): void;
 }
 
 /** `code` is the operating system's error code, or `EIO` if there is none. */

@@ -432,11 +432,16 @@ export interface DeferringRaft extends Raft {
   awaitedBy(id: MemberId): void;
 }
 
-/** The additional method for a driver whose log can lose its term and vote. */
+/** The additional methods for a driver whose log can lose its term, or whose links are slow. */
 export interface RecoveringRaft extends DeferringRaft {
   /**
    * Enters `term`, which is at least the current one, as a member that may already have voted in
    * it. Call it before the first message or tick.
    */
   abstainThrough(term: Term): void;
+  /**
+   * A long message to or from that member is advancing, and heartbeats or their responses wait
+   * behind it. This only postpones elections: it confirms no read and no entry.
+   */
+  reportAlive?(id: MemberId): void;
 }

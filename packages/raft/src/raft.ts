@@ -147,6 +147,14 @@ class Member implements RecoveringRaft {
     core.timeoutSpan = ticks;
   }
 
+  reportAlive(id: MemberId): void {
+    const core = this.#core;
+    const peer = core.leadership?.of(id);
+    if (peer !== undefined) peer.active = true;
+    // After a lost connection, only a message shows that the member still leads.
+    else if (id === core.leader && !core.leaderSuspect) core.heardLeader();
+  }
+
   reportUnreachable(id: MemberId): void {
     const { leadership } = this.#core;
     const peer = leadership?.of(id);

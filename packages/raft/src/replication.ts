@@ -8,6 +8,8 @@ import { sendNotice } from './notice.ts';
 import type { Progress } from './progress.ts';
 
 const NO_ENTRIES: readonly Entry[] = [];
+/** A probe may be refused, and is repeated with each heartbeat. A larger one is sent empty. */
+const PROBE_BYTES_MAX = 512;
 
 /**
  * Sends what each member can take now (Raft §5.3; pipelined as in thesis §10.2.2). Runs once per
@@ -40,9 +42,11 @@ function sendAppend(core: Core, leadership: Leadership, peer: Progress): boolean
   const prevIndex = peer.next - 1;
   const prevTerm = log.term(prevIndex);
   if (prevTerm === undefined) return needSnapshot(core, peer);
+  const bytesMax = peer.state === 'probe' ? PROBE_BYTES_MAX : Number.POSITIVE_INFINITY;
   let entries = NO_ENTRIES;
   if (peer.next <= log.lastIndex) {
-    const { appendBytesMax, appendEntriesMax } = config;
+    const { appendEntriesMax } = config;
+    const appendBytesMax = Math.min(config.appendBytesMax, 2 * bytesMax);
     const found = log.slice(peer.next, log.lastIndex + 1, appendBytesMax, appendEntriesMax);
     if (found === 'compacted') return needSnapshot(core, peer);
     if (found === 'pending') {
@@ -54,6 +58,7 @@ function sendAppend(core: Core, leadership: Leadership, peer: Progress): boolean
   }
   let bytes = 0;
   for (let i = 0; i < entries.length; i++) bytes += entryBytes(entries[i]!);
+  if (bytes > bytesMax) entries = NO_ENTRIES;
   const commitSent = Math.min(log.commit, prevIndex + entries.length);
   // An earlier notice still counts, unless the member may have lost it.
   if (commitSent > peer.commitSent || peer.state === 'probe') peer.commitSent = commitSent;

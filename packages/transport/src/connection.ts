@@ -2,11 +2,20 @@ import type { Socket } from 'node:net';
 import { BinaryFormatError, type MemberId } from '@lockstep/model';
 import type { RawData, WebSocket } from 'ws';
 import { decodeHandshake, encodeHandshake, type Handshake, refusal } from './handshake.ts';
+import { Pacer } from './pacer.ts';
 import { SMALL_FRAME_BYTES_MAX, smallFrame } from './small-frame.ts';
 
 /** Close code of a refused handshake; the reason says why. */
 const CLOSE_REFUSED = 4001;
 const HANDSHAKE_TIMEOUT_MS = 5000;
+/**
+ * While a frame arrives slowly, the receiver sends this as an unsolicited pong (RFC 6455 §5.5.3).
+ * The sender's own pings may be stuck behind the frame.
+ */
+const RECEIPT = Uint8Array.of(1);
+const RECEIPT_INTERVAL_MS = 100;
+/** The most that a ping or pong takes on the wire. */
+const PING_BYTES = 7;
 
 export interface ConnectionEvents {
   /** Returns a refusal, or undefined to accept. Called once cluster and member ids match. */
@@ -14,6 +23,8 @@ export interface ConnectionEvents {
   /** The handshake is done; frames follow. */
   open(connection: Connection): void;
   frame(connection: Connection, frame: Uint8Array): void;
+  /** See `NetworkHandler.advanced`. */
+  advanced(connection: Connection, direction: 'in' | 'out'): void;
   /** A ping was answered. */
   roundTrip?(member: MemberId, seconds: number): void;
   /** Called exactly once, even if the connection never opened. */
@@ -28,12 +39,22 @@ export class Connection {
   readonly #own: Handshake;
   readonly #events: ConnectionEvents;
   readonly #timer: NodeJS.Timeout;
+  readonly #pacer = new Pacer({
+    nowMs: () => performance.now(),
+    write: (bytes, isFirst, isLast) => this.#write(bytes, isFirst, isLast),
+    ping: () => this.#socket.ping(),
+  });
   #theirs: Handshake | undefined;
   #closed = false;
   #reason = '';
-  /** Whether anything was received since the last `checkAlive`. */
+  /** Whether any byte was received since the last `checkAlive`. */
   #heard = true;
-  #pingedMs = 0;
+  /** The next round trip is reported. */
+  #isTimed = false;
+  /** How much of the chunk being read is known not to belong to an unfinished frame. */
+  #explainedBytes = 0;
+  /** Undefined between frames. */
+  #receiptDueMs: number | undefined;
 
   /** `socket` must be open, and runs over `tcp`. The connecting side sends its handshake first. */
   constructor(
@@ -51,11 +72,11 @@ export class Connection {
     this.#timer = setTimeout(() => this.end('no handshake in time'), HANDSHAKE_TIMEOUT_MS);
     this.#timer.unref();
     socket.on('message', (data, isBinary) => this.#receive(data, isBinary));
-    socket.on('pong', () => {
-      this.#heard = true;
-      const seconds = (performance.now() - this.#pingedMs) / 1000;
-      if (this.#theirs !== undefined) events.roundTrip?.(this.#theirs.member, seconds);
+    socket.on('ping', () => {
+      this.#explainedBytes += PING_BYTES;
     });
+    socket.on('pong', (payload) => this.#pong(payload.length > 0));
+    tcp.on('data', (chunk: Uint8Array) => this.#read(chunk));
     socket.on('error', (error) => {
       this.#reason ||= error.message;
     });
@@ -71,16 +92,20 @@ export class Connection {
   }
 
   get unsentBytes(): number {
-    return this.#socket.bufferedAmount;
+    return this.#pacer.queuedBytes + this.#socket.bufferedAmount;
   }
 
   /** Takes ownership of `frame`. */
   send(frame: Uint8Array): void {
+    this.#pacer.send(frame);
+  }
+
+  #write(bytes: Uint8Array, isFirst: boolean, isLast: boolean): void {
     const socket = this.#socket;
+    const isSmall = isFirst && isLast && bytes.length <= SMALL_FRAME_BYTES_MAX;
     // Without compression ws has no queue of its own, so frames on both paths stay in order.
-    if (frame.length > SMALL_FRAME_BYTES_MAX || socket.readyState !== socket.OPEN)
-      socket.send(frame);
-    else this.tcp.write(smallFrame(frame, this.dialled));
+    if (!isSmall || socket.readyState !== socket.OPEN) socket.send(bytes, { fin: isLast });
+    else this.tcp.write(smallFrame(bytes, this.dialled));
   }
 
   /** Ends the connection if nothing was received since the last call. Otherwise sends a ping. */
@@ -91,8 +116,8 @@ export class Connection {
     }
     this.#heard = false;
     if (this.#theirs === undefined) return;
-    this.#pingedMs = performance.now();
-    this.#socket.ping();
+    this.#isTimed = true;
+    this.#pacer.ping();
   }
 
   /** Drops the connection at once; `closed` follows before this returns. */
@@ -115,9 +140,37 @@ export class Connection {
     this.#events.closed(this, reason);
   }
 
+  /** Runs after ws has parsed the chunk and emitted its events. */
+  #read(chunk: Uint8Array): void {
+    const isPart = chunk.length > this.#explainedBytes;
+    this.#heard = true;
+    this.#explainedBytes = 0;
+    if (!isPart || this.#closed || this.#theirs === undefined) return;
+    const nowMs = performance.now();
+    this.#receiptDueMs ??= nowMs + RECEIPT_INTERVAL_MS;
+    if (nowMs < this.#receiptDueMs) return;
+    this.#receiptDueMs = nowMs + RECEIPT_INTERVAL_MS;
+    this.#socket.pong(RECEIPT);
+    this.#events.advanced(this, 'in');
+  }
+
+  #pong(isReceipt: boolean): void {
+    this.#explainedBytes += PING_BYTES;
+    if (this.#closed || this.#theirs === undefined) return;
+    if (isReceipt || this.#pacer.queuedBytes > 0) this.#events.advanced(this, 'out');
+    if (isReceipt) return;
+    this.tcp.cork();
+    const roundTripMs = this.#pacer.answered();
+    this.tcp.uncork();
+    if (roundTripMs === undefined || !this.#isTimed) return;
+    this.#isTimed = false;
+    this.#events.roundTrip?.(this.#theirs.member, roundTripMs / 1000);
+  }
+
   #receive(data: RawData, isBinary: boolean): void {
     if (this.#closed) return;
-    this.#heard = true;
+    this.#explainedBytes = Number.POSITIVE_INFINITY;
+    this.#receiptDueMs = undefined;
     if (!isBinary || !(data instanceof Uint8Array)) {
       this.#refuse('text frames are not supported');
       return;

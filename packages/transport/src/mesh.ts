@@ -346,6 +346,7 @@ class WebSocketMesh implements Mesh {
         this.#opened(connection);
       },
       frame: (connection, frame) => this.#received(connection, frame),
+      advanced: (connection, direction) => this.#advanced(connection, direction),
       roundTrip: (member, seconds) => this.#options.traffic?.roundTrip(member, seconds),
       closed: (connection, reason) => {
         if (this.#shaking.delete(connection)) shaken();
@@ -401,6 +402,12 @@ class WebSocketMesh implements Mesh {
     if (peer?.info === undefined || peer.connections[channel] !== connection) return;
     this.#options.traffic?.received(member, frame.length);
     this.#handler?.frame(peer.info, frame, channel);
+  }
+
+  #advanced(connection: Connection, direction: 'in' | 'out'): void {
+    const { member, channel } = connection.theirs!;
+    const info = this.#peers.get(member)?.info;
+    if (info !== undefined) this.#handler?.advanced?.(info, channel, direction);
   }
 
   #lost(connection: Connection, reason: string, who: string): void {

@@ -16,6 +16,9 @@ const TARGETS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   'test/chaos/leader-kill.test.ts': {
     'leader killed: until all protocols serve, ms': 2000,
   },
+  'test/chaos/slow-links.test.ts': {
+    'slow link: share of the allowed time': 1,
+  },
   'test/interop/bridge/matrix/matrix.test.ts': {
     'bridged lock: take-over beyond one poll, ms': 1000,
   },

@@ -7,6 +7,7 @@ import type {
   PeerAddress,
 } from '@lockstep/model';
 import { decodeFrame } from '@lockstep/transport';
+import { Bottleneck } from './bottleneck.ts';
 import type { Stream } from './seed.ts';
 import type { Software } from './software.ts';
 import type { Weather } from './weather.ts';
@@ -18,6 +19,8 @@ type Channel = 'control' | 'bulk';
 
 /** As in the mesh: the member with the larger id waits this long for the other to connect. */
 const DIAL_PATIENCE_US = 1_000_000;
+/** As in the mesh: how often a frame that arrives slowly is reported. */
+const RECEIPT_INTERVAL_US = 100_000;
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 /** The longest delay of a frame that arrives from a closed connection. */
 const GHOST_MS_MAX = 60_000;
@@ -33,8 +36,6 @@ export interface Greeting {
 class Lane {
   readonly lastUs: Record<Channel, number> = { control: 0, bulk: 0 };
   readonly unsent: Record<Channel, number> = { control: 0, bulk: 0 };
-  /** The channel is busy with earlier frames until this time. */
-  readonly busyUs: Record<Channel, number> = { control: 0, bulk: 0 };
   held: { frame: Uint8Array; channel: Channel }[] = [];
 }
 
@@ -42,6 +43,7 @@ class Lane {
 interface End {
   readonly network: SimNetwork;
   readonly lane: Lane;
+  readonly bottleneck: Bottleneck;
   state: 'rising' | 'up' | 'down';
 }
 
@@ -70,7 +72,7 @@ export class Wires {
   strayFrames = 0;
   /** Called just before each control frame is delivered. */
   readonly taps = new Set<(to: SimNetwork, from: MemberId, frame: Uint8Array) => void>();
-  /** Called just before each frame is delivered. */
+  /** Called just before each frame, or news of a part of one, is delivered. */
   delivered: (to: MemberId, from: MemberId) => void = () => {};
   /** Called with each control frame that a process sends. */
   sending: (from: MemberId, frame: Uint8Array) => void = () => {};
@@ -200,15 +202,44 @@ export class Wires {
   }
 
   #travel(link: Link, from: End, frame: Uint8Array, channel: Channel): void {
+    if (from.bottleneck.isOpen) {
+      this.#arrive(link, from, frame, channel);
+      return;
+    }
+    let receiptDueUs: number | undefined;
+    from.bottleneck.enter(channel, {
+      leftBytes: frame.length,
+      advanced: () => {
+        const { nowUs } = this.world;
+        receiptDueUs ??= nowUs + RECEIPT_INTERVAL_US;
+        if (nowUs < receiptDueUs) return;
+        receiptDueUs = nowUs + RECEIPT_INTERVAL_US;
+        this.#advance(link, from, channel);
+      },
+      passed: () => this.#arrive(link, from, frame, channel),
+    });
+  }
+
+  /** A part of a frame reaches the receiver, and its receipt then reaches the sender. */
+  #advance(link: Link, from: End, channel: Channel): void {
+    const to = link.ends[0] === from ? link.ends[1] : link.ends[0];
+    const report = (end: End, other: End, direction: 'in' | 'out'): void => {
+      this.world.after(this.#delayUs(), end.network.life, 'advanced', () => {
+        const { member, handler } = end.network;
+        const peer = other.network.member;
+        if (link.broken || end.state !== 'up' || this.isClogged(peer, member)) return;
+        this.delivered(member, peer);
+        handler?.advanced?.(infoOf(link, other), channel, direction);
+        if (direction === 'in') report(other, end, 'out');
+      });
+    };
+    report(to, from, 'in');
+  }
+
+  #arrive(link: Link, from: End, frame: Uint8Array, channel: Channel): void {
     const { world, weather, stream } = this;
     const { lane } = from;
-    let startUs = world.nowUs;
-    if (weather.bytesPerMs > 0) {
-      startUs =
-        Math.max(startUs, lane.busyUs[channel]) + (frame.length / weather.bytesPerMs) * 1000;
-      lane.busyUs[channel] = startUs;
-    }
-    const arrivalUs = Math.max(lane.lastUs[channel] + 1, startUs + this.#delayUs());
+    const arrivalUs = Math.max(lane.lastUs[channel] + 1, world.nowUs + this.#delayUs());
     lane.lastUs[channel] = arrivalUs;
     const to = link.ends[0] === from ? link.ends[1] : link.ends[0];
     const isLost = weather.lossShare > 0 && stream.chance(weather.lossShare);
@@ -267,7 +298,7 @@ export class Wires {
   #delayUs(): number {
     const { stream, weather } = this;
     const tail = stream.chance(weather.tailShare);
-    return 50 + stream.exponential(tail ? weather.tailUs : weather.meanUs);
+    return (weather.latencyUs ?? 50) + stream.exponential(tail ? weather.tailUs : weather.meanUs);
   }
 
   #connect(a: MemberId, b: MemberId, waited = false): void {
@@ -288,10 +319,11 @@ export class Wires {
       this.refusals += 1;
       return;
     }
-    const ends: [End, End] = [
-      { network: one, lane: new Lane(), state: 'rising' },
-      { network: two, lane: new Lane(), state: 'rising' },
-    ];
+    const endAt = (network: SimNetwork): End => {
+      const bottleneck = new Bottleneck(this.world, this.weather);
+      return { network, lane: new Lane(), bottleneck, state: 'rising' };
+    };
+    const ends: [End, End] = [endAt(one), endAt(two)];
     const link: Link = { id: ++this.#count, ends, broken: false, drops: this.stream.chance(0.5) };
     this.#links.set(key, link);
     for (const [at, end] of ends.entries()) {

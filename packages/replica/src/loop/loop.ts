@@ -217,6 +217,7 @@ export class Loop implements NetworkHandler {
       send: (to, message) => this.outbox.add(to, message),
       reset: (link, reason) => this.options.network.reset(link, reason),
       snapshot: (from, message) => this.snapshots?.received(from, message),
+      awaitsSnapshot: () => this.snapshots?.replacesLog() === true,
       stateHash: (from, sample) => this.#hashChecks.received(from, sample),
       gossip: (from, topic, payload) =>
         this.attention.received(from, topic, payload) ||
@@ -377,6 +378,19 @@ export class Loop implements NetworkHandler {
   frame(info: LinkInfo, frame: Uint8Array): void {
     this.#input.push(info, frame);
     this.wake();
+  }
+
+  advanced({ member }: LinkInfo, channel: 'control' | 'bulk', direction: 'in' | 'out'): void {
+    const { raft, nowMs } = this;
+    if (channel === 'bulk') {
+      this.snapshots?.advanced(member, direction);
+      return;
+    }
+    this.contact.heard(member, nowMs);
+    if (direction === 'in') this.repair.advanced(nowMs);
+    else this.forwarder.advanced(member, nowMs);
+    // What a follower sends does not delay the leader's heartbeats.
+    if (direction === 'in' || raft.role === 'leader') raft.reportAlive?.(member);
   }
 
   #armTick(): void {

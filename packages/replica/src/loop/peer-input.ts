@@ -43,6 +43,8 @@ export interface PeerInputOptions {
   /** Closes a connection that delivered an invalid frame. */
   reset(link: LinkInfo, reason: string): void;
   snapshot(from: MemberId, message: SnapshotMessage): void;
+  /** True if appends are dropped, because a snapshot will cover their entries. */
+  awaitsSnapshot(): boolean;
   stateHash(from: MemberId, sample: StateHash): void;
   /** Handles the replica's own gossip. Returns false if it is for the adapters. */
   gossip(from: MemberId, topic: string, payload: Uint8Array): boolean;
@@ -148,6 +150,7 @@ export class PeerInput {
       default:
         if (inquiry.holds(link.member, message)) return;
         if (repair.holds(link.member, message)) return;
+        if (message.kind === 'append' && this.#options.awaitsSnapshot()) return;
         if (isSnapshotMessage(message)) this.#options.snapshot(link.member, message);
         else if (message.from === link.member) raft.step(message);
     }

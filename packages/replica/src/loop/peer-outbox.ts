@@ -1,7 +1,22 @@
 import type { MemberId, Network } from '@lockstep/model';
 import { encodeFrame, type PeerMessage } from '@lockstep/transport';
 
-/** Collects an iteration's messages, and sends them as one frame per peer. */
+/** A frame counts only when it is whole, so a catch-up is cut into frames of about this size. */
+const FRAME_BYTES = 256 * 1024;
+
+/** How many of the messages go into the next frame. */
+function frameLength(messages: readonly PeerMessage[]): number {
+  let bytes = 0;
+  for (let at = 0; at < messages.length; at++) {
+    const message = messages[at]!;
+    if (message.kind !== 'append') continue;
+    if (bytes >= FRAME_BYTES) return at;
+    for (const { data } of message.entries) bytes += data.length;
+  }
+  return messages.length;
+}
+
+/** Collects an iteration's messages, and sends them usually as one frame per peer. */
 export class PeerOutbox {
   readonly #network: Network;
   readonly #queues = new Map<MemberId, PeerMessage[]>();
@@ -47,7 +62,10 @@ export class PeerOutbox {
       if (queue.length === 0) continue;
       const sample = before(to);
       if (sample !== undefined) queue.unshift(sample);
-      const sent = this.#network.send(to, encodeFrame(queue));
+      let sent = true;
+      while (sent && queue.length > 0) {
+        sent = this.#network.send(to, encodeFrame(queue.splice(0, frameLength(queue))));
+      }
       queue.length = 0;
       if (!sent) dropped(to);
     }

@@ -105,8 +105,13 @@ export class LogRepair {
     const { electionMs } = this.#loop.settings;
     if (this.#hasGivenUp(nowMs)) return;
     if (nowMs - this.#askedMs < electionMs / 2) return;
-    this.#askedMs = nowMs;
     this.#ask();
+  }
+
+  /** A long frame is arriving. While Raft is paused, that is an answer. */
+  advanced(nowMs: number): void {
+    this.#askedMs = nowMs;
+    this.#movedMs = nowMs;
   }
 
   /**
@@ -164,7 +169,9 @@ export class LogRepair {
     return this.#salvage === undefined ? undefined : gapIn(this.#salvage, this.#start);
   }
 
-  #ask(): void {
+  /** Asks every member, or only the one that is known to have entries. */
+  #ask(supplier?: MemberId): void {
+    this.#askedMs = this.#loop.nowMs;
     const gap = this.#gap;
     if (gap === undefined) return;
     const { voters, votersOutgoing, learners } = this.#loop.configuration;
@@ -175,7 +182,8 @@ export class LogRepair {
       known: this.#runsBehind(gap.last),
     };
     const payload = encodeRepair(request);
-    for (const id of new Set([...voters, ...votersOutgoing, ...learners])) {
+    const asked = supplier === undefined ? [...voters, ...votersOutgoing, ...learners] : [supplier];
+    for (const id of new Set(asked)) {
       if (id !== this.#loop.settings.member && this.#loop.isLinked(id)) this.#send(id, payload);
     }
   }
@@ -237,7 +245,7 @@ export class LogRepair {
     this.#answers.clear();
     this.#movedMs = this.#loop.nowMs;
     if (this.#gap === undefined) this.#finish();
-    else this.#ask();
+    else this.#ask(from);
   }
 
   /** Lets the leader replace entries that no peer has. Without a leader, stops if all lack them. */

@@ -5,6 +5,8 @@ import type { RepairAnswer, RepairRequest, TermRun } from './log-repair-message.
 
 /** Limits an answer, because it shares the control channel with heartbeats. */
 const ANSWER_BYTES_MAX = 512 * 1024;
+/** Every member gets the first request, so all but one of the first answers are wasted. */
+const FIRST_ANSWER_BYTES_MAX = 32 * 1024;
 
 /**
  * Supplies entries that another member lost, even from a log that is itself damaged. An entry is
@@ -15,6 +17,7 @@ export class RepairResponder {
   readonly #log: LogStore;
   /** Set while this member's own log is damaged. */
   readonly #salvage: () => Salvage | undefined;
+  #lastSupplied: Index | undefined;
 
   constructor(log: LogStore, salvage: () => Salvage | undefined) {
     this.#log = log;
@@ -26,8 +29,9 @@ export class RepairResponder {
     const { first, last, term } = request;
     const lastCommon = this.#lastCommon(request.known);
     const entries: Entry[] = [];
+    const bytesMax = first - 1 === this.#lastSupplied ? ANSWER_BYTES_MAX : FIRST_ANSWER_BYTES_MAX;
     let bytes = 0;
-    for (let index = first; index <= last && bytes < ANSWER_BYTES_MAX; index++) {
+    for (let index = first; index <= last && bytes < bytesMax; index++) {
       const own = this.#term(index);
       if (own === undefined || (index > lastCommon && own !== term)) continue;
       const entry = this.#entry(index);
@@ -39,6 +43,7 @@ export class RepairResponder {
       entries.push(entry);
       bytes += entry.data.length;
     }
+    this.#lastSupplied = entries.at(-1)?.index;
     return { kind: 'answer', first, last, entries, reason: this.#reason(first), isTrusted };
   }
 

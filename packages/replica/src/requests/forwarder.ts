@@ -155,6 +155,11 @@ export class Forwarder {
     this.#next = run.first + run.commands.length;
   }
 
+  /** Bytes are still reaching that member, so commands sent to it are not lost. */
+  advanced(member: MemberId, nowMs: number): void {
+    if (member === this.#target.leader) this.#progressMs = nowMs;
+  }
+
   /** Takes the outcomes of this incarnation's commands, in log order. */
   result(sequence: Sequence, outcome: CommandOutcome, nowMs: number): void {
     if (this.#over) return;

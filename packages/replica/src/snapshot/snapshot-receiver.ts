@@ -87,6 +87,10 @@ export class SnapshotReceiver {
     this.#next();
   }
 
+  advanced(): void {
+    this.#progressMs = this.#options.nowMs();
+  }
+
   tick(nowMs: number): void {
     if (nowMs - this.#progressMs <= this.#options.timeoutMs || this.#busy) return;
     probe('snapshot stream went silent');

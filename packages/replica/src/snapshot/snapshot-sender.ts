@@ -9,6 +9,9 @@ import type { SnapshotMeta } from '@lockstep/raft';
 import type { PeerMessage } from '@lockstep/transport';
 import { checksum, encodeChunk } from './snapshot-chunk.ts';
 
+/** After so many resends without an acknowledgement, sending the same bytes is no progress. */
+const RESENDS_MAX = 3;
+
 export interface SnapshotSenderOptions {
   readonly to: MemberId;
   readonly stream: number;
@@ -21,6 +24,8 @@ export interface SnapshotSenderOptions {
   readonly resendMs: number;
   /** False when the bulk channel cannot take it now. */
   send(message: PeerMessage): boolean;
+  /** True while the bulk channel still holds earlier messages. */
+  isSending?(): boolean;
   ended(ok: boolean, reason: string): void;
 }
 
@@ -37,6 +42,7 @@ export class SnapshotSender {
   /** How many messages of the window have been sent. */
   #left = 0;
   #resentMs: number;
+  #resends = 0;
   #sent = 0;
   #sentBytes = 0;
   #acknowledged = 0;
@@ -72,6 +78,7 @@ export class SnapshotSender {
   acknowledged(number: number, nowMs: number): void {
     if (number <= this.#acknowledged || number > this.#sent) return;
     this.#acknowledged = number;
+    this.#resends = 0;
     this.#progressMs = nowMs;
     const rest = this.#window.findIndex(
       (message) =>
@@ -82,6 +89,11 @@ export class SnapshotSender {
     this.#window.splice(0, gone);
     this.#left = Math.max(0, this.#left - gone);
     this.#readMore();
+  }
+
+  /** A part of a chunk has reached the receiver. */
+  advanced(nowMs: number): void {
+    if (this.#resends <= RESENDS_MAX) this.#progressMs = nowMs;
   }
 
   tick(nowMs: number): void {
@@ -97,7 +109,11 @@ export class SnapshotSender {
 
   /** Called after a reconnect, or when messages seem lost. */
   resend(nowMs: number): void {
-    if (this.#left > 0) probe('snapshot chunks sent again');
+    if (this.#options.isSending?.()) return;
+    if (this.#left > 0) {
+      probe('snapshot chunks sent again');
+      this.#resends += 1;
+    }
     this.#resentMs = nowMs;
     this.#left = 0;
     this.#flush();

@@ -2,6 +2,7 @@ import type { CheckpointStore, Index, LinkInfo, MemberId } from '@lockstep/model
 import { probe } from '@lockstep/model';
 import { encodeFrame, type SnapshotBegin, type SnapshotMessage } from '@lockstep/transport';
 import type { Loop } from '../loop/loop.ts';
+import { isVoter } from '../membership/next-configuration.ts';
 import { nextCheckpointName, type RecoveryHandlers } from '../recovery/recovery.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
@@ -11,6 +12,8 @@ import { SnapshotSender } from './snapshot-sender.ts';
 const TIMEOUT_ELECTIONS = 30;
 /** Election timeouts before unacknowledged chunks are resent. */
 const RESEND_ELECTIONS = 2;
+/** If so many requests bring no snapshot, a new learner takes the log meanwhile. */
+const REQUESTS_AWAITED = 4;
 const STREAMS_PER_INCARNATION = 1_000_000;
 /** A member that receives a snapshot logs its progress at this interval. */
 const PROGRESS_MS = 5000;
@@ -30,6 +33,7 @@ export class SnapshotTransfer {
   #last: { readonly from: MemberId; readonly stream: number; readonly index: Index } | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
   #asked = 0;
+  #requests = 0;
   #reportedMs = 0;
   /** Last index applied while the log is not trusted, and since when. */
   #appliedIndex: Index = -1;
@@ -50,6 +54,14 @@ export class SnapshotTransfer {
     for (const sender of this.#senders.values()) index = Math.min(index, sender.index + 1);
     for (const settling of this.#settling.values()) index = Math.min(index, settling.index + 1);
     return index;
+  }
+
+  /** A new learner needs a snapshot anyway. Taking the log too would transfer the data twice. */
+  replacesLog(): boolean {
+    const { checkpointLost, raft, configuration, settings } = this.#loop;
+    if (!checkpointLost || raft.lastIndex > 0) return false;
+    if (isVoter(configuration, settings.member)) return false;
+    return this.#receiver !== undefined || this.#installing || this.#requests <= REQUESTS_AWAITED;
   }
 
   /** Starts a stream, at the request of Raft or of the receiving member. */
@@ -76,6 +88,7 @@ export class SnapshotTransfer {
         timeoutMs: this.#timeoutMs,
         resendMs: RESEND_ELECTIONS * loop.settings.electionMs,
         send: (message) => loop.options.network.send(member, encodeFrame([message]), 'bulk'),
+        isSending: () => loop.options.network.unsentBytes(member, 'bulk') > 0,
         ended: (ok, reason) => this.#sent(member, meta.index, ok, reason),
       },
       loop.nowMs,
@@ -130,9 +143,17 @@ export class SnapshotTransfer {
     else sender.end(false, `refused: ${message.reason}`);
   }
 
+  /** A part of a chunk has arrived from that member, or at it. */
+  advanced(member: MemberId, direction: 'in' | 'out'): void {
+    if (direction === 'out') this.#senders.get(member)?.advanced(this.#loop.nowMs);
+    else if (this.#receiver?.from === member) this.#receiver.advanced();
+  }
+
   /** How much of a snapshot has been sent to this member; undefined if none is being sent. */
   sentBytes(member: MemberId): number | undefined {
-    return this.#senders.get(member)?.sentBytes;
+    const sender = this.#senders.get(member);
+    const { network } = this.#loop.options;
+    return sender && Math.max(0, sender.sentBytes - network.unsentBytes(member, 'bulk'));
   }
 
   /** A stream survives a reconnect, but not a restart of its sender or receiver. */
@@ -157,6 +178,7 @@ export class SnapshotTransfer {
     const source = this.#source;
     if (source === undefined) return;
     this.#askedMs = nowMs;
+    this.#requests += 1;
     loop.outbox.add(source, { kind: 'snapshot-request', from: loop.settings.member });
   }
 
