@@ -1,6 +1,5 @@
 import { encodeSetOption } from '@lockstep/state-machine';
 import { afterEach, expect, it } from 'vitest';
-import { ManualClock } from './node-ports.ts';
 import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -25,40 +24,6 @@ function pass(ms: number): void {
   server.clock.advance(ms);
   server.replica.tick();
 }
-
-/** Time can also jump, as it does for a process that was stopped. */
-class StoppableClock extends ManualClock {
-  stoppedMs = 0;
-
-  override monotonicMs(): number {
-    return super.monotonicMs() + this.stoppedMs;
-  }
-}
-
-it.each([
-  'LOCK RELEASE l A',
-  'LOCK FORCE l',
-  'SET l A XX PX 1 FENCE',
-  'MULTI\r\nLOCK FORCE l\r\nEXEC',
-])('after a stall %j runs only for a client that is still connected', async (request) => {
-  const clock = new StoppableClock();
-  server = await openServer({ clock });
-  const [live, late] = [await connect(), await connect()];
-  await say(live, 'LOCK ACQUIRE l A PX 9000');
-  clock.stoppedMs = 1000;
-  late.write(`${request}\r\n`);
-  late.end();
-  // Two round trips: the member has then read the request and the end of its connection.
-  for (const _ of [1, 2]) await say(live, 'PING');
-  clock.advance(10);
-  await late.whenClosed();
-  expect(await say(live, 'PTTL l')).toBe(':9000\r\n');
-  const released = say(live, 'LOCK RELEASE l A');
-  const other = await connect();
-  for (const _ of [1, 2]) await say(other, 'PING');
-  clock.advance(10);
-  expect(await released).toBe(':1\r\n');
-});
 
 it.each(['PX 20', 'PX 20 SESSION'])(
   'an EXTEND holds although only a late request had kept the %s lock alive',

@@ -62,7 +62,7 @@ describe('the server', () => {
     expect([await waiter.next(), await waiter.next()]).toEqual(['$-1\r\n', '+OK\r\n']);
   });
 
-  it('closes the connection when the outcome is unknown', async () => {
+  it('reports an unknown outcome, because libraries resend after a hang-up', async () => {
     const { replica } = await open();
     const client = await connect();
     await client.call('SET', 'k', 'v');
@@ -70,6 +70,19 @@ describe('the server', () => {
     client.send('INCR', 'n');
     while (replica.status().pendingCommands === 0) await turn();
     replica.failPending('UNKNOWN_OUTCOME');
+    expect(await client.next()).toMatch(/^-ERR the command may or may not have been applied/);
+    expect(await client.call('ECHO', 'open')).toBe('$4\r\nopen\r\n');
+  });
+
+  it('answers the writes in flight before it closes their connection', async () => {
+    const { replica } = await open();
+    const [client, other] = [await connect(), await connect()];
+    const id = (await client.call('CLIENT', 'ID')).slice(1, -2);
+    replica.setContact(false);
+    client.send('INCR', 'n');
+    while (replica.status().pendingCommands === 0) await turn();
+    await other.call('CLIENT', 'KILL', 'ID', id);
+    expect(await client.next()).toMatch(/^-ERR the command may or may not have been applied/);
     expect(await client.next()).toBe('<closed>');
   });
 

@@ -133,7 +133,7 @@ function attach(server: Server, socket: Socket, clientAuth: ClientAuth): void {
   socket.on('drain', () => session.drained());
   // A socket error is handled like any other disconnect.
   socket.on('error', () => session.close());
-  socket.on('close', () => session.close());
+  socket.on('close', () => session.hungUp());
 }
 
 /** The last spelling is OpenSSL's, which releases up to 0.3.0 wrote into ACLs. */

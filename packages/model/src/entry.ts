@@ -1,9 +1,18 @@
 import { BinaryFormatError, BinaryReader, BinaryWriter, UnknownFormatError } from './binary.ts';
-import type { ClusterTimeMs, Incarnation, MemberId, Sequence, WallTimeMs } from './ids.ts';
+import type {
+  ClusterTimeMs,
+  Incarnation,
+  MemberId,
+  Revision,
+  Sequence,
+  WallTimeMs,
+} from './ids.ts';
 import type { LeaseHandle } from './lease.ts';
 
 /** Layout version written in the first byte of every entry. */
 const ENTRY_FORMAT = 1;
+/** From feature level 6: the runs are followed by `unreachable` and `newer`. */
+const ANNOTATED_FORMAT = 2;
 
 /** Why the entry exists. The kind also tells how leases are treated. */
 export const EntryKind = {
@@ -38,6 +47,16 @@ export interface Run {
   readonly commands: readonly Uint8Array[];
 }
 
+/** What other members' clients have changed since an entry's late runs arrived. */
+interface NewerChanges {
+  /** The leader had applied this revision. Only expiry lies between it and the late runs. */
+  readonly revision: Revision;
+  /** Hashes of the changed keys, without repeats. Those that concern more runs come first. */
+  readonly keys: readonly number[];
+  /** For each run: how many of the keys concern it. `all` keys do if the leader cannot tell. */
+  readonly counts: readonly (number | 'all' | 'not-late')[];
+}
+
 /** The unit of the Raft log: what one iteration of the leader's loop proposed. */
 export interface LogEntry {
   readonly kind: EntryKind;
@@ -46,12 +65,17 @@ export interface LogEntry {
   readonly renewals: readonly RenewalGroup[];
   readonly runs: readonly Run[];
   readonly configuration?: Uint8Array;
+  /** Members that the leader cannot reach. Their waiters get nothing in this entry. */
+  readonly unreachable?: readonly MemberId[] | undefined;
+  readonly newer?: NewerChanges | undefined;
 }
 
 /** Command bytes are copied unchanged. The caller owns the result. */
 export function encodeEntry(entry: LogEntry): Uint8Array {
   const writer = new BinaryWriter(estimateBytes(entry));
-  writer.u8(ENTRY_FORMAT).u8(entry.kind).f64(entry.time).f64(entry.wall);
+  const isAnnotated = entry.unreachable !== undefined || entry.newer !== undefined;
+  writer.u8(isAnnotated ? ANNOTATED_FORMAT : ENTRY_FORMAT);
+  writer.u8(entry.kind).f64(entry.time).f64(entry.wall);
   writer.varint(entry.renewals.length);
   for (const group of entry.renewals) {
     writer.varint(group.origin).varint(group.incarnation).varint(group.ticket);
@@ -60,8 +84,42 @@ export function encodeEntry(entry: LogEntry): Uint8Array {
   }
   writer.varint(entry.runs.length);
   for (const run of entry.runs) encodeRun(writer, run);
+  if (isAnnotated) encodeAnnotations(writer, entry);
   if (entry.configuration !== undefined) writer.bytes(entry.configuration);
   return writer.take();
+}
+
+/** A run's count is stored as its position here, or else as the number plus 2. */
+const NAMED_COUNTS = ['not-late', 'all'] as const;
+
+function encodeAnnotations(writer: BinaryWriter, { unreachable = [], newer }: LogEntry): void {
+  writer.varint(unreachable.length);
+  for (const member of unreachable) writer.varint(member);
+  writer.varint(newer?.revision ?? 0);
+  if (newer === undefined) return;
+  writer.varint(newer.keys.length);
+  for (const key of newer.keys) writer.u32(key);
+  for (const count of newer.counts) {
+    writer.varint(
+      typeof count === 'number' ? count + NAMED_COUNTS.length : NAMED_COUNTS.indexOf(count),
+    );
+  }
+}
+
+function decodeAnnotations(reader: BinaryReader, entry: LogEntry): LogEntry {
+  const unreachable: MemberId[] = [];
+  for (let left = reader.varint(); left > 0; left--) unreachable.push(reader.varint());
+  const revision = reader.varint();
+  if (revision === 0) return { ...entry, unreachable };
+  const keys: number[] = [];
+  for (let left = reader.varint(); left > 0; left--) keys.push(reader.u32());
+  const counts = entry.runs.map(() => {
+    const stored = reader.varint();
+    const count = stored - NAMED_COUNTS.length;
+    if (count > keys.length) throw new BinaryFormatError(`${count} of ${keys.length} newer keys`);
+    return NAMED_COUNTS[stored] ?? count;
+  });
+  return { ...entry, unreachable, newer: { revision, keys, counts } };
 }
 
 /** The encoding of a run, both in an entry and in a forward frame. */
@@ -104,16 +162,18 @@ export function decodeEntry(data: Uint8Array): LogEntry {
   for (let left = reader.varint(); left > 0; left--) renewals.push(decodeRenewals(reader));
   const runs: Run[] = [];
   for (let left = reader.varint(); left > 0; left--) runs.push(decodeRun(reader));
-  if (kind === EntryKind.Configuration) {
-    return { kind, time, wall, renewals, runs, configuration: reader.bytes() };
-  }
+  const plain = { kind, time, wall, renewals, runs };
+  const entry = data[0] === ANNOTATED_FORMAT ? decodeAnnotations(reader, plain) : plain;
+  if (kind === EntryKind.Configuration) return { ...entry, configuration: reader.bytes() };
   if (reader.remaining !== 0) throw new BinaryFormatError(`${reader.remaining} bytes left over`);
-  return { kind, time, wall, renewals, runs };
+  return entry;
 }
 
 function readHeader(reader: BinaryReader) {
   const format = reader.u8();
-  if (format !== ENTRY_FORMAT) throw new UnknownFormatError(`entry format ${format} is unknown`);
+  if (format !== ENTRY_FORMAT && format !== ANNOTATED_FORMAT) {
+    throw new UnknownFormatError(`entry format ${format} is unknown`);
+  }
   const kind = reader.u8();
   if (kind > EntryKind.Configuration) throw new UnknownFormatError(`entry kind ${kind} is unknown`);
   return { kind: kind as EntryKind, time: reader.f64(), wall: reader.f64() };
@@ -129,7 +189,7 @@ function decodeRenewals(reader: BinaryReader): RenewalGroup {
 }
 
 function estimateBytes(entry: LogEntry): number {
-  let size = 64 + (entry.configuration?.length ?? 0);
+  let size = 64 + (entry.configuration?.length ?? 0) + 4 * (entry.newer?.keys.length ?? 0);
   for (const group of entry.renewals) size += 24 + group.leases.length * 4;
   for (const run of entry.runs) {
     size += 32;

@@ -18,6 +18,11 @@ export const ERRORS = {
     message: 'the request timed out; the command may or may not have been applied',
     hint: 'read the state back before retrying anything that must not happen twice',
   },
+  HELD_UP: {
+    outcome: 'failed',
+    message: 'the request was held up in the cluster and was not applied, to protect newer writes',
+    hint: 'send it again if it is still wanted',
+  },
   OVERLOADED: {
     outcome: 'failed',
     message: 'too many requests are waiting: {}',

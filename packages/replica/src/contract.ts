@@ -17,9 +17,9 @@ import type {
   StateView,
 } from '@lockstep/state-machine';
 import type { Clients } from './clients/clients.ts';
-import type { Applying, CommandWaiter } from './clients/submitter.ts';
+import type { Applying, Caller, CommandWaiter } from './clients/submitter.ts';
 
-export type { Applying, CommandWaiter };
+export type { Applying, Caller, CommandWaiter };
 
 /**
  * One member as its adapters see it. Callbacks are synchronous and in log order:

@@ -1,7 +1,7 @@
 // For work outside the hot paths, where a promise costs nothing that matters.
 import type { ClusterTimeMs } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import { type Replica, readIndex } from './contract.ts';
+import { type Caller, type Replica, readIndex } from './contract.ts';
 
 /** Waits for a read index, and resolves to the cluster time. */
 export function caughtUp(replica: Replica): Promise<ClusterTimeMs> {
@@ -13,6 +13,10 @@ export function caughtUp(replica: Replica): Promise<ClusterTimeMs> {
   });
 }
 
-export function submitted(replica: Replica, command: Uint8Array): Promise<CommandOutcome> {
-  return new Promise((applied, failed) => replica.submit(command, { applied, failed }));
+export function submitted(
+  replica: Replica,
+  command: Uint8Array,
+  caller?: Caller,
+): Promise<CommandOutcome> {
+  return new Promise((applied, failed) => replica.submit(command, { applied, failed, caller }));
 }

@@ -21,6 +21,7 @@ import {
   NO_VIEW,
 } from './checkpoint/checkpoint-views.ts';
 import { type HistoryDone, HistoryReader } from './checkpoint/history-reader.ts';
+import type { Arrivals } from './clients/arrivals.ts';
 import { Clients } from './clients/clients.ts';
 import {
   type Applying,
@@ -42,6 +43,7 @@ import { IncarnationKeeper } from './membership/incarnation.ts';
 import { isOnlyVoter } from './membership/next-configuration.ts';
 import { type ReplicaOptions, settingsOf } from './options.ts';
 import { type Recovered, type RecoveryHandlers, recover } from './recovery/recovery.ts';
+import { NEVER_LATE } from './requests/pending-commands.ts';
 import { SnapshotTransfer } from './snapshot/snapshot-transfer.ts';
 
 /** A replica that its owner can stop. */
@@ -212,7 +214,27 @@ class Member implements MemberReplica {
     }
     loop.wake();
     const waits = unhurried && Boolean(loop.settings.deferralMs);
-    return loop.forwarder.submit(command, waiter, this.#deadlineMs, waits);
+    const caller = waiter?.caller;
+    const { nowMs, settings } = loop;
+    const arrival = caller
+      ? loop.arrivals.counted(caller.arrival, nowMs)
+      : { ...NEVER_LATE, latestMs: nowMs };
+    return loop.forwarder.submit(
+      command,
+      waiter,
+      nowMs + settings.requestTimeoutMs,
+      waits,
+      arrival,
+    );
+  }
+
+  get arrivals(): Arrivals {
+    return this.#loop.arrivals;
+  }
+
+  cleanUp(command: Uint8Array): void {
+    this.#loop.forwarder.cleanUp(command);
+    this.#loop.wake();
   }
 
   hurry(): void {
@@ -395,6 +417,7 @@ class Member implements MemberReplica {
     const { inContact } = this;
     const { leader } = loop.raft;
     const { serving } = this;
+    if (!inContact) loop.arrivals.disrupted(loop.nowMs);
     if (serving && inContact) this.#undone.check(this);
     const { configuration } = loop;
     const same = inContact === this.#inContact && leader === this.#leader;
@@ -417,7 +440,7 @@ class Member implements MemberReplica {
       reached: () => {
         const { machine, forwarder } = this.#loop;
         if (machine.lastSequence(this.member, forwarder.incarnation) === 0) {
-          this.#regainTrust();
+          this.#loop.options.clock.setTimer(this.#loop.settings.tickMs, () => this.#regainTrust());
           return;
         }
         this.#recovered.trust.mayVote = true;

@@ -23,7 +23,9 @@ import { Contact } from '../src/membership/contact.ts';
 import { Forwarder } from '../src/requests/forwarder.ts';
 import { PendingCommands } from '../src/requests/pending-commands.ts';
 import { Proposer } from '../src/requests/proposer.ts';
+import { RecentChanges } from '../src/requests/recent-changes.ts';
 import { Renewals } from '../src/requests/renewals.ts';
+import { RunQueue } from '../src/requests/run-queue.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 const body = (text: string) => utf8Bytes(text);
@@ -291,9 +293,18 @@ describe('the proposer', () => {
         return entries.length;
       },
     } as unknown as DeferringRaft;
-    const proposer = new Proposer(1, forwarder);
+    const state = () => ({ appliedIndex: 0, revision: 1 });
+    const queue = new RunQueue({ changes: new RecentChanges(), state, clockOffsetMs: () => 0 });
+    const proposer = new Proposer(1, queue, () => undefined);
     const times = { clusterMs: 10, wallMs: 20 };
-    const go = (held = false) => proposer.propose(raft, () => times, held, 0);
+    const go = (held = false) => {
+      const own = forwarder.peek(1, 1 << 20, 100);
+      if (own !== undefined) {
+        queue.push(own, undefined, 0);
+        forwarder.handed(own, 0);
+      }
+      return proposer.propose(raft, () => times, held, 0);
+    };
     const texts = () =>
       entries.map((entry) => entry.runs.flatMap((r) => r.commands.map(toByteString)).join(' '));
     return { forwarder, proposer, entries, answers, go, texts };

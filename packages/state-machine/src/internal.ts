@@ -1,6 +1,7 @@
 // For Lockstep's own packages. These names can change in any release.
 
 export { MEMORY_COST } from './records/memory-cost.ts';
+export { OVERTAKING_LEVEL } from './store/feature-level.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';
 export {
@@ -13,3 +14,4 @@ export {
   pressuresOf,
   unclaimedBytes,
 } from './tenancy/shares.ts';
+export { confirmKey, protectedKeyOf } from './transaction/overtaking.ts';

@@ -66,6 +66,7 @@ import { compactEarly, overgrownHistories } from './tenancy/history-pressure.ts'
 import { Ledger } from './tenancy/ledger.ts';
 import { enterAs, refusalAfter } from './tenancy/tenant-command.ts';
 import { fitsWhenFull } from './transaction/growth.ts';
+import { Overtaking } from './transaction/overtaking.ts';
 import { MachineTransaction, type TransactionHead } from './transaction/transaction.ts';
 import { WaiterWrites } from './waiters/waiter-writes.ts';
 
@@ -121,6 +122,7 @@ class Machine extends StoreReader implements StateMachine {
   #opening = false;
   /** Why all commands of the current run are void. */
   #refusal: VoidReason | undefined;
+  #overtaking: Overtaking | undefined;
   expiryPending = false;
 
   constructor(options: StateMachineOptions) {
@@ -232,6 +234,7 @@ class Machine extends StoreReader implements StateMachine {
     this.#term = term;
     this.#tx.entryIndex = index;
     this.#tx.entryTerm = term;
+    this.#tx.unreachable = entry.unreachable;
     meta.time = entry.time;
     meta.wall = entry.wall;
     this.#expired = 0;
@@ -247,6 +250,7 @@ class Machine extends StoreReader implements StateMachine {
     const { meta } = this.store;
     invariant(entry !== undefined, 'next without an entry');
     if (this.#expireNext()) return true;
+    if (entry.newer !== undefined) this.#overtaking ??= new Overtaking(entry.newer, meta.revision);
     while (this.#run < entry.runs.length) {
       const run = entry.runs[this.#run]!;
       if (this.#command === -1) this.#admit(run);
@@ -265,6 +269,7 @@ class Machine extends StoreReader implements StateMachine {
     this.#ring.add(this.#index, (meta.sumA + meta.a) | 0, (meta.sumB + meta.b) | 0);
     this.#entry = undefined;
     this.#sink = undefined;
+    this.#overtaking = undefined;
     return false;
   }
 
@@ -408,6 +413,7 @@ class Machine extends StoreReader implements StateMachine {
         tx.undo();
         return refusal;
       }
+      if (this.#overtaking?.forbids(this.#run, tx.events)) return this.#undoOvertaken();
       if (!procedure.readOnly) tx.finish(procedure.id >= ProcedureFamily.Lock);
     } catch (error) {
       if (!(error instanceof BudgetExceeded || error instanceof BridgeRefusal)) throw error;
@@ -424,6 +430,19 @@ class Machine extends StoreReader implements StateMachine {
     const revision = this.#commit(sequence === 0 ? 0 : run.origin, sequence, argument);
     if (procedure.id === unbind.id) this.#refusals.keepOnly((lock) => !!bridgedLock(this, lock));
     return { kind: 'done', result, revision };
+  }
+
+  /** A session's commands apply without gaps, so a new epoch voids those that follow this one. */
+  #undoOvertaken(): CommandOutcome {
+    const tx = this.#tx;
+    probe('overtaken command undone');
+    tx.undo();
+    if (tx.session !== undefined) {
+      tx.begin(this.#head);
+      tx.attachLease(tx.session.lease);
+      this.#commit(0, 0);
+    }
+    return voided('overtaken');
   }
 
   /** True when the store is full and the command is a client's. */

@@ -29,6 +29,8 @@ const Tag = {
   SnapshotChunk: 12,
   /** From feature level 4. Older versions close the connection on it. */
   Durable: 13,
+  /** From feature level 6. */
+  TimedForward: 14,
   Rare: 255,
 } as const;
 
@@ -118,7 +120,9 @@ function writeMessage(writer: BinaryWriter, m: PeerMessage): void {
 function writeOther(writer: BinaryWriter, m: PeerMessage): void {
   switch (m.kind) {
     case 'forward':
-      encodeRun(writer.u8(Tag.Forward), m.run);
+      encodeRun(writer.u8(m.arrival === undefined ? Tag.Forward : Tag.TimedForward), m.run);
+      if (m.arrival)
+        writer.f64(m.arrival.earliestMs).f64(m.arrival.latestMs).varint(m.arrival.index);
       break;
     case 'forward-refused':
       writer.u8(Tag.ForwardRefused).varint(m.incarnation).varint(m.expected);
@@ -257,6 +261,16 @@ function readOther(reader: BinaryReader, tag: number): PeerMessage {
   switch (tag) {
     case Tag.Forward:
       return { kind: 'forward', run: decodeRun(reader) };
+    case Tag.TimedForward: {
+      const run = decodeRun(reader);
+      const arrival = {
+        earliestMs: reader.f64(),
+        latestMs: readFinite(reader),
+        index: reader.varint(),
+      };
+      if (Number.isNaN(arrival.earliestMs)) throw new BinaryFormatError('arrival is not a number');
+      return { kind: 'forward', run, arrival };
+    }
     case Tag.ForwardRefused: {
       const [incarnation, expected] = [reader.varint(), reader.varint()];
       return { kind: 'forward-refused', incarnation, expected };

@@ -1,4 +1,5 @@
 import type { Incarnation, Index, MemberId, RenewalGroup, Run, Sequence } from '@lockstep/model';
+import type { Arrival } from '@lockstep/model/internal';
 import type { Message, SnapshotMeta } from '@lockstep/raft';
 
 /** The handshake identifies the sender. Raft messages also name their sender and receiver. */
@@ -17,6 +18,8 @@ export type PeerMessage =
 export interface Forward {
   readonly kind: 'forward';
   readonly run: Run;
+  /** Covers all commands of the run. From feature level 6. */
+  readonly arrival?: Arrival | undefined;
 }
 
 /** The run was refused: the receiver is not the leader, or earlier commands are missing. */

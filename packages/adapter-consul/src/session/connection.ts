@@ -97,6 +97,7 @@ export class HttpCall implements Call {
   isAnswered = false;
   uploadSlot: Slot | undefined = undefined;
   listingSlot: Slot | undefined = undefined;
+  readonly arrival: Call['arrival'];
   readonly connection: HttpConnection;
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
@@ -105,6 +106,7 @@ export class HttpCall implements Call {
   constructor(host: CallHost, connection: HttpConnection, response: ServerResponse) {
     this.#host = host;
     this.connection = connection;
+    this.arrival = connection.client.input.before(0);
     this.request = response.req;
     this.response = response;
     this.method = response.req.method ?? '';

@@ -98,6 +98,8 @@ export function createSession(context: Context, call: Call): void {
   if (tenantFor(context, call) && new Set(asked.checks).size > TENANT_CHECKS_MAX) {
     throw new RequestError(400, `A tenant's session has at most ${TENANT_CHECKS_MAX} checks.`);
   }
+  // A session without a TTL would stay for ever if no client knows it.
+  const destroy = (): void => context.queries.flowOf(call).cleanUp(encodeDestroySession(id));
   submit<CreateResult>(context, call, {
     kind: 'consul.create-session',
     encode: (principal) => encodeCreateSession(asked, principal),
@@ -106,9 +108,11 @@ export function createSession(context: Context, call: Call): void {
       else if (result === 'id-taken')
         call.reply(textReply(500, 'The new session id is taken. Retry.'));
       else if (result === 'no-space') call.reply(NO_SPACE);
-      // No client knows this session, and without a TTL it would stay for ever.
-      else if (call.isAbandoned) context.queries.flowOf(call).submit(encodeDestroySession(id));
+      else if (call.isAbandoned) destroy();
       else call.reply(jsonReply(`{"ID":"${id}"}`));
+    },
+    appliedLate(outcome) {
+      if (outcome.kind === 'done' && outcome.revision !== 0) destroy();
     },
   });
 }

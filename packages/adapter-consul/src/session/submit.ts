@@ -1,7 +1,9 @@
 import type { Principal } from '@lockstep/model';
 import { countWork, WORK } from '@lockstep/model/internal';
+import type { Caller } from '@lockstep/replica';
+import { OVERTAKING_LEVEL } from '@lockstep/state-machine/internal';
 import { TENANT_FULL } from '@lockstep/tenants';
-import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
+import { encodeTxn, NEVER_OUTDATED, type TxnResult } from '../procedures/txn.ts';
 import { TXN_REVISED_LEVEL } from '../state/keyspaces.ts';
 import type { Operation } from '../state/operation.ts';
 import type { Evaluation } from '../state/verbs.ts';
@@ -33,6 +35,23 @@ export interface Write<R> {
   applied(result: R): void;
   /** Answers a command that was not applied. Default: the reply is sent. */
   refused?(reply: Reply): void;
+  readonly appliedLate?: Caller['appliedLate'];
+}
+
+class CallOwner implements Caller {
+  readonly #call: Call;
+  readonly arrival: Caller['arrival'];
+  readonly appliedLate: Caller['appliedLate'];
+
+  constructor(call: Call, arrival: Caller['arrival'], appliedLate: Caller['appliedLate']) {
+    this.#call = call;
+    this.arrival = arrival;
+    this.appliedLate = appliedLate;
+  }
+
+  get isGone(): boolean {
+    return this.#call.isAbandoned;
+  }
 }
 
 /** Submits a command in the call's flow, unless the client leaves. An error fails the call. */
@@ -43,9 +62,15 @@ export function submit<R>({ queries }: Context, call: Call, write: Write<R>): vo
   // Each operation was parsed from JSON, and is decoded again at apply.
   const work = (write.operations ?? 1) * WORK.step;
   countWork(work);
+  const caller = new CallOwner(
+    call,
+    call.arrival ?? flow.client.input.before(0),
+    write.appliedLate,
+  );
   flow.write(write.kind, bytes, () => {
     if (call.isAbandoned) return;
     flow.submit(write.encode(call.principal), {
+      caller,
       applied(outcome) {
         countWork(work);
         if (outcome.kind === 'done') write.applied(outcome.result as R);
@@ -63,6 +88,7 @@ function kindOf(operations: readonly Operation[]): string {
 }
 
 /**
+ * Only below feature level 6, where apply does not undo overtaken commands by itself.
  * These attempts give way to any acquire that the member has not seen, in case the client has left.
  * Busy locks can overtake them all, so as many further attempts insist.
  */
@@ -88,8 +114,9 @@ export function submitTxn(
     kind: kindOf(operations),
     operations: operations.length,
     encode(principal) {
-      const { revision, time, appliedTerm: term } = context.replica.state;
-      return encodeTxn({ seen: { revision, time, term }, operations, insists }, principal);
+      const { revision, time, appliedTerm: term, featureLevel } = context.replica.state;
+      const seen = featureLevel < OVERTAKING_LEVEL ? { revision, time, term } : NEVER_OUTDATED;
+      return encodeTxn({ seen, operations, insists }, principal);
     },
     applied(result) {
       if (result !== 'outdated') call.reply(answer(result));

@@ -1,5 +1,5 @@
 import type { LeaseHandle, Principal } from '@lockstep/model';
-import type { Flow } from '@lockstep/replica';
+import type { Caller, Flow } from '@lockstep/replica';
 import { jsonArray } from './json.ts';
 
 /** The first value of each parameter, as bytes. */
@@ -17,6 +17,7 @@ export interface Call {
   readonly path: string;
   readonly query: Query;
   readonly body: Uint8Array;
+  readonly arrival?: Caller['arrival'];
   readonly isAbandoned: boolean;
   /** Called if the client closes its connection before the reply. */
   onAbandoned: (() => void) | undefined;

@@ -179,10 +179,12 @@ export class Http2Connection implements BudgetHolder {
 
   #receive(chunk: Buffer): void {
     if (this.#isOver) return;
+    this.#connection.client.input.received(chunk.length, true);
     this.#input = chunk;
     this.#readOn();
     if (this.#input === undefined) return;
     this.#isPaused = true;
+    this.#connection.client.input.setPaused(true);
     this.#socket.pause();
   }
 
@@ -192,7 +194,10 @@ export class Http2Connection implements BudgetHolder {
     if (!this.#connection.mayRead(this.#readOn)) return false;
     this.#read();
     if (this.#input !== undefined) return true;
-    if (this.#isPaused) this.#socket.resume();
+    if (this.#isPaused) {
+      this.#connection.client.input.setPaused(false);
+      this.#socket.resume();
+    }
     this.#isPaused = false;
     return false;
   };

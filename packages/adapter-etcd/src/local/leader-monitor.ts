@@ -21,6 +21,7 @@ export class LeaderMonitor {
   /** Calls `cut` when the leader has been missing for too long. Returns an unsubscribe. */
   watch(cut: () => void): () => void {
     this.#cuts.add(cut);
+    if (this.#timer === undefined) this.#look();
     return () => this.#cuts.delete(cut);
   }
 

@@ -8,7 +8,6 @@ import {
 } from '@lockstep/model';
 import {
   type Clients,
-  type CommandWaiter,
   type Connection,
   clientsOf,
   type ReadIndexWaiter,
@@ -36,6 +35,7 @@ import { Passwords } from './auth/passwords.ts';
 import { SimpleTokens } from './auth/simple-tokens.ts';
 import type { Tokens } from './auth/tokens.ts';
 import type { CallTimes } from './call-times.ts';
+import { CallWaiter, type LateWaiter } from './call-waiter.ts';
 import { HealthCounts } from './health-counts.ts';
 import type { WatchHub } from './hub.ts';
 import { EtcdMetrics } from './metrics.ts';
@@ -231,12 +231,7 @@ export class EtcdServer {
   }
 
   /** Proposes the command when that is fair, unless it is too large or its caller is unknown. */
-  submit(
-    writer: BinaryWriter,
-    waiter: CommandWaiter,
-    refused: Done<never>,
-    unhurried = false,
-  ): void {
+  submit(writer: BinaryWriter, waiter: LateWaiter, refused: Done<never>, unhurried = false): void {
     const size = writer.length;
     // The bytes are held only until apply, so they need no copy. This empties the writer.
     const command = writer.cut();
@@ -245,9 +240,12 @@ export class EtcdServer {
     if (this.#refusal !== undefined) refused(this.#refusal);
     else if (size > this.settings.requestBytesMax) refused(rpcError('REQUEST_TOO_LARGE'));
     else {
-      const isQueued = this.connectionOf(call).write(this.#kind, size, (flow) => {
-        if (call.cancelled) refused(CANCELLED);
-        else flow.submit(command, waiter, unhurried);
+      const connection = this.connectionOf(call);
+      const own = new CallWaiter(call, connection.client.input.before(0), waiter);
+      const isQueued = connection.write(this.#kind, size, (flow) => {
+        if (call.cancelled) return refused(CANCELLED);
+        waiter.submitted?.();
+        flow.submit(command, own, unhurried);
       });
       if (!isQueued) refused(rpcError('TOO_MANY_REQUESTS'));
     }

@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
+import { confirmKey } from '@lockstep/state-machine/internal';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { refuseDelete } from '../state/auth/operation-access.ts';
 import { ETCD, type EtcdRecord } from '../state/keyspace.ts';
@@ -21,6 +22,8 @@ export function applyDelete(tx: Transaction, operation: DeleteOperation): Delete
   const wanted = operation.previous && tx.wanted;
   if (range.single) {
     const record = tx.delete(ETCD, range.from);
+    // An Unlock after a Lock that timed out: that Lock must not create the key afterwards.
+    if (record === undefined) confirmKey(tx, ETCD, range.from);
     if (wanted && record !== undefined) previous.push({ key: range.from, record });
     return { kind: 'delete', deleted: record === undefined ? 0 : 1, previous };
   }

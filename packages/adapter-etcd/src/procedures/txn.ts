@@ -7,10 +7,11 @@ import {
   TRANSACTION_STEPS_OPTION,
   type Transaction,
 } from '@lockstep/state-machine';
+import { confirmKey } from '@lockstep/state-machine/internal';
 import type { Access } from '../state/auth/access.ts';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { refuseTxn } from '../state/auth/operation-access.ts';
-import { ETCD, valueLength } from '../state/keyspace.ts';
+import { ETCD, valueLeaseId, valueLength } from '../state/keyspace.ts';
 import { mayBeLockKey } from '../state/locks/recognize.ts';
 import {
   CompareResult,
@@ -228,6 +229,15 @@ function isFenced(reader: StateReader, { comparisons, success }: TxnOperation): 
   return lost !== undefined && success.some(writes);
 }
 
+/** A lock recipe that finds the key of its own lease goes on with that key, and writes nothing. */
+function confirmOwnKeys(tx: Transaction, { success }: TxnOperation): void {
+  for (const step of success) {
+    if (step.kind !== 'put' || step.leaseId === 0n) continue;
+    const record = tx.get(ETCD, step.key);
+    if (record && valueLeaseId(record.value) === step.leaseId) confirmKey(tx, ETCD, step.key);
+  }
+}
+
 export const txnProcedure: Procedure<TxnOperation, TxnResult | Failure> = {
   id: ProcedureId.Txn,
   version: 1,
@@ -241,6 +251,7 @@ export const txnProcedure: Procedure<TxnOperation, TxnResult | Failure> = {
     const work = tx.featureLevel >= FREE_SCANS_LEVEL ? new FreeScans(tx) : tx;
     const plan = choose(tx, txn, work);
     const error = check(access, tx, plan, work);
+    if (!plan.succeeded) confirmOwnKeys(tx, txn);
     if (!plan.succeeded && isFenced(tx, txn)) tx.emit(FENCED_WRITE, 'etcd');
     return error === undefined ? new Execution(tx, tx, work).run(plan) : failure(error);
   },

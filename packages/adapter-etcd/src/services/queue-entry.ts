@@ -1,16 +1,17 @@
-import { BinaryWriter, type ByteString, type Revision, writeCommandHead } from '@lockstep/model';
+import type { ByteString, Revision } from '@lockstep/model';
 import type { ChangeEvent } from '@lockstep/state-machine';
 import { Compare_CompareResult, Compare_CompareTarget, type TxnRequest } from '../gen/rpc.ts';
+import type { LateWaiter } from '../local/call-waiter.ts';
 import type { Subscriber } from '../local/hub.ts';
 import { CommandReply, type EtcdServer } from '../local/server.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
 import type { TxnResult } from '../procedures/txn.ts';
-import { MEMBER } from '../state/auth/records.ts';
-import { ETCD, type EtcdRecord, valueBytes } from '../state/keyspace.ts';
+import { ETCD, type EtcdRecord } from '../state/keyspace.ts';
 import { leaseHex } from '../state/locks/recognize.ts';
-import { writeDelete, writeTxn } from '../state/operation.ts';
-import { type Call, type RpcError, rpcError } from '../wire/call.ts';
+import { writeTxn } from '../state/operation.ts';
+import { type Call, type Done, type RpcError, rpcError } from '../wire/call.ts';
 import { type KeyRange, keyRange, prefixEnd } from '../wire/key-range.ts';
+import { type QueueKey, type QueueKeys, queueKeysOf } from './queue-keys.ts';
 import { keyBytes } from './replies.ts';
 
 /** The result for a contender whose key is first in the queue. */
@@ -28,7 +29,7 @@ export interface QueueRequest {
   readonly name: ByteString;
   readonly leaseId: bigint;
   readonly value: Buffer;
-  /** For elections: overwrite the value if the contender's key exists with a different one. */
+  /** For elections: overwrite the value if the contender's key exists. */
   readonly proclaims: boolean;
 }
 
@@ -49,13 +50,18 @@ export function ifCreatedAt(
   return { compare: [compare], success, failure };
 }
 
-export function putOperation(key: ByteString, value: Buffer, lease: bigint): TxnRequest['success'] {
+export function putOperation(
+  key: ByteString,
+  value: Buffer,
+  lease: bigint,
+  ignoreValue = false,
+): TxnRequest['success'] {
   const requestPut = {
     key: keyBytes(key),
     value,
     lease,
     prevKv: false,
-    ignoreValue: false,
+    ignoreValue,
     ignoreLease: false,
   };
   return [{ requestPut }];
@@ -70,9 +76,11 @@ export function submitTxn(
 ): void {
   const writer = server.command(ProcedureId.Txn, call);
   writeTxn(writer, request);
-  const reply = new CommandReply<TxnResult, TxnResult>(done, (result) => done(undefined, result));
-  server.submit(writer, reply, done);
+  server.submit(writer, txnReply(done), done);
 }
+
+const txnReply = (done: Done<TxnResult>): CommandReply<TxnResult, TxnResult> =>
+  new CommandReply(done, (result) => done(undefined, result));
 
 /** Calls back once when a key is deleted or events were skipped. */
 class DeletionWatch implements Subscriber {
@@ -101,7 +109,7 @@ class DeletionWatch implements Subscriber {
 }
 
 /**
- * One contender of the server's mutex and election recipes. It creates its key if absent, then
+ * One contender of the server's mutex and election recipes. It puts its key, and then
  * waits until no older key is left. It watches only its predecessor and its own key, so a release
  * wakes one waiter.
  */
@@ -114,8 +122,13 @@ export class QueueEntry {
   readonly #prefix: ByteString;
   #revision: Revision = 0;
   #entered: Revision = 0;
-  /** This call created the key, so it deletes the key if the client cancels. */
-  #created = false;
+  readonly #keys: QueueKeys;
+  readonly #shared: QueueKey;
+  #stopWatchingLeader: (() => void) | undefined;
+  /** Its key was first when it was put, so no later call deletes it. */
+  #wasFirst = false;
+  #isEntering = false;
+  #isSubmitted = false;
   #over = false;
   #watches: DeletionWatch[] = [];
 
@@ -131,12 +144,15 @@ export class QueueEntry {
     this.#done = done;
     this.#prefix = `${request.name}/`;
     this.key = this.#prefix + leaseHex(request.leaseId);
-    call.onCancelled(() => this.#giveUp());
+    this.#keys = queueKeysOf(server);
+    this.#shared = this.#keys.join(this.key);
     this.#enter();
+    // While its put is in the log, a call stays, so that the clean-up covers that put too.
+    call.onCancelled(() => this.#isSubmitted || this.#leave());
   }
 
   #enter(): void {
-    const { value, leaseId } = this.#request;
+    const { value, leaseId, proclaims } = this.#request;
     // Waiting reveals the other contenders' keys, so it needs read permission.
     const others = keyRange(this.#prefix, prefixEnd(this.#prefix));
     const refusal = this.#server.identity.accessOf(this.#call).read(others);
@@ -145,33 +161,45 @@ export class QueueEntry {
       return;
     }
     const put = putOperation(this.key, value, leaseId);
-    submitTxn(this.#server, this.#call, ifCreatedAt(this.key, 0, put), (error, result) => {
-      if (error !== undefined) return this.#finish(error);
-      const record = this.#own();
-      this.#entered = this.#server.replica.state.revision;
-      this.#created = result!.succeeded;
-      this.#revision = record?.createRevision ?? 0;
-      if (this.#call.cancelled) return this.#giveUp();
-      return this.#proclaimIfNeeded(record);
+    const again = putOperation(this.key, value, leaseId, !proclaims);
+    const request =
+      this.#revision === 0
+        ? ifCreatedAt(this.key, 0, put, again)
+        : ifCreatedAt(this.key, this.#revision, again);
+    this.#isEntering = true;
+    const reply = txnReply((error, result) => {
+      this.#isEntering = this.#isSubmitted = false;
+      if (result?.results.length) this.#notePut();
+      if (error !== undefined) this.#finish(error);
+      else if (this.#call.cancelled) this.#leave();
+      else this.#look();
     });
+    const writer = this.#server.command(ProcedureId.Txn, this.#call);
+    writeTxn(writer, request);
+    const waiter: LateWaiter = {
+      submitted: () => {
+        this.#isSubmitted = true;
+      },
+      applied: (outcome) => reply.applied(outcome),
+      failed: (error) => reply.failed(error),
+      appliedLate: (outcome) => reply.applied(outcome),
+    };
+    this.#server.submit(writer, waiter, (error) => this.#finish(error));
+  }
+
+  #notePut(): void {
+    const record = this.#own();
+    if (record === undefined) return;
+    this.#entered ||= this.#server.replica.state.revision;
+    this.#revision = record.createRevision;
+    this.#wasFirst = record.version > 1 && this.#predecessor() === undefined;
+    // The call may be over, so it joins again.
+    this.#keys.join(this.key).put(record, this.#wasFirst);
+    this.#keys.leave(this.key, this.#server.connectionOf(this.#call).writes);
   }
 
   #own(): EtcdRecord | undefined {
     return this.#server.replica.state.get(ETCD, this.key);
-  }
-
-  #proclaimIfNeeded(record: EtcdRecord | undefined): void {
-    const { proclaims, value, leaseId } = this.#request;
-    const said = record && Buffer.compare(valueBytes(record.value), value) === 0;
-    if (!proclaims || this.#created || record === undefined || said) {
-      this.#look();
-      return;
-    }
-    const put = putOperation(this.key, value, leaseId);
-    submitTxn(this.#server, this.#call, ifCreatedAt(this.key, this.#revision, put), (error) => {
-      if (error !== undefined) this.#finish(error);
-      else this.#look();
-    });
   }
 
   /** Finding the predecessor visits the whole queue, so it is this client's work. */
@@ -181,15 +209,22 @@ export class QueueEntry {
 
   /** Grants, waits or fails. Local state is recent enough, since our own put is applied. */
   #decide(): void {
-    if (this.#over) return;
+    if (this.#over || this.#isEntering) return;
     this.#unwatch();
     const record = this.#own();
     if (record === undefined || record.createRevision !== this.#revision) {
+      if (record === undefined) this.#shared.isUnused = false;
       this.#finish(rpcError('SESSION_EXPIRED'));
       return;
     }
     const predecessor = this.#predecessor();
     if (predecessor === undefined) {
+      // A call on another member has put the key since, and its clean-up may be under way.
+      if (!this.#wasFirst && record.modRevision !== this.#shared.written?.modRevision) {
+        this.#enter();
+        return;
+      }
+      this.#shared.isUnused = false;
       this.#finish(undefined, {
         key: this.key,
         revision: this.#revision,
@@ -198,6 +233,7 @@ export class QueueEntry {
       });
       return;
     }
+    this.#stopWatchingLeader ??= this.#keys.leader.watch(() => this.#finish(rpcError('NO_LEADER')));
     const look = (): void => this.#look();
     // Watch our own key too: it is deleted when its lease ends.
     this.#watches = [new DeletionWatch(predecessor, look), new DeletionWatch(this.key, look)];
@@ -226,22 +262,15 @@ export class QueueEntry {
 
   #finish(error: RpcError | undefined, held?: Held): void {
     if (this.#over) return;
-    this.#over = true;
-    this.#unwatch();
+    this.#leave();
     this.#done(error, held);
   }
 
-  /** The client has cancelled, so leave the queue. */
-  #giveUp(): void {
+  #leave(): void {
     if (this.#over) return;
-    if (this.#revision === 0) return;
     this.#over = true;
     this.#unwatch();
-    if (!this.#created) return;
-    // Delete as the member, since the client's token may have expired.
-    const writer = writeCommandHead(new BinaryWriter(64), ProcedureId.DeleteRange, 1, MEMBER);
-    const rangeEnd = Buffer.alloc(0);
-    writeDelete(writer, { key: keyBytes(this.key), rangeEnd, prevKv: false });
-    this.#server.connectionOf(this.#call).writes.submit(writer.take());
+    this.#stopWatchingLeader?.();
+    this.#keys.leave(this.key, this.#server.connectionOf(this.#call).writes);
   }
 }

@@ -214,6 +214,7 @@ export const WATCH_REASONS = {
 export function etcdErrorOf(error: LockstepError): EtcdErrorName {
   switch (error.code) {
     case 'UNKNOWN_OUTCOME':
+    case 'HELD_UP':
       return 'TIMED_OUT';
     case 'STOPPING':
       return 'SERVER_STOPPED';

@@ -92,6 +92,7 @@ export const userKeyspace: KeyspaceDefinition<UserRecord> = {
   id: USERS_TABLE,
   name: 'redis/users',
   unnumbered: true,
+  conflicts: () => true,
   history: false,
   ordered: true,
   codec: {

@@ -96,6 +96,24 @@ function pushBack(endOfWords: (argv: readonly ByteString[]) => End): Pick<Comman
   };
 }
 
+const MOVE_BACK =
+  "if redis.call('LREM', KEYS[2], ARGV[2], ARGV[3]) == 1 then " +
+  'redis.call(ARGV[1], KEYS[1], ARGV[3]) end';
+
+/** Moves an item back to its source, unless it has left the target since. */
+function moveBack(
+  endsOf: (argv: readonly ByteString[]) => readonly [End, End],
+): Pick<CommandSpec, 'giveBack'> {
+  return {
+    giveBack: (argv, item) => {
+      if (typeof item !== 'string') return undefined;
+      const [from, to] = endsOf(argv);
+      const how = [from === 'head' ? 'LPUSH' : 'RPUSH', to === 'head' ? '1' : '-1'];
+      return ['EVAL', MOVE_BACK, '2', argv[1]!, argv[2]!, ...how, item];
+    },
+  };
+}
+
 function blocking(name: string, arity: number, keys: KeyPositions, summary: string): CommandSpec {
   return blockingSpec(name, arity, keys, summary, blockingListPops.get(name)!);
 }
@@ -113,8 +131,14 @@ export const blockingListCommands: readonly CommandSpec[] = [
     ...blocking('brpop', -3, [1, -2, 1], 'Takes the last item of a list, waiting for one.'),
     ...pushBack(() => 'tail'),
   },
-  blocking('blmove', 6, [1, 2, 1], 'Moves an item to another list, waiting for one.'),
-  blocking('brpoplpush', 4, [1, 2, 1], 'Moves the last item to the front, waiting for one.'),
+  {
+    ...blocking('blmove', 6, [1, 2, 1], 'Moves an item to another list, waiting for one.'),
+    ...moveBack(lmoveEnds),
+  },
+  {
+    ...blocking('brpoplpush', 4, [1, 2, 1], 'Moves the last item to the front, waiting for one.'),
+    ...moveBack(() => ['tail', 'head']),
+  },
   {
     ...blocking('blmpop', -5, [0, 0, 0], 'Takes from the first list, waiting for an item.'),
     keysOf: manyKeysAt(2),

@@ -73,7 +73,7 @@ function giveBack(_: readonly ByteString[], result: unknown): ByteString[] | und
   if (!Array.isArray(result)) return undefined;
   const [key, ...taken] = result as [ByteString, ...Reply[]];
   const pairs = (taken.length === 1 ? taken[0] : [taken]) as [ByteString, { value: number }][];
-  return ['ZADD', key, ...pairs.flatMap(([member, { value }]) => [String(value), member])];
+  return ['ZADD', key, 'NX', ...pairs.flatMap(([member, { value }]) => [String(value), member])];
 }
 
 function blocking(name: string, arity: number, keys: CommandSpec['keys'], summary: string) {

@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { ClientSession, ServerContext, SessionCommand } from '../local/client-session.ts';
-import { type PublishedMember, publishedMembers } from '../local/modes.ts';
+import { type PublishedMember, publishedMembers, servingMembers } from '../local/modes.ts';
+import { NO_LEADER } from '../wire/errors.ts';
 import { keySlot, SLOTS } from '../wire/key-slot.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 
@@ -15,14 +16,12 @@ interface Shard {
 
 /** Undefined while no leader with a published address is known. */
 function shardOf(server: ServerContext): Shard | undefined {
-  const members = publishedMembers(server, 'redis-cluster');
+  const members = servingMembers(server, 'redis-cluster');
   const { leader } = server.replica.status();
   const master = members.find(({ member }) => member === leader);
   if (master === undefined) return undefined;
   return { master, replicas: members.filter((one) => one !== master) };
 }
-
-const NO_SHARD = error('CLUSTERDOWN No leader');
 
 function slots({ server }: ClientSession): Reply {
   const shard = shardOf(server);
@@ -46,7 +45,7 @@ function shards({ server }: ClientSession): Reply {
 
 function nodes({ server }: ClientSession): Reply {
   const shard = shardOf(server);
-  if (shard === undefined) return NO_SHARD;
+  if (shard === undefined) return NO_LEADER;
   const { term } = server.replica.status();
   const lines = [shard.master, ...shard.replicas].map((one, i) => {
     const myself = one.member === server.replica.member ? 'myself,' : '';
@@ -59,7 +58,7 @@ function nodes({ server }: ClientSession): Reply {
 }
 
 function info({ server }: ClientSession): Reply {
-  const isUp = server.replica.inContact && shardOf(server) !== undefined;
+  const isUp = shardOf(server) !== undefined;
   const count = publishedMembers(server, 'redis-cluster').length;
   const { term } = server.replica.status();
   const rows = [

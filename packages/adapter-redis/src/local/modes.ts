@@ -1,4 +1,4 @@
-import type { ByteString, MemberId } from '@lockstep/model';
+import { type ByteString, LeaseKind, type MemberId } from '@lockstep/model';
 import type { MemberRecord } from '@lockstep/state-machine';
 import { sha1 } from '../wire/sha1.ts';
 import type { PortMode } from '../wire/wire.ts';
@@ -43,6 +43,18 @@ export function publishedMembers(server: ServerContext, name: string): Published
     .members()
     .filter(({ learner }) => !learner)
     .flatMap((record) => publishedMember(record, name));
+}
+
+/** The published members that can serve, as far as this member knows. None without a quorum. */
+export function servingMembers(server: ServerContext, name: string): PublishedMember[] {
+  const { replica } = server;
+  if (!replica.inContact) return [];
+  const { peers } = replica.status();
+  return publishedMembers(server, name).filter(({ member }) => {
+    if (member === replica.member) return true;
+    const hasLease = replica.state.leaseById(LeaseKind.Member, BigInt(member)) !== undefined;
+    return hasLease && peers.find(({ id }) => id === member)?.connected !== false;
+  });
 }
 
 function publishedMember(

@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { type TenantId, tenantsOf } from '@lockstep/tenants';
 import type { ServerContext } from './client-session.ts';
-import { type PublishedMember, publishedMembers } from './modes.ts';
+import { type PublishedMember, servingMembers } from './modes.ts';
 
 /** Bounds the names remembered for each tenant, because any client may ask for any name. */
 const NAMES_MAX = 64;
@@ -13,9 +13,8 @@ const NAME_BYTES_MAX = 256;
  * member without a majority reports none, so that clients ask the next Sentinel.
  */
 export function masterOf(server: ServerContext): PublishedMember | undefined {
-  if (!server.replica.inContact) return undefined;
   const { leader, member } = server.replica.status();
-  const all = publishedMembers(server, 'redis');
+  const all = servingMembers(server, 'redis');
   return all.find((one) => one.member === leader) ?? all.find((one) => one.member === member);
 }
 

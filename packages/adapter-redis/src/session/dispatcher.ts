@@ -1,5 +1,5 @@
-import type { ByteString, LockstepError } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { type ByteString, LockstepError } from '@lockstep/model';
+import { countWork, LATE_MS, WORK } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
@@ -10,7 +10,9 @@ import type { WatchedKey } from '../state/watched-key.ts';
 import type { Request, RequestParser } from '../wire/codec.ts';
 import {
   bridgedBecause,
+  CommandError,
   LOGIN_LATER,
+  NO_LEADER,
   OVER_BUDGET,
   outOfMemory,
   replyOf,
@@ -46,6 +48,9 @@ interface Parts {
   readonly preconditions: Preconditions;
   readonly lease: SessionLease;
 }
+
+const mayOpenLease = ({ spec, held }: LoggedSlot): boolean =>
+  spec.identified === true || held !== undefined;
 
 /**
  * Runs one connection's commands. Replies go out in request order. A read waits for a read index,
@@ -97,6 +102,43 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     const session = this.#session;
     if (this.#core.waits.has(this.blocking) || session.server.pause.waiting.has(session))
       session.destroy();
+  }
+
+  get isGone(): boolean {
+    return this.#session.closed || this.#session.hasSentAll;
+  }
+
+  /** The log cannot end a wait now. So it ends here: at its time limit, or if `isCutOff`. */
+  endWait(isCutOff: boolean): void {
+    const slot = this.queued;
+    if (slot?.spec.waitMs === undefined || slot.reply !== undefined) return;
+    const isDue = this.#waitLeftMs(slot) <= 0;
+    if (!isDue && !isCutOff) return;
+    this.#core.waits.abandon(slot);
+    this.settle(slot, isDue ? (slot.spec.unserved ?? null) : NO_LEADER);
+  }
+
+  /** The leader could not reach this member at the waiter's turn. */
+  requeue(slot: LoggedSlot): void {
+    if (this.#waitLeftMs(slot) <= 0) {
+      this.settle(slot, slot.spec.unserved ?? null);
+      return;
+    }
+    this.#core.outage.watchWait(this.#session);
+    this.#logged++;
+    slot.arrival = undefined;
+    slot.hasWaited = false;
+    slot.sequence = this.#session.flow.submit(slot.command!, slot);
+  }
+
+  #waitLeftMs({ spec, argv = [], submittedMs }: LoggedSlot): number {
+    try {
+      const limitMs = spec.waitMs?.(argv) || Number.POSITIVE_INFINITY;
+      return submittedMs + limitMs - this.#session.server.clock.monotonicMs();
+    } catch (failure) {
+      if (failure instanceof CommandError) return Number.POSITIVE_INFINITY;
+      throw failure;
+    }
   }
 
   mayStart(): boolean {
@@ -248,6 +290,9 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     this.#logged++;
     this.#replies.push(slot);
     slot.command = command;
+    slot.arrival = this.#session.flow.client.input.before(this.#parser.buffered);
+    if (slot.argv !== undefined || mayOpenLease(slot))
+      slot.submittedMs = this.#session.server.clock.monotonicMs();
     slot.sequence = this.#session.flow.submit(command, slot);
   }
 
@@ -305,10 +350,19 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     this.#complete(slot, reply);
   }
 
-  /** Withholds the reply to a subscription change until every member can see the change. */
+  /** A reply waits until its SESSION lease is confirmed, or all members see its subscription. */
   #complete(slot: Slot, reply: Reply): void {
     const session = this.#session;
     const { announcer } = this.#core;
+    if (this.#lease.isUnconfirmed && slot instanceof LoggedSlot && !this.hasAnnounced) {
+      slot.isWithheld = true;
+      this.#replies.complete(slot, reply);
+      this.#lease.whenConfirmed(() => {
+        slot.isWithheld = false;
+        session.drained();
+      });
+      return;
+    }
     // A Sentinel has to work without a quorum.
     slot.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';
     this.hasAnnounced = false;
@@ -329,7 +383,12 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     this.#core.audits.applied(slot.sequence, session);
     this.#auth.ranCommand();
     if (slot.spec.watches) this.#watching--;
-    if (slot.spec.identified === true || slot.held !== undefined) this.#lease.adopt();
+    if (slot.reply !== undefined) {
+      this.appliedLate(slot, outcome);
+      session.proceed();
+      return;
+    }
+    if (mayOpenLease(slot)) this.#lease.adopt(slot.submittedMs);
     if (slot.tracked) this.#tracking.applied(slot);
     if (outcome.kind === 'void') {
       if (outcome.reason === 'budget') this.settle(slot, error(OVER_BUDGET));
@@ -344,8 +403,22 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     if (reply === null || reply === 0) noteRefusedAttempt(this.#core.awaited, slot, reply);
     slot.hasWaited = isQueued(reply);
     if (isQueued(reply)) this.#core.waits.add(slot, session);
+    else if (this.#hasGivenUp(slot) && this.#core.waits.giveBack(slot, session, reply))
+      this.settle(slot, replyOf(new LockstepError('HELD_UP'))!);
     else this.settle(slot, session.closed ? reply : completedReply(session, slot, reply));
     if (session.hasSentAll) this.stopWaiting();
+  }
+
+  #hasGivenUp({ submittedMs }: LoggedSlot): boolean {
+    return this.isGone && this.#session.server.clock.monotonicMs() - submittedMs > LATE_MS;
+  }
+
+  /** The client already has an error or a timeout for this command. */
+  appliedLate(slot: LoggedSlot, outcome: CommandOutcome): void {
+    if (outcome.kind === 'void') return;
+    if (mayOpenLease(slot)) this.#lease.adopt(slot.submittedMs);
+    if (isQueued(outcome.result as Reply)) this.#core.waits.add(slot, this.#session);
+    else this.#core.waits.giveBack(slot, this.#session, outcome.result);
   }
 
   settle(slot: Slot, reply: Reply): void {
@@ -384,7 +457,10 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
       else this.#reading--;
       if (slot.spec.watches) this.#watching--;
       if (this.blocking === slot && reply !== undefined) this.blocking = undefined;
-      if (reply !== undefined && !session.closed) this.#replies.complete(slot, reply);
+      // A command that was never sent may be sent again, so the hang-up is its only answer.
+      if (reply === undefined && slot instanceof LoggedSlot) slot.sequence = 0;
+      if (reply !== undefined && !session.closed && slot.reply === undefined)
+        this.#replies.complete(slot, reply);
     }
     if (reply === undefined) session.destroy();
     session.proceed();

@@ -45,6 +45,7 @@ export class Input {
   }
 
   receive(chunk: Buffer): void {
+    this.#session.flow.client.input.received(chunk.length, !this.#hasInput);
     this.#chunk = chunk;
     this.#session.flow.received(chunk.length);
     this.proceed();
@@ -126,6 +127,7 @@ export class Input {
     const full = this.#session.flow.hasEnough(this.#parser.buffered) || this.#isFull();
     if (full === this.#paused || this.#session.closed) return;
     this.#paused = full;
+    this.#session.flow.client.input.setPaused(full);
     if (full) this.#wire.pause();
     else this.#wire.resume();
   }

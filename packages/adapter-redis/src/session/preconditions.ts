@@ -1,12 +1,14 @@
+import type { ByteString } from '@lockstep/model';
+import { LATE_MS } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
+import { type CommandSpec, hasFlag } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { replyOf } from '../wire/errors.ts';
 import type { Reply } from '../wire/reply.ts';
 import { sized } from './command-kind.ts';
 import type { Multi } from './multi.ts';
 import type { RedisServer } from './server.ts';
-import { changesLock, STALL_MS } from './stall-detector.ts';
 
 /** Commands that a member answers before it has joined its cluster. */
 const PROBES = /^(?:ping|info|quit)$/i;
@@ -27,8 +29,6 @@ export class Preconditions {
   /** The request's reply, if its read index failed. */
   failure: Reply | undefined;
   #hasAskedReadIndex = false;
-  /** The received bytes may have waited in the socket while this member stalled. */
-  #mayBeStale = false;
   /** The client's `heldMs` when it last sent something. */
   #heldBeforeMs = 0;
   readonly #session: WaitingSession;
@@ -39,15 +39,14 @@ export class Preconditions {
     this.#core = core;
   }
 
-  received(nowMs: number): void {
-    this.#mayBeStale = this.#core.stalls.mayBeStale(nowMs);
+  received(): void {
     this.#heldBeforeMs = this.#session.flow.client.heldMs;
   }
 
   /** A client that closed while it was held back for long may have moved to another member. */
   get #hasGivenUp(): boolean {
     const { hasSentAll, flow } = this.#session;
-    return hasSentAll && flow.client.heldMs - this.#heldBeforeMs > STALL_MS;
+    return hasSentAll && flow.client.heldMs - this.#heldBeforeMs > LATE_MS;
   }
 
   started(): void {
@@ -76,8 +75,7 @@ export class Preconditions {
   delays(spec: SessionCommand, request: Request): boolean {
     if (this.#isPaused(spec, request)) return true;
     if (spec.name === 'exec' && this.#awaitsWatchedKeys()) return true;
-    if ((this.#mayBeStale || this.#hasGivenUp) && this.#awaitsDisconnect(spec, request))
-      return true;
+    if (this.#hasGivenUp && this.#dropsLockChange(spec, request)) return true;
     return this.#awaitsSubscribers(spec);
   }
 
@@ -107,19 +105,14 @@ export class Preconditions {
     return this.isWaiting;
   }
 
-  /** After a stall, delays a lock change until it is clear that the client is still connected. */
-  #awaitsDisconnect(spec: SessionCommand, request: Request): boolean {
+  /** Other commands still run, because a bulk load also closes its side before it is served. */
+  #dropsLockChange(spec: SessionCommand, request: Request): boolean {
     const session = this.#session;
     const { open } = session.multi;
     const commands = open?.held ?? [{ spec, argv: request.argv() }];
     const runsNow = open === undefined || spec.name === 'exec';
     if (!runsNow || !commands.some((one) => changesLock(one.spec, one.argv))) return false;
-    this.isWaiting = true;
-    this.#core.stalls.afterBacklog(() => {
-      this.#mayBeStale = false;
-      if (session.hasSentAll) session.destroy();
-      else session.resume();
-    });
+    session.destroy();
     return true;
   }
 
@@ -145,4 +138,10 @@ export class Preconditions {
     });
     return true;
   }
+}
+
+/** LOCK subcommands that write, and SET … FENCE. */
+function changesLock(spec: CommandSpec, argv: readonly ByteString[]): boolean {
+  if (spec.name !== 'set') return spec.name.startsWith('lock|') && hasFlag(spec, 'write');
+  return argv.some((word, at) => at > 2 && word.length === 5 && word.toUpperCase() === 'FENCE');
 }

@@ -2,11 +2,12 @@ import { LIMITS, type Scheduler } from '@lockstep/model';
 import { countWork, WORK } from '@lockstep/model/internal';
 import type { Flow } from '@lockstep/replica';
 import type { BufferSizes, ServerStatistics } from '../local/client-session.ts';
+import { OUTCOME_UNKNOWN } from '../wire/errors.ts';
 import { isError, type Reply, replyBytes } from '../wire/reply.ts';
 import { type Protocol, ReplyWriter } from '../wire/reply-writer.ts';
 import type { Wire } from '../wire/wire.ts';
 import { type Message, MessageQueue } from './message-queue.ts';
-import { type Slot, SlotQueue } from './slot.ts';
+import { LoggedSlot, type Slot, SlotQueue } from './slot.ts';
 
 export interface ReplyQueueOwner {
   readonly protocol: Protocol;
@@ -220,8 +221,22 @@ export class ReplyQueue {
     this.#postFlush();
   }
 
-  /** Writes the buffered replies, as far as the socket accepts them, then closes. */
+  /**
+   * Writes the buffered replies, as far as the socket accepts them, then closes. Libraries resend
+   * whatever has no reply, so each command that may be in the log gets one.
+   */
   destroy(): void {
+    const slots = this.#slots.toArray();
+    const last = slots.findLastIndex(
+      (slot) =>
+        slot instanceof LoggedSlot &&
+        slot.sequence !== 0 &&
+        (!slot.hasWaited || slot.reply !== undefined),
+    );
+    for (const { reply, silent, isWithheld } of slots.slice(0, last + 1)) {
+      const isKnown = reply !== undefined && !isWithheld && !this.#isFull();
+      if (!silent) this.#output.write(isKnown ? reply : OUTCOME_UNKNOWN, this.#owner.protocol);
+    }
     this.#send();
     this.#wire.destroy();
   }

@@ -50,10 +50,11 @@ import type { Wire } from '../wire/wire.ts';
 import { AuditQueue } from './audit-queue.ts';
 import { clientAt } from './connection.ts';
 import { KeyMisses } from './key-miss.ts';
+import { Outage } from './outage.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { Session } from './session.ts';
+import { MemberLease } from './session-lease.ts';
 import type { Slot } from './slot.ts';
-import { StallDetector } from './stall-detector.ts';
 import { SubscriptionAnnouncer } from './subscription-announcer.ts';
 import { WaitTable } from './wait-table.ts';
 
@@ -74,6 +75,7 @@ export interface RedisServerSettings {
   readonly log: (level: number, text: string) => void;
 }
 
+const BEAT_MS = 100;
 const REFRESH_MS = 5_000;
 /** Level of redis.log. */
 const WARNING = 3;
@@ -87,7 +89,8 @@ export class RedisServer implements EventSink {
   readonly awaited = new AwaitedLocks();
   readonly waits: WaitTable;
   readonly audits: AuditQueue;
-  readonly stalls: StallDetector;
+  readonly outage: Outage;
+  readonly memberLease: MemberLease;
   readonly backlogs: Backlogs;
   readonly announcer: SubscriptionAnnouncer;
   /** Commands without subcommands or wrapping, by their lower-case and upper-case names. */
@@ -112,6 +115,7 @@ export class RedisServer implements EventSink {
   #usersSeen: AppliedTransaction | undefined;
   #lastConnection = 0;
   #refresh: Timer | undefined;
+  #beat: Timer | undefined;
 
   constructor(options: RedisServerSettings) {
     this.#options = options;
@@ -122,7 +126,6 @@ export class RedisServer implements EventSink {
     this.waits = new WaitTable(replica, this.encoder);
     this.audits = new AuditQueue(options.audit, options.scheduler);
     this.backlogs = new Backlogs(clock);
-    this.stalls = new StallDetector(clock, (nowMs) => this.announcer.tick(nowMs));
     this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
     const settings = initialSettings(port).set('maxclients', String(options.clientsMax));
     const statistics: ServerStatistics = {
@@ -170,6 +173,9 @@ export class RedisServer implements EventSink {
     this.context.gate.shares.limitConnections(options.clientsMax, REDIS_PROTOCOL);
     this.announcer = new SubscriptionAnnouncer(this.context, this.scheduler);
     this.#pubsub.changed = (...count) => this.announcer.changedCount(...count);
+    this.outage = new Outage(this.context, this.#sessions);
+    this.memberLease = new MemberLease(this.context);
+    this.#beatLater();
     this.#unsubscribe = replica.subscribe(this);
     this.#refreshLater();
   }
@@ -240,7 +246,7 @@ export class RedisServer implements EventSink {
   close(): void {
     this.announcer.close();
     this.#refresh?.cancel();
-    this.stalls.close();
+    this.#beat?.cancel();
     for (const session of [...this.#sessions.values()]) session.destroy();
     this.context.pause.end();
     this.#unsubscribe();
@@ -402,6 +408,15 @@ export class RedisServer implements EventSink {
       // Another version may use another format. Only subscriber counts are affected.
       if (!(failure instanceof BinaryFormatError)) throw failure;
     }
+  }
+
+  #beatLater(): void {
+    const { clock } = this.context;
+    this.#beat = clock.setTimer(BEAT_MS, () => {
+      this.#beatLater();
+      this.announcer.tick(clock.monotonicMs());
+      this.outage.beat();
+    });
   }
 
   #refreshLater(): void {

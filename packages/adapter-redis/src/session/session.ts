@@ -85,7 +85,7 @@ export class Session implements ClientSession, Consumer {
     this.connectedMs = server.clock.monotonicMs();
     this.activeMs = this.connectedMs;
     this.#subscriptions = new Subscriptions(server, this);
-    this.#lease = new SessionLease(server, this);
+    this.#lease = new SessionLease(server, core.memberLease, this);
     this.#core = core;
     this.#auth = new Authentication(this, wire);
     this.#preconditions = new Preconditions(this, core);
@@ -124,7 +124,7 @@ export class Session implements ClientSession, Consumer {
   receive(chunk: Buffer): void {
     if (this.closed || this.#replies.ending) return;
     this.activeMs = this.server.clock.monotonicMs();
-    this.#preconditions.received(this.activeMs);
+    this.#preconditions.received();
     this.flow.client.bytesIn += chunk.length;
     this.#input.receive(chunk);
     if (this.closed || this.#parser.buffered <= LIMITS.connectionBytesInFlightMax) return;
@@ -326,7 +326,7 @@ export class Session implements ClientSession, Consumer {
   }
 
   keepLease(): void {
-    this.#lease.keep();
+    this.#lease.adopt(this.activeMs);
   }
 
   // ---- blocked commands -------------------------------------------------------------------
@@ -337,6 +337,14 @@ export class Session implements ClientSession, Consumer {
 
   unblock(slot: LoggedSlot, reply: Reply): void {
     this.#dispatcher.settle(slot, reply);
+  }
+
+  requeue(slot: LoggedSlot): void {
+    this.#dispatcher.requeue(slot);
+  }
+
+  endWait(isCutOff: boolean): void {
+    this.#dispatcher.endWait(isCutOff);
   }
 
   // ---- out-of-band messages and closing ---------------------------------------------------

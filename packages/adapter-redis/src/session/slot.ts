@@ -1,5 +1,5 @@
 import type { ByteString, LockstepError, Sequence } from '@lockstep/model';
-import type { CommandWaiter, ReadIndexWaiter } from '@lockstep/replica';
+import type { Caller, CommandWaiter, ReadIndexWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { SessionCommand } from '../local/client-session.ts';
 import type { Reply } from '../wire/reply.ts';
@@ -56,13 +56,16 @@ export class Slot implements SlotBase {
 }
 
 export interface SlotOwner {
+  /** The client has closed at least its side of the connection. */
+  readonly isGone: boolean;
+  appliedLate(slot: LoggedSlot, outcome: CommandOutcome): void;
   applied(slot: LoggedSlot, outcome: CommandOutcome): void;
   read(batch: ReadBatch, times: { readonly clusterMs: number; readonly wallMs: number }): void;
   failed(slots: readonly Slot[], error: LockstepError): void;
 }
 
 /** A command that goes through the log. */
-export class LoggedSlot extends Slot implements CommandWaiter {
+export class LoggedSlot extends Slot implements Caller, CommandWaiter {
   readonly owner: SlotOwner;
   /** Kept only if the server needs the arguments again after apply. */
   readonly argv: readonly ByteString[] | undefined;
@@ -72,6 +75,9 @@ export class LoggedSlot extends Slot implements CommandWaiter {
   /** The encoded command, kept for SLOWLOG until it is answered. */
   command: Uint8Array | undefined;
   sequence: Sequence = 0;
+  arrival: Caller['arrival'];
+  /** When it was first submitted, if it may block or open a lease. */
+  submittedMs = 0;
 
   constructor(
     owner: SlotOwner,
@@ -89,6 +95,23 @@ export class LoggedSlot extends Slot implements CommandWaiter {
 
   override get sent(): Sent {
     return this.held !== undefined || this.command === undefined ? super.sent : this.command;
+  }
+
+  get caller(): Caller {
+    return this;
+  }
+
+  /** A wait that ended without the cluster has its reply before its result. */
+  get isGone(): boolean {
+    return this.owner.isGone || this.reply !== undefined;
+  }
+
+  get pipeline(): object {
+    return this.owner;
+  }
+
+  appliedLate(outcome: CommandOutcome): void {
+    this.owner.appliedLate(this, outcome);
   }
 
   applied(outcome: CommandOutcome): void {
@@ -151,6 +174,10 @@ export class SlotQueue {
     let at = this.#head;
     while (this.#slots[at]?.reply !== undefined) at++;
     return this.#slots[at];
+  }
+
+  toArray(): Slot[] {
+    return this.#slots.slice(this.#head) as Slot[];
   }
 
   countAnswered(): number {

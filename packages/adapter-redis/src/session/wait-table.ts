@@ -13,6 +13,7 @@ import { LoggedSlot, type Slot } from './slot.ts';
 /** A connection whose command waits in a replicated queue. */
 export interface BlockedSession extends ClientSession {
   unblock(slot: LoggedSlot, reply: Reply): void;
+  requeue(slot: LoggedSlot): void;
 }
 
 interface Wait {
@@ -21,6 +22,7 @@ interface Wait {
   readonly session: BlockedSession;
   /** The reply if the waiter leaves the queue without being served. */
   unserved: Reply;
+  isLeaving?: true;
 }
 
 const UNBLOCKED = error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
@@ -53,14 +55,14 @@ export class WaitTable {
       session,
       unserved: slot.spec.unserved ?? null,
     });
-    if (session.closed) this.#replica.submit(encodeReleaseWaiter(slot.sequence));
+    if (slot.isGone) this.#replica.submit(encodeReleaseWaiter(slot.sequence));
   }
 
   has(slot: Slot | undefined): slot is LoggedSlot {
-    return slot instanceof LoggedSlot && this.#waits.has(slot.sequence);
+    return slot instanceof LoggedSlot && this.#waits.get(slot.sequence)?.slot === slot;
   }
 
-  /** The connection of a blocked command closed. */
+  /** The connection of a blocked command closed, or the command got its reply without the log. */
   abandon(slot: Slot | undefined): void {
     if (this.has(slot)) this.#replica.submit(encodeReleaseWaiter(slot.sequence));
   }
@@ -72,6 +74,7 @@ export class WaitTable {
   leave(slot: Slot | undefined, withError: boolean): boolean {
     const wait = slot instanceof LoggedSlot ? this.#waits.get(slot.sequence) : undefined;
     if (wait === undefined) return false;
+    wait.isLeaving = true;
     if (withError) wait.unserved = UNBLOCKED;
     this.#replica.submit(encodeReleaseWaiter(wait.slot.sequence));
     return true;
@@ -100,15 +103,18 @@ export class WaitTable {
     return this.#waits.size;
   }
 
-  ended({ waiter, outcome, result }: WaiterEvent): void {
+  ended({ waiter, outcome, result, isPassedOver }: WaiterEvent): void {
     if (waiter.origin !== this.#replica.member) return;
     const wait = this.#waits.get(waiter.request);
     if (wait === undefined || wait.incarnation !== waiter.incarnation) return;
     this.#waits.delete(waiter.request);
     const { slot, session, unserved } = wait;
     const argv = slot.argv ?? [];
-    if (outcome !== 'served') session.unblock(slot, outcome === 'replaced' ? REPLACED : unserved);
-    else if (session.closed) this.#giveBack(slot, argv, result);
+    if (slot.isGone) {
+      if (outcome === 'served') this.giveBack(slot, session, result);
+    } else if (isPassedOver && !wait.isLeaving) session.requeue(slot);
+    else if (outcome !== 'served')
+      session.unblock(slot, outcome === 'replaced' ? REPLACED : unserved);
     else session.unblock(slot, this.#reply(session, slot, argv, result));
   }
 
@@ -131,10 +137,12 @@ export class WaitTable {
     return performRead(execution, spec, spec.reread(argv, result));
   }
 
-  #giveBack(slot: LoggedSlot, argv: readonly ByteString[], result: unknown): void {
-    const words = slot.spec.giveBack?.(argv, result);
-    if (words === undefined) return;
+  /** False if the command got nothing that can be given back. */
+  giveBack(slot: LoggedSlot, session: BlockedSession, result: unknown): boolean {
+    const words = slot.spec.giveBack?.(slot.argv ?? [], result);
+    if (words === undefined) return false;
     const origin = { principal: MEMBER, db: slot.db, client: undefined };
-    this.#replica.submit(encodeWords(this.#encoder, origin, words));
+    session.flow.cleanUp(encodeWords(this.#encoder, origin, words));
+    return true;
   }
 }

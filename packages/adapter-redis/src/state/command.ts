@@ -43,13 +43,15 @@ export interface CommandSpec {
    * read goes through the log, to join the queue.
    */
   readonly blocks?: (argv: readonly ByteString[]) => boolean;
+  /** The time limit of a command that blocks; 0 is none. Throws CommandError if it is invalid. */
+  readonly waitMs?: (argv: readonly ByteString[]) => number;
   /** Whether a read has something to store, and so must enter the log as a write. */
   readonly keeps?: (reader: StateReader, argv: readonly ByteString[]) => boolean;
   /** Returns a read command that the origin runs to build a blocked command's reply. */
   readonly reread?: (argv: readonly ByteString[], result: unknown) => readonly ByteString[];
   /** The reply of a blocked command that times out. Default: null. */
   readonly unserved?: Reply;
-  /** Returns a command that gives back what a waiter got after its client disconnected. */
+  /** Returns a command that gives back a result or reply that its client will not get. */
   readonly giveBack?: (argv: readonly ByteString[], result: unknown) => ByteString[] | undefined;
   /** EXEC depends on this command's result (WATCH). */
   readonly watches?: boolean;

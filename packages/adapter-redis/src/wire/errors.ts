@@ -85,16 +85,24 @@ export function invalidExpire(name: ByteString): ByteString {
   return `ERR invalid expire time in '${name}' command`;
 }
 
+/** Libraries send a command again after a hang-up, TRYAGAIN or CLUSTERDOWN, but not after ERR. */
+export const OUTCOME_UNKNOWN = error(
+  'ERR the command may or may not have been applied: read the state back before you repeat it',
+);
+export const NO_LEADER = error('CLUSTERDOWN No leader');
+
 /** The reply for an operating error, or undefined if the connection must be closed instead. */
 export function replyOf(failure: LockstepError): ErrorReply | undefined {
   switch (failure.code) {
     case 'UNKNOWN_OUTCOME':
+      return OUTCOME_UNKNOWN;
     case 'STOPPING':
       return undefined;
     case 'NO_LEADER':
-      return error('CLUSTERDOWN No leader');
+      return NO_LEADER;
     case 'NOT_READY':
       return error('LOADING Lockstep is loading the dataset in memory');
+    case 'HELD_UP':
     case 'OVERLOADED':
       return error(`TRYAGAIN ${asBytes(failure.message)}`);
     case 'NO_SPACE':

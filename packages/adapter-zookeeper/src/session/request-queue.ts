@@ -1,10 +1,11 @@
 import type { LockstepError, Revision } from '@lockstep/model';
-import type { CommandWaiter, ReadIndexWaiter } from '@lockstep/replica';
+import type { Caller, CommandWaiter, ReadIndexWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Request } from '../requests/codec.ts';
 import { ErrorCode } from '../wire/errors.ts';
 
 export interface Requester {
+  readonly isOver: boolean;
   /** The request's command is applied, or its read index is reached. */
   settle(pending: Pending, result: unknown): void;
   close(): void;
@@ -22,13 +23,14 @@ export interface RequestHead {
   readonly arrivedMs: number;
   /** The client's `heldMs` at its arrival. */
   readonly heldMs: number;
+  readonly arrival?: Caller['arrival'];
 }
 
 /**
  * An unanswered request. It may wait for the log or a read index. A request that needs neither is
  * evaluated once all earlier requests of its connection are answered.
  */
-export class Pending implements CommandWaiter, ReadIndexWaiter {
+export class Pending implements Caller, CommandWaiter, ReadIndexWaiter {
   readonly session: Requester;
   readonly head: RequestHead;
   readonly request: Request;
@@ -54,6 +56,23 @@ export class Pending implements CommandWaiter, ReadIndexWaiter {
     this.request = request;
     this.needs = needs;
     this.waiting = needs !== undefined;
+  }
+
+  /** A client that closes its session wants that however late it comes. */
+  get caller(): Caller | undefined {
+    return this.request.kind === 'closeSession' ? undefined : this;
+  }
+
+  get arrival(): Caller['arrival'] {
+    return this.head.arrival;
+  }
+
+  get isGone(): boolean {
+    return this.session.isOver;
+  }
+
+  get pipeline(): object {
+    return this.session;
   }
 
   applied(outcome: CommandOutcome): void {

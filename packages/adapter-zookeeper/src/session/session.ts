@@ -7,7 +7,7 @@ import {
   type Sliced,
   type Timer,
 } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, LATE_MS, WORK } from '@lockstep/model/internal';
 import { type Client, type Flow, readIndex } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { namesForAcls } from '../local/authentication.ts';
@@ -147,7 +147,7 @@ export class Session implements Watcher, AclAuthor {
     return this.#phase === 'open';
   }
 
-  get #isOver(): boolean {
+  get isOver(): boolean {
     return this.#phase === 'finished' || this.#phase === 'closed';
   }
 
@@ -180,9 +180,10 @@ export class Session implements Watcher, AclAuthor {
 
   /** The session takes ownership of `chunk`. */
   receive(chunk: Buffer): void {
-    if (this.#isOver || this.#phase === 'closing') return;
+    if (this.isOver || this.#phase === 'closing') return;
     this.client.bytesIn += chunk.length;
     this.flow.received(chunk.length);
+    this.client.input.received(chunk.length, this.#input.length === 0);
     this.#hear();
     this.#input.push(chunk);
     this.#pump();
@@ -190,7 +191,7 @@ export class Session implements Watcher, AclAuthor {
 
   /** The client has read some of what was written. */
   drained(): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     this.server.backlogs.progressed(this.output);
     // A slow client's pings are not read, so its progress on replies renews the session instead.
     if (this.output.isBehind && this.#isRenewed) {
@@ -213,6 +214,16 @@ export class Session implements Watcher, AclAuthor {
     this.server.hangUp(this.wire);
   }
 
+  /** The client has hung up. What it has just sent still starts, unless it is held for long. */
+  hungUp(): void {
+    if (!this.isOpen || !this.flow.isHeld) {
+      this.close();
+      return;
+    }
+    this.#linger ??= this.server.settings.clock.setTimer(LATE_MS, () => this.close());
+    this.flow.run(() => this.close());
+  }
+
   /** Accepts no more requests, and closes after the last pending reply. */
   drain(): void {
     if (this.#phase === 'handshake') this.close();
@@ -227,7 +238,7 @@ export class Session implements Watcher, AclAuthor {
 
   /** Sends the queued frames, then closes. Further input is discarded. */
   finish(): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     this.output.events.writeAll();
     this.output.flush();
     this.#stop('finished');
@@ -252,7 +263,7 @@ export class Session implements Watcher, AclAuthor {
 
   /** Gives the flow whatever can be done now. */
   #pump(): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     if (!this.#isWorking) {
       this.#isWorking = true;
       this.flow.run(this.#task);
@@ -274,7 +285,7 @@ export class Session implements Watcher, AclAuthor {
   /** Answers, starts or reads one request, in that order of preference. False if none is left. */
   #step(): boolean {
     const { queue, output } = this;
-    if (this.#isOver || output.isCutOff) return false;
+    if (this.isOver || output.isCutOff) return false;
     this.#waitsForClient = output.isBehind;
     if (this.#longReply !== undefined || queue.hasReady) {
       if (this.#waitsForClient) return false;
@@ -368,8 +379,9 @@ export class Session implements Watcher, AclAuthor {
     const isReadOn = this.#phase === 'closing' || (this.#phase === 'opening' && !isFull);
     const hasEnough = this.flow.hasEnough(this.#input.length);
     const blocked = (hasEnough || this.#isBlocked()) && !isReadOn && !this.#isListenedTo;
-    if (this.#isOver || blocked === this.#paused) return;
+    if (this.isOver || blocked === this.#paused) return;
     this.#paused = blocked;
+    this.client.input.setPaused(blocked);
     this.#hear();
     if (blocked && this.server.isCrowded) this.server.statistics.throttleWaits++;
     if (blocked) this.wire.pause();
@@ -414,7 +426,7 @@ export class Session implements Watcher, AclAuthor {
       this.#phase = 'closing';
       this.#handshake.cancel();
       this.wire.allowHalfOpen?.();
-      this.server.slicer.run(answer, send, () => this.#isOver);
+      this.server.slicer.run(answer, send, () => this.isOver);
     }
     return true;
   }
@@ -461,7 +473,9 @@ export class Session implements Watcher, AclAuthor {
     const xid = reader.int();
     const type = reader.int();
     const arrivedMs = this.server.settings.clock.monotonicMs();
-    const head = { xid, type, bytes: frame.length, arrivedMs, heldMs: this.client.heldMs };
+    const { heldMs, input } = this.client;
+    const arrival = input.before(this.#input.length);
+    const head = { xid, type, bytes: frame.length, arrivedMs, heldMs, arrival };
     if (!this.#identities.allows(type)) {
       this.#logins.reply(xid, ErrorCode.SessionClosedRequiresAuth);
       return;
@@ -537,7 +551,7 @@ export class Session implements Watcher, AclAuthor {
    * follows must run now. The others are left to the flow.
    */
   settle(pending: Pending, result: unknown): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     pending.waiting = false;
     pending.result = result;
     pending.zxid = this.server.zxid;

@@ -123,6 +123,12 @@ export const ZOOKEEPER_KEYSPACE: KeyspaceDefinition<TreeValue> = {
   history: false,
   ordered: false,
   tenants: ZOOKEEPER_RECORDS,
+  // A node's record also changes with its children.
+  conflicts: (before, after) =>
+    before?.kind !== 'node' ||
+    after?.kind !== 'node' ||
+    before.version !== after.version ||
+    before.aversion !== after.aversion,
   codec: {
     encode(writer, value) {
       if (value.kind === 'node') encodeNode(writer, value);

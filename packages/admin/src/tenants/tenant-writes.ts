@@ -23,14 +23,19 @@ export async function submitAsCaller(
   kind: string,
   command: Uint8Array,
 ): Promise<CommandOutcome> {
-  if (tenant === undefined) return submitted(replica, command);
+  const caller = {
+    get isGone(): boolean {
+      return socket.destroyed;
+    },
+  };
+  if (tenant === undefined) return submitted(replica, command, caller);
   requireLevel(replica.state, TENANT_WRITES_LEVEL);
   if (tenant.principal === undefined) throw mayNotChange(tenant, 'anything');
   const own = encodeCommand({ ...decodeCommand(command), principal: tenant.principal });
   const flow = clientOf(socket)!.newFlow();
   // If the connection closes first, the flow drops the command and the request with it.
   const outcome = await new Promise<CommandOutcome>((applied, failed) =>
-    flow.write(`admin ${kind}`, own.length, () => flow.submit(own, { applied, failed })),
+    flow.write(`admin ${kind}`, own.length, () => flow.submit(own, { applied, failed, caller })),
   ).finally(() => flow.close());
   if (outcome.kind !== 'void') return outcome;
   if (outcome.reason === 'denied') throw mayNotChange(tenant, 'a name that this request needs');

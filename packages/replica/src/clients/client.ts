@@ -1,6 +1,8 @@
 import type { ByteString, LeaseHandle, Sequence } from '@lockstep/model';
+import type { Arrivals } from './arrivals.ts';
 import type { Dispatcher, Group } from './dispatcher.ts';
 import { Flow, type Submitted } from './flow.ts';
+import { InputArrivals } from './input-arrivals.ts';
 
 /** What an adapter knows of one connection. Only listings call `describe`. */
 export interface Connection {
@@ -34,7 +36,9 @@ export interface ClientDescription {
 /** What clients and their flows need of `Clients`. */
 export interface ClientHost {
   readonly dispatcher: Dispatcher;
+  readonly arrivals?: Arrivals | undefined;
   submit(command: Uint8Array, submitted: Submitted, unhurried: boolean | undefined): Sequence;
+  cleanUp(command: Uint8Array): void;
   /** Unhurried commands must not keep their room while a flow waits for it. */
   hurry?(): void;
   /** How long the command that is being applied has taken. */
@@ -50,6 +54,8 @@ export class Client {
   readonly id: number;
   readonly connection: Connection;
   readonly connectedMs: number;
+  /** An adapter that buffers input reports it here, and asks when each request arrived. */
+  readonly input: InputArrivals;
   /** The adapter counts these three. */
   requests = 0;
   bytesIn = 0;
@@ -75,6 +81,7 @@ export class Client {
     this.id = id;
     this.connection = connection;
     this.connectedMs = host.dispatcher.clock.monotonicMs();
+    this.input = new InputArrivals(host.arrivals);
     this.#host = host;
     this.group = host.regroup(this);
   }

@@ -20,7 +20,9 @@ export class Clients {
     this.#replica = replica;
     this.#host = {
       dispatcher: new Dispatcher(ports, isFair),
+      arrivals: replica.arrivals,
       submit: (command, waiter, unhurried): Sequence => replica.submit(command, waiter, unhurried),
+      cleanUp: (command) => (replica.cleanUp ?? replica.submit).call(replica, command),
       hurry: () => replica.hurry?.(),
       applyMs: () => replica.applying?.ms() ?? 0,
       regroup: (client) => this.#regroup(client),
@@ -34,6 +36,7 @@ export class Clients {
 
   /** The caller must call the client's `end` when the connection has closed. */
   connect(connection: Connection): Client {
+    this.#replica.arrivals?.connected();
     return new Client(++this.#lastId, connection, this.#host);
   }
 

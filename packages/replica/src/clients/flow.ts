@@ -8,7 +8,7 @@ import { Kind } from './kinds.ts';
 import type { Lane, Waiting } from './lanes.ts';
 import type { Resource } from './resource.ts';
 import { QUANTUM_MS } from './share.ts';
-import type { CommandWaiter } from './submitter.ts';
+import type { Caller, CommandWaiter } from './submitter.ts';
 
 /** This many commands fill the window, if their expected cost cannot be trusted. */
 const UNTRUSTED_MAX = 3;
@@ -157,6 +157,14 @@ export class Flow implements Waiting {
     claim.lane?.charge(ms);
     if (claim.lane === this.#turn?.lane) claim.lane?.submitted(submitted);
     return this.#host.submit(command, submitted, unhurried);
+  }
+
+  /**
+   * Submits a command that takes back what a departed caller got. It outlasts any loss of contact,
+   * so it must check by itself that it undoes nothing else.
+   */
+  cleanUp(command: Uint8Array): void {
+    this.#host.cleanUp(command);
   }
 
   /** `run`, with `mayRun` before each step. */
@@ -365,6 +373,10 @@ export class Submitted implements CommandWaiter {
     this.expectedMs = claim.kind.expectedMs + overheadMs(bytes);
     this.atMs = atMs;
     this.#waiter = waiter;
+  }
+
+  get caller(): Caller | undefined {
+    return this.#waiter?.caller;
   }
 
   applied(outcome: CommandOutcome): void {

@@ -1,10 +1,15 @@
 import type { LockstepError, MemberId, Sequence } from '@lockstep/model';
+import type { Arrival } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
+import type { Arrivals } from './arrivals.ts';
 
 /** The part of a `Replica` that the scheduler uses. */
 export interface Submitter {
   readonly member: MemberId;
   readonly applying?: Applying | undefined;
+  readonly arrivals?: Arrivals | undefined;
+  /** See `Flow.cleanUp`. */
+  cleanUp?(command: Uint8Array): void;
   submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence;
   /** Sends the unhurried commands now. */
   hurry?(): void;
@@ -18,7 +23,21 @@ export interface Applying {
   waiterOf(sequence: Sequence): CommandWaiter | undefined;
 }
 
+/** The client that waits for a command. See docs/internals/late-requests.md. */
+export interface Caller {
+  /** From `Client.input`. Default: when the command is submitted. */
+  readonly arrival?: Arrival | undefined;
+  /** It has cancelled or disconnected. False proves nothing. */
+  readonly isGone: boolean;
+  /** Shared by commands that must apply without a gap, such as those of one connection. */
+  readonly pipeline?: object;
+  /** Called if the command is applied after its waiter got UNKNOWN_OUTCOME. */
+  readonly appliedLate?: ((outcome: CommandOutcome) => void) | undefined;
+}
+
 export interface CommandWaiter {
+  /** With a caller, a command that was held up can fail with HELD_UP. */
+  readonly caller?: Caller | undefined;
   /** Called when this member applies the command. */
   applied(outcome: CommandOutcome): void;
   /**

@@ -1,4 +1,15 @@
-import { NO_MEMBER, probe, type RenewalGroup, type Timer } from '@lockstep/model';
+import {
+  type Index,
+  LeaseKind,
+  type MemberId,
+  NO_MEMBER,
+  probe,
+  type RenewalGroup,
+  type Run,
+  type Timer,
+} from '@lockstep/model';
+import type { Arrival } from '@lockstep/model/internal';
+import { OVERTAKING_LEVEL } from '@lockstep/state-machine/internal';
 import type { Loop } from '../loop/loop.ts';
 import type { Proposer } from '../requests/proposer.ts';
 import { tickDue } from './leadership.ts';
@@ -11,6 +22,8 @@ const FORWARD_RUN_COMMANDS_MAX = 10_000;
 const LARGE_ENTRY_COMMANDS = 16;
 /** Limits the wait for a large entry's commit, since a majority may be far away. */
 const ENTRY_WAIT_MS_MAX = 5;
+/** Limits a new leader's wait for the commands that the other members have kept for it. */
+const PEERS_WAIT_MS_MAX = 100;
 
 /** Proposes an iteration's commands and renewals, or forwards them to the leader. */
 export class Gatherer {
@@ -22,6 +35,9 @@ export class Gatherer {
   #entryTimer: Timer | undefined;
   #holdTimer: Timer | undefined;
   #wasLeader = false;
+  /** Set until the connected members have answered this leader's first entry. */
+  #termStart: { readonly index: Index; readonly ms: number } | undefined;
+  #thawedMs = Number.NEGATIVE_INFINITY;
 
   constructor(loop: Loop, proposer: Proposer, roleChanged: () => void) {
     this.#loop = loop;
@@ -34,9 +50,11 @@ export class Gatherer {
     const { raft, forwarder, leads } = this.#loop;
     const { leader, term } = raft;
     if (leads) this.#proposer.enterTerm(term);
+    else this.#proposer.queue.servedAt(this.#loop.contact.heardMs(leader));
     if (leads !== this.#wasLeader) {
       this.#wasLeader = leads;
       if (!leads) this.#proposer.clear();
+      this.#termStart = leads ? { index: raft.lastIndex, ms: nowMs } : undefined;
       this.#roleChanged();
       this.#loop.renewals.resend();
       if (leads) probe('became leader');
@@ -56,6 +74,28 @@ export class Gatherer {
       this.#renewalTimer = undefined;
       this.#loop.wake();
     });
+  }
+
+  /** The members whose waiters may be gone, although their incarnations have not ended yet. */
+  unreachable(): MemberId[] | undefined {
+    if (!this.#datesRuns) return undefined;
+    const { machine, settings, contact, arrivals, configuration, nowMs } = this.#loop;
+    const silenceMs = Math.max(settings.electionMs / 2, 3 * settings.heartbeatMs);
+    const hasListened = this.#termStart === undefined && nowMs - arrivals.thawedMs > silenceMs;
+    const members = configuration.voters.concat(configuration.learners).filter((id) => {
+      const isSilent = hasListened && !contact.heardWithin(id, silenceMs, nowMs);
+      if (id === settings.member || (this.#loop.isLinked(id) && !isSilent)) return false;
+      return machine.leaseById(LeaseKind.Member, BigInt(id)) !== undefined;
+    });
+    return members.length === 0 ? undefined : members;
+  }
+
+  /** Nothing can overtake the commands of a member that is alone. */
+  get #datesRuns(): boolean {
+    const { machine, configuration } = this.#loop;
+    const { voters, votersOutgoing, learners } = configuration;
+    const isAlone = voters.length + votersOutgoing.length + learners.length === 1;
+    return !isAlone && machine.featureLevel >= OVERTAKING_LEVEL;
   }
 
   stop(): void {
@@ -95,8 +135,60 @@ export class Gatherer {
     if (tickDue(raft, machine, clusterClock.now)) this.#proposer.takeTick();
     const held = writer.backlogBytes > settings.imageBacklogBytesMax;
     if (held) probe('proposals held');
-    const waits = held || this.#entryGrows(nowMs);
+    const waits = this.#awaitsBacklogs(nowMs) || held || this.#entryGrows(nowMs);
+    const { queue } = this.#proposer;
+    if (!waits) {
+      if (queue.length > 0) this.#loop.forwarder.hurry();
+      this.#takeRuns(settings.member, nowMs, (run, arrival) => queue.push(run, arrival, nowMs));
+    }
     this.#proposer.propose(raft, () => this.#loop.leaderTimes, waits, nowMs);
+    const isWaiting = this.#termStart !== undefined || queue.isCatchingUp(nowMs);
+    if (isWaiting || (!waits && queue.length > 0)) this.#wakeIn(ENTRY_WAIT_MS_MAX);
+  }
+
+  /** After an election or a freeze, commands wait until the older ones of all members are here. */
+  #awaitsBacklogs(nowMs: number): boolean {
+    const { raft, arrivals } = this.#loop;
+    if (arrivals.isSettling(nowMs)) return true;
+    const start = this.#termStart;
+    if (start === undefined && this.#thawedMs === arrivals.thawedMs) return false;
+    if (start !== undefined && this.#datesRuns && nowMs - start.ms < PEERS_WAIT_MS_MAX) {
+      const { peers, id: own } = raft.status();
+      if (
+        peers.some(({ id, match }) => id !== own && match < start.index && this.#loop.isLinked(id))
+      )
+        return true;
+    }
+    this.#termStart = undefined;
+    this.#thawedMs = arrivals.thawedMs;
+    this.#proposer.queue.catchUp(
+      raft.lastIndex,
+      this.#datesRuns ? nowMs : Number.NEGATIVE_INFINITY,
+    );
+    return false;
+  }
+
+  #wakeIn(ms: number): void {
+    this.#entryTimer ??= this.#loop.options.clock.setTimer(ms, () => {
+      this.#entryTimer = undefined;
+      this.#loop.wake();
+    });
+  }
+
+  /** Takes this member's commands for the leader, as many as fit into a frame. */
+  #takeRuns(leader: MemberId, nowMs: number, send: (run: Run, arrival?: Arrival) => void): void {
+    const { forwarder } = this.#loop;
+    let bytesLeft = FORWARD_RUN_BYTES_MAX;
+    let commandsLeft = FORWARD_RUN_COMMANDS_MAX;
+    while (bytesLeft > 0 && commandsLeft > 0) {
+      const run = forwarder.peek(leader, bytesLeft, commandsLeft, nowMs);
+      if (run === undefined) return;
+      send(run, this.#datesRuns ? forwarder.arrivalOf(run) : undefined);
+      forwarder.handed(run, nowMs);
+      for (const command of run.commands) bytesLeft -= command.length + 8;
+      commandsLeft -= run.commands.length;
+    }
+    if (forwarder.hasMore) this.#loop.wake();
   }
 
   /**
@@ -104,29 +196,25 @@ export class Gatherer {
    * costs each member a log record and frames, and the next one can share a frame with that commit.
    */
   #entryGrows(nowMs: number): boolean {
-    const { raft, options } = this.#loop;
+    const { raft } = this.#loop;
     const { lastEntry } = this.#proposer;
     if (lastEntry.commands < LARGE_ENTRY_COMMANDS || raft.commit === raft.lastIndex) return false;
     const leftMs = lastEntry.madeMs + ENTRY_WAIT_MS_MAX - nowMs;
     if (leftMs <= 0) return false;
     probe('entry grows while another is on its way');
-    this.#entryTimer ??= options.clock.setTimer(leftMs, () => {
-      this.#entryTimer = undefined;
-      this.#loop.wake();
-    });
+    this.#wakeIn(leftMs);
     return true;
   }
 
   #forward(nowMs: number): void {
-    const { raft, outbox, forwarder } = this.#loop;
+    const { raft, outbox, arrivals } = this.#loop;
     const { leader } = raft;
     if (leader === NO_MEMBER || !this.#loop.isLinked(leader)) return;
     const group = this.#takeRenewals(nowMs);
     if (group !== undefined) outbox.add(leader, { kind: 'renew', group });
-    const run = forwarder.peek(leader, FORWARD_RUN_BYTES_MAX, FORWARD_RUN_COMMANDS_MAX);
-    if (run === undefined) return;
-    outbox.add(leader, { kind: 'forward', run });
-    forwarder.handed(run, nowMs);
-    if (forwarder.hasMore) this.#loop.wake();
+    if (arrivals.isSettling(nowMs)) return;
+    this.#takeRuns(leader, nowMs, (run, arrival) =>
+      outbox.add(leader, { kind: 'forward', run, arrival }),
+    );
   }
 }

@@ -6,10 +6,12 @@ import {
   probe,
   type Timer,
 } from '@lockstep/model';
+import { LATE_MS } from '@lockstep/model/internal';
 import { type Configuration, createRaft, type Ready, type RecoveringRaft } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LogStore } from '@lockstep/storage';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
+import { Arrivals } from '../clients/arrivals.ts';
 import type { Clients } from '../clients/clients.ts';
 import { ClusterClock } from '../leader/cluster-clock.ts';
 import { initialLevelCommands } from '../leader/feature-level.ts';
@@ -38,7 +40,9 @@ import { Attention } from '../requests/attention.ts';
 import { Forwarder } from '../requests/forwarder.ts';
 import { type EntryTimes, Proposer } from '../requests/proposer.ts';
 import { Reader } from '../requests/reader.ts';
+import { RecentChanges } from '../requests/recent-changes.ts';
 import { Renewals } from '../requests/renewals.ts';
+import { RunQueue } from '../requests/run-queue.ts';
 import { Subscribers } from '../requests/subscribers.ts';
 import type { SnapshotTransfer } from '../snapshot/snapshot-transfer.ts';
 import { DeferralTimer } from './deferral-timer.ts';
@@ -77,6 +81,8 @@ export class Loop implements NetworkHandler {
   readonly contact: Contact;
   readonly clusterClock: ClusterClock;
   readonly forwarder: Forwarder;
+  readonly arrivals: Arrivals;
+  readonly changes = new RecentChanges();
   readonly renewals: Renewals;
   readonly reader: Reader;
   readonly subscribers = new Subscribers();
@@ -151,7 +157,15 @@ export class Loop implements NetworkHandler {
       gossip: (topic, payload) => this.gossip(topic, payload),
     });
     this.membership = new MembershipKeeper(this);
-    this.#proposer = new Proposer(member, this.forwarder);
+    this.arrivals = new Arrivals(options.clock, () => this.wake());
+    this.changes.restart(this.machine.appliedIndex);
+    const queue = new RunQueue({
+      changes: this.changes,
+      state: () => this.machine,
+      clockOffsetMs: (id) => this.contact.clockOffsetMs(id),
+    });
+    queue.servedAt(this.nowMs);
+    this.#proposer = new Proposer(member, queue, () => this.#gatherer.unreachable());
     this.#gatherer = new Gatherer(this, this.#proposer, () => this.#duties.begin());
     this.raft = createRaft(
       raftConfigOf(options, settings, recovered, this, (last, transferred) =>
@@ -246,6 +260,7 @@ export class Loop implements NetworkHandler {
     this.#machine = machine;
     this.#writer = writer;
     this.#checkpointLost = false;
+    this.changes.restart(machine.appliedIndex);
   }
 
   /** Marks the checkpoint as damaged. The state must not be used until `installState`. */
@@ -323,6 +338,7 @@ export class Loop implements NetworkHandler {
     this.stopped = true;
     this.#tickTimer?.cancel();
     this.#gatherer.stop();
+    this.arrivals.stop();
     this.#deferrals.stop();
     this.writer.close();
     this.snapshots?.close();
@@ -416,6 +432,7 @@ export class Loop implements NetworkHandler {
 
   #iterate(): void {
     const { raft, nowMs } = this;
+    this.arrivals.beat(nowMs, this.machine.appliedIndex);
     this.#stepAppended();
     this.#input.step(nowMs);
     const { pausedFor } = this;
@@ -500,6 +517,7 @@ export class Loop implements NetworkHandler {
     this.snapshots?.tick(nowMs);
     this.scrubber.tick(nowMs);
     this.membership.follow(nowMs);
+    this.changes.tick(nowMs, this.machine.appliedIndex);
     this.progress.tick(this.machine.appliedIndex);
     const check = this.#hashChecks.tick();
     if (check !== undefined) this.#proposer.takeOwn(check);
@@ -511,7 +529,9 @@ export class Loop implements NetworkHandler {
   }
 
   #expireRequests(nowMs: number): void {
-    const { electionMs } = this.settings;
+    const { electionMs, requestTimeoutMs } = this.settings;
+    const deadlineMs = Math.min(this.forwarder.firstDeadlineMs, this.reader.firstDeadlineMs);
+    if (nowMs - (deadlineMs - requestTimeoutMs) > LATE_MS) this.arrivals.disrupted(nowMs);
     this.forwarder.tick(nowMs, electionMs);
     this.renewals.tick(nowMs, electionMs);
     this.reader.tick(nowMs);
@@ -529,6 +549,7 @@ export class Loop implements NetworkHandler {
       this.outbox.add(message.to, message);
     }
     if (ready.append !== undefined) this.#appender.add(ready.append);
+    if (!this.leads && ready.append?.entries.length) this.#proposer.queue.servedAt(nowMs);
     if (ready.committed.length > 0) this.applier.push(ready.committed);
     for (const state of ready.readStates) this.reader.state(state, this.leaderTimes);
     for (const context of ready.readsDropped) this.reader.drop(context);

@@ -116,7 +116,7 @@ export class PeerInput {
     const { raft, contact, proposer, subscribers, repair, inquiry } = this.#options;
     switch (message.kind) {
       case 'forward':
-        this.#forward(link, message.run);
+        this.#forward(link, message, nowMs);
         return;
       case 'forward-refused':
         this.#refused(link, message.incarnation, message.expected, nowMs);
@@ -156,7 +156,11 @@ export class PeerInput {
     }
   }
 
-  #forward(link: LinkInfo, run: Parameters<Proposer['takeRun']>[1]): void {
+  #forward(
+    link: LinkInfo,
+    { run, arrival }: Extract<PeerMessage, { kind: 'forward' }>,
+    nowMs: number,
+  ): void {
     const { raft, proposer, send, reset } = this.#options;
     const leads = this.#options.leads();
     if (leads && !run.commands.every(this.#options.knows)) {
@@ -166,7 +170,7 @@ export class PeerInput {
     }
     if (leads) proposer.enterTerm(raft.term);
     const applied = this.#options.applied(run.origin, run.incarnation);
-    const wanted = leads ? proposer.takeRun(link, run, applied) : 0;
+    const wanted = leads ? proposer.takeRun(link, run, applied, arrival, nowMs) : 0;
     if (leads && wanted === 0) return;
     const { incarnation } = run;
     send(link.member, { kind: 'forward-refused', incarnation, expected: wanted });

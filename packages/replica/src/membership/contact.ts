@@ -15,9 +15,14 @@ interface PeerContact {
   /** It said that it leads with a live quorum. */
   quorum: boolean;
   sampledMs: number;
+  /** This member's monotonic clock minus the peer's, plus the usual delay of its frames. */
+  offsetMs: number | undefined;
+  shortestTripMs: number;
 }
 
 const NEVER = Number.NEGATIVE_INFINITY;
+/** A longer round trip is a fault, and not the distance to the peer. */
+const ROUND_TRIP_MS_MAX = 300;
 
 /**
  * Tracks contact with peers. Members stamp frames with their monotonic clock and echo each other's
@@ -51,6 +56,24 @@ export class Contact {
     peer.wallOffsetMs = sample.wallMs - nowMs;
     peer.hasWall = true;
     peer.quorum = sample.quorum;
+    // The stamp was made between the echoed one and now. A delay only widens those bounds, so it
+    // leaves the estimate where it is.
+    if (sample.echoMs >= 0 && sample.echoMs <= nowMs) {
+      peer.shortestTripMs = Math.min(peer.shortestTripMs, nowMs - sample.echoMs);
+      const lowestMs = sample.echoMs + peer.shortestTripMs - sample.stampMs;
+      peer.offsetMs = Math.max(peer.offsetMs ?? NEVER, lowestMs);
+    }
+    if (peer.offsetMs !== undefined)
+      peer.offsetMs = Math.min(peer.offsetMs, nowMs - sample.stampMs);
+  }
+
+  /** What to add to a time of that member to get this member's. Undefined if it is unknown. */
+  clockOffsetMs(member: MemberId): number | undefined {
+    return member === this.#member ? 0 : this.#peers.get(member)?.offsetMs;
+  }
+
+  heardMs(member: MemberId): number {
+    return this.#peers.get(member)?.heardMs ?? NEVER;
   }
 
   linkChanged(member: MemberId): void {
@@ -74,7 +97,7 @@ export class Contact {
   }
 
   heardWithin(member: MemberId, withinMs: number, nowMs: number): boolean {
-    return nowMs - (this.#peers.get(member)?.heardMs ?? NEVER) <= withinMs;
+    return nowMs - this.heardMs(member) <= withinMs;
   }
 
   /** Whether the member is heard, and still says that it leads. It may have restarted since. */
@@ -157,6 +180,8 @@ export class Contact {
         hasWall: false,
         quorum: false,
         sampledMs: NEVER,
+        offsetMs: undefined,
+        shortestTripMs: ROUND_TRIP_MS_MAX,
       };
       this.#peers.set(member, peer);
     }

@@ -104,8 +104,9 @@ export class IncarnationKeeper {
       return;
     }
     // Notified adapters may submit at once, and the hello must get the first sequence.
-    loop.forwarder.restart(next);
+    const cleanUps = loop.forwarder.restart(next);
     this.hello();
+    for (const command of cleanUps) loop.forwarder.cleanUp(command);
     this.#renewing = false;
     loop.renewals.abandon('NOT_READY', next);
     loop.subscribers.changed();

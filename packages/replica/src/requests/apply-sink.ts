@@ -17,6 +17,7 @@ export interface ApplySinkOptions {
   readonly renewals: Renewals;
   readonly subscribers: Subscribers;
   readonly nowMs: () => number;
+  record(transaction: AppliedTransaction): void;
   /** This incarnation is void: its lease expired, or another process of this member said hello. */
   expired(incarnation: Incarnation): void;
 }
@@ -29,6 +30,7 @@ export function adapterSinkOf(loop: Loop): AdapterSink {
     renewals,
     subscribers,
     nowMs: () => loop.nowMs,
+    record: (transaction) => loop.changes.record(transaction, loop.machine.appliedIndex + 1),
     expired: (incarnation) => loop.expired(incarnation),
   });
 }
@@ -47,10 +49,12 @@ class AdapterSink implements ApplySink {
 
   wanted(origin: MemberId, incarnation: Incarnation, sequence: Sequence): boolean {
     if (!this.#isOwn(origin, incarnation)) return false;
-    return this.#forwarder.pending.get(sequence)?.waiter !== undefined;
+    const pending = this.#forwarder.pending.get(sequence);
+    return pending?.waiter !== undefined || pending?.caller?.appliedLate !== undefined;
   }
 
   transaction(transaction: AppliedTransaction): void {
+    this.#options.record(transaction);
     this.#options.subscribers.transaction(transaction);
     for (const event of transaction.events) {
       if (event.kind !== 'lease-ended' || event.lease.kind !== LeaseKind.Member) continue;

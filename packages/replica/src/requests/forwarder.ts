@@ -10,9 +10,10 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
+import { type Arrival, LATE_MS } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { CommandWaiter } from '../contract.ts';
-import { PendingCommands } from './pending-commands.ts';
+import { type PendingCommand, PendingCommands } from './pending-commands.ts';
 
 /** The leader to which this member's commands are sent. */
 interface Target {
@@ -23,6 +24,15 @@ interface Target {
 }
 
 const NOBODY: Target = { leader: NO_MEMBER, link: 0, term: 0 };
+
+const CLEAN_UP: CommandWaiter = { applied: () => {}, failed: () => {} };
+
+/** The commands of a run share one arrival, so they must have arrived this close together. */
+const RUN_SPAN_MS = 25;
+
+const areApart = (a: Arrival, b: Arrival): boolean =>
+  Math.abs(a.earliestMs - b.earliestMs) > RUN_SPAN_MS ||
+  Math.abs(a.latestMs - b.latestMs) > RUN_SPAN_MS;
 
 /**
  * Sends this member's commands to the leader, in order and over one connection. Resends from the
@@ -47,6 +57,8 @@ export class Forwarder {
   #refused = false;
   /** This member was removed, so the results of its commands are ignored. */
   #over = false;
+  /** Pipelines that have lost a command. */
+  readonly #broken = new WeakSet<object>();
 
   constructor(member: MemberId, incarnation: Incarnation, bytesMax: number) {
     this.#member = member;
@@ -56,6 +68,14 @@ export class Forwarder {
 
   get incarnation(): Incarnation {
     return this.#incarnation;
+  }
+
+  /** When the next command times out, as of the last tick. */
+  get firstDeadlineMs(): number {
+    const { pending } = this;
+    return (
+      pending.get(Math.max(this.#expired, pending.first))?.deadlineMs ?? Number.POSITIVE_INFINITY
+    );
   }
 
   /** Why a command is not taken; undefined when there is room. */
@@ -72,10 +92,15 @@ export class Forwarder {
     waiter: CommandWaiter | undefined,
     deadlineMs: number,
     unhurried = false,
+    arrival?: Arrival,
   ): Sequence {
-    const sequence = this.pending.push(command, waiter, deadlineMs);
+    const sequence = this.pending.push(command, waiter, deadlineMs, arrival);
     if (!unhurried) this.hurry();
     return sequence;
+  }
+
+  cleanUp(command: Uint8Array): void {
+    this.submit(command, CLEAN_UP, Number.POSITIVE_INFINITY);
   }
 
   /** True while unhurried commands wait for another command. */
@@ -120,7 +145,7 @@ export class Forwarder {
   }
 
   /** The next commands for `leader`, if any. They count as sent only after `handed`. */
-  peek(leader: MemberId, bytesMax: number, countMax: number): Run | undefined {
+  peek(leader: MemberId, bytesMax: number, countMax: number, nowMs = 0): Run | undefined {
     const first = this.#next;
     const { pending } = this;
     if (first >= pending.next || this.#target.leader !== leader || this.#refused) return undefined;
@@ -128,14 +153,32 @@ export class Forwarder {
     this.hurry();
     const commands: Uint8Array[] = [];
     const end = Math.min(pending.next, first + countMax);
+    const { arrival } = pending.get(first)!;
     let bytes = 0;
     for (let sequence = first; sequence < end; sequence++) {
-      const { command } = pending.get(sequence)!;
+      const next = pending.get(sequence)!;
+      if (next.arrival !== arrival && areApart(next.arrival, arrival)) break;
+      if (next.caller?.isGone) this.#withdrawIfLate(next, nowMs);
+      const { command } = next;
       bytes += command.length + 8;
       if (bytes > bytesMax && commands.length > 0) break;
       commands.push(command);
     }
     return { origin: this.#member, incarnation: this.#incarnation, first, commands };
+  }
+
+  /** A caller that leaves at once still wants its write. One that has waited has given up. */
+  #withdrawIfLate(command: PendingCommand, nowMs: number): void {
+    const pipeline = command.caller?.pipeline;
+    const followsGap = pipeline !== undefined && this.#broken.has(pipeline);
+    if (!followsGap && nowMs - command.arrival.earliestMs <= LATE_MS) return;
+    probe('command of a departed caller withdrawn');
+    if (pipeline !== undefined) this.#broken.add(pipeline);
+    this.pending.empty(command);
+  }
+
+  arrivalOf(run: Run): Arrival {
+    return this.pending.get(run.first)!.arrival;
   }
 
   /** True while there are commands to send to the current target. */
@@ -176,11 +219,15 @@ export class Forwarder {
       sequence === pending.first && sequence < pending.next,
       () => `command ${sequence} applied, ${pending.first} was next of ${pending.next}`,
     );
-    const { waiter, command } = pending.shift();
+    const { waiter, caller, command } = pending.shift();
     this.#progressMs = nowMs;
     this.#bytesHanded = Math.max(0, this.#bytesHanded - command.length);
     if (this.#next < pending.first) this.#next = pending.first;
-    waiter?.applied(outcome);
+    const reason = outcome.kind === 'void' ? outcome.reason : undefined;
+    if (waiter === undefined) caller?.appliedLate?.(outcome);
+    else if (caller !== undefined && (reason === 'overtaken' || reason === 'empty'))
+      waiter.failed(new LockstepError('HELD_UP'));
+    else waiter.applied(outcome);
   }
 
   /** A snapshot covers everything up to `sequence`, so those outcomes are unknown here. */
@@ -200,7 +247,7 @@ export class Forwarder {
       const command = pending.get(this.#expired);
       if (command === undefined) break;
       if (command.deadlineMs === Number.POSITIVE_INFINITY) {
-        // A hello has no deadline, and must not keep later commands from timing out.
+        // A hello or clean-up has no deadline, and must not keep later commands from timing out.
         this.#expired++;
         continue;
       }
@@ -212,6 +259,7 @@ export class Forwarder {
       this.#expired++;
       const { waiter, handed } = command;
       pending.empty(command);
+      command.waiter = undefined;
       waiter?.failed(new LockstepError(handed ? 'UNKNOWN_OUTCOME' : 'NO_LEADER'));
     }
     if (this.#target.leader === this.#member) return;
@@ -221,11 +269,17 @@ export class Forwarder {
     this.resend(nowMs);
   }
 
-  /** Fails all commands of the old incarnation. Sequences restart at 1. */
-  restart(incarnation: Incarnation): void {
+  /** Fails the old incarnation's commands, and returns its clean-ups. Sequences restart at 1. */
+  restart(incarnation: Incarnation): Uint8Array[] {
     invariant(incarnation > this.#incarnation, `incarnation ${incarnation} is not newer`);
     this.#incarnation = incarnation;
+    const cleanUps: Uint8Array[] = [];
+    for (let sequence = this.pending.first; sequence < this.pending.next; sequence++) {
+      const { waiter, command } = this.pending.get(sequence)!;
+      if (waiter === CLEAN_UP) cleanUps.push(command);
+    }
     this.abandon('NOT_READY');
+    return cleanUps;
   }
 
   /** Called when this member has been removed: none of its commands will apply. */

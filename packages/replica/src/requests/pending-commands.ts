@@ -1,18 +1,24 @@
 import { EMPTY_BYTES, invariant, type Sequence } from '@lockstep/model';
-import type { CommandWaiter } from '../contract.ts';
+import type { Arrival } from '@lockstep/model/internal';
+import type { Caller, CommandWaiter } from '../contract.ts';
 
 /** A command of this member that has a sequence and is not yet known to be applied. */
 export interface PendingCommand {
   readonly sequence: Sequence;
-  /** Emptied after its client got an error. The sequence must still be sent, to leave no gap. */
+  /** Emptied if it times out or is withdrawn. The sequence must still be sent, to leave no gap. */
   command: Uint8Array;
   /** Undefined if there was no waiter, or it was already answered. */
   waiter: CommandWaiter | undefined;
+  /** Undefined for the member's own commands. */
+  readonly caller: Caller | undefined;
+  readonly arrival: Arrival;
   /** Monotonic time at which the request times out. */
   readonly deadlineMs: number;
   /** True once any leader may hold a copy with its body: the outcome is then unknown. */
   handed: boolean;
 }
+
+export const NEVER_LATE: Arrival = { earliestMs: Number.POSITIVE_INFINITY, latestMs: 0, index: 0 };
 
 /**
  * This member's unapplied commands, in a ring indexed by sequence. Sequences have no gaps and apply
@@ -43,10 +49,23 @@ export class PendingCommands {
     return this.#bytes;
   }
 
-  push(command: Uint8Array, waiter: CommandWaiter | undefined, deadlineMs: number): Sequence {
+  push(
+    command: Uint8Array,
+    waiter: CommandWaiter | undefined,
+    deadlineMs: number,
+    arrival = NEVER_LATE,
+  ): Sequence {
     if (this.count === this.#slots.length) this.#grow();
     const sequence = this.#next++;
-    this.#slots[sequence & this.#mask] = { sequence, command, waiter, deadlineMs, handed: false };
+    this.#slots[sequence & this.#mask] = {
+      sequence,
+      command,
+      waiter,
+      caller: waiter?.caller,
+      arrival,
+      deadlineMs,
+      handed: false,
+    };
     this.#bytes += command.length;
     return sequence;
   }
@@ -67,11 +86,10 @@ export class PendingCommands {
     return pending;
   }
 
-  /** Drops the body of a command whose client has been answered without a result. */
+  /** Drops the body of a command that must not be sent any more. */
   empty(pending: PendingCommand): void {
     this.#bytes -= pending.command.length;
     pending.command = EMPTY_BYTES;
-    pending.waiter = undefined;
   }
 
   /** Restarts at 1 for a new incarnation. Returns the pending commands, oldest first. */

@@ -3,7 +3,6 @@ import {
   encodeEntry,
   type Incarnation,
   type Index,
-  LIMITS,
   type LinkInfo,
   type LogEntry,
   type MemberId,
@@ -13,8 +12,9 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
+import type { Arrival } from '@lockstep/model/internal';
 import type { DeferringRaft, ProposeResult, Raft } from '@lockstep/raft';
-import type { Forwarder } from './forwarder.ts';
+import type { Batch, RunQueue } from './run-queue.ts';
 
 /** What the leader knows of the commands of another member. */
 interface Origin {
@@ -46,9 +46,9 @@ export interface EntryTimes {
  */
 export class Proposer {
   readonly #member: MemberId;
-  readonly #forwarder: Forwarder;
+  readonly queue: RunQueue;
+  readonly #unreachable: () => LogEntry['unreachable'];
   readonly #origins = new Map<MemberId, Origin>();
-  #runs: Run[] = [];
   #renewals: RenewalGroup[] = [];
   #commands: Uint8Array[] = [];
   #tick = false;
@@ -56,9 +56,10 @@ export class Proposer {
   /** Size and time of the last entry that held members' commands. */
   lastEntry = { commands: 0, madeMs: 0 };
 
-  constructor(member: MemberId, forwarder: Forwarder) {
+  constructor(member: MemberId, queue: RunQueue, unreachable: () => LogEntry['unreachable']) {
     this.#member = member;
-    this.#forwarder = forwarder;
+    this.queue = queue;
+    this.#unreachable = unreachable;
   }
 
   /** Drops whatever was gathered in an earlier term. */
@@ -71,7 +72,7 @@ export class Proposer {
   /** Nothing is lost by this: origins resend when they see the new leader. */
   clear(): void {
     this.#origins.clear();
-    this.#runs = [];
+    this.queue.clear();
     this.#renewals = [];
     this.#commands = [];
     this.#tick = false;
@@ -81,7 +82,7 @@ export class Proposer {
    * Takes a forwarded run. Returns the expected sequence if there is a gap before the run, and 0 if
    * it was taken or is obsolete.
    */
-  takeRun(link: LinkInfo, run: Run, applied: Applied): Sequence {
+  takeRun(link: LinkInfo, run: Run, applied: Applied, arrival?: Arrival, nowMs = 0): Sequence {
     const { origin, incarnation, first, commands } = run;
     if (origin !== link.member || first === 0) return 0;
     let known = this.#origins.get(origin);
@@ -105,8 +106,11 @@ export class Proposer {
     const end = first + commands.length;
     if (end <= expected) return 0;
     known.expected = end;
-    if (first === expected) this.#runs.push(run);
-    else this.#runs.push({ ...run, first: expected, commands: commands.slice(expected - first) });
+    const rest =
+      first === expected
+        ? run
+        : { ...run, first: expected, commands: commands.slice(expected - first) };
+    this.queue.push(rest, arrival, nowMs);
     return 0;
   }
 
@@ -130,12 +134,13 @@ export class Proposer {
    */
   propose(raft: DeferringRaft, times: () => EntryTimes, held: boolean, nowMs: number): number {
     for (let count = 0; ; count++) {
-      const entry = this.#build(times, held);
+      const batch = held ? undefined : this.queue.next(nowMs);
+      const entry = this.#build(times, batch);
       if (entry === undefined) return count;
       if (this.proposeEntry(raft, entry) !== 'ok') return count;
       for (const { origin } of entry.runs) raft.awaitedBy(origin);
       for (const { origin } of entry.renewals) raft.awaitedBy(origin);
-      this.#consume(entry, raft.lastIndex, nowMs);
+      this.#consume(batch, raft.lastIndex, nowMs);
     }
   }
 
@@ -143,51 +148,36 @@ export class Proposer {
     return raft.propose([encodeEntry(entry)]);
   }
 
-  #build(times: () => EntryTimes, held: boolean): LogEntry | undefined {
+  #build(times: () => EntryTimes, batch: Batch | undefined): LogEntry | undefined {
     const renewals = this.#renewals;
-    const runs: Run[] = [];
+    let runs = batch?.runs ?? [];
+    let newer = batch?.newer;
     if (this.#commands.length > 0) {
-      runs.push({ origin: this.#member, incarnation: 0, first: 0, commands: this.#commands });
+      runs = [
+        { origin: this.#member, incarnation: 0, first: 0, commands: this.#commands },
+        ...runs,
+      ];
+      newer &&= { ...newer, counts: ['not-late', ...newer.counts] };
     }
-    if (!held) this.#addRuns(runs);
     if (renewals.length === 0 && runs.length === 0 && !this.#tick) return undefined;
     const { clusterMs: time, wallMs: wall } = times();
-    return { kind: EntryKind.Commands, time, wall, renewals, runs };
+    const unreachable = this.#unreachable();
+    return { kind: EntryKind.Commands, time, wall, renewals, runs, unreachable, newer };
   }
 
-  /** Forwarded runs first, each whole, then own commands as far as the entry has room. */
-  #addRuns(runs: Run[]): void {
-    let bytesLeft: number = LIMITS.entryBytesMax;
-    let commandsLeft: number = LIMITS.entryCommandsMax;
-    for (const run of this.#runs) {
-      for (const command of run.commands) bytesLeft -= command.length + 8;
-      commandsLeft -= run.commands.length;
-      if ((bytesLeft < 0 || commandsLeft < 0) && runs.length > 0) return;
-      runs.push(run);
-    }
-    if (bytesLeft <= 0 || commandsLeft <= 0) return;
-    if (runs.length > 0) this.#forwarder.hurry();
-    const own = this.#forwarder.peek(this.#member, bytesLeft, commandsLeft);
-    if (own !== undefined) runs.push(own);
-  }
-
-  #consume(entry: LogEntry, index: Index, nowMs: number): void {
+  #consume(batch: Batch | undefined, index: Index, nowMs: number): void {
     this.#renewals = [];
     this.#commands = [];
     this.#tick = false;
-    let forwarded = 0;
+    if (batch === undefined) return;
+    this.queue.proposed(batch, index);
     let commands = 0;
-    for (const run of entry.runs) {
-      if (run.first === 0) continue;
+    for (const run of batch.runs) {
       commands += run.commands.length;
-      if (run === this.#runs[forwarded]) {
-        forwarded++;
-        const last = run.first + run.commands.length - 1;
-        this.#origins.get(run.origin)?.proposed.push({ index, last });
-      } else this.#forwarder.handed(run, nowMs);
+      const last = run.first + run.commands.length - 1;
+      this.#origins.get(run.origin)?.proposed.push({ index, last });
     }
-    if (forwarded > 0) this.#runs = this.#runs.slice(forwarded);
-    if (commands > 0) this.lastEntry = { commands, madeMs: nowMs };
+    this.lastEntry = { commands, madeMs: nowMs };
   }
 }
 

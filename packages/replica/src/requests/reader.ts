@@ -65,6 +65,12 @@ export class Reader {
     return this.#reached.at(-1)?.index ?? 0;
   }
 
+  /** When the oldest read times out. */
+  get firstDeadlineMs(): number {
+    const reads = this.#reached[0]?.reads ?? this.#asked.values().next().value ?? this.#gathered;
+    return reads[0]?.deadlineMs ?? Number.POSITIVE_INFINITY;
+  }
+
   /** False when too many wait. */
   add(waiter: ReadIndexWaiter, deadlineMs: number): boolean {
     if (this.#gathered.length >= LIMITS.memberCommandsPendingMax) return false;

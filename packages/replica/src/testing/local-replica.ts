@@ -250,8 +250,10 @@ class LocalMember implements LocalReplica, ApplySink {
     const error = new LockstepError(code);
     for (let sequence = this.#pending.first; sequence < this.#pending.next; sequence++) {
       const pending = this.#pending.get(sequence);
-      const waiter = pending?.waiter;
-      if (pending !== undefined) this.#pending.empty(pending);
+      if (pending === undefined) continue;
+      const { waiter } = pending;
+      this.#pending.empty(pending);
+      pending.waiter = undefined;
       waiter?.failed(error);
     }
     const reads = this.#reads;

@@ -56,7 +56,8 @@ export interface WaiterKind {
   readonly name: string;
   /**
    * If true, a waiter that stays queued blocks later waiters of this kind on the same key, as for
-   * locks. By default, every waiter is tried.
+   * locks. By default, every waiter is tried. Such waiters compete for something, so one whose
+   * member is unreachable is passed over.
    */
   readonly strict?: boolean;
   /**

@@ -36,6 +36,8 @@ export type VoidReason =
   | 'bridged'
   /** Undone, because it is a tenant's and changes what that tenant does not own. */
   | 'denied'
+  /** Undone, because it is late and changes what a newer command has changed. */
+  | 'overtaken'
   | 'budget';
 
 /** Receives the results of apply, synchronously and in log order. */

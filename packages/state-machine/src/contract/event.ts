@@ -54,6 +54,8 @@ export interface WaiterEvent {
   readonly outcome: 'served' | 'timed-out' | 'cancelled' | 'replaced';
   /** Result of `serve`; undefined unless served. */
   readonly result: unknown;
+  /** Cancelled because the leader could not reach its origin, which may queue it again. */
+  readonly isPassedOver?: true;
 }
 
 export type StateEvent = ChangeEvent | ClearEvent | LeaseEndedEvent | AdapterEvent | WaiterEvent;

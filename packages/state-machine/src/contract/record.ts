@@ -71,6 +71,11 @@ export interface KeyspaceDefinition<V = unknown> {
   /** True for an unnumbered keyspace that holds parts of users' values. A full store refuses them
    * like keys, whereas other unnumbered records may use a reserve. */
   readonly holdsElements?: boolean;
+  /**
+   * False for a change that is only bookkeeping, and so never conflicts with a late command.
+   * Default: true, unless the keyspace is unnumbered.
+   */
+  readonly conflicts?: (before: V | undefined, after: V | undefined) => boolean;
   /** The feature level that it needs. Default: 1. */
   readonly since?: number;
   /** If true, a restore from backup drops its records, as for authentication tokens. */

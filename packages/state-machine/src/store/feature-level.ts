@@ -16,7 +16,7 @@
  * 4. Bridged locks queue or refuse whatever could be a claim; tenants; Consul's services; Redis
  *    forwarding; durable notices.
  * 5. Lists in a Redis cut-over's plan; tenants' databases and shares; what a restore undid.
- * 6. Not released yet.
+ * 6. Not released yet. Entries that mark late runs and unreachable members.
  *
  * A new procedure, version of a procedure or option names its level as `since`, a command of Redis
  * as `level`. Code that writes other new things (kinds of entries, frames, checkpoint rows)
@@ -32,3 +32,6 @@ export const LATE_REQUESTS_LEVEL = 3;
 
 /** From this feature level on, apply bounds or charges everything that tenants share. */
 export const TENANT_SHARES_LEVEL = 5;
+
+/** From this feature level on, entries can mark runs as late and members as unreachable. */
+export const OVERTAKING_LEVEL = 6;

@@ -70,6 +70,8 @@ export class MachineTransaction extends StoreReader implements Transaction {
   readOnly = false;
   entryIndex: Index = 0;
   entryTerm: Term = 0;
+  /** See `LogEntry.unreachable`. */
+  unreachable: readonly MemberId[] | undefined = undefined;
   readonly registry: MachineRegistry;
   readonly parts: TransactionParts;
   readonly records: RecordWrites;

@@ -89,7 +89,12 @@ export class WaiterWrites implements WaiterPart {
     tx.undoWith(() => exchange(waiter, former));
   }
 
-  remove(waiter: WaiterRow, outcome: 'served' | 'timed-out' | 'cancelled', result: unknown): void {
+  remove(
+    waiter: WaiterRow,
+    outcome: 'served' | 'timed-out' | 'cancelled',
+    result: unknown,
+    isPassedOver = false,
+  ): void {
     const tx = this.#tx;
     tx.writing();
     // An owner keeps its position while any of its requests waits.
@@ -99,7 +104,8 @@ export class WaiterWrites implements WaiterPart {
       const { id, since } = waiter;
       this.#exchange(waiter, new WaiterRow(heir.space, { ...heir, id, since }));
     }
-    tx.tell({ kind: 'waiter', waiter, outcome, result });
+    const event = { kind: 'waiter', waiter, outcome, result } as const;
+    tx.tell(isPassedOver ? { ...event, isPassedOver } : event);
     tx.bridge.waiterChanged(waiter);
     // This waiter may have been all that blocked the next one, so serve its queues again.
     if (tx.registry.waiterKind(waiter.kind).strict === true) {
@@ -193,7 +199,13 @@ export class WaiterWrites implements WaiterPart {
   /** False when the waiter stays queued. */
   #ask(waiter: WaiterRow, changed: NameMap<true>): boolean {
     const tx = this.#tx;
-    const result = tx.registry.waiterKind(waiter.kind).serve(tx, waiter, changed);
+    const kind = tx.registry.waiterKind(waiter.kind);
+    if (kind.strict === true && tx.unreachable?.includes(waiter.origin)) {
+      probe('waiter of an unreachable member passed over');
+      this.remove(waiter, 'cancelled', undefined, true);
+      return true;
+    }
+    const result = kind.serve(tx, waiter, changed);
     if (result === undefined) return false;
     invariant(!waiter.removed, () => `waiter ${waiter.id} removed itself`);
     const cancelled = result === WAITER_CANCELLED;

@@ -16,8 +16,14 @@ export interface AppliedLog {
   readonly stateHash: string;
 }
 
-/** A member resends its commands after a change of leader, and apply skips these. */
-const SKIPPED: readonly VoidReason[] = ['duplicate', 'gap', 'old-incarnation', 'empty'];
+/** Commands that were resent or held up, and that apply skips or undoes. */
+const SKIPPED: readonly VoidReason[] = [
+  'duplicate',
+  'gap',
+  'old-incarnation',
+  'empty',
+  'overtaken',
+];
 
 /**
  * The commands in the write-ahead log of a stopped initial member, from index 1 to `last`. A fresh

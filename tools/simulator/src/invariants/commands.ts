@@ -111,6 +111,7 @@ export class Commands {
     };
     this.#open.add(submission);
     const watched: CommandWaiter = {
+      caller: waiter.caller,
       applied: (outcome) => {
         if (!life.alive || !this.#settle(submission)) return;
         this.#acknowledge(submission, outcome);

@@ -72,6 +72,12 @@ export class RedisConnection implements ClientEnd {
     this.#input.push(chunk);
     for (let bytes = this.#input.next(); bytes !== undefined; bytes = this.#input.next()) {
       const value = decodeReply(bytes, 'latin1', RespError);
+      if (value instanceof RespError && value.text.includes('may or may not have been applied')) {
+        // These clients treat an unknown outcome like a lost connection.
+        this.socket.close();
+        this.closed();
+        return;
+      }
       if (this.#listener.push !== undefined && Array.isArray(value)) this.#listener.push(value);
       else {
         const reply = this.#waiting.shift();

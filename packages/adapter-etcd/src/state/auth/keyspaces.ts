@@ -11,6 +11,7 @@ export const AUTH: KeyspaceDefinition<AuthRecord> = {
   id: 17,
   name: 'etcd/auth',
   unnumbered: true,
+  conflicts: () => true,
   history: false,
   ordered: true,
   codec: authCodec,

@@ -81,6 +81,14 @@ function grantReply(
   return { kind: 'map', items };
 }
 
+/** The token in a waiter's result, or in a `grantReply`. */
+function grantedToken(result: LockGrant | Reply): Token | undefined {
+  if (typeof result === 'number') return result;
+  if (typeof result !== 'object' || result === null) return undefined;
+  if ('token' in result) return result.token;
+  return 'items' in result ? (result.items[1] as Token) : undefined;
+}
+
 /** Below this feature level, a member would mistake a shared lock for an exclusive one. */
 const SHARED_LEVEL = 2;
 
@@ -383,9 +391,11 @@ subcommands.set('acquire', {
   summary: 'Takes a lock and returns its fencing token, in a fair queue if asked to wait.',
   run: acquire,
   blocks,
+  waitMs: (argv) => parseAcquire(argv).blockMs ?? 0,
   served,
   giveBack: (argv, result) => {
-    const { token } = result as LockGrant;
+    const token = grantedToken(result as LockGrant | Reply);
+    if (token === undefined) return undefined;
     return ['LOCK', 'RELEASE', argv[2]!, argv[3]!, 'TOKEN', String(token)];
   },
   identified: true,

@@ -1,0 +1,74 @@
+import { BinaryWriter, type ByteString, NameMap, writeCommandHead } from '@lockstep/model';
+import type { Flow } from '@lockstep/replica';
+import { Compare_CompareResult, Compare_CompareTarget } from '../gen/rpc.ts';
+import { LeaderMonitor } from '../local/leader-monitor.ts';
+import type { EtcdServer } from '../local/server.ts';
+import { ProcedureId } from '../procedures/outcome.ts';
+import { MEMBER } from '../state/auth/records.ts';
+import type { EtcdRecord } from '../state/keyspace.ts';
+import { writeTxn } from '../state/operation.ts';
+import { keyBytes } from './replies.ts';
+
+/** What this member's Lock and Campaign calls know of one contender's key. */
+export class QueueKey {
+  calls = 0;
+  /** The key as the last of those calls put it. */
+  written: EtcdRecord | undefined;
+  /** No call, on any member, has been granted the lock with that key. */
+  isUnused = false;
+
+  put(record: EtcdRecord, isFirst: boolean): void {
+    const { written } = this;
+    const followsOwn =
+      written?.createRevision === record.createRevision && written.version + 1 === record.version;
+    this.isUnused = record.version === 1 || !isFirst || (followsOwn && this.isUnused);
+    this.written = record;
+  }
+}
+
+/**
+ * Calls with one name and lease share a key, and a retry can be on any member. So every call puts
+ * the key, and the last call to leave deletes an unused key only if no call has put it since.
+ */
+export class QueueKeys {
+  readonly leader: LeaderMonitor;
+  readonly #keys = new NameMap<QueueKey>();
+
+  constructor(server: EtcdServer) {
+    this.leader = new LeaderMonitor(server);
+  }
+
+  join(key: ByteString): QueueKey {
+    const shared = this.#keys.get(key) ?? new QueueKey();
+    this.#keys.set(key, shared);
+    shared.calls++;
+    return shared;
+  }
+
+  leave(key: ByteString, flow: Flow): void {
+    const shared = this.#keys.get(key)!;
+    if (--shared.calls > 0) return;
+    this.#keys.delete(key);
+    if (!shared.isUnused) return;
+    const range = { key: keyBytes(key), rangeEnd: Buffer.alloc(0) };
+    const isUnchanged = {
+      ...range,
+      result: Compare_CompareResult.EQUAL,
+      target: Compare_CompareTarget.MOD,
+      modRevision: shared.written!.modRevision,
+    };
+    const success = [{ requestDeleteRange: { ...range, prevKv: false } }];
+    // Delete as the member, since the client's token may have expired.
+    const writer = writeCommandHead(new BinaryWriter(128), ProcedureId.Txn, 1, MEMBER);
+    writeTxn(writer, { compare: [isUnchanged], success, failure: [] });
+    flow.cleanUp(writer.take());
+  }
+}
+
+const byServer = new WeakMap<EtcdServer, QueueKeys>();
+
+export function queueKeysOf(server: EtcdServer): QueueKeys {
+  const keys = byServer.get(server) ?? new QueueKeys(server);
+  byServer.set(server, keys);
+  return keys;
+}

@@ -1,0 +1,103 @@
+import { type Clock, type Index, probe, type Timer } from '@lockstep/model';
+import { type Arrival, LATE_MS } from '@lockstep/model/internal';
+
+/** The loop runs at every tick. After a longer gap, the process was not reading its sockets. */
+const FREEZE_MS = LATE_MS / 2;
+/** Requests within this time share one `Arrival`. */
+const RESOLUTION_MS = 5;
+/** Between two such timers, the event loop reads all sockets. */
+const POLL_MS = 5;
+/** A socket reports its end one poll after its last data. */
+const POLLS = 2;
+/** Connections that waited to be accepted prolong a backlog, and the wait for it, up to these. */
+const BACKLOG_MS_MAX = 500;
+const SETTLING_MS_MAX = 50;
+
+/** Dates this member's requests. Bytes read after a freeze are as old as the freeze. */
+export class Arrivals {
+  /** When the last freeze of more than `LATE_MS` ended. */
+  thawedMs = Number.NEGATIVE_INFINITY;
+  readonly #clock: Clock;
+  readonly #wake: () => void;
+  #beatMs: number;
+  #index: Index = 0;
+  #disruptedMs = Number.NEGATIVE_INFINITY;
+  #newest: Arrival | undefined;
+  /** The freeze whose backlog is being read. */
+  #freeze: Arrival | undefined;
+  #pollsLeft = 0;
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock, wake: () => void) {
+    this.#clock = clock;
+    this.#wake = wake;
+    this.#beatMs = clock.monotonicMs();
+  }
+
+  /** Called at the start of each iteration. */
+  beat(nowMs: number, applied: Index): void {
+    this.#noticeFreeze(nowMs);
+    this.#beatMs = nowMs;
+    this.#index = applied;
+  }
+
+  /** The member does not get its requests through the log in time. */
+  disrupted(nowMs: number): void {
+    this.#disruptedMs = nowMs;
+  }
+
+  connected(): void {
+    this.#pollsLeft = POLLS;
+  }
+
+  /** True just after a freeze, until the sockets have reported which callers have gone. */
+  isSettling(nowMs: number): boolean {
+    return this.#freeze !== undefined && nowMs - this.thawedMs < SETTLING_MS_MAX;
+  }
+
+  /** The arrival of what is read now. */
+  now(latestMs = this.#clock.monotonicMs()): Arrival {
+    this.#noticeFreeze(latestMs);
+    if (this.#freeze !== undefined) return this.#freeze;
+    if (this.#newest === undefined || latestMs - this.#newest.latestMs > RESOLUTION_MS) {
+      this.#newest = { earliestMs: latestMs, latestMs, index: this.#index };
+    }
+    return this.#newest;
+  }
+
+  /**
+   * The arrival that counts for a request that is submitted now. On a healthy member, its wait
+   * behind other requests does not count, or the end of every long pipeline would be late.
+   */
+  counted(read: Arrival | undefined, nowMs: number): Arrival {
+    const now = this.now(nowMs);
+    return read !== undefined && read.earliestMs <= this.#disruptedMs ? read : now;
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #noticeFreeze(nowMs: number): void {
+    if (nowMs - this.#beatMs <= FREEZE_MS) return;
+    probe('requests dated back to a freeze');
+    // Two freezes without a poll between them are one.
+    const unread = this.#pollsLeft === POLLS ? this.#freeze : undefined;
+    const earliestMs = unread?.earliestMs ?? this.#beatMs;
+    this.#freeze = { earliestMs, latestMs: nowMs, index: unread?.index ?? this.#index };
+    if (nowMs - this.#beatMs > LATE_MS) this.thawedMs = this.#disruptedMs = nowMs;
+    this.#beatMs = nowMs;
+    this.#pollsLeft = POLLS;
+    this.#timer?.cancel();
+    this.#awaitPoll();
+  }
+
+  #awaitPoll(): void {
+    this.#timer = this.#clock.setTimer(POLL_MS, () => {
+      const passedMs = this.#clock.monotonicMs() - this.#freeze!.latestMs;
+      if (--this.#pollsLeft > 0 && passedMs < BACKLOG_MS_MAX) this.#awaitPoll();
+      else this.#freeze = undefined;
+      this.#wake();
+    });
+  }
+}

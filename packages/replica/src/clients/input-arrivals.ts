@@ -1,0 +1,49 @@
+import type { Arrival } from '@lockstep/model/internal';
+import type { Arrivals } from './arrivals.ts';
+
+/** Further chunks count as part of the last one, which makes them older than they are. */
+const CHUNKS_MAX = 256;
+/** What is read this soon after a pause may have waited in the socket. */
+const RESUMING_MS = 100;
+
+/** When the buffered bytes of one connection arrived. */
+export class InputArrivals {
+  readonly #arrivals: Arrivals | undefined;
+  /** Oldest first, each with the offset of its first byte in the connection's input. */
+  readonly #chunks: { start: number; arrival: Arrival }[] = [];
+  #bytes = 0;
+  #paused: Arrival | undefined;
+  #resumedMs = 0;
+
+  constructor(arrivals: Arrivals | undefined) {
+    this.#arrivals = arrivals;
+  }
+
+  /** `isDrained`: all earlier bytes belong to requests that have started. */
+  received(bytes: number, isDrained: boolean): void {
+    const now = this.#arrivals?.now();
+    if (now === undefined) return;
+    if (now.earliestMs - this.#resumedMs > RESUMING_MS) this.#paused = undefined;
+    const arrival = this.#paused ?? now;
+    const chunks = this.#chunks;
+    if (chunks.at(-1)?.arrival !== arrival && (isDrained || chunks.length < CHUNKS_MAX)) {
+      chunks.push({ start: this.#bytes, arrival });
+    }
+    if (isDrained && chunks.length > 1) chunks.splice(0, chunks.length - 1);
+    this.#bytes += bytes;
+  }
+
+  /** The adapter stops or resumes reading the socket. */
+  setPaused(isPaused: boolean): void {
+    const now = this.#arrivals?.now();
+    if (isPaused) this.#paused = now;
+    this.#resumedMs = now?.latestMs ?? 0;
+  }
+
+  /** The arrival of the request that this many received bytes follow. Ask in request order. */
+  before(bytes: number): Arrival | undefined {
+    const chunks = this.#chunks;
+    while (chunks.length > 1 && chunks[1]!.start < this.#bytes - bytes) chunks.shift();
+    return chunks[0]?.arrival ?? this.#arrivals?.now();
+  }
+}
