@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest';
+import { BinaryFormatError, decodeEntry, EntryKind, encodeEntry } from '../src/index.ts';
+
+const run = { origin: 2, incarnation: 1, first: 1, commands: [] };
+const plain = { kind: EntryKind.Commands, time: 0, wall: 0, renewals: [], runs: [run, run, run] };
+const newer = { revision: 9, keys: [0xfffffffe], counts: [1, 'all', 'not-late'] as const };
+
+it('stores late runs and unreachable members after the runs', () => {
+  const entry = { ...plain, unreachable: [3], newer };
+  const bytes = encodeEntry(entry);
+  const tail = [1, 3, 9, 1, 254, 255, 255, 255, 3, 1, 0];
+  expect([...bytes]).toEqual([2, ...encodeEntry(plain).subarray(1), ...tail]);
+  expect(decodeEntry(bytes)).toEqual(entry);
+});
+
+it('refuses a run that names more keys than the entry has', () => {
+  const bytes = encodeEntry({ ...plain, newer: { ...newer, counts: [2, 0, 0] } });
+  expect(() => decodeEntry(bytes)).toThrow(BinaryFormatError);
+});

@@ -1,0 +1,106 @@
+import { describe, expect, it } from 'vitest';
+import { journalCommand } from './journal-extension.ts';
+import { type TestMember, World, type WorldOptions } from './test-world.ts';
+
+function started(options?: WorldOptions) {
+  const world = new World(options);
+  const leader = world.elect();
+  world.time.advance(1000);
+  const [one, two] = world.followers() as [TestMember, TestMember];
+  return { world, time: world.time, leader, one, two };
+}
+
+/** A client's write of that key. */
+function request(member: TestMember, key: string, pipeline?: object) {
+  const caller = { isGone: false, outcome: 'none', ...(pipeline && { pipeline }) };
+  member.replica.submit(journalCommand(key), {
+    caller,
+    applied: ({ kind }) => Object.assign(caller, { outcome: kind }),
+    failed: ({ code }) => Object.assign(caller, { outcome: code }),
+  });
+  return caller;
+}
+
+describe('a request that is held up', () => {
+  it('fails only if a client of another member has changed its key', () => {
+    const { world, time, one, two } = started();
+    world.isolate(one);
+    request(two, 'before');
+    time.advance(500);
+    const late = ['before', 'shared', 'own', 'own'].map((key) => request(one, key));
+    time.advance(400);
+    request(two, 'shared');
+    time.advance(200);
+    world.rejoin(one);
+    time.advance(1000);
+    expect(late.map(({ outcome }) => outcome)).toEqual(['done', 'HELD_UP', 'done', 'done']);
+    for (const { journal } of world.members) {
+      expect(journal).toEqual(['before', 'shared', 'before', 'own', 'own']);
+    }
+  });
+
+  it('is as old as the freeze before it was read', () => {
+    const { time, one, two } = started();
+    one.stalledUntilMs = time.monotonicMs() + 600;
+    time.advance(500);
+    request(two, 'key');
+    time.advance(102);
+    const old = request(one, 'key');
+    time.advance(50);
+    const fresh = request(one, 'key');
+    time.advance(500);
+    expect([old.outcome, fresh.outcome]).toEqual(['HELD_UP', 'done']);
+  });
+
+  it('fails if the leader no longer knows what has changed since', () => {
+    const { world, time, leader, one } = started();
+    world.isolate(one);
+    const late = request(one, 'key');
+    time.advance(400);
+    request(leader, 'key');
+    for (let i = 0; i < 66_000; i++) leader.replica.submit(journalCommand('other'));
+    time.advance(200);
+    world.rejoin(one);
+    time.advance(1000);
+    expect(late.outcome).toBe('HELD_UP');
+  });
+
+  it.each([5, 6])('is withdrawn with its pipeline if its caller has gone, at level %i', (level) => {
+    const { world, time, leader, one } = started({ featureLevel: level });
+    const pipeline = {};
+    world.isolate(one);
+    request(one, 'old', pipeline).isGone = true;
+    time.advance(400);
+    request(one, 'follows', pipeline).isGone = true;
+    request(one, 'sent and closed').isGone = true;
+    world.rejoin(one);
+    time.advance(1000);
+    expect(leader.journal).toEqual(['sent and closed']);
+  });
+});
+
+it.each([3, 5])('a failover of %i members fails no write of a busy key', (members) => {
+  const { world, time, leader } = started({ members });
+  const followers = world.followers();
+  const requests = [];
+  for (let ms = 0; ms < 4000; ms += 20) {
+    if (ms === 200) leader.stalledUntilMs = time.monotonicMs() + 60_000;
+    for (const member of followers) requests.push(request(member, 'busy'));
+    time.advance(20);
+  }
+  time.advance(1000);
+  expect(new Set(requests.map(({ outcome }) => outcome))).toEqual(new Set(['done']));
+});
+
+it('a clean-up outlasts the request timeout and its incarnation, and applies once', () => {
+  const { world, time, leader, one } = started();
+  const { incarnation, clients } = one.replica;
+  const client = clients!.connect({ protocol: '', host: '', describe: () => ({}), close() {} });
+  world.isolate(one);
+  client.newFlow().cleanUp(journalCommand('given back'));
+  time.advance(20_000);
+  world.rejoin(one);
+  time.advance(3000);
+  expect(one.replica.incarnation).toBeGreaterThan(incarnation);
+  expect(leader.journal).toEqual(['given back']);
+});
