@@ -22,6 +22,7 @@ describe('the table of waiting commands', () => {
         db: 0,
         spec: commandTable.get('lock')!.subcommands!.get('acquire'),
         argv: ['LOCK', 'ACQUIRE', key, 'me'],
+        owner: { isGone: false },
       });
     waits.add(slotOf(7, 'gone'), session);
     waits.add(slotOf(8, 'kept'), session);

@@ -130,6 +130,8 @@ class Member implements MemberReplica {
   #leader: MemberId = 0;
   #configuration: Configuration | undefined;
   #closing = false;
+  /** `#regainTrust` continues once this process's hello is applied. */
+  #awaitsHello = false;
   #featureLevel = 0;
   readonly #undone = new UndoneRecorder();
 
@@ -404,6 +406,10 @@ class Member implements MemberReplica {
   #afterIteration(): void {
     const loop = this.#loop;
     this.#incarnations.afterIteration();
+    if (this.#awaitsHello && loop.machine.lastSequence(this.member, this.incarnation) > 0) {
+      this.#awaitsHello = false;
+      this.#regainTrust();
+    }
     this.#views.look();
     loop.meter?.afterIteration();
     const { featureLevel } = loop.machine;
@@ -440,7 +446,7 @@ class Member implements MemberReplica {
       reached: () => {
         const { machine, forwarder } = this.#loop;
         if (machine.lastSequence(this.member, forwarder.incarnation) === 0) {
-          this.#loop.options.clock.setTimer(this.#loop.settings.tickMs, () => this.#regainTrust());
+          this.#awaitsHello = true;
           return;
         }
         this.#recovered.trust.mayVote = true;

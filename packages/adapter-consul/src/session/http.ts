@@ -105,7 +105,7 @@ export class HttpFront implements CallHost {
         call.listingSlot?.leave();
         this.#release(call);
       }
-      connection.client.end();
+      connection.flow.linger(() => connection.client.end());
     });
   }
 

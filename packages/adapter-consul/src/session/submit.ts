@@ -54,7 +54,7 @@ class CallOwner implements Caller {
   }
 }
 
-/** Submits a command in the call's flow, unless the client leaves. An error fails the call. */
+/** Submits a command in the call's flow. An error fails the call. */
 export function submit<R>({ queries }: Context, call: Call, write: Write<R>): void {
   const { refused = (reply: Reply) => call.reply(reply) } = write;
   const flow = queries.flowOf(call);
@@ -68,7 +68,8 @@ export function submit<R>({ queries }: Context, call: Call, write: Write<R>): vo
     write.appliedLate,
   );
   flow.write(write.kind, bytes, () => {
-    if (call.isAbandoned) return;
+    // A call's own flow closes soon after its client has left. The shared flow does not.
+    if (call.isAbandoned && call.flow === undefined) return;
     flow.submit(write.encode(call.principal), {
       caller,
       applied(outcome) {
@@ -120,7 +121,8 @@ export function submitTxn(
     },
     applied(result) {
       if (result !== 'outdated') call.reply(answer(result));
-      else if (tries < triesMax(context)) submitTxn(context, call, operations, answer, tries + 1);
+      else if (tries < triesMax(context) && !call.isAbandoned)
+        submitTxn(context, call, operations, answer, tries + 1);
       else call.reply(OVERTAKEN);
     },
   });

@@ -40,12 +40,11 @@ export class Outage {
     this.#wasCutOff = quorum.isLost;
     this.#beats = replica.inContact && !replica.status().stalledMs ? 0 : this.#beats + 1;
     if (this.#beats <= 2 && !isCutOff) return;
-    // Sentinel and Cluster clients look for the new master when their connection closes.
+    // Sentinel clients look for the new master only when their connection closes.
     const hasSentinels = isNew && publishedMembers(this.#server, 'redis-sentinel').length > 0;
     for (const session of [...this.#sessions.values()]) {
       session.endWait(isCutOff);
-      if (session.mode === 'standalone' ? hasSentinels : isNew && session.mode === 'cluster')
-        session.destroy();
+      if (hasSentinels && session.mode === 'standalone') session.destroy();
     }
   }
 }

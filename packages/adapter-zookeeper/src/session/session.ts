@@ -7,7 +7,7 @@ import {
   type Sliced,
   type Timer,
 } from '@lockstep/model';
-import { countWork, LATE_MS, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model/internal';
 import { type Client, type Flow, readIndex } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { namesForAcls } from '../local/authentication.ts';
@@ -216,12 +216,8 @@ export class Session implements Watcher, AclAuthor {
 
   /** The client has hung up. What it has just sent still starts, unless it is held for long. */
   hungUp(): void {
-    if (!this.isOpen || !this.flow.isHeld) {
-      this.close();
-      return;
-    }
-    this.#linger ??= this.server.settings.clock.setTimer(LATE_MS, () => this.close());
-    this.flow.run(() => this.close());
+    if (this.isOpen) this.flow.linger(() => this.close());
+    else this.close();
   }
 
   /** Accepts no more requests, and closes after the last pending reply. */

@@ -1,5 +1,5 @@
 import { type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
-import { countWork, takeWork, WORK } from '@lockstep/model/internal';
+import { countWork, LATE_MS, takeWork, WORK } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Budget } from './budget.ts';
 import type { Client, ClientHost } from './client.ts';
@@ -185,6 +185,26 @@ export class Flow implements Waiting {
       if (step.done === true) done(step.value);
       return step.done !== true;
     });
+  }
+
+  /**
+   * For a client that has hung up: what it has just sent should still start. Calls `close` once the
+   * tasks have finished, or after `LATE_MS`. `close` must close this flow.
+   */
+  linger(close: () => void): void {
+    const timer = this.isHeld && this.#dispatcher.clock.setTimer?.(LATE_MS, close);
+    if (!timer) {
+      close();
+      return;
+    }
+    const last = (): void => {
+      if (this.backlog > 1) this.run(last);
+      else {
+        timer.cancel();
+        close();
+      }
+    };
+    this.run(last);
   }
 
   /** Drops the tasks that have not finished. `submit` still works. */
