@@ -1,5 +1,6 @@
 import { ascending, type ByteString, copyBytes, equalBytes, type Revision } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
+import { confirmKey } from '@lockstep/state-machine/internal';
 import type { Tenant } from '@lockstep/tenants';
 import { deleteEntries, putEntry } from './entry-writes.ts';
 import { pairsUnder } from './indexes.ts';
@@ -26,6 +27,8 @@ export class Draft {
   readonly #changes = new Map<ByteString, EntryRecord | undefined>();
   /** Keys that a session acquired, and whether it held them already. */
   #acquired: Map<ByteString, 'granted' | 'repeated'> | undefined;
+  /** Keys that a write found as it wanted them. */
+  readonly #confirmed: ByteString[] = [];
 
   /** Changes will have `revision`. */
   constructor(reader: StateReader, revision: Revision, tenant?: Tenant) {
@@ -62,7 +65,10 @@ export class Draft {
   /** A write that changes nothing leaves the index alone. */
   put(key: ByteString, entry: Entry): EntryRecord {
     const before = this.get(key);
-    if (before !== undefined && isSame(before.value, entry)) return before;
+    if (before !== undefined && isSame(before.value, entry)) {
+      this.#confirmed.push(key);
+      return before;
+    }
     const record = {
       value: { ...entry, value: copyBytes(entry.value) },
       createRevision: before?.createRevision ?? this.#revision,
@@ -81,6 +87,7 @@ export class Draft {
 
   delete(key: ByteString): void {
     if (this.get(key) !== undefined) this.#changes.set(key, undefined);
+    else this.#confirmed.push(key);
   }
 
   /** True if the commit ends the grant of the key's current holder. */
@@ -100,6 +107,7 @@ export class Draft {
       if (this.endsHold(key)) tx.delete(...holdPlaceOf(key));
       if (after === undefined || after.createRevision === this.#revision) deleted.push(key);
     }
+    for (const key of this.#confirmed) confirmKey(tx, ENTRIES, key);
     deleteEntries(tx, deleted);
     for (const [key, after] of this.#changes) if (after) putEntry(tx, key, after.value);
     for (const key of this.#acquired?.keys() ?? []) this.#hold(tx, key);

@@ -54,15 +54,16 @@ export function putOperation(
   key: ByteString,
   value: Buffer,
   lease: bigint,
-  ignoreValue = false,
+  options?: { readonly prevKv: boolean; readonly ignoreValue: boolean },
 ): TxnRequest['success'] {
   const requestPut = {
     key: keyBytes(key),
     value,
     lease,
     prevKv: false,
-    ignoreValue,
+    ignoreValue: false,
     ignoreLease: false,
+    ...options,
   };
   return [{ requestPut }];
 }
@@ -161,7 +162,7 @@ export class QueueEntry {
       return;
     }
     const put = putOperation(this.key, value, leaseId);
-    const again = putOperation(this.key, value, leaseId, !proclaims);
+    const again = putOperation(this.key, value, leaseId, { prevKv: true, ignoreValue: !proclaims });
     const request =
       this.#revision === 0
         ? ifCreatedAt(this.key, 0, put, again)
@@ -169,7 +170,8 @@ export class QueueEntry {
     this.#isEntering = true;
     const reply = txnReply((error, result) => {
       this.#isEntering = this.#isSubmitted = false;
-      if (result?.results.length) this.#notePut();
+      const step = result?.results[0];
+      if (step?.kind === 'put') this.#notePut(step.put.previous?.modRevision ?? 0);
       if (error !== undefined) this.#finish(error);
       else if (this.#call.cancelled) this.#leave();
       else this.#look();
@@ -187,15 +189,14 @@ export class QueueEntry {
     this.#server.submit(writer, waiter, (error) => this.#finish(error));
   }
 
-  #notePut(): void {
+  #notePut(replaced: Revision): void {
     const record = this.#own();
     if (record === undefined) return;
     this.#entered ||= this.#server.replica.state.revision;
     this.#revision = record.createRevision;
-    this.#wasFirst = record.version > 1 && this.#predecessor() === undefined;
-    // The call may be over, so it joins again.
-    this.#keys.join(this.key).put(record, this.#wasFirst);
-    this.#keys.leave(this.key, this.#server.connectionOf(this.#call).writes);
+    this.#wasFirst = replaced !== 0 && this.#predecessor() === undefined;
+    const { writes } = this.#server.connectionOf(this.#call);
+    this.#keys.put(this.key, record, replaced, this.#wasFirst, writes);
   }
 
   #own(): EtcdRecord | undefined {

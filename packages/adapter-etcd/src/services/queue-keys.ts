@@ -1,4 +1,10 @@
-import { BinaryWriter, type ByteString, NameMap, writeCommandHead } from '@lockstep/model';
+import {
+  BinaryWriter,
+  type ByteString,
+  NameMap,
+  type Revision,
+  writeCommandHead,
+} from '@lockstep/model';
 import type { Flow } from '@lockstep/replica';
 import { Compare_CompareResult, Compare_CompareTarget } from '../gen/rpc.ts';
 import { LeaderMonitor } from '../local/leader-monitor.ts';
@@ -9,6 +15,8 @@ import type { EtcdRecord } from '../state/keyspace.ts';
 import { writeTxn } from '../state/operation.ts';
 import { keyBytes } from './replies.ts';
 
+const CLEAN_UPS_MAX = 4096;
+
 /** What this member's Lock and Campaign calls know of one contender's key. */
 export class QueueKey {
   calls = 0;
@@ -16,14 +24,6 @@ export class QueueKey {
   written: EtcdRecord | undefined;
   /** No call, on any member, has been granted the lock with that key. */
   isUnused = false;
-
-  put(record: EtcdRecord, isFirst: boolean): void {
-    const { written } = this;
-    const followsOwn =
-      written?.createRevision === record.createRevision && written.version + 1 === record.version;
-    this.isUnused = record.version === 1 || !isFirst || (followsOwn && this.isUnused);
-    this.written = record;
-  }
 }
 
 /**
@@ -33,6 +33,8 @@ export class QueueKey {
 export class QueueKeys {
   readonly leader: LeaderMonitor;
   readonly #keys = new NameMap<QueueKey>();
+  /** The mod revisions that the newest clean-ups expect. A put can get in before its clean-up. */
+  readonly #cleanUps = new Set<Revision>();
 
   constructor(server: EtcdServer) {
     this.leader = new LeaderMonitor(server);
@@ -45,17 +47,31 @@ export class QueueKeys {
     return shared;
   }
 
+  /** A call has put the key, perhaps after it has left. `replaced` is 0 for a new key. */
+  put(key: ByteString, record: EtcdRecord, replaced: Revision, isFirst: boolean, flow: Flow): void {
+    const shared = this.join(key);
+    const wasUnused =
+      shared.written?.modRevision === replaced ? shared.isUnused : this.#cleanUps.has(replaced);
+    shared.isUnused = replaced === 0 || !isFirst || wasUnused;
+    shared.written = record;
+    this.leave(key, flow);
+  }
+
   leave(key: ByteString, flow: Flow): void {
     const shared = this.#keys.get(key)!;
     if (--shared.calls > 0) return;
     this.#keys.delete(key);
     if (!shared.isUnused) return;
+    const { modRevision } = shared.written!;
+    if (this.#cleanUps.add(modRevision).size > CLEAN_UPS_MAX) {
+      this.#cleanUps.delete(this.#cleanUps.values().next().value!);
+    }
     const range = { key: keyBytes(key), rangeEnd: Buffer.alloc(0) };
     const isUnchanged = {
       ...range,
       result: Compare_CompareResult.EQUAL,
       target: Compare_CompareTarget.MOD,
-      modRevision: shared.written!.modRevision,
+      modRevision,
     };
     const success = [{ requestDeleteRange: { ...range, prevKv: false } }];
     // Delete as the member, since the client's token may have expired.

@@ -197,7 +197,7 @@ export class CommandExecution implements Execution {
 
   show(argv: readonly ByteString[]): void {
     const event: CalledEvent = { kind: 'called', db: this.db, argv };
-    if (this.tx?.wanted === true) this.tx.emit(REDIS_PROTOCOL, event);
+    if (this.tx?.wanted === true) this.tx.emit(REDIS_PROTOCOL, event, true);
     else this.#called?.(event);
   }
 

@@ -52,7 +52,7 @@ export function runQueued(
     const { tx, client } = first;
     if (client === undefined) continue;
     const event: LocalStepEvent = { kind: 'turn', connection: client.id, results };
-    if (tx?.wanted === true) tx.emit(REDIS_PROTOCOL, event);
+    if (tx?.wanted === true) tx.emit(REDIS_PROTOCOL, event, true);
     options = { ...first, principal, client: { ...client, tracked } };
   }
   runUpTo(commands.length);

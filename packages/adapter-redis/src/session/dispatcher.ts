@@ -403,14 +403,20 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     if (reply === null || reply === 0) noteRefusedAttempt(this.#core.awaited, slot, reply);
     slot.hasWaited = isQueued(reply);
     if (isQueued(reply)) this.#core.waits.add(slot, session);
-    else if (this.#hasGivenUp(slot) && this.#core.waits.giveBack(slot, session, reply))
+    else if (
+      this.#hasGivenUp(slot) &&
+      this.#core.waits.giveBack(slot, session, reply, outcome.revision)
+    )
       this.settle(slot, replyOf(new LockstepError('HELD_UP'))!);
     else this.settle(slot, session.closed ? reply : completedReply(session, slot, reply));
     if (session.hasSentAll) this.stopWaiting();
   }
 
-  #hasGivenUp({ submittedMs }: LoggedSlot): boolean {
-    return this.isGone && this.#session.server.clock.monotonicMs() - submittedMs > LATE_MS;
+  /** A half-closed client may still read. One that closes after a plain write needs no reply. */
+  #hasGivenUp(slot: LoggedSlot): boolean {
+    const { closed, server } = this.#session;
+    if (closed && this.blocking === slot) return true;
+    return this.isGone && server.clock.monotonicMs() - slot.submittedMs > LATE_MS;
   }
 
   /** The client already has an error or a timeout for this command. */
@@ -418,12 +424,14 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     if (outcome.kind === 'void') return;
     if (mayOpenLease(slot)) this.#lease.adopt(slot.submittedMs);
     if (isQueued(outcome.result as Reply)) this.#core.waits.add(slot, this.#session);
-    else this.#core.waits.giveBack(slot, this.#session, outcome.result);
+    else this.#core.waits.giveBack(slot, this.#session, outcome.result, outcome.revision);
   }
 
   settle(slot: Slot, reply: Reply): void {
     if (this.#session.closed) return;
     if (this.blocking === slot) this.blocking = undefined;
+    // The requests behind a wait were not held up: their client meant them to start now.
+    if (slot.hasWaited) this.#session.flow.client.input.received(0, true);
     this.#complete(slot, reply);
     this.#session.proceed();
   }

@@ -106,8 +106,8 @@ export class LoggedSlot extends Slot implements Caller, CommandWaiter {
     return this.owner.isGone || this.reply !== undefined;
   }
 
-  get pipeline(): object {
-    return this.owner;
+  get pipeline(): object | undefined {
+    return this.owner.isGone ? this.owner : undefined;
   }
 
   appliedLate(outcome: CommandOutcome): void {

@@ -138,8 +138,8 @@ export class WaitTable {
   }
 
   /** False if the command got nothing that can be given back. */
-  giveBack(slot: LoggedSlot, session: BlockedSession, result: unknown): boolean {
-    const words = slot.spec.giveBack?.(slot.argv ?? [], result);
+  giveBack(slot: LoggedSlot, session: BlockedSession, result: unknown, revision?: number): boolean {
+    const words = slot.spec.giveBack?.(slot.argv ?? [], result, revision);
     if (words === undefined) return false;
     const origin = { principal: MEMBER, db: slot.db, client: undefined };
     session.flow.cleanUp(encodeWords(this.#encoder, origin, words));

@@ -51,8 +51,15 @@ export interface CommandSpec {
   readonly reread?: (argv: readonly ByteString[], result: unknown) => readonly ByteString[];
   /** The reply of a blocked command that times out. Default: null. */
   readonly unserved?: Reply;
-  /** Returns a command that gives back a result or reply that its client will not get. */
-  readonly giveBack?: (argv: readonly ByteString[], result: unknown) => ByteString[] | undefined;
+  /**
+   * Returns a command that gives back what its client will not get: a waiter's result, or the reply
+   * of a command that took `revision`.
+   */
+  readonly giveBack?: (
+    argv: readonly ByteString[],
+    result: unknown,
+    revision?: number,
+  ) => ByteString[] | undefined;
   /** EXEC depends on this command's result (WATCH). */
   readonly watches?: boolean;
   /** The log entry includes the client's identity, which LOCK shows to others. */

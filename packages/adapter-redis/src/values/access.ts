@@ -1,5 +1,6 @@
 import { type ByteString, invariant, NO_LEASE } from '@lockstep/model';
 import { mayTake, type PutOptions, type Transaction } from '@lockstep/state-machine';
+import { confirmKey } from '@lockstep/state-machine/internal';
 import { dropElements, spendOnName } from '../state/collections.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
@@ -123,6 +124,7 @@ export function deleteKey(execution: Execution, key: ByteString): boolean {
   dropFormer(execution, key);
   const gone = writing(execution).delete(keyspaceOf(execution.db), key) !== undefined;
   if (gone) execution.notify('g', 'del', key);
+  else confirmKey(writing(execution), keyspaceOf(execution.db), key);
   return gone;
 }
 

@@ -102,7 +102,6 @@ export function replyOf(failure: LockstepError): ErrorReply | undefined {
       return NO_LEADER;
     case 'NOT_READY':
       return error('LOADING Lockstep is loading the dataset in memory');
-    case 'HELD_UP':
     case 'OVERLOADED':
       return error(`TRYAGAIN ${asBytes(failure.message)}`);
     case 'NO_SPACE':

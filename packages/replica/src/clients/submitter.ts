@@ -30,7 +30,7 @@ export interface Caller {
   /** It has cancelled or disconnected. False proves nothing. */
   readonly isGone: boolean;
   /** Shared by commands that must apply without a gap, such as those of one connection. */
-  readonly pipeline?: object;
+  readonly pipeline?: object | undefined;
   /** Called if the command is applied after its waiter got UNKNOWN_OUTCOME. */
   readonly appliedLate?: ((outcome: CommandOutcome) => void) | undefined;
 }

@@ -122,7 +122,8 @@ export class BridgeWrites implements BridgePart {
     this.#claimants = (this.#claimants ?? new NameMap()).set(lock.name, shortened(claimant));
     const turn = reservedTurn(tx, lockPlace, this.#claimantAt(lockPlace));
     const kind = kindOf(tx, lock, place);
-    if (turn === undefined || kind.form !== 'key' || this.#seen < tx.events.length) return;
+    if (turn === undefined || kind.form !== 'key') return;
+    if (tx.events.slice(this.#seen).some((event) => !('isOptional' in event))) return;
     // The turn is reserved for another client. A script reads the key before it writes, so the key
     // must look taken. `showHead` deletes this mirror at the end of the transaction.
     probe('bridged turn kept for its claimant');

@@ -44,6 +44,8 @@ export interface AdapterEvent {
   readonly kind: 'door';
   readonly door: string;
   readonly payload: unknown;
+  /** Not every member or release emits it, so apply must not depend on its presence. */
+  readonly isOptional?: true;
 }
 
 /** A waiter has left its queue. Only its origin replies to the client. */

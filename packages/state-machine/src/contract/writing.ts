@@ -104,7 +104,7 @@ export interface Transaction extends StateReader {
   removeFence(resource: ByteString): boolean;
   setOption(option: ClusterOption, value: number | string | boolean): void;
 
-  emit(protocol: string, payload: unknown): void;
+  emit(protocol: string, payload: unknown, isOptional?: true): void;
   /** Counts work against the transaction's budget. Throws BudgetExceeded. */
   spend(steps: number): void;
   readonly stepsLeft: number;

@@ -17,6 +17,7 @@ import {
 } from '../records/lock-claim.ts';
 import { LATE_REQUESTS_LEVEL } from '../store/feature-level.ts';
 import { LOCK_BARGING_OPTION } from '../store/option-table.ts';
+import { confirmKey, noteChanged } from '../transaction/overtaking.ts';
 import { closeLock, isClosed } from './closed-lock.ts';
 import { ASKING_AGAIN_LEVEL, grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
 import { addLifetime, extendLifetimes, mayBeLate } from './lock-lifetimes.ts';
@@ -227,11 +228,15 @@ export function releaseLock(
   keep?: number,
 ): ReleaseOutcome {
   const record = heldBy(tx, keyspace, name, owner, token);
+  if (tx.get(keyspace, name) === undefined) confirmKey(tx, keyspace, name);
   if (record === undefined) return { kind: 'not-held' };
   const note = tx.lockNote(keyspace, name);
   const held = note?.holds ?? 1;
   const holds = keep ?? held - 1;
-  if (holds >= held) return { kind: 'still-held', holds: held };
+  if (holds >= held) {
+    confirmKey(tx, keyspace, name);
+    return { kind: 'still-held', holds: held };
+  }
   if (note?.sharers !== undefined) {
     releaseShare(tx, keyspace, name, owner);
     return { kind: 'released', token: record.token };
@@ -239,6 +244,7 @@ export function releaseLock(
   if (note !== undefined && holds > 0) {
     // A lock record changed, so a revision is taken even though only the note is rewritten.
     tx.takeRevision();
+    noteChanged(tx, keyspace, name);
     tx.setLockNote(keyspace, name, { ...note, holds });
     return { kind: 'still-held', holds };
   }

@@ -4,6 +4,7 @@ import type { ByteString, LogEntry, Revision } from '@lockstep/model';
 import type { AnyKeyspace, StateEvent, Transaction } from '../contract.ts';
 
 const CONFIRMED = 'confirmed-key';
+const NOTE_CHANGED = 'changed-note';
 
 /** FNV-1a. It is stored in entries. A collision only refuses a late command needlessly. */
 function hashOf({ id }: AnyKeyspace, key: ByteString): number {
@@ -14,13 +15,20 @@ function hashOf({ id }: AnyKeyspace, key: ByteString): number {
 
 /** The client now relies on this key as it is, so it is protected as if it had been changed. */
 export function confirmKey(tx: Transaction, keyspace: AnyKeyspace, key: ByteString): void {
-  tx.emit(CONFIRMED, hashOf(keyspace, key));
+  tx.emit(CONFIRMED, hashOf(keyspace, key), true);
+}
+
+/** A change of a lock that leaves its record alone. It conflicts like a change of the record. */
+export function noteChanged(tx: Transaction, keyspace: AnyKeyspace, key: ByteString): void {
+  tx.emit(NOTE_CHANGED, hashOf(keyspace, key), true);
 }
 
 /** The hash of the key that an event protects from late commands. A clear has its keyspace's id. */
 export function protectedKeyOf(event: StateEvent): number | undefined {
   if (event.kind === 'door')
-    return event.door === CONFIRMED ? (event.payload as number) : undefined;
+    return event.door === CONFIRMED || event.door === NOTE_CHANGED
+      ? (event.payload as number)
+      : undefined;
   if (event.kind === 'clear') return event.keyspace.unnumbered ? undefined : event.keyspace.id;
   if (event.kind !== 'change') return undefined;
   const { keyspace, key, previous, record } = event;
@@ -47,15 +55,17 @@ export class Overtaking {
   }
 
   #conflicts(event: StateEvent, count: number | 'all'): boolean {
-    if (event.kind !== 'change' && event.kind !== 'clear') return false;
+    if (event.kind === 'door' && event.door === CONFIRMED) return false;
     const key = protectedKeyOf(event);
     if (key === undefined) return false;
     if (count === 'all') return true;
     const { revision } = this.#newer;
     if (event.kind === 'clear') return count > 0 || this.#afterExpiry > revision;
+    const isListed = (hash: number): boolean => (this.#positions.get(hash) ?? count) < count;
+    if (event.kind !== 'change') return isListed(key);
     // An expiry that the leader had not applied may have passed the lock to a waiter.
     const changedAt = event.previous?.modRevision ?? 0;
     if (changedAt > revision && changedAt <= this.#afterExpiry) return true;
-    return [key, event.keyspace.id].some((one) => (this.#positions.get(one) ?? count) < count);
+    return isListed(key) || isListed(event.keyspace.id);
   }
 }

@@ -403,8 +403,9 @@ export class MachineTransaction extends StoreReader implements Transaction {
     });
   }
 
-  emit(protocol: string, payload: unknown): void {
-    this.tell({ kind: 'door', door: protocol, payload });
+  emit(protocol: string, payload: unknown, isOptional?: true): void {
+    const event = { kind: 'door', door: protocol, payload } as const;
+    this.tell(isOptional ? { ...event, isOptional } : event);
   }
 
   get stepsLeft(): number {

@@ -71,7 +71,7 @@ export abstract class RedisProtocolClient extends ConnectedClient<RedisConnectio
 
 /** Errors that any command may get during faults. The command has not taken effect. */
 export function isOperating({ text }: RespError): boolean {
-  return /^(CLUSTERDOWN|TRYAGAIN|LOADING)/.test(text);
+  return /^(CLUSTERDOWN|TRYAGAIN|LOADING|ERR the request was held up)/.test(text);
 }
 
 interface Request {

@@ -393,9 +393,10 @@ subcommands.set('acquire', {
   blocks,
   waitMs: (argv) => parseAcquire(argv).blockMs ?? 0,
   served,
-  giveBack: (argv, result) => {
+  giveBack: (argv, result, revision) => {
     const token = grantedToken(result as LockGrant | Reply);
-    if (token === undefined) return undefined;
+    // An older token belongs to a hold that an earlier command began.
+    if (token === undefined || token !== (revision ?? token)) return undefined;
     return ['LOCK', 'RELEASE', argv[2]!, argv[3]!, 'TOKEN', String(token)];
   },
   identified: true,
