@@ -17,6 +17,8 @@ export interface ConnectOptions {
   readonly password?: string | undefined;
   /** How long a request keeps trying members before an `UnreachableError`. Default: 10,000. */
   readonly timeout?: number | undefined;
+  /** How long a hold is still renewed after its holder was asked to stop. Default: 5,000. */
+  readonly grace?: number | undefined;
 }
 
 /** PEM contents, not file names. */
@@ -45,6 +47,15 @@ export interface HoldOptions extends CancelOptions {
 export interface LockOptions extends HoldOptions {
   /** Stored with the lock, for people who inspect it. Default: `hostname:pid`. */
   readonly owner?: string | undefined;
+  /** Hold as a reader: beside other readers, and never beside a writer. */
+  readonly shared?: boolean | undefined;
+}
+
+export interface LeadOptions extends Pick<HoldOptions, 'ttl' | 'margin'> {
+  /** What observers see. Default: `hostname:pid`. */
+  readonly value?: string | undefined;
+  /** Stops the work and ends the candidacy, as closing the client does. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 export type Write =
@@ -53,10 +64,14 @@ export type Write =
 
 /** A lock, a permit of a semaphore, or a leadership. It is renewed until it ends. */
 export interface Hold extends AsyncDisposable {
+  /** The first of `names`. */
   readonly name: string;
+  /** Only `withLocks` holds more than one. */
+  readonly names: readonly string[];
+  readonly shared: boolean;
   /** The fencing token. Each later holder of a lock has a higher one. */
   readonly token: number;
-  /** Fires when the hold ends, with a `LockLostError`: at the latest `margin` before expiry. */
+  /** Asks the holder to stop, with a `LockLostError`: at the latest `margin` before expiry. */
   readonly signal: AbortSignal;
   /** For how long from now the lease cannot expire, even without another renewal. */
   readonly expiresIn: number;
@@ -99,10 +114,24 @@ export interface Client extends AsyncDisposable {
   /** Releases the lock after `work` has settled. Rejects if the lock was lost meanwhile. */
   withLock<T>(name: string, work: (hold: Hold) => T | Promise<T>): Promise<T>;
   withLock<T>(name: string, options: LockOptions, work: (hold: Hold) => T | Promise<T>): Promise<T>;
+  /** Like `withLock`, for all names or none, under one token. Their order does not matter. */
+  withLocks<T>(names: readonly string[], work: (hold: Hold) => T | Promise<T>): Promise<T>;
+  withLocks<T>(
+    names: readonly string[],
+    options: LockOptions,
+    work: (hold: Hold) => T | Promise<T>,
+  ): Promise<T>;
   /** Waits for one of `permits` permits. All contenders must pass the same number. */
-  semaphore(name: string, permits: number, options?: LockOptions): Promise<Hold>;
+  semaphore(name: string, permits: number, options?: Omit<LockOptions, 'shared'>): Promise<Hold>;
   /** Waits until this candidate leads. Observers see `value`. */
   campaign(name: string, value: string, options?: HoldOptions): Promise<Leadership>;
+  /** Runs `work` in each term as leader, until it ends by itself or the client closes. */
+  lead(name: string, work: (leadership: Leadership) => unknown): Promise<void>;
+  lead(
+    name: string,
+    options: LeadOptions,
+    work: (leadership: Leadership) => unknown,
+  ): Promise<void>;
   /** The current leader, or null. */
   leader(name: string, options?: CancelOptions): Promise<Leader | null>;
   /** Yields the current leader and then each change, until `signal` fires or the client closes. */
@@ -117,6 +146,6 @@ export interface Client extends AsyncDisposable {
   ): Promise<Config<T>>;
   /** A linearizable read of one key. Returns null if the key does not exist. */
   get(key: string, options?: CancelOptions): Promise<Buffer | null>;
-  /** Cancels all waits, ends all holds and watches, and disconnects. */
+  /** Cancels all waits, fires all signals, lets the holders finish, and disconnects. */
   close(): Promise<void>;
 }

@@ -8,6 +8,7 @@ export type {
   HoldOptions,
   Leader,
   Leadership,
+  LeadOptions,
   LockOptions,
   TlsOptions,
   Write,

@@ -88,7 +88,12 @@ export function useMember(options: () => Parameters<typeof EtcdFixture.open>[0] 
     server: undefined as unknown as EtcdFixture,
     address: '',
     async connect(more: ConnectOptions = {}) {
-      const client = await connect({ endpoints: member.address, timeout: 60_000, ...more });
+      const client = await connect({
+        endpoints: member.address,
+        timeout: 60_000,
+        grace: 0,
+        ...more,
+      });
       clients.push(client);
       return client;
     },

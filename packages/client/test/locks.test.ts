@@ -181,6 +181,7 @@ it('close cancels waits, and releases only after the work has stopped', async ()
       await aborted(signal);
       await sleep(100);
       queueWhileStopping = await member.queue('closing');
+      return 'finished';
     })
     .catch((error) => error);
   await queued('closing', 1);
@@ -188,7 +189,7 @@ it('close cancels waits, and releases only after the work has stopped', async ()
   await queued('closing-plain', 2);
   await client.close();
   expect(queueWhileStopping).toHaveLength(1);
-  expect(await working).toMatchObject({ reason: 'closed' });
+  expect(await working).toBe('finished');
   expect(await waiting).toBeInstanceOf(ClientClosedError);
   expect(plain.signal.aborted).toBe(true);
   expect([await member.queue('closing'), await member.queue('closing-plain')]).toEqual([[], []]);

@@ -64,6 +64,7 @@ export class Connection {
       'user',
       'password',
       'timeout',
+      'grace',
     ]);
     const { readSecret, secret = readSecret?.(), user, password, timeout = 10_000 } = options;
     if (readSecret !== undefined && options.secret !== undefined) {

@@ -1,13 +1,14 @@
 // What a caller asks for, and the rule that grants it given the older contenders.
 import { hostname } from 'node:os';
 import { inspect } from 'node:util';
-import type { HoldOptions, LockOptions } from '../api.ts';
+import type { HoldOptions, LeadOptions, LockOptions } from '../api.ts';
 import { checkMs, checkName, checkOptions, checkText, TIMER_MS_MAX } from '../arguments.ts';
 import { RefusedError } from '../errors.ts';
 import { type KeyRange, type KeyValue, prefixRange } from '../etcd.ts';
 
 export interface Claim {
-  readonly name: string;
+  readonly names: readonly string[];
+  readonly shared: boolean;
   readonly value: string;
   /** Undefined for a lock or an election. */
   readonly permits: number | undefined;
@@ -17,15 +18,43 @@ export interface Claim {
 }
 
 const HOLD_OPTIONS = ['ttl', 'margin', 'wait', 'signal'];
+/** Each name takes three of the 128 operations that a transaction may have by default. */
+const NAMES_MAX = 40;
+/** Begins a reader's value. Other clients wait for a reader as for any older key. */
+const SHARED = 'lockstep/shared ';
 const TTL_MS_MAX = TIMER_MS_MAX - (TIMER_MS_MAX % 1000);
 
 /** Every key in this range is a contender, whatever its name, lease or value. */
 export const queueOf = (name: string): KeyRange => prefixRange(`${checkName('name', name)}/`);
 
-function claimOf(name: string, value: string, options: HoldOptions, permits?: number): Claim {
+function checkNames(given: readonly string[]): readonly string[] {
+  if (!Array.isArray(given)) throw new TypeError(`names must be an array, not ${inspect(given)}`);
+  const names = [...new Set(given)].map((name) => checkName('name', name));
+  if (names.length < 1 || names.length > NAMES_MAX) {
+    throw new RangeError(`Give 1 to ${NAMES_MAX} names, not ${names.length}`);
+  }
+  const outer = names.find((name) => names.some((other) => other.startsWith(`${name}/`)));
+  if (outer === undefined) return Object.freeze(names);
+  throw new TypeError(`Names must not nest: leave out those under ${inspect(`${outer}/`)}`);
+}
+
+/** Readers would hold beside a writer whose value looks like theirs. */
+export function checkValue(what: string, value: unknown): string {
+  const text = checkText(what, value);
+  if (!text.startsWith(SHARED)) return text;
+  throw new TypeError(`${what} must not begin with ${inspect(SHARED)}, which marks a reader`);
+}
+
+function claimOf(
+  names: readonly string[],
+  value: string,
+  options: HoldOptions,
+  permits?: number,
+): Claim {
   const { ttl = 15_000, margin, wait = Infinity } = options;
   return {
-    name: checkName('name', name),
+    names: checkNames(names),
+    shared: false,
     value,
     permits,
     ttlMs: checkMs('ttl', ttl, 1000, TTL_MS_MAX),
@@ -34,24 +63,37 @@ function claimOf(name: string, value: string, options: HoldOptions, permits?: nu
   };
 }
 
-function ownerOf(options: LockOptions): string {
-  checkOptions(options, [...HOLD_OPTIONS, 'owner']);
-  return checkText('owner', options.owner ?? `${hostname()}:${process.pid}`);
+const thisProcess = (): string => `${hostname()}:${process.pid}`;
+
+function ownerOf(options: LockOptions, ...otherOptions: string[]): string {
+  checkOptions(options, [...HOLD_OPTIONS, 'owner', ...otherOptions]);
+  return checkValue('owner', options.owner ?? thisProcess());
 }
 
-export const lockClaim = (name: string, options: LockOptions): Claim =>
-  claimOf(name, ownerOf(options), options);
+export function lockClaim(names: readonly string[], options: LockOptions): Claim {
+  const owner = ownerOf(options, 'shared');
+  const { shared = false } = options;
+  if (typeof shared !== 'boolean') {
+    throw new TypeError(`shared must be true or false, not ${inspect(shared)}`);
+  }
+  return { ...claimOf(names, shared ? SHARED + owner : owner, options), shared };
+}
+
+export function leadClaim(name: string, options: LeadOptions): Claim {
+  checkOptions(options, ['ttl', 'margin', 'signal', 'value']);
+  return claimOf([name], checkValue('value', options.value ?? thisProcess()), options);
+}
 
 export function electionClaim(name: string, value: string, options: HoldOptions): Claim {
   checkOptions(options, HOLD_OPTIONS);
-  return claimOf(name, checkText('value', value), options);
+  return claimOf([name], checkValue('value', value), options);
 }
 
 export function semaphoreClaim(name: string, permits: number, options: LockOptions): Claim {
   if (!Number.isInteger(permits) || permits < 1 || permits > 1e9) {
     throw new RangeError(`permits must be an integer from 1 to 10^9, not ${inspect(permits)}`);
   }
-  return claimOf(name, `semaphore/${permits} ${ownerOf(options)}`, options, permits);
+  return claimOf([name], `semaphore/${permits} ${ownerOf(options)}`, options, permits);
 }
 
 function permitsOf({ value }: KeyValue): number | undefined {
@@ -59,12 +101,22 @@ function permitsOf({ value }: KeyValue): number | undefined {
   return match === null ? undefined : Number(match[1]);
 }
 
+const isWriter = ({ value }: KeyValue): boolean =>
+  value.toString('latin1', 0, SHARED.length) !== SHARED;
+
+/** How many of the nearest older contenders in a queue decide about the claim. */
+export const depthOf = ({ shared, permits = 1 }: Claim): number => (shared ? Infinity : permits);
+
 /**
- * `ahead` has the nearest older contenders: as many as the claim has permits, or all of them. A
- * plain lock contender expects exclusive access, so a semaphore waits for it.
+ * The contenders of which one must leave before the claim can hold; none if it holds. `ahead` has
+ * the nearest older ones first. A semaphore waits for any contender that is not a semaphore's.
  */
-export function isGranted({ name, permits }: Claim, ahead: readonly KeyValue[]): boolean {
-  if (permits === undefined) return ahead.length === 0;
+export function blockersOf(
+  { names: [name], shared, permits }: Claim,
+  ahead: readonly KeyValue[],
+): readonly KeyValue[] {
+  if (shared) return ahead.filter(isWriter).slice(0, 1);
+  if (permits === undefined) return ahead;
   const theirs = ahead.map(permitsOf);
   const other = theirs.find((each) => each !== undefined && each !== permits);
   if (other !== undefined) {
@@ -73,5 +125,5 @@ export function isGranted({ name, permits }: Claim, ahead: readonly KeyValue[]):
         'Use the same number, or another name.',
     );
   }
-  return ahead.length < permits && !theirs.includes(undefined);
+  return ahead.length < permits && !theirs.includes(undefined) ? [] : ahead;
 }

@@ -10,6 +10,8 @@ export interface Context {
   readonly watches: Watches;
   /** Bounds how many contenders join their queues at a time. */
   readonly joins: Limiter;
+  /** See `ConnectOptions.grace`. */
+  readonly graceMs: number;
   /** Closing the client calls each of these, and waits for what they return. */
   readonly closers: Set<() => unknown>;
 }

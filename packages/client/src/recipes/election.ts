@@ -2,14 +2,13 @@
 // that key again unchanged. This needs no other key or permission, and frees nothing: the leader
 // sees a version that it did not write, stops its work, and releases.
 import type { Leader, Leadership } from '../api.ts';
-import { checkText } from '../arguments.ts';
 import { Latest } from '../async/latest.ts';
 import { Limiter } from '../async/limiter.ts';
 import { onAbort } from '../async/wait.ts';
 import { RefusedError } from '../errors.ts';
 import { createdAt, hasVersion, type KeyValue, OLDEST_FIRST, RANGE, TXN } from '../etcd.ts';
 import { KeyCache, type Snapshot } from '../streams/key-cache.ts';
-import { queueOf } from './claim.ts';
+import { type Claim, checkValue, queueOf } from './claim.ts';
 import type { Grant } from './contender.ts';
 import type { Context } from './context.ts';
 import { KeyHold } from './hold.ts';
@@ -18,19 +17,19 @@ export class LeaderHold extends KeyHold implements Leadership {
   readonly #proclamations = new Limiter(1);
   #value: Buffer;
 
-  constructor(context: Context, name: string, grant: Grant) {
-    super(context, name, grant);
-    this.#value = grant.own.value;
+  constructor(context: Context, claim: Claim, grant: Grant) {
+    super(context, claim, grant);
+    this.#value = grant.own[0]!.value;
   }
 
   async proclaim(value: string): Promise<void> {
-    const bytes = Buffer.from(checkText('value', value));
-    await this.#proclamations.run(this.signal, () => this.#write(bytes));
+    const bytes = Buffer.from(checkValue('value', value));
+    await this.#proclamations.run(this.ended, () => this.#write(bytes));
   }
 
   /** Comparing the version makes a repeated or delayed attempt harmless. */
   async #write(value: Buffer): Promise<void> {
-    const { key, signal } = this;
+    const [key, signal] = [this.keys[0]!, this.ended];
     signal.throwIfAborted();
     if (value.equals(this.#value)) return;
     const request = {

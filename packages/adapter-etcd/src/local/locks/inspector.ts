@@ -26,8 +26,14 @@ import type { DeleteOperation } from '../../state/operation.ts';
 /** An election's value names its candidate. Listings show this much of it. */
 const IDENTIFIER_BYTES_MAX = 256;
 
-const RULES: QueueRules<Contender> = {
-  holdersOf: (contenders) => [contenders[0]!],
+/** Begins the value of a reader of `@lockstep/client`. */
+const SHARED = 'lockstep/shared ';
+
+const RULES: QueueRules<Contender & { readonly isReader: boolean }> = {
+  holdersOf(contenders) {
+    const writer = contenders.findIndex(({ isReader }) => !isReader);
+    return contenders.slice(0, writer < 0 ? undefined : Math.max(writer, 1));
+  },
   compare: (a, b) => ascending(a.key, b.key),
   leaseText: leaseHex,
   identifierOf({ key }, state) {
@@ -57,7 +63,17 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
     const owner = lockOwnerOf(key, record);
     if (owner === undefined) return;
     const { lease, token } = record;
-    const contender = { key, owner, token, lease, askedAt, grantedAt: undefined, holds: false };
+    const isReader = toByteString(valueBytes(record.value).subarray(0, SHARED.length)) === SHARED;
+    const contender = {
+      isReader,
+      key,
+      owner,
+      token,
+      lease,
+      askedAt,
+      grantedAt: undefined,
+      holds: false,
+    };
     queues.join(key.slice(0, key.lastIndexOf('/')), contender);
   }
 

@@ -1,0 +1,79 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { FencedResource, MemoryFenceStore } from '../../fencing/src/index.ts';
+import type { Client } from '../src/index.ts';
+import { aborted, b, LONG, useMember } from './harness.ts';
+
+const member = useMember();
+const PATIENT = { grace: 120_000 };
+
+it.each([
+  ['close', (client: Client) => client.close()],
+  ['step-down', (client: Client) => client.requestStepDown('step-down')],
+])('work that finishes after a %s can read, write and succeed', async (name, stop) => {
+  const client = await member.connect(PATIENT);
+  const result = await client.withLock(name, LONG, async (hold) => {
+    const reading = client.get('nothing');
+    void stop(client);
+    await Promise.all([reading, aborted(hold.signal)]);
+    await hold.commit([{ put: 'paid', value: name }]);
+    return new FencedResource(name, new MemoryFenceStore()).guard(hold, () => client.get('paid'));
+  });
+  expect([result, await member.queue(name)]).toEqual([b(name), []]);
+});
+
+it('renews the lock of work that is finishing', async () => {
+  const client = await member.connect(PATIENT);
+  await client.withLock('renewed', { ttl: 60_000, margin: 52_000 }, async (hold) => {
+    void client.close();
+    const expiry = () => performance.now() + hold.expiresIn;
+    await expect.poll(expiry).toBeGreaterThan(expiry() + 1000);
+  });
+});
+
+it('rejects work that gives up, or loses its lock, during a close', async () => {
+  const [one, other] = [await member.connect(PATIENT), await member.connect(PATIENT)];
+  const cancelled = one.withLock('cancelled', LONG, ({ signal }) => {
+    void one.close();
+    return sleep(120_000, 0, { signal });
+  });
+  await expect(cancelled).rejects.toMatchObject({ reason: 'closed' });
+  const lost = other.withLock('lost', LONG, async (hold) => {
+    void other.close();
+    await member.delete((await member.queue('lost'))[0]!.key);
+    await hold.commit([]).catch(() => undefined);
+  });
+  await expect(lost).rejects.toMatchObject({ reason: 'removed' });
+});
+
+it.each([
+  ['leader', (client: Client) => client.campaign('leader', 'me', LONG)],
+  ['holder', (client: Client) => client.lock('holder', LONG)],
+  ['permit', (client: Client) => client.semaphore('permit', 1, LONG)],
+])("the next %s starts after the closed one's clean-up", async (_, take) => {
+  const [old, next] = [await member.connect(PATIENT), await member.connect()];
+  const hold = await take(old);
+  const steps: string[] = [];
+  const cleaned = aborted(hold.signal).then(async () => {
+    await sleep(200);
+    steps.push('cleaned up');
+    await hold.release();
+  });
+  await Promise.all([take(next).then(() => steps.push('next')), old.close(), cleaned]);
+  expect(steps).toEqual(['cleaned up', 'next']);
+});
+
+it('does not wait for a holder that never took the signal', async () => {
+  const client = await member.connect({ grace: 2 ** 30 });
+  await (await client.lock('unwatched', LONG)).commit([]);
+  await client.close();
+  expect(await member.queue('unwatched')).toEqual([]);
+});
+
+it('does not wait for ever for a release, or for work', async () => {
+  const client = await member.connect({ grace: 50 });
+  const { signal } = await client.lock('kept', LONG);
+  const stuck = client.withLock('stuck', { ttl: 3000 }, () => client.close());
+  await expect(stuck).rejects.toMatchObject({ code: 'LOCK_LOST' });
+  expect([signal.aborted, await member.queue('kept')]).toEqual([true, []]);
+});
