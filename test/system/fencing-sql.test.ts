@@ -5,19 +5,22 @@ import * as pg from '../../packages/fencing/examples/postgresql.ts';
 import type { Resource, Running } from '../../packages/fencing/examples/resource.ts';
 import {
   fenceRequests,
+  fenceTransaction,
   guardedUpdate,
   SqlFenceStore,
   StaleTokenError,
 } from '../../packages/fencing/src/index.ts';
 import { EXPRESS } from '../../packages/fencing/test/express.ts';
 import { serve, signal } from '../../packages/fencing/test/serve.ts';
+import { testTransactions } from '../../packages/fencing/test/sql-suite.ts';
 import { testFenceStore } from '../../packages/fencing/test/suite.ts';
 import { isLong } from '../support/rounds.ts';
+import { startMysql } from './fence/mysql-server.ts';
 
 const nothing = async () => undefined;
 
 /** Starts the database for the tests of one `describe`; returns its address. */
-function started(database: Resource): () => string {
+function started(database: Pick<Resource, 'name' | 'start'>): () => string {
   let server: Running | undefined;
   beforeAll(async () => {
     server = await database.start(true, '');
@@ -38,6 +41,10 @@ describe.runIf(hasPostgresql)('PostgreSQL', () => {
     return connection;
   }
   testFenceStore(async () => (await connect()).store);
+  testTransactions('postgresql', async () => {
+    const { client, store } = await connect();
+    return { store, run: async (text) => (await client.query(text)).rows };
+  });
 
   it('keeps the mark when the connection is lost during the work', async () => {
     const { client, store } = await connect();
@@ -80,68 +87,91 @@ describe.runIf(hasPostgresql)('PostgreSQL', () => {
   });
 });
 
-describe.runIf(isLong || existsSync('/usr/sbin/mariadbd'))('MariaDB', () => {
-  const address = started(my.mysql);
-  async function connect() {
-    const connection = await my.connect(address());
-    onTestFinished(() => connection.client.end());
-    // Without strict mode the server truncates values that are too long.
-    await connection.client.query("SET sql_mode = ''");
-    return connection;
-  }
-  testFenceStore(async () => (await connect()).store);
+const MYSQL_SERVERS = [my.mysql, ...(isLong ? [{ name: 'MySQL', start: startMysql }] : [])];
 
-  /** Runs `guard` with token 9 so that the server picks its transaction as a deadlock's victim. */
-  async function deadlock(table: string, onDeadlock: (error: unknown) => string) {
-    const [{ client, store }, { client: other }] = [await connect(), await connect()];
-    await other.query(`CREATE TABLE ${table} (id INT PRIMARY KEY, n INT)`);
-    await other.query(`INSERT INTO ${table} SELECT seq, 0 FROM seq_1_to_50`);
-    // The larger transaction survives.
-    await other.query('BEGIN');
-    await other.query(`UPDATE ${table} SET n = 1 WHERE id >= 20`);
-    const locked = signal();
-    const guarded = store.guard(table, 9, async () => {
-      await client.query(`UPDATE ${table} SET n = 9 WHERE id = 1`);
-      locked.resolve();
-      await client
-        .query(`UPDATE ${table} SET n = 9 WHERE id = 50`)
-        .catch((error) => client.query(onDeadlock(error)));
+describe.runIf(isLong || existsSync('/usr/sbin/mariadbd')).each(MYSQL_SERVERS)(
+  '$name',
+  (server) => {
+    const address = started(server);
+    async function connect() {
+      const connection = await my.connect(address());
+      onTestFinished(() => connection.client.end());
+      // Without strict mode the server truncates values that are too long.
+      await connection.client.query("SET sql_mode = ''");
+      await connection.store.create();
+      return connection;
+    }
+    testFenceStore(async () => (await connect()).store);
+    testTransactions('mysql', async () => {
+      const { client, store } = await connect();
+      return { store, run: async (text) => (await client.query(text))[0] };
     });
-    const failure = guarded.catch((error) => error);
-    await locked.promise;
-    await other.query(`UPDATE ${table} SET n = 1 WHERE id = 1`);
-    await other.query('COMMIT');
-    const error = await failure;
-    const [written] = await other.query(`SELECT id FROM ${table} WHERE n = 9`);
-    const [session] = await client.query('SELECT @@autocommit AS autocommit');
-    expect(session).toEqual([{ autocommit: 1 }]);
-    return { error, written, store };
-  }
 
-  it('a deadlock is reported as one and keeps the mark', async () => {
-    const { error, written, store } = await deadlock('thrown', (cause) => {
-      throw cause;
+    it("fenceTransaction takes the driver's result, and refuses an old snapshot", async () => {
+      const [{ client }, { store }] = [await connect(), await connect()];
+      const hold = { names: ['one', 'two'], token: 5 };
+      const fence = () => fenceTransaction('mysql', (text) => client.query(text), hold);
+      await client.query('START TRANSACTION WITH CONSISTENT SNAPSHOT');
+      await store.guard('two', 4, nothing);
+      await expect(fence()).rejects.toThrow('old snapshot');
+      await client.query('ROLLBACK AND CHAIN');
+      await fence();
     });
-    await expect(store.guard('thrown', 1, nothing)).rejects.toThrow(StaleTokenError);
-    expect([error.code, written]).toEqual(['ER_LOCK_DEADLOCK', []]);
-  });
 
-  it('work that catches a deadlock cannot write outside the guard', async () => {
-    const { error, written } = await deadlock(
-      'caught',
-      () => 'UPDATE caught SET n = 9 WHERE id = 2',
-    );
-    expect(written).toEqual([]);
-    expect(error.message).toContain('ended or failed during the work');
-  });
+    /** Runs `guard` with token 9 so that the server picks its transaction as a deadlock's victim. */
+    async function deadlock(table: string, onDeadlock: (error: unknown) => string) {
+      const [{ client, store }, { client: other }] = [await connect(), await connect()];
+      await other.query(`CREATE TABLE ${table} (id INT PRIMARY KEY, n INT)`);
+      await other.query(`INSERT INTO ${table} VALUES ?`, [
+        Array.from({ length: 50 }, (_, n) => [n + 1, 0]),
+      ]);
+      // The larger transaction survives.
+      await other.query('BEGIN');
+      await other.query(`UPDATE ${table} SET n = 1 WHERE id >= 20`);
+      const locked = signal();
+      const guarded = store.guard(table, 9, async () => {
+        await client.query(`UPDATE ${table} SET n = 9 WHERE id = 1`);
+        locked.resolve();
+        await client
+          .query(`UPDATE ${table} SET n = 9 WHERE id = 50`)
+          .catch((error) => client.query(onDeadlock(error)));
+      });
+      const failure = guarded.catch((error) => error);
+      await locked.promise;
+      await other.query(`UPDATE ${table} SET n = 1 WHERE id = 1`);
+      await other.query('COMMIT');
+      const error = await failure;
+      const [written] = await other.query(`SELECT id FROM ${table} WHERE n = 9`);
+      const [session] = await client.query('SELECT @@autocommit AS autocommit');
+      expect(session).toEqual([{ autocommit: 1 }]);
+      return { error, written, store };
+    }
 
-  it('creates a transactional table whatever the default engine is', async () => {
-    const { client } = await connect();
-    await client.query('CREATE DATABASE other');
-    await client.query('USE other');
-    await client.query('SET default_storage_engine = MyISAM');
-    await new SqlFenceStore('mysql', (text) => client.query(text).then(() => [])).create();
-    const [tables] = await client.query('SHOW TABLE STATUS');
-    expect(tables).toMatchObject([{ Engine: 'InnoDB' }]);
-  });
-});
+    it('a deadlock is reported as one and keeps the mark', async () => {
+      const { error, written, store } = await deadlock('thrown', (cause) => {
+        throw cause;
+      });
+      await expect(store.guard('thrown', 1, nothing)).rejects.toThrow(StaleTokenError);
+      expect([error.code, written]).toEqual(['ER_LOCK_DEADLOCK', []]);
+    });
+
+    it('work that catches a deadlock cannot write outside the guard', async () => {
+      const { error, written } = await deadlock(
+        'caught',
+        () => 'UPDATE caught SET n = 9 WHERE id = 2',
+      );
+      expect(written).toEqual([]);
+      expect(error.message).toContain('ended or failed during the work');
+    });
+
+    it('creates a transactional table whatever the default engine is', async () => {
+      const { client } = await connect();
+      await client.query('CREATE DATABASE other');
+      await client.query('USE other');
+      await client.query('SET default_storage_engine = MyISAM');
+      await new SqlFenceStore('mysql', (text) => client.query(text).then(() => [])).create();
+      const [tables] = await client.query('SHOW TABLE STATUS');
+      expect(tables).toMatchObject([{ Engine: 'InnoDB' }]);
+    });
+  },
+);

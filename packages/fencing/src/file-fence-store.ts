@@ -1,7 +1,7 @@
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import type { FenceStore } from './fenced-resource.ts';
-import { KeyedMutex } from './keyed-mutex.ts';
+import { GuardQueue } from './guard-queue.ts';
 import { lockFile } from './lock-file.ts';
 import { hashedName, resourceName } from './resource-name.ts';
 import { checkToken, parseToken } from './token.ts';
@@ -14,7 +14,7 @@ export class FileFenceStore implements FenceStore {
   readonly transactional: boolean = false;
   readonly #directory: string;
   readonly #waitMs: number;
-  readonly #mutex = new KeyedMutex();
+  readonly #queue = new GuardQueue();
   /** The latest mark that is known to be durable. */
   #synced = '';
 
@@ -31,7 +31,9 @@ export class FileFenceStore implements FenceStore {
   ): Promise<Result> {
     const [name, checked] = [resourceName(resource), parseToken(token)];
     const path = this.#pathOf(name);
-    return this.#mutex.run(name, async () => {
+    const mark = { resource: name, token: checked };
+    return this.#queue.run(name, mark, async (withNested, isNested) => {
+      if (isNested) return withNested(work);
       await makeDirectory(this.#directory);
       const unlock = await lockFile(`${path}.lock`, this.#waitMs);
       try {
@@ -43,7 +45,7 @@ export class FileFenceStore implements FenceStore {
           await syncDirectory(this.#directory);
           this.#synced = `${checked} ${name}`;
         }
-        return await work();
+        return await withNested(work);
       } finally {
         await unlock();
       }

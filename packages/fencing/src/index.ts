@@ -15,5 +15,6 @@ export {
   type Statement,
 } from './sql.ts';
 export { type Query, SqlFenceStore } from './sql-fence-store.ts';
+export { fenceTransaction } from './sql-transaction.ts';
 export { parseToken, StaleTokenError, type TokenHolder, type TokenLike } from './token.ts';
 export { TokenSigner } from './token-signer.ts';

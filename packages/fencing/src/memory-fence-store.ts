@@ -1,5 +1,5 @@
 import type { FenceStore } from './fenced-resource.ts';
-import { KeyedMutex } from './keyed-mutex.ts';
+import { GuardQueue } from './guard-queue.ts';
 import { resourceName } from './resource-name.ts';
 import { checkToken, parseToken } from './token.ts';
 
@@ -7,7 +7,7 @@ import { checkToken, parseToken } from './token.ts';
 export class MemoryFenceStore implements FenceStore {
   readonly transactional: boolean = false;
   readonly #marks = new Map<string, number>();
-  readonly #mutex = new KeyedMutex();
+  readonly #queue = new GuardQueue();
 
   async guard<Result>(
     resource: string,
@@ -15,10 +15,10 @@ export class MemoryFenceStore implements FenceStore {
     work: () => Promise<Result>,
   ): Promise<Result> {
     const [name, checked] = [resourceName(resource), parseToken(token)];
-    return this.#mutex.run(name, () => {
+    return this.#queue.run(name, { resource: name, token: checked }, (withNested) => {
       checkToken(name, checked, this.#marks.get(name) ?? 0);
       this.#marks.set(name, checked);
-      return work();
+      return withNested(work);
     });
   }
 

@@ -1,8 +1,16 @@
 import type { FenceStore } from './fenced-resource.ts';
-import { KeyedMutex } from './keyed-mutex.ts';
+import { GuardQueue, type Mark } from './guard-queue.ts';
 import { resourceName } from './resource-name.ts';
-import { createFences, type Dialect, raiseMarkFirst, type SqlValue, selectMark } from './sql.ts';
+import {
+  createFences,
+  type Dialect,
+  raiseMark,
+  raiseMarkFirst,
+  type SqlValue,
+  selectMark,
+} from './sql.ts';
 import { ARE_MYSQL_MARKS_LOST, CREATE_POSTGRESQL_MARKS, MYSQL_MARKS_LOST } from './sql-schema.ts';
+import { isInTransaction } from './sql-transaction.ts';
 import { checkToken, parseToken, type TokenLike } from './token.ts';
 
 /** Runs one statement and returns its rows. It must always use the same connection. */
@@ -18,7 +26,10 @@ export type Query = (
 export class SqlFenceStore implements FenceStore {
   readonly #dialect: Dialect;
   readonly #query: Query;
-  readonly #mutex = new KeyedMutex();
+  readonly #queue = new GuardQueue();
+  /** The marks that nested guards have raised in the current transaction. */
+  readonly #nestedMarks: Mark[] = [];
+  #depth = 0;
 
   constructor(dialect: Dialect, query: Query) {
     this.#dialect = dialect;
@@ -27,9 +38,12 @@ export class SqlFenceStore implements FenceStore {
 
   /** Creates the table if it is missing. Throws if the database shows that it was dropped. */
   async create(): Promise<void> {
-    await this.#mutex.run('connection', async () => {
+    await this.#queue.run('connection', undefined, async () => {
       if (this.#dialect === 'postgresql') return this.#run(CREATE_POSTGRESQL_MARKS);
       if (this.#dialect === 'mysql') {
+        if (await this.#isInTransaction()) {
+          throw new Error('create() would commit the open transaction. Call it outside of one');
+        }
         const [row] = await this.#run(`SELECT ${ARE_MYSQL_MARKS_LOST} AS lost`);
         if (Number(row?.lost) === 1) throw new Error(MYSQL_MARKS_LOST);
       }
@@ -42,21 +56,55 @@ export class SqlFenceStore implements FenceStore {
     token: number,
     work: () => Promise<Result>,
   ): Promise<Result> {
-    const [name, checked] = [resourceName(resource), parseToken(token)];
-    return this.#mutex.run('connection', async () => {
-      // Commit a new mark in its own transaction. A deadlock, a failed commit or a lost connection
-      // rolls back the work's transaction, and must not undo the mark.
-      if ((await this.#read(name)) < checked)
-        await this.#transact(() => this.#raise(name, checked));
-      return this.#transact(async () => {
-        await this.#raise(name, checked);
-        return this.#inSameTransaction(work);
-      });
+    const mark = { resource: resourceName(resource), token: parseToken(token) };
+    return this.#queue.run('connection', mark, (withNested, isNested) => {
+      const all = (): Promise<Result> => withNested(work);
+      return isNested ? this.#guardNested(mark, all) : this.#guardOutermost(mark, all);
     });
   }
 
   async highest(resource: string): Promise<number> {
-    return this.#mutex.run('connection', () => this.#read(resourceName(resource)));
+    return this.#queue.run('connection', undefined, async () => {
+      // Without autocommit the read begins a transaction, which the next guard would refuse.
+      const mustEnd = this.#dialect === 'mysql' && !(await this.#isInTransaction());
+      return this.#read(resourceName(resource)).finally(() => mustEnd && this.#run('ROLLBACK'));
+    });
+  }
+
+  async #guardOutermost<Result>(mark: Mark, work: () => Promise<Result>): Promise<Result> {
+    if (await this.#isInTransaction()) {
+      throw new Error(
+        'The connection is in a transaction, which guard would end. Call fenceTransaction in ' +
+          'that transaction instead, or end it first',
+      );
+    }
+    // Commit a new mark in its own transaction. A deadlock, a failed commit or a lost connection
+    // rolls back the work's transaction, and must not undo the mark.
+    if ((await this.#read(mark.resource)) < mark.token)
+      await this.#transact(() => this.#raise(mark));
+    try {
+      return await this.#transact(async () => {
+        await this.#raise(mark);
+        return this.#inSavepoint(work);
+      });
+    } finally {
+      // A rollback may have undone these. A failure here must not hide the work's outcome.
+      for (const nested of this.#nestedMarks.splice(0)) {
+        await this.#transact(async () => {
+          if ((await this.#read(nested.resource)) < nested.token) await this.#raise(nested);
+        }).catch(() => undefined);
+      }
+    }
+  }
+
+  async #guardNested<Result>(mark: Mark, work: () => Promise<Result>): Promise<Result> {
+    await this.#raise(mark, raiseMark);
+    this.#nestedMarks.push(mark);
+    return this.#inSavepoint(work);
+  }
+
+  #isInTransaction(): Promise<boolean> {
+    return isInTransaction(this.#dialect, (text) => this.#run(text));
   }
 
   async #read(resource: string): Promise<number> {
@@ -66,9 +114,9 @@ export class SqlFenceStore implements FenceStore {
   }
 
   /** Raises the mark and locks its row until the transaction ends. Throws if the token is stale. */
-  async #raise(resource: string, token: number): Promise<void> {
+  async #raise({ resource, token }: Mark, statements = raiseMarkFirst): Promise<void> {
     let rows: Awaited<ReturnType<Query>> = [];
-    for (const { text, values } of raiseMarkFirst(this.#dialect, resource, token)) {
+    for (const { text, values } of statements(this.#dialect, resource, token)) {
       rows = await this.#query(text, values);
     }
     checkToken(resource, token, parseToken(rows[0]?.token as TokenLike));
@@ -107,18 +155,29 @@ export class SqlFenceStore implements FenceStore {
     return async () => undefined;
   }
 
-  /** The savepoint detects an aborted transaction, which COMMIT would not report. */
-  async #inSameTransaction<Result>(work: () => Promise<Result>): Promise<Result> {
-    await this.#run('SAVEPOINT fenced');
-    const result = await work();
-    await this.#run('RELEASE SAVEPOINT fenced').catch((cause: unknown) => {
-      throw new Error(
-        'The transaction ended or failed during the work. Let database errors propagate out of ' +
-          'the work, and do not commit or roll back inside it',
-        { cause },
-      );
-    });
-    return result;
+  /** The savepoint also detects an aborted transaction, which COMMIT would not report. */
+  async #inSavepoint<Result>(work: () => Promise<Result>): Promise<Result> {
+    // MySQL would replace a savepoint of the same name.
+    const savepoint = `SAVEPOINT fenced_${this.#depth}`;
+    await this.#run(savepoint);
+    this.#depth += 1;
+    try {
+      const result = await work();
+      await this.#run(`RELEASE ${savepoint}`).catch((cause: unknown) => {
+        throw new Error(
+          'The transaction ended or failed during the work. Let database errors propagate out of ' +
+            'the work, and do not commit or roll back inside it',
+          { cause },
+        );
+      });
+      return result;
+    } catch (error) {
+      // If the transaction has ended, the outer guard finds its own savepoint gone.
+      if (this.#depth > 1) await this.#run(`ROLLBACK TO ${savepoint}`).catch(() => undefined);
+      throw error;
+    } finally {
+      this.#depth -= 1;
+    }
   }
 
   #run(text: string): ReturnType<Query> {

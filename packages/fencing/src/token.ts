@@ -4,12 +4,14 @@ export type TokenLike = number | bigint | string | Uint8Array;
 /** A hold of `@lockstep/client`, or anything else that has a token and can check its own lease. */
 export interface TokenHolder {
   readonly token: TokenLike;
+  readonly shared?: boolean;
   assertHeld(): void;
 }
 
 /** Converts a token to a number. Throws if it is not a valid token, or if the hold has ended. */
 export function parseToken(value: TokenLike | TokenHolder): number {
   if (isHolder(value)) {
+    if (value.shared) throw new TypeError('A shared hold cannot fence. Take the lock exclusively');
     value.assertHeld();
     return parseToken(value.token);
   }

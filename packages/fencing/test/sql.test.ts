@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import sqlite from 'node-sqlite3-wasm';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { guardedUpdate, type Query, raiseMark, SqlFenceStore } from '../src/index.ts';
+import { testTransactions } from './sql-suite.ts';
 import { testFenceStore } from './suite.ts';
 
 describe('marks in SQLite', () => {
@@ -28,6 +29,8 @@ describe('marks in SQLite', () => {
     database.exec('DELETE FROM lockstep_fences');
     return store;
   });
+
+  testTransactions('sqlite', async () => ({ store, run: (text) => query(text, []) }));
 
   it('undoes the writes of work that fails', async () => {
     const work = async () => {

@@ -75,6 +75,25 @@ export function testFenceStore(open: () => FenceStore | Promise<FenceStore>): vo
     expect(await invoices.guard(4, () => 'retried')).toBe('retried');
   });
 
+  it('runs nested guards, of the same resource too, and keeps their marks', async () => {
+    const store = await open();
+    const nest = (name: string, token: number, work = () => store.highest!(name)) =>
+      store.guard('outer', 5, () => store.guard(name, token, work));
+    expect([await nest('inner', 7), await nest('outer', 5)]).toEqual([7, 5]);
+    await expect(nest('inner', 9, () => Promise.reject('mine'))).rejects.toBe('mine');
+    await expect(nest('inner', 8)).rejects.toThrow(StaleTokenError);
+    await expect(nest('outer', 4)).rejects.toThrow(StaleTokenError);
+    await expect(nest('outer', 6)).rejects.toThrow('inside its guard with token 5');
+  });
+
+  it('does not hang when guards are nested in opposite orders', async () => {
+    const store = await open();
+    const nest = (outer: string, inner: string) =>
+      store.guard(outer, 1, () => store.guard(inner, 1, async () => 'ran')).catch(String);
+    const outcomes = await Promise.all([nest('left', 'right'), nest('right', 'left')]);
+    expect(outcomes.sort()).toEqual([expect.stringMatching(/^ran$|same order/), 'ran']);
+  });
+
   it('a higher token waits until the work under a lower one has ended', async () => {
     const orders = new FencedResource('orders', await open());
     const steps: string[] = [];
