@@ -1,9 +1,16 @@
 import { existsSync } from 'node:fs';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import knex from 'knex';
 import pg from 'pg';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { postgresql } from '../../../packages/fencing/examples/postgresql.ts';
 import type { Running } from '../../../packages/fencing/examples/resource.ts';
-import { raiseMark, SqlFenceStore, StaleTokenError } from '../../../packages/fencing/src/index.ts';
+import {
+  fenceTransaction,
+  raiseMark,
+  SqlFenceStore,
+  StaleTokenError,
+} from '../../../packages/fencing/src/index.ts';
 import { isLong } from '../../support/rounds.ts';
 import { fenceSql, pipeTo, psql, TOKEN_MAX } from './apply.ts';
 import { startPgBouncer } from './pgbouncer.ts';
@@ -267,6 +274,89 @@ describe.runIf(existsSync('/usr/lib/postgresql') || process.env.CI)('PostgreSQL'
     await keeper.query(sql);
     const tried = [SELL, `${fence(2)}; ${SELL}`, fence(1)];
     expect(await outcomes(clerk, ...tried)).toEqual(['LS002', 'ok', 'LS001']);
+  });
+
+  describe('with a resource for each row', () => {
+    const FLAGS = ['--table', 'accounts', '--resource', 'account:{id}'];
+    const PAY = 'UPDATE accounts SET n = n + 1';
+    beforeEach(async () => {
+      await db.query(`CREATE TABLE accounts (id int UNIQUE, n int) PARTITION BY LIST (id);
+        CREATE TABLE first PARTITION OF accounts FOR VALUES IN (1);
+        CREATE TABLE rest PARTITION OF accounts DEFAULT;
+        INSERT INTO accounts VALUES (1, 0), (2, 0)`);
+      await apply(['--table', 'accounts']);
+      await apply(FLAGS);
+    });
+
+    it('needs the fence of each row, as it was and as it becomes', async () => {
+      const cases: [string, ...number[]][] = [
+        [`${PAY} WHERE id = 1`, 1],
+        [PAY, 1, 2],
+        ['UPDATE first SET n = 5', 1],
+        ['INSERT INTO accounts VALUES (3, NULL)', 3],
+        ['INSERT INTO accounts VALUES (3, 0) ON CONFLICT (id) DO UPDATE SET n = 1', 3],
+        ['UPDATE accounts SET id = 4 WHERE id = 3', 3, 4],
+        ['UPDATE accounts SET id = 5 WHERE id = 1', 1, 5],
+        ['DELETE FROM accounts WHERE id = 4', 4],
+      ];
+      const after = (ids: unknown[], write: string) =>
+        outcome(db, [...ids.map((id) => fence(7, `account:${id}`)), write].join(';'));
+      for (const [write, ...ids] of cases) {
+        for (const at of ids.keys())
+          expect(await after(ids.with(at, 9), write), write).toBe('LS002');
+        expect(await after(ids, write), write).toBe('ok');
+      }
+      for (const write of [
+        'TRUNCATE accounts',
+        'TRUNCATE rest',
+        'INSERT INTO rest VALUES (NULL)',
+      ]) {
+        expect(await after(['', 2, 5], write), write).toBe('LS002');
+      }
+    });
+
+    it('is checked and removed', async () => {
+      await apply(['--check']);
+      await apply(['--check', ...FLAGS]);
+      await expect(apply(['--check', ...FLAGS.with(3, 'a:{n}')])).rejects.toThrow("'a:{n}'");
+      await db.query('ALTER TABLE rest DISABLE TRIGGER lockstep_fence_row');
+      await expect(apply(['--check'])).rejects.toThrow('rest lacks');
+      await apply(['--remove', '--table', 'accounts']);
+      expect(await outcome(db, PAY)).toBe('ok');
+    });
+
+    it('takes several columns, generated ones and literal braces, and no unknown column', async () => {
+      await expect(apply(FLAGS.with(3, '{ID}'))).rejects.toThrow('has no column "ID"');
+      await db.query(`ALTER TABLE stock ADD "It's %" int GENERATED ALWAYS AS (books * 2) STORED`);
+      await apply(['--table', 'stock', '--resource', "{{a}}📚{books}{It's %}}"]);
+      const [before, after] = [fence(1, '{a}📚1020}'), fence(1, '{a}📚918}')];
+      expect(await outcome(db, `${before}; ${SELL}`)).toBe('LS002');
+      expect(await outcome(db, `${before}; ${after}; ${SELL}`)).toBe('ok');
+    });
+
+    it.each(['pg', 'Knex', 'Drizzle'] as const)('fences a transaction of %s', async (library) => {
+      const connection = { host: server.address, port: 5432, user: 'postgres', database: 'shop' };
+      const builder = knex({ client: 'pg', connection, searchPath: schema });
+      onTestFinished(() => builder.destroy());
+      const pay = async (token: number, run: (sql: string) => unknown) => {
+        await fenceTransaction('postgresql', run, { names: ['account:2', 'account:1'], token });
+        await run(PAY);
+      };
+      const transfer = {
+        pg: (token: number) =>
+          db
+            .query('BEGIN')
+            .then(() => pay(token, (sql) => db.query(sql)))
+            .finally(() => db.query('END')),
+        Knex: (token: number) => builder.transaction((tx) => pay(token, (sql) => tx.raw(sql))),
+        Drizzle: (token: number) =>
+          drizzle(db).transaction((tx) => pay(token, (sql) => tx.execute(sql))),
+      }[library];
+      await transfer(8);
+      await expect(transfer(7)).rejects.toThrow(StaleTokenError);
+      await expect(pay(9, (sql) => builder.raw(sql))).rejects.toThrow('needs an open');
+      expect(await column(db, 'SELECT n FROM accounts')).toEqual([1, 1]);
+    });
   });
 
   it('takes every name as it is written', async () => {

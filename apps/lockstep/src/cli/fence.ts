@@ -23,7 +23,8 @@ export function declareFence(program: Command): void {
     )
     .option(
       '--resource <name>',
-      "The resource whose fence the tables need. By default each table's name, without its schema.",
+      "The resource whose fence the tables need. By default each table's name, without its schema. " +
+        'With {COLUMN} in it, each row has its own resource. Write {{x}} for a literal {x}.',
       onlyResource,
     )
     .option('--remove', 'Remove the triggers of --table, or else the function. The marks stay.')
@@ -37,6 +38,7 @@ export function declareFence(program: Command): void {
       `
 Examples:
   lockstep fence sql postgresql --table stock | psql -v ON_ERROR_STOP=1 shop
+  lockstep fence sql postgresql --table accounts --resource 'account:{id}' | psql bank
   lockstep fence sql postgresql --check | psql -v ON_ERROR_STOP=1 shop
   lockstep fence sql mysql | mysql shop`,
     )

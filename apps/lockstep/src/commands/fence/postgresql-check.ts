@@ -10,7 +10,7 @@ import {
 } from './postgresql.ts';
 
 /** `pg_trigger.tgtype` of the triggers that the fence creates. */
-const TYPE = { note: 7, row: 31, statement: 62 } as const;
+const TYPE = { note: 7, row: 31, afterRow: 29, statement: 62 } as const;
 
 const FIRES = `tgenabled IN ('O', 'A') AND tgqual IS NULL`;
 
@@ -71,14 +71,18 @@ ${CHECKS}
     FOR member IN
       ${FAMILY}
       SELECT id::regclass FROM family WHERE 2 > (
-        SELECT count(DISTINCT tgtype) FROM pg_trigger
-          WHERE tgrelid = id AND tgfoid = guard AND tgtype IN (${TYPE.row}, ${TYPE.statement})
+        SELECT count(DISTINCT tgtype = ${TYPE.statement}) FROM pg_trigger
+          WHERE tgrelid = id AND tgfoid = guard
+            AND tgtype IN (${TYPE.row}, ${TYPE.afterRow}, ${TYPE.statement})
             AND ${FIRES} AND (target.resource IS NULL
-              OR tgargs = convert_to(target.resource, getdatabaseencoding())
-                || decode('00', 'hex')))
+              OR tgargs = (SELECT string_agg(
+                convert_to(part, getdatabaseencoding()) || decode('00', 'hex'), '')
+                FROM unnest(target.resource::text[]) AS part)))
     LOOP
       problems := problems || concat(member.id, ' lacks an enabled trigger',
-        ' for the resource ' || quote_literal(target.resource));
+        ' for the resource ' || (SELECT quote_literal(string_agg(
+          CASE mod(n, 2) WHEN 0 THEN '{' || part || '}' ELSE part END, ''))
+          FROM unnest(target.resource::text[]) WITH ORDINALITY AS parts(part, n)));
     END LOOP;
   END LOOP;
   IF problems IS NOT NULL THEN

@@ -6,7 +6,8 @@ import { INVALID_ARGUMENT, SQLSTATE, TOKEN_MAX } from './contract.ts';
 export interface FencedTable {
   /** The table's exact name, after that of its schema if one was given. */
   readonly path: readonly string[];
-  readonly resource: string;
+  /** Text and column names in turn, with text at both ends. They are the triggers' arguments. */
+  readonly resource: readonly string[];
 }
 
 /**
@@ -110,28 +111,65 @@ const TRIGGER_FUNCTIONS = `
   CREATE OR REPLACE FUNCTION lockstep_fence_check() RETURNS trigger
   LANGUAGE plpgsql SET search_path FROM CURRENT AS $body$
   DECLARE
-    setting text := ${settingOf('TG_ARGV[0]')};
-    key text := ${offerKey(`'lockstep_fences'::regclass::oid`, 'TG_ARGV[0]')};
-    offered text := split_part(split_part(${OFFERS}, key, 2), ';', 1);
+    needed text[] := ARRAY[TG_ARGV[0]];
+    wanted text;
+    setting text;
+    key text;
+    offered text;
     highest bigint;
   BEGIN
-    IF offered <> '' THEN
-      SELECT token INTO highest FROM lockstep_fences WHERE resource = TG_ARGV[0];
-      IF highest = offered::bigint THEN
-        IF TG_OP = 'DELETE' THEN RETURN OLD; END IF;
-        RETURN NEW;
-      ELSIF highest > offered::bigint THEN
-        RAISE 'Stale token % for ''%'', highest is %', offered, TG_ARGV[0], highest
-          USING ERRCODE = '${SQLSTATE.staleToken}';
+    -- Further arguments are columns and text in turn: each row has its own resource.
+    IF TG_NARGS > 1 THEN
+      IF TG_OP = 'TRUNCATE' THEN
+        RAISE 'TRUNCATE on % refused: each row has its own fence', TG_RELID::regclass
+          USING ERRCODE = '${SQLSTATE.notFenced}', HINT = 'Pass their fences, and use DELETE.';
       END IF;
+      IF TG_LEVEL = 'STATEMENT' THEN RETURN NULL; END IF;
+      needed := needed || needed;
+      FOR part IN 1 .. TG_NARGS - 1 BY 2 LOOP
+        EXECUTE format(
+          'SELECT ARRAY[$3[1] || ($1).%1$I::text || $4, $3[2] || ($2).%1$I::text || $4]',
+          TG_ARGV[part]) INTO needed
+          USING coalesce(OLD, NEW), coalesce(NEW, OLD), needed, TG_ARGV[part + 1];
+      END LOOP;
     END IF;
-    RAISE '% on % refused: this transaction has not passed the fence of ''%''',
-      TG_OP, TG_RELID::regclass, TG_ARGV[0] USING ERRCODE = '${SQLSTATE.notFenced}',
-      HINT = format('Run BEGIN, then SELECT lockstep_fence(%L, TOKEN), then write.', TG_ARGV[0]);
+    FOREACH wanted IN ARRAY needed LOOP
+      IF wanted IS NULL THEN
+        RAISE '% on % refused: a column of its resource is null', TG_OP, TG_RELID::regclass
+          USING ERRCODE = '${SQLSTATE.notFenced}';
+      END IF;
+      setting := ${settingOf('wanted')};
+      key := ${offerKey(`'lockstep_fences'::regclass::oid`, 'wanted')};
+      offered := split_part(split_part(${OFFERS}, key, 2), ';', 1);
+      IF offered <> '' THEN
+        SELECT token INTO highest FROM lockstep_fences WHERE resource = wanted;
+        CONTINUE WHEN highest = offered::bigint;
+        IF highest > offered::bigint THEN
+          RAISE 'Stale token % for ''%'', highest is %', offered, wanted, highest
+            USING ERRCODE = '${SQLSTATE.staleToken}';
+        END IF;
+      END IF;
+      RAISE '% on % refused: this transaction has not passed the fence of ''%''',
+        TG_OP, TG_RELID::regclass, wanted USING ERRCODE = '${SQLSTATE.notFenced}',
+        HINT = concat(
+          format('Run BEGIN, then SELECT lockstep_fence(%L, TOKEN), then write.', wanted),
+          CASE TG_NARGS WHEN 1 THEN ' For a lock per row, see fence sql --resource.' END);
+    END LOOP;
+    IF TG_OP = 'DELETE' THEN RETURN OLD; END IF;
+    RETURN NEW;
   END $body$;`;
 
 const ADD_TRIGGERS = `
   FOR target IN SELECT * FROM unnest(tables, resources) AS given(root, resource) LOOP
+    parts := target.resource::text[];
+    arguments := (SELECT string_agg(quote_literal(part), ', ') FROM unnest(parts) AS part);
+    FOR part IN 2 .. cardinality(parts) BY 2 LOOP
+      PERFORM FROM pg_attribute
+        WHERE attrelid = target.root AND attname::text = parts[part] AND attnum > 0;
+      CONTINUE WHEN FOUND;
+      RAISE '% has no column "%"', target.root, parts[part] USING ERRCODE = 'undefined_column',
+        HINT = 'In --resource, write a column as it is stored, and double any literal braces.';
+    END LOOP;
     FOR member IN
       ${FAMILY}
       SELECT id::regclass, relispartition FROM family JOIN pg_class ON pg_class.oid = id
@@ -145,12 +183,14 @@ const ADD_TRIGGERS = `
       END IF;
       EXECUTE format('CREATE OR REPLACE TRIGGER lockstep_fence
         BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %s
-        FOR EACH STATEMENT EXECUTE FUNCTION lockstep_fence_check(%L)', member.id, target.resource);
+        FOR EACH STATEMENT EXECUTE FUNCTION lockstep_fence_check(%s)', member.id, arguments);
       -- Only a row trigger sees writes through a parent, and only it is copied to new partitions.
       CONTINUE WHEN member.relispartition AND member.id <> target.root;
+      -- Only an AFTER trigger sees generated columns, and the changes of other triggers.
       EXECUTE format('CREATE OR REPLACE TRIGGER lockstep_fence_row
-        BEFORE INSERT OR UPDATE OR DELETE ON %s
-        FOR EACH ROW EXECUTE FUNCTION lockstep_fence_check(%L)', member.id, target.resource);
+        %s INSERT OR UPDATE OR DELETE ON %s
+        FOR EACH ROW EXECUTE FUNCTION lockstep_fence_check(%s)',
+        CASE cardinality(parts) WHEN 1 THEN 'BEFORE' ELSE 'AFTER' END, member.id, arguments);
     END LOOP;
   END LOOP;`;
 
@@ -159,11 +199,16 @@ export const tableVariables = (tables: readonly FencedTable[]): string => `
   target record;
   member record;`;
 
+const partsAsText = ({ resource }: FencedTable): string =>
+  `ARRAY[${resource.map(literal).join(', ')}]::text`;
+
 export const resourceVariable = (tables: readonly FencedTable[]): string => `
-  resources text[] := ARRAY[${tables.map((one) => literal(one.resource)).join(', ')}]::text[];`;
+  resources text[] := ARRAY[${tables.map(partsAsText).join(', ')}]::text[];`;
 
 export function installPostgresql(tables: readonly FencedTable[]): string {
   const variables = `${tableVariables(tables)}${resourceVariable(tables)}
+  parts text[];
+  arguments text;
   other regnamespace;`;
   const hasTables = tables.length > 0;
   return `-- Call this first in each transaction: SELECT lockstep_fence('RESOURCE', TOKEN);

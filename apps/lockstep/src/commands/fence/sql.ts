@@ -70,5 +70,14 @@ function tableOf(text: string, resource: string | undefined): FencedTable {
   if (name === 'lockstep_fences') {
     throw invalid('--table', text, 'that table stores the marks. Name a table with your data');
   }
-  return { path, resource: resource ?? name };
+  return { path, resource: resource === undefined ? [name] : partsOf(resource) };
+}
+
+function partsOf(resource: string): string[] {
+  const parts = [''];
+  for (const [text, escaped, column] of resource.matchAll(/\{(\{[^{}]+\})\}|\{([^{}]+)\}|./gs)) {
+    if (column === undefined) parts[parts.length - 1] += escaped ?? text;
+    else parts.push(column, '');
+  }
+  return parts;
 }
