@@ -54,11 +54,10 @@ export async function fenceTransaction(
     .sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name) || b.token - a.token);
   const steps = marks.map(({ name, token }) => raiseMark(dialect, name, token));
   const results: unknown[] = [];
-  // Step by step: MySQL's snapshot must not begin before all marks are locked.
-  for (const step of steps[0]!.keys()) {
-    for (const [at, each] of steps.entries()) results[at] = await run(inline(dialect, each[step]!));
-  }
+  // The first step locks a mark. MySQL's snapshot must not begin before all are locked.
+  for (const [first] of steps) results.push(await run(inline(dialect, first!)));
   for (const [at, { name, token }] of marks.entries()) {
+    for (const step of steps[at]!.slice(1)) results[at] = await run(inline(dialect, step));
     checkToken(name, token, parseToken(rowsOf(results[at])[0]?.token as TokenLike));
   }
   // Last, because without autocommit a MySQL transaction begins with its first write.
