@@ -88,7 +88,9 @@ function stage(directory) {
       const name = basename(path);
       if (path === directory) return true;
       if (dirname(path) === directory) {
-        if (isOurs ? name === 'src' || !listed.includes(name) : UNUSED_FOLDER.test(name)) {
+        if (
+          isOurs ? /^(src|cjs)$/.test(name) || !listed.includes(name) : UNUSED_FOLDER.test(name)
+        ) {
           return false;
         }
       }
