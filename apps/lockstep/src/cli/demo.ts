@@ -1,7 +1,15 @@
-import type { Command } from 'commander';
+import { type Command, Option as Flag } from 'commander';
 import { DEMO_BASE_PORT_MAX, DEMO_MEMBERS_MAX, runDemo } from '../commands/demo.ts';
 import { expandHome } from '../settings/text-file.ts';
 import { wholeNumber } from './values.ts';
+
+interface DemoFlags {
+  readonly members: number;
+  readonly dir?: string;
+  readonly basePort?: number;
+  readonly tour?: true;
+  readonly test?: true;
+}
 
 export function declareDemo(program: Command): void {
   program
@@ -23,7 +31,14 @@ export function declareDemo(program: Command): void {
       '--tour',
       'Show in a minute how a token stops a paused holder, and a lock outlives the leader.',
     )
-    .action((flags: { tour?: true; members: number; dir?: string; basePort?: number }) =>
-      runDemo(flags.members, flags.dir, flags.basePort, flags.tour),
-    );
+    .addOption(
+      new Flag(
+        '--test',
+        'Run one member for tests, on free ports and with fault controls. Prints JSON addresses.',
+      ).conflicts(['members', 'dir', 'basePort', 'tour']),
+    )
+    .action(async (flags: DemoFlags) => {
+      if (!flags.test) return runDemo(flags.members, flags.dir, flags.basePort, flags.tour);
+      return (await import('../commands/test-server/test-server.ts')).runTestServer();
+    });
 }

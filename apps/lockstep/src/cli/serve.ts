@@ -33,7 +33,7 @@ configuration file work too. Settings that have no effect are logged at startup.
     const { checkOverriddenData } = await import('../member/overridden-data.ts');
     const { withDualStack } = await import('../settings/dual-stack.ts');
     const read = await withDualStack(readServeSettings(givenFlags(command), process.env));
-    return serve(read.settings, [...read.warnings, ...checkOverriddenData(read)], read.zoo);
+    await serve(read.settings, [...read.warnings, ...checkOverriddenData(read)], read.zoo);
   });
 }
 

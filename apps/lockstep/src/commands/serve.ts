@@ -79,13 +79,19 @@ import { VERSION } from '../version.ts';
 /** An inconsistency or a disk failure: the member must not be restarted blindly. */
 const EXIT_FATAL = EXIT_CODES.fatal.code;
 
+interface RunningMember {
+  readonly replica: MemberReplica;
+  readonly protocols: readonly MeasuredProtocol[];
+  readonly admin: Server | undefined;
+}
+
 /** Runs one member until SIGINT or SIGTERM. `notes` go to its log. Rejects when it cannot start. */
 export async function serve(
   settings: Settings,
   notes: readonly string[] = [],
   zoo?: ZooCfg,
   adapters: readonly Registration[] = ADAPTERS,
-): Promise<void> {
+): Promise<RunningMember> {
   boundHeapGrowth();
   const log = openMemberLog(settings);
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
@@ -179,10 +185,10 @@ export async function serve(
     protocols.push({ adapter, meter, open: await prepared[i]!.open(context) });
   }
   metrics.include([...protocolMetrics(replica, protocols), ...clusterMetrics(monitor, data.path)]);
-  const open: Server[] = [
-    ...protocols.map((one) => one.open),
-    await openAdmin(context, adapters, protocols),
-  ].filter((one) => one !== undefined);
+  const adminServer = await openAdmin(context, adapters, protocols);
+  const open: Server[] = [...protocols.map((one) => one.open), adminServer].filter(
+    (one) => one !== undefined,
+  );
   const background = prepared.flatMap((one) => one.startBackground?.(context) ?? []);
   background.push(hintPeerAddresses(replica, initial));
   if (backup !== undefined) background.push(backup);
@@ -214,6 +220,7 @@ export async function serve(
   });
   compileEarly();
   announceWhenReady(settings, initial, portsOf(settings, adapters), replica, log);
+  return { replica, protocols, admin: adminServer };
 }
 
 type Refusal = NonNullable<MeshOptions['verify']>;
