@@ -4,9 +4,10 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { LONG, useMember } from '../../packages/client/test/harness.ts';
-import { MAIN } from '../support/cluster.ts';
+import { Cluster, MAIN } from '../support/cluster.ts';
+import { isLong } from '../support/rounds.ts';
 import { ROOT } from '../support/tarballs.ts';
 import { until } from '../support/until.ts';
 
@@ -15,7 +16,7 @@ const directory = mkdtempSync(join(tmpdir(), 'lockstep-client-'));
 symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
 const started: ChildProcess[] = [];
 
-const PAGES = ['leader-election', 'run-once', 'shared-configuration']
+const PAGES = ['leader-election', 'run-once', 'shared-configuration', 'shutting-down']
   .map((name) => `docs/guides/${name}.md`)
   .concat('packages/client/README.md')
   .map((page) => readFileSync(join(ROOT, page), 'utf8'))
@@ -76,6 +77,45 @@ describe('the docs', () => {
       '2030-01-02 is already done\n',
       'wrote the report for 2030-01-02\n',
     ]);
+  });
+
+  it('finish their work on SIGTERM', async () => {
+    const worker = node('worker.mjs');
+    await worker.prints(/paying/);
+    worker.child.kill('SIGTERM');
+    expect(await worker.exit, worker.output).toBe(0);
+    expect(worker.output).toMatch(/^(paying\npaid\n)+$/);
+  });
+
+  it.runIf(isLong)('go on through a stop and a kill of each member', async () => {
+    const cluster = await Cluster.start(3);
+    onTestFinished(() => cluster.stop());
+    const endpoints = cluster.members.map(({ ports }) => `127.0.0.1:${ports.etcd}`);
+    const run = (...args: string[]) =>
+      start('env', `ENDPOINTS=${endpoints}`, process.execPath, ...args);
+    const lasting = ['candidate', 'observer', 'service', 'worker'].map((name) =>
+      run(`${name}.mjs`, 'ann'),
+    );
+    const [ann, observer, service, worker] = lasting;
+    await Promise.all(lasting.map((one) => one.prints(/./)));
+    let round = 0;
+    for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+      for (const victim of cluster.members) {
+        const report = run('report.mjs', `2030-01-0${++round}`);
+        await victim.stop(signal);
+        worker.output = '';
+        for (const short of [report, run('resize.mjs', '0', `${round}`), run('order.mjs')]) {
+          expect(await short.exit, short.output).toBe(0);
+        }
+        await Promise.all([service.prints(new RegExp(`0 to ${round}`)), worker.prints(/paying/)]);
+        victim.start();
+        await cluster.allHealthy();
+      }
+    }
+    ann.child.kill('SIGTERM');
+    expect(await ann.exit).toBe(0);
+    expect(ann.output).toMatch(/^ann leads with token \d+\nann stopped: closed\n$/);
+    await observer.prints(/is ann\n.*nobody/);
   });
 
   it('share configuration', async () => {

@@ -9,6 +9,7 @@ import { Redis } from '../../support/redis.ts';
 import { isLong } from '../../support/rounds.ts';
 import { expectSourceInStack } from '../../support/stack.ts';
 import { installInto, pack, ROOT, run } from '../../support/tarballs.ts';
+import { testBankExample } from './bank-example.ts';
 import { hasClients, InstalledDemo } from './readme-example.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-install-'));
@@ -27,6 +28,10 @@ describe('the tarball, installed offline in an empty project', () => {
   afterAll(() => demo?.stop());
 
   it.skipIf(!hasClients)("runs the README's example", () => demo.expectReadmeExample());
+
+  describe.runIf(existsSync('/usr/lib/postgresql') || process.env.CI)('the bank example', () =>
+    testBankExample(project),
+  );
 
   it('reports the version of the clone, for itself and for each member', async () => {
     const lockstep = join(bin, 'lockstep');
