@@ -23,8 +23,8 @@ export function declareFence(program: Command): void {
     )
     .option(
       '--resource <name>',
-      "The resource whose fence the tables need. By default each table's name, without its schema. " +
-        'With {COLUMN} in it, each row has its own resource. Write {{x}} for a literal {x}.',
+      "The resource whose fence the tables need. By default each table's name, without its " +
+        'schema. With {COLUMN} in it, each row has its own resource. {{x}} is a literal {x}.',
       onlyResource,
     )
     .option('--remove', 'Remove the triggers of --table, or else the function. The marks stay.')
