@@ -81,8 +81,10 @@ it('a single member serves its ports, stops cleanly and keeps its data in the vo
 it('a member from `lockstep init` serves TLS', async () => {
   await guest.run(`cp -rp ${workspace.share}/lockstep-cluster/* .`);
   await guest.run(blockOf('install.md', 'chown -R 1000'));
-  await guest.waitFor(`admin/run curl -fsS https://${ADDRESS}:7070/readyz`);
-  expect(await guest.run(blockOf('install.md', '--entrypoint'))).toContain('leader');
+  await guest.waitFor(`admin/run curl -fsS https://${ADDRESS}:7070/livez`);
+  const bootstrap = blockOf('install.md', '--entrypoint');
+  await guest.run(bootstrap);
+  expect(await guest.run(bootstrap.replace('bootstrap', 'status'))).toContain('leader');
 });
 
 /** Writes new keys until the member refuses them, and returns how many it took. */

@@ -61,6 +61,10 @@ async function installTarball(): Promise<void> {
 async function installService(): Promise<void> {
   await guest.run(`${INIT}\ncp -rp lockstep-cluster/n1 .`);
   await guest.run(blockOf('install.md', 'systemctl enable'));
+  await guest.waitFor(`${ADMIN} curl -fsS https://${ADDRESS}:7070/livez`);
+  // The last release may not have this step.
+  const bootstrap = blockOf('install.md', 'admin/run lockstep bootstrap');
+  await guest.run(`if grep -q manual-bootstrap n1/lockstep.yaml; then ${bootstrap}fi`);
   await ready();
 }
 

@@ -43,6 +43,8 @@ export function blockOf(page: string, text: string): string {
   return found[1];
 }
 
+export const BOOTSTRAP: string = blockOf('install.md', 'admin/run lockstep bootstrap');
+
 export class Machine {
   /** Stands for `/`, and is the working directory of root's shell. */
   readonly root = mkdtempSync(join(tmpdir(), 'lockstep-machine-'));
@@ -93,7 +95,7 @@ export class Machine {
     return stdout;
   }
 
-  /** Resolves when the member has opened its ports or is ready. Rejects with its log if it exits. */
+  /** Resolves when the member has opened its ports, or waits. Rejects with its log if it exits. */
   async start(): Promise<void> {
     const file = this.#here(/^EnvironmentFile=-(.*)$/m.exec(UNIT)![1]);
     const lines = [
@@ -119,7 +121,7 @@ export class Machine {
       this.#process = undefined;
       this.#setPrivate(true);
     });
-    const hasStarted = () => / info \S+ (started;|is ready:) /.test(this.output);
+    const hasStarted = () => / (info|warn) \S+ (started;|is ready:|has no data) /.test(this.output);
     await until(
       () => hasStarted() || this.#process === undefined,
       90_000,

@@ -151,7 +151,7 @@ it.runIf(process.platform === 'linux')(
     await Promise.all(
       pods.map(async (pod) => {
         await until(
-          () => pod.member.output.includes('started'),
+          () => pod.member.output.includes('has no data'),
           90_000,
           () => pod.member.output,
         );
@@ -159,7 +159,11 @@ it.runIf(process.platform === 'linux')(
     );
     const probes = [container.startupProbe, container.livenessProbe, container.readinessProbe];
     expect(await Promise.all(probes.map(pods[0].probe))).toEqual([200, 200, 503]);
+    const bootstrap = pods[0].exec(['lockstep', 'bootstrap']);
+    await until(() => pods[0].member.output.includes('started'), 90_000);
+    expect(await pods[0].probe(container.readinessProbe)).toBe(503);
     publish(pods);
+    await bootstrap;
     for (const pod of pods) await passes(pod, container.readinessProbe);
 
     await pods[0].member.stop('SIGTERM');

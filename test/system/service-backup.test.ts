@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { hangingMount, testsWithMount } from '../support/hanging-mount.ts';
 import { freePortRange } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
-import { blockOf, canRunService, Machine, SHARED_GID } from '../support/service.ts';
+import { BOOTSTRAP, blockOf, canRunService, Machine, SHARED_GID } from '../support/service.ts';
 import { ROOT } from '../support/tarballs.ts';
 
 const PATIENCE = { timeout: 90_000, interval: 1000 };
@@ -39,6 +39,7 @@ it.runIf(canRunService && testsWithMount && isLong).for(['a time', 'the newest p
       machine.shell(`cp ${office.root}/backup.key .`);
       await machine.follow(blockOf('install.md', 'systemctl enable'));
     }
+    office.shell(BOOTSTRAP);
     for (const machine of machines) await machine.ready();
     const admin = (words: string) => office.shell(`lockstep-cluster/admin/run lockstep ${words}`);
     const backup = () => JSON.parse(admin('backup status --json || true')).backup;

@@ -7,7 +7,7 @@ import { logFile, txn } from '../../packages/adapter-zookeeper/test/zookeeper-fi
 import { withoutNodeNotes } from '../support/node-notes.ts';
 import { freePortRange, freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
-import { blockOf, canRunService, Machine } from '../support/service.ts';
+import { BOOTSTRAP, blockOf, canRunService, Machine } from '../support/service.ts';
 import { ZooKeeper } from '../support/zookeeper.ts';
 
 const INSTALL = blockOf('install.md', 'systemctl enable');
@@ -39,6 +39,7 @@ describe.runIf(canRunService)('a member from `lockstep init`', () => {
     machine.shell(`lockstep init n1=127.0.0.1 --base-port ${await freePortRange(6)}`);
     machine.shell('cp -r lockstep-cluster/n1 .');
     await machine.follow(INSTALL);
+    machine.shell(BOOTSTRAP);
     admin('put k saved');
     machine.shell(save(machine).replace(/^lockstep/gm, 'lockstep-cluster/admin/run $&'));
   });
@@ -46,6 +47,10 @@ describe.runIf(canRunService)('a member from `lockstep init`', () => {
 
   it('serves the snapshot after a restore by root', async () => {
     admin('put k later');
+    machine.shell('lockstep backup keygen wrong.key');
+    const mistaken = machine.follow(RESTORE.replace('backup.key', 'wrong.key'));
+    await expect(mistaken).rejects.toThrow(/exited with .*key/);
+    await expect(machine.start()).rejects.toThrow('a restore did not finish');
     await machine.follow(RESTORE);
     expect(admin('get k').trim()).toBe('saved');
     expect(withoutNodeNotes(machine.output)).not.toContain(' warn ');
@@ -183,7 +188,7 @@ describe.runIf(canRunService && isLong)('three machines', () => {
     base = await freePortRange(30);
     office.shell(`lockstep init n1=127.0.0.1 n2=127.0.0.1 n3=127.0.0.1 --base-port ${base}`);
     for (const name of ['n1', 'n2', 'n3']) await install(name);
-    await machines.n1.ready();
+    office.shell(BOOTSTRAP);
     administer('lockstep put k saved');
   });
   afterAll(() => Promise.all([office, ...Object.values(machines)].map((one) => one.remove())));

@@ -82,11 +82,14 @@ describe.runIf(testsWithMount)('a hung mount', () => {
   it('as the target keeps a member neither from writing nor from stopping', async () => {
     const place = fresh();
     const mount = hangingMount(place);
-    mount.hang();
     const env = () => ({ ...mount.env, UV_THREADPOOL_SIZE: '1' });
     const cluster = await Cluster.start(1, ['--backup-to', place], { env });
     onTestFinished(() => cluster.stop());
     const member = cluster.members[0]!;
+    await member.stop();
+    mount.hang();
+    member.start();
+    await cluster.allHealthy();
     const children = () => readFileSync(`/proc/${member.pid}/task/${member.pid}/children`, 'utf8');
     await expect.poll(children, { timeout: 60_000 }).not.toBe('');
     const client = await Redis.open(member.ports.redis);

@@ -254,7 +254,7 @@ describe('a fault', () => {
         `${late} is damaged: it is truncated or fails its checksum; the last point before it is ` +
           '2026-03-01 09:00:50.000Z (revision 500, index 5): pass --at-index 5',
       );
-      expect(existsSync(data)).toBe(false);
+      expect(existsSync(join(data, 'restore-unfinished'))).toBe(true);
     }
     const { code, out } = await verify(place);
     expect(code).toBe(1);

@@ -82,11 +82,29 @@ it("a restore does not delete another program's wal directory", async () => {
 it("a restore that fails half way keeps a service's directory from starting empty", async () => {
   fs.mkdirSync(data);
   const piece = await archive.entry(10, 100).snapshot();
-  await expect(restore('--cluster', 'ef')).rejects.toThrow('holds no cluster');
-  await lockstep('config', '--data-dir', data);
   fs.appendFileSync(piece, 'x');
   await expect(restore()).rejects.toThrow('is damaged');
   await expect(served(data)).rejects.toThrow('a restore did not finish');
+});
+
+it.each([
+  ['the wrong key', () => [place, '--at-revision', '150', '--decrypt-with', join(root, 'other')]],
+  ['a file that is no key', () => [place, '--decrypt-with', MAIN]],
+  ['an unknown cluster', () => [place, '--cluster', 'ef']],
+  ['a missing snapshot', () => [join(root, 'missing.snap')]],
+  ['a wrong name', () => [place, '--initial-cluster', 'n7=127.0.0.1:2380']],
+])('after a restore with %s, a member does not start empty', async (_, words) => {
+  await lockstep('backup', 'keygen', join(root, 'other'));
+  archive.recipients = [(await lockstepJson('backup', 'keygen', join(root, 'key'))).publicKey];
+  await archive.entry(10, 100).snapshot();
+  await archive.entry(20, 200).log(2);
+  for (const directory of [fs.mkdtempSync(data), data]) {
+    const failing = lockstep('snapshot', 'restore', ...words(), '--data-dir', directory);
+    await expect(failing).rejects.toThrow();
+    await expect(served(directory)).rejects.toThrow('a restore did not finish');
+  }
+  await restore('--decrypt-with', join(root, 'key'));
+  expect(await revision()).toBe(FLOOR);
 });
 
 it('`recover` refuses a log that ends before the term in the term files', async () => {
@@ -114,7 +132,7 @@ describe('an empty file that is named like a piece', () => {
   it.each([9007199254740000, 2 ** 52, 5e13])('is refused for revision %d', async (claim) => {
     const path = await named(claim);
     await expect(restore()).rejects.toThrow(new RegExp(`${path} is damaged.*move it`));
-    expect(fs.existsSync(data)).toBe(false);
+    await expect(served(data)).rejects.toThrow('a restore did not finish');
     fs.rmSync(path);
     await restore();
     expect(await revision()).toBe(FLOOR);

@@ -1,6 +1,9 @@
 import type { ServerResponse } from 'node:http';
-import { bind, type Credentials, createHttpServer } from '@lockstep/listener';
+import { bind, type Credentials, createHttpServer, type Secrets } from '@lockstep/listener';
 import { type Replica, readIndex } from '@lockstep/replica';
+import { AdminToken } from './admin-token.ts';
+import { type AccessRules, refusalOf, requireToken } from './guard.ts';
+import { type ApiRoute, callRoute } from './route.ts';
 import { send } from './send.ts';
 
 /** `/livez`: the process answers. A restart would not bring a quorum back, so none is needed. */
@@ -35,6 +38,15 @@ export function sendReadiness(
 const STOPPING = 'the member is shutting down';
 const STARTING = 'the member is starting: it loads its data or waits to join';
 
+/** A member that may wait for an administrator before it starts. */
+interface Waiting extends Pick<AccessRules, 'names' | 'onWrongToken'> {
+  readonly token?: string | Secrets | undefined;
+  /** Ends the wait. */
+  readonly route: ApiRoute;
+  /** Undefined unless the member waits. Only administrators get it. */
+  reason(): string | undefined;
+}
+
 /**
  * Serves the admin address while a member loads its data or waits to join, so that a liveness probe
  * does not kill a slow start. Everything but `/livez` returns 503. Resolves to a function that
@@ -43,15 +55,26 @@ const STARTING = 'the member is starting: it loads its data or waits to join';
 export function serveStartupProbes(
   address: string,
   credentials: Credentials | undefined,
+  waiting?: Waiting,
 ): Promise<() => Promise<void>> {
   const server = createHttpServer({ requestTimeout: 10_000 }, credentials, (request, response) => {
-    const [path] = (request.url ?? '/').split('?');
+    const [path = ''] = (request.url ?? '/').split('?');
     response.setHeader('connection', 'close');
     if (path === '/livez') sendLiveness(response);
     else if (path === '/readyz') send(response, 503, { ready: false, reason: STARTING });
     else if (path === '/health') send(response, 503, { health: 'false', reason: STARTING });
-    else send(response, 503, { error: STARTING });
+    else if (waiting?.reason() === undefined) send(response, 503, { error: STARTING });
+    else {
+      const { route } = waiting;
+      const rules = { ...waiting, credentials, guarded: () => true };
+      const refusal = refusalOf(request, route.path, rules);
+      if (path !== route.path || request.method !== route.method) {
+        send(response, 503, { error: refusal ? STARTING : waiting.reason() });
+      } else if (refusal) send(response, ...refusal);
+      else callRoute(route, request, response, undefined);
+    }
   });
+  if (waiting?.token !== undefined) requireToken(server, new AdminToken(waiting.token, Date.now));
   return new Promise((resolve) =>
     bind(server, { address, flag: '--listen-admin' }, (_, listener) =>
       resolve(async () => {

@@ -24,9 +24,10 @@ export class TestTarget extends MemoryTarget {
   reading = 0;
   puts = 0;
   readonly unreadable = new Set<string>();
+  unreadableAs: TargetError['fault'] = 'failed';
 
   override async *get(name: string, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
-    if (this.unreadable.has(name)) throw new TargetError('failed', `read ${name}`, 'EIO');
+    if (this.unreadable.has(name)) throw new TargetError(this.unreadableAs, `read ${name}`, 'EIO');
     yield* super.get(name, signal);
   }
 

@@ -140,6 +140,17 @@ describe('an unreadable file', () => {
     });
   });
 
+  test('is no damage while the target says that it is busy', async () => {
+    const { cluster, target } = await running(ONE, () => ({ readWithinMs: MINUTE }));
+    target.unreadableAs = 'busy';
+    target.unreadable.add(target.pieces('snapshot')[0]!.name);
+    await cluster.run(2 * MINUTE, false, 500);
+    expect(cluster.status()).toMatchObject({
+      unchecked: 'overdue',
+      progress: { damage: undefined },
+    });
+  });
+
   test('is damage to a restore only if another can be read', async () => {
     const { target } = await running(ONE);
     const archive = await Archive.open(target);

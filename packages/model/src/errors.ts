@@ -145,7 +145,9 @@ export const ERRORS = {
   RESTORE_UNFINISHED: {
     outcome: 'failed',
     message: 'a restore did not finish in data directory {}',
-    hint: 'repeat `lockstep snapshot restore`; to start without its data, empty the directory',
+    hint:
+      'repeat `lockstep snapshot restore`; to start anew with higher fencing tokens, delete the ' +
+      'file restore-unfinished there, start with --manual-bootstrap and run `lockstep bootstrap`',
   },
   IDENTITY_MISSING: {
     outcome: 'failed',

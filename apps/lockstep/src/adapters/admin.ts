@@ -34,6 +34,31 @@ import { flagNaming, unconfinedProtocols } from './tenants.ts';
 export const adminPort = (settings: Settings): Port =>
   publishedPortOf(settings, 'admin', (address) => speaksTls(settings, 'listen-admin', address));
 
+/** How the port recognizes administrators, also while the member starts. */
+export function adminAccess({
+  settings,
+  security,
+  log,
+}: Pick<MemberContext, 'settings' | 'security' | 'log'>): Pick<
+  AdminOptions,
+  'names' | 'token' | 'onWrongToken'
+> {
+  const known = [
+    ...addressesOf(settings['listen-admin']),
+    ...addressesOf(settings['advertise-admin']),
+  ];
+  const names = known.map((text) => parseAddress(text)!.host);
+  const refusals = new RefusalLog(
+    (text) => log.warn(text),
+    () => performance.now(),
+  );
+  return {
+    names,
+    token: security.adminToken,
+    onWrongToken: (caller: string) => refusals.add(`Refused a wrong admin token from ${caller}.`),
+  };
+}
+
 /** Resolves to undefined when the admin port is closed. */
 export async function openAdmin(
   member: MemberContext,
@@ -45,15 +70,6 @@ export async function openAdmin(
   if (listenAddress === undefined) return undefined;
   const { host, port } = parseAddress(listenAddress.address)!;
   const { credentials } = listenAddress;
-  const known = [
-    ...addressesOf(settings['listen-admin']),
-    ...addressesOf(settings['advertise-admin']),
-  ];
-  const names = known.map((text) => parseAddress(text)!.host);
-  const refusals = new RefusalLog(
-    (text) => member.log.warn(text),
-    () => performance.now(),
-  );
   const options = {
     ...adminContents(member, adapters, served),
     replica,
@@ -61,10 +77,8 @@ export async function openAdmin(
     host,
     port,
     credentials,
-    token: security.adminToken,
-    onWrongToken: (caller: string) => refusals.add(`Refused a wrong admin token from ${caller}.`),
+    ...adminAccess(member),
     audit: member.audit,
-    names,
     metricsNames: parseList(settings['metrics-names']),
     ports: ADAPTER_PORTS,
     consoleDirectory: consoleDirectory(),

@@ -1,5 +1,5 @@
 import { type Command, Option as Flag } from 'commander';
-import { OPTIONS, type Option } from '../settings/options.ts';
+import { BUMP_MAX, OPTIONS, type Option } from '../settings/options.ts';
 import { expandHome } from '../settings/text-file.ts';
 import { archiveFlags, decryptOption, type PointFlags, withPointOptions } from './archive.ts';
 import { sourceLogOption } from './import-zookeeper.ts';
@@ -7,9 +7,7 @@ import { givenFlags } from './serve.ts';
 import { type AdminFlags, adminOption, outputOption, reasonOption } from './shared-flags.ts';
 import { wholeNumber } from './values.ts';
 
-/** With the revision floor added, a larger bump would give tokens that Lua prints rounded. */
-const BUMP_MAX = 9 * 10 ** 13;
-const bumpOption = () =>
+export const bumpOption = (): Flag =>
   new Flag(
     '--bump-revision <count>',
     'Raise the revision by at least this much. If clocks may be wrong, pass the highest token.',

@@ -5,6 +5,7 @@ import { EXIT_CODES } from '../exit-code.ts';
 import { VERSION } from '../version.ts';
 import { declareBackup } from './archive.ts';
 import { declareRecover, declareSnapshot } from './backup.ts';
+import { declareBootstrap } from './bootstrap.ts';
 import { declareBridge } from './bridge.ts';
 import { declareCerts } from './certs.ts';
 import { declareClients } from './clients.ts';
@@ -26,7 +27,7 @@ import { declareUpgrade } from './upgrade.ts';
 
 /** In the order of `--help`, under its headings. */
 const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
-  'Run:': [declareInit, declareServe, declareDemo, declareConfig, declareCerts],
+  'Run:': [declareInit, declareServe, declareBootstrap, declareDemo, declareConfig, declareCerts],
   'Locks:': [declareLocks, declareBridge, declareElect, declareFence],
   'Keys:': [declareKeys],
   'Cluster:': [declareCluster, declareClients, declareMember, declareUpgrade],

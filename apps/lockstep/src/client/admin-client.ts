@@ -58,6 +58,16 @@ export async function askOne<T>(
   return readJson<T>(address, await openOne(address, path, withinMs), withinMs);
 }
 
+/** Sends a change to one member, which needs no quorum. Throws that member's own AdminFailure. */
+export async function sendOne<T>(
+  address: string,
+  path: string,
+  body: object,
+  withinMs: number,
+): Promise<T> {
+  return readJson<T>(address, await openOne(address, path, withinMs, { body }), withinMs);
+}
+
 /** Opens a streaming response from any member. Only the wait for its headers is limited. */
 export async function openAny(
   addresses: readonly string[],
@@ -82,7 +92,7 @@ export async function sendAny<T>(
     const address = await findQuorum(left, failures);
     if (address === undefined) break;
     try {
-      return await readJson<T>(address, await openOne(address, path, withinMs, { body }), withinMs);
+      return await sendOne<T>(address, path, body, withinMs);
     } catch (error) {
       const failure = failureOfConnection(address, error);
       if (failure.kind === 'rejected') throw failure;

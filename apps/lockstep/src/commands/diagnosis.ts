@@ -130,6 +130,10 @@ function accessFindings({ address, member, failure }: Observation, othersAnswer:
       const command = `curl -i ${shellWord(`${address}/status`)}`;
       return finding('wrong-port', level, `${where} is another service`, remedy, command);
     }
+    case 'unavailable': {
+      const remedy = 'If this lasts, read the log of the member.';
+      return finding('unreachable', level, `${where} does not serve`, remedy, STATUS);
+    }
     default: {
       const remedy = 'Start the member, check the network, or name another address with --admin.';
       const command = `curl -i ${shellWord(`${address}/livez`)}`;

@@ -12,7 +12,6 @@ import {
 import { onInterrupt } from '../client/interrupt.ts';
 import { whileLocked } from '../member/locked-directory.ts';
 import { inheritOwner } from '../member/ownership.ts';
-import type { RestoreSource } from './restore-source.ts';
 
 export const CHECKPOINT = 'image-1';
 export const LOG = 'wal';
@@ -37,37 +36,27 @@ export function refuseOccupied(directory: string): void {
 
 /**
  * `write` must write the identity file last. If it fails or is interrupted, its files are removed.
- * A directory that existed before then keeps the marker, because a service may start there.
+ * The marker stays, because a service may start there next.
  */
-export async function restoreInto(
-  directory: string,
-  open: () => Promise<RestoreSource>,
-  write: (source: RestoreSource) => Promise<void>,
-): Promise<void> {
+export async function restoreInto(directory: string, write: () => Promise<void>): Promise<void> {
   const [checkpoints, marker] = [resolve(directory, 'images'), join(directory, RESTORE_MARKER)];
   const created = makeDurableDirectory(checkpoints, 0o700);
   if (created !== undefined) inheritOwner(created, checkpoints);
   await whileLocked(directory, async () => {
     refuseOccupied(directory);
-    let keepsMarker = existsSync(marker);
     const undo = (): void => {
       // Another thread may be about to rename this file.
       remove(directory, 'identity.json.new');
       if (existsSync(join(directory, 'identity.json'))) return;
       remove(directory, LOG);
       remove(checkpoints, CHECKPOINT);
-      if (!keepsMarker) remove(marker);
-      // A parent that this restore made may hold the directory of another member by now.
-      if (created !== undefined) remove(created === checkpoints ? checkpoints : directory);
     };
     const dismiss = onInterrupt(undo);
     try {
-      if (!keepsMarker) writeFileSync(marker, '', { flag: 'wx' });
+      if (!existsSync(marker)) writeFileSync(marker, '', { flag: 'wx' });
       syncName(marker);
       remove(directory, LOG);
-      const source = await open();
-      keepsMarker = true;
-      await write(source).finally(() => source.close());
+      await write();
       remove(marker);
     } catch (error) {
       undo();

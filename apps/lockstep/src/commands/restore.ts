@@ -54,14 +54,12 @@ export async function restoreSnapshot(
 ): Promise<void> {
   const directory = settings['data-dir'];
   refuseOccupied(directory);
-  const given = initialClusterOf(settings);
-  if (!isArchive(path)) checkExists(path);
   const serving = { configPath, hasBackup: settings['backup-to'].trim() !== '' };
-  await restoreInto(
-    directory,
-    () => openSource(path, skipHashCheck, zookeeper, flags),
-    (file) => restoreLocked(file, directory, given, bump, json, serving),
-  );
+  await restoreInto(directory, async () => {
+    const given = initialClusterOf(settings);
+    const file = await openSource(path, skipHashCheck, zookeeper, flags);
+    await restoreLocked(file, directory, given, bump, json, serving).finally(() => file.close());
+  });
 }
 
 async function openSource(
@@ -71,6 +69,7 @@ async function openSource(
   flags: ArchiveFlags,
 ): Promise<RestoreSource> {
   if (isArchive(path)) return openArchivePoint(path, flags);
+  checkExists(path);
   if ((flags.wanted ?? flags.cluster) !== undefined) {
     const why = 'it holds no continuous backup, which --at, --at-* and --cluster need';
     throw new LockstepError('INVALID_OPTION', 'archive', `'${path}'`, why);

@@ -36,7 +36,7 @@ import { openWal } from '@lockstep/storage';
 import { type Mesh, type MeshOptions, openMesh } from '@lockstep/transport';
 import type { Logger } from 'pino';
 import { memberAccess } from '../adapters/access.ts';
-import { openAdmin } from '../adapters/admin.ts';
+import { adminAccess, openAdmin } from '../adapters/admin.ts';
 import { requiresAuthentication, watchUnprotectedPorts } from '../adapters/authentication.ts';
 import type { Port } from '../adapters/port.ts';
 import type { Registration } from '../adapters/registration.ts';
@@ -44,6 +44,7 @@ import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
 import { startAuthentication } from '../adapters/tenants.ts';
 import { EXIT_CODES, exitCodeOf } from '../exit-code.ts';
 import { prepareBackup } from '../member/backup.ts';
+import { BootstrapGate } from '../member/bootstrap-gate.ts';
 import { compileEarly } from '../member/compile-early.ts';
 import { type MemberData, openMemberData } from '../member/data.ts';
 import { hintPeerAddresses, warnOfEditedList } from '../member/ensemble.ts';
@@ -101,11 +102,18 @@ export async function serve(
   await checkZooCfg(settings, zoo);
   const memoryLimit = memoryLimitOf(settings, log);
   checkForForeignData(settings, zoo, (text) => log.warn(text));
-  const startBackup = await prepareBackup(settings, log);
+  const archive = await prepareBackup(settings, log);
   const security = openSecurity(settings, log);
   restrictTrust(security.namesAdministrators === true);
   const [admin] = listenAddressesOf(settings, 'listen-admin', security);
-  const closeProbes = admin && (await serveStartupProbes(admin.address, admin.credentials));
+  const gate = new BootstrapGate(settings, (text) => log.warn(text), archive?.highest);
+  const waiting = {
+    ...adminAccess({ settings, security, log }),
+    route: gate.route,
+    reason: () => gate.refusal,
+  };
+  const closeProbes =
+    admin && (await serveStartupProbes(admin.address, admin.credentials, waiting));
   const limits = new LimitReport(nodeClock, (text) => log.warn(text));
   observeLimitRefusals(limits.refused);
   const instruments = new Instruments();
@@ -113,8 +121,10 @@ export async function serve(
     one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo, log }),
   );
   const say = (text: string): void => log.info(text);
-  const data = await openMemberData(settings, say, security.peers, instruments);
+  const data = await openMemberData(settings, say, security.peers, instruments, gate);
   const { initial } = data;
+  const { restoredIndex, restoredFloor } = data.directory.identity;
+  const floor = restoredIndex === 0 ? restoredFloor : undefined;
   let member: MemberReplica | undefined;
   const refusal: Refusal = (theirs, isPeer) =>
     member === undefined
@@ -124,7 +134,9 @@ export async function serve(
       : (levelRefusal(member.state.featureLevel, theirs, memberName(member.state, theirs.member)) ??
         peerRefusal(member.state, theirs, isPeer, isLedByAnother(member, theirs.member)));
   const describe = () =>
-    member === undefined ? null : describeCluster(member, hex64(initial.clusterId), initial.token);
+    member === undefined
+      ? null
+      : { ...describeCluster(member, hex64(initial.clusterId), initial.token), floor };
   const known = new KnownAddresses(initial);
   const mesh = await openMemberMesh(settings, initial, data, log, {
     verify: refusal,
@@ -159,7 +171,7 @@ export async function serve(
   const keyspaces = adapters
     .flatMap(({ adapter }) => adapter.keys ?? [])
     .map((one) => one.keyspace);
-  const backup = startBackup?.(replica, monitor, keyspaces);
+  const backup = archive?.start(replica, monitor, keyspaces);
   const metrics = new Metrics(replica, instruments);
   const isProtected = (): boolean =>
     security.namesAdministrators === true ||

@@ -1,9 +1,9 @@
 import { resolve, sep } from 'node:path';
 import type { ClusterMonitor } from '@lockstep/admin';
 import type { BackupPoint, BackupView } from '@lockstep/admin/api';
-import type { ArchiverOptions, ArchiverStatus } from '@lockstep/backup';
+import type { ArchiverOptions, ArchiverStatus, Point } from '@lockstep/backup';
 import { LockstepError } from '@lockstep/model';
-import { type MemberReplica, memberName } from '@lockstep/replica';
+import { hasJoined, type MemberReplica, memberName } from '@lockstep/replica';
 import type { AnyKeyspace } from '@lockstep/state-machine';
 import { parseDuration, parseList } from '../settings/option-value.ts';
 import type { SettingsLog } from '../settings/secret-file.ts';
@@ -12,11 +12,15 @@ import { expandHome } from '../settings/text-file.ts';
 import { nodeClock } from './node-ports.ts';
 import type { Closable } from './shutdown.ts';
 
-type StartBackup = (
-  replica: MemberReplica,
-  monitor: ClusterMonitor,
-  keyspaces: readonly AnyKeyspace[],
-) => Closable;
+interface PreparedBackup {
+  /** The highest revision in the archive. Undefined if it holds no cluster. */
+  highest(): Promise<Point | undefined>;
+  start(
+    replica: MemberReplica,
+    monitor: ClusterMonitor,
+    keyspaces: readonly AnyKeyspace[],
+  ): Closable;
+}
 
 /** After three attempts that get no answer for this long, another member uploads. */
 const SILENCE_MS_MAX = 10_000;
@@ -25,7 +29,7 @@ const SILENCE_MS_MAX = 10_000;
 export async function prepareBackup(
   settings: Settings,
   log: SettingsLog,
-): Promise<StartBackup | undefined> {
+): Promise<PreparedBackup | undefined> {
   const url = expandHome(settings['backup-to'].trim());
   const recipients = parseList(settings['backup-encrypt-to']);
   // The values are not repeated, because a secret may have been put there by mistake.
@@ -49,7 +53,8 @@ export async function prepareBackup(
     );
     encryption = { recipients, cipher };
   }
-  return (replica, monitor, keyspaces) => {
+  const { checkForReset, highestArchived } = await import('./earlier-clusters.ts');
+  const start: PreparedBackup['start'] = (replica, monitor, keyspaces) => {
     const archiver = new Archiver({
       replica,
       clock: nodeClock,
@@ -62,8 +67,13 @@ export async function prepareBackup(
     });
     const fixed = { target: target.url, encrypted: encryption !== undefined };
     monitor.backup = () => ({ ...fixed, ...viewOf(archiver.status(), replica) });
+    const resetAlarms = checkForReset(target);
+    monitor.addCheck(() =>
+      archiver.status().progress && hasJoined(replica) ? resetAlarms(replica.state) : [],
+    );
     return { close: (done) => void archiver.close().then(done) };
   };
+  return { start, highest: () => highestArchived(target) };
 }
 
 function viewOf(

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { accessSync, constants, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { Instruments } from '@lockstep/admin';
 import type { Credentials } from '@lockstep/listener';
 import { type FileError, type Incarnation, LockstepError } from '@lockstep/model';
@@ -14,6 +15,8 @@ import {
 import { RESTORE_MARKER, refuseIncomplete, syncName } from '@lockstep/storage/internal';
 import { unwatched } from '../client/stall-limit.ts';
 import type { Settings } from '../settings/settings.ts';
+import { BootstrapGate } from './bootstrap-gate.ts';
+import { PERMIT_FILE } from './bootstrap-permit.ts';
 import {
   hex64,
   type InitialCluster,
@@ -58,6 +61,7 @@ export async function openMemberData(
   say: (text: string) => void,
   peers?: Credentials,
   instruments = new Instruments(),
+  gate = new BootstrapGate(settings, say),
 ): Promise<MemberData> {
   const path = settings['data-dir'];
   // Bad flags leave no directory behind.
@@ -80,9 +84,14 @@ export async function openMemberData(
     refuseIncomplete(path);
     // A restore may have been killed just after it wrote the identity file.
     rmSync(join(path, RESTORE_MARKER), { force: true });
-    const { directory, initial } = await openOrCreate(fileSystem, path, settings, (fresh) =>
-      unwatched(bootstrapOrJoin(fresh, say, peers)),
+    const { directory, initial } = await openOrCreate(fileSystem, path, settings, () =>
+      untilDecided(path, () => unwatched(bootstrapOrJoin(settings, say, gate, peers))).finally(
+        () => {
+          gate.refusal = undefined;
+        },
+      ),
     );
+    rmSync(join(path, PERMIT_FILE), { force: true });
     const { identity } = directory;
     checkAccess(path, [identity.log ?? 'wal', join('images', directory.image ?? '')]);
     refuseRejected(path, identity);
@@ -92,7 +101,26 @@ export async function openMemberData(
     return { path, fileSystem, checkpoints, directory, initial, incarnation, release: unlock };
   } catch (error) {
     await unlock();
-    throw error;
+    if (!(error instanceof DirectoryReplaced)) throw error;
+    say(`${path} was mounted or replaced: opening it again.`);
+    return openMemberData(settings, say, peers, instruments, gate);
+  }
+}
+
+/** The lock that this process holds is that of another directory now. */
+class DirectoryReplaced extends Error {}
+
+async function untilDecided(
+  path: string,
+  decide: () => Promise<InitialCluster | undefined>,
+): Promise<InitialCluster> {
+  const locked = statSync(path);
+  for (; ; await unwatched(setTimeout(1000))) {
+    const initial = await decide();
+    const now = statSync(path, { throwIfNoEntry: false });
+    if (now === undefined && initial === undefined) continue;
+    if (now?.dev !== locked.dev || now.ino !== locked.ino) throw new DirectoryReplaced();
+    if (initial !== undefined) return initial;
   }
 }
 
@@ -171,7 +199,7 @@ async function openOrCreate(
   fileSystem: NodeFileSystem,
   path: string,
   settings: Settings,
-  begin: (settings: Settings) => Promise<InitialCluster>,
+  begin: () => Promise<InitialCluster>,
 ): Promise<{ directory: DataDirectory; initial: InitialCluster }> {
   const found = await readDirectory(fileSystem);
   if (found instanceof DataDirectory) {
@@ -179,8 +207,8 @@ async function openOrCreate(
     return { directory: found, initial: withOwnAddresses(known, settings) };
   }
   if (found.code !== 'ENOENT') throw new DataError(`${path}: ${found.message}`);
-  const initial = await begin(settings);
-  const { ids } = initial;
+  const initial = await begin();
+  const { ids, floor } = initial;
   const identity = {
     uuid: randomUUID(),
     name: initial.self.name,
@@ -191,6 +219,7 @@ async function openOrCreate(
       token: initial.token,
       ...(ids === undefined ? {} : { ids }),
     },
+    ...(floor !== undefined && { restoredIndex: 0, restoredFloor: floor }),
   };
   const directory = await call<DataDirectory>(path, (done) =>
     DataDirectory.create(fileSystem, identity, done),

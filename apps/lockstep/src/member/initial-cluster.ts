@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { LockstepError, type MemberId } from '@lockstep/model';
+import { LockstepError, type MemberId, type Revision } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import { formatAddress, parseAddress, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -26,6 +26,8 @@ export interface InitialCluster {
   readonly token: string;
   /** The members' ids in the order of `text`. Set after a join, restore or recovery. */
   readonly ids?: readonly MemberId[];
+  /** The revision floor of a cluster that is being bootstrapped, if it has one. */
+  readonly floor?: Revision | undefined;
 }
 
 /** The token prefix of a cluster that `lockstep recover` created. */

@@ -1,5 +1,5 @@
 import type { Credentials } from '@lockstep/listener';
-import type { MemberId } from '@lockstep/model';
+import type { MemberId, Revision } from '@lockstep/model';
 import type { MemberReplica } from '@lockstep/replica';
 import { lookupPeer } from '@lockstep/transport';
 import { withDeadline } from '../client/deadline.ts';
@@ -14,6 +14,8 @@ export interface ClusterDescription {
   /** Members that were removed and are no longer in any Raft configuration. */
   readonly removed: readonly MemberId[];
   readonly voters: readonly MemberId[];
+  /** The revision floor of a cluster that was bootstrapped with one. */
+  readonly floor?: Revision | undefined;
   /** Why the caller's certificate was refused. It then gets only `cluster` and `removed`. */
   readonly refusal?: string;
 }

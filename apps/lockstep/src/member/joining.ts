@@ -2,6 +2,7 @@ import type { Credentials } from '@lockstep/listener';
 import { LockstepError, type MemberId } from '@lockstep/model';
 import { formatAddress, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
+import type { BootstrapGate } from './bootstrap-gate.ts';
 import {
   hex64,
   type InitialCluster,
@@ -19,24 +20,32 @@ const ASKS_MAX = 30;
 
 /**
  * Decides whether a new data directory bootstraps a cluster or joins one. It bootstraps only if no
- * reachable peer contradicts that. Throws INVALID_OPTION and the errors of `joiningFrom` and
- * `bootstrapRefusal`.
+ * reachable peer contradicts that, and a peer or the gate allows it. Undefined means "not yet".
+ * Throws INVALID_OPTION and the errors of `joiningFrom`, `bootstrapRefusal` and the gate.
  */
 export async function bootstrapOrJoin(
   settings: Settings,
   say: (text: string) => void,
+  gate: BootstrapGate,
   credentials?: Credentials,
-): Promise<InitialCluster> {
+): Promise<InitialCluster | undefined> {
   const initial = initialClusterOf(settings);
   const { members, self } = initial;
   const others = members.filter(({ id }) => id !== self.id).map((member) => member.dialAddress);
+  const asFirst = async (): Promise<InitialCluster | undefined> =>
+    (await gate.isOpen()) ? { ...initial, floor: gate.floor } : undefined;
   if (isEnsemble(initial.text)) {
-    return enterEnsemble(settings, initial, say, () => askPeers(others, credentials));
+    return (
+      (await enterEnsemble(settings, initial, say, () => askPeers(others, credentials))) ??
+      asFirst()
+    );
   }
   if (settings['initial-cluster-state'] === 'new') {
-    const refusal = bootstrapRefusal(initial, await askPeers(others, credentials));
+    const descriptions = await askPeers(others, credentials);
+    const refusal = bootstrapRefusal(initial, descriptions);
     if (refusal !== undefined) throw refusal;
-    return initial;
+    const peer = descriptions.find((one) => one.members.some(({ id }) => id === self.id));
+    return peer === undefined ? asFirst() : { ...initial, floor: gate.floor ?? peer.floor };
   }
   for (let asked = 0; asked < ASKS_MAX; asked++) {
     const [description] = newestFirst(await askPeers(others, credentials));
@@ -53,19 +62,19 @@ const refusedText = ({ name }: InitialMember, refusal: string): string =>
 
 /**
  * As in ZooKeeper, a new server starts with a list of the present servers and itself, and waits
- * until `reconfig` adds it. A server that reaches no peer is an initial member.
+ * until `reconfig` adds it. Undefined for a server that reaches no peer: an initial member.
  */
 async function enterEnsemble(
   settings: Settings,
   initial: InitialCluster,
   say: (text: string) => void,
   ask: () => Promise<ClusterDescription[]>,
-): Promise<InitialCluster> {
+): Promise<InitialCluster | undefined> {
   let exists = settings['initial-cluster-state'] === 'existing';
   for (let asked = 0; ; asked++) {
     const descriptions = newestFirst(await ask());
     const [newest] = descriptions;
-    if (newest === undefined && !exists) return initial;
+    if (newest === undefined && !exists) return undefined;
     exists = true;
     const entered = newest && entryIntoEnsemble(settings, initial, newest, descriptions);
     if (entered !== undefined) return entered;
@@ -96,7 +105,8 @@ export function entryIntoEnsemble(
   const own = [initial, withoutRoles(initial)].find(
     ({ clusterId, self }) => hex64(clusterId) === newest.cluster && self.id === record.id,
   );
-  return own ?? withOwnAddresses(joiningFrom(settings, initial, newest), settings);
+  if (own !== undefined) return { ...own, floor: newest.floor };
+  return withOwnAddresses(joiningFrom(settings, initial, newest), settings);
 }
 
 /** `reconfig` adds a member under its name, and `member add` by its address only. */

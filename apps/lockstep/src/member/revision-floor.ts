@@ -40,7 +40,7 @@ function floorOf(state: Reached, nowMs: number, highest: Reached | undefined): R
   return other.revision > own.revision ? other : own;
 }
 
-/** Makes the first leader of a restored or recovered cluster commit the revision floor. */
+/** Makes the first leader commit the revision floor. `index` is 0 for a cluster without data. */
 export function restoredStart(
   index: Index,
   log: Logger,
@@ -52,6 +52,7 @@ export function restoredStart(
     commands(state, wallMs) {
       const { revision: byClock, basis } = floorOf(state, wallMs, highest);
       const revision = Math.max(byClock, planned);
+      if (index === 0) return [encodeAdvanceRevision(revision)];
       log.info(`First start after a restore: raising the revision to ${revision}.`);
       const warning = planned > byClock ? CLOCK_BEHIND : WARNINGS[basis];
       if (warning !== undefined) log.warn(warning);

@@ -18,6 +18,9 @@ const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 /** `FEATURE_LEVEL` of the state machine, which every command would otherwise load at its start. */
 const FEATURE_LEVEL_MAX = 6;
 
+/** With the revision floor added, a larger bump would give tokens that Lua prints rounded. */
+export const BUMP_MAX: number = 9 * 10 ** 13;
+
 const address: Value = { kind: 'address' };
 const closable: Value = { kind: 'address', closable: true };
 
@@ -140,6 +143,10 @@ export const OPTIONS = [
     scope: 'member',
     doc: 'Bootstrap a new cluster, or join an existing one after `lockstep member add`.',
   },
+  flag(
+    'manual-bootstrap',
+    'With an empty data directory, wait for `lockstep bootstrap` instead of forming a cluster.',
+  ),
   flag('initial-auth', 'Run `lockstep auth enable`, unless it was ever enabled or disabled.'),
   {
     name: 'initial-cluster-token',

@@ -35,6 +35,9 @@ const FAULTS: Readonly<Record<string, readonly [TargetFault, string?]>> = {
   ENOTDIR: ['failed', 'a part of the path is a file, not a directory'],
   ETIMEDOUT: ['unreachable'],
 };
+/** Errors of a network file system, or of a machine that is short of something. 116 is ESTALE. */
+const TEMPORARY =
+  /^E(AGAIN|BUSY|INTR|STALE|NOMEM|NOBUFS|[MN]FILE|NOTCONN|CONN|HOST|NET)|error -116$/;
 
 type Call = FileProcess['call'];
 
@@ -120,7 +123,8 @@ export class DirectoryTarget implements Target {
       signal?.throwIfAborted();
       return untilAborted(signal, this.#files.call(name, ...args)).catch((error: unknown) => {
         if (!(error instanceof FileCallError)) throw error;
-        const [fault, why = error.message] = FAULTS[error.code] ?? ['failed'];
+        const otherwise = TEMPORARY.test(error.code) ? 'busy' : 'failed';
+        const [fault, why = error.message] = FAULTS[error.code] ?? [otherwise];
         throw new TargetError(fault, action, why);
       });
     };

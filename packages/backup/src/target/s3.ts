@@ -22,6 +22,8 @@ import { untilAborted, withinMs } from './waiting.ts';
 const PART_BYTES = 5 * 1024 * 1024;
 const PRECONDITION_FAILED = 412;
 const INSUFFICIENT_STORAGE = 507;
+const TEMPORARY_STATUS = /^(408|429|5(?!01)\d\d)$/;
+const TEMPORARY_NAME = /SlowDown|Throttl|LimitExceeded|RequestTimeout|OperationAborted/;
 
 type Request = { abortSignal?: AbortSignal };
 type Ask = <T>(send: (request: Request) => Promise<T>) => Promise<T>;
@@ -246,5 +248,6 @@ function faultOf(error: NodeJS.ErrnoException): [TargetFault, string] {
   }
   if (status === undefined) return ['unreachable', message || (error.code ?? name)];
   if (status === INSUFFICIENT_STORAGE || /Quota|StorageFull/.test(name)) return ['full', why];
+  if (TEMPORARY_STATUS.test(String(status)) || TEMPORARY_NAME.test(name)) return ['busy', why];
   return [status === 401 || status === 403 ? 'denied' : 'failed', why];
 }

@@ -29,13 +29,14 @@ export interface Target {
   close(): void;
 }
 
-export type TargetFault = 'missing' | 'full' | 'denied' | 'unreachable' | 'failed';
+export type TargetFault = 'missing' | 'full' | 'denied' | 'unreachable' | 'busy' | 'failed';
 
 const ADVICE: Readonly<Record<TargetFault, string>> = {
   missing: '',
   full: '; free space there, or keep backups for a shorter time',
   denied: '; check the credentials and permissions',
   unreachable: '; check the address and the network',
+  busy: '; the target is busy or failing, so try again later',
   failed: '',
 };
 
@@ -47,11 +48,16 @@ export class TargetError extends Error {
     super(`cannot ${action}: ${why}${ADVICE[fault]}`);
     this.fault = fault;
   }
+
+  /** Such an error says nothing about the file, however often it repeats. */
+  get isTemporary(): boolean {
+    return this.fault === 'unreachable' || this.fault === 'busy';
+  }
 }
 
 /** The target answered, but did not give a file that it has. */
 export const isRefusal = (error: unknown): error is TargetError =>
-  error instanceof TargetError && error.fault !== 'missing' && error.fault !== 'unreachable';
+  error instanceof TargetError && error.fault !== 'missing' && !error.isTemporary;
 
 /** Whether the beginning of one of these files can be read. */
 export async function readsAny(
@@ -62,7 +68,7 @@ export async function readsAny(
     try {
       for await (const _ of target.get(name)) return true;
     } catch (error) {
-      if (!(error instanceof TargetError) || error.fault === 'unreachable') throw error;
+      if (!(error instanceof TargetError) || error.isTemporary) throw error;
     }
   }
   return false;

@@ -45,9 +45,9 @@ function firstCommands(options: TermStartOptions): readonly Uint8Array[] {
   const { bootstrapCommands, restored } = options;
   const machine = options.machine();
   const level = options.initialLevel?.() ?? [];
-  if (machine.appliedIndex === 0) return [...bootstrapCommands, ...level];
-  if (machine.appliedIndex !== restored?.index) return [];
-  return [...restored.commands(machine, options.wallMs()), ...level];
+  const seeds = machine.appliedIndex === 0 ? bootstrapCommands : undefined;
+  if (machine.appliedIndex !== restored?.index) return seeds ? [...seeds, ...level] : [];
+  return [...(seeds ?? []), ...restored.commands(machine, options.wallMs()), ...level];
 }
 
 /** True if due expiry, compaction or the freeing of a cleared keyspace needs an empty entry. */

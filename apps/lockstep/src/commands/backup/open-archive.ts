@@ -1,12 +1,15 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, extname, join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import {
   Archive,
   isTargetUrl,
   openTarget,
   parseTimeline,
   type Target,
+  TargetError,
+  type TargetFault,
   type Wanted,
   type WithScratch,
 } from '@lockstep/backup';
@@ -46,17 +49,46 @@ function holdsTimeline(place: string): boolean {
   }
 }
 
-/** A target limits its own calls, and a slow one must not count as a stall of the command. */
-const reportingProgress = (target: Target): Target => ({
+/** A refusal may pass too, so it counts as damage only when it repeats. */
+const RETRIES: Partial<Record<TargetFault, number>> = { busy: 6, denied: 2, failed: 2 };
+const FIRST_PAUSE_MS = 500;
+
+/** Waits before the next attempt, or throws the error. */
+async function backOff(error: unknown, retries: number, signal?: AbortSignal): Promise<void> {
+  if (!(error instanceof TargetError) || retries >= (RETRIES[error.fault] ?? 0)) throw error;
+  await unwatched(setTimeout(FIRST_PAUSE_MS * 2 ** retries, undefined, { signal }));
+}
+
+/** Repeats failed reads. A target limits its own calls, so a slow one does not count as a stall. */
+const patient = (target: Target): Target => ({
   url: target.url,
   put: (...args) => target.put(...args),
-  async *get(...args) {
-    for await (const chunk of target.get(...args)) {
-      noteProgress();
-      yield chunk;
+  async *get(name, signal) {
+    for (let [retries, delivered] = [0, 0]; ; retries++) {
+      try {
+        let read = 0;
+        for await (const chunk of target.get(name, signal)) {
+          noteProgress();
+          read += chunk.length;
+          if (read <= delivered) continue;
+          yield chunk.subarray(delivered - read);
+          delivered = read;
+        }
+        return;
+      } catch (error) {
+        await backOff(error, retries, signal);
+      }
     }
   },
-  list: (...args) => unwatched(target.list(...args)),
+  async list(...args) {
+    for (let retries = 0; ; retries++) {
+      try {
+        return await unwatched(target.list(...args));
+      } catch (error) {
+        await backOff(error, retries);
+      }
+    }
+  },
   delete: (...args) => target.delete(...args),
   close: () => target.close(),
 });
@@ -79,7 +111,7 @@ export async function openArchive(
   } catch (error) {
     throw new LockstepError('INVALID_OPTION', 'archive', 'address', (error as Error).message);
   }
-  const archive = await Archive.open(reportingProgress(target), decrypt);
+  const archive = await Archive.open(patient(target), decrypt);
   return { archive, cluster: flags.cluster ?? folder };
 }
 

@@ -1,6 +1,6 @@
 // Writes folders that only their owner can read: they hold private keys.
 import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { makeDurableDirectory, syncName } from '@lockstep/storage/internal';
 import { draftOf, isDraft, privateMode } from '../replace-file.ts';
 
@@ -41,8 +41,8 @@ export function foldersWith(directory: string, file: string): string[] {
 
 function writeFolder(folder: string, files: Folder): void {
   rmSync(folder, { recursive: true, force: true });
-  makeDurableDirectory(folder, 0o700);
   for (const [name, text] of Object.entries(files)) {
+    makeDurableDirectory(dirname(join(folder, name)), 0o700);
     writeFileSync(join(folder, name), text, { flag: 'wx', mode: privateMode(text), flush: true });
     syncName(join(folder, name));
   }

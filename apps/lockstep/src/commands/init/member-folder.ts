@@ -3,6 +3,7 @@
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
+import { newPermit, PERMIT_FILE } from '../../member/bootstrap-permit.ts';
 import { readConfigFile } from '../../settings/config-file.ts';
 import { formatAddress, parseAddress, parseList } from '../../settings/option-value.ts';
 import type { OptionName } from '../../settings/options.ts';
@@ -45,8 +46,14 @@ export function memberFolder(
     'member-ca.pem': shared.memberCaPem,
     'client-ca.pem': shared.clientCaPem,
     'admin-token': shared.adminToken,
+    ...(shared.state === 'new' && { [`data/${PERMIT_FILE}`]: newPermit() }),
   };
 }
+
+const INITIAL_CLUSTER: Readonly<Record<Shared['state'], string>> = {
+  new: 'This list identifies the cluster: after an edit, the member refuses its data.',
+  existing: 'This list finds the cluster at the first start. A later edit changes no member.',
+};
 
 function settingsOf(member: PlannedMember, { members, state, listen }: Shared): string {
   // A machine may resolve its own name to loopback, or to an address that it does not have.
@@ -60,9 +67,12 @@ function settingsOf(member: PlannedMember, { members, state, listen }: Shared): 
       name: member.name,
       'data-dir': 'data',
     }),
-    section('These apply to the first start only.', {
+    section(INITIAL_CLUSTER[state], {
       'initial-cluster': members.map((one) => `${one.name}=${addressOf(one, 'peer')}`).join(','),
       'initial-cluster-state': state,
+    }),
+    section('If the data is lost, wait for a restore or for `lockstep bootstrap`.', {
+      'manual-bootstrap': 'true',
     }),
     ...(state === 'new'
       ? [section('Only tenants and the administrator are served.', { 'initial-auth': 'true' })]
