@@ -14,11 +14,18 @@ it('Sentinel ports name the leader, and tell of the next', async () => {
   const portOf = ({ name }: Member) => ports[Number(name.slice(1)) - 1]!;
   const prepare = (member: Member) =>
     void (member.args as string[]).push('--listen-redis-sentinel', `127.0.0.1:${portOf(member)}`);
-  cluster = await Cluster.start(3, [], { prepare });
+  cluster = await Cluster.start(3, ['--redis-password=secret', '--redis-sentinel-no-auth'], {
+    prepare,
+  });
   const lost = await cluster.leader();
   const staying = cluster.members.filter((member) => member !== lost);
-  const open = (port: number) => RawClient.open(port);
+  const open = async (port: number) => {
+    const client = await RawClient.open(port);
+    await client.call('AUTH', 'secret');
+    return client;
+  };
   const sentinels = await Promise.all(staying.map(portOf).map(open));
+  sentinels.push(await RawClient.open(portOf(staying[0]!)));
   const plain = await open(staying[0]!.ports.redis);
   await plain.call('PSUBSCRIBE', '*');
   for (const sentinel of sentinels) {

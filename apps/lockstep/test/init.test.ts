@@ -3,6 +3,8 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { publishedAddresses } from '../src/adapters/registry.ts';
+import { openMemberData } from '../src/member/data.ts';
 import { readServeSettings } from '../src/settings/sources.ts';
 import { lockstep, lockstepJson } from './run-command.ts';
 
@@ -158,4 +160,24 @@ it('`certs` prints a serve command without a plain port, for members only', asyn
     'peer-cert-allowed-cn': 'member',
   });
   await expect(lockstep('certs', 'ca-key', '--dir', join(root, 'certs'))).rejects.toThrow('ca-key');
+});
+
+it('says what an edit of initial-cluster does', async () => {
+  const dir = await init('n1=127.0.0.1');
+  await (await openMemberData(settingsOf(dir, 'n1'), () => {})).release();
+  const config = join(dir, 'n1/lockstep.yaml');
+  const text = fs.readFileSync(config, 'utf8');
+  expect(text).toContain('after an edit, the member refuses its data.\ninitial-cluster:');
+  fs.writeFileSync(config, text.replace(/^initial-cluster: .*/m, '$&,n2=127.0.0.1:2390'));
+  await expect(lockstep('config', '--config', config)).rejects.toThrow('belongs to member 1');
+});
+
+it('a member with a host name publishes the addresses that Sentinel and Cluster clients get', async () => {
+  const settings = settingsOf(await init('n1=db.example'), 'n1');
+  expect(publishedAddresses({ ...settings, 'listen-redis-cluster': '0.0.0.0:7000' })).toMatchObject(
+    {
+      'redis-tls': 'db.example:6380',
+      'redis-cluster': 'db.example:7000',
+    },
+  );
 });

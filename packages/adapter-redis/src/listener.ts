@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import {
   type Audit,
+  type Credentials,
   certificateNameOf,
   describeSocket,
   type IsProtected,
@@ -28,21 +29,28 @@ import { RedisServer } from './session/server.ts';
 import { instanceDatabase } from './state/redlock.ts';
 import type { PortMode, Wire } from './wire/wire.ts';
 
+/** `host:port`. A port with credentials uses TLS. */
+type PortAddress =
+  | string
+  | { readonly address: string; readonly credentials?: Credentials | undefined };
+
 export interface RedisServerOptions {
   readonly replica: Replica;
   /** `host:port` to listen on; port 0 lets the system choose. Any of the ports may be left out. */
   readonly address?: string | undefined;
   readonly secure?: SecureAddress | undefined;
   /** Ports in Sentinel mode and in Cluster mode. */
-  readonly sentinelAddress?: string | undefined;
-  readonly clusterAddress?: string | undefined;
+  readonly sentinelAddress?: PortAddress | undefined;
+  readonly clusterAddress?: PortAddress | undefined;
   /**
    * Ports that act as independent Redis instances, for Redlock. The same index is the same instance
    * on every member.
    */
-  readonly redlockAddresses?: readonly string[];
+  readonly redlockAddresses?: readonly PortAddress[];
   /** Name of the master that Sentinels list; `mymaster` by default. */
   readonly sentinelName?: string;
+  /** The Sentinel port names the master to clients that have not logged in. */
+  readonly sentinelNoAuth?: boolean;
   readonly clock: Clock;
   readonly random: Random;
   /** Password of the default user. If absent or empty, none is required. */
@@ -105,21 +113,26 @@ export function startRedisServer(
       else attach(core, socket, { mode, ...(home !== undefined && { home }) }, options.forwarder);
     },
   });
-  const at = (address: string | undefined, flag: string, mode: PortMode) =>
-    address === undefined ? [] : [{ address, flag, ...inMode(mode) }];
+  const at = (given: PortAddress | undefined, flag: string, mode: PortMode, home?: number) =>
+    given === undefined
+      ? []
+      : [
+          {
+            ...(typeof given === 'string' ? { address: given } : given),
+            flag,
+            ...inMode(mode, home),
+          },
+        ];
   const listeners = [
     ...at(address, '--listen-redis', 'standalone'),
-    ...(secure === undefined
-      ? []
-      : [{ ...secure, flag: '--listen-redis-tls', ...inMode('standalone') }]),
+    ...at(secure, '--listen-redis-tls', 'standalone'),
     ...at(sentinelAddress, '--listen-redis-sentinel', 'sentinel'),
     ...at(clusterAddress, '--listen-redis-cluster', 'cluster'),
-    ...redlockAddresses.map((address, i) => ({
-      address,
-      flag: '--listen-redis-redlock',
-      ...inMode('standalone', instanceDatabase(i)),
-    })),
+    ...redlockAddresses.flatMap((one, i) =>
+      at(one, '--listen-redis-redlock', 'standalone', instanceDatabase(i)),
+    ),
   ];
+  const isSentinelSecure = typeof sentinelAddress === 'object' && sentinelAddress.credentials;
   listenAll(listeners, (error, listener) => {
     if (listener === undefined) return done(error);
     core = new RedisServer({
@@ -133,6 +146,8 @@ export function startRedisServer(
       meter: options.meter,
       port: listener.port,
       ...(sentinelName !== undefined && { sentinelName: toByteString(utf8Bytes(sentinelName)) }),
+      sentinelNoAuth: options.sentinelNoAuth,
+      masterPort: secure && (isSentinelSecure || address === undefined) ? 'redis-tls' : 'redis',
       clientsMax: options.clientsMax ?? CLIENTS_MAX,
       log: options.log ?? (() => {}),
     });

@@ -361,3 +361,19 @@ describe('a tenant with prefixes', () => {
     await addTenant(server.replica, 'sales-channels');
   });
 });
+
+it("SWAPDB refuses a tenant's database, also for an administrator", async () => {
+  await say(pay, 'SET k mine');
+  const refusal = 'database 3 belongs to tenant pay';
+  expect(await say(admin, 'SWAPDB 3 4')).toContain(refusal);
+  expect(await script(admin, 'SWAPDB 0 3')).toContain(refusal);
+  expect(await run(admin, 'MULTI', 'SWAPDB 3 5', 'EXEC')).toContain(refusal);
+  expect([await say(pay, 'GET k'), await say(admin, 'SWAPDB 5 6')]).toEqual(['mine', '+OK']);
+});
+
+it("SWAPDB of a tenant's database replays as before at level 5", async () => {
+  await server.close();
+  server = await openServer({}, undefined, 5, 6);
+  await owner('pay', 3);
+  expect(await say(await RawClient.open(server.port), 'SWAPDB 3 4')).toBe('+OK');
+});

@@ -77,7 +77,7 @@ export function startZookeeperServer(
     if (listener === undefined) return done(error);
     const opened = new ZookeeperServer(resolveSettings(options, nodeScheduler, listener.port));
     server = opened;
-    return startAdminServers(opened, options.adminAddresses ?? [], (failure, admin) => {
+    return startAdminServers(opened, options, (failure, admin) => {
       if (failure === undefined) done(undefined, handleOf(listener, opened, admin));
       else handleOf(listener, opened, []).close(() => done(failure));
     });

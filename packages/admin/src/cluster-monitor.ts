@@ -237,6 +237,7 @@ export class ClusterMonitor {
       peersSecured,
       busyShare: this.#busyShare(),
       leaderBusyShare: this.#received.get(status.leader)?.report.busyShare ?? 0,
+      members: replica.state.members(),
       nameOf: this.nameOf,
     });
     return [...alarms, ...this.#checked];

@@ -36,6 +36,7 @@ export interface OwnFacts {
   /** The part of the last seconds for which this member's event loop was busy, and the leader's. */
   readonly busyShare: number;
   readonly leaderBusyShare: number;
+  readonly members?: readonly { readonly id: number; readonly peerAddress: string }[];
   nameOf(member: number): string;
 }
 
@@ -108,11 +109,33 @@ function damageAlarms({ name, status }: OwnFacts): Alarm[] {
   return [{ ...about, level: 'warning', reason, remedy }];
 }
 
-function peerAlarms({ name, status, instruments, peersSecured, nameOf }: OwnFacts): Alarm[] {
+/** Who answered instead of the expected member, by its handshake or its certificate's hosts. */
+function otherMemberIn(failure: string, { members = [], nameOf }: OwnFacts): string | undefined {
+  const [, id] = /expected member \d+, found (\d+)/.exec(failure) ?? [];
+  if (id !== undefined) return nameOf(Number(id));
+  const [, listed = ''] = /is not in the cert's (?:altnames|list): (.*)/.exec(failure) ?? [];
+  const hosts = listed.split(', ').map((host) => host.replace(/^(DNS|IP Address):/, ''));
+  const owners = members.filter(
+    ({ peerAddress }) => peerAddress !== '' && hosts.includes(peerAddress.replace(/:\d+$/, '')),
+  );
+  return owners.length === 1 ? `The certificate of ${nameOf(owners[0]!.id)}` : undefined;
+}
+
+function peerAlarms(facts: OwnFacts): Alarm[] {
+  const { name, status, instruments, peersSecured, nameOf } = facts;
   return status.peers.flatMap(({ id, connected }): Alarm[] => {
     const failure = connected ? undefined : instruments?.connectionFailures.get(id);
     if (failure === undefined) return [];
     const peer = nameOf(id);
+    const other = otherMemberIn(failure.reason, facts);
+    if (other !== undefined) {
+      const reason = `${other} answers at ${failure.address}, which is the peer address of ${peer}.`;
+      const remedy =
+        'Addresses, DNS names or folders were swapped. Start each member at its own address, ' +
+        'with its own data and certificate. No member needs to be replaced.';
+      const command = 'lockstep status';
+      return [{ id: 'address-swapped', level: 'error', member: peer, reason, remedy, command }];
+    }
     const alarm = (member: string, reason: string, remedy: string): Alarm[] => {
       const command = `openssl s_client -connect ${failure.address} -showcerts </dev/null`;
       return [{ id: 'peer-certificate', level: 'error', member, reason, remedy, command }];
@@ -193,7 +216,7 @@ function expiryAlarms(file: CertificateFile, { name, nowMs }: OwnFacts): Alarm[]
       level: hasExpired ? 'error' : 'warning',
       member: name,
       reason: `The certificate ${path} of ${name} ${when}.`,
-      remedy,
+      remedy: `${remedy} If \`lockstep init\` wrote it, \`lockstep init renew\` makes a new one.`,
       command: `openssl x509 -noout -subject -dates -in ${quoted(path)}`,
     },
   ];

@@ -1,3 +1,4 @@
+import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { utf8Bytes } from '@lockstep/model';
 import { changeMembership } from '@lockstep/replica';
 import { encodeSetMemoryLimit, encodeSetOption } from '@lockstep/state-machine';
@@ -187,6 +188,18 @@ describe('the cluster monitor', () => {
     expect(monitor(a).view().alarms[0]!.reason).toMatch(reason);
   });
 
+  it("recognizes another member by its certificate at a member's address", () => {
+    const { world, a, b, kill, instruments, monitor } = watched({ peersSecured: true });
+    kill(b);
+    world.time.advance(100);
+    const certificate = { subject: {}, subjectaltname: `DNS:member-${a.id}, DNS:localhost` };
+    const { message } = checkServerIdentity(`member-${b.id}`, certificate as PeerCertificate)!;
+    instruments(a).connectionFailed(b.id, 'h:1', message);
+    expect(monitor(a).view().alarms[0]!.reason).toContain(
+      `The certificate of n${a.id} answers at h:1`,
+    );
+  });
+
   it.each([
     [-300, 65, []],
     [-340, 25, ['certificate-expiry']],
@@ -199,6 +212,7 @@ describe('the cluster monitor', () => {
     const { alarms } = monitor(a).view();
     expect([...new Set(alarms.map(({ id }) => id))]).toEqual(ids);
     expect(alarms).toHaveLength(3 * ids.length);
+    for (const { remedy } of alarms) expect(remedy).toContain('lockstep init renew');
   });
 
   it('reports mixed versions, and a member that never started', () => {

@@ -45,6 +45,7 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   'lockstep backup verify archive --decrypt-with backup-key',
   'lockstep fence sql mysql --remove',
   'lockstep fence sql postgresql',
+  'lockstep init renew',
   'lockstep init member n2=127.0.0.1',
   `curl -i ${at(PLAIN.admin)}/livez`,
   'openssl rand -hex 32',

@@ -23,16 +23,15 @@ import {
 import { RefusalLog } from '@lockstep/listener';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf, parseAddress, parseList } from '../settings/option-value.ts';
-import { listenAddressesOf, speaksTls } from '../settings/security.ts';
+import { listenAddressesOf } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { VERSION } from '../version.ts';
 import { consoleDirectory } from './console-directory.ts';
-import { type Port, publishedPortOf } from './port.ts';
+import { httpPortOf, type Port } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, type Registration } from './registration.ts';
 import { flagNaming, unconfinedProtocols } from './tenants.ts';
 
-export const adminPort = (settings: Settings): Port =>
-  publishedPortOf(settings, 'admin', (address) => speaksTls(settings, 'listen-admin', address));
+export const adminPort = (settings: Settings): Port => httpPortOf(settings, 'admin');
 
 /** How the port recognizes administrators, also while the member starts. */
 export function adminAccess({

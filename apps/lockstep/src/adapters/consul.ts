@@ -1,15 +1,13 @@
 import { consulAdapter } from '@lockstep/adapter-consul';
 import { RefusalLog } from '@lockstep/listener';
 import { followTokenFile } from '../settings/admin-token.ts';
-import { listenAddressesOf, speaksTls } from '../settings/security.ts';
-import { publishedPortOf } from './port.ts';
+import { listenAddressesOf } from '../settings/security.ts';
+import { httpPortOf } from './port.ts';
 import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
 
 export const consul: Registration = {
   adapter: consulAdapter,
-  ports: (settings) => [
-    publishedPortOf(settings, 'consul', (address) => speaksTls(settings, 'listen-consul', address)),
-  ],
+  ports: (settings) => [httpPortOf(settings, 'consul')],
   requiresAuthentication: (settings) => settings['consul-token-file'] !== '',
   prepare({ settings, meter, log }) {
     const path = settings['consul-token-file'];

@@ -8,14 +8,14 @@ import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { nodeClock } from '../member/node-ports.ts';
 import { parseDuration } from '../settings/option-value.ts';
 import { followFiles, type SettingsLog } from '../settings/secret-file.ts';
-import { listenAddressesOf, speaksTls } from '../settings/security.ts';
-import { portOf, publishedPortOf } from './port.ts';
+import { listenAddressesOf } from '../settings/security.ts';
+import { httpPortOf, portOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
 
 export const etcd: Registration = {
   adapter: etcdAdapter,
   ports: (settings) => [
-    publishedPortOf(settings, 'etcd', (address) => speaksTls(settings, 'listen-etcd', address)),
+    httpPortOf(settings, 'etcd'),
     { ...portOf(settings, 'metrics'), servesNoData: true },
   ],
   requiresAuthentication: (_settings, state) => isEtcdAuthEnabled(state),

@@ -1,5 +1,6 @@
 import { isUnspecified } from '../member/initial-cluster.ts';
 import { addressesOf, formatAddress, isSocket, parseAddress } from '../settings/option-value.ts';
+import { speaksTls } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 
 /** One `--listen-NAME` flag of a member. */
@@ -22,34 +23,51 @@ type PortName = NamesWith<'listen-'>;
 type PublishedName = Exclude<NamesWith<'advertise-'>, 'peer'> & PortName;
 
 export function portOf(settings: Settings, name: PortName): Port {
-  const requiresCertificate = name.endsWith('-tls') && settings['trusted-ca-file'] !== '';
-  return { name, listen: settings[`listen-${name}`], requiresCertificate };
+  const listen = settings[`listen-${name}`];
+  const requiresCertificate = settings['trusted-ca-file'] !== '' && isAllTls(settings, name);
+  return { name, listen, requiresCertificate };
 }
 
-/** `isSecure` decides whether an address is published as an https URL. */
-export function publishedPortOf(
-  settings: Settings,
-  name: PublishedName,
-  isSecure: (address: string) => boolean = () => false,
-): Port {
+const isAllTls = (settings: Settings, name: PortName): boolean =>
+  addressesOf(settings[`listen-${name}`]).every((one) =>
+    speaksTls(settings, `listen-${name}`, one),
+  );
+
+/** An HTTP port. With TLS it is published as an https URL. */
+export function httpPortOf(settings: Settings, name: PublishedName): Port {
   const port = portOf(settings, name);
   const advertised = addressesOf(settings[`advertise-${name}`]);
-  const listened = addressesOf(port.listen);
-  return {
-    ...port,
-    published: publishedAddress(listened, advertised, isSecure),
-    requiresCertificate: settings['trusted-ca-file'] !== '' && listened.every(isSecure),
-  };
+  const isSecure = (address: string): boolean => speaksTls(settings, `listen-${name}`, address);
+  return { ...port, published: publishedAddress(addressesOf(port.listen), advertised, isSecure) };
 }
+
+export const publishedPortOf = (settings: Settings, name: PublishedName): Port =>
+  tcpPortOf(settings, name, addressesOf(settings[`advertise-${name}`]));
 
 /** The TLS-only port of a protocol. It is published with the host that the protocol advertises. */
 export function tlsPortOf(settings: Settings, protocol: 'redis' | 'zookeeper'): Port {
-  const port = portOf(settings, `${protocol}-tls`);
-  const listened = addressesOf(port.listen);
-  const own = parseAddress(listened[0] ?? '');
-  const host = parseAddress(addressesOf(settings[`advertise-${protocol}`])[0] ?? '')?.host;
-  const advertised = own && host ? [formatAddress({ host, port: own.port })] : [];
-  return { ...port, published: publishedAddress(listened, advertised, () => false) };
+  const advertised = atHostOf(
+    settings[`advertise-${protocol}`],
+    settings[`listen-${protocol}-tls`],
+  );
+  return tcpPortOf(settings, `${protocol}-tls`, advertised);
+}
+
+/** A TLS port on all addresses is published with the peer host, which `init` certifies. */
+function tcpPortOf(settings: Settings, name: PortName, advertised: readonly string[]): Port {
+  const port = portOf(settings, name);
+  const [fallback] = isAllTls(settings, name)
+    ? atHostOf(settings['advertise-peer'], port.listen)
+    : [];
+  const published = publishedAddress(addressesOf(port.listen), advertised, () => false);
+  return { ...port, published: published ?? fallback };
+}
+
+function atHostOf(advertised: string, listened: string): string[] {
+  const [other, own] = [advertised, listened].map((text) =>
+    parseAddress(addressesOf(text)[0] ?? ''),
+  );
+  return other && own ? [formatAddress({ host: other.host, port: own.port })] : [];
 }
 
 /** The advertised address, or else a usable one of the listener. */

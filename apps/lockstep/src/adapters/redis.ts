@@ -11,7 +11,7 @@ import { fromByteString, LockstepError, utf8Text } from '@lockstep/model';
 import type { OpenAdapter, Replica, RequestMeter } from '@lockstep/replica';
 import { addressesOf } from '../settings/option-value.ts';
 import { followPasswordFile } from '../settings/password.ts';
-import { secureAddress } from '../settings/security.ts';
+import { listenAddressesOf, secureAddress } from '../settings/security.ts';
 import { plainAddress, portOf, publishedPortOf, tlsPortOf } from './port.ts';
 import { forwardingAlarms, forwardingRoutes } from './redis-forwarding.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
@@ -44,9 +44,9 @@ export const redis: Registration = {
   prepare({ settings, meter, log }) {
     const path = settings['redis-password-file'];
     const requirepass = path === '' ? settings['redis-password'] : followPasswordFile(path, log);
-    const instances = redlockAddresses(settings['listen-redis-redlock']);
+    checkRedlock(settings['listen-redis-redlock']);
     return {
-      open: (member) => open(member, meter, requirepass, instances),
+      open: (member) => open(member, meter, requirepass),
       startBackground({ replica, monitor }) {
         const operator = operatorOf(replica);
         monitor.addCheck(() => forwardingAlarms(operator));
@@ -68,13 +68,13 @@ async function open(
   { settings, security, replica, log, isProtected, audit }: MemberContext,
   meter: RequestMeter,
   requirepass: string | Secrets,
-  instances: readonly string[],
 ): Promise<OpenAdapter | undefined> {
+  const instances = listenAddressesOf(settings, 'listen-redis-redlock', security);
   const ports = {
     address: plainAddress(settings['listen-redis']),
     secure: secureAddress(settings, 'listen-redis-tls', security),
-    sentinelAddress: plainAddress(settings['listen-redis-sentinel']),
-    clusterAddress: plainAddress(settings['listen-redis-cluster']),
+    sentinelAddress: listenAddressesOf(settings, 'listen-redis-sentinel', security)[0],
+    clusterAddress: listenAddressesOf(settings, 'listen-redis-cluster', security)[0],
   };
   if (instances.length === 0 && Object.values(ports).every((port) => port === undefined)) {
     return undefined;
@@ -86,6 +86,7 @@ async function open(
     ...ADAPTER_PORTS,
     clientsMax: Number(settings['redis-max-clients']),
     sentinelName: settings['redis-sentinel-name'],
+    sentinelNoAuth: settings['redis-sentinel-no-auth'] === 'true',
     log: (level, text) =>
       log[SCRIPT_LOG_LEVELS[level] ?? 'info'](`redis: ${utf8Text(fromByteString(text))}`),
     isProtected,
@@ -96,9 +97,8 @@ async function open(
   });
 }
 
-function redlockAddresses(text: string): string[] {
-  const addresses = addressesOf(text);
-  if (addresses.length <= REDLOCK_INSTANCES_MAX) return addresses;
+function checkRedlock(text: string): void {
+  if (addressesOf(text).length <= REDLOCK_INSTANCES_MAX) return;
   const why = `accepts ${REDLOCK_INSTANCES_MAX} addresses at most`;
   throw new LockstepError('INVALID_OPTION', '--listen-redis-redlock', `'${text}'`, why);
 }

@@ -9,7 +9,7 @@ import { RefusalLog } from '@lockstep/listener';
 import { readJaasUsers } from '../settings/jaas.ts';
 import { parseDuration } from '../settings/option-value.ts';
 import { followFiles } from '../settings/secret-file.ts';
-import { secureAddress } from '../settings/security.ts';
+import { isTlsOnly, secureAddress } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { type Port, plainAddress, publishedPortOf, tlsPortOf } from './port.ts';
 import type { PreparedAdapter, StartContext } from './registration.ts';
@@ -84,6 +84,7 @@ function prepare(start: StartContext): PreparedAdapter {
         meter,
         address,
         secure,
+        adminCredentials: isTlsOnly(settings) ? security.clients : undefined,
         clientAuth: settings['zookeeper-client-auth'] as ClientAuth,
         electionTimeoutMs: parseDuration(settings['election-timeout']) ?? 1000,
         dataDirectory: settings['data-dir'],

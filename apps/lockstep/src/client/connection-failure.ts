@@ -27,7 +27,8 @@ function adviceFor(code: string, message: string, secure: boolean, scheme: strin
       ? 'its certificate is not trusted: pass its CA with --cacert'
       : 'its certificate is not signed by the CA in --cacert';
   }
-  if (code === 'CERT_HAS_EXPIRED') return 'its certificate has expired: renew it on the member';
+  if (code === 'CERT_HAS_EXPIRED')
+    return 'its certificate has expired: renew it on the member, as with `lockstep init renew`';
   if (code === 'CERT_NOT_YET_VALID') return 'its certificate is not valid yet: check the clocks';
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
     return 'its certificate is for another host: use a name or address that it lists';
@@ -50,7 +51,7 @@ function explainRefusal(): string {
   if (cert === undefined) return 'it may require a client certificate: pass --cert and --key';
   const own = new X509Certificate(cert);
   if (Date.parse(own.validTo) < Date.now())
-    return `it refused --cert, which expired on ${own.validTo}`;
+    return `it refused --cert, which expired on ${own.validTo}; see \`lockstep init renew\``;
   if (Date.parse(own.validFrom) > Date.now())
     return `it refused --cert, which is not valid until ${own.validFrom}`;
   const fault = clientUsageFault(own.toLegacyObject());

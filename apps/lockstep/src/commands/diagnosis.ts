@@ -28,9 +28,11 @@ export function diagnose(observations: readonly Observation[]): Alarm[] {
   const isKnownDown = ({ member, failure }: Observation): boolean =>
     (failure?.kind === 'unreachable' || failure?.kind === 'timeout') &&
     alarms.some((alarm) => alarm.id === 'member-down' && alarm.member === member);
+  const isSwapped = (member: string | undefined): boolean =>
+    alarms.some((alarm) => alarm.id === 'address-swapped' && alarm.member === member);
   const findings = [
     ...clusterFindings(observations),
-    ...alarms,
+    ...alarms.filter(({ id, member }) => id !== 'member-down' || !isSwapped(member)),
     ...hashFindings(selves),
     ...versionFindings(selves),
     ...observations

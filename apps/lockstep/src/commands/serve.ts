@@ -38,6 +38,7 @@ import type { Logger } from 'pino';
 import { memberAccess } from '../adapters/access.ts';
 import { adminAccess, openAdmin } from '../adapters/admin.ts';
 import { requiresAuthentication, watchUnprotectedPorts } from '../adapters/authentication.ts';
+import { plainPortAlarms } from '../adapters/plain-ports.ts';
 import type { Port } from '../adapters/port.ts';
 import type { Registration } from '../adapters/registration.ts';
 import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
@@ -168,6 +169,8 @@ export async function serve(
   });
   events = monitor;
   monitor.addCheck(() => limits.alarms(monitor.nameOf(replica.member)));
+  const plainPorts = plainPortAlarms(settings, zoo);
+  monitor.addCheck(() => plainPorts);
   const keyspaces = adapters
     .flatMap(({ adapter }) => adapter.keys ?? [])
     .map((one) => one.keyspace);

@@ -5,6 +5,7 @@ import { dirname } from 'node:path';
 import { Instruments } from '@lockstep/admin';
 import { bind, endpointOf } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
+import { plainPortAlarms } from '../adapters/plain-ports.ts';
 import { portOf } from '../adapters/port.ts';
 import { ADAPTERS, portsOf } from '../adapters/registry.ts';
 import { prepareBackup } from '../member/backup.ts';
@@ -16,7 +17,7 @@ import { refuseZooMistakes } from '../member/zoo-mistakes.ts';
 import { optionSeeds } from '../settings/option-seeds.ts';
 import { addressesOf, formatAddress, isSocket, parseAddress } from '../settings/option-value.ts';
 import type { SettingsLog } from '../settings/secret-file.ts';
-import { listenAddressesOf, openSecurity, secureAddress } from '../settings/security.ts';
+import { LISTENER_FLAGS, listenAddressesOf, openSecurity } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { ServeSettings } from '../settings/sources.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
@@ -28,12 +29,8 @@ export async function checkStart(read: ServeSettings, log: SettingsLog): Promise
   optionSeeds(settings);
   await prepareBackup(settings, log);
   const security = openSecurity(settings, log);
-  for (const name of ['etcd', 'consul', 'metrics', 'admin'] as const) {
-    listenAddressesOf(settings, `listen-${name}`, security);
-  }
-  for (const name of ['zookeeper', 'redis'] as const) {
-    secureAddress(settings, `listen-${name}-tls`, security);
-  }
+  for (const flag of LISTENER_FLAGS) listenAddressesOf(settings, flag, security);
+  for (const { reason, remedy } of plainPortAlarms(settings, zoo)) log.warn(`${reason} ${remedy}`);
   const instruments = new Instruments();
   for (const one of ADAPTERS) {
     one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo, log });

@@ -47,6 +47,7 @@ const version = <N extends string>(name: N, otherwise: string, doc: string) => {
 
 /** Certificates; named as in etcd. */
 const SECURITY = [
+  flag('tls-only', 'Use TLS on every port, and refuse to open a plain one.'),
   file('cert-file', 'Server certificate (PEM). Enables TLS on the etcd and Consul ports.'),
   file('key-file', 'Private key of --cert-file (PEM).'),
   file('trusted-ca-file', 'CA for client certificates (PEM). TLS clients must then present one.'),
@@ -218,6 +219,10 @@ export const OPTIONS = [
     scope: 'member',
     doc: 'Master name that Sentinel clients ask for.',
   },
+  flag(
+    'redis-sentinel-no-auth',
+    'Let the Sentinel port name the master without a password. Data still needs one.',
+  ),
   {
     name: 'listen-redis-cluster',
     type: closable,
@@ -475,7 +480,7 @@ export const HEADINGS: Readonly<Record<string, string>> = {
   name: 'Member:',
   'listen-peer': "Addresses ('none' closes a client port):",
   'heartbeat-interval': 'Timeouts and limits:',
-  'cert-file': 'TLS:',
+  'tls-only': 'TLS:',
   'redis-password': 'Authentication:',
   'backup-to': 'Continuous backup:',
   'log-level': 'Logging:',

@@ -74,6 +74,7 @@ export interface Security {
 
 /** Reads the certificates that the options name. Throws INVALID_OPTION. */
 export function openSecurity(settings: Settings, log: SettingsLog): Security {
+  enforceTlsOnly(settings);
   const adminToken = openAdminToken(settings, process.env, log);
   const administrators = adminCertificates(settings);
   const hasCertificates =
@@ -198,23 +199,64 @@ export interface ListenAddress {
   readonly credentials?: Credentials | undefined;
 }
 
-type HttpListener = 'listen-etcd' | 'listen-consul' | 'listen-metrics' | 'listen-admin';
+export type ListenerFlag = Extract<OptionName, `listen-${string}`>;
 
-/**
- * The scheme of the address decides. Without a scheme, the etcd and Consul ports use TLS if there
- * is a certificate; the other ports do not.
- */
-export function speaksTls(settings: Settings, listener: HttpListener, address: string): boolean {
-  if (address.startsWith('https://')) return true;
-  const isUsual =
-    ['listen-etcd', 'listen-consul'].includes(listener) && settings['cert-file'] !== '';
-  return isUsual && !address.startsWith('http://') && !isSocket(address);
+const hasCertificate = (settings: Settings): boolean => settings['cert-file'] !== '';
+export const isTlsOnly = (settings: Settings): boolean => settings['tls-only'] === 'true';
+
+/** `fixed` decides alone. `usual` decides for an address without a scheme. */
+type TlsRule = Partial<Record<'fixed' | 'usual', (settings: Settings) => boolean>>;
+
+/** Which ports use TLS. A `--listen-*` flag without a row does not compile. */
+const TLS_RULES: Readonly<Record<ListenerFlag, TlsRule>> = {
+  'listen-peer': { fixed: (settings) => settings['peer-cert-file'] !== '' },
+  'listen-etcd': { usual: hasCertificate },
+  'listen-zookeeper': { fixed: () => false },
+  'listen-zookeeper-tls': { fixed: () => true },
+  'listen-redis': { fixed: () => false },
+  'listen-redis-tls': { fixed: () => true },
+  'listen-redis-sentinel': { usual: (settings) => settings['listen-redis'] === 'none' },
+  'listen-redis-cluster': { usual: isTlsOnly },
+  'listen-redis-redlock': { usual: isTlsOnly },
+  'listen-consul': { usual: hasCertificate },
+  'listen-admin': { usual: isTlsOnly },
+  'listen-metrics': { usual: isTlsOnly },
+};
+
+export const LISTENER_FLAGS = Object.keys(TLS_RULES) as readonly ListenerFlag[];
+
+export function speaksTls(settings: Settings, listener: ListenerFlag, address: string): boolean {
+  const { fixed, usual } = TLS_RULES[listener];
+  if (fixed !== undefined) return fixed(settings);
+  return address.includes('://') ? address.startsWith('https://') : usual!(settings);
+}
+
+/** The open TCP addresses without TLS. */
+export const plainListeners = (settings: Settings): [flag: ListenerFlag, address: string][] =>
+  LISTENER_FLAGS.flatMap((flag) =>
+    addressesOf(settings[flag])
+      .filter((address) => !isSocket(address) && !speaksTls(settings, flag, address))
+      .map((address): [ListenerFlag, string] => [flag, address]),
+  );
+
+function enforceTlsOnly(settings: Settings): void {
+  if (!isTlsOnly(settings)) return;
+  if (!hasCertificate(settings) || settings['peer-cert-file'] === '') {
+    const why = 'it needs --cert-file and --peer-cert-file';
+    throw new LockstepError('INVALID_OPTION', '--tls-only', 'true', why);
+  }
+  for (const [flag, address] of plainListeners(settings)) {
+    const fix =
+      `${flag}-tls` in TLS_RULES ? `set it to none and use --${flag}-tls` : 'remove http://';
+    const why = `--tls-only allows no plain port; ${fix}`;
+    throw new LockstepError('INVALID_OPTION', `--${flag}`, `'${address}'`, why);
+  }
 }
 
 /** Where a listener listens; empty when it is closed. Throws INVALID_OPTION. */
 export function listenAddressesOf(
   settings: Settings,
-  listener: HttpListener,
+  listener: ListenerFlag,
   security: Security,
 ): readonly ListenAddress[] {
   return addressesOf(settings[listener]).map((given) => ({
@@ -231,16 +273,15 @@ export function secureAddress(
   listener: 'listen-zookeeper-tls' | 'listen-redis-tls',
   security: Security,
 ): SecureAddress | undefined {
-  const address = parseAddress(settings[listener]);
-  if (address === undefined) return undefined;
-  return { address: formatAddress(address), credentials: demand(settings, listener, security) };
+  return listenAddressesOf(settings, listener, security)[0] as SecureAddress | undefined;
 }
 
 function demand(
   settings: Settings,
   listener: OptionName,
-  { clients, admin }: Security,
+  { clients, admin, peers }: Security,
 ): Credentials {
+  if (listener === 'listen-peer') return peers!;
   if (listener === 'listen-admin' && admin !== undefined) return admin;
   if (clients !== undefined) return clients;
   const why = 'TLS needs --cert-file and --key-file';

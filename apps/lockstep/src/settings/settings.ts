@@ -138,10 +138,12 @@ function checkTiming(settings: Settings): void {
   throw new LockstepError('INVALID_OPTION', '--election-timeout', `'${election}'`, why);
 }
 
-/** A Sentinel only directs clients to the plain Redis port, so that port must be open. */
+/** A Sentinel only directs clients to a Redis port, so one must be open. */
 function checkSentinel(settings: Settings): void {
   const sentinel = settings['listen-redis-sentinel'];
-  if (sentinel === 'none' || settings['listen-redis'] !== 'none') return;
-  const why = "a Sentinel sends clients to --listen-redis, which is 'none'";
+  const masters = [settings['listen-redis'], settings['listen-redis-tls']];
+  if (sentinel === 'none' || masters.some((address) => address !== 'none')) return;
+  const why =
+    "a Sentinel sends clients to --listen-redis, which is 'none', as is --listen-redis-tls";
   throw new LockstepError('INVALID_OPTION', '--listen-redis-sentinel', `'${sentinel}'`, why);
 }

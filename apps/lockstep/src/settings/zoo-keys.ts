@@ -42,7 +42,7 @@ const LACKING: readonly (readonly [setting: RegExp, note: string])[] = [
   ],
   [
     /^admin\.(needClientAuth|forceHttps)=true$/i,
-    'AdminServer has no TLS and asks for no certificate; remove admin.serverPort to close it',
+    'AdminServer has no TLS and asks for no certificate, unless --tls-only is set',
   ],
   [
     /^(kerberos\.remove|security\.auth_to_local=)/,

@@ -2,7 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import { looksLikeSecret } from '@lockstep/tenants';
 import { usersOf } from '../acl/user-table.ts';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
-import { isCutOff, isReplica } from '../local/modes.ts';
+import { admitsGuests, isCutOff, isReplica } from '../local/modes.ts';
 import type { SessionOptions } from '../local/session-options.ts';
 import { type DatabaseUser, databaseFrom } from '../state/keyspaces.ts';
 import { reportedVersion } from '../state/version.ts';
@@ -82,7 +82,9 @@ export function hello(session: SessionOptions, argv: readonly ByteString[]): Rep
   if (credentials !== undefined && !session.authenticate(...credentials)) {
     return WRONG_PASSWORD;
   }
-  if (!session.authenticated) return error(HELLO_NEEDS_AUTH);
+  if (!session.authenticated && !admitsGuests(session.server, session.mode)) {
+    return error(HELLO_NEEDS_AUTH);
+  }
   if (name !== undefined) {
     if (!isClientName(name)) return error(BAD_NAME);
     session.name = name;

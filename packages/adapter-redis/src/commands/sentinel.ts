@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { ClientSession, ServerContext, SessionCommand } from '../local/client-session.ts';
 import { type PublishedMember, publishedMembers } from '../local/modes.ts';
-import { masterOf } from '../local/sentinel-master.ts';
+import { GUESTS, masterOf } from '../local/sentinel-master.ts';
 import { unknownCommand } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply, status } from '../wire/reply.ts';
 
@@ -40,8 +40,8 @@ const rows: readonly Row[] = [
     'get-master-addr-by-name',
     3,
     'Where to write.',
-    ({ server, tenant }, argv) => {
-      server.masterNews.asked(argv[2]!, tenant?.id);
+    ({ server, tenant, authenticated }, argv) => {
+      server.masterNews.asked(argv[2]!, authenticated ? tenant?.id : GUESTS);
       const found = masterOf(server);
       return found === undefined ? NULL_ARRAY : [found.host, String(found.port)];
     },

@@ -209,6 +209,9 @@ export interface ServerContext {
   readonly port: number;
   /** The name that SENTINEL MASTERS lists. Queries for any other name are answered too. */
   readonly sentinelName: ByteString;
+  readonly sentinelNoAuth?: boolean | undefined;
+  /** The port that Sentinels name. Default: `redis`. */
+  readonly masterPort?: 'redis' | 'redis-tls' | undefined;
   readonly masterNews: MasterNews;
   readonly quorum: QuorumWatch;
   readonly startedMs: number;

@@ -9,6 +9,10 @@ export function isCutOff(server: ServerContext, mode: PortMode): boolean {
   return mode !== 'sentinel' && server.quorum.isLost;
 }
 
+/** Whether the port serves clients that have not logged in. */
+export const admitsGuests = (server: ServerContext, mode: PortMode): boolean =>
+  mode === 'sentinel' && server.sentinelNoAuth === true;
+
 /**
  * A member that is cut off reports as a replica whose link is down. In Cluster mode, every member
  * but the leader reports as a replica, and still accepts writes.

@@ -2,10 +2,13 @@ import type { ByteString } from '@lockstep/model';
 import { type TenantId, tenantsOf } from '@lockstep/tenants';
 import type { ServerContext } from './client-session.ts';
 import { type PublishedMember, servingMembers } from './modes.ts';
+import { notifyGuests, SWITCH_MASTER } from './sentinel-guests.ts';
 
 /** Bounds the names remembered for each tenant, because any client may ask for any name. */
 const NAMES_MAX = 64;
 const NAME_BYTES_MAX = 256;
+/** In place of a tenant, for clients that have not logged in. */
+export const GUESTS: TenantId = -1;
 
 /**
  * The master that a Sentinel reports: the leader, or this member if the leader has no Redis port.
@@ -14,7 +17,7 @@ const NAME_BYTES_MAX = 256;
  */
 export function masterOf(server: ServerContext): PublishedMember | undefined {
   const { leader, member } = server.replica.status();
-  const all = servingMembers(server, 'redis');
+  const all = servingMembers(server, server.masterPort ?? 'redis');
   return all.find((one) => one.member === leader) ?? all.find((one) => one.member === member);
 }
 
@@ -36,13 +39,17 @@ export class MasterNews {
     if (master === undefined || master.member === this.#named?.member) return;
     const both = [this.#named ?? master, master].map(({ host, port }) => `${host} ${port}`);
     this.#named = master;
+    const news = (name: ByteString): ByteString => [name, ...both].join(' ');
     const publish = (name: ByteString, tenant?: TenantId): void => {
       for (const channels of server.pubsub.all()) {
-        channels.publish('+switch-master', [name, ...both].join(' '), 'sentinel', tenant);
+        channels.publish(SWITCH_MASTER, news(name), 'sentinel', tenant);
       }
     };
     publish(server.sentinelName);
+    const ofGuests = new Set([server.sentinelName, ...(this.#names.get(GUESTS) ?? [])]);
+    notifyGuests(server.sessions.values(), [...ofGuests].map(news));
     for (const [tenant, names] of this.#names) {
+      if (tenant === GUESTS) continue;
       if (tenant !== 0 && !tenantsOf(server.replica.state).byId(tenant)) this.#names.delete(tenant);
       else for (const name of names) if (name !== server.sentinelName) publish(name, tenant);
     }

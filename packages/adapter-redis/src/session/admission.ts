@@ -14,6 +14,7 @@ import type { Request } from '../wire/codec.ts';
 import { NAMES_MAX, NO_AUTH, tooLarge, tooMany } from '../wire/errors.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
 import { administrationRefusal } from './administration.ts';
+import { asGuest } from './guest-commands.ts';
 
 /** Commands that run at once inside MULTI. The session handles EXEC itself. */
 export const RUNS_IN_MULTI: ReadonlySet<string> = new Set([
@@ -57,13 +58,13 @@ export function admit(
   const known = simple.get(name);
   const level = session.server.replica.state.featureLevel;
   if (known !== undefined && arityFits(known, request.count) && (known.level ?? 0) <= level) {
-    return refusal(session, known, request) ?? known;
+    return asGuest(session, known) ?? refusal(session, known, request) ?? known;
   }
   // Cross-protocol attack: a web page can make a browser send an HTTP request to this port.
   if (/^(post|host:)$/i.test(name)) return 'close';
   const resolved = resolveWords(request.argv(), level);
   if (isErrorReply(resolved)) return resolved;
-  return refusal(session, resolved, request) ?? resolved;
+  return asGuest(session, resolved) ?? refusal(session, resolved, request) ?? resolved;
 }
 
 /** Also resolves the command inside GUARD, which would otherwise put passwords in the log. */

@@ -70,6 +70,8 @@ export interface RedisServerSettings {
   readonly port: number;
   /** Default: `mymaster`. */
   readonly sentinelName?: ByteString;
+  readonly sentinelNoAuth?: boolean | undefined;
+  readonly masterPort?: ServerContext['masterPort'];
   readonly clientsMax: number;
   /** Receives the redis.log output of scripts that this member's clients run. */
   readonly log: (level: number, text: string) => void;
@@ -147,6 +149,8 @@ export class RedisServer implements EventSink {
       meter: options.meter,
       port,
       sentinelName,
+      sentinelNoAuth: options.sentinelNoAuth,
+      masterPort: options.masterPort,
       masterNews: new MasterNews(),
       quorum: new QuorumWatch(replica, clock),
       startedMs: clock.monotonicMs(),

@@ -1,7 +1,7 @@
-import { createServer, type Server as HttpServer } from 'node:http';
-import { isFromForeignPage } from '@lockstep/listener';
+import type { Server as HttpServer } from 'node:http';
+import { createHttpServer, isFromForeignPage } from '@lockstep/listener';
 import { LockstepError, type Sliced } from '@lockstep/model';
-import type { HostPort } from '../local/settings.ts';
+import type { HostPort, ZookeeperServerOptions } from '../local/settings.ts';
 import type { Server } from '../session/server.ts';
 import { ADMIN_COMMANDS, beginCommand } from './admin-commands.ts';
 import { metricFamilies } from './measures.ts';
@@ -19,7 +19,7 @@ const PLAIN = 'text/plain; version=0.0.4; charset=utf-8';
  */
 export function startAdminServers(
   server: Server,
-  addresses: readonly HostPort[],
+  { adminAddresses: addresses = [], adminCredentials: tls }: ZookeeperServerOptions,
   done: (error: LockstepError | undefined, servers: readonly HttpServer[]) => void,
 ): void {
   const servers: HttpServer[] = [];
@@ -29,7 +29,7 @@ export function startAdminServers(
       done(undefined, servers);
       return;
     }
-    const http = createServer({ requestTimeout: 10_000 }, (request, response) => {
+    const http = createHttpServer({ requestTimeout: 10_000 }, tls, (request, response) => {
       const [path = '/', query] = (request.url ?? '/').split('?');
       const send = ({ status, type, text }: Page): void => {
         response.writeHead(status, { 'content-type': type });

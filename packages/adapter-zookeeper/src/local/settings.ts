@@ -1,4 +1,4 @@
-import type { Audit, IsProtected, SecureAddress } from '@lockstep/listener';
+import type { Audit, Credentials, IsProtected, SecureAddress } from '@lockstep/listener';
 import { type Clock, LIMITS, type Random, type Scheduler } from '@lockstep/model';
 import type { Replica, RequestMeter } from '@lockstep/replica';
 import { type Ensemble, NO_ENSEMBLE } from '../state/cluster-config.ts';
@@ -24,6 +24,8 @@ export interface ZookeeperServerOptions {
   readonly clientAuth?: ClientAuth;
   /** HTTP addresses for AdminServer's commands and Prometheus. Default: none. */
   readonly adminAddresses?: readonly HostPort[];
+  /** With these, `adminAddresses` use TLS. */
+  readonly adminCredentials?: Credentials | undefined;
   readonly clock: Clock;
   readonly random: Random;
   /** Runs callbacks after the current one. Default: `process.nextTick`. */

@@ -4,7 +4,7 @@ import { checkMs, checkName, checkOptions } from '../arguments.ts';
 import { Limiter } from '../async/limiter.ts';
 import { settled, waitFor } from '../async/wait.ts';
 import { ClientClosedError, UnknownOutcomeError, UnreachableError } from '../errors.ts';
-import { LOGIN, type Method, TIME_TO_LIVE } from '../etcd.ts';
+import { LOGIN, type Method, TIME_TO_LIVE, TXN } from '../etcd.ts';
 import { AddressOrder } from './address-order.ts';
 import { type Endpoint, endpointsOf } from './endpoints.ts';
 import {
@@ -16,6 +16,7 @@ import {
   SILENCE,
   wasNotProposed,
 } from './failure.ts';
+import { RevisionGuard } from './revision-guard.ts';
 import { Session } from './session.ts';
 
 /** Timeout of a request's first attempt, and the increase for each later attempt. */
@@ -42,6 +43,7 @@ export class Connection {
   readonly #user: { name: string; password: string } | undefined;
   readonly #readSecret: ConnectOptions['readSecret'];
   readonly #limiter = new Limiter(CALLS_MAX);
+  readonly #revisions = new RevisionGuard();
   readonly #sessions = new Set<Session>();
   /** The last failure of each member since the last answer. */
   readonly #failures = new Map<string, string>();
@@ -122,9 +124,12 @@ export class Connection {
         signal?.throwIfAborted();
         if (session === undefined || session.retired.aborted) continue;
         const limitMs = once ? Math.max(left(), ATTEMPT_MS) : Math.min(left(), attemptMs);
+        const { least } = this.#revisions;
         // Cancelling a write that is under way would only hide its outcome.
         const outcome = await session.call(method, request, limitMs, once ? undefined : signal);
         if ('reply' in outcome) {
+          const details = this.#checkRevision(session, outcome.reply, least);
+          if (details) throw once ? new UnknownOutcomeError(details) : refusalOf({ details });
           this.answered();
           return outcome.reply;
         }
@@ -225,6 +230,21 @@ export class Connection {
       return undefined;
     }
     session.useToken(this.#token ?? '');
+    void this.#askRevision(session);
     return session;
+  }
+
+  /** A stream's replies may lag, so they cannot show a drop. Renewals must not wait for this. */
+  async #askRevision(session: Session): Promise<void> {
+    const { least } = this.#revisions;
+    if (least === 0 || session.retired.aborted) return;
+    const outcome = await session.call(TXN, { success: [] }, this.timeoutMs);
+    if ('reply' in outcome) this.#checkRevision(session, outcome.reply, least);
+  }
+
+  #checkRevision(session: Session, reply: unknown, least: number): string | undefined {
+    const details = this.#revisions.objectionTo(reply, least);
+    if (details !== undefined) this.failed(session, { code: status.DATA_LOSS, details });
+    return details;
   }
 }

@@ -78,6 +78,7 @@ function settingsOf(member: PlannedMember, { members, state, listen }: Shared): 
       ? [section('Only tenants and the administrator are served.', { 'initial-auth': 'true' })]
       : []),
     section('Every open port uses TLS. none closes a client port.', {
+      'tls-only': 'true',
       'listen-peer': at('peer'),
       'listen-etcd': at('etcd'),
       'listen-zookeeper': 'none',
