@@ -18,5 +18,5 @@ it('`doctor` names members whose addresses were swapped', async () => {
     (await lockstep('doctor', '--admin', `127.0.0.1:${n1.ports.admin}`)).out;
   await expect
     .poll(doctor, { timeout: 60_000, interval: 500 })
-    .toContain(`n1 answers at 127.0.0.1:${n2.ports.peer}, which is the peer address of n2`);
+    .toContain(`n1 answers at 127.0.0.1:${n2.ports.peer}, the peer address of n2`);
 });

@@ -56,7 +56,7 @@ describe('settings', () => {
     [
       { 'listen-redis': 'none', 'listen-redis-sentinel': '127.0.0.1:26379' },
       "--listen-redis-sentinel: '127.0.0.1:26379' is not accepted; " +
-        "a Sentinel sends clients to --listen-redis, which is 'none'",
+        "a Sentinel sends clients to --listen-redis, which is 'none', as is --listen-redis-tls",
     ],
   ])('name flag, value and accepted range: %j', (flags, message) => {
     expect(messageOf(() => resolveSettings(flags, {}, {}))).toBe(message);

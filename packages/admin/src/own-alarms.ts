@@ -111,7 +111,7 @@ function damageAlarms({ name, status }: OwnFacts): Alarm[] {
 
 /** Who answered instead of the expected member, by its handshake or its certificate's hosts. */
 function otherMemberIn(failure: string, { members = [], nameOf }: OwnFacts): string | undefined {
-  const [, id] = /expected member \d+, found (\d+)/.exec(failure) ?? [];
+  const [, id] = /(\d+)(?: is this member)?: check addresses$/.exec(failure) ?? [];
   if (id !== undefined) return nameOf(Number(id));
   const [, listed = ''] = /is not in the cert's (?:altnames|list): (.*)/.exec(failure) ?? [];
   const hosts = listed.split(', ').map((host) => host.replace(/^(DNS|IP Address):/, ''));
@@ -129,7 +129,7 @@ function peerAlarms(facts: OwnFacts): Alarm[] {
     const peer = nameOf(id);
     const other = otherMemberIn(failure.reason, facts);
     if (other !== undefined) {
-      const reason = `${other} answers at ${failure.address}, which is the peer address of ${peer}.`;
+      const reason = `${other} answers at ${failure.address}, the peer address of ${peer}.`;
       const remedy =
         'Addresses, DNS names or folders were swapped. Start each member at its own address, ' +
         'with its own data and certificate. No member needs to be replaced.';

@@ -350,7 +350,7 @@ class WebSocketMesh implements Mesh {
       roundTrip: (member, seconds) => this.#options.traffic?.roundTrip(member, seconds),
       closed: (connection, reason) => {
         if (this.#shaking.delete(connection)) shaken();
-        if (peer?.address && channel === 'control' && reason.includes('expected member')) {
+        if (peer?.address && channel === 'control' && reason.endsWith('check addresses')) {
           this.#options.traffic?.connectionFailed?.(peer.id, peer.address, reason);
         }
         this.#lost(connection, reason, who);

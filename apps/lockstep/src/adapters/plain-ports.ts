@@ -17,7 +17,8 @@ export function plainPortAlarms(settings: Settings, zoo: ZooCfg | undefined): Al
   const ports = [...own, ...http.map((address) => `AdminServer ${address}`)];
   if (ports.length === 0) return [];
   const { name: member } = settings;
-  const reason = `${member} has a certificate, but serves these ports without TLS: ${ports.join(', ')}.`;
+  const list = ports.join(', ');
+  const reason = `${member} has a certificate, but serves these ports without TLS: ${list}.`;
   const remedy =
     'They take secrets in the clear, and ask for no client certificate. ' +
     'Close them, or move their clients to TLS and set --tls-only.';

@@ -16,7 +16,7 @@ const WAIT_MS_MAX = 600_000;
 const ARCHIVE_PATIENCE_MS = 5000;
 
 export const RESTORE_OR_BOOTSTRAP: string =
-  "mount the member's volume, or stop the member and run `lockstep snapshot restore`; for an " +
+  "mount the member's volume, or stop the member and use `lockstep snapshot restore`; for an " +
   'empty cluster, with higher fencing tokens than any earlier one, run `lockstep bootstrap`';
 
 interface Archived {
