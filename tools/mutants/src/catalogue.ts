@@ -5,6 +5,7 @@ import { COMMANDS } from './catalogue/commands.ts';
 import { CONSUL } from './catalogue/consul.ts';
 import { DEFERRAL_MUTANTS } from './catalogue/deferral.ts';
 import { ELECTIONS } from './catalogue/elections.ts';
+import { LATE_REQUESTS } from './catalogue/late-requests.ts';
 import { LOCKS } from './catalogue/locks.ts';
 import { LOG_MUTANTS } from './catalogue/log.ts';
 import { MEMBERSHIP } from './catalogue/membership.ts';
@@ -42,4 +43,5 @@ export const MUTANTS: readonly Mutant[] = [
   UPGRADES,
   UNDONE,
   ARCHIVE,
+  LATE_REQUESTS,
 ].flat();

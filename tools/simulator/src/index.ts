@@ -1,4 +1,4 @@
-export { simulate } from './archive/run.ts';
+export { simulate } from './simulate.ts';
 export type { Defects } from './defects.ts';
 export { FAULT_KINDS, type Fault, type FaultKind } from './faults/fault.ts';
 export { optionsOf, type Replay, readReplay, replayOf } from './replay.ts';

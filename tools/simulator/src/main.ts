@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isArchiveSeed, simulate } from './archive/run.ts';
+import { hasFaultScript, simulate } from './simulate.ts';
 import { type Plan, planOf, USAGE } from './command-line.ts';
 import { probeCatalogue } from './probe-catalogue.ts';
 import { profileOptions } from './profiles.ts';
@@ -75,8 +75,8 @@ function describe(result: RunResult, plan: Plan): string {
 function keep(result: RunResult, plan: Plan): void {
   if (!plan.shrink && plan.out === undefined) return;
   const tell = (line: string): void => console.log(`  ${line}`);
-  if (isArchiveSeed(result.seed)) {
-    tell('a run of the archive has no replay file; its seed replays it');
+  if (plan.replay === undefined && !hasFaultScript(result.seed)) {
+    tell('this kind of run has no replay file; its seed replays it');
     return;
   }
   const small = plan.shrink ? shrink(result, { tell }) : result;

@@ -23,3 +23,11 @@ export interface Observer {
   /** The node's process has ended. */
   ended(node: SimNode): void;
 }
+
+export const UNOBSERVED: Observer = {
+  log: (_node, _life, open) => open,
+  machine: (_node, _life, checkpoint, make) => make(checkpoint),
+  opened: () => {},
+  wiped: () => {},
+  ended: () => {},
+};

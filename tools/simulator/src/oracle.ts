@@ -24,6 +24,7 @@ import { Streams } from './invariants/streams.ts';
 import { Tenants } from './invariants/tenants.ts';
 import { Tokens } from './invariants/tokens.ts';
 import { Versions } from './invariants/versions.ts';
+import type { Wires } from './network.ts';
 import type { SimNode } from './node.ts';
 import type { Observer } from './observer.ts';
 import { observersOf, type Settings } from './settings.ts';
@@ -96,6 +97,22 @@ export class Oracle implements Observer {
       : undefined;
     this.#tenants = settings.hasTenants ? new Tenants(world) : undefined;
     this.versions = new Versions(world, this.promises.registers);
+  }
+
+  /** Checks every frame, and each of these members after each of its events. */
+  watch(wires: Wires, nodes: readonly SimNode[]): void {
+    wires.sending = (from, frame) => {
+      this.logs.sends(from, frame);
+      this.deferrals.sends(from, frame);
+      this.notices.sends(from, frame);
+    };
+    wires.delivered = (to, from) => this.contacts.heard(to, from);
+    this.#world.afterEvent = (owner) => {
+      const node = owner && nodes.find(({ life }) => life === owner);
+      if (node === undefined) return;
+      this.cores.touched(node);
+      this.notices.touched(node);
+    };
   }
 
   log(node: SimNode, life: Life, given: OpenLog): OpenLog {

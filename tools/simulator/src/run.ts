@@ -87,12 +87,7 @@ class Run {
     const settings = adjust?.(drawn) ?? drawn;
     const oracle = new Oracle(world, settings);
     const wires = new Wires(world, settings.weather);
-    wires.sending = (from, frame) => {
-      oracle.logs.sends(from, frame);
-      oracle.deferrals.sends(from, frame);
-      oracle.notices.sends(from, frame);
-    };
-    wires.delivered = (to, from) => oracle.contacts.heard(to, from);
+    oracle.watch(wires, this.#nodes);
     const cluster: Cluster = { world, wires, settings, observer: oracle, defects };
     this.#world = world;
     this.#oracle = oracle;
@@ -126,12 +121,6 @@ class Run {
     if (options.replaysLog === true) this.#replayed = new ReplayedLog(world, oracle.history);
     this.#script = faults ?? drawFaults(world, settings, kinds);
     this.#nemesis.plan(this.#script);
-    world.afterEvent = (owner) => {
-      const node = this.#nodeOf(owner);
-      if (node === undefined) return;
-      oracle.cores.touched(node);
-      oracle.notices.touched(node);
-    };
   }
 
   probe(name: string): void {

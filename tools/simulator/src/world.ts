@@ -6,12 +6,14 @@ export interface Life {
   alive: boolean;
   /** The process is paused until this time. Its events then run in a burst. */
   pausedUntilUs: number;
+  /** What clients have sent stays unread until this time. */
+  readsClientsFromUs: number;
   /** Events that became due during the pause. */
   readonly held: Scheduled[];
 }
 
 export function beginLife(node: number): Life {
-  return { node, alive: true, pausedUntilUs: 0, held: [] };
+  return { node, alive: true, pausedUntilUs: 0, readsClientsFromUs: 0, held: [] };
 }
 
 /** A scheduled event. Clearing `run` cancels it, and a pause of its owner delays it. */
@@ -119,6 +121,11 @@ export class World {
       if (run === undefined || owner?.alive === false) continue;
       if (owner !== undefined && owner.pausedUntilUs > event.atUs) {
         owner.held.push(event);
+        continue;
+      }
+      if (owner !== undefined && owner.readsClientsFromUs > event.atUs && event.kind === 'pipe') {
+        event.atUs = owner.readsClientsFromUs;
+        this.#push(event);
         continue;
       }
       this.nowUs = Math.max(this.nowUs, event.atUs);

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { isLong } from '../../../test/support/rounds.ts';
-import { ARCHIVE_SEEDS_FROM, LASTING_FAULTS_FROM, simulate } from '../src/archive/run.ts';
+import { ARCHIVE_SEEDS_FROM, LASTING_FAULTS_FROM } from '../src/archive/run.ts';
+import { simulate } from '../src/simulate.ts';
 
 it('what members call safe can be restored, whatever the target does', async () => {
   let claims = 0;

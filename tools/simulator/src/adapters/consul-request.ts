@@ -32,6 +32,7 @@ export class ConsulRequest implements ConsulCall {
   isAbandoned = false;
   onAbandoned: (() => void) | undefined;
   flow: Flow | undefined;
+  arrival: ConsulCall['arrival'];
   readonly #world: World;
   readonly #toServer: Pipe;
   readonly #toClient: Pipe;
@@ -56,6 +57,7 @@ export class ConsulRequest implements ConsulCall {
     this.#toClient = new Pipe(world, stream, undefined, meanUs);
     this.#toServer.send(() => {
       this.flow = clients.connect(CONNECTION).newFlow();
+      this.arrival = this.flow.client.input.before(0);
       api.handle(this);
     });
   }
@@ -74,7 +76,13 @@ export class ConsulRequest implements ConsulCall {
   /** The member sees the closed connection at once. No member could guard against a later close. */
   abandon(): void {
     this.isAbandoned = true;
+    this.close();
+  }
+
+  /** The member sees the close after the request. */
+  close(): void {
     this.#toServer.send(() => {
+      this.isAbandoned = true;
       if (!this.#isAnswered) this.onAbandoned?.();
       this.flow?.client.end();
     });

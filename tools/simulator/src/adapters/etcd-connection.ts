@@ -48,6 +48,8 @@ interface ConnectionContext {
  * handlers that gRPC calls in production. Its calls end when it ends.
  */
 export class EtcdConnection {
+  /** The successful unary replies that the member has sent, read or not. */
+  replies = 0;
   readonly #context: ConnectionContext;
   readonly #endpoint: EtcdEndpoint;
   readonly #toServer: Pipe;
@@ -92,6 +94,7 @@ export class EtcdConnection {
           return;
         }
         const answer = encodeMessage(rpc.response, response);
+        if (!call.cancelled) this.replies += 1;
         call.reply(() => done(undefined, rpc.response.decode(answer)));
       });
     });

@@ -18,7 +18,7 @@ import type { Settings } from '../settings.ts';
 import type { Life, World } from '../world.ts';
 import { type ConsulAnswer, ConsulRequest } from './consul-request.ts';
 import { EtcdConnection, type EtcdEndpoint } from './etcd-connection.ts';
-import { type ClientEnd, SimSocket } from './socket.ts';
+import { type ClientEnd, type ServerEnd, SimSocket } from './socket.ts';
 
 interface Ports {
   readonly clock: Clock;
@@ -85,14 +85,11 @@ export class MemberAdapters {
   }
 
   connectRedis(client: ClientEnd): SimSocket {
-    const socket = this.#connect(client);
-    socket.server = this.#redis.accept(socket);
-    return socket;
+    return this.#connect(client, (socket) => this.#redis.accept(socket));
   }
 
   connectZooKeeper(client: ClientEnd): SimSocket {
-    const socket = this.#connect(client);
-    socket.server = this.#zookeeper.accept({
+    return this.#connect(client, (socket) => this.#zookeeper.accept({
       address: '127.0.0.1',
       port: socket.port,
       write: (chunks) => socket.write(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)),
@@ -101,8 +98,7 @@ export class MemberAdapters {
       pause: () => socket.pause(),
       resume: () => socket.resume(),
       unsentBytes: () => socket.unsentBytes(),
-    });
-    return socket;
+    }));
   }
 
   connectEtcd(closed: () => void): EtcdConnection {
@@ -131,10 +127,16 @@ export class MemberAdapters {
     this.#open.clear();
   }
 
-  #connect(client: ClientEnd): SimSocket {
+  #connect(client: ClientEnd, serve: (socket: SimSocket) => ServerEnd | undefined): SimSocket {
     const socket = new SimSocket(this.#world, this.#stream, this.#life, this.#meanUs, client);
     this.#open.add(socket);
     if (this.#open.size > 200) this.#sweep();
+    const accept = (): void => {
+      socket.server = serve(socket);
+    };
+    // The kernel accepts a connection for a frozen process, which sees it after the thaw.
+    if (this.#life.readsClientsFromUs <= this.#world.nowUs) accept();
+    else this.#world.after(0, this.#life, 'pipe', accept);
     return socket;
   }
 

@@ -7,6 +7,9 @@ export interface ServerEnd {
   receive(chunk: Buffer): void;
   drained(): void;
   close(): void;
+  /** What the Redis and the ZooKeeper listener call at a FIN. */
+  receivedAll?(): void;
+  hungUp?(): void;
 }
 
 export interface ClientEnd {
@@ -31,6 +34,8 @@ export class SimSocket {
   readonly localAddress = '127.0.0.1:1';
   readonly port = 40_000;
   server: ServerEnd | undefined;
+  /** The member's last write before it saw a FIN, whether or not the client has read it. */
+  lastWritten: Buffer | undefined;
   readonly #world: World;
   readonly #stream: Stream;
   readonly #life: Life;
@@ -38,6 +43,7 @@ export class SimSocket {
   readonly #toServer: Pipe;
   readonly #toClient: Pipe;
   #inFlight = 0;
+  #sawFin = false;
   #wasFull = false;
   #serverOver = false;
   #clientOver = false;
@@ -57,6 +63,7 @@ export class SimSocket {
     if (this.#serverOver) return;
     // Copy, because the writer may reuse its buffer.
     const chunk = Buffer.from(bytes);
+    if (!this.#sawFin) this.lastWritten = chunk;
     this.#inFlight += chunk.length;
     if (this.unsentBytes() >= HIGH_WATER_BYTES) this.#wasFull = true;
     this.#toClient.send(() => this.#arrived(chunk));
@@ -129,6 +136,17 @@ export class SimSocket {
     this.#toServer.send(() => {
       this.#serverOver = true;
       this.server?.close();
+    });
+  }
+
+  /** Like `close`, with a FIN instead of a reset. */
+  finish(): void {
+    if (this.#clientOver) return;
+    this.#clientOver = true;
+    this.#toServer.send(() => {
+      this.#sawFin = true;
+      this.server?.receivedAll?.();
+      this.server?.hungUp?.();
     });
   }
 

@@ -6,7 +6,7 @@ import { type MemberReplica, onlyVoters } from '@lockstep/replica';
 import { NodeClock } from '../clock.ts';
 import { Wires } from '../network.ts';
 import { SimNode } from '../node.ts';
-import type { Observer } from '../observer.ts';
+import { type Observer, UNOBSERVED } from '../observer.ts';
 import type { Settings } from '../settings.ts';
 import { type Bucket, SimTarget } from './target.ts';
 
@@ -40,10 +40,8 @@ export class ArchivedCluster {
     this.#schedule = schedule;
     this.wires = new Wires(world, settings.weather);
     const observer: Observer = {
-      log: (_node, _life, open) => open,
-      machine: (_node, _life, checkpoint, make) => make(checkpoint),
+      ...UNOBSERVED,
       opened: (node, replica) => this.#attach(node, replica),
-      wiped: () => {},
       ended: (node) => this.#archivers.delete(node),
     };
     const cluster = { world, wires: this.wires, settings, observer, defects: {} };

@@ -5,7 +5,7 @@ import { Archive, gapsOf, MemoryTarget, replay } from '@lockstep/backup';
 import { BootstrapCheckpoint } from '@lockstep/replica';
 import { MemoryCheckpointDisk } from '@lockstep/storage';
 import { makeStateMachine, type SimNode } from '../node.ts';
-import { type RunOptions, type RunResult, runSeed } from '../run.ts';
+import type { RunOptions, RunResult } from '../run.ts';
 import type { Stream } from '../seed.ts';
 import { drawSettings, type Settings } from '../settings.ts';
 import { beginLife, World } from '../world.ts';
@@ -18,11 +18,6 @@ export const ARCHIVE_SEEDS_FROM = 20_000_000;
 /** A million seeds in a row, and every twentieth after them. */
 export const isArchiveSeed = (seed: number): boolean =>
   seed >= ARCHIVE_SEEDS_FROM && (seed < ARCHIVE_SEEDS_FROM + 1_000_000 || seed % 20 === 0);
-
-/** Runs the kind of simulation that the seed stands for. */
-export async function simulate(options: RunOptions): Promise<RunResult> {
-  return isArchiveSeed(options.seed) ? new ArchiveRun(options).run() : runSeed(options);
-}
 
 /** From here on, some runs also have unreadable files, or a target that cuts every snapshot. */
 export const LASTING_FAULTS_FROM = 20_500_000;
@@ -47,7 +42,7 @@ const OUTAGES: readonly Outage[] = [
 const KINDS = [...HARMS, ...OUTAGES, 'kill', 'kill all', 'isolate', 'copy'] as const;
 type Kind = (typeof KINDS)[number];
 
-class ArchiveRun {
+export class ArchiveRun {
   readonly #world: World;
   readonly #stream: Stream;
   readonly #settings: Settings;

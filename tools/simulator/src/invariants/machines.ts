@@ -99,7 +99,7 @@ export class MachineWatch {
         if (
           settings.setsFirstLevel &&
           !settings.hasUpgrade &&
-          machine.featureLevel < FEATURE_LEVEL
+          machine.featureLevel < (this.#node.software.heldLevel ?? FEATURE_LEVEL)
         ) {
           world.fail('FirstLevel', `${who} has applied an entry at level ${machine.featureLevel}`);
         }
