@@ -427,6 +427,11 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     else this.#core.waits.giveBack(slot, this.#session, outcome.result, outcome.revision);
   }
 
+  /** The command may have joined a queue. If it has not, `WaitTable.skipped` forgets it next. */
+  skipped(slot: LoggedSlot): void {
+    if (slot.spec.waitMs !== undefined) this.#core.waits.add(slot, this.#session);
+  }
+
   settle(slot: Slot, reply: Reply): void {
     if (this.#session.closed) return;
     if (this.blocking === slot) this.blocking = undefined;

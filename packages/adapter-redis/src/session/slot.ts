@@ -59,6 +59,7 @@ export interface SlotOwner {
   /** The client has closed at least its side of the connection. */
   readonly isGone: boolean;
   appliedLate(slot: LoggedSlot, outcome: CommandOutcome): void;
+  skipped(slot: LoggedSlot): void;
   applied(slot: LoggedSlot, outcome: CommandOutcome): void;
   read(batch: ReadBatch, times: { readonly clusterMs: number; readonly wallMs: number }): void;
   failed(slots: readonly Slot[], error: LockstepError): void;
@@ -112,6 +113,10 @@ export class LoggedSlot extends Slot implements Caller, CommandWaiter {
 
   appliedLate(outcome: CommandOutcome): void {
     this.owner.appliedLate(this, outcome);
+  }
+
+  skipped(): void {
+    this.owner.skipped(this);
   }
 
   applied(outcome: CommandOutcome): void {

@@ -33,6 +33,8 @@ export interface Caller {
   readonly pipeline?: object | undefined;
   /** Called if the command is applied after its waiter got UNKNOWN_OUTCOME. */
   readonly appliedLate?: ((outcome: CommandOutcome) => void) | undefined;
+  /** Called instead if a snapshot covers the command, so that its outcome stays unknown. */
+  skipped?(): void;
 }
 
 export interface CommandWaiter {

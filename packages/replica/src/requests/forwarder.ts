@@ -235,7 +235,11 @@ export class Forwarder {
     const { pending } = this;
     const error = new LockstepError('UNKNOWN_OUTCOME');
     if (pending.first <= sequence && pending.count > 0) probe('outcomes hidden by a snapshot');
-    while (pending.first <= sequence && pending.count > 0) pending.shift().waiter?.failed(error);
+    while (pending.first <= sequence && pending.count > 0) {
+      const { waiter, caller } = pending.shift();
+      waiter?.failed(error);
+      caller?.skipped?.();
+    }
     this.resend(nowMs);
   }
 
