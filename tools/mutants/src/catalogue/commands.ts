@@ -80,7 +80,7 @@ export const COMMANDS: readonly Mutant[] = [
     edits: [
       {
         file: FORWARDER,
-        find: 'pending.empty(command);',
+        find: 'pending.empty(command); command.waiter = undefined;',
         replace: 'command.waiter = undefined;',
       },
     ],
