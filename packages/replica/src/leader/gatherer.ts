@@ -50,7 +50,8 @@ export class Gatherer {
     const { raft, forwarder, leads } = this.#loop;
     const { leader, term } = raft;
     if (leads) this.#proposer.enterTerm(term);
-    else this.#proposer.queue.servedAt(this.#loop.contact.heardMs(leader));
+    else if (this.#loop.contact.isLeading(leader, nowMs))
+      this.#proposer.queue.servedAt(this.#loop.contact.heardMs(leader));
     if (leads !== this.#wasLeader) {
       this.#wasLeader = leads;
       if (!leads) this.#proposer.clear();

@@ -261,6 +261,7 @@ export class Loop implements NetworkHandler {
     this.#writer = writer;
     this.#checkpointLost = false;
     this.changes.restart(machine.appliedIndex);
+    this.#proposer.queue.servedAt(this.nowMs);
   }
 
   /** Marks the checkpoint as damaged. The state must not be used until `installState`. */
