@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { hasFaultScript, simulate } from './simulate.ts';
 import { type Plan, planOf, USAGE } from './command-line.ts';
 import { probeCatalogue } from './probe-catalogue.ts';
 import { profileOptions } from './profiles.ts';
@@ -16,6 +15,7 @@ import {
   withUpgrade,
 } from './settings.ts';
 import { shrink } from './shrink.ts';
+import { hasFaultScript, simulate } from './simulate.ts';
 import { Tally } from './tally.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));

@@ -12,55 +12,238 @@ const LEFT_BEHIND = ['NoLockLeft', 'NoJobLost'];
 
 /** The rules of docs/internals/late-requests.md. */
 export const LATE_REQUESTS: readonly Mutant[] = [
-{
-name: 'freeze-not-backdated', title: "bytes that are read after a freeze count as new", firstSeed, killedBy: LATE_EFFECT, edits: [{
-file: `${REPLICA}/clients/arrivals.ts`, find: "if (this.#freeze !== undefined) return this.#freeze;", replace: ""}]},
-{
-name: 'departed-caller-resent', title: "the command of a caller that has gone is sent again", firstSeed, killedBy: LATE_EFFECT, edits: [{
-file: `${REPLICA}/requests/forwarder.ts`, find: "if (next.caller?.isGone) this.#withdrawIfLate(next, nowMs);", replace: ""}]},
-{
-name: 'withdrawn-at-once', title: "a write is withdrawn although its caller closed without waiting", firstSeed, killedBy: ['SentIsApplied'], edits: [{
-file: `${REPLICA}/requests/forwarder.ts`, find: "if (!followsGap && nowMs - command.arrival.earliestMs <= LATE_MS) return;", replace: ""}]},
-{
-name: 'forwarded-without-arrival', title: "the leader dates a forwarded command by its own receipt", firstSeed, killedBy: LATE_EFFECT, edits: [{
-file: `${REPLICA}/requests/proposer.ts`, find: "this.queue.push(rest, arrival, nowMs);", replace: "this.queue.push(rest, undefined, nowMs);"}]},
-{
-name: 'backlog-out-of-order', title: "a new leader does not wait for the other members' backlogs", firstSeed, killedBy: ['FailoverInvisible'], edits: [{
-file: `${REPLICA}/leader/gatherer.ts`, find: "this.#awaitsBacklogs(nowMs) || held", replace: "(this.#termStart = undefined) || held"}]},
-{
-name: 'overtaken-applied', title: "apply keeps a late command that changes a newer value", firstSeed, killedBy: LATE_EFFECT, edits: [{
-file: `${MACHINE}/machine.ts`, find: "this.#overtaking?.forbids(this.#run, tx.events)", replace: "false"}]},
-{
-name: 'overtaken-session-goes-on', title: "the requests after an overtaken ZooKeeper request are applied", firstSeed, killedBy: ['SessionOrder'], edits: [{
-file: `${MACHINE}/machine.ts`, find: "tx.attachLease(tx.session.lease);", replace: ""}]},
-{
-name: 'own-key-unconfirmed', title: "a Mutex that finds its own key is not protected from a late Unlock", firstSeed, killedBy: ['OneBeliever'], edits: [{
-file: `${ETCD}/procedures/txn.ts`, find: "if (!plan.succeeded) confirmOwnKeys(tx, txn);", replace: ""}]},
-{
-name: 'absent-key-unconfirmed', title: "a late Mutex transaction creates the key that its caller has deleted since", firstSeed, killedBy: ['NoLockLeft'], edits: [{
-file: `${ETCD}/procedures/delete-range.ts`, find: "if (record === undefined) confirmKey(tx, ETCD, range.from);", replace: ""}]},
-{
-name: 'unreachable-waiter-served', title: "the waiter of a dead member is given a job", firstSeed, killedBy: ['NoJobLost'], edits: [{
-file: `${MACHINE}/waiters/waiter-writes.ts`, find: "tx.unreachable?.includes(waiter.origin)", replace: "false"}]},
-{
-name: 'clean-up-ends-with-incarnation', title: "a new incarnation drops the pending clean-ups", firstSeed, killedBy: LEFT_BEHIND, edits: [{
-file: `${REPLICA}/membership/incarnation.ts`, find: "for (const command of cleanUps) loop.forwarder.cleanUp(command);", replace: ""}]},
-{
-name: 'no-clean-up-after-timeout', title: "a command that is applied after its timeout keeps what it got", firstSeed, killedBy: LEFT_BEHIND, edits: [{
-file: `${REPLICA}/requests/forwarder.ts`, find: "caller?.appliedLate?.(outcome);", replace: ";"}]},
-{
-name: 'waiter-hidden-by-snapshot', title: 'a waiter that was queued within a snapshot stays after its caller has gone', firstSeed, killedBy: LEFT_BEHIND, edits: [{
-file: `${REPLICA}/requests/forwarder.ts`, find: 'caller?.skipped?.();', replace: ''}]},
-{
-name: 'clean-up-deletes-retry', title: "a cancelled Lock call deletes the key that its retry has put", firstSeed, killedBy: ['OneBeliever'], edits: [{
-file: `${ETCD}/services/queue-keys.ts`, find: "compare: [isUnchanged]", replace: "compare: []"}]},
-{
-name: 'hang-up-without-reply', title: "Redis hangs up on a write whose outcome is unknown", firstSeed, killedBy: ['NoEffectTwice'], edits: [{
-file: `${REDIS}/dispatcher.ts`, find: 'const reply = replyOf(failure);', replace: "const reply = failure.code === 'UNKNOWN_OUTCOME' ? undefined : replyOf(failure);"}]},
-{
-name: 'session-holder-not-warned', title: "a SESSION holder's connection stays open after its lease", firstSeed, killedBy: ['OneBeliever'], edits: [{
-file: `${REDIS}/session-lease.ts`, find: "else if (!isAlone) this.#connection.destroy();", replace: ""}]},
-{
-name: 'wait-outlasts-limit', title: "a member without a quorum does not end a wait at its limit", firstSeed, killedBy: ['WaitEnds'], edits: [{
-file: `${REDIS}/dispatcher.ts`, find: "if (!isDue && !isCutOff) return;", replace: "if (!isCutOff) return;"}]},
+  {
+    name: 'freeze-not-backdated',
+    title: 'bytes that are read after a freeze count as new',
+    firstSeed,
+    killedBy: LATE_EFFECT,
+    edits: [
+      {
+        file: `${REPLICA}/clients/arrivals.ts`,
+        find: 'if (this.#freeze !== undefined) return this.#freeze;',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'departed-caller-resent',
+    title: 'the command of a caller that has gone is sent again',
+    firstSeed,
+    killedBy: LATE_EFFECT,
+    edits: [
+      {
+        file: `${REPLICA}/requests/forwarder.ts`,
+        find: 'if (next.caller?.isGone) this.#withdrawIfLate(next, nowMs);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'withdrawn-at-once',
+    title: 'a write is withdrawn although its caller closed without waiting',
+    firstSeed,
+    killedBy: ['SentIsApplied'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/forwarder.ts`,
+        find: 'if (!followsGap && nowMs - command.arrival.earliestMs <= LATE_MS) return;',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'forwarded-without-arrival',
+    title: 'the leader dates a forwarded command by its own receipt',
+    firstSeed,
+    killedBy: LATE_EFFECT,
+    edits: [
+      {
+        file: `${REPLICA}/requests/proposer.ts`,
+        find: 'this.queue.push(rest, arrival, nowMs);',
+        replace: 'this.queue.push(rest, undefined, nowMs);',
+      },
+    ],
+  },
+  {
+    name: 'backlog-out-of-order',
+    title: "a new leader does not wait for the other members' backlogs",
+    firstSeed,
+    killedBy: ['FailoverInvisible'],
+    edits: [
+      {
+        file: `${REPLICA}/leader/gatherer.ts`,
+        find: 'this.#awaitsBacklogs(nowMs) || held',
+        replace: '(this.#termStart = undefined) || held',
+      },
+    ],
+  },
+  {
+    name: 'restarted-leader-serves',
+    title: 'frames of a restarted leader make the backlog of its failover late',
+    firstSeed,
+    killedBy: ['FailoverInvisible'],
+    edits: [
+      {
+        file: `${REPLICA}/leader/gatherer.ts`,
+        find: 'if (this.#loop.contact.isLeading(leader, nowMs))',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'overtaken-applied',
+    title: 'apply keeps a late command that changes a newer value',
+    firstSeed,
+    killedBy: LATE_EFFECT,
+    edits: [
+      {
+        file: `${MACHINE}/machine.ts`,
+        find: 'this.#overtaking?.forbids(this.#run, tx.events)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'overtaken-session-goes-on',
+    title: 'the requests after an overtaken ZooKeeper request are applied',
+    firstSeed,
+    killedBy: ['SessionOrder'],
+    edits: [
+      {
+        file: `${MACHINE}/machine.ts`,
+        find: 'tx.attachLease(tx.session.lease);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'own-key-unconfirmed',
+    title: 'a Mutex that finds its own key is not protected from a late Unlock',
+    firstSeed,
+    killedBy: ['OneBeliever'],
+    edits: [
+      {
+        file: `${ETCD}/procedures/txn.ts`,
+        find: 'if (!plan.succeeded) confirmOwnKeys(tx, txn);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'absent-key-unconfirmed',
+    title: 'a late Mutex transaction creates the key that its caller has deleted since',
+    firstSeed,
+    killedBy: ['NoLockLeft'],
+    edits: [
+      {
+        file: `${ETCD}/procedures/delete-range.ts`,
+        find: 'if (record === undefined) confirmKey(tx, ETCD, range.from);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'unreachable-waiter-served',
+    title: 'the waiter of a dead member is given a job',
+    firstSeed,
+    killedBy: ['NoJobLost'],
+    edits: [
+      {
+        file: `${MACHINE}/waiters/waiter-writes.ts`,
+        find: 'tx.unreachable?.includes(waiter.origin)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'clean-up-ends-with-incarnation',
+    title: 'a new incarnation drops the pending clean-ups',
+    firstSeed,
+    killedBy: LEFT_BEHIND,
+    edits: [
+      {
+        file: `${REPLICA}/membership/incarnation.ts`,
+        find: 'for (const command of cleanUps) loop.forwarder.cleanUp(command);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'no-clean-up-after-timeout',
+    title: 'a command that is applied after its timeout keeps what it got',
+    firstSeed,
+    killedBy: LEFT_BEHIND,
+    edits: [
+      {
+        file: `${REPLICA}/requests/forwarder.ts`,
+        find: 'caller?.appliedLate?.(outcome);',
+        replace: ';',
+      },
+    ],
+  },
+  {
+    name: 'waiter-hidden-by-snapshot',
+    title: 'a waiter that was queued within a snapshot stays after its caller has gone',
+    firstSeed,
+    killedBy: LEFT_BEHIND,
+    edits: [
+      {
+        file: `${REPLICA}/requests/forwarder.ts`,
+        find: 'caller?.skipped?.();',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'clean-up-deletes-retry',
+    title: 'a cancelled Lock call deletes the key that its retry has put',
+    firstSeed,
+    killedBy: ['OneBeliever'],
+    edits: [
+      {
+        file: `${ETCD}/services/queue-keys.ts`,
+        find: 'compare: [isUnchanged]',
+        replace: 'compare: []',
+      },
+    ],
+  },
+  {
+    name: 'hang-up-without-reply',
+    title: 'Redis hangs up on a write whose outcome is unknown',
+    firstSeed,
+    killedBy: ['NoEffectTwice'],
+    edits: [
+      {
+        file: `${REDIS}/dispatcher.ts`,
+        find: 'const reply = replyOf(failure);',
+        replace: "const reply = failure.code === 'UNKNOWN_OUTCOME' ? undefined : replyOf(failure);",
+      },
+    ],
+  },
+  {
+    name: 'session-holder-not-warned',
+    title: "a SESSION holder's connection stays open after its lease",
+    firstSeed,
+    killedBy: ['OneBeliever'],
+    edits: [
+      {
+        file: `${REDIS}/session-lease.ts`,
+        find: 'else if (!isAlone) this.#connection.destroy();',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'wait-outlasts-limit',
+    title: 'a member without a quorum does not end a wait at its limit',
+    firstSeed,
+    killedBy: ['WaitEnds'],
+    edits: [
+      {
+        file: `${REDIS}/dispatcher.ts`,
+        find: 'if (!isDue && !isCutOff) return;',
+        replace: 'if (!isCutOff) return;',
+      },
+    ],
+  },
 ];

@@ -84,7 +84,7 @@ export class ConsulRequest implements ConsulCall {
     this.#toServer.send(() => {
       this.isAbandoned = true;
       if (!this.#isAnswered) this.onAbandoned?.();
-      this.flow?.client.end();
+      this.flow?.linger(() => this.flow?.client.end());
     });
   }
 }

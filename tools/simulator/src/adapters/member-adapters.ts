@@ -89,16 +89,18 @@ export class MemberAdapters {
   }
 
   connectZooKeeper(client: ClientEnd): SimSocket {
-    return this.#connect(client, (socket) => this.#zookeeper.accept({
-      address: '127.0.0.1',
-      port: socket.port,
-      write: (chunks) => socket.write(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)),
-      end: () => socket.end(),
-      destroy: () => socket.destroy(),
-      pause: () => socket.pause(),
-      resume: () => socket.resume(),
-      unsentBytes: () => socket.unsentBytes(),
-    }));
+    return this.#connect(client, (socket) =>
+      this.#zookeeper.accept({
+        address: '127.0.0.1',
+        port: socket.port,
+        write: (chunks) => socket.write(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)),
+        end: () => socket.end(),
+        destroy: () => socket.destroy(),
+        pause: () => socket.pause(),
+        resume: () => socket.resume(),
+        unsentBytes: () => socket.unsentBytes(),
+      }),
+    );
   }
 
   connectEtcd(closed: () => void): EtcdConnection {

@@ -57,6 +57,10 @@ export class AimedFaults {
     return this.#world.nowMs > Math.max(this.#lastMs, this.#healedMs + REST_MS);
   }
 
+  get mayStallDisks(): boolean {
+    return this.#kinds.includes('stuck disk');
+  }
+
   wasFrozen(node: SimNode, sinceMs: number): boolean {
     return (this.#thawsMs.get(node) ?? -1) >= sinceMs;
   }

@@ -31,7 +31,7 @@ type Send<T> = (visit: Visit, answer: (reply: T) => void, fail: (why: string) =>
 
 /**
  * A client library with a time limit. A request that fails returns undefined, and the next goes to
- * another member. Requests reach the member's machine within milliseconds; only a close can be stuck.
+ * another member. Requests reach their member within milliseconds; only a close can be stuck.
  */
 export class Caller {
   readonly stage: Stage;

@@ -91,7 +91,7 @@ export class Contest {
     if (belief !== undefined) return yield* this.#hold(caller, lock, belief, false);
     stage.oracle.count('claims abandoned');
     if (!CLEANED_UP.includes(this.#name)) return void (yield* caller.insist(lock.release));
-    // A member cannot clean up what it has forgotten, or a grant that it sent before it saw the close.
+    // A member cannot clean up what it has forgotten, or has granted before it saw the close.
     const isOnItsOwn = (): boolean =>
       !visit.member.isOpen ||
       (stage.forgotMs.get(visit.member) ?? -1) >= sentMs ||

@@ -1,3 +1,4 @@
+import { CLOCK_RATE_MIN } from '../clock.ts';
 import { Caller, type Visit } from './caller.ts';
 import type { Stage } from './stage.ts';
 import type { Task } from './task.ts';
@@ -6,9 +7,9 @@ const QUEUE = 'jobs';
 const DRAIN_MS = 20_000;
 
 /**
- * A Redis list with workers in BRPOP. NoJobLost: every job is sent to a worker, unless it was pushed
- * before a worker's member died or installed a snapshot. NoEffectTwice: none is sent twice. WaitEnds: a member that
- * runs ends a wait in time.
+ * A Redis list with workers in BRPOP. NoJobLost: every job is sent to a worker, unless it was
+ * pushed before a worker's member died or installed a snapshot. NoEffectTwice: none is sent twice.
+ * WaitEnds: a member that runs ends a wait in time.
  */
 export class Jobs {
   readonly #stage: Stage;
@@ -51,13 +52,19 @@ export class Jobs {
       const [visit, sentMs] = [yield* caller.visit(), world.nowMs];
       const { node } = visit.member;
       const [seconds, isPatient] = [stream.pick([1, 1, 2, 5]), stream.chance(0.7)];
-      // A member needs up to two election timeouts to notice that it is cut off.
-      caller.limitMs = isPatient ? (seconds * 1000 + 2 * settings.electionMs) / 0.9 + 500 : 500;
+      // A member needs this long to notice that it is cut off, or that it applies nothing.
+      const noticeMs = (faults.mayStallDisks ? 5 : 2) * settings.electionMs;
+      caller.limitMs = isPatient ? (seconds * 1000 + noticeMs) / CLOCK_RATE_MIN + 500 : 500;
       stage.after(stream.pick([0, 50]), () => faults.aim(node));
       const reply = yield* caller.redis('BRPOP', QUEUE, `${seconds}`);
       if (Array.isArray(reply)) this.#take(reply[1]);
       else this.#empty.push(visit);
-      if (isPatient && visit.failure === 'timeout' && visit.member.isOpen && !faults.wasFrozen(node, sentMs)) {
+      if (
+        isPatient &&
+        visit.failure === 'timeout' &&
+        visit.member.isOpen &&
+        !faults.wasFrozen(node, sentMs)
+      ) {
         world.fail('WaitEnds', `${name} has no answer to its wait of ${seconds} s at n${node.id}`);
       }
     }

@@ -24,8 +24,7 @@ const { KV, LEASE, LOCK, ELECTION } = etcdApi;
 /** Longer than any run. */
 const TTL_SECONDS = 3600;
 const ALWAYS: Belief = () => true;
-const RELEASE =
-  "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0";
+const RELEASE = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0";
 
 function lasting({ stage: { world } }: Caller, ttlMs: number): Belief {
   const untilMs = world.nowMs + ttlMs / CLOCK_RATE_MAX;
@@ -52,7 +51,7 @@ function* mutex(caller: Caller, name: string): Task<Lock> {
         success: [{ requestPut }, { requestRange: oldest }],
         failure: [{ requestRange: own }, { requestRange: oldest }],
       });
-      let owner = entered?.responses[1]!.responseRange;
+      let owner = entered?.responses[1]?.responseRange;
       for (let polls = 0; owner !== undefined && polls < 10; polls++) {
         if (owner.kvs[0] && key.equals(owner.kvs[0].key)) return ALWAYS;
         yield* caller.stage.sleep(100);
@@ -80,7 +79,7 @@ function* campaign(caller: Caller, name: string): Task<Lock> {
   let rev: number | undefined;
   return {
     *acquire() {
-      rev = (yield* caller.etcd(ELECTION.campaign, request))?.leader!.rev;
+      rev = (yield* caller.etcd(ELECTION.campaign, request))?.leader?.rev;
       return rev === undefined ? undefined : ALWAYS;
     },
     release: () =>

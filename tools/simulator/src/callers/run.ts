@@ -28,8 +28,12 @@ export function runCallers({ seed, trace }: RunOptions): RunResult {
   const stage = drawStage(world, world.stream('callers'));
   const { oracle, nodes, running, settings } = stage;
   world.trace(() => `programs: ${[...running]}`);
+  world.trace(() => JSON.stringify(settings));
   const before = listenToProbes((name) => {
-    oracle.probe(nodes.find(({ life }) => life === world.running), name);
+    oracle.probe(
+      nodes.find(({ life }) => life === world.running),
+      name,
+    );
   });
   try {
     for (const node of nodes) node.start();
@@ -48,7 +52,6 @@ export function runCallers({ seed, trace }: RunOptions): RunResult {
 
 function drawStage(world: World, stream: Stream): Stage {
   const settings = healthySettings(world, stream);
-  world.trace(() => JSON.stringify(settings));
   if (stream.chance(0.1)) {
     const usual = { ...settings, electionMs: 1000, requestTimeoutMs: 7000 };
     const stage = new Stage(world, usual, CURRENT, ['failover']);
@@ -61,7 +64,12 @@ function drawStage(world: World, stream: Stream): Stage {
   // Level 5 protects only against a request that its member resends after it has seen the close.
   const stage = stream.chance(0.15)
     ? new Stage(world, settings, holding(5), ['cut and reset'])
-    : new Stage(world, settings, CURRENT, stream.shuffled(AIMED_KINDS).slice(0, stream.pick([1, 3, 11])));
+    : new Stage(
+        world,
+        settings,
+        CURRENT,
+        stream.shuffled(AIMED_KINDS).slice(0, stream.pick([1, 3, 11])),
+      );
   stage.run('closer', sendAndClose(new Caller(stage, 'closer'), stream.pick(PROTOCOLS)));
   for (const program of stream.shuffled(programsOf(stage)).slice(0, stream.between(1, 4))) {
     stage.run(...program);
@@ -75,7 +83,9 @@ function programsOf(stage: Stage): (readonly [name: string, program: Task])[] {
   const recipes = Object.keys(RECIPES) as (keyof typeof RECIPES)[];
   return [
     ...recipes.map((name) => [name, new Contest(stage, name).run()] as const),
-    ...PROTOCOLS.map((protocol) => alone(`${protocol}-writer`, (caller) => overwrite(caller, protocol))),
+    ...PROTOCOLS.map((protocol) =>
+      alone(`${protocol}-writer`, (caller) => overwrite(caller, protocol)),
+    ),
     alone('counter', increment),
     alone('pipeline', pipeline),
     ['jobs', new Jobs(stage).run()],
@@ -93,7 +103,11 @@ function healthySettings(world: World, stream: Stream): Settings {
     members: stream.pick([3, 3, 3, 5]),
     requestTimeoutMs: stream.pick([2000, 7000, 7000]),
     weather: { ...weather, ...perfect, meanUs: stream.pick([100, 500, 2000]) },
-    tuning: { deferralMs: 5, logEntriesMax: stream.pick([50, 100_000, 100_000]), logEntriesTrailing: 5 },
+    tuning: {
+      deferralMs: 5,
+      logEntriesMax: stream.pick([50, 100_000, 100_000]),
+      logEntriesTrailing: 5,
+    },
     damage: 'within',
     setsFirstLevel: true,
   };

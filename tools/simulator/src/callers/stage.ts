@@ -73,8 +73,14 @@ export class Stage {
     return first((resume) => this.after(ms, resume));
   }
 
+  get #hasFormed(): boolean {
+    return this.faults.struck.size > 0 || this.nodes.every(({ replica }) => replica?.serving);
+  }
+
   *#listed(name: string, program: Task): Task {
     this.running.add(name);
+    // A member protects its callers once it has applied the entry that sets the feature level.
+    while (!this.#hasFormed) yield* this.sleep(100);
     yield* program;
     this.running.delete(name);
   }

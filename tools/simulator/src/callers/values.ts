@@ -51,7 +51,10 @@ const REGISTERS: Record<Protocol, (caller: Caller, key: string) => Register> = {
     change: () => caller.zookeeper([Op.delete, body.delete(`/${key}`)]),
     *get() {
       const path = `/${key}`;
-      const reply = yield* caller.zookeeper([Op.sync, body.path(path)], [Op.getData, body.read(path)]);
+      const reply = yield* caller.zookeeper(
+        [Op.sync, body.path(path)],
+        [Op.getData, body.read(path)],
+      );
       return reply && (reply.error === ErrorCode.Ok ? reply.body.text() : 'nothing');
     },
   }),
@@ -64,7 +67,7 @@ const REGISTERS: Record<Protocol, (caller: Caller, key: string) => Register> = {
   }),
 };
 
-/** NoLateWrite: the only writer of a key reads its last confirmed value, whatever it gave up before. */
+/** NoLateWrite: a key's only writer reads its last confirmed value, whatever it gave up. */
 export function* overwrite(caller: Caller, protocol: Protocol): Task {
   const { stage, stream, name } = caller;
   const register = REGISTERS[protocol](caller, name);
@@ -75,11 +78,12 @@ export function* overwrite(caller: Caller, protocol: Protocol): Task {
     yield* stage.sleep(stream.exponential(200) + stream.pick([0, 1, 1]) * stage.faults.remainingMs);
     const read = yield* caller.insist(register.get);
     stage.oracle.count('values read back');
-    if (read !== `${value}`) stage.world.fail('NoLateWrite', `${name} wrote ${value}, and reads ${read}`);
+    if (read !== `${value}`)
+      stage.world.fail('NoLateWrite', `${name} wrote ${value}, and reads ${read}`);
   }
 }
 
-/** FailoverInvisible: a caller that keeps waiting at a live member gets no error, on a shared key. */
+/** FailoverInvisible: a caller that keeps waiting at a live member gets no error. */
 export function* keepWaiting(caller: Caller, protocol: Protocol): Task {
   const { stage, stream, name } = caller;
   const register = REGISTERS[protocol](caller, 'shared');
@@ -121,7 +125,8 @@ export function* increment(caller: Caller): Task {
     const visit = yield* caller.visit();
     const written = visit.redis?.socket.lastWritten;
     const count = yield* caller.redis('INCR', `${name}:${calls}`);
-    if (Number(count) > 1) stage.world.fail('NoEffectTwice', `call ${calls} of ${name} gives ${count}`);
+    if (Number(count) > 1)
+      stage.world.fail('NoEffectTwice', `call ${calls} of ${name} gives ${count}`);
     const isUnanswered = visit.redis?.socket.lastWritten === written;
     if (visit.failure === 'closed' && isUnanswered && visit.member.isOpen) {
       yield* stage.sleep(stage.faults.remainingMs);
@@ -144,13 +149,19 @@ export function* pipeline(caller: Caller): Task {
   }
   for (let round = 0; !stage.faults.areOver; round++) {
     const [early, late] = [`/early/${round}`, `/late/${round}`];
-    const both = body.multi([Op.setData, body.setData(`/${name}`, 'old')], [Op.create, body.create(early)]);
+    const both = body.multi(
+      [Op.setData, body.setData(`/${name}`, 'old')],
+      [Op.create, body.create(early)],
+    );
     yield* caller.aim();
     yield* caller.zookeeper([Op.multi, both], [Op.create, body.create(late)]);
     yield* caller.insist(() => register.put('new'));
     yield* stage.sleep(stream.exponential(200) + stage.faults.remainingMs);
     stage.oracle.count('pipelines');
-    if ((yield* exists(late)).error === ErrorCode.Ok && (yield* exists(early)).error !== ErrorCode.Ok) {
+    if (
+      (yield* exists(late)).error === ErrorCode.Ok &&
+      (yield* exists(early)).error !== ErrorCode.Ok
+    ) {
       stage.world.fail('SessionOrder', `${late} exists without ${early}`);
     }
   }

@@ -1,0 +1,16 @@
+import { expect, it } from 'vitest';
+import { isLong } from '../../../test/support/rounds.ts';
+import { CALLER_SEEDS_FROM, runCallers } from '../src/callers/run.ts';
+
+const SEEDS = Array.from({ length: isLong ? 200 : 4 }, (_, at) => CALLER_SEEDS_FROM + at);
+
+it.each(SEEDS)('callers that give up believe nothing wrong in seed %i', (seed) => {
+  const { violation, struck } = runCallers({ seed });
+  expect(violation).toBeUndefined();
+  expect(struck.size).toBeGreaterThan(0);
+});
+
+it('a run of the callers replays exactly', () => {
+  const digest = (): number => runCallers({ seed: CALLER_SEEDS_FROM }).digest;
+  expect(digest()).toBe(digest());
+});
