@@ -34,8 +34,6 @@ function serverOptions({ receiveTimeoutMs = 60_000 }: ConsulOptions): ServerOpti
     connectionsCheckingInterval: Math.ceil(receiveTimeoutMs / 4),
     // Never close an idle connection: a client could not tell if a racing write was applied.
     keepAliveTimeout: 0,
-    keepAlive: true,
-    keepAliveInitialDelay: 300_000,
     // Fits the longest key, with every byte escaped.
     maxHeaderSize: 32 * 1024,
     // Node.js 20's default. With more, a waiting upload is read twice as far, as it is with TLS.

@@ -13,6 +13,7 @@ import {
   type SecureAddress,
   SocketOutput,
 } from '@lockstep/listener';
+import { closeWhenVanished } from '@lockstep/listener/internal';
 import {
   type Clock,
   type LockstepError,
@@ -194,6 +195,7 @@ function attach(
     socket.resume();
     return;
   }
+  closeWhenVanished(socket, 1000 * Number(core.context.settings.get('tcp-keepalive')));
   socket.on('data', (chunk) => session.receive(chunk));
   // A client that has half-closed may still be reading.
   socket.allowHalfOpen = true;

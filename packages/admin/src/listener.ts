@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { bind, createHttpServer, type Secrets } from '@lockstep/listener';
-import { holdRequest } from '@lockstep/listener/internal';
+import { holdRequest, limitBodyStall } from '@lockstep/listener/internal';
 import type { Sliced } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
@@ -80,11 +80,12 @@ export function startAdmin(
   const options = { ...given, guarded };
   const parts = { listing, callers, isStopping: () => stopping };
   const server = createHttpServer(
-    { requestTimeout: 10_000, IncomingMessage: AdminRequest },
+    { headersTimeout: 10_000, requestTimeout: 0, IncomingMessage: AdminRequest },
     options.credentials,
     (request, response) => {
       if (options.replica.clients) countRequest(options.replica.clients, request);
       holdRequest(request, response);
+      limitBodyStall(request, 10_000);
       callers.identify(request, response, (refusal) =>
         refusal ? send(response, ...refusal) : answer(options, parts, request, response),
       );

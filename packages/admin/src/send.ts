@@ -5,6 +5,8 @@ import { countBytes, inFlow } from './clients/admin-client.ts';
 
 /** A client that reads nothing for this long is disconnected, because others wait for it. */
 const STALLED_MS = 10_000;
+/** Node.js reports only the end of a write, so a large one gets the time that 128 kbit/s need. */
+const BYTES_PER_MS_MIN = 16;
 
 /** Answers with JSON, or with Prometheus text for a string. */
 export function send(response: ServerResponse, status: number, body: object | string): void {
@@ -45,10 +47,13 @@ export function drained(response: ServerResponse): Promise<void> {
       response.off('drain', done).off('close', done);
       resolve();
     };
-    const timer = setTimeout(() => {
-      response.destroy();
-      done();
-    }, STALLED_MS);
+    const timer = setTimeout(
+      () => {
+        response.destroy();
+        done();
+      },
+      Math.max(STALLED_MS, response.writableLength / BYTES_PER_MS_MIN),
+    );
     response.on('drain', done).on('close', done);
   });
 }

@@ -1,5 +1,6 @@
 // For Lockstep's own packages. These names can change in any release.
 export { clientPlaces, limitClients, whenFilesRunShort } from './client-files.ts';
+export { closeWhenVanished, KEEP_ALIVE_MS } from './keep-alive.ts';
 export {
   clientOn,
   countRefusal,
@@ -8,3 +9,4 @@ export {
   observeLimitRefusals,
 } from './limit-refusals.ts';
 export { holdBody, holdRequest, httpBytesOf } from './open-requests.ts';
+export { limitBodyStall } from './slow-body.ts';

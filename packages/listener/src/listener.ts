@@ -5,6 +5,7 @@ import { limitClients, type WhenFull } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
 import { pauseFirmly } from './firm-pause.ts';
 import type { OnHandshake } from './handshakes.ts';
+import { KEEP_ALIVE_MS } from './keep-alive.ts';
 import { secure, tlsOptions } from './secure-server.ts';
 import { removeStaleSocket, SOCKET_PATH_BYTES_MAX, socketPathOf } from './socket-file.ts';
 import { trustUnixServer } from './trust.ts';
@@ -146,9 +147,7 @@ function closeBoth(one: Listener, other: Listener, done: () => void): void {
   other.close(closed);
 }
 
-/** Idle time before TCP keep-alive probes. They detect a vanished client that is sent nothing. */
-const SILENCE_MS = 300_000;
-const CONNECTION = { noDelay: true, keepAlive: true, keepAliveInitialDelay: SILENCE_MS };
+const CONNECTION = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
 
 function createSocketServer(
   { credentials, protocols = [], onHandshake }: ListenOptions,

@@ -10,7 +10,7 @@ function timersAt(port: number): string[] {
     .split('\n')
     .map((line) => line.trim().split(/\s+/))
     .filter(([, local, , state]) => local?.endsWith(end) && state === '01')
-    .map((fields) => fields[5]!.slice(0, 2));
+    .map((fields) => fields[5]!);
 }
 
 it.runIf(process.platform === 'linux')('silent clients are asked whether they live', async () => {
@@ -24,7 +24,10 @@ it.runIf(process.platform === 'linux')('silent clients are asked whether they li
   );
   const client = connect(listener.port, '127.0.0.1');
   await expect.poll(() => accepted.length).toBe(1);
-  expect(timersAt(listener.port)).toEqual(['02']);
+  const [kind, centiseconds] = timersAt(listener.port)[0]!.split(':');
+  expect(kind).toBe('02');
+  // The kernel rounds a timer up by as much as an eighth.
+  expect(Number.parseInt(centiseconds!, 16)).toBeLessThan(3500);
   client.destroy();
   accepted[0]!.destroy();
   await new Promise<void>((done) => listener.close(done));

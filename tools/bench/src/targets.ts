@@ -19,6 +19,9 @@ const TARGETS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   'test/chaos/slow-links.test.ts': {
     'slow link: share of the allowed time': 1,
   },
+  'test/system/vanished-client.test.ts': {
+    'vanished client: until its locks are free, s': 60,
+  },
   'test/interop/bridge/matrix/matrix.test.ts': {
     'bridged lock: take-over beyond one poll, ms': 1000,
   },

@@ -19,6 +19,8 @@ export { memberSecurity, trustMembers } from './credentials.ts';
 const ANSWER_MS_MAX = 5000;
 /** A member answers a change only after applying it, or after its own timeout. */
 const CHANGE_MS_MAX = 20_000;
+/** A large body gets the time that 128 kbit/s need. Its progress is hidden in the socket. */
+const UPLOAD_BYTES_PER_SECOND = 16_000;
 /** A member with many keys sends the headers of a list at once and the list much later. */
 const LISTING_MS_MAX = 300_000;
 /** A read without a response after this long is also sent to the next address. */
@@ -194,8 +196,9 @@ async function openOne(
 ): Promise<IncomingMessage> {
   const url = `${address.includes('://') ? '' : 'http://'}${address}${path}`;
   const credentials = { security: memberSecurity(), token: adminTokenFor(address) };
+  const uploadMs = Math.floor(JSON.stringify(body ?? '').length / UPLOAD_BYTES_PER_SECOND) * 1000;
   try {
-    return await withDeadline(withinMs, async (late) => {
+    return await withDeadline(withinMs + uploadMs, async (late) => {
       const signal = cancel === undefined ? late : AbortSignal.any([late, cancel]);
       const response = await openHttp(url, { signal, body, ...credentials });
       const { statusCode = 0, headers } = response;

@@ -72,9 +72,10 @@ export function describeToNonMember(
   return { cluster, token: '', members: [], removed, voters: [], refusal };
 }
 
-const ANSWER_MS_MAX = 1000;
+/** With TLS the question takes up to four round trips, of up to 300 ms each. */
+const ANSWER_MS_MAX = 2000;
 
-/** The descriptions from the peers that respond within a second, in the order of `addresses`. */
+/** The descriptions from the peers that respond in time, in the order of `addresses`. */
 export async function askPeers(
   addresses: readonly string[],
   credentials: Credentials | undefined,

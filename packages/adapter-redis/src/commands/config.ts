@@ -54,13 +54,27 @@ interface Setting {
 /** Below this feature level, members refuse the directives that the first release lacks. */
 const SLOW_LEVEL = 2;
 const FIXED_LEVEL = 2;
+const KEEP_ALIVE_LEVEL = 6;
+
+const KEEP_ALIVE = 'tcp-keepalive';
+/** Linux accepts no more. */
+const KEEP_ALIVE_SECONDS_MAX = 32_767;
 
 const failed = (name: string, why: string): ErrorReply =>
   error(`ERR CONFIG SET failed (possibly related to argument '${name}') - ${why}`);
 
 function isKnown(name: string, featureLevel: number): boolean {
   if (name === NOTIFY_DIRECTIVE || isTuning(name)) return true;
+  if (name === KEEP_ALIVE) return featureLevel >= KEEP_ALIVE_LEVEL;
   return (NUMBERS.has(name) || REPLICATED.has(name)) && featureLevel >= SLOW_LEVEL;
+}
+
+function numberFault(name: string, text: ByteString): string | undefined {
+  if (!NUMBERS.has(name) && name !== KEEP_ALIVE) return undefined;
+  const value = parseInteger(text);
+  if (value === undefined) return "argument couldn't be parsed into an integer";
+  if (name !== KEEP_ALIVE || (value >= 0 && value <= KEEP_ALIVE_SECONDS_MAX)) return undefined;
+  return `argument must be between 0 and ${KEEP_ALIVE_SECONDS_MAX} inclusive`;
 }
 
 /** Returns the directives to set, or the error for the first invalid one. */
@@ -79,9 +93,8 @@ function parseSet(
       const shown = argv[i]!;
       return error(`ERR Unknown option or number of arguments for CONFIG SET - '${shown}'`);
     }
-    if (NUMBERS.has(name) && parseInteger(argv[i + 1]!) === undefined) {
-      return failed(name, "argument couldn't be parsed into an integer");
-    }
+    const fault = numberFault(name, argv[i + 1]!);
+    if (fault !== undefined) return failed(name, fault);
     settings.push({ name, value: argv[i + 1]! });
   }
   return settings;

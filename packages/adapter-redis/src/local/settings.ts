@@ -1,3 +1,4 @@
+import { KEEP_ALIVE_MS } from '@lockstep/listener/internal';
 import type { ByteString } from '@lockstep/model';
 
 /** Numeric directives that each member keeps for itself, with their defaults. */
@@ -44,7 +45,7 @@ export function initialSettings(port: number): Map<string, string> {
     ['replica-read-only', 'yes'],
     ['set-max-intset-entries', '512'],
     ['slave-read-only', 'yes'],
-    ['tcp-keepalive', '300'],
+    ['tcp-keepalive', String(KEEP_ALIVE_MS / 1000)],
     ['zset-max-listpack-entries', '128'],
     ['zset-max-listpack-value', '64'],
     ['tcp-backlog', '511'],

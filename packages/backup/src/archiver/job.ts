@@ -4,6 +4,9 @@ import { type Bytes, type StoredFile, type Target, TargetError } from '../target
 const PAUSE_MS_MIN = 1000;
 /** After this long without progress, another member uploads. */
 const STALLED_MS = 8000;
+/** S3 takes a whole part before it sends any of it. That gets the time that 128 kbit/s need. */
+const HELD_BYTES_MAX = 5 * 1024 * 1024;
+const BYTES_PER_MS_MIN = 16;
 /** The limit doubles after each time-out, so that a slow target gets done in the end. */
 const LIMIT_FACTOR_MAX = 8;
 
@@ -11,6 +14,8 @@ const LIMIT_FACTOR_MAX = 8;
 export class Run implements Pick<Target, 'put' | 'get' | 'list' | 'delete'> {
   /** The time since its last progress. */
   idleMs = 0;
+  /** What the target has taken for the current file, and may still be sending. */
+  heldBytes = 0;
   readonly clock: Clock;
   readonly #target: Target;
   readonly #abort = new AbortController();
@@ -82,6 +87,7 @@ export class Run implements Pick<Target, 'put' | 'get' | 'list' | 'delete'> {
       return await this.until(ask(this.#abort.signal));
     } finally {
       this.#action = undefined;
+      this.heldBytes = 0;
       this.idleMs = 0;
     }
   }
@@ -91,6 +97,7 @@ export class Run implements Pick<Target, 'put' | 'get' | 'list' | 'delete'> {
     this.#abort.signal.throwIfAborted();
     for await (const part of bytes) {
       this.idleMs = 0;
+      this.heldBytes = Math.min(HELD_BYTES_MAX, this.heldBytes + part.length);
       yield part;
       this.#abort.signal.throwIfAborted();
     }
@@ -167,6 +174,7 @@ export class Job {
     run.idleMs += ms;
     this.#wasSlow ||= run.idleMs >= this.#limits.idleMsMax;
     if (run.idleMs < this.#limitFactor * this.#limits.idleMsMax) return;
+    if (run.idleMs < run.heldBytes / BYTES_PER_MS_MIN) return;
     this.#limitFactor = Math.min(LIMIT_FACTOR_MAX, 2 * this.#limitFactor);
     run.abort(`no progress for ${run.idleMs / 1000} s`);
   }

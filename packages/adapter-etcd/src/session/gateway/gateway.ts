@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { unescape as unescapeUrl } from 'node:querystring';
-import { holdBody } from '@lockstep/listener/internal';
+import { holdBody, limitBodyStall } from '@lockstep/listener/internal';
 import type { LeaderMonitor } from '../../local/leader-monitor.ts';
 import type { EtcdServer } from '../../local/server.ts';
 import { type Output, type RpcError, rpcError } from '../../wire/call.ts';
@@ -109,11 +109,9 @@ export class Gateway {
         error = reason;
       },
     });
-    const timer = setTimeout(() => http.destroy(), BODY_TIMEOUT_MS);
-    http.once('close', () => clearTimeout(timer));
+    limitBodyStall(http, BODY_TIMEOUT_MS);
     http.on('data', (chunk: Buffer) => reader.push(chunk));
     http.on('end', () => {
-      clearTimeout(timer);
       reader.endInput();
       connection.calls.read('etcd gateway', 0, () => {
         if (request === undefined) connection.count(0);

@@ -1,0 +1,95 @@
+// Detects clients whose machine has vanished. TCP keep-alive does that only for a connection with
+// nothing to send: with a reply under way, Linux retransmits for 15 minutes. Node.js cannot set
+// TCP_USER_TIMEOUT, so this reads the kernel's table of connections instead.
+import { readFile } from 'node:fs/promises';
+import { type Socket, SocketAddress } from 'node:net';
+import { endianness } from 'node:os';
+
+/** Idle time before keep-alive probes, as in etcd. Node.js then sends ten, one each second. */
+export const KEEP_ALIVE_MS = 30_000;
+const CHECK_MS = 5000;
+/** Three checks in a row span ten seconds, as the probes do. */
+const CHECKS_MAX = 3;
+
+/** Established, with bytes to send: local port, remote host and port, retransmissions, probes. */
+const SENDING = /:(\w{4}) (\w+):(\w{4}) 01 (?!0{8})\S+ \S+ (\w+) +\d+ +(\d+)/g;
+
+interface Watch {
+  readonly idleMs: number;
+  silentMs: number;
+  bytesRead: number;
+  acknowledgedBytes: number;
+  failedChecks: number;
+}
+
+const watches = new Map<Socket, Watch>();
+let timer: NodeJS.Timeout | undefined;
+
+/** Closes it if the client is silent for `idleMs` and then acknowledges nothing. 0: never. */
+export function closeWhenVanished(socket: Socket, idleMs: number): void {
+  // Some versions of Node.js ignore a call that changes only the delay.
+  if (idleMs !== KEEP_ALIVE_MS) socket.setKeepAlive(false).setKeepAlive(idleMs > 0, idleMs);
+  if (idleMs === 0 || process.platform !== 'linux' || socket.remotePort === undefined) return;
+  watches.set(socket, { idleMs, silentMs: 0, bytesRead: 0, acknowledgedBytes: 0, failedChecks: 0 });
+  socket.on('close', forget);
+  if (timer === undefined) timer = setTimeout(check, CHECK_MS).unref();
+}
+
+function forget(this: Socket): void {
+  watches.delete(this);
+}
+
+/** The silent connections that were sent something, with how much. */
+function suspects(): (readonly [Socket, Watch, number])[] {
+  const found: [Socket, Watch, number][] = [];
+  for (const [socket, watch] of watches) {
+    watch.silentMs = socket.bytesRead === watch.bytesRead ? watch.silentMs + CHECK_MS : 0;
+    watch.bytesRead = socket.bytesRead;
+    if (watch.silentMs < watch.idleMs) watch.failedChecks = 0;
+    else if (socket.bytesWritten > watch.acknowledgedBytes) {
+      found.push([socket, watch, socket.bytesWritten]);
+    }
+  }
+  return found;
+}
+
+async function check(): Promise<void> {
+  const silent = suspects();
+  const attempts = silent.length > 0 ? await unansweredAttempts() : undefined;
+  timer = watches.size > 0 ? setTimeout(check, CHECK_MS).unref() : undefined;
+  if (attempts === undefined) return;
+  for (const [socket, watch, bytesWritten] of silent) {
+    const host = socket.remoteAddress?.split('%')[0];
+    const count = attempts.get(`${socket.localPort} ${host} ${socket.remotePort}`);
+    if (count === undefined) watch.acknowledgedBytes = bytesWritten;
+    watch.failedChecks = count ? watch.failedChecks + 1 : 0;
+    // Any acknowledgement resets the count, so a lossy link does not reach this.
+    if (watch.failedChecks >= CHECKS_MAX && count! >= CHECKS_MAX) socket.destroy();
+  }
+}
+
+/** For each connection with bytes to send. Undefined if the table cannot be read now. */
+async function unansweredAttempts(): Promise<Map<string, number> | undefined> {
+  const attempts = new Map<string, number>();
+  const hex = (text: string | undefined): number => Number.parseInt(text!, 16);
+  for (const name of ['tcp', 'tcp6']) {
+    // systemd's ProcSubset=pid hides /proc/net, but not this path.
+    const table = await readFile(`/proc/self/net/${name}`, 'latin1').catch(
+      ({ code }: NodeJS.ErrnoException) => (code === 'ENOENT' ? '' : undefined),
+    );
+    if (table === undefined) return undefined;
+    for (const [, local, host, port, retransmissions, probes] of table.matchAll(SENDING)) {
+      const count = hex(retransmissions) + Number(probes);
+      attempts.set(`${hex(local)} ${hostOf(host!)} ${hex(port)}`, count);
+    }
+  }
+  return attempts;
+}
+
+function hostOf(words: string): string {
+  const bytes = Buffer.from(words, 'hex');
+  if (endianness() === 'LE') bytes.swap32();
+  if (bytes.length === 4) return bytes.join('.');
+  const address = bytes.toString('hex').replace(/.{4}(?!$)/g, '$&:');
+  return new SocketAddress({ address, family: 'ipv6' }).address;
+}
