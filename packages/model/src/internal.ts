@@ -2,4 +2,4 @@
 export { type Arrival, LATE_MS } from './arrival.ts';
 export { formatBytes } from './format-bytes.ts';
 export { millisecondsOf, parseGoDuration } from './go-duration.ts';
-export { countWork, takeWork, WORK } from './work-meter.ts';
+export { countWork, takeWork, WORK, watchWork } from './work-meter.ts';

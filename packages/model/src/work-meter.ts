@@ -20,10 +20,29 @@ export const WORK = {
   byte: 1 / 16,
 } as const;
 
-const meter = { steps: 0 };
+const WATCH_STEPS = 4 * WORK.ms;
+
+const meter = { steps: 0, unwatchedSteps: 0 };
+let watcher: (() => void) | undefined;
+
+/** Runs the task, and calls back from inside it after every few milliseconds of work. */
+export function watchWork<T>(task: { run(): T }, callback: () => void): T {
+  const outer = watcher;
+  watcher = callback;
+  meter.unwatchedSteps = 0;
+  try {
+    return task.run();
+  } finally {
+    watcher = outer;
+  }
+}
 
 export function countWork(steps: number): void {
   meter.steps += steps;
+  meter.unwatchedSteps += steps;
+  if (meter.unwatchedSteps < WATCH_STEPS) return;
+  meter.unwatchedSteps = 0;
+  watcher?.();
 }
 
 /** Returns what was counted since the last call. */

@@ -11,14 +11,22 @@ const WINDOW_TIMEOUTS = 30;
 export class StallMeter {
   readonly #electionMs: number;
   #stalledMs: number[] = [];
+  #excusedMs = 0;
 
   constructor(electionMs: number) {
     this.#electionMs = electionMs;
   }
 
+  /** Time in a long transaction, which stalls every member alike. */
+  excuse(ms: number): void {
+    this.#excusedMs += ms;
+  }
+
   /** Records that a timer fired `lateMs` late. */
   note(lateMs: number, nowMs: number): void {
-    if (lateMs < this.#electionMs / 2) return;
+    const ownMs = lateMs - this.#excusedMs;
+    this.#excusedMs = 0;
+    if (ownMs < this.#electionMs / 2) return;
     probe('event loop stalled');
     this.#stalledMs.push(nowMs);
     if (this.#stalledMs.length > STALLS_MAX) this.#stalledMs.shift();

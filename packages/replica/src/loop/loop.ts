@@ -45,6 +45,7 @@ import { Renewals } from '../requests/renewals.ts';
 import { RunQueue } from '../requests/run-queue.ts';
 import { Subscribers } from '../requests/subscribers.ts';
 import type { SnapshotTransfer } from '../snapshot/snapshot-transfer.ts';
+import { BusyHeartbeats } from './busy-heartbeats.ts';
 import { DeferralTimer } from './deferral-timer.ts';
 import type { Meter } from './meter.ts';
 import { PeerInput } from './peer-input.ts';
@@ -124,6 +125,7 @@ export class Loop implements NetworkHandler {
   /** Each peer's last handshake. Its vote still counts when its connection has closed. */
   readonly #met = new Map<MemberId, LinkInfo>();
   readonly #stalls: StallMeter;
+  readonly #heartbeats: BusyHeartbeats;
   #machine: StateMachine;
   #writer: CheckpointWriter;
   #checkpointLost: boolean;
@@ -144,6 +146,7 @@ export class Loop implements NetworkHandler {
     this.contact = new Contact(member, electionMs, settings.tickMs);
     this.clusterClock = new ClusterClock(heartbeatMs);
     this.#stalls = new StallMeter(electionMs);
+    this.#heartbeats = new BusyHeartbeats(this, this.#stalls);
     this.forwarder = new Forwarder(member, options.incarnation, settings.forwardBytesMax);
     this.renewals = new Renewals(member, options.incarnation, settings.renewalIntervalMs);
     this.reader = new Reader(member, options.incarnation);
@@ -462,7 +465,7 @@ export class Loop implements NetworkHandler {
     this.#deferrals.arm(nowMs);
     this.#appender.write();
     const applied = this.machine.appliedIndex;
-    const more = !this.#postponesApply(nowMs) && this.applier.run();
+    const more = !this.#postponesApply(nowMs) && this.#heartbeats.during(this.applier, nowMs);
     const { appliedIndex } = this.machine;
     if (appliedIndex > applied) {
       raft.appliedTo(appliedIndex);

@@ -1,0 +1,35 @@
+import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model';
+import { countWork, WORK } from '@lockstep/model/internal';
+import { expect, it } from 'vitest';
+import { World } from './test-world.ts';
+
+const ID = ProcedureFamily.Redis + 201;
+
+it.each(['leader', 'follower'])('transactions of 3 s at the %s cause no election', (role) => {
+  /** Only the member whose client waits is slow. The other one runs on meanwhile. */
+  function run({ wanted }: { wanted: boolean }): void {
+    if (!wanted) return;
+    slow.stalledUntilMs = world.time.monotonicMs() + 3001;
+    for (let ms = 0; ms < 3000; ms += 50) {
+      world.time.advance(50);
+      countWork(50 * WORK.ms);
+    }
+  }
+  const procedure = { id: ID, version: 1, name: 'long', readOnly: false, decode: () => 0, run };
+  const extensions = [{ name: 'long', keyspaces: [], procedures: [procedure] }];
+  const world = new World({ members: 2, extensions });
+  const leader = world.elect();
+  world.time.advance(1000);
+  const slow = role === 'leader' ? leader : world.followers()[0]!;
+  const { term } = leader.replica.status();
+  const outcomes: string[] = [];
+  for (let i = 0; i < 3; i++) {
+    slow.replica.submit(writeCommandHead(new BinaryWriter(16), ID, 1).take(), {
+      applied: ({ kind }) => outcomes.push(kind),
+      failed: ({ code }) => outcomes.push(code),
+    });
+    world.time.advance(5000);
+  }
+  expect(outcomes).toEqual(['done', 'done', 'done']);
+  expect(leader.replica.status()).toMatchObject({ role: 'leader', term });
+});
