@@ -25,6 +25,7 @@ export const NOT_QUICK_UNIT: readonly string[] = [
   'packages/adapter-redis/test/bounds.test.ts',
   'packages/adapter-redis/test/lock-script.test.ts',
   'packages/adapter-redis/test/memory-limit.test.ts',
+  'packages/adapter-redis/test/step-credit.test.ts',
   'packages/adapter-zookeeper/test/fairness.test.ts',
   'packages/adapter-zookeeper/test/restore.test.ts',
   'packages/adapter-zookeeper/test/slow-reader.test.ts',

@@ -1,6 +1,7 @@
 import { LeaseKind } from '@lockstep/model';
 import { afterEach, describe, expect, it } from 'vitest';
 import { listRedisLocks } from '../src/index.ts';
+import { OVER_BUDGET } from '../src/wire/errors.ts';
 import { type OpenServer, openServer } from './open-server.ts';
 import { encode, RawClient } from './raw-client.ts';
 
@@ -220,7 +221,7 @@ describe('the server', () => {
   it('answers a read-only script that never ends, alone and behind a write', async () => {
     await open();
     const client = await connect();
-    const over = '-ERR the transaction exceeds its budget and was undone\r\n';
+    const over = `-${OVER_BUDGET}\r\n`;
     expect(await client.call('EVAL_RO', 'while true do end', '0')).toBe(over);
     client.write(
       Buffer.concat([encode(['SET', 'k', 'v']), encode(['EVAL_RO', 'while true do end', '0'])]),
@@ -258,9 +259,7 @@ describe('the server', () => {
     await client.call('MULTI');
     const script = "redis.call('set', KEYS[1], 'v') for i = 1, 300000 do end";
     for (let i = 0; i < 20; i++) await client.call('EVAL', script, '1', `k${i}`);
-    expect(await client.call('EXEC')).toBe(
-      '-ERR the transaction exceeds its budget and was undone\r\n',
-    );
+    expect(await client.call('EXEC')).toBe(`-${OVER_BUDGET}\r\n`);
     expect(await client.call('GET', 'k0')).toBe('$-1\r\n');
     expect(await client.call('EVAL', script, '1', 'alone')).toBe('$-1\r\n');
   });
@@ -268,7 +267,7 @@ describe('the server', () => {
   it('refuses a reply of many copies of a large value, in MULTI and alone', async () => {
     await open();
     const client = await connect();
-    const over = '-ERR the transaction exceeds its budget and was undone\r\n';
+    const over = `-${OVER_BUDGET}\r\n`;
     await client.call('SET', 'large', 'x'.repeat(1_000_000));
     expect(await client.call('MGET', ...Array<string>(1000).fill('large'))).toBe(over);
     await client.call('MULTI');
@@ -283,7 +282,7 @@ describe('the server', () => {
   it('counts the bytes that changes of a large value go through', async () => {
     await open();
     const client = await connect();
-    const over = '-ERR the transaction exceeds its budget and was undone\r\n';
+    const over = `-${OVER_BUDGET}\r\n`;
     await client.call('SET', 'large', 'x'.repeat(1_000_000));
     for (const change of ["'APPEND', KEYS[1], 'y'", "'SETRANGE', KEYS[1], '0', 'y'"]) {
       const script = `for i = 1, 1000 do redis.call(${change}) end`;
@@ -299,7 +298,7 @@ describe('the server', () => {
     const client = await connect();
     await client.call('SET', 'a'.repeat(100_000), 'v');
     const slow = `*${'a'.repeat(50_000)}b`;
-    const over = '-ERR the transaction exceeds its budget and was undone\r\n';
+    const over = `-${OVER_BUDGET}\r\n`;
     expect(await client.call('KEYS', slow)).toBe(over);
     expect(await client.call('SCAN', '0', 'MATCH', slow)).toBe(over);
     expect(await client.call('KEYS', 'b*')).toBe('*0\r\n');
@@ -370,7 +369,7 @@ describe('the server', () => {
     await open();
     const client = await connect();
     const reply = await client.call('EVAL', "redis.call('set','k','v') while true do end", '0');
-    expect(reply).toBe('-ERR the transaction exceeds its budget and was undone\r\n');
+    expect(reply).toBe(`-${OVER_BUDGET}\r\n`);
     expect(await client.call('GET', 'k')).toBe('$-1\r\n');
   });
 

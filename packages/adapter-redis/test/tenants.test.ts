@@ -71,6 +71,14 @@ it.each([4, 5])(
   },
 );
 
+it("a tenant's script gets less credit for a large collection", async () => {
+  await a.call('RPUSH', 'pay:l', ...Array<string>(3000).fill('x'));
+  const script = "for i = 1, ARGV[1] do redis.call('lpos', 'pay:l', 'y') end return 1";
+  expect(await a.call('EVAL', script, '0', '30')).toBe(':1\r\n');
+  expect(await a.call('EVAL', script, '0', '120')).toContain('transaction-steps');
+  expect(await admin.call('EVAL', script, '0', '120')).toBe(':1\r\n');
+});
+
 it('a refused pattern is advised the prefix before its wildcard', async () => {
   expect(await say(a, 'PSUBSCRIBE __lock@0__:jobs*')).toMatch(/--add-prefix redis=jobs\r/);
   expect(await say(a, 'PSUBSCRIBE *')).toMatch(/^-NOPERM .*must begin with/);

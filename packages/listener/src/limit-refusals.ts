@@ -17,6 +17,9 @@ export const LIMIT_NAMES = [
   'open-requests',
   'redis-patterns',
   'tenant',
+  'transaction-steps',
+  'request-size',
+  'lock-waiters',
 ] as const;
 
 export type LimitName = (typeof LIMIT_NAMES)[number];

@@ -61,7 +61,7 @@ export const ERRORS = {
   BUDGET_EXCEEDED: {
     outcome: 'failed',
     message: 'the transaction exceeds its budget of {} steps',
-    hint: 'split it into smaller transactions',
+    hint: 'split it, or raise the cluster option transaction-steps',
   },
   FENCED: {
     outcome: 'failed',

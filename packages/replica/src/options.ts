@@ -86,6 +86,8 @@ export interface ReplicaOptions {
   readonly onFatal: (error: Error) => void;
   /** Lines about the cluster as a whole have a topic. */
   readonly log?: (text: string, topic?: 'leader' | 'membership' | 'snapshot') => void;
+  /** A request was refused because too many are waiting. */
+  readonly onOverload?: () => void;
   readonly observer?: ReplicaObserver | undefined;
 }
 

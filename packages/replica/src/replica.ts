@@ -211,7 +211,7 @@ class Member implements MemberReplica {
     const loop = this.#loop;
     const refusal = this.#refusal() ?? loop.forwarder.refusal() ?? this.#tooNew(command);
     if (refusal !== undefined) {
-      this.#later(() => waiter?.failed(refusal));
+      this.#refuse(waiter, refusal);
       return 0;
     }
     loop.wake();
@@ -249,7 +249,7 @@ class Member implements MemberReplica {
     const refusal = this.#refusal();
     if (refusal !== undefined) this.#later(() => waiter.failed(refusal));
     else if (loop.reader.add(waiter, this.#deadlineMs)) loop.wake();
-    else this.#later(() => waiter.failed(new LockstepError('OVERLOADED', loop.reader.count)));
+    else this.#refuse(waiter, new LockstepError('OVERLOADED', loop.reader.count));
   }
 
   renew(lease: LeaseHandle, waiter: RenewalWaiter): void {
@@ -257,7 +257,7 @@ class Member implements MemberReplica {
     const refusal = this.#refusal();
     if (refusal !== undefined) this.#later(() => waiter.failed(refusal));
     else if (loop.renewals.add(lease, waiter, this.#deadlineMs)) loop.wake();
-    else this.#later(() => waiter.failed(new LockstepError('OVERLOADED', loop.renewals.count)));
+    else this.#refuse(waiter, new LockstepError('OVERLOADED', loop.renewals.count));
   }
 
   readHistory(references: readonly HistoryReference[], done: HistoryDone): void {
@@ -385,6 +385,11 @@ class Member implements MemberReplica {
 
   get #deadlineMs(): number {
     return this.#loop.nowMs + this.#loop.settings.requestTimeoutMs;
+  }
+
+  #refuse(waiter: Pick<CommandWaiter, 'failed'> | undefined, error: LockstepError): void {
+    if (error.code === 'OVERLOADED') this.#loop.options.onOverload?.();
+    this.#later(() => waiter?.failed(error));
   }
 
   #refusal(): LockstepError | undefined {

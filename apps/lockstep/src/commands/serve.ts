@@ -9,7 +9,7 @@ import {
   serveStartupProbes,
 } from '@lockstep/admin';
 import { AcceptFirst, observeAccepts, restrictTrust } from '@lockstep/listener';
-import { observeLimitRefusals } from '@lockstep/listener/internal';
+import { countRefusal, observeLimitRefusals } from '@lockstep/listener/internal';
 import { type FileError, LockstepError } from '@lockstep/model';
 import {
   hasJoined,
@@ -342,6 +342,7 @@ export function openMember(
         electionMs,
         requestTimeoutMs: parseDuration(settings['request-timeout']) ?? 7000,
         ...reporting,
+        onOverload: () => countRefusal('open-requests'),
         onFatal: (error) => {
           recordRejection(data.path, data.directory.identity, error);
           die(error, log);

@@ -64,6 +64,18 @@ const TEXTS: Readonly<Record<LimitName, readonly [limit: string, remedy: string]
     "the limit on matching a subscriber's patterns",
     'Subscribe to fewer or simpler patterns.',
   ],
+  'transaction-steps': [
+    'the work budget of a transaction',
+    'Look for an endless script, split the work, or raise the cluster option transaction-steps.',
+  ],
+  'request-size': [
+    'a limit on the size of a request',
+    "Send less in one request. The client's error names the limit.",
+  ],
+  'lock-waiters': [
+    'the limit on the waiters of a lock',
+    'Look for a lock that is held too long, or raise the cluster option redis-lock-queue-max.',
+  ],
   tenant: ["a tenant's limit", '`lockstep doctor` names the limit.'],
 };
 

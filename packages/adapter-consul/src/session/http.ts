@@ -179,6 +179,8 @@ export class HttpFront implements CallHost {
     if (call.isAnswered) return;
     this.#release(call);
     this.#meter?.end(call.begun);
+    if (reply.status === 413)
+      countRefusal('request-size', clientOn('consul', call.connection.host));
     if (call.isAbandoned) return;
     if (this.isDraining) call.response.shouldKeepAlive = false;
     const laidOut = call.query.has('pretty') ? pretty(reply) : reply;

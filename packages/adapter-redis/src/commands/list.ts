@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { CREDIT_LEVEL } from '../scripting/script-limits.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { type Collection, sizeOf } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';
@@ -25,6 +26,7 @@ import {
   replaceItem,
   trimList,
 } from '../values/list-items.ts';
+import { gapsIn, removeInScript } from '../values/list-removals.ts';
 import {
   CommandError,
   NO_SUCH_KEY,
@@ -171,6 +173,19 @@ function lrem(execution: Execution, argv: readonly ByteString[]): Reply {
   const count = clampInteger(requireInteger(argv[2]!));
   const list = getList(execution, argv[1]!);
   if (list === undefined) return 0;
+  const mayDefer = execution.inScript && execution.reader.featureLevel >= CREDIT_LEVEL;
+  if (!mayDefer || list.elements !== undefined) return removeNow(execution, argv, list, count);
+  const removed = removeInScript(execution, argv[1]!, list, argv[3]!, count);
+  if (removed) execution.notify('l', 'lrem', argv[1]!);
+  return removed ?? removeNow(execution, argv, getList(execution, argv[1]!)!, count);
+}
+
+function removeNow(
+  execution: Execution,
+  argv: readonly ByteString[],
+  list: Collection,
+  count: number,
+): Reply {
   const search = { limit: Math.abs(count), fromTail: count < 0 };
   const indexes = indexesOf(execution, list, argv[3]!, search);
   if (indexes.length === 0) return 0;
@@ -249,7 +264,7 @@ export const listCommands: readonly CommandSpec[] = [
   command('lpop', -2, WRITE_FAST, ONE_KEY, 'Takes the first items.', pop('head')),
   command('rpop', -2, WRITE_FAST, ONE_KEY, 'Takes the last items.', pop('tail')),
   command('llen', 2, READ_FAST, ONE_KEY, 'Length of a list.', (execution, argv) => {
-    return sizeOf(getList(execution, argv[1]!));
+    return sizeOf(getList(execution, argv[1]!)) - gapsIn(execution, argv[1]!);
   }),
   command('lindex', 3, READ, ONE_KEY, 'Returns an item by its index.', lindex),
   command('lrange', 4, READ, ONE_KEY, 'Returns items by their indexes.', lrange),

@@ -27,6 +27,7 @@ function unwritable(reader: StateReader): Transaction {
     featureLevel: reader.featureLevel,
     outOfSpace: false,
     bridge: undefined,
+    extendBudget: undefined,
     get: reader.get.bind(reader),
     option: reader.option.bind(reader),
     stepsLeft: reader.option(TRANSACTION_STEPS_OPTION),

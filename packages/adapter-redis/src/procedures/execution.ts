@@ -19,6 +19,7 @@ import { noPermission } from '../acl/access.ts';
 import { isProbeWrite } from '../acl/tenant-access.ts';
 import { permissionsOf } from '../acl/user-table.ts';
 import { resolveInLog } from '../commands/command-table.ts';
+import { CREDIT_LEVEL } from '../scripting/script-limits.ts';
 import type { ClientIdentity, CommandSpec, Execution, Refusal } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
@@ -36,6 +37,7 @@ import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { type ErrorReply, error, OK, type Reply, replyBytes } from '../wire/reply.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
+import { StepCredit, TRIMS } from './step-credit.ts';
 
 /** Bytes of arguments, values and replies that cost one step of the budget. */
 const BYTES_PER_STEP = 64;
@@ -54,6 +56,11 @@ const FAILURE_STEPS = 100;
 const FAILURE_FACTOR = 16;
 /** Steps per `keymiss` notification, which every member publishes. */
 const KEY_MISS_STEPS = 40;
+/** The most budgets with credit. A read outside the log sends no heartbeats, so it gets fewer. */
+const BUDGETS_MAX = 64;
+const READ_BUDGETS_MAX = 16;
+/** One tenant must not stall the others for seconds. */
+const TENANT_BUDGETS_MAX = 8;
 /** Sees each command that is about to run, also those inside another. It may throw. */
 export interface CommandWatcher {
   before(execution: Execution, spec: CommandSpec, argv: readonly ByteString[]): void;
@@ -99,6 +106,9 @@ export class CommandExecution implements Execution {
   #drawn = 0;
   /** Steps spent by a read outside the log, which has no transaction to count them. */
   #spent = 0;
+  #readCredit = 0;
+  #credit: StepCredit | undefined;
+  #depth = 0;
 
   constructor(options: ExecutionOptions) {
     this.reader = options.reader;
@@ -155,13 +165,23 @@ export class CommandExecution implements Execution {
     if (this.tx?.outOfSpace === true && this.#lacksSpace(spec, argv)) return error(OUT_OF_MEMORY);
     const shown = writtenVirtualKey(this, spec, argv);
     if (shown !== undefined) return error(`ERR '${shown}' shows a fencing token: it is read only`);
-    this.spend(cost(argv));
+    if ((this.inScript || TRIMS.has(spec.name)) && this.reader.featureLevel >= CREDIT_LEVEL) {
+      this.#credit ??= new StepCredit(this.stepsLeft);
+    }
+    const steps = cost(argv);
+    this.spend(steps);
+    this.#credit?.spendOnBytes(steps - argv.length);
     if (this.reader.featureLevel >= COUNTED_LEVEL) {
       this.spend(WRITTEN_KEY_STEPS * writtenKeys(spec, argv));
     }
     this.#watcher?.before(this, spec, argv);
+    return this.#run(spec, argv);
+  }
+
+  #run(spec: CommandSpec, argv: readonly ByteString[]): Reply {
+    this.#depth += 1;
     try {
-      const reply = spec.run(this, argv);
+      const reply = spec.run!(this, argv);
       if (this.nested && this.#hasMissed) this.#reportMisses(spec, argv);
       this.spendBytes(replyBytes(reply));
       return reply;
@@ -171,7 +191,28 @@ export class CommandExecution implements Execution {
         this.spend(FAILURE_STEPS + FAILURE_FACTOR * cost(argv));
       }
       return failure.reply;
+    } finally {
+      if (--this.#depth === 0) this.#endCredit();
     }
+  }
+
+  /** The later commands of an EXEC do not inherit unused credit. */
+  #endCredit(): void {
+    const unused = this.#credit === undefined ? 0 : this.stepsLeft - this.#credit.ownSteps;
+    this.#credit = undefined;
+    if (unused > 0) this.#extendBudget(-unused);
+  }
+
+  #extendBudget(steps: number): void {
+    const budget = this.reader.option(TRANSACTION_STEPS_OPTION);
+    const most = this.tx === undefined ? READ_BUDGETS_MAX : BUDGETS_MAX;
+    const budgetMax = budget * (this.tenant === undefined ? most : TENANT_BUDGETS_MAX);
+    if (this.tx !== undefined) this.tx.extendBudget?.(steps, budgetMax);
+    else this.#readCredit = Math.min(budgetMax - budget, this.#readCredit + steps);
+  }
+
+  get #readBudget(): number {
+    return this.reader.option(TRANSACTION_STEPS_OPTION) + this.#readCredit;
   }
 
   /** As in Redis, a script that has begun to write is not stopped halfway. */
@@ -202,7 +243,7 @@ export class CommandExecution implements Execution {
   }
 
   get stepsLeft(): number {
-    return this.tx?.stepsLeft ?? this.reader.option(TRANSACTION_STEPS_OPTION) - this.#spent;
+    return this.tx?.stepsLeft ?? this.#readBudget - this.#spent;
   }
 
   spend(steps: number): void {
@@ -211,13 +252,16 @@ export class CommandExecution implements Execution {
       return;
     }
     this.#spent += steps;
-    const limit = this.reader.option(TRANSACTION_STEPS_OPTION);
+    const limit = this.#readBudget;
     countWork(Math.min(steps, limit));
     if (this.#spent > limit) throw new BudgetExceeded(`read spent ${this.#spent} of ${limit}`);
   }
 
   spendBytes(bytes: number): void {
-    if (bytes >= BYTES_PER_STEP) this.spend(Math.floor(bytes / BYTES_PER_STEP));
+    if (bytes < BYTES_PER_STEP) return;
+    const steps = Math.floor(bytes / BYTES_PER_STEP);
+    this.spend(steps);
+    this.#credit?.spendOnBytes(steps);
   }
 
   get(key: ByteString): RedisRecord | undefined {
@@ -226,6 +270,10 @@ export class CommandExecution implements Execution {
     if (lock !== undefined) return virtualRecord(this.reader, this.db, lock);
     const record = this.reader.get(keyspaceOf(this.db), key);
     if (record === undefined) this.#hasMissed = true;
+    const budgets = this.#credit?.budgetsFor(key, record?.value) ?? 0;
+    if (budgets > 0) {
+      this.#extendBudget(Math.floor(budgets * this.reader.option(TRANSACTION_STEPS_OPTION)));
+    }
     return record;
   }
 

@@ -21,13 +21,20 @@ import { raisesFence } from '../state/fence.ts';
 import { type DeniedEvent, REDIS_PROTOCOL, type ScriptLogEvent } from '../state/notification.ts';
 import { reportRefusedOwner } from '../state/redlock.ts';
 import { REPORTED_VERSION } from '../state/version.ts';
+import { closeGaps, closeGapsBefore } from '../values/list-removals.ts';
 import { type ErrorReply, error, isError, type Reply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
 import { sha1 } from '../wire/sha1.ts';
 import { type LockScript, recogniseLockScript, runLockScript } from './lock-script.ts';
 import { argumentText, LINE_STEPS, luaToReply, replyToLua } from './lua-values.ts';
 import { monitorsOfProcess } from './monitored.ts';
-import { type Borrower, isScriptable, settle } from './script-limits.ts';
+import {
+  type Borrower,
+  CREDIT_LEVEL,
+  isScriptable,
+  SCRIPT_STEPS,
+  settle,
+} from './script-limits.ts';
 import { Sources } from './script-sources.ts';
 
 /** The state that the `redis.*` functions share during one run. */
@@ -133,6 +140,9 @@ const ITEM_STEPS = 64;
 /** Below this feature level, the same script costs fewer steps. */
 const SURCHARGE_LEVEL = 2;
 
+/** Bounds the memory of a reply, whatever the script's credit. */
+const REPLY_BUDGETS_MAX = 3;
+
 function chargeCall(state: LuaState, args: readonly LuaValue[]): void {
   let steps = CALL_STEPS;
   for (const value of args) steps += typeof value === 'string' ? 4 + (value.length >> 2) : 32;
@@ -158,6 +168,8 @@ export function runProgram(execution: Execution, program: Program): Reply {
     const surcharges = execution.reader.featureLevel >= SURCHARGE_LEVEL;
     const options = { environment: globals, variables, allowance, seed, surcharges, host };
     const [result] = run(chunk, options);
+    closeGaps(execution);
+    if (execution.reader.featureLevel >= CREDIT_LEVEL) settle(host, allowance, REPLY_BUDGETS_MAX);
     return luaToReply(result, {
       protocol: host.protocol,
       allowance: surcharges ? allowance : undefined,
@@ -165,6 +177,7 @@ export function runProgram(execution: Execution, program: Program): Reply {
   } catch (failure) {
     if (failure instanceof LuaBudgetError) throw new BudgetExceeded(failure.message);
     if (!(failure instanceof LuaError)) throw failure;
+    closeGaps(execution);
     const reply = uncaught(failure, name);
     if (execution.reader.featureLevel >= SURCHARGE_LEVEL) {
       allowance.steps -= LINE_STEPS * reply.text.length;
@@ -218,7 +231,10 @@ function perform(args: LuaValue[], state: LuaState): Reply {
     return error('ERR Write commands are not allowed from read-only scripts.');
   }
   if (monitorsOfProcess.size > 0 && !hasFlag(spec, 'admin')) host.execution.show(argv);
+  closeGapsBefore(host.execution, spec, argv);
   const reply = host.execution.perform(spec, argv);
+  // The command may have earned the credit that pays for its reply.
+  if (host.execution.stepsLeft * SCRIPT_STEPS > host.lent) settle(host, state);
   // Charge the script for each call, and for the size of its reply.
   state.charge(8 + argv.length);
   state.surcharge(isError(reply) ? CALL_STEPS : ITEM_STEPS * itemsOf(reply));

@@ -1,10 +1,17 @@
 import type { Meter } from '@lockstep/lua';
 import type { ByteString } from '@lockstep/model';
+import { TRANSACTION_STEPS_OPTION } from '@lockstep/state-machine';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';
 
 /** Below this feature level, none of these limits apply. */
 export const LIMITS_LEVEL = 2;
+
+/** From this level, collections add to a script's budget, and its LREMs share their work. */
+export const CREDIT_LEVEL = 6;
+
+/** Whatever its credit, a script gets at most so many budgets between two commands. */
+const BUDGETS_AT_ONCE = 8;
 
 /** Script steps per transaction step. */
 export const SCRIPT_STEPS = 4;
@@ -19,11 +26,12 @@ export interface Borrower {
  * Scripts and commands share the transaction's budget. Charges what `meter` used since the last
  * call, then sets it to what the transaction has left.
  */
-export function settle(borrower: Borrower, meter: Meter): void {
+export function settle(borrower: Borrower, meter: Meter, budgets = BUDGETS_AT_ONCE): void {
   const { execution, lent } = borrower;
   if (execution.reader.featureLevel < LIMITS_LEVEL) return;
   if (lent > meter.steps) execution.spend(Math.ceil((lent - meter.steps) / SCRIPT_STEPS));
-  meter.steps = SCRIPT_STEPS * execution.stepsLeft;
+  const stepsMax = budgets * execution.reader.option(TRANSACTION_STEPS_OPTION);
+  meter.steps = SCRIPT_STEPS * Math.min(stepsMax, execution.stepsLeft);
   borrower.lent = meter.steps;
 }
 

@@ -20,6 +20,7 @@ import { Authentication } from './authentication.ts';
 import { clientAt, connectionOf } from './connection.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Input } from './input.ts';
+import { limitOf } from './limit-errors.ts';
 import type { Message } from './message-queue.ts';
 import { Multi } from './multi.ts';
 import { Preconditions } from './preconditions.ts';
@@ -248,6 +249,8 @@ export class Session implements ClientSession, Consumer {
 
   answered(slot: Slot, reply: Reply): void {
     recordAnswer(this.server, this, slot, isError(reply) ? reply.text : undefined);
+    const limit = isError(reply) && limitOf(reply.text, this.server.replica.state);
+    if (limit) countRefusal(limit, clientAt(this.address));
   }
 
   // ---- subscriptions ----------------------------------------------------------------------

@@ -1,5 +1,5 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
-import { countWork, takeWork } from '@lockstep/model/internal';
+import { countWork, takeWork, WORK } from '@lockstep/model/internal';
 import {
   type KeyspaceDefinition,
   MEMORY_LIMIT_LEVEL,
@@ -172,6 +172,8 @@ export function removeElement(
   { number }: LargeCollection,
   name: ByteString,
 ): void {
+  // The steps were paid in advance, but heartbeats need the meter to run during a long trim.
+  countWork(WORK.visit);
   tx.delete(elementKeyspaces[db]!, elementKey(number, name));
 }
 

@@ -43,7 +43,9 @@ export const DB_OUT_OF_RANGE = 'ERR DB index is out of range';
 export const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
 export const bridgedBecause = (cause = 'The command breaks one of its rules.'): string =>
   `NOPERM this key belongs to a bridged lock. ${cause} See lockstep doctor.`;
-export const OVER_BUDGET = 'ERR the transaction exceeds its budget and was undone';
+export const OVER_BUDGET =
+  'ERR the transaction exceeds its budget and was undone: ' +
+  'split it, or raise the cluster option transaction-steps';
 
 const UNKNOWN_ARGS_BYTES_MAX = 128;
 

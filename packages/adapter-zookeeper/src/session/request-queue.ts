@@ -1,3 +1,4 @@
+import { clientOn, countRefusal } from '@lockstep/listener/internal';
 import type { LockstepError, Revision } from '@lockstep/model';
 import type { Caller, CommandWaiter, ReadIndexWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
@@ -80,8 +81,10 @@ export class Pending implements Caller, CommandWaiter, ReadIndexWaiter {
     else if (outcome.reason === 'no-space') this.session.settle(this, NO_SPACE);
     else if (outcome.reason === 'bridged') this.session.settle(this, NO_AUTH);
     else if (outcome.reason === 'denied') this.session.settle(this, NO_AUTH);
-    else if (outcome.reason === 'budget') this.session.settle(this, { error: ErrorCode.ApiError });
-    else this.session.close();
+    else if (outcome.reason === 'budget') {
+      countRefusal('transaction-steps', clientOn('zookeeper'));
+      this.session.settle(this, { error: ErrorCode.ApiError });
+    } else this.session.close();
   }
 
   reached(): void {

@@ -108,4 +108,6 @@ export interface Transaction extends StateReader {
   /** Counts work against the transaction's budget. Throws BudgetExceeded. */
   spend(steps: number): void;
   readonly stepsLeft: number;
+  /** Adds `steps` to the budget, or takes them back if negative. It never exceeds `budgetMax`. */
+  extendBudget?(steps: number, budgetMax: number): void;
 }

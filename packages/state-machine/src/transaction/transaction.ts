@@ -16,7 +16,7 @@ import {
   type Term,
   type Token,
 } from '@lockstep/model';
-import { countWork } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model/internal';
 import {
   type AnyKeyspace,
   BudgetExceeded,
@@ -261,6 +261,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
     probe('transaction over its budget undone');
     for (let i = this.#stepCount - 1; i >= 0; i--) {
       const step = this.#steps[i];
+      countWork(WORK.visit);
       if (step instanceof RecordChange) this.records.undo(step);
       else step?.();
     }
@@ -410,6 +411,10 @@ export class MachineTransaction extends StoreReader implements Transaction {
 
   get stepsLeft(): number {
     return this.#budget - this.#spent;
+  }
+
+  extendBudget(steps: number, budgetMax: number): void {
+    this.#budget = Math.min(budgetMax, this.#budget + steps);
   }
 
   spend(steps: number): void {

@@ -2,6 +2,7 @@ import { type ServerResponse, STATUS_CODES } from 'node:http';
 import type { EtcdServer } from '../../local/server.ts';
 import type { RpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
+import { reportLimit } from '../limit-errors.ts';
 
 /** HTTP status of a gRPC code, as etcd 3.6 maps them. */
 const HTTP_STATUS: Readonly<Record<number, number>> = {
@@ -72,6 +73,7 @@ export function unaryError({ code, message }: RpcError): object {
 }
 
 export function sendUnaryError(response: ServerResponse, error: RpcError): void {
+  reportLimit(error);
   sendJson(response, unaryError(error), httpStatus(error));
 }
 

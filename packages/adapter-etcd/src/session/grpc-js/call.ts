@@ -11,6 +11,7 @@ import { stopIfWrong } from '../../wire/stop-if-wrong.ts';
 import type { Method, MethodCall } from '../grpc/methods.ts';
 import type { Peer } from '../grpc/peer.ts';
 import { REFUSALS, refusals } from '../grpc/status.ts';
+import { reportLimit } from '../limit-errors.ts';
 import { PREFIX_BYTES } from '../message-stream.ts';
 import type { ConnectionMemory } from './connection-memory.ts';
 
@@ -219,6 +220,7 @@ export class GrpcJsCall implements MethodCall {
 
   end(error?: RpcError): void {
     if (this.cancelled) return;
+    if (error !== undefined) reportLimit(error);
     this.#isEnded = true;
     if (this.#stream === undefined) this.#respond?.(statusOf(error ?? REFUSALS.failed));
     else if (error === undefined) this.#stream.end();

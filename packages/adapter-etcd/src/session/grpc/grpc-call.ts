@@ -6,6 +6,7 @@ import type { Http2Stream, StreamListener } from '../../http2/stream.ts';
 import { type RpcError, rpcError } from '../../wire/call.ts';
 import type { ClientConnection } from '../../wire/connection.ts';
 import { stopIfWrong } from '../../wire/stop-if-wrong.ts';
+import { reportLimit } from '../limit-errors.ts';
 import { PREFIX_BYTES } from '../message-stream.ts';
 import { MessageReader } from './message-reader.ts';
 import type { Method, MethodCall } from './methods.ts';
@@ -156,6 +157,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
 
   end(error?: RpcError): void {
     if (this.cancelled) return;
+    if (error !== undefined) reportLimit(error);
     this.#isAnswered = true;
     this.#reader.drop();
     this.#hold();
