@@ -71,6 +71,19 @@ describe('a free lock', () => {
     expect(await alternate(upgraded, () => upgraded.raise(4))).toBe(2);
   });
 
+  it("looks taken during another's turn, also to a script that MONITOR shows", async () => {
+    const member = await bridgedMember(4);
+    const holder = await member.contenders.etcd();
+    for (const owner of ['a', 'a', 'b', 'b']) await setNx(member, owner);
+    await holder.release();
+    const script = "redis.call('GET', 'other') return redis.call('EXISTS', 'job')";
+    const sha = String(await member.redis('SCRIPT', 'LOAD', script));
+    const look = () => member.redis('EVALSHA', sha, 0, 'b', LONG);
+    expect(await look()).toBe(1);
+    await (await member.connect()).call('MONITOR');
+    expect(await look()).toBe(1);
+  });
+
   it('gives a missed ticket to one client, and keeps the others in their order', async () => {
     const member = await bridgedMember(4);
     const { consul } = await pollersOf(member);
