@@ -92,6 +92,16 @@ it.each([3, 5])('a failover of %i members fails no write of a busy key', (member
   expect(new Set(requests.map(({ outcome }) => outcome))).toEqual(new Set(['done']));
 });
 
+it('a new leader waits for the backlog of a slow follower', () => {
+  const { world, time, leader, one, two } = started();
+  leader.stalledUntilMs = time.monotonicMs() + 60_000;
+  const requests = [request(one, 'key'), request(two, 'key')];
+  while (world.leader === leader) time.step();
+  (world.leader === one ? two : one).stalledUntilMs = time.monotonicMs() + 200;
+  time.advance(2000);
+  expect(requests.map(({ outcome }) => outcome)).toEqual(['done', 'done']);
+});
+
 it('a clean-up outlasts the request timeout and its incarnation, and applies once', () => {
   const { world, time, leader, one } = started();
   const { incarnation, clients } = one.replica;

@@ -22,8 +22,13 @@ const FORWARD_RUN_COMMANDS_MAX = 10_000;
 const LARGE_ENTRY_COMMANDS = 16;
 /** Limits the wait for a large entry's commit, since a majority may be far away. */
 const ENTRY_WAIT_MS_MAX = 5;
-/** Limits a new leader's wait for the commands that the other members have kept for it. */
+/** Limits a new leader's wait for the backlog of a member that it has not heard lately. */
 const PEERS_WAIT_MS_MAX = 100;
+
+interface TermStart {
+  readonly index: Index;
+  readonly ms: number;
+}
 
 /** Proposes an iteration's commands and renewals, or forwards them to the leader. */
 export class Gatherer {
@@ -36,7 +41,7 @@ export class Gatherer {
   #holdTimer: Timer | undefined;
   #wasLeader = false;
   /** Set until the connected members have answered this leader's first entry. */
-  #termStart: { readonly index: Index; readonly ms: number } | undefined;
+  #termStart: TermStart | undefined;
   #thawedMs = Number.NEGATIVE_INFINITY;
 
   constructor(loop: Loop, proposer: Proposer, roleChanged: () => void) {
@@ -153,13 +158,7 @@ export class Gatherer {
     if (arrivals.isSettling(nowMs)) return true;
     const start = this.#termStart;
     if (start === undefined && this.#thawedMs === arrivals.thawedMs) return false;
-    if (start !== undefined && this.#datesRuns && nowMs - start.ms < PEERS_WAIT_MS_MAX) {
-      const { peers, id: own } = raft.status();
-      if (
-        peers.some(({ id, match }) => id !== own && match < start.index && this.#loop.isLinked(id))
-      )
-        return true;
-    }
+    if (start !== undefined && this.#datesRuns && this.#awaitsPeers(start, nowMs)) return true;
     this.#termStart = undefined;
     this.#thawedMs = arrivals.thawedMs;
     this.#proposer.queue.catchUp(
@@ -167,6 +166,18 @@ export class Gatherer {
       this.#datesRuns ? nowMs : Number.NEGATIVE_INFINITY,
     );
     return false;
+  }
+
+  /** A member sends its backlog as soon as it hears of this leader, so before any answer. */
+  #awaitsPeers(start: TermStart, nowMs: number): boolean {
+    const { raft, contact, settings } = this.#loop;
+    const { electionMs, member } = settings;
+    return raft.status().peers.some(({ id, match }) => {
+      if (id === member || match >= start.index || contact.ackedMs(id) > start.ms) return false;
+      const isAlive = contact.heardMs(id) > start.ms - electionMs / 2;
+      const limitMs = isAlive ? electionMs / 2 : PEERS_WAIT_MS_MAX;
+      return nowMs - start.ms < limitMs && this.#loop.isLinked(id);
+    });
   }
 
   #wakeIn(ms: number): void {

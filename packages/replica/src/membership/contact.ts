@@ -72,6 +72,11 @@ export class Contact {
     return member === this.#member ? 0 : this.#peers.get(member)?.offsetMs;
   }
 
+  /** That member has certainly heard this one after this time. */
+  ackedMs(member: MemberId): number {
+    return this.#peers.get(member)?.ackedMs ?? NEVER;
+  }
+
   heardMs(member: MemberId): number {
     return this.#peers.get(member)?.heardMs ?? NEVER;
   }
