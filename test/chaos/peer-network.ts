@@ -12,6 +12,18 @@ interface Rule {
   readonly passedAt?: (from: number, bytes: number) => number;
 }
 
+interface Ends {
+  readonly dialler: number;
+  readonly target: number;
+}
+
+/** For another product's servers, which do not send Lockstep's handshake. */
+interface Foreign {
+  /** The loopback address on which the proxy listens. */
+  readonly host: string;
+  endsOf(dialler: Socket): Promise<Ends>;
+}
+
 const OPEN: Rule = { cut: false, held: new Set(), delayMs: 0 };
 const nameOf = (a: number, b: number): string => `${Math.min(a, b)}-${Math.max(a, b)}`;
 
@@ -28,16 +40,20 @@ export class PeerNetwork {
   readonly #servers: Server[] = [];
 
   /** The port under which others reach the member whose peer listener is at `port`. */
-  proxy(port: number, proxyPort: number): Promise<number> {
-    const server = createServer((dialler) => {
+  proxy(port: number, proxyPort: number, foreign?: Foreign): Promise<number> {
+    const server = createServer(async (dialler) => {
+      dialler.on('error', () => undefined);
+      const ends = await foreign?.endsOf(dialler);
+      if (dialler.destroyed) return;
       const passage = new Passage(dialler, port, (a, b) => this.#rules.get(nameOf(a, b)) ?? OPEN);
       this.#passages.add(passage);
       passage.onClose = () => this.#passages.delete(passage);
+      if (ends !== undefined) passage.connects(ends);
     });
     this.#servers.push(server);
     return new Promise((resolve, reject) => {
       server.once('error', reject);
-      server.listen(proxyPort, '127.0.0.1', () => resolve(proxyPort));
+      server.listen(proxyPort, foreign?.host ?? '127.0.0.1', () => resolve(proxyPort));
     });
   }
 
@@ -109,7 +125,7 @@ class Passage {
   readonly #back: Lane;
   readonly #ruleOf: (a: number, b: number) => Rule;
   /** Who dials and who is dialled; unknown until the handshake has come by. */
-  #members: { readonly dialler: number; readonly target: number } | undefined;
+  #members: Ends | undefined;
   #beginning: Buffer | undefined = Buffer.alloc(0);
   #ended = false;
   #destroyed = false;
@@ -126,6 +142,13 @@ class Passage {
       lane.from.on('error', () => undefined);
       lane.from.on('close', () => this.#end());
     }
+  }
+
+  /** Names the two members, in place of a handshake. */
+  connects(members: Ends): void {
+    this.#members = members;
+    this.#beginning = undefined;
+    this.update();
   }
 
   /** The rules have changed. */

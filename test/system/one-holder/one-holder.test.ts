@@ -228,8 +228,8 @@ it.each(['kill', 'delay'] as const)(
     await drain(leader);
     const version = isLong ? 2 : 1;
     for (const { counter, etcd, redis } of callers) {
-    expect(await redis.call('GET', counter)).toBe(`${version}`);
-    expect((await etcd.range({ key: Buffer.from(counter) })).kvs).toMatchObject([{ version }]);
-}
+      expect(await redis.call('GET', counter)).toBe(`${version}`);
+      expect((await etcd.range({ key: Buffer.from(counter) })).kvs).toMatchObject([{ version }]);
+    }
   },
 );

@@ -27,8 +27,8 @@ export class Driver {
   readonly #ended: Promise<string>;
   #contenders = 0;
 
-  constructor(stage: Stage, command: readonly string[]) {
-    this.#process = start(stage, command);
+  constructor(child: ChildProcess) {
+    this.#process = child;
     createInterface(this.#process.stdout!).on('line', (line) => {
       const [, id = '', answer = ''] = /^(\d+) (ok|error .*)$/.exec(line) ?? [];
       this.#waiting.get(id)?.(answer);
@@ -44,11 +44,11 @@ export class Driver {
 
   async acquire(recipe: string, name: string): Promise<Hold> {
     const id = String(++this.#contenders);
-    await this.#ask(id, `acquire ${recipe} ${name}`);
-    return { renew: () => this.#ask(id, 'renew'), release: () => this.#ask(id, 'release') };
+    await this.ask(id, `acquire ${recipe} ${name}`);
+    return { renew: () => this.ask(id, 'renew'), release: () => this.ask(id, 'release') };
   }
 
-  async #ask(id: string, request: string): Promise<void> {
+  async ask(id: string, request: string): Promise<void> {
     const answered = new Promise<string>((resolve) => this.#waiting.set(id, resolve));
     this.#process.stdin!.write(`${id} ${request}\n`);
     const answer = await Promise.race([answered, this.#ended]);

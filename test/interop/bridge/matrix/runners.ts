@@ -7,7 +7,7 @@ import { ETCDCTL, ETCDCTL_NEWEST } from '../../etcd-targets.ts';
 import { compileJava, here, jars, java, python } from '../programs.ts';
 import { consulLock, etcdctl, lockstepLock } from './commands.ts';
 import { type Acquire, type Stage, shared } from './contender.ts';
-import { Driver } from './driver.ts';
+import { Driver, start } from './driver.ts';
 import { NODE_LOCKS } from './node-locks.ts';
 
 export interface Runner {
@@ -22,7 +22,7 @@ const long = (runner: Runner): Runner => ({ ...runner, isLong: true });
 
 /** One process for all rows of this runner, started by the first. */
 function driven(file: string, command: (stage: Stage) => Promise<string[]> | string[]): Runner {
-  const driver = shared(async (stage) => new Driver(stage, await command(stage)));
+  const driver = shared(async (stage) => new Driver(start(stage, await command(stage))));
   const open: Runner['open'] = (stage, recipe) => async (name) =>
     (await driver(stage)).acquire(recipe, name);
   return { file, open };
@@ -86,7 +86,7 @@ export const RUNNERS = {
   debianPhp: long({
     file: '/usr/share/php/Malkusch/Lock',
     open: (stage, recipe) => (name) =>
-      new Driver(stage, ['php', here('matrix/drivers/locks.php')]).acquire(recipe, name),
+      new Driver(start(stage, ['php', here('matrix/drivers/locks.php')])).acquire(recipe, name),
   }),
 
   jetcd: jvm('JetcdLocks', jars('jetcd')),

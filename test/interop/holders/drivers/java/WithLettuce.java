@@ -1,0 +1,32 @@
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.ScriptOutputType;
+import io.lettuce.core.SetArgs;
+import io.lettuce.core.api.sync.RedisCommands;
+import java.util.UUID;
+
+class WithLettuce extends Contender {
+  private static final RedisClient CLIENT = RedisClient.create();
+  private final String owner = UUID.randomUUID().toString();
+  private RedisCommands<String, String> redis;
+
+  void open(String[] addresses) {
+    String uri = "redis-sentinel://" + String.join(",", addresses) + "?timeout=" + LIMIT_MS + "ms#mymaster";
+    redis = CLIENT.connect(RedisURI.create(uri)).sync();
+  }
+
+  /** If the lock is taken, an attempt whose reply was lost may have taken it. */
+  boolean acquire(String name) {
+    return redis.set(name, owner, SetArgs.Builder.nx().px(LEASE_MS)) != null
+        || ifOwner(name, "'pexpire', KEYS[1], " + LEASE_MS);
+  }
+
+  void release(String name) {
+    ifOwner(name, "'del', KEYS[1]");
+  }
+
+  private boolean ifOwner(String name, String call) {
+    String script = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call(" + call + ") end return 0";
+    return redis.<Boolean>eval(script, ScriptOutputType.BOOLEAN, new String[] {name}, owner);
+  }
+}

@@ -1,0 +1,160 @@
+// Three nodes of another product, with the same faults as Lockstep's members. Needs Linux.
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import type { Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { PeerNetwork } from '../../chaos/peer-network.ts';
+import { within } from '../../chaos/stage.ts';
+import type { Fault } from '../../support/faulty-cluster.ts';
+import { freePorts } from '../../support/ports.ts';
+import { spawnTied } from '../../support/processes.ts';
+import { pass, until } from '../../support/until.ts';
+import { clientEnvironment } from '../consul/servers.ts';
+import type { Service } from './service.ts';
+
+export const NODES: readonly number[] = [0, 1, 2];
+/** A node listens on 127.0.0.1 and advertises this address, where a proxy has the same port. */
+export const PROXY = '127.0.0.2';
+
+export const portForEach = (): Promise<number[]> => freePorts(NODES.length);
+
+export interface Product {
+  readonly ports: Service['ports'];
+  /** The ports at which the nodes reach each other. */
+  readonly proxied: readonly (readonly number[])[];
+  /** The addresses from which the nodes connect, if they can be set. That saves a slow look-up. */
+  readonly sources?: readonly string[];
+  /** The files in a node's working directory. */
+  files(node: number): Record<string, string>;
+  commands(node: number): string[][];
+  /** Rejects unless the node serves. */
+  leads(node: number): Promise<boolean>;
+}
+
+export class Nodes implements Service {
+  readonly ports: Service['ports'];
+  readonly #product: Product;
+  readonly #directory = mkdtempSync(join(tmpdir(), 'lockstep-nodes-'));
+  readonly #network = new PeerNetwork();
+  readonly #processes: ChildProcess[][] = NODES.map(() => []);
+
+  private constructor(product: Product) {
+    this.#product = product;
+    this.ports = product.ports;
+  }
+
+  static async start(product: Product): Promise<Nodes> {
+    const nodes = new Nodes(product);
+    try {
+      for (const node of NODES) await nodes.#prepare(node);
+      await nodes.heal();
+      return nodes;
+    } catch (error) {
+      await nodes.stop();
+      throw error;
+    }
+  }
+
+  /** Waits until all nodes serve and one of them leads. */
+  async leader(): Promise<number> {
+    let answers: (boolean | string)[] = [];
+    const isSettled = async (): Promise<boolean> => {
+      await pass(100);
+      answers = await Promise.all(
+        NODES.map((node) => within(this.#product.leads(node)).catch(String)),
+      );
+      return [...answers].sort().join() === 'false,false,true';
+    };
+    await until(isSettled, 180_000, () => `the nodes that lead: ${answers}`);
+    return answers.indexOf(true);
+  }
+
+  async inject(fault: Fault, node: number): Promise<void> {
+    const processes = this.#processes[node]!;
+    if (fault === 'kill') {
+      await Promise.all(
+        processes.splice(0).map((child) => child.kill('SIGKILL') && once(child, 'exit')),
+      );
+    } else if (fault === 'freeze') {
+      for (const child of processes) child.kill('SIGSTOP');
+    } else {
+      const method = fault === 'reset' ? 'cut' : 'silence';
+      for (const other of NODES) if (other !== node) this.#network[method](node, other);
+    }
+  }
+
+  async heal(): Promise<void> {
+    this.#network.heal();
+    for (const [node, processes] of this.#processes.entries()) {
+      for (const child of processes) child.kill('SIGCONT');
+      if (processes.length > 0) continue;
+      const cwd = join(this.#directory, `${node}`);
+      for (const [program, ...args] of this.#product.commands(node)) {
+        processes.push(
+          spawnTied(program!, args, { cwd, env: clientEnvironment(), stdio: 'ignore' }),
+        );
+      }
+    }
+    await this.leader();
+  }
+
+  async stop(): Promise<void> {
+    for (const node of NODES) await this.inject('kill', node);
+    await this.#network.close();
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  async #prepare(node: number): Promise<void> {
+    const directory = join(this.#directory, `${node}`);
+    mkdirSync(directory);
+    for (const [name, text] of Object.entries(this.#product.files(node))) {
+      writeFileSync(join(directory, name), `${text}\n`);
+    }
+    for (const ports of this.#product.proxied) {
+      await this.#network.proxy(ports[node]!, ports[node]!, {
+        host: PROXY,
+        endsOf: async (socket) => ({ dialler: await this.#nodeBehind(socket), target: node }),
+      });
+    }
+  }
+
+  /** The node that has opened this connection, or -1 for a client. */
+  async #nodeBehind({
+    remotePort = 0,
+    localPort = 0,
+    remoteAddress = '',
+  }: Socket): Promise<number> {
+    if (this.#product.sources) return this.#product.sources.indexOf(remoteAddress);
+    const hex = (port: number): string => port.toString(16).toUpperCase().padStart(4, '0');
+    const row = new RegExp(`:${hex(remotePort)} \\w+:${hex(localPort)}(?: +\\S+){6} +(\\d+)`);
+    const inode = row.exec(await socketTable())?.[1];
+    return this.#processes.findIndex((processes) =>
+      processes.some(({ pid }) => hasOpen(pid!, `socket:[${inode}]`)),
+    );
+  }
+}
+
+let nextTable: Promise<string> | undefined;
+
+/** A read costs about 10 ms, and nodes that are cut off connect all the time, so they share reads. */
+function socketTable(): Promise<string> {
+  nextTable ??= pass(60).then(() => {
+    nextTable = undefined;
+    return readFile('/proc/net/tcp', 'latin1');
+  });
+  return nextTable;
+}
+
+function hasOpen(pid: number, file: string): boolean {
+  return readdirSync(`/proc/${pid}/fd`).some((fd) => {
+    try {
+      return readlinkSync(`/proc/${pid}/fd/${fd}`) === file;
+    } catch {
+      // It was closed meanwhile.
+      return false;
+    }
+  });
+}

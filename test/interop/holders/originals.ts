@@ -1,0 +1,159 @@
+// The products whose protocols Lockstep speaks, as clusters of three.
+import assert from 'node:assert';
+import { JVM_FLAGS } from '../../support/java.ts';
+import { RawClient } from '../../support/redis.ts';
+import { SocketClient } from '../../support/zookeeper.ts';
+import { jars } from '../bridge/programs.ts';
+import { CONSUL } from '../consul/servers.ts';
+import { ETCD_NEWEST } from '../etcd-targets.ts';
+import { NODES, PROXY, type Product, portForEach } from './nodes.ts';
+
+async function get(port: number, path: string, init: RequestInit = {}): Promise<string> {
+  const response = await fetch(`http://127.0.0.1:${port}${path}`, init);
+  const text = await response.text();
+  assert(response.ok, text);
+  return text;
+}
+
+async function etcd(): Promise<Product> {
+  assert(ETCD_NEWEST, 'etcd is not installed; run .ci/install-clients');
+  const [client, peer] = [await portForEach(), await portForEach()];
+  return {
+    ports: { etcd: client },
+    proxied: [peer],
+    files: () => ({}),
+    commands: (node) => [
+      [
+        ETCD_NEWEST!,
+        `--name=n${node}`,
+        `--listen-client-urls=http://127.0.0.1:${client[node]}`,
+        `--advertise-client-urls=http://127.0.0.1:${client[node]}`,
+        `--listen-peer-urls=http://127.0.0.1:${peer[node]}`,
+        `--initial-advertise-peer-urls=http://${PROXY}:${peer[node]}`,
+        `--initial-cluster=${NODES.map((i) => `n${i}=http://${PROXY}:${peer[i]}`)}`,
+      ],
+    ],
+    async leads(node) {
+      await get(client[node]!, '/health');
+      const status = await get(client[node]!, '/v3/maintenance/status', { method: 'POST' });
+      const { header, leader } = JSON.parse(status);
+      return header.member_id === leader;
+    },
+  };
+}
+
+async function zookeeper(): Promise<Product> {
+  const [client, peer, election] = [await portForEach(), await portForEach(), await portForEach()];
+  return {
+    ports: { zookeeper: client },
+    proxied: [peer, election],
+    files: (node) => ({
+      myid: `${node + 1}`,
+      'zoo.cfg': [
+        ...['tickTime=2000', 'initLimit=10', 'syncLimit=5', 'dataDir=./.'],
+        ...[
+          'admin.enableServer=false',
+          'clientPortAddress=127.0.0.1',
+          `clientPort=${client[node]}`,
+        ],
+        ...NODES.map(
+          (i) => `server.${i + 1}=${i === node ? '127.0.0.1' : PROXY}:${peer[i]}:${election[i]}`,
+        ),
+      ].join('\n'),
+    }),
+    commands: () => [
+      [
+        ...['java', ...JVM_FLAGS, '-Xmx256m', '-Djava.net.preferIPv4Stack=true'],
+        ...['-cp', jars('zookeeper-java/lib')],
+        ...['org.apache.zookeeper.server.quorum.QuorumPeerMain', './zoo.cfg'],
+      ],
+    ],
+    async leads(node) {
+      const status = await SocketClient.word(`127.0.0.1:${client[node]}`, 'srvr');
+      assert.match(status, /Mode: /);
+      return status.includes('Mode: leader');
+    },
+  };
+}
+
+async function info(port: number, section: string): Promise<string> {
+  const client = await RawClient.open(port);
+  return client.call('INFO', section).finally(() => client.close());
+}
+
+/** Each node is a server and a Sentinel. */
+async function redis(): Promise<Product> {
+  const [server, sentinel] = [await portForEach(), await portForEach()];
+  const sources = NODES.map((node) => `127.0.1.${node + 1}`);
+  return {
+    sources,
+    ports: { sentinel },
+    proxied: [server, sentinel],
+    files: (node) => ({
+      'redis.conf': [
+        `bind-source-addr ${sources[node]}`,
+        ...['bind 127.0.0.1', `port ${server[node]}`, `replica-announce-ip ${PROXY}`],
+        ...['appendonly yes', 'appendfsync always', 'repl-diskless-sync-delay 0'],
+        node === 0 ? '' : `replicaof ${PROXY} ${server[0]}`,
+      ].join('\n'),
+      'sentinel.conf': [
+        `bind-source-addr ${sources[node]}`,
+        ...['bind 127.0.0.1', `port ${sentinel[node]}`, `sentinel announce-ip ${PROXY}`],
+        `sentinel monitor mymaster ${PROXY} ${server[0]} 2`,
+        // With the default of 30 s, no fault would be long enough for a failover.
+        'sentinel down-after-milliseconds mymaster 2000',
+        'sentinel failover-timeout mymaster 10000',
+      ].join('\n'),
+    }),
+    commands: () => [
+      ['redis-server', 'redis.conf'],
+      ['redis-server', 'sentinel.conf', '--sentinel'],
+    ],
+    async leads(node) {
+      const view = await info(sentinel[node]!, 'sentinel');
+      assert.match(view, /status=ok.*slaves=2,sentinels=3/);
+      const isNamed = view.includes(`:${server[node]},`);
+      const expected = isNamed ? /role:master/ : /master_link_status:up/;
+      assert.match(await info(server[node]!, 'replication'), expected);
+      return isNamed;
+    },
+  };
+}
+
+/** Raft and forwarded requests pass the proxy; gossip does not. */
+async function consul(): Promise<Product> {
+  const [http, server, gossip] = [await portForEach(), await portForEach(), await portForEach()];
+  const closed = { dns: -1, grpc: -1, serf_wan: -1 };
+  return {
+    ports: { consul: http },
+    proxied: [server],
+    files: (node) => ({
+      'consul.json': JSON.stringify({
+        server: true,
+        bootstrap_expect: 3,
+        node_name: `n${node}`,
+        data_dir: 'data',
+        bind_addr: '127.0.0.1',
+        client_addr: '127.0.0.1',
+        advertise_addr: PROXY,
+        serf_lan: PROXY,
+        ports: { http: http[node], server: server[node], serf_lan: gossip[node], ...closed },
+        retry_join: gossip.filter((_, i) => i !== node).map((port) => `${PROXY}:${port}`),
+        retry_interval: '1s',
+        disable_update_check: true,
+        performance: { raft_multiplier: 1 },
+        // A killed server comes back, so it stays a voter.
+        autopilot: { cleanup_dead_servers: false },
+      }),
+    }),
+    commands: () => [[CONSUL, 'agent', '-config-file', 'consul.json']],
+    async leads(node) {
+      await get(http[node]!, '/v1/catalog/nodes?consistent');
+      return (await get(http[node]!, '/v1/status/leader')).includes(`:${server[node]}`);
+    },
+  };
+}
+
+export const ORIGINALS: ReadonlyMap<string, () => Promise<Product>> = new Map(
+  Object.entries({ etcd, zookeeper, redis, consul }),
+);
