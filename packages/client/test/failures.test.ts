@@ -175,6 +175,9 @@ describe('an outage', () => {
     }
     await released;
     hold.assertHeld();
+    // The release is repeated after the outage, long before its lease would end.
+    wire.reset();
+    await expect.poll(() => member.queue('outage-other')).toEqual([]);
   });
 });
 

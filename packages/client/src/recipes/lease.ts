@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { ATTEMPT_MS, type CallOptions } from '../connection/connection.ts';
 import { isRefusal } from '../connection/failure.ts';
+import { UnreachableError } from '../errors.ts';
 import { GRANT, LEASE_EXISTS, REVOKE } from '../etcd.ts';
 import type { Renewable } from '../streams/renewals.ts';
 import type { Context } from './context.ts';
@@ -8,9 +9,10 @@ import { LeaseDeadline } from './lease-deadline.ts';
 
 /** Renew after this share of (TTL - margin): a quarter of the TTL with the default margin. */
 const RENEWAL_SHARE = 3 / 8;
-/** A revocation is tried while the lease may live, within these bounds. */
+/** A caller waits for a revocation while the lease may live, within these bounds. */
 const REVOKE_MS_MIN = 1000;
 const REVOKE_MS_MAX = 5000;
+const REVOKE_PAUSE_MS = 1000;
 
 /** The lease of one acquisition. Callers that shared a lease would share a key, and both hold. */
 export class Lease implements Renewable {
@@ -102,7 +104,7 @@ export class Lease implements Renewable {
     this.#context.renewals.forget(this);
   }
 
-  /** Deletes the lease and its key. Never rejects: if the cluster does not answer, they expire. */
+  /** Deletes the lease and its key. Never rejects: without an answer, it goes on in the background. */
   revoke(): Promise<void> {
     this.#revocation ??= this.#revoke();
     return this.#revocation;
@@ -115,7 +117,11 @@ export class Lease implements Renewable {
     const timeoutMs = Math.min(Math.max(this.expiresIn, REVOKE_MS_MIN), REVOKE_MS_MAX);
     const closer = (): Promise<void> => this.revoke();
     closers.add(closer);
-    await connection.call(REVOKE, { id: this.id }, { timeoutMs }).catch(() => undefined);
+    await connection.call(REVOKE, { id: this.id }, { timeoutMs }).catch((error) => {
+      if (!(error instanceof UnreachableError) || this.expiresIn === 0) return;
+      // The program may end during the pause. The lease then expires.
+      setTimeout(() => void this.#revoke(), REVOKE_PAUSE_MS).unref();
+    });
     closers.delete(closer);
   }
 }
