@@ -44,6 +44,7 @@ const { root } = protobuf.parse(`
   message GrantRequest { int64 ttl = 1; int64 id = 2; }
   message LeaseRequest { int64 id = 1; }
   message LeaseResponse { int64 id = 2; int64 ttl = 3; }
+  message MembersRequest { bool linearizable = 1; }
   message LoginRequest { string name = 1; string password = 2; }
   message LoginResponse { string token = 2; }
 `);
@@ -170,6 +171,11 @@ export const GRANT = leaseMethod<LeaseRequest & { ttl: number }>('Grant', 'Grant
 export const REVOKE = leaseMethod('Revoke');
 export const KEEP_ALIVE = leaseMethod('KeepAlive');
 export const TIME_TO_LIVE = leaseMethod('TimeToLive');
+export const MEMBERS = method<{ linearizable: true }, object>(
+  'Cluster/MemberList',
+  'MembersRequest',
+  'Empty',
+);
 export const LOGIN = method<{ name: string; password: string }, { token: string }>(
   'Auth/Authenticate',
   'LoginRequest',

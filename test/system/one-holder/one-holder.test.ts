@@ -1,5 +1,6 @@
 // What becomes of a request that is held up inside the cluster. All tests share three members.
 import { randomUUID } from 'node:crypto';
+import { connect } from '@lockstep/client';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ELECTION, LOCK } from '../../../packages/adapter-etcd/src/wire/api.ts';
 import { LATE_MS } from '../../../packages/model/src/arrival.ts';
@@ -167,6 +168,21 @@ it.each(['reset', 'delay'] as const)('a Sentinel client moves during a %s', asyn
   await pass(4000);
   const write = (): Promise<string> => within(client.set('moved', fault)).catch(String);
   await expect.poll(write, { interval: 250 }).toBe('OK');
+});
+
+it('our client does not take a lagging member for a cluster that was reset', async () => {
+  const [leader, lagging] = await pick('leader');
+  const endpoints = [leader, lagging].map(({ ports }) => `127.0.0.1:${ports.etcd}`);
+  const client = await connect({ endpoints, timeout: 60_000 });
+  onTestFinished(() => client.close());
+  await faulty.inject('delay', lagging);
+  const { token } = await client.lock('before-the-move', { ttl: 600_000 });
+  await faulty.inject('kill', leader);
+  const [hold] = await Promise.all([
+    client.lock('after-the-move', { ttl: 600_000 }),
+    pass(1000).then(() => faulty.heal()),
+  ]);
+  expect(hold.token).toBeGreaterThan(token);
 });
 
 it.each(ROLES)('a healthy %s applies the write of a client that closes at once', async (role) => {

@@ -4,7 +4,7 @@ import { checkMs, checkName, checkOptions } from '../arguments.ts';
 import { Limiter } from '../async/limiter.ts';
 import { settled, waitFor } from '../async/wait.ts';
 import { ClientClosedError, UnknownOutcomeError, UnreachableError } from '../errors.ts';
-import { LOGIN, type Method, TIME_TO_LIVE, TXN } from '../etcd.ts';
+import { LOGIN, MEMBERS, type Method, TIME_TO_LIVE, TXN } from '../etcd.ts';
 import { AddressOrder } from './address-order.ts';
 import { type Endpoint, endpointsOf } from './endpoints.ts';
 import {
@@ -238,6 +238,9 @@ export class Connection {
   async #askRevision(session: Session): Promise<void> {
     const { least } = this.#revisions;
     if (least === 0 || session.retired.aborted) return;
+    // An empty transaction needs no permission, but is a local read. So catch up first.
+    const caughtUp = await session.call(MEMBERS, { linearizable: true }, this.timeoutMs);
+    if (!('reply' in caughtUp) || session.retired.aborted) return;
     const outcome = await session.call(TXN, { success: [] }, this.timeoutMs);
     if ('reply' in outcome) this.#checkRevision(session, outcome.reply, least);
   }

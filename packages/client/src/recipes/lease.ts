@@ -104,7 +104,7 @@ export class Lease implements Renewable {
     this.#context.renewals.forget(this);
   }
 
-  /** Deletes the lease and its key. Never rejects: without an answer, it goes on in the background. */
+  /** Deletes the lease and its key. Never rejects: in an outage it goes on in the background. */
   revoke(): Promise<void> {
     this.#revocation ??= this.#revoke();
     return this.#revocation;
