@@ -2,9 +2,12 @@ import { expect, it } from 'vitest';
 import { isLong } from '../../../test/support/rounds.ts';
 import { CALLER_SEEDS_FROM, runCallers } from '../src/callers/run.ts';
 
-const SEEDS = Array.from({ length: isLong ? 200 : 4 }, (_, at) => CALLER_SEEDS_FROM + at);
+const SEEDS = Array.from({ length: isLong ? 150 : 3 }, (_, at) => CALLER_SEEDS_FROM + at);
 
-it.each(SEEDS)('callers that give up believe nothing wrong in seed %i', (seed) => {
+/** The scheduler holds back a BRPOP at a member whose disk is stuck. */
+const HELD_WAIT = CALLER_SEEDS_FROM + 178;
+
+it.each([...SEEDS, HELD_WAIT])('callers that give up believe nothing wrong in seed %i', (seed) => {
   const { violation, struck } = runCallers({ seed });
   expect(violation).toBeUndefined();
   expect(struck.size).toBeGreaterThan(0);

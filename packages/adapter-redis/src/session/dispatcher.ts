@@ -49,6 +49,8 @@ interface Parts {
   readonly lease: SessionLease;
 }
 
+type Wait = Pick<LoggedSlot, 'spec' | 'argv' | 'submittedMs'>;
+
 const mayOpenLease = ({ spec, held }: LoggedSlot): boolean =>
   spec.identified === true || held !== undefined;
 
@@ -68,6 +70,8 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
   #watching = 0;
   /** No later request starts until this one is answered. */
   blocking: Slot | undefined;
+  /** A blocking command for which the log has no room yet. Its time limit already runs. */
+  #heldWait: Wait | undefined;
   /** MONITOR has shown the waiting request. */
   #isShown = false;
   readonly #reads: ReadQueue;
@@ -111,11 +115,16 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
   /** The log cannot end a wait now. So it ends here: at its time limit, or if `isCutOff`. */
   endWait(isCutOff: boolean): void {
     const slot = this.queued;
-    if (slot?.spec.waitMs === undefined || slot.reply !== undefined) return;
-    const isDue = this.#waitLeftMs(slot) <= 0;
+    const wait = slot ?? this.#heldWait;
+    if (wait?.spec.waitMs === undefined || slot?.reply !== undefined) return;
+    const isDue = this.#waitLeftMs(wait) <= 0;
     if (!isDue && !isCutOff) return;
+    const reply = isDue ? (wait.spec.unserved ?? null) : NO_LEADER;
+    this.#heldWait = undefined;
     this.#core.waits.abandon(slot);
-    this.settle(slot, isDue ? (slot.spec.unserved ?? null) : NO_LEADER);
+    // The scheduler would hold the connection's next requests too.
+    if (slot === undefined) this.endWith(reply, 0);
+    else this.settle(slot, reply);
   }
 
   /** The leader could not reach this member at the waiter's turn. */
@@ -131,7 +140,7 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     slot.sequence = this.#session.flow.submit(slot.command!, slot);
   }
 
-  #waitLeftMs({ spec, argv = [], submittedMs }: LoggedSlot): number {
+  #waitLeftMs({ spec, argv = [], submittedMs }: Wait): number {
     try {
       const limitMs = spec.waitMs?.(argv) || Number.POSITIVE_INFINITY;
       return submittedMs + limitMs - this.#session.server.clock.monotonicMs();
@@ -151,6 +160,7 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     if (!this.#start(request)) return false;
     this.#preconditions.started();
     this.#isShown = false;
+    this.#heldWait = undefined;
     return true;
   }
 
@@ -267,8 +277,15 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
   }
 
   #write(spec: SessionCommand, request: Request, size: number): boolean {
-    if (this.#reading > 0 || !this.#session.maySubmit(kindOf(spec, request), size)) return false;
+    if (this.#reading > 0 || !this.#session.maySubmit(kindOf(spec, request), size)) {
+      if (this.#heldWait === undefined && spec.blocks?.(request.argv()) === true) {
+        const submittedMs = this.#session.server.clock.monotonicMs();
+        this.#heldWait = { spec, argv: request.argv(), submittedMs };
+      }
+      return false;
+    }
     const slot = this.#submit(spec, request, size, false);
+    if (this.#heldWait !== undefined) slot.submittedMs = this.#heldWait.submittedMs;
     if (spec.blocks?.(slot.argv ?? []) === true) this.blocking = slot;
     return true;
   }

@@ -234,6 +234,13 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'held-wait-outlasts-limit',
+    title: 'a wait that the scheduler holds back during an outage does not end',
+    firstSeed,
+    killedBy: ['WaitEnds'],
+    edits: [{ file: `${REDIS}/dispatcher.ts`, find: 'slot ?? this.#heldWait', replace: 'slot' }],
+  },
+  {
     name: 'wait-outlasts-limit',
     title: 'a member without a quorum does not end a wait at its limit',
     firstSeed,
