@@ -90,8 +90,8 @@ export const MEMBERSHIP: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/leader/leadership.ts',
-        find: 'return [...bootstrapCommands, ...level];',
-        replace: 'return bootstrapCommands;',
+        find: '[...seeds, ...level]',
+        replace: 'seeds',
       },
     ],
   },
