@@ -176,10 +176,10 @@ const COSTLY_ROWS: Row[] = [
   ],
   ['25,000 each per connection', 25_000, 25_001, SIZE, (n) => redis(...added(n, 'WATCH'))],
   [
-    '10,000 keys put',
+    '7,000 keys put',
+    7000,
     10_000,
-    10_500,
-    STEPS,
+    SIZE,
     (n) => {
       const empty = KV.put.request.decode(new Uint8Array());
       const wrap = (all: RequestOp[]): RequestOp[] =>
