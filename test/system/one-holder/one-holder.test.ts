@@ -249,3 +249,60 @@ it.each(['kill', 'delay'] as const)(
     }
   },
 );
+
+it.each([
+  'LOCK RELEASE KEY A',
+  'LOCK FORCE KEY',
+  'SET KEY A XX PX 1 FENCE',
+  'MULTI\r\nLOCK FORCE KEY\r\nEXEC',
+])('after a freeze, %j runs only for a client that is still connected', async (request) => {
+  const [member] = await pick('follower');
+  const key = `frozen-${request.length}`;
+  const [live, gone] = [await redisAt(member), await RawClient.open(member.ports.redis)];
+  await live.call('LOCK', 'ACQUIRE', key, 'A', 'EX', '600');
+  await faulty.inject('freeze', member);
+  gone.socket.end(`${request.replace('KEY', key)}\r\n`);
+  const waiting = live.call('INCR', `${key}-count`);
+  await pass(LIMIT_MS);
+  await faulty.heal();
+  expect(await waiting).toBe(1);
+  await drain(member);
+  gone.close();
+  expect(await live.call('PTTL', key)).toBeGreaterThan(60_000);
+});
+
+it('a member gives back what its waiters got while it was cut off, and ends a Lock', async () => {
+  const [member, other] = await pick('follower');
+  const [redis, holder, rival] = [await redisAt(other), await etcdAt(other), await etcdAt(member)];
+  const name = Buffer.from('given-back');
+  await holder.call(LOCK.lock, { name, lease: await holder.grant(600) });
+  const lock = rival.call(LOCK.lock, { name, lease: await rival.grant(600) }, 60_000).catch(String);
+  await expect.poll(async () => (await rival.prefix(`${name}/`)).kvs).toHaveLength(2);
+  const waits = [
+    (await redisAt(member)).call('BRPOP', 'given-back', '0'),
+    (await redisAt(member)).call('BRPOPLPUSH', 'given-back', 'in-progress', '0'),
+  ];
+  await untilBlocked(member, 2);
+  await faulty.inject('delay', member);
+  await redis.call('RPUSH', 'given-back', 'job', 'job');
+  expect(await Promise.all(waits)).toEqual([expect.any(Error), expect.any(Error)]);
+  expect(await lock).toContain('no leader');
+  await faulty.heal();
+  await drain(member);
+  expect(await redis.call('LRANGE', 'given-back', '0', '-1')).toEqual(['job', 'job']);
+  expect(await redis.call('EXISTS', 'in-progress')).toBe(0);
+  expect((await holder.prefix(`${name}/`)).kvs).toHaveLength(1);
+});
+
+it('a waiter that lost its turn during a short cut is served afterwards', async () => {
+  const [member, other] = await pick('follower');
+  const redis = await redisAt(other);
+  const job = (await redisAt(member)).call('BRPOP', 'passed-over', '60');
+  await untilBlocked(member, 1);
+  await faulty.inject('reset', member);
+  await redis.call('SET', 'noticed', '');
+  await redis.call('RPUSH', 'passed-over', 'job');
+  expect(await redis.call('LLEN', 'passed-over')).toBe(1);
+  await faulty.heal();
+  expect(await job).toEqual(['passed-over', 'job']);
+});

@@ -80,6 +80,22 @@ const redisWrite =
     };
   };
 
+/** The newer request changes no record. `KEY` stands for the key. */
+const redisLines =
+  (before: readonly string[], old: string, newer: string): Story =>
+  async (faulty, other, key) => {
+    const [first, second] = [await redisAt(faulty), await redisAt(other)];
+    const words = (line: string): string[] => line.replace('KEY', key).split(' ');
+    for (const line of before) await first.call(...words(line));
+    return {
+      giveUp: () => abandon('open', () => first.call(...words(old))),
+      carryOn: async () => expect(await second.call(...words(newer))).not.toBeInstanceOf(Error),
+      read: () => second.call('GET', key),
+    };
+  };
+
+const REENTER = 'LOCK ACQUIRE KEY me EX 600 REENTRANT';
+
 type Request = (path: string) => [op: number, body: Buffer];
 
 const zooKeeperWrite =
@@ -119,6 +135,12 @@ export const STORIES: Readonly<Record<string, Story>> = {
   'Redis INCR': redisWrite('closed', 'INCR'),
   'Redis DEL on an open socket': redisWrite('open', 'DEL'),
   'Redis SET on an open socket': redisWrite('open', 'SET', '2'),
+  'Redis SET before a DEL of nothing': redisLines([], 'SET KEY old', 'DEL KEY'),
+  'Redis release of one of two holds': redisLines(
+    [REENTER, REENTER],
+    'LOCK RELEASE KEY me',
+    'LOCK RELEASE KEY me',
+  ),
   'ZooKeeper delete': zooKeeperWrite(
     (path) => [Op.delete, body.delete(path)],
     (path) => [Op.create, body.create(path, 'new', EPHEMERAL)],
