@@ -1,12 +1,18 @@
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { expect, it } from 'vitest';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
 import { lockstep } from './run-command.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'lockstep-wrong-place-'));
+afterAll(() => rmSync(folder, { recursive: true }));
 
 it.for([
   ['status', 'no/such/backup'],
-  ['restore', 'no/such/backup', '--data-dir', 'no/such/data'],
-  ['restore', 'no/such/backup', '--data-dir', 'no/such/data', '--at-index', '9'],
+  ['restore', 'no/such/backup', '--data-dir', join(folder, 'data')],
+  ['restore', 'no/such/backup', '--data-dir', join(folder, 'data'), '--at-index', '9'],
 ])('snapshot %j names a path that does not exist', async (words) => {
   await expect(lockstep('snapshot', ...words)).rejects.toThrow('no/such/backup does not exist');
 });
