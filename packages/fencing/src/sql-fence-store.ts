@@ -29,6 +29,7 @@ export class SqlFenceStore implements FenceStore {
   readonly #queue = new GuardQueue();
   /** The marks that nested guards have raised in the current transaction. */
   readonly #nestedMarks: Mark[] = [];
+  #nestedFailure: ErrorOptions | undefined;
   #depth = 0;
 
   constructor(dialect: Dialect, query: Query) {
@@ -85,9 +86,16 @@ export class SqlFenceStore implements FenceStore {
     try {
       return await this.#transact(async () => {
         await this.#raise(mark);
-        return this.#inSavepoint(work);
+        const result = await this.#inSavepoint(work);
+        if (this.#nestedFailure === undefined) return result;
+        throw new Error(
+          'The work of a nested guard failed, so the whole transaction was rolled back. Run work ' +
+            'that may fail after the outer guard',
+          this.#nestedFailure,
+        );
       });
     } finally {
+      this.#nestedFailure = undefined;
       // A rollback may have undone these. A failure here must not hide the work's outcome.
       for (const nested of this.#nestedMarks.splice(0)) {
         await this.#transact(async () => {
@@ -100,7 +108,11 @@ export class SqlFenceStore implements FenceStore {
   async #guardNested<Result>(mark: Mark, work: () => Promise<Result>): Promise<Result> {
     await this.#raise(mark, raiseMark);
     this.#nestedMarks.push(mark);
-    return this.#inSavepoint(work);
+    return this.#inSavepoint(work).catch((cause: unknown) => {
+      // Its rollback has also undone whatever the outer work wrote meanwhile.
+      this.#nestedFailure ??= { cause };
+      throw cause;
+    });
   }
 
   #isInTransaction(): Promise<boolean> {

@@ -6,7 +6,7 @@ import {
   type SqlFenceStore,
   StaleTokenError,
 } from '../src/index.ts';
-import { serve } from './serve.ts';
+import { serve, signal } from './serve.ts';
 
 interface Connection {
   readonly store: SqlFenceStore;
@@ -48,7 +48,7 @@ export function testTransactions(dialect: Dialect, connect: () => Promise<Connec
     expect(await balances()).toEqual([100, 130]);
   });
 
-  it('nested guards commit together, and a failed one undoes its own writes', async () => {
+  it('nested guards commit together or not at all', async () => {
     const { store, run, balances } = await open();
     const transfer = (credit: () => Promise<unknown>) =>
       store.guard('from', 1, () => run(DEBIT).then(credit));
@@ -57,8 +57,29 @@ export function testTransactions(dialect: Dialect, connect: () => Promise<Connec
     await expect(transfer(failing)).rejects.toThrow('nonsense');
     await expect(transfer(() => credit().then(fail))).rejects.toThrow('no credit');
     expect(await balances()).toEqual([100, 100]);
-    await transfer(() => Promise.allSettled([failing(), credit()]));
+    const caught = transfer(() => Promise.allSettled([failing(), credit()]));
+    await expect(caught).rejects.toThrow('nested guard failed');
+    await transfer(credit);
     expect(await balances()).toEqual([70, 130]);
+  });
+
+  it('commits no half of a transfer that ran beside a failing nested guard', async () => {
+    const { store, run, balances } = await open();
+    const [started, debited] = [signal(), signal()];
+    const transfer = store.guard('from', 1, async () => {
+      const audit = store.guard('audit', 1, () => {
+        started.resolve();
+        return debited.promise.then(fail);
+      });
+      await started.promise;
+      await run(DEBIT);
+      debited.resolve();
+      await audit.catch(() => undefined);
+      await run(CREDIT);
+    });
+    const outcome = await transfer.catch(String);
+    expect(await balances()).toEqual([100, 100]);
+    expect(outcome).toContain('nested guard failed');
   });
 
   it('one request passes two nested fences', async () => {
