@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import pg from 'pg';
-import { afterAll, beforeAll, describe, it } from 'vitest';
+import { afterAll, beforeAll, describe, it, type TestContext } from 'vitest';
 import { lockstep } from '../../../apps/lockstep/test/run-command.ts';
 import { Cluster } from '../../support/cluster.ts';
-import { freePort } from '../../support/ports.ts';
+import { freePorts } from '../../support/ports.ts';
 import { type PostgresqlOnTcp, startPostgresqlOnTcp } from '../../support/postgresql.ts';
 import { spawnTied } from '../../support/processes.ts';
 import { isLong } from '../../support/rounds.ts';
@@ -15,11 +15,12 @@ import { pass, until } from '../../support/until.ts';
 import { LANGUAGES, PROTOCOLS, type Protocol } from './languages.ts';
 import { etcdKey, listedLock } from './observer.ts';
 
-const DEFAULT_PORTS: Record<Protocol, number> = {
-  redis: 6379,
-  etcd: 2379,
-  zookeeper: 2181,
-  consul: 8500,
+/** Of the three members of `lockstep demo`. */
+const DEMO_PORTS: Record<Protocol, number[]> = {
+  redis: [6379, 26379, 36379],
+  etcd: [2379, 22379, 32379],
+  zookeeper: [2181, 22181, 32181],
+  consul: [8500, 28500, 38500],
 };
 /** The pages ask for 10 seconds, which Consul doubles. */
 const leaseMs = (protocol: Protocol): number => (protocol === 'consul' ? 20_000 : 10_000);
@@ -94,18 +95,21 @@ describe.runIf(isLong).each(LANGUAGES)('the page for $name', (language) => {
   let fenceSql: string;
 
   beforeAll(async () => {
-    const consul = await freePort();
-    cluster = await Cluster.start(1, ['--listen-consul', `127.0.0.1:${consul}`]);
+    const consul = await freePorts(3);
+    cluster = await Cluster.start(3, [], {
+      env: (name) => ({ LOCKSTEP_LISTEN_CONSUL: `127.0.0.1:${consul[Number(name[1]) - 1]}` }),
+    });
     database = await startPostgresqlOnTcp();
     directory = join(cluster.directory, 'shop');
-    const ports = { ...cluster.members[0]!.ports, consul };
+    const ports = cluster.members.map((one, at) => ({ ...one.ports, consul: consul[at] }));
     const blocks = page.matchAll(
       new RegExp(`\`\`\`${language.name}\n(\\S+ (.*)\n[^]*?)\`\`\``, 'g'),
     );
     for (const [, text, name] of blocks) {
-      const moved = text!.replace(/\b\d{4}\b/g, (number) => {
-        const protocol = PROTOCOLS.find((one) => DEFAULT_PORTS[one] === Number(number));
-        return protocol === undefined ? number : String(ports[protocol]);
+      const moved = text!.replace(/\b\d{4,5}\b/g, (number) => {
+        const protocol = PROTOCOLS.find((one) => DEMO_PORTS[one].includes(Number(number)));
+        if (protocol === undefined) return number;
+        return String(ports[DEMO_PORTS[protocol].indexOf(Number(number))]![protocol]);
       });
       if (moved === text && !/^stock/i.test(name!)) throw new Error(`${name} names no known port`);
       mkdirSync(dirname(join(directory, name!)), { recursive: true });
@@ -116,13 +120,15 @@ describe.runIf(isLong).each(LANGUAGES)('the page for $name', (language) => {
   });
   afterAll(() => Promise.all([cluster?.stop(), database?.stop()]));
 
-  it.concurrent.for(PROTOCOLS)('%s', async (protocol, { expect, onTestFinished }) => {
+  let shops = 0;
+  async function openShop(protocol: Protocol, onTestFinished: TestContext['onTestFinished']) {
+    const name = `shop${shops++}`;
     const address = `postgresql://127.0.0.1:${database.port}`;
     const admin = new pg.Client(`${address}/postgres?user=postgres`);
     await admin.connect();
-    await admin.query(`CREATE DATABASE ${protocol} TEMPLATE template0 ENCODING 'UTF8'`);
+    await admin.query(`CREATE DATABASE ${name} TEMPLATE template0 ENCODING 'UTF8'`);
     await admin.end();
-    const url = `${address}/${protocol}?user=postgres`;
+    const url = `${address}/${name}?user=postgres`;
     const db = new pg.Client(url);
     await db.connect();
     onTestFinished(() => db.end());
@@ -141,6 +147,11 @@ describe.runIf(isLong).each(LANGUAGES)('the page for $name', (language) => {
       onTestFinished(() => seller.kill());
       return seller;
     };
+    return { books, heldTokens, release, start };
+  }
+
+  it.concurrent.for(PROTOCOLS)('%s', async (protocol, { expect, onTestFinished }) => {
+    const { books, heldTokens, release, start } = await openShop(protocol, onTestFinished);
 
     // A working holder keeps the lock for longer than one lease, while another program waits.
     const first = start();
@@ -185,5 +196,43 @@ describe.runIf(isLong).each(LANGUAGES)('the page for $name', (language) => {
     last.child.stdin!.end();
     await last.until(() => last.exitCode !== undefined);
     expect([last.exitCode, await heldTokens()], last.output).toEqual([0, []]);
+  });
+
+  it('holders and waiters outlast a stop and a kill of each member', async (context) => {
+    const { expect, onTestFinished } = context;
+    let ready = 0;
+    let isOver = false;
+    async function trade(protocol: Protocol) {
+      const { books, heldTokens, start } = await openShop(protocol, onTestFinished);
+      const holder = start();
+      const token = await holder.holds().finally(() => ready++);
+      const waiter = start();
+      let sales = 0;
+      for (; !isOver; sales++) {
+        expect(await holder.sell(), holder.output).toBe(true);
+        await pass(500);
+      }
+      expect([await books(), await heldTokens(), waiter.prompts]).toEqual([
+        1000 - sales,
+        [token],
+        [],
+      ]);
+      holder.child.stdin!.end();
+      expect(await waiter.holds()).toBeGreaterThan(token);
+      expect(await waiter.sell(), waiter.output).toBe(true);
+    }
+    const failures = PROTOCOLS.map((one) => trade(one).catch((error) => `${one}: ${error}`));
+    await until(() => ready === PROTOCOLS.length, 120_000);
+    for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+      for (const member of cluster.members) {
+        await member.stop(signal);
+        // The first member stays away for longer than a lease, so waiting for it does not help.
+        await pass(member === cluster.members[0] ? leaseMs('consul') + 2000 : 3000);
+        member.start();
+        await cluster.allHealthy();
+      }
+    }
+    isOver = true;
+    expect((await Promise.all(failures)).filter(Boolean)).toEqual([]);
   });
 });
