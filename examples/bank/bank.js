@@ -4,7 +4,7 @@ const { fenceTransaction } = require('@lockstep/fencing');
 const { Pool } = require('pg');
 
 exports.openBank = async (endpoints, ttl = 15_000) => {
-  const client = await connect({ endpoints });
+  const client = await connect({ endpoints, timeout: 60_000 });
   // The timeout frees the rows of a holder that pauses inside its transaction.
   const pool = new Pool({
     connectionString: process.env.DATABASE_URL,
