@@ -3,12 +3,12 @@ const { connect } = require('@lockstep/client');
 const { fenceTransaction } = require('@lockstep/fencing');
 const { Pool } = require('pg');
 
-exports.openBank = async (endpoints, ttl = 15_000) => {
+exports.openBank = async (endpoints) => {
   const client = await connect({ endpoints, timeout: 60_000 });
   // The timeout frees the rows of a holder that pauses inside its transaction.
   const pool = new Pool({
     connectionString: process.env.DATABASE_URL,
-    idle_in_transaction_session_timeout: ttl,
+    idle_in_transaction_session_timeout: 15_000,
   });
   pool.on('error', console.error).on('connect', (db) => db.on('error', console.error));
 
@@ -38,7 +38,7 @@ exports.openBank = async (endpoints, ttl = 15_000) => {
     if (!id || from === to || ![from, to, amount].every((n) => Number.isInteger(n) && n > 0)) {
       throw new RangeError('A transfer needs an id, two accounts and a positive whole amount');
     }
-    return client.withLocks([`account:${from}`, `account:${to}`], { ttl }, async (hold) => {
+    return client.withLocks([`account:${from}`, `account:${to}`], async (hold) => {
       const read = async (db) => [await balance(from, db), await balance(to, db)];
       const [source, target] = await fenced(hold, read);
       await approve();
@@ -55,7 +55,7 @@ exports.openBank = async (endpoints, ttl = 15_000) => {
 
   /** One process at a time records the total, until it closes. */
   const audit = () =>
-    client.lead('audits', { ttl }, async (leadership) => {
+    client.lead('audits', async (leadership) => {
       const sql = 'INSERT INTO audits (token, total) SELECT $1, sum(balance) FROM accounts';
       while (true) {
         await fenced(leadership, (db) => db.query(sql, [leadership.token])).catch(console.error);

@@ -2,9 +2,9 @@ const { createServer } = require('node:http');
 const { json } = require('node:stream/consumers');
 const { openBank } = require('./bank.js');
 
-const { ENDPOINTS, PORT = 8080, TTL = 15_000 } = process.env;
+const { ENDPOINTS, PORT = 8080 } = process.env;
 
-openBank(ENDPOINTS, Number(TTL)).then((bank) => {
+openBank(ENDPOINTS).then((bank) => {
   const server = createServer(async (request, response) => {
     try {
       response.end(await bank.transfer({ ...(await json(request)) }));
