@@ -41,6 +41,8 @@ export class Caller {
   /** The share of closes and cancellations that arrive only after the fault. */
   stuckShare: number;
   #visit: Visit | undefined;
+  /** The visits whose close is stuck. */
+  readonly #unclosed = new Set<Visit>();
 
   constructor(stage: Stage, name: string) {
     this.stage = stage;
@@ -58,6 +60,8 @@ export class Caller {
       const others = this.stage.members.filter((member) => member !== last?.member);
       if (others.length === 0) yield* this.stage.sleep(100);
       else this.#visit = { member: this.stream.pick(others) };
+      // A network that carries a new connection also carries the old one's close.
+      for (const old of this.#unclosed) if (old.member === this.#visit?.member) this.#close(old);
     }
   }
 
@@ -79,13 +83,18 @@ export class Caller {
     visit.failure = why;
     const isStuck = this.stream.chance(this.stuckShare);
     this.#trace(() => `leaves: ${why}${isStuck ? ', and its close is stuck' : ''}`);
-    this.stage.after(isStuck ? this.stream.below(2 * this.stage.faults.remainingMs) : 0, () => {
-      visit.cancel?.();
-      visit.redis?.socket.finish();
-      visit.zookeeper?.socket.finish();
-      // gRPC cancels a call, and keeps the connection.
-      this.stage.after(this.stream.pick([0, 20_000]), () => visit.etcd?.close());
-    });
+    this.#unclosed.add(visit);
+    const stuckMs = isStuck ? this.stream.below(2 * this.stage.faults.remainingMs) : 0;
+    this.stage.after(stuckMs, () => this.#close(visit));
+  }
+
+  #close(visit: Visit): void {
+    if (!this.#unclosed.delete(visit)) return;
+    visit.cancel?.();
+    visit.redis?.socket.finish();
+    visit.zookeeper?.socket.finish();
+    // gRPC cancels a call, and keeps the connection.
+    this.stage.after(this.stream.pick([0, 20_000]), () => visit.etcd?.close());
   }
 
   etcd<Q, S>(rpc: Rpc<Q, S>, fields: Partial<Q>): Task<S | undefined> {

@@ -1,5 +1,5 @@
 import { Caller } from './caller.ts';
-import { type Belief, type Lock, RECIPES } from './recipes.ts';
+import { type Belief, RECIPES } from './recipes.ts';
 import type { Stage } from './stage.ts';
 import type { Task } from './task.ts';
 
@@ -56,7 +56,10 @@ export class Contest {
         // After a failure, the next hold outlasts the request that was given up.
         const hasFailed = lastVisit.failure !== undefined;
         lastVisit = yield* caller.visit();
-        yield* this.#hold(caller, lock, belief, stream.chance(hasFailed ? 0.8 : 0.2));
+        yield* this.#hold(caller, belief, stream.chance(hasFailed ? 0.8 : 0.2));
+        // Some programs ignore a failed release, and lock again.
+        const isReleased = (yield* lock.release()) !== undefined;
+        if (!isReleased && (isLast || stream.chance(0.5))) yield* caller.insist(lock.release);
         if (isLast) return;
       }
       const isEager = lastVisit.failure !== undefined && stream.chance(0.6);
@@ -64,7 +67,7 @@ export class Contest {
     }
   }
 
-  *#hold(caller: Caller, lock: Lock, belief: Belief, outlastsFault: boolean): Task {
+  *#hold(caller: Caller, belief: Belief, outlastsFault: boolean): Task {
     const { stage, stream, name } = caller;
     for (const [other, believes] of this.#beliefs) {
       if (believes() && belief()) {
@@ -77,7 +80,6 @@ export class Contest {
     yield* stage.sleep(stream.exponential(30) + (outlastsFault ? stage.faults.remainingMs : 0));
     this.#beliefs.delete(caller);
     yield* caller.aim();
-    yield* caller.insist(lock.release);
   }
 
   /** Gives up after one attempt, and keeps its lease. */
@@ -88,9 +90,12 @@ export class Contest {
     const visit = yield* caller.visit();
     const [replies, sentMs] = [visit.etcd?.replies, stage.world.nowMs];
     const belief = yield* lock.acquire();
-    if (belief !== undefined) return yield* this.#hold(caller, lock, belief, false);
+    if (belief !== undefined) yield* this.#hold(caller, belief, false);
+    if (belief !== undefined || !CLEANED_UP.includes(this.#name)) {
+      yield* caller.insist(lock.release);
+      return;
+    }
     stage.oracle.count('claims abandoned');
-    if (!CLEANED_UP.includes(this.#name)) return void (yield* caller.insist(lock.release));
     // A member cannot clean up what it has forgotten, or has granted before it saw the close.
     const isOnItsOwn = (): boolean =>
       !visit.member.isOpen ||

@@ -74,7 +74,8 @@ export class Stage {
   }
 
   get #hasFormed(): boolean {
-    return this.faults.struck.size > 0 || this.nodes.every(({ replica }) => replica?.serving);
+    if (this.faults.struck.size > 0) return true;
+    return this.nodes.every(({ replica }) => replica?.state.appliedIndex);
   }
 
   *#listed(name: string, program: Task): Task {
