@@ -27,6 +27,7 @@ import { ProcedureId } from './ids.ts';
 export interface Seen {
   /** 0: the command is never outdated. */
   readonly revision: Revision;
+  /** Infinity from feature level 6, where the leader decides what is late. */
   readonly time: ClusterTimeMs;
   readonly term: Term;
 }
@@ -66,7 +67,8 @@ export function encodeTxn({ seen, operations, insists }: Txn, principal?: Princi
 function isOutdated(tx: Transaction, { seen, insists }: Txn, draft: Draft): boolean {
   if (seen.revision === 0) return false;
   // Cluster time does not advance without a leader, so the term is checked too.
-  const isLate = tx.time - seen.time > LATE_MS || tx.entryTerm !== seen.term;
+  const isOld = tx.time - seen.time > LATE_MS || tx.entryTerm !== seen.term;
+  const isLate = isOld && Number.isFinite(seen.time);
   if (insists && !isLate) return false;
   for (const key of draft.changedKeys) {
     if (draft.endsHold(key) && holdOf(tx, key)!.modRevision > seen.revision) return true;

@@ -3,7 +3,7 @@ import { countWork, WORK } from '@lockstep/model/internal';
 import type { Caller } from '@lockstep/replica';
 import { OVERTAKING_LEVEL } from '@lockstep/state-machine/internal';
 import { TENANT_FULL } from '@lockstep/tenants';
-import { encodeTxn, NEVER_OUTDATED, type TxnResult } from '../procedures/txn.ts';
+import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
 import { TXN_REVISED_LEVEL } from '../state/keyspaces.ts';
 import type { Operation } from '../state/operation.ts';
 import type { Evaluation } from '../state/verbs.ts';
@@ -36,7 +36,12 @@ export interface Write<R> {
   /** Answers a command that was not applied. Default: the reply is sent. */
   refused?(reply: Reply): void;
   readonly appliedLate?: Caller['appliedLate'];
+  /** For a further attempt: that of the first. */
+  readonly arrival?: Caller['arrival'];
 }
+
+const arrivalOf = (call: Call): Caller['arrival'] =>
+  call.arrival ?? call.flow?.client.input.before(0);
 
 class CallOwner implements Caller {
   readonly #call: Call;
@@ -62,11 +67,7 @@ export function submit<R>({ queries }: Context, call: Call, write: Write<R>): vo
   // Each operation was parsed from JSON, and is decoded again at apply.
   const work = (write.operations ?? 1) * WORK.step;
   countWork(work);
-  const caller = new CallOwner(
-    call,
-    call.arrival ?? flow.client.input.before(0),
-    write.appliedLate,
-  );
+  const caller = new CallOwner(call, write.arrival ?? arrivalOf(call), write.appliedLate);
   flow.write(write.kind, bytes, () => {
     // A call's own flow closes soon after its client has left. The shared flow does not.
     if (call.isAbandoned && call.flow === undefined) return;
@@ -89,7 +90,6 @@ function kindOf(operations: readonly Operation[]): string {
 }
 
 /**
- * Only below feature level 6, where apply does not undo overtaken commands by itself.
  * These attempts give way to any acquire that the member has not seen, in case the client has left.
  * Busy locks can overtake them all, so as many further attempts insist.
  */
@@ -109,20 +109,23 @@ export function submitTxn(
   operations: readonly Operation[],
   answer: (evaluation: Evaluation) => Reply,
   tries = 1,
+  arrival = arrivalOf(call),
 ): void {
   const insists = tries > YIELDING_TRIES;
   submit<TxnResult>(context, call, {
     kind: kindOf(operations),
     operations: operations.length,
+    arrival,
     encode(principal) {
       const { revision, time, appliedTerm: term, featureLevel } = context.replica.state;
-      const seen = featureLevel < OVERTAKING_LEVEL ? { revision, time, term } : NEVER_OUTDATED;
+      const isTimed = featureLevel < OVERTAKING_LEVEL;
+      const seen = { revision, time: isTimed ? time : Number.POSITIVE_INFINITY, term };
       return encodeTxn({ seen, operations, insists }, principal);
     },
     applied(result) {
       if (result !== 'outdated') call.reply(answer(result));
       else if (tries < triesMax(context) && !call.isAbandoned)
-        submitTxn(context, call, operations, answer, tries + 1);
+        submitTxn(context, call, operations, answer, tries + 1, arrival);
       else call.reply(OVERTAKEN);
     },
   });
