@@ -4,10 +4,10 @@ import { CALLER_SEEDS_FROM, runCallers } from '../src/callers/run.ts';
 
 const SEEDS = Array.from({ length: isLong ? 150 : 3 }, (_, at) => CALLER_SEEDS_FROM + at);
 
-/** The scheduler holds back a BRPOP at a member whose disk is stuck. */
-const HELD_WAIT = CALLER_SEEDS_FROM + 178;
+/** A leader restarts at once; the scheduler holds a wait; a snapshot hides a waiter. */
+const REGRESSIONS = [40_000_076, 40_004_918, 40_108_701];
 
-it.each([...SEEDS, HELD_WAIT])('callers that give up believe nothing wrong in seed %i', (seed) => {
+it.each([...SEEDS, ...REGRESSIONS])('callers that give up believe nothing wrong in seed %i', (seed) => {
   const { violation, struck } = runCallers({ seed });
   expect(violation).toBeUndefined();
   expect(struck.size).toBeGreaterThan(0);
