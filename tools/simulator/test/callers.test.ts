@@ -4,10 +4,14 @@ import { CALLER_SEEDS_FROM, runCallers } from '../src/callers/run.ts';
 
 const SEEDS = Array.from({ length: isLong ? 150 : 3 }, (_, at) => CALLER_SEEDS_FROM + at);
 
-/** A leader restarts at once; the scheduler holds a wait; a snapshot hides a waiter. */
-const REGRESSIONS = [40_000_076, 40_004_918, 40_108_701];
+const REGRESSIONS = [
+  40_000_076, // A leader restarts at once.
+  40_001_490, // A clean-up is submitted as a new incarnation begins.
+  40_004_918, // The scheduler holds a wait.
+  40_108_701, // A snapshot hides a waiter.
+];
 
-it.each([...SEEDS, ...REGRESSIONS])('callers that give up believe nothing wrong in seed %i', (seed) => {
+it.each([...SEEDS, ...REGRESSIONS])('callers believe nothing wrong in seed %i', (seed) => {
   const { violation, struck } = runCallers({ seed });
   expect(violation).toBeUndefined();
   expect(struck.size).toBeGreaterThan(0);

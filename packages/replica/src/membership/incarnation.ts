@@ -104,9 +104,10 @@ export class IncarnationKeeper {
       return;
     }
     // Notified adapters may submit at once, and the hello must get the first sequence.
-    const cleanUps = loop.forwarder.restart(next);
-    this.hello();
-    for (const command of cleanUps) loop.forwarder.cleanUp(command);
+    loop.forwarder.restart(next, (cleanUps) => {
+      this.hello();
+      for (const command of cleanUps) loop.forwarder.cleanUp(command);
+    });
     this.#renewing = false;
     loop.renewals.abandon('NOT_READY', next);
     loop.subscribers.changed();

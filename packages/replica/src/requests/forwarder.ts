@@ -273,8 +273,11 @@ export class Forwarder {
     this.resend(nowMs);
   }
 
-  /** Fails the old incarnation's commands, and returns its clean-ups. Sequences restart at 1. */
-  restart(incarnation: Incarnation): Uint8Array[] {
+  /**
+   * Fails the old incarnation's commands. Sequences restart at 1. `begin` gets the old clean-ups,
+   * and runs before the waiters, which may submit more.
+   */
+  restart(incarnation: Incarnation, begin?: (cleanUps: Uint8Array[]) => void): void {
     invariant(incarnation > this.#incarnation, `incarnation ${incarnation} is not newer`);
     this.#incarnation = incarnation;
     const cleanUps: Uint8Array[] = [];
@@ -282,8 +285,7 @@ export class Forwarder {
       const { waiter, command } = this.pending.get(sequence)!;
       if (waiter === CLEAN_UP) cleanUps.push(command);
     }
-    this.abandon('NOT_READY');
-    return cleanUps;
+    this.abandon('NOT_READY', () => begin?.(cleanUps));
   }
 
   /** Called when this member has been removed: none of its commands will apply. */
@@ -293,12 +295,14 @@ export class Forwarder {
   }
 
   /** Fails all commands: with UNKNOWN_OUTCOME if a leader may hold them, otherwise with `code`. */
-  abandon(code: 'NOT_READY' | 'STOPPING'): void {
+  abandon(code: 'NOT_READY' | 'STOPPING', beforeWaiters?: () => void): void {
     this.#next = 1;
     this.#unhurried = 1;
     this.#expired = 1;
     this.#bytesHanded = 0;
-    for (const { waiter, handed } of this.pending.reset()) {
+    const abandoned = this.pending.reset();
+    beforeWaiters?.();
+    for (const { waiter, handed } of abandoned) {
       waiter?.failed(new LockstepError(handed ? 'UNKNOWN_OUTCOME' : code));
     }
   }
