@@ -12,6 +12,7 @@ import {
   type Sequence,
   type Timer,
 } from '@lockstep/model';
+import { LATE_MS } from '@lockstep/model/internal';
 import {
   type ClientCounts,
   type Clients,
@@ -379,6 +380,21 @@ export class RedisServer implements EventSink {
       if (session.isAuthor) session.end();
       else session.destroy();
     }
+  }
+
+  /** @deprecated The replica dates requests by itself. */
+  get stalls(): {
+    mayBeStale(readMs: number): boolean;
+    afterBacklog(done: () => void): void;
+    close(): void;
+  } {
+    const { replica, clock } = this.context;
+    const { arrivals }: ConstructorParameters<typeof Clients>[0] = replica;
+    return {
+      mayBeStale: (readMs) => readMs - (arrivals?.now().earliestMs ?? readMs) > LATE_MS,
+      afterBacklog: (done) => void clock.setTimer(5, () => clock.setTimer(5, done)),
+      close: () => {},
+    };
   }
 
   /** A snapshot was installed: messages were missed, and waits may have ended unnoticed. */
