@@ -83,6 +83,12 @@ export class Connection {
     socket.on('close', (code, reason) => {
       this.#closeOnce(this.#reason || reason.toString() || `the peer disconnected (${code})`);
     });
+    // ws reports a dead peer some iterations later. Meanwhile its waiters would be given jobs.
+    for (const event of ['end', 'error']) {
+      tcp.prependOnceListener(event, () => {
+        if (socket.readyState === socket.OPEN) this.#closeOnce('the peer disconnected (1006)');
+      });
+    }
     if (dialled) this.#socket.send(encodeHandshake(own));
   }
 

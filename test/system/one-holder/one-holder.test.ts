@@ -102,6 +102,8 @@ it.each(ROLES)('no job goes to the waiters of a killed %s', async (role) => {
   await untilBlocked(member, 5);
   const producer = await redisAt(other);
   await faulty.inject('kill', member);
+  // The proxy between the members runs in this process, and passes the close on a little later.
+  if (role === 'follower') await drain(other);
   const jobs = upTo(8).map(String);
   for (const job of jobs) expect(await producer.call('RPUSH', key, job)).toBeTypeOf('number');
   const left = async (): Promise<Reply[]> =>
