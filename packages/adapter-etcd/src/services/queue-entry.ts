@@ -6,7 +6,7 @@ import type { Subscriber } from '../local/hub.ts';
 import { CommandReply, type EtcdServer } from '../local/server.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
 import type { TxnResult } from '../procedures/txn.ts';
-import { ETCD, type EtcdRecord } from '../state/keyspace.ts';
+import { ETCD, type EtcdRecord, valueBytes } from '../state/keyspace.ts';
 import { leaseHex } from '../state/locks/recognize.ts';
 import { writeTxn } from '../state/operation.ts';
 import { type Call, type Done, type RpcError, rpcError } from '../wire/call.ts';
@@ -167,17 +167,19 @@ export class QueueEntry {
       this.#revision === 0
         ? ifCreatedAt(this.key, 0, put, again)
         : ifCreatedAt(this.key, this.#revision, again);
+    const repeat = this.#revision === 0 ? this.#holdersRepeat() : undefined;
     this.#isEntering = true;
     const reply = txnReply((error, result) => {
       this.#isEntering = this.#isSubmitted = false;
       const step = result?.results[0];
       if (step?.kind === 'put') this.#notePut(step.put.previous?.modRevision ?? 0);
+      else if (repeat !== undefined && result !== undefined) this.#noteHeld();
       if (error !== undefined) this.#finish(error);
       else if (this.#call.cancelled) this.#leave();
       else this.#look();
     });
     const writer = this.#server.command(ProcedureId.Txn, this.#call);
-    writeTxn(writer, request);
+    writeTxn(writer, repeat ?? request);
     const waiter: LateWaiter = {
       submitted: () => {
         this.#isSubmitted = true;
@@ -189,10 +191,34 @@ export class QueueEntry {
     this.#server.submit(writer, waiter, (error) => this.#finish(error));
   }
 
+  /** As in etcd, a holder that asks again writes nothing, unless its key has changed meanwhile. */
+  #holdersRepeat(): TxnRequest | undefined {
+    const { value, leaseId } = this.#request;
+    const record = this.#own();
+    if (record === undefined || !this.#keys.wasGranted(record)) return undefined;
+    if (!value.equals(valueBytes(record.value))) return undefined;
+    const hasChanged = {
+      result: Compare_CompareResult.NOT_EQUAL,
+      target: Compare_CompareTarget.MOD,
+      key: keyBytes(this.key),
+      modRevision: record.modRevision,
+      rangeEnd: Buffer.alloc(0),
+    };
+    const success = putOperation(this.key, value, leaseId, { prevKv: true, ignoreValue: false });
+    return { compare: [hasChanged], success, failure: [] };
+  }
+
+  #noteHeld(): void {
+    this.#entered = this.#server.replica.state.revision;
+    this.#revision = this.#own()?.createRevision ?? 0;
+    this.#wasFirst = true;
+  }
+
   #notePut(replaced: Revision): void {
     const record = this.#own();
     if (record === undefined) return;
-    this.#entered ||= this.#server.replica.state.revision;
+    // etcd reports the revision at which a repeated call found its key.
+    this.#entered ||= replaced === 0 ? this.#server.replica.state.revision : record.modRevision - 1;
     this.#revision = record.createRevision;
     this.#wasFirst = replaced !== 0 && this.#predecessor() === undefined;
     const { writes } = this.#server.connectionOf(this.#call);
@@ -225,7 +251,7 @@ export class QueueEntry {
         this.#enter();
         return;
       }
-      this.#shared.isUnused = false;
+      this.#keys.granted(this.#shared);
       this.#finish(undefined, {
         key: this.key,
         revision: this.#revision,

@@ -15,7 +15,12 @@ import type { EtcdRecord } from '../state/keyspace.ts';
 import { writeTxn } from '../state/operation.ts';
 import { keyBytes } from './replies.ts';
 
-const CLEAN_UPS_MAX = 4096;
+const REVISIONS_MAX = 4096;
+
+function remember(revisions: Set<Revision>, revision: Revision): void {
+  if (revisions.add(revision).size > REVISIONS_MAX)
+    revisions.delete(revisions.values().next().value!);
+}
 
 /** What this member's Lock and Campaign calls know of one contender's key. */
 export class QueueKey {
@@ -27,7 +32,7 @@ export class QueueKey {
 }
 
 /**
- * Calls with one name and lease share a key, and a retry can be on any member. So every call puts
+ * Calls with one name and lease share a key, and a retry can be on any member. So a call puts
  * the key, and the last call to leave deletes an unused key only if no call has put it since.
  */
 export class QueueKeys {
@@ -35,6 +40,8 @@ export class QueueKeys {
   readonly #keys = new NameMap<QueueKey>();
   /** The mod revisions that the newest clean-ups expect. A put can get in before its clean-up. */
   readonly #cleanUps = new Set<Revision>();
+  /** The mod revisions of the newest grants. No member deletes a key that was granted. */
+  readonly #grants = new Set<Revision>();
 
   constructor(server: EtcdServer) {
     this.leader = new LeaderMonitor(server);
@@ -57,15 +64,22 @@ export class QueueKeys {
     this.leave(key, flow);
   }
 
+  granted(shared: QueueKey): void {
+    shared.isUnused = false;
+    if (shared.written !== undefined) remember(this.#grants, shared.written.modRevision);
+  }
+
+  wasGranted({ modRevision }: EtcdRecord): boolean {
+    return this.#grants.has(modRevision);
+  }
+
   leave(key: ByteString, flow: Flow): void {
     const shared = this.#keys.get(key)!;
     if (--shared.calls > 0) return;
     this.#keys.delete(key);
     if (!shared.isUnused) return;
     const { modRevision } = shared.written!;
-    if (this.#cleanUps.add(modRevision).size > CLEAN_UPS_MAX) {
-      this.#cleanUps.delete(this.#cleanUps.values().next().value!);
-    }
+    remember(this.#cleanUps, modRevision);
     const range = { key: keyBytes(key), rangeEnd: Buffer.alloc(0) };
     const isUnchanged = {
       ...range,
