@@ -1,4 +1,4 @@
-import { type MemberId, NO_MEMBER, probe } from '@lockstep/model';
+import { invariant, type MemberId, NO_MEMBER, probe } from '@lockstep/model';
 import type { VoteRequest, VoteResponse } from './contract.ts';
 import type { Core, Vote } from './core.ts';
 import { becomeFollower } from './follower.ts';
@@ -96,6 +96,7 @@ function becomePreCandidate(core: Core): void {
 
 /** Raft §5.2. The candidate's own vote counts only once it is durable. */
 function becomeCandidate(core: Core, transfer: boolean): void {
+  invariant(core.leadership === undefined, 'a leader becomes a candidate');
   core.enterTerm(core.term + 1);
   core.role = 'candidate';
   core.setLeader(NO_MEMBER);

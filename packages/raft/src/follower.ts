@@ -1,4 +1,4 @@
-import { type MemberId, NO_MEMBER, probe, type Term } from '@lockstep/model';
+import { invariant, type MemberId, NO_MEMBER, probe, type Term } from '@lockstep/model';
 import type {
   AppendRequest,
   HeartbeatRequest,
@@ -44,6 +44,7 @@ export function followLeader(core: Core, leader: MemberId): void {
 export function handleAppend(core: Core, message: AppendRequest): void {
   const { log } = core;
   const { prevIndex, prevTerm, entries } = message;
+  invariant(core.role === 'follower', 'only a follower takes entries from another member');
   if (message.readRound > core.roundAnswered) confirmRound(core, message.from, message.readRound);
   if (!isContiguous(message)) {
     probe('append with a gap dropped');
@@ -99,6 +100,8 @@ function isContiguous(message: AppendRequest): boolean {
 }
 
 function acceptUpTo(core: Core, to: MemberId, index: number): void {
+  const { lastIndex } = core.log;
+  invariant(index <= lastIndex, () => `acknowledgement of ${index}, the log ends at ${lastIndex}`);
   core.promisedIndex = Math.max(core.promisedIndex, index);
   core.outbox.promise({
     kind: 'append-response',

@@ -55,6 +55,7 @@ export class Inflights {
     this.#bytes -= this.#sizes[this.#start]!;
     this.#start = (this.#start + 1) % this.#indexes.length;
     this.#count--;
+    invariant(this.#count > 0 || this.#bytes === 0, 'an empty window still counts bytes');
   }
 
   /** Forgets all, bytes included: a leak here would stop replication for good. */

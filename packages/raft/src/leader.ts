@@ -27,6 +27,8 @@ export function becomeLeader(core: Core): void {
   invariant(core.role === 'candidate' && candidacy !== undefined, `${core.role} cannot lead`);
   const last = log.lastEntry();
   invariant(last !== 'pending', 'the last entry was read before the campaign');
+  invariant(log.lastTerm < core.term, () => `term ${core.term} has entries before its leader`);
+  invariant(!log.snapshotPending, 'a member is elected while its log restarts after a snapshot');
   core.role = 'leader';
   core.candidacy = undefined;
   core.setLeader(core.id);

@@ -126,5 +126,9 @@ export class Leadership {
     if (count === this.#sizes.length) this.#sizes = [];
     else this.#sizes.splice(0, count);
     this.#uncommittedFirst = commit + 1;
+    invariant(
+      this.#sizes.length > 0 || this.#uncommittedBytes === 0,
+      'bytes count as uncommitted although every entry is committed',
+    );
   }
 }

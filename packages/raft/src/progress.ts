@@ -92,6 +92,7 @@ export class Progress {
 
   /** An append of `count` entries, `bytes` long, left for this member. */
   sent(count: number, bytes: number): void {
+    invariant(this.state !== 'snapshot', 'an append is sent to a member that awaits a snapshot');
     this.checkDue = false;
     if (this.state === 'probe') {
       this.probeSent = true;

@@ -120,7 +120,7 @@ class Member implements RecoveringRaft {
 
   readIndex(context: ReadContext): void {
     const core = this.#core;
-    invariant(context.member === core.id, `read context of member ${context.member}`);
+    invariant(context.member === core.id, () => `read context of member ${context.member}`);
     if (core.leadership !== undefined) readOnLeader(core, core.leadership, context, core.id);
     else forwardRead(core, context);
   }

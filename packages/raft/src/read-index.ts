@@ -33,6 +33,8 @@ export class LeaderReads {
   }
 
   add(context: ReadContext, from: MemberId, index: Index): void {
+    const previous = this.#waiting.at(-1)?.index ?? 0;
+    invariant(index >= previous, () => `read index goes back from ${previous} to ${index}`);
     if (!this.open) {
       this.open = true;
       this.round++;
@@ -72,7 +74,7 @@ export class ForwardedReads {
 
   add(context: ReadContext): void {
     const { counter } = context;
-    invariant(!this.#waiting.has(counter), `read context ${counter} is used twice`);
+    invariant(!this.#waiting.has(counter), () => `read context ${counter} is used twice`);
     this.#waiting.set(counter, { context, age: 0 });
   }
 

@@ -1,4 +1,4 @@
-import { type Index, invariant, type MemberId, type Term } from '@lockstep/model';
+import { type Index, invariant, type MemberId, NO_MEMBER, type Term } from '@lockstep/model';
 import { entryBytes } from './config.ts';
 import type { AppendTask, Entry, HardState, RaftConfig, Ready, Role } from './contract.ts';
 import type { Core } from './core.ts';
@@ -57,6 +57,10 @@ export class Readiness {
 
   take(): Ready {
     const core = this.#core;
+    invariant(
+      (core.role === 'leader') === (core.leadership !== undefined),
+      'a member tracks its peers exactly while it leads',
+    );
     if (core.leadership !== undefined) flushLeader(core, core.leadership);
     core.tracer?.event('Ready');
     const { outbox } = core;
@@ -143,6 +147,10 @@ export class Readiness {
     const { term, vote, log } = this.#core;
     const commit = Math.max(this.#commit, log.commit);
     if (term === this.#term && vote === this.#vote && commit === this.#commit) return undefined;
+    invariant(
+      term > this.#term || this.#vote === NO_MEMBER || vote === this.#vote,
+      () => `stored vote of term ${term} changes from ${this.#vote} to ${vote}`,
+    );
     this.#term = term;
     this.#vote = vote;
     this.#commit = commit;
@@ -181,6 +189,10 @@ export class Readiness {
     let bytes = 0;
     for (let i = 0; i < page.length; i++) bytes += entryBytes(page[i]!);
     const last = page[page.length - 1]!.index;
+    invariant(
+      last === this.#delivered + page.length,
+      () => `${page.length} committed entries after ${this.#delivered} end at ${last}`,
+    );
     this.#delivered = last;
     this.#pages.push({ last, bytes });
     this.#pageBytes += bytes;

@@ -40,6 +40,7 @@ export function sendAppends(core: Core, leadership: Leadership): boolean {
 function sendAppend(core: Core, leadership: Leadership, peer: Progress): boolean {
   const { log, config } = core;
   const prevIndex = peer.next - 1;
+  invariant(prevIndex <= log.lastIndex, () => `next ${peer.next} of ${peer.id} is beyond the log`);
   const prevTerm = log.term(prevIndex);
   if (prevTerm === undefined) return needSnapshot(core, peer);
   const bytesMax = peer.state === 'probe' ? PROBE_BYTES_MAX : Number.POSITIVE_INFINITY;

@@ -42,6 +42,8 @@ export class Tail {
     const from = entries[0]!.index;
     if (from <= this.last || from < this.first) this.#truncate(from);
     for (let i = 0; i < entries.length; i++) this.entries.push(entries[i]!);
+    const { index } = entries[entries.length - 1]!;
+    invariant(index === this.last, () => `entry ${index} is held at index ${this.last}`);
   }
 
   #truncate(from: Index): void {
@@ -69,6 +71,7 @@ export class Tail {
   /** Marks all entries as handed out in task `sequence`. */
   hand(sequence: number): void {
     if (!this.hasUnhanded) return;
+    invariant(sequence > (this.#sequences.at(-1) ?? 0), 'append tasks are handed out of order');
     this.#handed = this.last;
     this.#sequences.push(sequence);
     this.#lasts.push(this.#handed);

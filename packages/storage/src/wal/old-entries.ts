@@ -1,5 +1,5 @@
 import type { FileError, FileSystem, Index } from '@lockstep/model';
-import { BinaryFormatError, probe } from '@lockstep/model';
+import { BinaryFormatError, invariant, probe } from '@lockstep/model';
 import type { Entry } from '@lockstep/raft';
 import { pageOf } from '../entry-page.ts';
 import type { LogView } from './log-view.ts';
@@ -55,6 +55,7 @@ export class OldEntries {
     this.#pages.push(page!);
     const start = lo - page![0]!.index;
     const end = Math.min(page!.length, hi - page![0]!.index);
+    invariant(page![start]?.index === lo, () => `the page with entry ${lo} has a gap`);
     return pageOf(page!, start, end, bytesMax);
   }
 

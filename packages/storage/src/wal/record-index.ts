@@ -1,4 +1,5 @@
 import type { Index } from '@lockstep/model';
+import { invariant } from '@lockstep/model';
 
 /** Where the entries `first` to `last` are stored. `last` shrinks when entries are overwritten. */
 export interface RecordLocation {
@@ -30,6 +31,10 @@ export class RecordIndex {
   }
 
   push(location: RecordLocation): void {
+    invariant(
+      this.#locations.length === this.#head || this.#locations.at(-1)!.last + 1 === location.first,
+      () => `the record with entry ${location.first} does not continue the previous record`,
+    );
     this.#locations.push(location);
   }
 

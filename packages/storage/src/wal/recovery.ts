@@ -1,5 +1,11 @@
 import type { FileError, FileSystem } from '@lockstep/model';
-import { InvariantError, LockstepError, probe, UnknownFormatError } from '@lockstep/model';
+import {
+  InvariantError,
+  invariant,
+  LockstepError,
+  probe,
+  UnknownFormatError,
+} from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { LogIdentity, Salvage } from '../contract.ts';
 import { EMPTY_HARD_STATE } from '../log-change.ts';
@@ -345,6 +351,7 @@ class Recovery {
     view.hardState = { ...view.hardState, commit };
     const damage = this.#damage ?? this.#replay?.damage;
     const anchored = this.#anchor?.point.sequence ?? 0;
+    invariant(this.#salvage === undefined || damage !== undefined, 'an intact log is salvaged');
     const hasLastRecord = damage === undefined || this.#salvage?.isComplete === true;
     this.#done(undefined, {
       view,

@@ -1,4 +1,5 @@
 import type { Index, Term } from '@lockstep/model';
+import { invariant } from '@lockstep/model';
 import type { Entry, HardState } from '@lockstep/raft';
 import type { Salvage } from '../contract.ts';
 import type { LogView } from './log-view.ts';
@@ -127,6 +128,7 @@ export class SalvageSurvey {
     if (this.#hasGap) this.#close(this.#last, undefined);
     if (this.#isAmbiguous) return undefined;
     if (this.#entries.size === 0 && this.#last <= this.#certain) return undefined;
+    invariant(this.#certain <= this.#last, 'entries beyond the end of the log count as certain');
     const isEndKnown = isEndGood && isLastKnown && anchored <= this.#sequence;
     const isComplete = isEndKnown && this.#isHardStateKnown && !this.#wasDamaged;
     return { from: this.#certain + 1, last: this.#last, entries: this.#entries, isComplete };

@@ -61,6 +61,10 @@ export class SegmentWriter {
     const { bytes, crc } = this.#encoded!;
     const offset = recordStart(open.offset);
     const { length } = bytes;
+    invariant(
+      offset >= HEADER_BYTES && offset + length <= open.sizeBytes,
+      () => `record of ${length} bytes at ${offset} is outside segment ${open.segment}`,
+    );
     const position = { segment: open.segment, offset, length, previousCrc: open.crc };
     const written = (error: FileError | undefined): void => {
       if (error === undefined) {

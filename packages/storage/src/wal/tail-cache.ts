@@ -1,4 +1,5 @@
 import type { Index } from '@lockstep/model';
+import { invariant } from '@lockstep/model';
 import type { Entry } from '@lockstep/raft';
 import { pageOf } from '../entry-page.ts';
 
@@ -65,6 +66,8 @@ export class TailCache {
     const start = this.#head + lo - first;
     if (start >= this.#entries.length) return undefined;
     const end = Math.min(this.#head + hi - first, this.#entries.length);
+    const { index } = this.#entries[start]!;
+    invariant(index === lo, () => `the cache holds entry ${index} in the place of ${lo}`);
     return pageOf(this.#entries, start, end, bytesMax);
   }
 }

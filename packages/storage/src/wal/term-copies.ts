@@ -8,7 +8,7 @@ import type {
   MemberId,
   Term,
 } from '@lockstep/model';
-import { NO_MEMBER, probe } from '@lockstep/model';
+import { invariant, NO_MEMBER, probe } from '@lockstep/model';
 import type { DataDirectory } from '../data-directory.ts';
 import { readFile, runSteps, runTogether } from '../steps.ts';
 import { SegmentFiles } from './segment-files.ts';
@@ -113,6 +113,7 @@ export class TermCopies {
 
   /** Overwrites both copies at once, so that a vote waits for only one more sync. */
   write({ term, vote }: TermAndVote, done: Done): void {
+    invariant(this.#files.length === NAMES.length, 'a term is stored before its copies are open');
     this.#stored = { term, vote, isCurrent: true };
     const bytes = this.#encode(this.#stored);
     const write = (file: FileHandle) => (next: Done) =>

@@ -1,4 +1,5 @@
 import type { Index, Term } from '@lockstep/model';
+import { invariant } from '@lockstep/model';
 
 /** Terms of all entries of the log, as runs of equal terms: small however long the log is. */
 export class TermRuns {
@@ -17,7 +18,10 @@ export class TermRuns {
   }
 
   push(index: Index, term: Term): void {
-    if (this.#runs.at(-1)?.term !== term) this.#runs.push({ first: index, term });
+    const last = this.#runs.at(-1);
+    if (last?.term === term) return;
+    invariant(last === undefined || index > last.first, 'the runs of terms are out of order');
+    this.#runs.push({ first: index, term });
   }
 
   /** Forgets indexes ≥ `index`. */

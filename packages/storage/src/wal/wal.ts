@@ -140,7 +140,7 @@ export class Wal extends ViewedLog implements LogStore {
   }
 
   append(task: AppendTask, done: (sequence: number) => void): void {
-    invariant(this.#closing === undefined, `append of task ${task.sequence} to a closed log`);
+    invariant(this.#closing === undefined, () => `append of task ${task.sequence} to a closed log`);
     this.#queue.push({ task, done });
     this.#pump();
   }
@@ -242,6 +242,8 @@ export class Wal extends ViewedLog implements LogStore {
     const behind = this.#restartBehind;
     const previous = behind?.end ?? this.#writer.end;
     const segment = behind?.segment ?? previous.segment + 1;
+    const newest = this.#segments.at(-1)?.segment ?? 0;
+    invariant(segment > newest, () => `segment ${segment} begins after segment ${newest}`);
     this.#spare.take(segmentBytesFor(recordBytes), (spare) => {
       const header = {
         identity: this.#identity,
@@ -277,6 +279,11 @@ export class Wal extends ViewedLog implements LogStore {
   }
 
   #wrote(record: LogRecord, position: ChangePosition, group: readonly WaitingTask[]): void {
+    invariant(
+      this.#isBusy && record.sequence === this.#nextSequence,
+      () => `record ${record.sequence} is durable, but is not the one in flight`,
+    );
+    invariant(this.#restartBehind === undefined, 'a record was written into a damaged segment');
     this.#nextSequence = record.sequence + 1;
     this.#segments.at(-1)!.endOffset = position.offset + position.length;
     const change: LogChange = record;
@@ -322,6 +329,7 @@ export class Wal extends ViewedLog implements LogStore {
     const keep = Math.min(this.view.records.firstSegment ?? current, current);
     const dead = this.#segments.filter(({ segment }) => segment < keep);
     if (dead.length === 0) return;
+    invariant(dead.length < this.#segments.length, 'compaction removes the open segment');
     this.#isRemoving = true;
     const names = dead.map(({ segment }) => segmentName(segment));
     this.#files.remove(names, (error) => {
