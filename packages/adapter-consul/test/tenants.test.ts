@@ -1,4 +1,5 @@
-import { TENANTS_LEVEL, tenantsOf, usageOf } from '@lockstep/tenants';
+import { SINCE } from '@lockstep/model/internal';
+import { tenantsOf, usageOf } from '@lockstep/tenants';
 import {
   type AddedTenant,
   addSecret,
@@ -300,7 +301,7 @@ describe('a login', () => {
   });
 
   it('is checked only once the member has caught up', async () => {
-    const { ask, replica } = await openPort({}, TENANTS_LEVEL);
+    const { ask, replica } = await openPort({}, SINCE.tenants);
     replica.setServing(false);
     replica.setContact(false);
     const enabled = setAuth(replica, true);

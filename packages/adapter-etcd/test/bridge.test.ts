@@ -1,16 +1,12 @@
-import {
-  type BindOutcome,
-  encodeBind,
-  encodeRaiseFeatureLevel,
-  STRICT_BRIDGE_LEVEL,
-} from '@lockstep/state-machine';
+import { SINCE } from '@lockstep/model/internal';
+import { type BindOutcome, encodeBind, encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ETCD } from '../src/state/keyspace.ts';
 import { etcdPlace } from '../src/state/locks/bridge.ts';
 import { ELECTION, KV, LEASE, LOCK } from '../src/wire/api.ts';
 import { b, EtcdFixture } from './etcd-fixture.ts';
 
-const LENIENT = STRICT_BRIDGE_LEVEL - 1;
+const LENIENT = SINCE.strictBridges - 1;
 const DENIED = '7 etcdserver: permission denied';
 const [A, B] = [0x1an, 0x1bn];
 
@@ -30,7 +26,7 @@ async function bind(suffix: string): Promise<BindOutcome> {
 }
 
 async function open(level: number, suffix?: string): Promise<void> {
-  server = await EtcdFixture.open({ featureLevel: STRICT_BRIDGE_LEVEL });
+  server = await EtcdFixture.open({ featureLevel: SINCE.strictBridges });
   await submit(encodeRaiseFeatureLevel(level));
   for (const ID of [A, B]) await server.call(LEASE.grant, { TTL: 60, ID });
   if (suffix !== undefined) await bind(suffix);
@@ -65,7 +61,7 @@ describe.each([
   ];
 
   it('refuses every key that does not follow the queue', async () => {
-    await open(STRICT_BRIDGE_LEVEL, suffix);
+    await open(SINCE.strictBridges, suffix);
     for (const [key, lease, cause] of claims) {
       expect([await put(key, lease), await putInTxn(key, lease)], key).toEqual([DENIED, DENIED]);
       expect(lastCause()).toMatch(cause);
@@ -87,7 +83,7 @@ describe.each([
   });
 
   it('queues the Mutex and Election recipes, and lets a leader proclaim', async () => {
-    await open(STRICT_BRIDGE_LEVEL, suffix);
+    await open(SINCE.strictBridges, suffix);
     const { leader } = await server.call(ELECTION.campaign, { name: b(name), lease: A });
     await server.call(ELECTION.proclaim, { leader, value: b('new') });
     expect(await put(`${name}/${B}`, B)).toBe('no error');
@@ -100,7 +96,7 @@ describe.each([
     await open(LENIENT, suffix);
     await put(`${name}/leader`, A);
     await put(name, A);
-    await submit(encodeRaiseFeatureLevel(STRICT_BRIDGE_LEVEL));
+    await submit(encodeRaiseFeatureLevel(SINCE.strictBridges));
     expect(await put(`${name}/leader`, A, 'again')).toBe('no error');
     expect([await put(`${far}/1b`, B), await put(`${name}/1b`, B)]).toEqual([DENIED, DENIED]);
     await remove(name);
@@ -108,14 +104,14 @@ describe.each([
   });
 
   it('adds no bridge over a claim that it cannot queue', async () => {
-    await open(STRICT_BRIDGE_LEVEL);
+    await open(SINCE.strictBridges);
     await put(name, A);
     expect(await bind(suffix)).toEqual({ kind: 'invalid', why: expect.stringMatching(/python/) });
   });
 });
 
 it('refuses a lock below an exact name, also one with a final slash', async () => {
-  await open(STRICT_BRIDGE_LEVEL, '');
+  await open(SINCE.strictBridges, '');
   for (const name of ['job/', 'job/inner']) {
     expect(await server.refusal(LOCK.lock, { name: b(name), lease: A })).toMatch(
       /permission denied/,
@@ -124,7 +120,7 @@ it('refuses a lock below an exact name, also one with a final slash', async () =
 });
 
 it('refuses a contender that would wait for a nested lock', async () => {
-  await open(STRICT_BRIDGE_LEVEL, '/*');
+  await open(SINCE.strictBridges, '/*');
   await server.call(LOCK.lock, { name: b('far/a/b'), lease: A });
   expect(await put('job/a/1b', B)).toBe(DENIED);
   expect(lastCause()).toMatch(/one lock below another/);

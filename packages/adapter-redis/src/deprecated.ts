@@ -1,4 +1,6 @@
 // Former names of exports.
+
+import { SINCE } from '@lockstep/model/internal';
 import { commandTable } from './commands/command-table.ts';
 
 export {
@@ -25,3 +27,5 @@ for (const spec of commandTable.values()) {
     if (one.local !== undefined) Object.assign(one, { door: one.local });
   }
 }
+
+export const FORWARDING_LEVEL: number = SINCE.redisCutOver;

@@ -20,7 +20,6 @@ export {
   redisExtension,
 } from './procedures/procedures.ts';
 export { RedisServer } from './session/server.ts';
-export { FORWARDING_LEVEL } from './state/forwarding.ts';
 export { redisKeyspaces, scriptKeyspace } from './state/keyspaces.ts';
 export {
   notifyKeyspaceEvents,

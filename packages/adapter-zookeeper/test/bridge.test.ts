@@ -1,3 +1,4 @@
+import { SINCE } from '@lockstep/model/internal';
 import {
   Allowance,
   allowancesOf,
@@ -5,7 +6,6 @@ import {
   encodeAllow,
   encodeBind,
   encodeRaiseFeatureLevel,
-  STRICT_BRIDGE_LEVEL,
 } from '@lockstep/state-machine';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -21,7 +21,7 @@ import { ServerWorld } from './server-world.ts';
 
 const [PERSISTENT, EPHEMERAL, SEQUENTIAL, BOTH, CONTAINER, TTL] = [0, 1, 2, 3, 4, 5];
 const ID = 'f'.repeat(32);
-const LENIENT = STRICT_BRIDGE_LEVEL - 1;
+const LENIENT = SINCE.strictBridges - 1;
 
 /** A lock at `/job`. Contenders at its second parent, `/far`, stand for another protocol's. */
 class Bridge {
@@ -117,7 +117,7 @@ describe('the libraries under a bridged parent', () => {
 
   test('only the oldest contender holds, and it does, in any mix and order', () => {
     const property = fc.property(mixes, fc.array(step, { minLength: 10 }), (mix, steps) => {
-      const bridge = new Bridge(STRICT_BRIDGE_LEVEL, '');
+      const bridge = new Bridge(SINCE.strictBridges, '');
       const queue: { library: LibraryName; path: string }[] = [];
       for (const { action, pick, id } of steps) {
         if (action === 'leave') {
@@ -145,7 +145,7 @@ describe('the libraries under a bridged parent', () => {
   });
 
   test.each(NAMES)('%s waits for another place, and then holds', (library) => {
-    const bridge = new Bridge(STRICT_BRIDGE_LEVEL, '');
+    const bridge = new Bridge(SINCE.strictBridges, '');
     const first = bridge.join('Curator mutex', '/far');
     const own = bridge.join(library);
     bridge.join('Curator mutex', '/far');
@@ -155,14 +155,14 @@ describe('the libraries under a bridged parent', () => {
   });
 
   test.each(NAMES)('%s keeps its order when the bridge is added', (library) => {
-    const bridge = new Bridge(STRICT_BRIDGE_LEVEL);
+    const bridge = new Bridge(SINCE.strictBridges);
     const paths = [bridge.join(library), bridge.join(library, '/job', '1'.repeat(32))];
     expect(bridge.bind()).toEqual({ kind: 'done' });
     expect(paths.map((path) => bridge.holds(library, path))).toEqual([true, false]);
   });
 
   test('kazoo is refused if Curator would sort its name first', () => {
-    const bridge = new Bridge(STRICT_BRIDGE_LEVEL, '');
+    const bridge = new Bridge(SINCE.strictBridges, '');
     const first = bridge.join('Curator mutex', '/far');
     const curator = bridge.join('Curator mutex');
     expect(bridge.join('kazoo 2.11', '/job', '0'.repeat(32))).toBe(ErrorCode.NoAuth);
@@ -172,7 +172,7 @@ describe('the libraries under a bridged parent', () => {
   });
 
   test('no bridge is added while Curator and kazoo both hold', () => {
-    const bridge = new Bridge(STRICT_BRIDGE_LEVEL);
+    const bridge = new Bridge(SINCE.strictBridges);
     const [kazoo] = [bridge.join('kazoo 2.11'), bridge.join('Curator mutex')];
     expect(bridge.bind()).toEqual({ kind: 'busy', lock: 'job' });
     bridge.delete(kazoo);
@@ -180,7 +180,7 @@ describe('the libraries under a bridged parent', () => {
   });
 
   test('a renamed mirror keeps its data, and stays out of reach', () => {
-    const bridge = new Bridge(STRICT_BRIDGE_LEVEL, '');
+    const bridge = new Bridge(SINCE.strictBridges, '');
     bridge.create('/far/_c_1-lock-', BOTH, 'owner');
     for (const library of ['go-zookeeper/zk', 'kazoo 2.8', 'go-zookeeper/zk'] as const) {
       bridge.delete(bridge.join(library));
@@ -216,7 +216,7 @@ describe.each([
   }
 
   test.each(CLAIMS)('the child %s is refused, also in a multi', (name, flags, cause) => {
-    const bridge = bridged(STRICT_BRIDGE_LEVEL);
+    const bridge = bridged(SINCE.strictBridges);
     expect(bridge.create(parent + name, flags)).toBe(ErrorCode.NoAuth);
     expect(bridge.cause).toMatch(cause);
     const create =
@@ -238,7 +238,7 @@ describe.each([
   });
 
   test.each([EPHEMERAL, TTL])('a node of kind %i is refused at the path itself', (flags) => {
-    const bridge = bridged(STRICT_BRIDGE_LEVEL);
+    const bridge = bridged(SINCE.strictBridges);
     // NodeExists would make the client wait for the parent to go.
     expect(bridge.create(parent, flags)).toBe(ErrorCode.NoAuth);
     expect(bridge.create(parent, PERSISTENT)).toBe(ErrorCode.NodeExists);
@@ -249,7 +249,7 @@ describe.each([
   });
 
   test('semaphores are refused before they wait', () => {
-    const bridge = bridged(STRICT_BRIDGE_LEVEL);
+    const bridge = bridged(SINCE.strictBridges);
     for (const path of ['/leases/_c_1-lease-', `-__lock__/${ID}__lock__`]) {
       expect(bridge.create(parent + path, BOTH)).toBe(ErrorCode.NoAuth);
       expect(bridge.cause).toMatch(/semaphore/);
@@ -259,7 +259,7 @@ describe.each([
   test('a claim from before the strict level stays, and keeps everybody out', () => {
     const bridge = bridged(LENIENT);
     const old = bridge.create(`${parent}/n_`, BOTH) as string;
-    bridge.raise(STRICT_BRIDGE_LEVEL);
+    bridge.raise(SINCE.strictBridges);
     const far = parent.replace('job', 'far');
     const attempts = () => [parent, far].map((at) => typeof bridge.join('kazoo 2.11', at));
     expect(attempts()).toEqual(['number', 'number']);
@@ -268,7 +268,7 @@ describe.each([
   });
 
   test('no bridge is added over a claim that it cannot queue', () => {
-    const bridge = new Bridge(STRICT_BRIDGE_LEVEL);
+    const bridge = new Bridge(SINCE.strictBridges);
     bridge.create(parent, PERSISTENT);
     const path = bridge.create(`${parent}/n_`, BOTH);
     expect(bridge.bind(suffix)).toEqual({
@@ -282,7 +282,7 @@ describe('other nodes below a bridged path', () => {
   test('an exact name has none, whoever writes them', () => {
     const bridge = new Bridge(LENIENT, '');
     bridge.create('/job/locks', PERSISTENT);
-    bridge.raise(STRICT_BRIDGE_LEVEL);
+    bridge.raise(SINCE.strictBridges);
     const errors = [
       bridge.create('/job/config', PERSISTENT),
       bridge.create('/job/leases', CONTAINER),
@@ -299,13 +299,13 @@ describe('other nodes below a bridged path', () => {
   test('an old child keeps out only the libraries that would misread it', () => {
     const bridge = new Bridge(LENIENT, '');
     bridge.create('/job/config', PERSISTENT);
-    bridge.raise(STRICT_BRIDGE_LEVEL);
+    bridge.raise(SINCE.strictBridges);
     expect(bridge.join('go-zookeeper/zk')).toBe(ErrorCode.NoAuth);
     expect(bridge.holds('Curator mutex', bridge.join('Curator mutex'))).toBe(true);
   });
 
   test('a nested name is refused where it would disturb a contender', () => {
-    const bridge = new Bridge(STRICT_BRIDGE_LEVEL, '/*');
+    const bridge = new Bridge(SINCE.strictBridges, '/*');
     bridge.join('go-zookeeper/zk', '/job/a');
     bridge.join('Curator mutex', '/job/b');
     const nested = (parent: string) => typeof bridge.join('kazoo 2.11', parent);
@@ -317,7 +317,7 @@ describe('other nodes below a bridged path', () => {
   });
 
   test('a lock whose path would be over 4 KiB is refused at every place', () => {
-    const bridge = new Bridge(STRICT_BRIDGE_LEVEL);
+    const bridge = new Bridge(SINCE.strictBridges);
     const places = ['/job/', `/far/${'x'.repeat(1000)}`].map((location) => ({
       keyspace: ZOOKEEPER_KEYSPACE.id,
       location,
@@ -346,7 +346,7 @@ test('the mirrors of the level before keep their names, and their contenders the
   expect(bridge.children().filter((name) => name.includes('WRIT'))).toEqual(
     ['0000000000', '0000000001', '0000000003'].map((n) => `${n}__WRIT__${n}__lock__${n}`),
   );
-  bridge.raise(STRICT_BRIDGE_LEVEL);
+  bridge.raise(SINCE.strictBridges);
   for (const library of ['kazoo 2.8', 'Curator latch'] as const) {
     libraries.push(library);
     paths.push(bridge.join(library));
@@ -361,7 +361,7 @@ test('the mirrors of the level before keep their names, and their contenders the
 });
 
 test('allowances that are empty or have an unknown bit are malformed', () => {
-  const bridge = new Bridge(STRICT_BRIDGE_LEVEL, '');
+  const bridge = new Bridge(SINCE.strictBridges, '');
   for (const bits of [0, 4, Allowance.Literal | 128]) {
     expect(bridge.submit(encodeAllow('job', bits))).toMatchObject({ reason: 'malformed' });
   }

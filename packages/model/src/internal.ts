@@ -1,5 +1,8 @@
 // For Lockstep's own packages. Any release may change these names.
 export { type Arrival, LATE_MS } from './arrival.ts';
+export { bisect } from './bisect.ts';
+export { setBounded } from './bounded-map.ts';
+export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, FEATURES, SINCE } from './features.ts';
 export { formatBytes } from './format-bytes.ts';
 export { millisecondsOf, parseGoDuration } from './go-duration.ts';
 export { countWork, takeWork, WORK, watchWork } from './work-meter.ts';

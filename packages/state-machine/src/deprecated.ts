@@ -1,4 +1,6 @@
 // Former names of exports.
+import { SINCE } from '@lockstep/model/internal';
+
 export {
   /** @deprecated Use `lockPlaceAt`. */
   lockPlaceAt as spotAtKey,
@@ -27,3 +29,13 @@ export {
   /** @deprecated Use `RESTORE_STEP_REVISIONS`. */
   RESTORE_STEP_REVISIONS as REFOUND_REVISIONS,
 } from './system/revision-floor.ts';
+
+export const BRIDGE_LEVEL: number = SINCE.bridges;
+export const STRICT_BRIDGE_LEVEL: number = SINCE.strictBridges;
+export const ENSEMBLE_LEVEL: number = SINCE.observers;
+export const FORCED_RELEASE_LEVEL: number = SINCE.forcedRelease;
+export const INITIAL_LEVEL_SINCE: number = SINCE.initialLevel;
+export const LATE_REQUESTS_LEVEL: number = SINCE.lockLifetimes;
+export const MEMBERSHIP_LEVEL: number = SINCE.membership;
+export const MEMORY_LIMIT_LEVEL: number = SINCE.memoryLimit;
+export const TENANTS_LEVEL: number = SINCE.tenants;

@@ -1,14 +1,13 @@
+export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST } from '@lockstep/model/internal';
 export { Allowance, allowancesOf, encodeAllow } from './bridge/allowances.ts';
 export {
   BINDINGS as BRIDGE_BINDINGS,
   type BoundPlace,
-  BRIDGE_LEVEL,
   type BridgedLock,
   bindingIndex,
   bridgedLock,
   hasBindings,
   hasStrictBindings,
-  STRICT_BRIDGE_LEVEL,
 } from './bridge/bindings.ts';
 export { isClosedAt } from './bridge/delays.ts';
 export {
@@ -67,12 +66,10 @@ export type { LockGrant } from './lock/lock-waiter.ts';
 export { createStateMachine } from './machine.ts';
 export { CHECK_BYTES, Table } from './records/checkpoint-rows.ts';
 export { LOCK_WAITER_KIND, type LockClaim, type Sender } from './records/lock-claim.ts';
-export { MEMORY_LIMIT_LEVEL, recordMemory } from './records/memory-cost.ts';
+export { recordMemory } from './records/memory-cost.ts';
 export { PartedMap } from './records/parted-map.ts';
 export { RECORD_OVERHEAD_BYTES, storedText, withValue } from './records/record.ts';
-export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, LATE_REQUESTS_LEVEL } from './store/feature-level.ts';
 export { type LevelHold, levelError, levelHold } from './store/level-hold.ts';
-export { ENSEMBLE_LEVEL } from './store/member-table.ts';
 export { acceptedValues, acceptsOption } from './store/option-range.ts';
 export {
   ELECTION_TIMEOUT_OPTION,
@@ -90,7 +87,6 @@ export {
   encodeAddMember,
   encodeRemoveMember,
   encodeUpdateMember,
-  MEMBERSHIP_LEVEL,
   type MembershipOutcome,
   type UpdateMember,
 } from './system/membership.ts';
@@ -114,7 +110,6 @@ export {
   encodeReleaseWaiter,
   encodeSeedOption,
   encodeSetOption,
-  INITIAL_LEVEL_SINCE,
   type SetOptionOutcome,
 } from './system/procedures.ts';
 export { encodeRestored, type RestoredCluster } from './system/restored.ts';

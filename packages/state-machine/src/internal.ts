@@ -1,7 +1,6 @@
 // For Lockstep's own packages. These names can change in any release.
 
 export { MEMORY_COST } from './records/memory-cost.ts';
-export { OVERTAKING_LEVEL } from './store/feature-level.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';
 export {

@@ -19,6 +19,7 @@ import {
   type Sliced,
   type Term,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { bridgedLock } from './bridge/bindings.ts';
 import { BridgeWrites } from './bridge/bridge-writes.ts';
 import { BRIDGE_EXTENSION, BRIDGE_STATE, unbind } from './bridge/procedures.ts';
@@ -38,7 +39,6 @@ import {
   type RefusedClaims,
   type StateMachine,
   type StateMachineOptions,
-  TENANTS_LEVEL,
   type UnservedClaim,
   type VoidReason,
 } from './contract.ts';
@@ -49,7 +49,6 @@ import { LOCK_WAITER } from './lock/lock-waiter.ts';
 import { dropStaleNote, setLockNote, wakeQueue } from './lock/note-writes.ts';
 import { CHECK_BYTES } from './records/checkpoint-rows.ts';
 import { LockNoteRow } from './records/lock-note.ts';
-import { MEMORY_LIMIT_LEVEL } from './records/memory-cost.ts';
 import { decodeRecord } from './records/record.ts';
 import { Slot } from './records/slot.ts';
 import { hashText } from './records/state-hash.ts';
@@ -403,7 +402,7 @@ class Machine extends StoreReader implements StateMachine {
     const memoryBefore = this.#mustNotGrow(procedure, command) ? this.memoryBytes : undefined;
     const tx = this.#tx;
     tx.begin(head);
-    const isTenant = isTenantPrincipal(head.principal) && this.featureLevel >= TENANTS_LEVEL;
+    const isTenant = isTenantPrincipal(head.principal) && this.featureLevel >= SINCE.tenants;
     if (isTenant && !enterAs(tx, procedure, this.#ledger)) return voided('denied');
     let result: unknown;
     try {
@@ -448,7 +447,7 @@ class Machine extends StoreReader implements StateMachine {
   /** True when the store is full and the command is a client's. */
   #mustNotGrow(procedure: AnyProcedure, command: Uint8Array): boolean {
     const { store } = this;
-    if (store.meta.featureLevel < MEMORY_LIMIT_LEVEL || procedure.readOnly) return false;
+    if (store.meta.featureLevel < SINCE.memoryLimit || procedure.readOnly) return false;
     if (store.uncheckedBytes >= UNCHECKED_BYTES_MAX) store.measure();
     store.uncheckedBytes += COMMAND_COST_FACTOR * command.length;
     return store.outOfSpace && procedure.id >= ProcedureFamily.Lock;

@@ -1,4 +1,5 @@
 import { ERRORS } from '@lockstep/model';
+import { FEATURES } from '@lockstep/model/internal';
 import { acceptedValues, type StateView } from '@lockstep/state-machine';
 import { EXIT_CODES } from 'lockstep/dist/exit-code.js';
 import { accepted } from 'lockstep/dist/settings/option-value.js';
@@ -48,6 +49,19 @@ export function clusterOptionsPage(state: StateView): Page {
         '[feature level](../operations/upgrade.md#feature-levels) that it needs.',
       table(['Option', 'Default', 'Description', 'Accepts', 'Level'], rows),
     ],
+  };
+}
+
+export function featuresPage(): Page {
+  const rows = Object.entries(FEATURES).map(([name, [level, change]]) => [
+    `${level}`,
+    code(name),
+    change,
+  ]);
+  return {
+    file: 'feature-levels.md',
+    source: 'packages/model/src/features.ts',
+    blocks: ['# What each feature level changed', table(['Level', 'Feature', 'Change'], rows)],
   };
 }
 

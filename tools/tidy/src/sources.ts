@@ -17,6 +17,9 @@ const IMPURE = /\b(Date\.now|new Date|Math\.random|setTimeout|setInterval|setImm
 const REPLICATED = /^packages\/(model|raft|state-machine|lua|adapter-\w+)\/src\//;
 /** The last digit of these functions' results depends on the JavaScript engine. */
 const INEXACT = /\bMath\.(a?(sin|cos|tan)h?|atan2|cbrt|exp|expm1|hypot|log|log10|log1p|log2|pow)\b/;
+const PRODUCT = /^(apps|packages)\/[\w-]+\/src\//;
+/** A feature level as a number. 0 stands for a member that has not started. */
+const BARE_LEVEL = /(const \w*LEVEL =|\b(since|level):|[fF]eatureLevel [<>]=?) [1-9]/;
 const COMMENT = /^\s*(\*|\/\/|\/\*)/;
 
 /** Tracked TypeScript files, except generated ones. */
@@ -40,6 +43,9 @@ export function checkSource(path: string, text: string): Finding[] {
     if (COMMENT.test(line)) return;
     if (isPure && [IMPURE, NODE_IMPORT, IO].some((rule) => rule.test(line))) {
       findings.push({ where, why: 'code that runs at apply takes no clock, randomness or I/O' });
+    }
+    if (PRODUCT.test(path) && BARE_LEVEL.test(line)) {
+      findings.push({ where, why: 'name a feature of packages/model/src/features.ts' });
     }
     if (REPLICATED.test(path) && INEXACT.test(line)) {
       findings.push({ where, why: 'members may run engines that differ in the last digit' });

@@ -68,3 +68,12 @@ describe('sources', () => {
     expect(checkSource('packages/raft/src/utils.ts', 'x\n')).toHaveLength(1);
   });
 });
+
+it.each([
+  ['const SWAP_LEVEL = 6;', 1],
+  ['if (tx.featureLevel >= 4) return;', 1],
+  ['  since: 2,', 1],
+  ['if (tx.featureLevel >= SINCE.tenants) return;', 0],
+])('refuses a feature level that is not from the table: %s', (line, count) => {
+  expect(checkSource('packages/admin/src/a.ts', line)).toHaveLength(count);
+});

@@ -1,11 +1,8 @@
 // The admin port's side of forwarding to an old Redis: its routes and its alarms.
-import {
-  FORWARDING_LEVEL,
-  type ForwardingOperator,
-  ForwardingRefusal,
-} from '@lockstep/adapter-redis';
+import { type ForwardingOperator, ForwardingRefusal } from '@lockstep/adapter-redis';
 import { type ApiCall, ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Alarm } from '@lockstep/admin/api';
+import { SINCE } from '@lockstep/model/internal';
 import { caughtUp } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import { shellWord } from '../client/output.ts';
@@ -57,8 +54,8 @@ export function forwardingRoutes(
     const act = { subject: formatAddress(address), reason: text(body, 'reason') };
     const force = body.force === true;
     await caughtUp(replica);
-    if (replica.state.featureLevel < FORWARDING_LEVEL) {
-      const { message, hint } = levelError(replica.state, FORWARDING_LEVEL);
+    if (replica.state.featureLevel < SINCE.redisCutOver) {
+      const { message, hint } = levelError(replica.state, SINCE.redisCutOver);
       throw new ApiError(409, message, hint);
     }
     switch (body.action) {

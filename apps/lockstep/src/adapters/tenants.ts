@@ -1,8 +1,9 @@
 import { RefusalLog } from '@lockstep/listener';
 import { clientPlaces, countRefusal, whenFilesRunShort } from '@lockstep/listener/internal';
 import { LockstepError } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { StateView } from '@lockstep/state-machine';
-import { encodeAuth, gateOf, TENANTS_LEVEL, tenantsOf } from '@lockstep/tenants';
+import { encodeAuth, gateOf, tenantsOf } from '@lockstep/tenants';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf, parseList } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -58,7 +59,7 @@ export function startAuthentication(
   const timer = setInterval(() => {
     const { state } = replica;
     if (!gate.requiresLogin || tenantsOf(state).settings.auth !== 'unset') clearInterval(timer);
-    else if (replica.status().role === 'leader' && state.featureLevel >= TENANTS_LEVEL) {
+    else if (replica.status().role === 'leader' && state.featureLevel >= SINCE.tenants) {
       replica.submit(encodeAuth('seed'));
     }
   }, SEED_CHECK_MS);

@@ -1,5 +1,6 @@
+import { SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
-import { ENSEMBLE_LEVEL, encodePeerAddressHint, type MemberRecord } from '@lockstep/state-machine';
+import { encodePeerAddressHint, type MemberRecord } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
 import { type ListedMember, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -20,7 +21,7 @@ export function hintPeerAddresses(replica: Replica, { members }: InitialCluster)
   };
   const timer = setInterval(() => {
     const { state, inContact, serving } = replica;
-    if (!inContact || !serving || pending > 0 || state.featureLevel < ENSEMBLE_LEVEL) return;
+    if (!inContact || !serving || pending > 0 || state.featureLevel < SINCE.observers) return;
     const records = state.members();
     const unknown = records.filter(({ peerAddress }) => peerAddress === '');
     if (unknown.length === 0) clearInterval(timer);

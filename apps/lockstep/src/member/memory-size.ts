@@ -1,6 +1,7 @@
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import { resourceLimits } from 'node:worker_threads';
+import { SINCE } from '@lockstep/model/internal';
 import { cgroupMemoryBytes } from './cgroup-memory.ts';
 
 export const MIB = 1024 * 1024;
@@ -9,8 +10,6 @@ export const MIB = 1024 * 1024;
 const HEAP_SHARE = 6 / 7;
 /** The heap's share in a small container, and in release 0.3.0. */
 const HEAP_SHARE_MIN = 0.5;
-/** Below this feature level, the data must fit the heap of a member that is rolled back. */
-export const LARGE_HEAP_LEVEL = 4;
 /** The memory that a heap above the minimum share must leave outside it. */
 const OUTSIDE_HEAP_BYTES = 256 * MIB;
 /** Code, connections and requests in flight. */
@@ -77,7 +76,7 @@ function heapRoomBytes(totalBytes: number, share: number): number {
 /** How much state, by the state machine's estimate, a member can hold safely. */
 export function dataLimitBytes(facts: MemoryFacts, featureLevel: number): number {
   const { totalBytes, heapBytes, isExplicit } = facts;
-  const share = featureLevel >= LARGE_HEAP_LEVEL ? HEAP_SHARE : HEAP_SHARE_MIN;
+  const share = featureLevel >= SINCE.largeHeap ? HEAP_SHARE : HEAP_SHARE_MIN;
   const available = heapRoomBytes(totalBytes, isExplicit ? 1 : share);
   const bytes = (Math.min(heapBytes, available) - HEAP_WITHOUT_DATA_BYTES) * DATA_SHARE;
   return Math.max(DATA_BYTES_MIN, Math.floor(bytes / MIB) * MIB);

@@ -1,10 +1,10 @@
 import type { Clock, Timer } from '@lockstep/model';
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes, SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
-import { encodeSetMemoryLimit, MEMORY_LIMIT_LEVEL, QUOTA_OPTION } from '@lockstep/state-machine';
+import { encodeSetMemoryLimit, QUOTA_OPTION } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
 import type { Settings } from '../settings/settings.ts';
-import { dataLimitBytes, LARGE_HEAP_LEVEL, readMemoryFacts } from './memory-size.ts';
+import { dataLimitBytes, readMemoryFacts } from './memory-size.ts';
 
 const CHECK_MS = 250;
 /** A store at its limit may fill and free constantly, so changes are logged at most this often. */
@@ -18,9 +18,9 @@ export function memoryLimitOf(settings: Settings, log: Logger): MemoryLimit {
   const given = Number(settings['memory-limit-bytes']);
   const limitAt: MemoryLimit = (level) =>
     given === 0 ? dataLimitBytes(facts, level) : Math.max(0, given);
-  const [limit, lower] = [limitAt(LARGE_HEAP_LEVEL), limitAt(LARGE_HEAP_LEVEL - 1)];
+  const [limit, lower] = [limitAt(SINCE.largeHeap), limitAt(SINCE.largeHeap - 1)];
   const until =
-    lower < limit ? ` (${formatBytes(lower)} below feature level ${LARGE_HEAP_LEVEL})` : '';
+    lower < limit ? ` (${formatBytes(lower)} below feature level ${SINCE.largeHeap})` : '';
   log.info(
     `Memory: ${formatBytes(facts.totalBytes)} in all, ` +
       `heap limit ${formatBytes(facts.heapBytes)}, ` +
@@ -74,7 +74,7 @@ export class SpaceMonitor {
 
   #publish(): void {
     const { state, member, inContact } = this.#replica;
-    if (this.#isPublishing || !inContact || state.featureLevel < MEMORY_LIMIT_LEVEL) return;
+    if (this.#isPublishing || !inContact || state.featureLevel < SINCE.memoryLimit) return;
     const own = state.members().find(({ id }) => id === member);
     if (own === undefined || (own.memoryLimitBytes ?? 0) === this.#limitBytes) return;
     this.#isPublishing = true;
@@ -131,7 +131,7 @@ export class SpaceMonitor {
     if (this.#isUnprotected || limit === 0 || memoryBytes < 1.1 * limit || outOfSpace) return;
     this.#isUnprotected = true;
     const remedy =
-      featureLevel < MEMORY_LIMIT_LEVEL
+      featureLevel < SINCE.memoryLimit
         ? `Finish upgrading all members, or set the option ${QUOTA_OPTION.name} to ${liveBytes}.`
         : 'Restart it with more memory.';
     this.#log.warn(

@@ -1,5 +1,6 @@
 import { autoCompactionPeriod, autoCompactionRevisions } from '@lockstep/adapter-etcd';
 import { type Clock, LockstepError, type Timer } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { encodeSeedOption, type OptionSetting, QUOTA_OPTION } from '@lockstep/state-machine';
 import { parseDuration } from './option-value.ts';
@@ -10,8 +11,6 @@ export type Seeds = ReadonlyMap<string, number | boolean>;
 
 const HOUR_MS = 3_600_000;
 const CHECK_MS = 1000;
-/** Older members do not know the command, nor some of the options. */
-const SEEDING_LEVEL = 2;
 
 /** The cluster options that flags set. A flag at its default sets nothing. */
 export function optionSeeds(settings: Settings): Seeds {
@@ -59,7 +58,8 @@ export class OptionSeeding {
     const { state } = this.#replica;
     const open = state.options().filter((row) => !row.isSet && this.#seeds.has(row.option.name));
     if (open.length === 0) return;
-    const isTime = this.#replica.status().role === 'leader' && state.featureLevel >= SEEDING_LEVEL;
+    const isTime =
+      this.#replica.status().role === 'leader' && state.featureLevel >= SINCE.optionSeeds;
     if (isTime) this.#set(open);
     this.#timer = this.#clock.setTimer(CHECK_MS, () => this.#check());
   }

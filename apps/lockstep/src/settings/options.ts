@@ -1,4 +1,5 @@
 import { LIMITS } from '@lockstep/model';
+import { FEATURE_LEVEL } from '@lockstep/model/internal';
 import type { Value } from './option-value.ts';
 
 /** One setting of `serve`. Flags, `LOCKSTEP_*` variables, YAML keys and help come from it. */
@@ -14,9 +15,6 @@ export interface Option {
 
 /** The most that one log entry can carry without delaying other entries for long. */
 const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
-
-/** `FEATURE_LEVEL` of the state machine, which every command would otherwise load at its start. */
-const FEATURE_LEVEL_MAX = 6;
 
 /** With the revision floor added, a larger bump would give tokens that Lua prints rounded. */
 export const BUMP_MAX: number = 9 * 10 ** 13;
@@ -329,7 +327,7 @@ export const OPTIONS = [
   },
   {
     name: 'max-feature-level',
-    type: { kind: 'integer', min: 0, max: FEATURE_LEVEL_MAX },
+    type: { kind: 'integer', min: 0, max: FEATURE_LEVEL },
     default: '0',
     scope: 'member',
     doc:

@@ -1,8 +1,9 @@
 import { NO_LEASE, utf8Text } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { KeyStore, LeaseName } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { encodeTxn, NEVER_OUTDATED } from '../procedures/txn.ts';
-import { CONSUL_LEVEL, ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import { ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { type Operation, operation } from '../state/operation.ts';
 import { CHECK_LEASE } from '../state/services/records.ts';
@@ -32,8 +33,8 @@ export const consulKeyStore: KeyStore = {
 
   /** As with any put in Consul, a held key stays held. Its flags stay too. */
   encode(state, { key, value, ifRevision: index }) {
-    if (state.featureLevel < CONSUL_LEVEL) {
-      return { refused: `Consul keys need feature level ${CONSUL_LEVEL}` };
+    if (state.featureLevel < SINCE.consul) {
+      return { refused: `Consul keys need feature level ${SINCE.consul}` };
     }
     if (key === '' || key.length > KEY_BYTES_MAX) {
       return { refused: `a Consul key has 1 to ${KEY_BYTES_MAX} bytes` };

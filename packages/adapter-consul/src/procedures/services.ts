@@ -8,6 +8,7 @@ import {
   whole,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
 import { checksOf, find, isLive, putCheck, putService, remove } from '../state/services/catalog.ts';
 import {
@@ -15,7 +16,6 @@ import {
   checkKey,
   type Item,
   readItem,
-  SERVICES_LEVEL,
   type Service,
   STATUSES,
   type Status,
@@ -61,7 +61,7 @@ export const addressOf = (item: Item): ByteString =>
 const head = (id: number, principal: Principal | undefined): BinaryWriter =>
   writeCommandHead(new BinaryWriter(256), id, 1, principal);
 
-const COMMON = { version: 1, since: SERVICES_LEVEL, readOnly: false } as const;
+const COMMON = { version: 1, since: SINCE.consulServices, readOnly: false } as const;
 
 export function encodeRegister(asked: Registration, principal?: Principal): Uint8Array {
   const writer = head(ProcedureId.Register, principal).u8(asked.replacesChecks ? 1 : 0);

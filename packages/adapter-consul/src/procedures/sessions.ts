@@ -8,21 +8,15 @@ import {
   toByteString,
   writeCommandHead,
 } from '@lockstep/model';
-import { millisecondsOf } from '@lockstep/model/internal';
+import { millisecondsOf, SINCE } from '@lockstep/model/internal';
 import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
 import { chargeToLease } from '@lockstep/state-machine/internal';
 import { tenantOf } from '@lockstep/tenants';
 import { vacate } from '../state/entry-writes.ts';
-import {
-  CONSUL_LEVEL,
-  leaseOfSession,
-  SESSION_LEASE,
-  SESSIONS,
-  type Session,
-} from '../state/keyspaces.ts';
+import { leaseOfSession, SESSION_LEASE, SESSIONS, type Session } from '../state/keyspaces.ts';
 import { heldKeyAt, holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
 import { CATALOG, find } from '../state/services/catalog.ts';
-import { SERVICES_LEVEL, SESSION_CHECKS } from '../state/services/records.ts';
+import { SESSION_CHECKS } from '../state/services/records.ts';
 import { visibleSession } from '../state/tenant-view.ts';
 import { ProcedureId } from './ids.ts';
 
@@ -66,7 +60,7 @@ export const createSession: Procedure<NewSession, CreateResult> = {
   id: ProcedureId.CreateSession,
   version: 1,
   name: 'consul.create-session',
-  since: CONSUL_LEVEL,
+  since: SINCE.consul,
   readOnly: false,
   decode: (reader) => ({
     id: reader.byteString(),
@@ -87,7 +81,7 @@ export const createSession: Procedure<NewSession, CreateResult> = {
 export const createSessionWithChecks: Procedure<Required<NewSession>, CreateResult> = {
   ...createSession,
   version: 2,
-  since: SERVICES_LEVEL,
+  since: SINCE.consulServices,
   decode(reader) {
     const asked = { ...createSession.decode(reader), checks: [] as ByteString[] };
     while (reader.remaining > 0) asked.checks.push(reader.byteString());
@@ -128,7 +122,7 @@ export const destroySession: Procedure<ByteString, void> = {
   id: ProcedureId.DestroySession,
   version: 1,
   name: 'consul.destroy-session',
-  since: CONSUL_LEVEL,
+  since: SINCE.consul,
   readOnly: false,
   decode: (reader) => reader.byteString(),
   run(tx, id) {

@@ -1,6 +1,7 @@
 import { BinaryWriter, type ByteString, type Principal, writeCommandHead } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure } from '@lockstep/state-machine';
-import { CONSUL_LEVEL, SESSION_LEASE } from '../state/keyspaces.ts';
+import { SESSION_LEASE } from '../state/keyspaces.ts';
 import { holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
 import { ProcedureId } from './ids.ts';
 
@@ -15,7 +16,7 @@ export const askForTurn: Procedure<ByteString, void> = {
   id: ProcedureId.AskForTurn,
   version: 1,
   name: 'consul.ask-for-turn',
-  since: CONSUL_LEVEL,
+  since: SINCE.consul,
   readOnly: false,
   decode: (reader) => reader.byteString(),
   run(tx, key) {

@@ -7,6 +7,7 @@ import {
   whole,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   BridgeCause,
   type Procedure,
@@ -16,7 +17,6 @@ import {
 import { tenantOf } from '@lockstep/tenants';
 import { Draft } from '../state/draft.ts';
 import { keyIndexes, pairsUnder } from '../state/indexes.ts';
-import { CONSUL_LEVEL, TXN_REVISED_LEVEL } from '../state/keyspaces.ts';
 import { holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/locks/recognize.ts';
 import { claimOn, Unserved, unservedOperation } from '../state/locks/unserved-claims.ts';
 import { type Operation, readOperation, writeOperation } from '../state/operation.ts';
@@ -99,7 +99,7 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
   id: ProcedureId.Txn,
   version: 1,
   name: 'consul.txn',
-  since: CONSUL_LEVEL,
+  since: SINCE.consul,
   readOnly: false,
   decode(reader) {
     const seen = { revision: reader.varint(), time: reader.f64(), term: reader.varint() };
@@ -126,6 +126,6 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
 export const insistentTxn: Procedure<Txn, TxnResult> = {
   ...txnProcedure,
   version: 2,
-  since: TXN_REVISED_LEVEL,
+  since: SINCE.consulTxnV2,
   decode: whole((reader) => ({ ...txnProcedure.decode(reader), insists: true })),
 };

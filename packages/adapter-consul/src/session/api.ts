@@ -1,10 +1,9 @@
 import { type ByteString, LockstepError } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, SINCE, WORK } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import { BlockingQueries, type Ports } from '../local/blocking-queries.ts';
 import { TurnRequests } from '../local/turn-requests.ts';
-import { CONSUL_LEVEL } from '../state/keyspaces.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
 import { failureReply, notServed, PERMISSION_DENIED, RequestError } from '../wire/errors.ts';
 import { refusalOfScope } from '../wire/scope.ts';
@@ -154,7 +153,7 @@ export class ConsulApi {
   #run(route: Route, call: Call, waits: number): void {
     const { replica, ports } = this.#context;
     const { featureLevel } = replica.state;
-    const { since = CONSUL_LEVEL } = route;
+    const { since = SINCE.consul } = route;
     if (route.isStatus || featureLevel >= since) {
       try {
         this.#dispatch(route, call);
@@ -162,7 +161,7 @@ export class ConsulApi {
         if (!(error instanceof RequestError)) throw error;
         call.reply(error.reply);
       }
-    } else if (featureLevel >= CONSUL_LEVEL) {
+    } else if (featureLevel >= SINCE.consul) {
       call.reply(
         textReply(501, `This endpoint is not supported yet: ${needsLevel(this.#context, since)}`),
       );

@@ -1,4 +1,5 @@
 import { type ByteString, NO_LEASE, type Random } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import type { LiveRecord, StateReader, StateView } from '@lockstep/state-machine';
 import { isInherited } from '@lockstep/state-machine/internal';
@@ -11,7 +12,6 @@ import {
 } from '../procedures/sessions.ts';
 import type { Indexes } from '../state/indexes.ts';
 import { leaseOfSession, SESSIONS, type Session } from '../state/keyspaces.ts';
-import { SERVICES_LEVEL } from '../state/services/records.ts';
 import { visibleSession } from '../state/tenant-view.ts';
 import { type Call, jsonReply, listReply, type Reply, TRUE, textReply } from '../wire/call.ts';
 import { failureReply, NO_SPACE, RequestError } from '../wire/errors.ts';
@@ -82,8 +82,8 @@ export function createSession(context: Context, call: Call): void {
   const { replica, ports } = context;
   const nodes = [nodeName(context), ...replica.state.members().map(({ name }) => name)];
   const id = newId(ports.random);
-  const hasChecks = replica.state.featureLevel >= SERVICES_LEVEL;
-  const noChecks = hasChecks ? undefined : needsLevel(context, SERVICES_LEVEL);
+  const hasChecks = replica.state.featureLevel >= SINCE.consulServices;
+  const noChecks = hasChecks ? undefined : needsLevel(context, SINCE.consulServices);
   const rules = { nodes, ttlMinMs: context.sessionTtlMinMs, noChecks };
   const asked = { id, ...parseNewSession(call.body, rules) };
   const { name, ttl, checkLists = '' } = asked.session;

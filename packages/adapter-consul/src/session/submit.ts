@@ -1,10 +1,8 @@
 import type { Principal } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, SINCE, WORK } from '@lockstep/model/internal';
 import type { Caller } from '@lockstep/replica';
-import { OVERTAKING_LEVEL } from '@lockstep/state-machine/internal';
 import { TENANT_FULL } from '@lockstep/tenants';
 import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
-import { TXN_REVISED_LEVEL } from '../state/keyspaces.ts';
 import type { Operation } from '../state/operation.ts';
 import type { Evaluation } from '../state/verbs.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
@@ -100,7 +98,7 @@ const OVERTAKEN = textReply(
 );
 
 const triesMax = ({ replica }: Context): number =>
-  YIELDING_TRIES * (replica.state.featureLevel >= TXN_REVISED_LEVEL ? 2 : 1);
+  YIELDING_TRIES * (replica.state.featureLevel >= SINCE.consulTxnV2 ? 2 : 1);
 
 /** `answer` runs right after the transaction, before the state changes again. */
 export function submitTxn(
@@ -118,7 +116,7 @@ export function submitTxn(
     arrival,
     encode(principal) {
       const { revision, time, appliedTerm: term, featureLevel } = context.replica.state;
-      const isTimed = featureLevel < OVERTAKING_LEVEL;
+      const isTimed = featureLevel < SINCE.overtaking;
       const seen = { revision, time: isTimed ? time : Number.POSITIVE_INFINITY, term };
       return encodeTxn({ seen, operations, insists }, principal);
     },

@@ -1,4 +1,5 @@
 import { ascending, type ByteString, copyBytes, equalBytes, type Revision } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
 import { confirmKey } from '@lockstep/state-machine/internal';
 import type { Tenant } from '@lockstep/tenants';
@@ -11,7 +12,6 @@ import {
   leaseOfSession,
   NO_ENTRY,
   type Pair,
-  TXN_REVISED_LEVEL,
 } from './keyspaces.ts';
 import { holdPlaceOf } from './locks/recognize.ts';
 import { readablePrefixes } from './tenant-view.ts';
@@ -100,7 +100,7 @@ export class Draft {
     const deleted: ByteString[] = [];
     for (const [key, after] of this.#changes) {
       if (tx.get(ENTRIES, key) === undefined) {
-        if (after !== undefined || tx.featureLevel < TXN_REVISED_LEVEL) continue;
+        if (after !== undefined || tx.featureLevel < SINCE.consulTxnV2) continue;
         // As in Consul, a key that is created and deleted again raises the index of its prefix.
         putEntry(tx, key, NO_ENTRY.value);
       }

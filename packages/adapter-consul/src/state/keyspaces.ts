@@ -9,6 +9,7 @@ import {
   type Revision,
   UnknownFormatError,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type {
   KeyspaceDefinition,
   LiveRecord,
@@ -17,14 +18,11 @@ import type {
 } from '@lockstep/state-machine';
 import { BY_KEY, BY_LOCK_NAME } from './tenant-names.ts';
 
-export const CONSUL_LEVEL = 3;
-/** A transaction may insist, and a key that it creates and deletes leaves a tombstone. */
-export const TXN_REVISED_LEVEL = 4;
 export const SESSION_LEASE: LeaseKind = 5;
 export const KEY_BYTES_MAX = 8192;
 
 const FIRST_TABLE = 0x0500;
-const TABLE = { since: CONSUL_LEVEL, history: false, ordered: true } as const;
+const TABLE = { since: SINCE.consul, history: false, ordered: true } as const;
 
 /** Each value begins with a byte of bits. Newer software may set further ones. */
 function readBits(reader: BinaryReader, known: number): number {

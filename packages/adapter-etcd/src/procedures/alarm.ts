@@ -1,4 +1,5 @@
 import type { BinaryReader, BinaryWriter } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, StateReader } from '@lockstep/state-machine';
 import { type AlarmMember, AlarmType } from '../gen/rpc.ts';
 import { ALARMS, alarmKey } from '../state/alarms.ts';
@@ -27,7 +28,7 @@ export const alarmProcedure: Procedure<AlarmChange, AlarmResult> = {
   version: 1,
   name: 'etcd.alarm',
   readOnly: false,
-  since: 2,
+  since: SINCE.quota,
   decode: (reader: BinaryReader) => ({
     raised: reader.u8() === 1,
     alarm: reader.u8() as AlarmType,

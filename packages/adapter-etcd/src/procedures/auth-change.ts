@@ -1,4 +1,5 @@
 import type { BinaryReader, Principal } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
 import { AUTH, accessOf, authOf, TOKENS, userOf } from '../state/auth/keyspaces.ts';
 import { type AuthSettings, ROOT, SETTINGS_KEY } from '../state/auth/records.ts';
@@ -24,7 +25,7 @@ export function authChange<A>(
     version: 1,
     name: `etcd.${name}`,
     readOnly: false,
-    since: 2,
+    since: SINCE.etcdAuth,
     decode,
     run(tx, args) {
       const error = accessOf(tx).root() ?? change(tx, args);

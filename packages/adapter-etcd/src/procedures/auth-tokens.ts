@@ -6,6 +6,7 @@ import {
   type Principal,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure } from '@lockstep/state-machine';
 import { authOf, TOKENS } from '../state/auth/keyspaces.ts';
 import { MEMBER } from '../state/auth/records.ts';
@@ -42,7 +43,7 @@ export const tokenIssueProcedure: Procedure<IssueArguments, TokenIssued | Failur
   version: 1,
   name: 'etcd.token-issue',
   readOnly: false,
-  since: 2,
+  since: SINCE.etcdAuth,
   decode: (reader: BinaryReader) => ({
     key: reader.byteString(),
     ttlMs: reader.varint(),
@@ -62,7 +63,7 @@ export const tokenRenewProcedure: Procedure<TokenArguments, undefined> = {
   version: 1,
   name: 'etcd.token-renew',
   readOnly: false,
-  since: 2,
+  since: SINCE.etcdAuth,
   decode: (reader: BinaryReader) => ({ key: reader.byteString(), ttlMs: reader.varint() }),
   run(tx, { key, ttlMs }) {
     const record = tx.get(TOKENS, key);

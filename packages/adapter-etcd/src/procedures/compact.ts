@@ -1,12 +1,10 @@
 import { type BinaryReader, BinaryWriter, probe, writeCommandHead } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure } from '@lockstep/state-machine';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { MEMBER } from '../state/auth/records.ts';
 import { ETCD } from '../state/keyspace.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
-
-/** From this level on, a store that was never compacted accepts revision 0 as a no-op. */
-const NOTHING_LEVEL = 2;
 
 export interface CompactResult {
   readonly kind: 'compact';
@@ -36,7 +34,7 @@ export const compactProcedure: Procedure<number, CompactResult | Failure> = {
     if (revision > tx.revision) return failure('FUTURE_REVISION');
     const compacted = tx.compactedRevision(ETCD);
     const isNothing = revision === 0 && compacted === 0;
-    if (isNothing && tx.featureLevel >= NOTHING_LEVEL) return { kind: 'compact' };
+    if (isNothing && tx.featureLevel >= SINCE.etcdCompactZero) return { kind: 'compact' };
     if (revision <= compacted) {
       probe('compaction of what is compacted');
       return failure('COMPACTED');

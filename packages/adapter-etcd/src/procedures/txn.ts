@@ -1,4 +1,5 @@
 import { type ByteString, invariant } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   BudgetExceeded,
   FENCED_WRITE,
@@ -23,15 +24,7 @@ import {
   type TxnOperation,
 } from '../state/operation.ts';
 import { type Selection, select } from '../state/selection.ts';
-import {
-  bytesCost,
-  COST,
-  FREE_SCANS_LEVEL,
-  FreeScans,
-  ReadWork,
-  scan,
-  type Work,
-} from '../state/work.ts';
+import { bytesCost, COST, FreeScans, ReadWork, scan, type Work } from '../state/work.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
 import { contains, type KeyRange, keyRange } from '../wire/key-range.ts';
 import { holds } from './compare.ts';
@@ -248,7 +241,7 @@ export const txnProcedure: Procedure<TxnOperation, TxnResult | Failure> = {
     const access = accessOf(tx);
     const refusal = refuseTxn(access, tx, txn, tx);
     if (refusal !== undefined) return failure(refusal);
-    const work = tx.featureLevel >= FREE_SCANS_LEVEL ? new FreeScans(tx) : tx;
+    const work = tx.featureLevel >= SINCE.etcdFreeScans ? new FreeScans(tx) : tx;
     const plan = choose(tx, txn, work);
     const error = check(access, tx, plan, work);
     if (!plan.succeeded) confirmOwnKeys(tx, txn);

@@ -1,3 +1,4 @@
+import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption } from '@lockstep/state-machine';
 
 export const autoCompactionRevisions: ClusterOption<number> = {
@@ -14,7 +15,7 @@ export const autoCompactionPeriod: ClusterOption<number> = {
   doc: 'minimum time in ms for which the history of etcd keys is kept; 0 turns this off',
   min: 0,
   max: 1000 * 86_400_000,
-  since: 2,
+  since: SINCE.etcdOptions,
 };
 
 export const downgradeTarget: ClusterOption<string> = {
@@ -22,5 +23,5 @@ export const downgradeTarget: ClusterOption<string> = {
   default: '',
   doc: 'version set by `etcdctl downgrade enable`; it is reported and has no other effect',
   alphabet: '0123456789.',
-  since: 2,
+  since: SINCE.etcdOptions,
 };

@@ -1,9 +1,10 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { HistoryReference, LiveRecord, StateReader } from '@lockstep/state-machine';
 import { isEmptyRange, type KeyRange, keyRange } from '../wire/key-range.ts';
 import { compareValues, ETCD, type EtcdRecord, type EtcdValue, valueLength } from './keyspace.ts';
 import { type RangeOperation, SortOrder, SortTarget } from './operation.ts';
-import { bytesCost, COST, FREE_SCANS_LEVEL, UNCOUNTED, type Work } from './work.ts';
+import { bytesCost, COST, UNCOUNTED, type Work } from './work.ts';
 
 /** A key with its record; the record is missing until history was read. */
 export interface Row {
@@ -136,17 +137,18 @@ function selectHistory(reader: StateReader, range: KeyRange, draft: Draft): void
   });
 }
 
-/** The cost of a row covers a key of this length. Below KEY_COST_LEVEL, keys cost nothing. */
+/** The cost of a row covers a key of this length. Below SINCE.etcdKeyCost, keys cost nothing. */
 const SHORT_KEY_BYTES = 256;
-const KEY_COST_LEVEL = 2;
 
 function keyCost(reader: StateReader, { length }: ByteString): number {
-  return length > SHORT_KEY_BYTES && reader.featureLevel >= KEY_COST_LEVEL ? bytesCost(length) : 0;
+  return length > SHORT_KEY_BYTES && reader.featureLevel >= SINCE.etcdKeyCost
+    ? bytesCost(length)
+    : 0;
 }
 
 function valueCost(reader: StateReader, operation: RangeOperation, record: EtcdRecord): number {
   const isUnused = operation.keysOnly && operation.sortTarget !== SortTarget.Value;
-  if (isUnused && reader.featureLevel >= FREE_SCANS_LEVEL) return 0;
+  if (isUnused && reader.featureLevel >= SINCE.etcdFreeScans) return 0;
   return bytesCost(valueLength(record));
 }
 

@@ -47,11 +47,6 @@ export class ReadWork implements Work {
 }
 
 /**
- * From this level on a transaction's largest scans are free, and keys-only reads pay for no value.
- */
-export const FREE_SCANS_LEVEL = 3;
-
-/**
  * A plain Range or DeleteRange may visit every key, so a transaction's two largest scans are free
  * too: enough to read a prefix and delete it. The budget bounds the rest, so that one request
  * cannot scan the store many times.

@@ -1,8 +1,5 @@
 import type { ByteString } from '@lockstep/model';
 
-/** From this feature level on, ACL rules may name what only Redis or Valkey has. */
-export const ABSENT_NAMES_LEVEL = 3;
-
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/));
 
 // Apply depends on these lists: a new name needs a new feature level.

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Tenant, Use } from '@lockstep/tenants';
-import { RESERVED_NAMES_LEVEL } from '@lockstep/tenants/internal';
 import type { CommandSpec, Refusal } from '../state/command.ts';
 import { keysOf, type Resolve, WRAPPERS_MAX } from '../state/command-keys.ts';
 import { foreignDatabase } from '../state/keyspaces.ts';
@@ -63,7 +63,7 @@ export class TenantAccess implements Permissions {
 
   /** A tenant may have been given a reserved prefix at an earlier level. */
   get #reservesNames(): boolean {
-    return this.#featureLevel >= RESERVED_NAMES_LEVEL;
+    return this.#featureLevel >= SINCE.reservedNames;
   }
 
   refuses(

@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import { ABSENT_NAMES_LEVEL, isAbsentCategory, isAbsentName } from '../acl/absent-names.ts';
+import { SINCE } from '@lockstep/model/internal';
+import { isAbsentCategory, isAbsentName } from '../acl/absent-names.ts';
 import { Access } from '../acl/access.ts';
 import { CATEGORIES, isInCategory } from '../acl/categories.ts';
 import { sealPasswords } from '../acl/password.ts';
@@ -30,7 +31,6 @@ import { Matcher } from '../wire/glob.ts';
 import { requireInteger } from '../wire/integer.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 
-const LEVEL = 2;
 const NO_FILE =
   'ERR This Redis instance is not configured to use an ACL file. You may want to specify users ' +
   'via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis ' +
@@ -71,7 +71,7 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
 
   function checkRule(word: ByteString, rule: ByteString, featureLevel: number): void {
     const name = rule.slice(1).toLowerCase();
-    if (featureLevel >= ABSENT_NAMES_LEVEL && isAbsentName(name)) return;
+    if (featureLevel >= SINCE.redisAbsentNames && isAbsentName(name)) return;
     if (name.startsWith('@')) {
       if (name === '@all' || CATEGORIES.includes(name.slice(1))) return;
     } else if ((known.get(name) ?? Number.POSITIVE_INFINITY) <= featureLevel) return;
@@ -95,7 +95,7 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
     spendOnRules(execution, argv.slice(3));
     const given = joinSelectors(argv.slice(3));
     const words =
-      execution.reader.featureLevel >= ABSENT_NAMES_LEVEL ? withoutAllDbs(given) : given;
+      execution.reader.featureLevel >= SINCE.redisAbsentNames ? withoutAllDbs(given) : given;
     for (const word of words) {
       const rules = word.startsWith('(') ? word.replace(/^\(|\)$/g, '').split(' ') : [word];
       for (const rule of rules)
@@ -223,7 +223,15 @@ function data(
   sealed?: SessionCommand['sealed'],
 ): [string, SessionCommand] {
   const flags: readonly CommandFlag[] = [how, 'admin', 'noscript', 'loading', 'stale'];
-  const spec = { name: `acl|${name}`, arity, flags, keys: NO_KEYS, summary, run, level: LEVEL };
+  const spec = {
+    name: `acl|${name}`,
+    arity,
+    flags,
+    keys: NO_KEYS,
+    summary,
+    run,
+    level: SINCE.redisAcl,
+  };
   return [name, sealed === undefined ? spec : { ...spec, sealed }];
 }
 
@@ -234,7 +242,15 @@ function own(
   local: LocalCommand,
 ): [string, SessionCommand] {
   const flags = ['noscript', 'loading', 'stale'] as const;
-  const spec = { name: `acl|${name}`, arity, flags, keys: NO_KEYS, summary, local, level: LEVEL };
+  const spec = {
+    name: `acl|${name}`,
+    arity,
+    flags,
+    keys: NO_KEYS,
+    summary,
+    local,
+    level: SINCE.redisAcl,
+  };
   return [name, { ...spec, exclusive: true }];
 }
 

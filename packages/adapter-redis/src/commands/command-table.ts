@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { SessionCommand } from '../local/client-session.ts';
 import { arityFits } from '../state/command.ts';
 import { unknownCommand, unknownSubcommand, wrongArity } from '../wire/errors.ts';
@@ -109,7 +110,8 @@ export function resolveInLog(
   argv: readonly ByteString[],
   featureLevel: number,
 ): SessionCommand | ErrorReply {
-  return resolveIn(featureLevel > 1 ? commandsAsTyped : firstTable, argv, featureLevel);
+  const table = featureLevel >= SINCE.redisCommands ? commandsAsTyped : firstTable;
+  return resolveIn(table, argv, featureLevel);
 }
 
 function resolveIn(

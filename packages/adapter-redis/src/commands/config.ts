@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   acceptedValues,
   acceptsOption,
@@ -51,11 +52,6 @@ interface Setting {
   readonly value: ByteString;
 }
 
-/** Below this feature level, members refuse the directives that the first release lacks. */
-const SLOW_LEVEL = 2;
-const FIXED_LEVEL = 2;
-const KEEP_ALIVE_LEVEL = 6;
-
 const KEEP_ALIVE = 'tcp-keepalive';
 /** Linux accepts no more. */
 const KEEP_ALIVE_SECONDS_MAX = 32_767;
@@ -65,8 +61,8 @@ const failed = (name: string, why: string): ErrorReply =>
 
 function isKnown(name: string, featureLevel: number): boolean {
   if (name === NOTIFY_DIRECTIVE || isTuning(name)) return true;
-  if (name === KEEP_ALIVE) return featureLevel >= KEEP_ALIVE_LEVEL;
-  return (NUMBERS.has(name) || REPLICATED.has(name)) && featureLevel >= SLOW_LEVEL;
+  if (name === KEEP_ALIVE) return featureLevel >= SINCE.redisKeepAlive;
+  return (NUMBERS.has(name) || REPLICATED.has(name)) && featureLevel >= SINCE.redisOptions;
 }
 
 function numberFault(name: string, text: ByteString): string | undefined {
@@ -86,7 +82,7 @@ function parseSet(
   const settings: Setting[] = [];
   for (let i = 2; i < argv.length; i += 2) {
     const name = argv[i]!.toLowerCase();
-    const fixed = featureLevel >= FIXED_LEVEL ? FIXED.get(name) : undefined;
+    const fixed = featureLevel >= SINCE.redisOptions ? FIXED.get(name) : undefined;
     if (fixed === argv[i + 1]!.toLowerCase()) continue;
     if (fixed !== undefined) return failed(name, `it is always '${fixed}' here`);
     if (!isKnown(name, featureLevel)) {

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import type { CommandFlag, Execution } from '../state/command.ts';
 import { sizeOf, valueCodec } from '../state/value.ts';
@@ -156,7 +157,7 @@ export const diagnosticsCommands: readonly SessionCommand[] = [
           keys: [2, 2, 1],
           summary: 'Estimates the bytes of a key and its value.',
           run: memoryUsage,
-          level: 2,
+          level: SINCE.redisCommands,
         },
       ],
     ]),

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   hasStrictBindings,
   isMirrorKey,
@@ -28,15 +29,12 @@ interface Conditions {
   text?: ByteString;
 }
 
-/** Below this feature level, IFEQ is an unknown option. */
-const COMPARING_LEVEL = 2;
-
 function parseConditions({ reader }: Execution, argv: readonly ByteString[]): Conditions {
   const found: Conditions = { nx: false, xx: false, gt: false, lt: false };
   for (let i = 3; i < argv.length; i++) {
     const word = argv[i]!.toLowerCase();
     if (word === 'nx' || word === 'xx' || word === 'gt' || word === 'lt') found[word] = true;
-    else if (word === 'ifeq' && reader.featureLevel >= COMPARING_LEVEL) {
+    else if (word === 'ifeq' && reader.featureLevel >= SINCE.redisComparisons) {
       const text = argv[++i];
       if (text === undefined) throw new CommandError(SYNTAX_ERROR);
       found.text = text;

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { SessionCommand } from '../local/client-session.ts';
 import { callFunction, readLibrary } from '../scripting/function-library.ts';
 import type { CommandFlag, DataCommand, Execution } from '../state/command.ts';
@@ -12,7 +13,6 @@ import { CommandError } from '../wire/errors.ts';
 import { clampInteger, parseInteger } from '../wire/integer.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 
-const LEVEL = 2;
 /** Bounded, because FCALL searches the libraries one by one. */
 const LIBRARIES_MAX = 1000;
 /** Steps per library visited, and per name looked up in one. */
@@ -200,13 +200,19 @@ function subcommand(
 ): [string, SessionCommand] {
   const flags = [...own, 'noscript'] as const;
   const spec = { name: `function|${name}`, arity, flags, keys: NO_KEYS, summary, run };
-  return [name, { ...spec, level: LEVEL }];
+  return [name, { ...spec, level: SINCE.redisFunctions }];
 }
 
 function callSpec(name: string, readOnly: boolean, summary: string): SessionCommand {
   const flags = ['noscript', 'stale', readOnly ? 'readonly' : 'write', 'movablekeys'] as const;
   const run = call(readOnly);
-  const shared = { arity: -3, keys: NO_KEYS, keysOf: keysOfCall, identified: true, level: LEVEL };
+  const shared = {
+    arity: -3,
+    keys: NO_KEYS,
+    keysOf: keysOfCall,
+    identified: true,
+    level: SINCE.redisFunctions,
+  };
   return { ...shared, name, flags, summary, run };
 }
 
@@ -236,7 +242,7 @@ export const functionCommands: readonly SessionCommand[] = [
           keys: NO_KEYS,
           summary: 'Functions end by their budget of steps: there is never one to kill.',
           local: () => error('NOTBUSY No scripts in execution right now.'),
-          level: LEVEL,
+          level: SINCE.redisFunctions,
         },
       ],
     ]),

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { deleteKey, getText, setExpiry, updateText } from '../values/access.ts';
 import { type ExpiryUnit, isExpiryUnit, positiveExpiry } from '../values/expiry.ts';
@@ -140,5 +141,5 @@ export const increxCommand: CommandSpec = {
   keys: [1, 1, 1],
   summary: 'Adds to a number within bounds and sets its expiry.',
   run: increx,
-  level: 2,
+  level: SINCE.redisCommands,
 };

@@ -1,4 +1,5 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { dropElements, duplicateElements, elementKeyspaces } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { databaseFrom, databasesFrom, keyspaceOf } from '../state/keyspaces.ts';
@@ -26,9 +27,6 @@ import { encoding } from './encoding.ts';
 
 /** Keys that KEYS reads between two charges to the budget. */
 const KEYS_PAGE = 1000;
-
-/** Below this feature level, COPY, MOVE and FLUSHALL emit different events. */
-const EVENTS_LEVEL = 2;
 
 function countDeleted(execution: Execution, argv: readonly ByteString[]): Reply {
   let count = 0;
@@ -120,7 +118,13 @@ function copy(execution: Execution, argv: readonly ByteString[]): Reply {
   if (!replace && execution.reader.get(keyspaceOf(db), target) !== undefined) return 0;
   storeAt(execution, db, target, record, duplicate(execution, record.value, db));
   const tx = writing(execution);
-  notifyKeyspace(tx, tx.featureLevel >= EVENTS_LEVEL ? db : execution.db, 'g', 'copy_to', target);
+  notifyKeyspace(
+    tx,
+    tx.featureLevel >= SINCE.redisEvents ? db : execution.db,
+    'g',
+    'copy_to',
+    target,
+  );
   return 1;
 }
 
@@ -137,7 +141,7 @@ function moveToDatabase(execution: Execution, argv: readonly ByteString[]): Repl
   dropElements(tx, execution.db, record.value);
   tx.delete(keyspaceOf(execution.db), key);
   execution.notify('g', 'move_from', key);
-  if (tx.featureLevel >= EVENTS_LEVEL) notifyKeyspace(tx, db, 'g', 'move_to', key);
+  if (tx.featureLevel >= SINCE.redisEvents) notifyKeyspace(tx, db, 'g', 'move_to', key);
   return 1;
 }
 
@@ -147,15 +151,13 @@ function indexOf(execution: Execution): ScanIndex {
 
 /** Reading this many keys takes about 30 ms. */
 export const KEYS_MAX = 50_000;
-/** Scripts can see the error, so the limit needs a feature level. */
-const KEYS_LEVEL = 2;
 
 /** In hash order, the same on every member. */
 function keys(execution: Execution, argv: readonly ByteString[]): Reply {
   const pattern = argv[1]!;
   const { reader, db } = execution;
   const size = reader.size(keyspaceOf(db));
-  if (size > KEYS_MAX && reader.featureLevel >= KEYS_LEVEL) {
+  if (size > KEYS_MAX && reader.featureLevel >= SINCE.redisKeysLimit) {
     const count = seesAllKeys(execution) ? size : "all tenants'";
     return error(`ERR KEYS would hold up others while it reads ${count} keys: use SCAN`);
   }
@@ -199,13 +201,12 @@ function checkFlushMode(argv: readonly ByteString[]): void {
   if (!known || argv.length > 2) throw new CommandError(SYNTAX_ERROR);
 }
 
-/** Clearing takes 100 µs even for an empty database. It is free below CLEAR_LEVEL. */
+/** Clearing takes 100 µs even for an empty database. It is free below SINCE.redisCosts. */
 const CLEAR_STEPS = 2500;
-const CLEAR_LEVEL = 2;
 
 function clear(execution: Execution, db: number): void {
   const tx = writing(execution);
-  if (tx.featureLevel >= CLEAR_LEVEL) tx.spend(CLEAR_STEPS);
+  if (tx.featureLevel >= SINCE.redisCosts) tx.spend(CLEAR_STEPS);
   tx.clear(keyspaceOf(db));
   tx.clear(elementKeyspaces[db]!);
 }
@@ -223,7 +224,7 @@ function flushall(execution: Execution, argv: readonly ByteString[]): Reply {
     if (execution.reader.size(keyspaceOf(db)) > 0) clear(execution, db);
   }
   const tx = writing(execution);
-  if (tx.featureLevel >= EVENTS_LEVEL)
+  if (tx.featureLevel >= SINCE.redisEvents)
     tx.emit(REDIS_PROTOCOL, { kind: 'flushed' } satisfies FlushedEvent);
   return OK;
 }
@@ -291,7 +292,7 @@ const objectSubcommands = new Map<string, CommandSpec>([
 
 objectSubcommands.set('freq', {
   ...spec('object|freq', 3, READ, [2, 2, 1], 'Refused: accesses are not counted.', noFrequency),
-  level: 2,
+  level: SINCE.redisCommands,
 });
 
 export const keyCommands: readonly CommandSpec[] = [

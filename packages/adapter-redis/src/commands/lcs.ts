@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
@@ -96,5 +97,5 @@ export const lcsCommand: CommandSpec = {
   keys: [1, 2, 1],
   summary: 'Finds the longest common subsequence of two strings.',
   run: lcs,
-  level: 2,
+  level: SINCE.redisCommands,
 };

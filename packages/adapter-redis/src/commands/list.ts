@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { CREDIT_LEVEL } from '../scripting/script-limits.ts';
+import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { type Collection, sizeOf } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';
@@ -173,7 +173,7 @@ function lrem(execution: Execution, argv: readonly ByteString[]): Reply {
   const count = clampInteger(requireInteger(argv[2]!));
   const list = getList(execution, argv[1]!);
   if (list === undefined) return 0;
-  const mayDefer = execution.inScript && execution.reader.featureLevel >= CREDIT_LEVEL;
+  const mayDefer = execution.inScript && execution.reader.featureLevel >= SINCE.scriptCredit;
   if (!mayDefer || list.elements !== undefined) return removeNow(execution, argv, list, count);
   const removed = removeInScript(execution, argv[1]!, list, argv[3]!, count);
   if (removed) execution.notify('l', 'lrem', argv[1]!);

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
 import { cacheBytesMax, notePressure } from '@lockstep/state-machine/internal';
 import type { SessionCommand } from '../local/client-session.ts';
@@ -33,8 +34,6 @@ function keysOfCall(argv: readonly ByteString[]): readonly ByteString[] | undefi
   return argv.slice(3, 3 + count);
 }
 
-/** Below this feature level, the cache evicts in insertion order and EVAL_RO caches nothing. */
-const RECENCY_LEVEL = 2;
 /** A longer script is not hashed outside the log, where no budget counts the work. */
 const DIGESTED_BYTES_MAX = 64 * 1024;
 
@@ -57,7 +56,7 @@ export function remember(
   else if (loaded || (owner !== 0 && owner !== sender)) {
     tx.put(scriptKeyspace, sha, { body, loaded, tenant: 0 });
   }
-  if (tx.featureLevel < RECENCY_LEVEL) return;
+  if (tx.featureLevel < SINCE.scriptRecency) return;
   if (loaded) tx.delete(scriptUseKeyspace, sha);
   else if (uses.latest === 0 || uses.of(sha) !== uses.latest) {
     tx.put(scriptUseKeyspace, sha, uses.latest + 1);
@@ -85,7 +84,7 @@ function freeBytes(tx: Transaction, uses: ScriptUses, bytes: number): void {
 
 /** An EVAL_RO with a new script enters the log, since EVALSHA_RO may follow on any member. */
 function bringsScript(reader: StateReader, [, body = '']: readonly ByteString[]): boolean {
-  if (reader.featureLevel < RECENCY_LEVEL) return false;
+  if (reader.featureLevel < SINCE.scriptRecency) return false;
   return body.length > DIGESTED_BYTES_MAX || reader.get(scriptKeyspace, sha1(body)) === undefined;
 }
 
@@ -94,7 +93,7 @@ function evaluate(readOnly: boolean) {
     const { keys, args } = parseCall(argv);
     const script = scripts.get(execution, argv[1]!);
     if (!('sha' in script)) return script;
-    const isKept = !readOnly || execution.reader.featureLevel >= RECENCY_LEVEL;
+    const isKept = !readOnly || execution.reader.featureLevel >= SINCE.scriptRecency;
     if (isKept) remember(execution, script.sha, argv[1]!, false);
     return runScript(execution, script, keys, args, readOnly);
   };

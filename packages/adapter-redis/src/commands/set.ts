@@ -1,8 +1,8 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { admitToken, keyFence, parseToken } from '../state/fence.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
-import { CLAIMS_LEVEL } from '../state/locks/recognize.ts';
 import { reportRefusedOwner } from '../state/redlock.ts';
 import type { RedisRecord } from '../state/value.ts';
 import {
@@ -141,7 +141,8 @@ function claims(
   isNx: boolean,
   expiry: Expiry | undefined,
 ): boolean {
-  if (text.length > OWNER_BYTES_MAX || execution.reader.featureLevel < CLAIMS_LEVEL) return false;
+  if (text.length > OWNER_BYTES_MAX || execution.reader.featureLevel < SINCE.redisClaims)
+    return false;
   if (former === undefined) {
     if (isNx) return text !== '0';
     return execution.inScript === true && expiry !== undefined && isRandomOwner(text);
@@ -283,15 +284,12 @@ function getex(execution: Execution, argv: readonly ByteString[]): Reply {
   return text;
 }
 
-/** Below this feature level, any invalid argument of DELEX is a syntax error. */
-const DELEX_ERRORS_LEVEL = 2;
-
 /** DELEX key [IFEQ v | IFNE v | IFDEQ d | IFDNE d]. Without a condition it deletes any type. */
 function delex(execution: Execution, argv: readonly ByteString[]): Reply {
   if (argv.length === 2) return deleteKey(execution, argv[1]!) ? 1 : 0;
   const word = argv[2]!.toUpperCase();
   const isKnown = isComparison(execution, word);
-  if (execution.reader.featureLevel < DELEX_ERRORS_LEVEL && (argv.length !== 4 || !isKnown)) {
+  if (execution.reader.featureLevel < SINCE.redisComparisons && (argv.length !== 4 || !isKnown)) {
     throw new CommandError(SYNTAX_ERROR);
   }
   if (argv.length !== 4) return wrongArity('delex');
@@ -340,7 +338,7 @@ export const setCommands: readonly CommandSpec[] = [
       const isWhole = Number.isInteger(count) && count > 0 && 2 + 2 * count <= argv.length;
       return isWhole ? Array.from({ length: count }, (_, i) => argv[2 + 2 * i]!) : undefined;
     },
-    level: 2,
+    level: SINCE.redisCommands,
   },
   {
     name: 'setnx',
@@ -405,7 +403,7 @@ export const setCommands: readonly CommandSpec[] = [
     keys: ONE_KEY,
     summary: 'Digest of a string (XXH3), for IFDEQ.',
     run: digest,
-    level: 2,
+    level: SINCE.redisCommands,
   },
   {
     name: 'delifeq',

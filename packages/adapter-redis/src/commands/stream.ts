@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { spendOnElements } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import {
@@ -316,6 +317,6 @@ export const streamCommands: readonly CommandSpec[] = [
     keys: [0, 0, 0],
     summary: 'Looks into streams.',
     subcommands,
-    level: 2,
+    level: SINCE.redisCommands,
   },
 ];

@@ -1,4 +1,5 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { bridgedOwner, bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
 import { getText, isFree, replaceText, updateText } from '../values/access.ts';
@@ -16,8 +17,6 @@ import { OK, type Reply } from '../wire/reply.ts';
 
 const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
 const NOT_A_FLOAT = 'ERR value is not a valid float';
-/** Below this feature level, INCRBYFLOAT adds 64-bit doubles. */
-const LONG_DOUBLE_LEVEL = 2;
 
 function get(execution: Execution, argv: readonly ByteString[]): Reply {
   const bridged = bridgedValue(execution, argv[1]!);
@@ -90,14 +89,12 @@ function setrange(execution: Execution, argv: readonly ByteString[]): Reply {
   return next.length;
 }
 
-const FENCED_TOKEN_LEVEL = 4;
-
 /**
  * Redisson's fenced lock counts its tokens in a key, which a restore can roll back or lose. The
  * revision never decreases, so the counter is raised to it.
  */
 function fencedTokenFloor({ tx, inScript }: Execution, key: ByteString): number | undefined {
-  if (!inScript || tx === undefined || tx.featureLevel < FENCED_TOKEN_LEVEL) return undefined;
+  if (!inScript || tx === undefined || tx.featureLevel < SINCE.redissonTokens) return undefined;
   return key.startsWith('redisson_lock_token:') ? tx.nextRevision : undefined;
 }
 
@@ -137,7 +134,7 @@ function addLongDoubles(
 
 function incrbyfloat(execution: Execution, argv: readonly ByteString[]): Reply {
   const texts = [getText(execution, argv[1]!) ?? '0', argv[2]!];
-  const isLong = execution.reader.featureLevel >= LONG_DOUBLE_LEVEL;
+  const isLong = execution.reader.featureLevel >= SINCE.redisLongDouble;
   const shown = isLong ? addLongDoubles(execution, texts) : addDoubles(texts);
   if (shown === undefined) throw new CommandError('ERR increment would produce NaN or Infinity');
   updateText(execution, argv[1]!, shown);

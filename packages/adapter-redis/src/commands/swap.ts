@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Transaction } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';
 import { dropElements, duplicateElements } from '../state/collections.ts';
@@ -38,9 +39,6 @@ function parseIndex(text: ByteString, which: string): number {
 const isLarge = (value: RedisValue): value is LargeCollection =>
   value.kind !== 'string' && value.elements === undefined;
 
-/** From this level on, a swap cannot hand a tenant's keys to others. */
-const OWNED_LEVEL = 6;
-
 function refuseOwned(tx: Transaction, db: number): void {
   const tenants = tenantsOf(tx);
   const owner = tenants.byId(tenants.ownerOfDatabase(db) ?? 0);
@@ -63,7 +61,7 @@ function swapdb(execution: Execution, argv: readonly ByteString[]): Reply {
   const [a, b] = [databaseFrom(execution, first), databaseFrom(execution, second)];
   if (a === b) return OK;
   const tx = writing(execution);
-  if (tx.featureLevel >= OWNED_LEVEL) for (const db of [a, b]) refuseOwned(tx, db);
+  if (tx.featureLevel >= SINCE.redisOwnedSwap) for (const db of [a, b]) refuseOwned(tx, db);
   const keys = tx.size(keyspaceOf(a)) + tx.size(keyspaceOf(b));
   if (keys > RECORDS_MAX) throw new CommandError(TOO_LARGE);
   tx.spend(KEY_STEPS * keys);

@@ -1,5 +1,6 @@
 // The leader's part of a cut-over. See docs/decisions/0021-redis-cut-over.md.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { hasStarted } from '@lockstep/state-machine';
 import type { Login } from '../import/source.ts';
@@ -11,7 +12,6 @@ import {
   type Forwarding,
   forwardingOf,
   isActive,
-  REPORT_LEVEL,
 } from '../state/forwarding.ts';
 import { copyInto } from './copy.ts';
 import { confirmFence, fence, type Open, openerOf, tryRewrites, unfence } from './fence.ts';
@@ -106,7 +106,7 @@ export class Driver {
     const listed = servers.map(({ host, port, former }) => ({ host, port, former }));
     await this.#step(record, { kind: 'fence', servers: listed });
     // A member of 0.4.0 that misses the switch goes on reading from the old server.
-    const needsAll = risks.length > 0 || replica.state.featureLevel < REPORT_LEVEL;
+    const needsAll = risks.length > 0 || replica.state.featureLevel < SINCE.redisCutOverReport;
     await this.#drain(needsAll ? undefined : drainUntilMs, signal);
     this.#doing = 'making the old server refuse writes';
     await fence(found);

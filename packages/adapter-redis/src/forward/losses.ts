@@ -1,8 +1,10 @@
 // What works at the old server and would not after the switch. A refused check is a risk too.
+
+import { SINCE } from '@lockstep/model/internal';
 import type { StateView } from '@lockstep/state-machine';
 import type { RespClient } from '../client/resp-client.ts';
 import { commandTable } from '../commands/command-table.ts';
-import { forwardingOf, REPORT_LEVEL, USES_MAX } from '../state/forwarding.ts';
+import { forwardingOf, USES_MAX } from '../state/forwarding.ts';
 import { normalizeNotifyFlags, notifyKeyspaceEvents } from '../state/notification.ts';
 import { librariesAt } from './copy.ts';
 import type { Surveyed } from './fence.ts';
@@ -24,10 +26,10 @@ function recordedRisks(reader: StateView): string[] {
   if (lacking.length >= USES_MAX) risks.push('Lockstep may lack more: its list is full.');
   if (isRecorded) return risks;
   for (const { name, featureLevel } of reader.members()) {
-    if (featureLevel >= REPORT_LEVEL) continue;
+    if (featureLevel >= SINCE.redisCutOverReport) continue;
     risks.push(`${name} runs an older version, which can overlook a replica or miss the switch.`);
   }
-  const cause = `Forwarding began below feature level ${REPORT_LEVEL}`;
+  const cause = `Forwarding began below feature level ${SINCE.redisCutOverReport}`;
   return [
     ...risks,
     `${cause}, so clients may use options that Lockstep lacks and has not recorded.`,

@@ -1,6 +1,7 @@
 // What an administrator can ask of forwarding.
 
 import { printable } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { caughtUp } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import type { RespClient } from '../client/resp-client.ts';
@@ -19,7 +20,6 @@ import {
   isActive,
   isSameAddress,
   type OldServer,
-  REPORT_LEVEL,
   type Used,
   unknownScripts,
 } from '../state/forwarding.ts';
@@ -242,8 +242,8 @@ export class ForwardingOperator {
       const { cause, remedy } = this.view.outage!;
       throw new ForwardingRefusal(`${cause} ${remedy}`);
     }
-    if ((plan.matches ?? plan.databases) && replica.state.featureLevel < REPORT_LEVEL) {
-      const { message, hint } = levelError(replica.state, REPORT_LEVEL);
+    if ((plan.matches ?? plan.databases) && replica.state.featureLevel < SINCE.redisCutOverReport) {
+      const { message, hint } = levelError(replica.state, SINCE.redisCutOverReport);
       throw new ForwardingRefusal(`several --match or --db: ${message}; ${hint}`);
     }
     const clients = await this.#clients(login);

@@ -1,10 +1,11 @@
 import { LIMITS, printable } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { resolveCommand } from '../commands/command-table.ts';
 import { administrationRefusal } from '../session/administration.ts';
 import { forbids, isErrorReply } from '../session/admission.ts';
 import type { Session } from '../session/session.ts';
-import { forwardingOf, REPORT_LEVEL, type Use, withUse } from '../state/forwarding.ts';
+import { forwardingOf, type Use, withUse } from '../state/forwarding.ts';
 import { scriptKeyspace } from '../state/keyspaces.ts';
 import type { Request } from '../wire/codec.ts';
 import type { Words } from './mirror.ts';
@@ -31,7 +32,7 @@ export class Usage {
   /** Call it for each data command that the old server has accepted. */
   accepted(session: Session, client: string, argv: Words, bytes: number): void {
     const { state } = this.#replica;
-    if (state.featureLevel < REPORT_LEVEL) return;
+    if (state.featureLevel < SINCE.redisCutOverReport) return;
     for (const what of this.#lacks(session, argv, bytes)) this.note('lacking', what, client);
     const sha = /^evalsha/i.test(argv[0]!) ? argv[1]?.toLowerCase() : undefined;
     if (sha && state.get(scriptKeyspace, sha) === undefined) this.note('scripts', sha, client);
@@ -40,7 +41,7 @@ export class Usage {
   note(list: Use['list'], text: string, client: string): void {
     const { state } = this.#replica;
     const record = forwardingOf(state);
-    if (record === undefined || state.featureLevel < REPORT_LEVEL) return;
+    if (record === undefined || state.featureLevel < SINCE.redisCutOverReport) return;
     const use = { list, what: printable(text.slice(0, WHAT_LENGTH_MAX)), client };
     const key = `${record.since} ${client} ${use.what}`;
     // Scripts are no risk, so they leave room for what is one.

@@ -1,7 +1,8 @@
 import { type ByteString, NameMap } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import { encodeReleaseWaiter } from '@lockstep/state-machine';
-import { ABSENT_KEYS_MAX, ABSENT_WATCH_LEVEL, encodeWatchAbsent } from '../state/absent-watch.ts';
+import { ABSENT_KEYS_MAX, encodeWatchAbsent } from '../state/absent-watch.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import type { ClientSession, WatchingSession, WatchRegistry } from './client-session.ts';
 
@@ -69,7 +70,7 @@ export function catchUp(
   done: (posted?: readonly number[]) => void,
 ): void {
   const failed = () => done();
-  if (replica.state.featureLevel < ABSENT_WATCH_LEVEL || absent.length > ABSENT_KEYS_MAX) {
+  if (replica.state.featureLevel < SINCE.redisAbsentWatch || absent.length > ABSENT_KEYS_MAX) {
     readIndex(replica, { reached: () => done([]), failed });
     return;
   }

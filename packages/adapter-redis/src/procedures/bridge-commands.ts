@@ -1,4 +1,4 @@
-// The commands that may touch a bridged key from STRICT_BRIDGE_LEVEL on. The place's `objection`
+// The commands that may touch a bridged key from SINCE.strictBridges on. The place's `objection`
 // checks the resulting value at the end of the transaction.
 import type { ByteString } from '@lockstep/model';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';

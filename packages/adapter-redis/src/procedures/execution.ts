@@ -6,10 +6,9 @@ import {
   type Principal,
   type WallTimeMs,
 } from '@lockstep/model';
-import { countWork } from '@lockstep/model/internal';
+import { countWork, SINCE } from '@lockstep/model/internal';
 import {
   BudgetExceeded,
-  MEMORY_LIMIT_LEVEL,
   type StateReader,
   TRANSACTION_STEPS_OPTION,
   type Transaction,
@@ -19,7 +18,6 @@ import { noPermission } from '../acl/access.ts';
 import { isProbeWrite } from '../acl/tenant-access.ts';
 import { permissionsOf } from '../acl/user-table.ts';
 import { resolveInLog } from '../commands/command-table.ts';
-import { CREDIT_LEVEL } from '../scripting/script-limits.ts';
 import type { ClientIdentity, CommandSpec, Execution, Refusal } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
@@ -46,8 +44,6 @@ const BYTES_PER_STEP = 64;
  * are charged first, so that an oversized command fails before it writes.
  */
 const WRITTEN_KEY_STEPS = 80;
-/** Below this feature level, written keys and failures cost no extra steps. */
-const COUNTED_LEVEL = 2;
 /**
  * A command that fails in EXEC or a script costs fixed steps plus a multiple of its arguments'
  * cost: it may have upper-cased a long argument while looking for an option.
@@ -165,13 +161,13 @@ export class CommandExecution implements Execution {
     if (this.tx?.outOfSpace === true && this.#lacksSpace(spec, argv)) return error(OUT_OF_MEMORY);
     const shown = writtenVirtualKey(this, spec, argv);
     if (shown !== undefined) return error(`ERR '${shown}' shows a fencing token: it is read only`);
-    if ((this.inScript || TRIMS.has(spec.name)) && this.reader.featureLevel >= CREDIT_LEVEL) {
+    if ((this.inScript || TRIMS.has(spec.name)) && this.reader.featureLevel >= SINCE.scriptCredit) {
       this.#credit ??= new StepCredit(this.stepsLeft);
     }
     const steps = cost(argv);
     this.spend(steps);
     this.#credit?.spendOnBytes(steps - argv.length);
-    if (this.reader.featureLevel >= COUNTED_LEVEL) {
+    if (this.reader.featureLevel >= SINCE.redisCosts) {
       this.spend(WRITTEN_KEY_STEPS * writtenKeys(spec, argv));
     }
     this.#watcher?.before(this, spec, argv);
@@ -187,7 +183,7 @@ export class CommandExecution implements Execution {
       return reply;
     } catch (failure) {
       if (!(failure instanceof CommandError)) throw failure;
-      if (this.nested && this.reader.featureLevel >= COUNTED_LEVEL) {
+      if (this.nested && this.reader.featureLevel >= SINCE.redisCosts) {
         this.spend(FAILURE_STEPS + FAILURE_FACTOR * cost(argv));
       }
       return failure.reply;
@@ -220,7 +216,7 @@ export class CommandExecution implements Execution {
     if (this.#hasWrittenWhenFull) return false;
     if (isRefusedWhenFull(this.reader, this.db, spec, argv)) return true;
     const writes = spec.flags.includes('write') && !spec.flags.includes('noscript');
-    this.#hasWrittenWhenFull = writes && this.reader.featureLevel >= MEMORY_LIMIT_LEVEL;
+    this.#hasWrittenWhenFull = writes && this.reader.featureLevel >= SINCE.memoryLimit;
     return false;
   }
 

@@ -10,6 +10,7 @@ import {
   whole,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   bindingsOf,
   type Procedure,
@@ -29,14 +30,12 @@ import {
   type CutOverPlan,
   type CutOverResult,
   type FencedServer,
-  FORWARDING_LEVEL,
   type Forwarding,
   forwardingKeyspace,
   forwardingOf,
   isActive,
   isSameAddress,
   type OldServer,
-  REPORT_LEVEL,
   type Use,
   withUse,
 } from '../state/forwarding.ts';
@@ -107,7 +106,7 @@ function start(tx: Transaction, server: OldServer, secrets: ConnectionSecrets): 
   tx.put(accessKeyspace, '', { ...accessOf(tx), secrets });
   if (record !== undefined && isActive(record)) return { ...record, server };
   const attempt = (record?.attempt ?? 0) + 1;
-  const recorded = tx.featureLevel >= REPORT_LEVEL && { isRecorded: true };
+  const recorded = tx.featureLevel >= SINCE.redisCutOverReport && { isRecorded: true };
   return { phase: 'forwarding', server, attempt, since: attempt, ...recorded };
 }
 
@@ -160,7 +159,7 @@ function advance(tx: Transaction, record: Forwarding, step: AttemptStep): Forwar
 export const forwardingStep: Procedure<Step, string | undefined> = {
   id: ProcedureFamily.Redis + 7,
   version: 1,
-  since: FORWARDING_LEVEL,
+  since: SINCE.redisCutOver,
   name: 'redis.forwardingStep',
   readOnly: false,
   decode: whole((reader) => {
@@ -186,7 +185,7 @@ export const forwardingStep: Procedure<Step, string | undefined> = {
       if (refusal !== undefined) return refusal;
       next = start(tx, step.server, step.secrets);
     } else if (step.kind === 'use') {
-      const fits = tx.featureLevel >= REPORT_LEVEL && record?.since === step.since;
+      const fits = tx.featureLevel >= SINCE.redisCutOverReport && record?.since === step.since;
       next = fits && isActive(record) ? withUse(tx, record, step.use) : undefined;
       if (next === undefined) return undefined;
     } else if (record?.attempt === step.attempt) next = advance(tx, record, step);
@@ -207,7 +206,7 @@ export interface CopyBatch {
 export const forwardingCopy: Procedure<CopyBatch, Reply[]> = {
   id: ProcedureFamily.Redis + 8,
   version: 1,
-  since: FORWARDING_LEVEL,
+  since: SINCE.redisCutOver,
   name: 'redis.forwardingCopy',
   readOnly: false,
   decode: whole((reader) => {

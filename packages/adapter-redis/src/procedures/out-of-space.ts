@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import { MEMORY_LIMIT_LEVEL, type StateReader } from '@lockstep/state-machine';
+import { SINCE } from '@lockstep/model/internal';
+import type { StateReader } from '@lockstep/state-machine';
 import type { CommandSpec } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 
@@ -15,7 +16,7 @@ export function isRefusedWhenFull(
   argv: readonly ByteString[],
 ): boolean {
   if (!spec.flags.includes('denyoom')) return false;
-  if (state.featureLevel < MEMORY_LIMIT_LEVEL) return true;
+  if (state.featureLevel < SINCE.memoryLimit) return true;
   const [first] = spec.keys;
   const key = first === 0 ? undefined : argv[first];
   return key === undefined || state.get(keyspaceOf(db), key) === undefined;

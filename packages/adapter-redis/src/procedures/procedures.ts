@@ -10,6 +10,7 @@ import {
   type Token,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   type Extension,
   FENCED_WRITE,
@@ -323,7 +324,7 @@ const transactionUnderLocks: Procedure<
 > = {
   id: ProcedureNumber.transaction,
   version: UNDER_LOCKS,
-  since: 2,
+  since: SINCE.redisCommands,
   name: 'redis.transaction',
   readOnly: false,
   decode(reader) {

@@ -1,4 +1,4 @@
-// From STRICT_BRIDGE_LEVEL on, each command is checked before it runs, even inside scripts and
+// From SINCE.strictBridges on, each command is checked before it runs, even inside scripts and
 // GUARD. Any possible claim on a bridged key gets a turn or is refused. Below that level only
 // `before` runs, and it only records what the higher level would refuse.
 import { type ByteString, NameMap } from '@lockstep/model';

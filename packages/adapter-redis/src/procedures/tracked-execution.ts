@@ -7,9 +7,6 @@ import { REDIS_PROTOCOL, type ReadEvent } from '../state/notification.ts';
 import type { Reply } from '../wire/reply.ts';
 import { CommandExecution, type ExecutionOptions } from './execution.ts';
 
-/** Members below this feature level cannot decode the `tracked` flag. */
-export const TRACKED_LEVEL = 2;
-
 /** Reports the keys of each read for CLIENT TRACKING, including reads inside scripts. */
 export class TrackedExecution extends CommandExecution {
   readonly #notify: (keys: readonly ByteString[]) => void;

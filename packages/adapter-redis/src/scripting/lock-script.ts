@@ -1,4 +1,5 @@
 import { type ByteString, invariant } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { isError, type Reply } from '../wire/reply.ts';
@@ -18,7 +19,6 @@ export interface LockScript {
   readonly whenFree: number;
 }
 
-const LEVEL = 2;
 const SOURCE_BYTES_MAX = 512;
 
 /** Shapes are tokens separated by one space. `n` is a local variable. */
@@ -67,7 +67,8 @@ export function runLockScript(
   [owner, time = '']: readonly ByteString[],
 ): Reply | undefined {
   const { reader, nested } = execution;
-  if (key === undefined || owner === undefined || reader.featureLevel < LEVEL) return undefined;
+  if (key === undefined || owner === undefined || reader.featureLevel < SINCE.lockScripts)
+    return undefined;
   if (takesTime && !TIME.test(time)) return undefined;
   const reading = [read, key];
   const writing = takesTime ? [write, key, time] : [write, key];

@@ -14,6 +14,7 @@ import {
   run,
 } from '@lockstep/lua';
 import { invariant } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Refusal } from '../state/command.ts';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
@@ -28,13 +29,7 @@ import { sha1 } from '../wire/sha1.ts';
 import { type LockScript, recogniseLockScript, runLockScript } from './lock-script.ts';
 import { argumentText, LINE_STEPS, luaToReply, replyToLua } from './lua-values.ts';
 import { monitorsOfProcess } from './monitored.ts';
-import {
-  type Borrower,
-  CREDIT_LEVEL,
-  isScriptable,
-  SCRIPT_STEPS,
-  settle,
-} from './script-limits.ts';
+import { type Borrower, isScriptable, SCRIPT_STEPS, settle } from './script-limits.ts';
 import { Sources } from './script-sources.ts';
 
 /** The state that the `redis.*` functions share during one run. */
@@ -131,14 +126,9 @@ export interface Program {
   readonly library?: unknown;
 }
 
-/** Below this feature level, math.random gives every script the same numbers. */
-const RANDOM_LEVEL = 2;
-
 /** A script step is about 10 ns, but even a trivial redis.* call takes microseconds. */
 const CALL_STEPS = 320;
 const ITEM_STEPS = 64;
-/** Below this feature level, the same script costs fewer steps. */
-const SURCHARGE_LEVEL = 2;
 
 /** Bounds the memory of a reply, whatever the script's credit. */
 const REPLY_BUDGETS_MAX = 3;
@@ -163,13 +153,14 @@ export function runProgram(execution: Execution, program: Program): Reply {
   execution.nested = true;
   execution.inScript = true;
   try {
-    const isSeeded = execution.reader.featureLevel >= RANDOM_LEVEL;
+    const isSeeded = execution.reader.featureLevel >= SINCE.scriptRandom;
     const seed = isSeeded ? () => execution.seed() : () => 0;
-    const surcharges = execution.reader.featureLevel >= SURCHARGE_LEVEL;
+    const surcharges = execution.reader.featureLevel >= SINCE.scriptLimits;
     const options = { environment: globals, variables, allowance, seed, surcharges, host };
     const [result] = run(chunk, options);
     closeGaps(execution);
-    if (execution.reader.featureLevel >= CREDIT_LEVEL) settle(host, allowance, REPLY_BUDGETS_MAX);
+    if (execution.reader.featureLevel >= SINCE.scriptCredit)
+      settle(host, allowance, REPLY_BUDGETS_MAX);
     return luaToReply(result, {
       protocol: host.protocol,
       allowance: surcharges ? allowance : undefined,
@@ -179,7 +170,7 @@ export function runProgram(execution: Execution, program: Program): Reply {
     if (!(failure instanceof LuaError)) throw failure;
     closeGaps(execution);
     const reply = uncaught(failure, name);
-    if (execution.reader.featureLevel >= SURCHARGE_LEVEL) {
+    if (execution.reader.featureLevel >= SINCE.scriptLimits) {
       allowance.steps -= LINE_STEPS * reply.text.length;
     }
     return reply;
@@ -295,14 +286,11 @@ function isErrorReply(spec: CommandSpec | ErrorReply): spec is ErrorReply {
   return 'kind' in spec;
 }
 
-/** Below this feature level, an unknown subcommand gets the same error as outside scripts. */
-const SUBCOMMAND_LEVEL = 2;
-
 function unresolved(reply: ErrorReply, level: number): ErrorReply {
   if (reply.text.startsWith('ERR wrong number')) {
     return error('ERR Wrong number of args calling Redis command from script');
   }
-  if (level < SUBCOMMAND_LEVEL && reply.text.startsWith('ERR unknown subcommand')) return reply;
+  if (level < SINCE.scriptErrors && reply.text.startsWith('ERR unknown subcommand')) return reply;
   return error('ERR Unknown Redis command called from script');
 }
 

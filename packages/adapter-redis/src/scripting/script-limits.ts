@@ -1,14 +1,9 @@
 import type { Meter } from '@lockstep/lua';
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { TRANSACTION_STEPS_OPTION } from '@lockstep/state-machine';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';
-
-/** Below this feature level, none of these limits apply. */
-export const LIMITS_LEVEL = 2;
-
-/** From this level, collections add to a script's budget, and its LREMs share their work. */
-export const CREDIT_LEVEL = 6;
 
 /** Whatever its credit, a script gets at most so many budgets between two commands. */
 const BUDGETS_AT_ONCE = 8;
@@ -28,7 +23,7 @@ export interface Borrower {
  */
 export function settle(borrower: Borrower, meter: Meter, budgets = BUDGETS_AT_ONCE): void {
   const { execution, lent } = borrower;
-  if (execution.reader.featureLevel < LIMITS_LEVEL) return;
+  if (execution.reader.featureLevel < SINCE.scriptLimits) return;
   if (lent > meter.steps) execution.spend(Math.ceil((lent - meter.steps) / SCRIPT_STEPS));
   const stepsMax = budgets * execution.reader.option(TRANSACTION_STEPS_OPTION);
   meter.steps = SCRIPT_STEPS * Math.min(stepsMax, execution.stepsLeft);
@@ -43,7 +38,7 @@ export function isScriptable(
   wrappers = 0,
 ): boolean {
   if (spec.run === undefined || hasFlag(spec, 'noscript')) return false;
-  if (spec.wraps === undefined || execution.reader.featureLevel < LIMITS_LEVEL) return true;
+  if (spec.wraps === undefined || execution.reader.featureLevel < SINCE.scriptLimits) return true;
   if (wrappers === WRAPPERS_MAX) return false;
   const words = argv.slice(spec.wraps(argv));
   if (words.length === 0) return true;

@@ -1,9 +1,10 @@
 import { type Allowance, LuaBudgetError, type Meter } from '@lockstep/lua';
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { TRANSACTION_STEPS_OPTION } from '@lockstep/state-machine';
 import type { Execution } from '../state/command.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
-import { LIMITS_LEVEL, SCRIPT_STEPS } from './script-limits.ts';
+import { SCRIPT_STEPS } from './script-limits.ts';
 
 /** The share of a transaction's budget that compiling may use. The rest is for running. */
 const SHARE_MAX = 3 / 4;
@@ -45,7 +46,7 @@ export class Sources<T extends object> {
   }
 
   get(execution: Execution, text: ByteString): T | ErrorReply {
-    if (execution.reader.featureLevel < LIMITS_LEVEL) {
+    if (execution.reader.featureLevel < SINCE.scriptLimits) {
       return this.#compiled(text, Number.MAX_SAFE_INTEGER).result;
     }
     if (!execution.nested) return this.#payFor(execution, text);

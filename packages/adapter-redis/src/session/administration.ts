@@ -1,5 +1,6 @@
 import { ADMINISTRATION_REFUSED, mayAdminister } from '@lockstep/listener';
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { DEFAULT_NAME, usersOf } from '../acl/user-table.ts';
 import { resolveCommand } from '../commands/command-table.ts';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
@@ -29,16 +30,13 @@ export function administrationRefusal(
   return isAdministrator(session) ? undefined : REFUSED;
 }
 
-/** Members below this feature level cannot decode `mayAdminister` in a log entry. */
-const ADMIN_RIGHT_LEVEL = 3;
-
 /** A script's calls are known only at apply, so the entry says if the client may administer. */
 export function withAdminRight(session: ClientSession, identity: ClientIdentity): ClientIdentity {
   // A tenant's scripts are checked by its own rules.
   if (
     session.trusted ||
     session.tenant !== undefined ||
-    session.server.replica.state.featureLevel < ADMIN_RIGHT_LEVEL
+    session.server.replica.state.featureLevel < SINCE.redisAdminRight
   )
     return identity;
   return isAdministrator(session) ? identity : { ...identity, mayAdminister: false };

@@ -1,4 +1,5 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { looksLikeSecret } from '@lockstep/tenants';
 import { noPermission } from '../acl/access.ts';
 import { permissionsOf } from '../acl/user-table.ts';
@@ -9,7 +10,6 @@ import type { Refusal } from '../state/command.ts';
 import { arityFits, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';
 import { DATABASES } from '../state/keyspace-numbers.ts';
-import { INSTANCE_LEVEL } from '../state/redlock.ts';
 import type { Request } from '../wire/codec.ts';
 import { NAMES_MAX, NO_AUTH, tooLarge, tooMany } from '../wire/errors.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
@@ -107,7 +107,7 @@ function refusal(
   const notAdministrator = administrationRefusal(session, spec, request);
   if (notAdministrator !== undefined) return notAdministrator;
   const { state } = session.server.replica;
-  if (session.db >= DATABASES && state.featureLevel < INSTANCE_LEVEL) return NO_INSTANCES;
+  if (session.db >= DATABASES && state.featureLevel < SINCE.redlockInstances) return NO_INSTANCES;
   if (session.protocol === 2 && session.subscribed && !RUNS_SUBSCRIBED.has(spec.name)) {
     return error(
       `ERR Can't execute '${spec.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / ` +

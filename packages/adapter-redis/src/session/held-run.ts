@@ -1,3 +1,4 @@
+import { SINCE } from '@lockstep/model/internal';
 import { permissionLost } from '../acl/access.ts';
 import { auth, hello, select } from '../commands/connection.ts';
 import { guard } from '../commands/fencing.ts';
@@ -13,9 +14,6 @@ import { error, isError, type Reply } from '../wire/reply.ts';
 import { mayRunScript, withAdminRight } from './administration.ts';
 import { forbids } from './admission.ts';
 import { runLocal } from './held-commands.ts';
-
-/** Members below this feature level cannot decode `turns` or the `tracked` flag. */
-const LOCAL_STEPS_LEVEL = 2;
 
 /** Inside MULTI, Redis allows SUBSCRIBE and PSUBSCRIBE, but not these. */
 const NOT_IN_MULTI: ReadonlyMap<string, Reply> = new Map([
@@ -58,7 +56,7 @@ export class HeldRun {
 
   constructor(session: ClientSession, held: readonly HeldCommand[]) {
     this.#session = session;
-    this.#isReported = session.server.replica.state.featureLevel >= LOCAL_STEPS_LEVEL;
+    this.#isReported = session.server.replica.state.featureLevel >= SINCE.redisTracking;
     this.#changesProtocol = held.some(({ spec }) => spec.name === 'hello');
     const trial = new TrialOptions(session);
     for (const one of held) this.#plan(trial, one);

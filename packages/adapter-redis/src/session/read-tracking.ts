@@ -1,8 +1,9 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { remembersReads, type TrackingMode } from '../local/tracking.ts';
 import type { ExecutionOptions } from '../procedures/execution.ts';
-import { declaredReads, TRACKED_LEVEL, TrackedExecution } from '../procedures/tracked-execution.ts';
+import { declaredReads, TrackedExecution } from '../procedures/tracked-execution.ts';
 import type { ClientIdentity } from '../state/command.ts';
 import type { LoggedSlot } from './slot.ts';
 
@@ -22,7 +23,7 @@ export class ReadTracking {
   set(mode: TrackingMode | undefined): void {
     const { replica, tracking } = this.#session.server;
     this.mode = mode;
-    this.#getsReadEvents = replica.state.featureLevel >= TRACKED_LEVEL;
+    this.#getsReadEvents = replica.state.featureLevel >= SINCE.redisTracking;
     if (mode === undefined) this.caching = undefined;
     tracking.changedMode(this.#session);
   }

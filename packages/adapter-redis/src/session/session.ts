@@ -1,6 +1,7 @@
 import type { Consumer } from '@lockstep/listener';
 import { countRefusal } from '@lockstep/listener/internal';
 import { type ByteString, LIMITS, type Principal } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Flow } from '@lockstep/replica';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { describeClient } from '../commands/client.ts';
@@ -32,8 +33,6 @@ import { LoggedSlot, type Slot } from './slot.ts';
 import { recordAnswer } from './slow-commands.ts';
 import { Subscriptions } from './subscriptions.ts';
 
-/** Members below this feature level cannot decode a client identity with a library name. */
-const LIBRARY_LEVEL = 2;
 /** The library name goes into the log with every LOCK command. */
 const LIBRARY_BYTES_MAX = 64;
 
@@ -172,7 +171,7 @@ export class Session implements ClientSession, Consumer {
   set libraryName(name: ByteString) {
     this.#libraryName = name;
     const { id, address, server } = this;
-    const isKnown = name !== '' && server.replica.state.featureLevel >= LIBRARY_LEVEL;
+    const isKnown = name !== '' && server.replica.state.featureLevel >= SINCE.redisLibraryName;
     const library = name.slice(0, LIBRARY_BYTES_MAX);
     this.identity = { id, address, ...(isKnown && { library }) };
   }

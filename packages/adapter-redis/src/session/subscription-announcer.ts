@@ -1,4 +1,5 @@
 import type { ByteString, Incarnation, Scheduler, Timer } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { ReadIndexWaiter } from '@lockstep/replica';
 import { readIndex } from '@lockstep/replica';
 import { describeClient } from '../commands/client.ts';
@@ -9,7 +10,6 @@ import {
   countRow,
   encodeAnnouncements,
   Row,
-  SUBSCRIPTIONS_LEVEL,
   type SubscriptionKind,
   subscriberGraceMs,
 } from '../state/subscription-table.ts';
@@ -25,7 +25,7 @@ const BYTES_MAX = 256 * 1024;
 
 /**
  * Announces this member's subscriptions to the others. One log command is in flight at a time, with
- * the changes since the previous one. Below SUBSCRIPTIONS_LEVEL it uses gossip.
+ * the changes since the previous one. Below SINCE.redisSubscriptions it uses gossip.
  */
 export class SubscriptionAnnouncer {
   readonly #server: ServerContext;
@@ -52,7 +52,7 @@ export class SubscriptionAnnouncer {
   }
 
   get usesLog(): boolean {
-    return this.#server.replica.state.featureLevel >= SUBSCRIPTIONS_LEVEL;
+    return this.#server.replica.state.featureLevel >= SINCE.redisSubscriptions;
   }
 
   changedCount(kind: SubscriptionKind, name: ByteString, database = 0): void {
@@ -121,7 +121,7 @@ export class SubscriptionAnnouncer {
     this.#sendSoon();
   }
 
-  /** An incarnation first announces all subscriptions: some may predate SUBSCRIPTIONS_LEVEL. */
+  /** An incarnation first announces all subscriptions: some may predate their replication. */
   #begin(): void {
     const { pubsub, replica, sessions } = this.#server;
     if (this.#incarnation === replica.incarnation) return;

@@ -1,4 +1,5 @@
 import { BinaryWriter, type Principal, ProcedureFamily, writeCommandHead } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, Waiter, WaiterKind } from '@lockstep/state-machine';
 import { keyspaceOf } from './keyspaces.ts';
 import type { WatchedKey } from './watched-key.ts';
@@ -12,7 +13,6 @@ export const absentWatchers: WaiterKind = { name: 'redis.sentry', serve: () => t
 
 export const isNoAbsentWatcher = ({ kind }: Waiter): boolean => kind !== absentWatchers.name;
 
-export const ABSENT_WATCH_LEVEL = 2;
 /** More keys would stall apply. Above this limit, EXEC relies on the member's events alone. */
 export const ABSENT_KEYS_MAX = 10_000;
 /** The waiter expires after this time if its EXEC never arrives. */
@@ -26,7 +26,7 @@ type AbsentKey = Pick<WatchedKey, 'db' | 'key'>;
 export const watchAbsent: Procedure<readonly AbsentKey[], readonly number[]> = {
   id: ProcedureFamily.Redis + 4,
   version: 1,
-  since: ABSENT_WATCH_LEVEL,
+  since: SINCE.redisAbsentWatch,
   name: 'redis.watch',
   readOnly: false,
   decode(reader) {

@@ -1,8 +1,7 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
-import { countWork, takeWork, WORK } from '@lockstep/model/internal';
+import { countWork, SINCE, takeWork, WORK } from '@lockstep/model/internal';
 import {
   type KeyspaceDefinition,
-  MEMORY_LIMIT_LEVEL,
   RECORD_OVERHEAD_BYTES,
   type StateReader,
   type Transaction,
@@ -147,12 +146,9 @@ export function spendOnElements(tx: Transaction, count: number): void {
   tx.spend(ELEMENT_STEPS * count);
 }
 
-/** Below this feature level, a long name costs no more than any other argument. */
-const LONG_NAME_LEVEL = 2;
-
 /** Charges for a long key or element name, which a write hashes several times. */
 export function spendOnName(tx: Transaction, { length }: ByteString): void {
-  if (length > SHORT_NAME_BYTES && tx.featureLevel >= LONG_NAME_LEVEL) tx.spend(length);
+  if (length > SHORT_NAME_BYTES && tx.featureLevel >= SINCE.redisCosts) tx.spend(length);
 }
 
 /** Charges only for the name. The caller must have called `spendOnElements`. */
@@ -208,7 +204,7 @@ export function dropElements(tx: Transaction, db: number, value: RedisValue): vo
 
 /** The deadline frees the elements even if no Redis command follows. */
 function noteDropped(tx: Transaction, key: ByteString, db: number): void {
-  const isTimed = tx.featureLevel >= MEMORY_LIMIT_LEVEL;
+  const isTimed = tx.featureLevel >= SINCE.memoryLimit;
   tx.put(collectionKeyspace, key, db, isTimed ? { deadline: tx.time + 1 } : undefined);
 }
 

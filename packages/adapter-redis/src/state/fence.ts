@@ -1,4 +1,5 @@
 import type { ByteString, Token } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   type ClusterOption,
   FENCED_WRITE,
@@ -44,7 +45,7 @@ export const futureTokens: ClusterOption<string> = {
   default: 'accept',
   doc: "Whether GUARD HIGH and SET IFTOKEN accept tokens above the cluster's revision.",
   choices: ['accept', 'refuse'],
-  since: 3,
+  since: SINCE.redisFences,
 };
 
 /** Throws FENCED for a token below the resource's high-water mark. A higher one raises the mark. */

@@ -1,12 +1,10 @@
 // The replicated state of a move from an old Redis. See docs/decisions/0021-redis-cut-over.md.
 import { type MemberId, UnknownFormatError, utf8Bytes, utf8Text, whole } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
 import { FORWARDING_ACCESS_TABLE, FORWARDING_TABLE } from './keyspace-numbers.ts';
 import { scriptKeyspace } from './keyspaces.ts';
 
-export const FORWARDING_LEVEL = 4;
-/** From this feature level on, plans have lists, and members record what clients would miss. */
-export const REPORT_LEVEL = 5;
 export const USES_MAX = 50;
 const USE_CLIENTS_MAX = 5;
 
@@ -138,7 +136,7 @@ function recordKeyspace<V>(
   return {
     id,
     name,
-    since: FORWARDING_LEVEL,
+    since: SINCE.redisCutOver,
     unnumbered: true,
     history: false,
     ordered: false,

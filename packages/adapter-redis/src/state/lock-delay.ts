@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   type ClusterOption,
   closeLock,
@@ -13,7 +14,7 @@ export const lockDelay: ClusterOption<string> = {
   name: 'redis-lock-delay',
   default: '',
   doc: 'How long a lock stays closed after its holder is lost, by prefix: `15000:report: 500:`.',
-  since: 2,
+  since: SINCE.lockDelay,
   form: {
     fits: (text) => parseDelays(text) !== undefined,
     words: 'MS:PREFIX with spaces between, up to 3600000 ms',

@@ -1,4 +1,5 @@
 import type { ByteString, Token } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption, StateReader, Transaction } from '@lockstep/state-machine';
 import type { Reply } from '../wire/reply.ts';
 import type { Refusal } from './command.ts';
@@ -178,12 +179,9 @@ export function notifyKeyspace(
   tx.emit(REDIS_PROTOCOL, payload);
 }
 
-/** Below this feature level, members emit no `keymiss`. */
-const KEY_MISS_LEVEL = 2;
-
 /** Whether this command emits `keymiss` for a key that it does not find. */
 export function reportsMisses(reader: StateReader, spec: CommandSpec): boolean {
   if (!reader.option(notifyKeyspaceEvents).includes('m')) return false;
   const reads = hasFlag(spec, 'readonly') && !hasFlag(spec, 'noscript');
-  return reads && reader.featureLevel >= KEY_MISS_LEVEL && !/^(object|memory)\|/.test(spec.name);
+  return reads && reader.featureLevel >= SINCE.redisEvents && !/^(object|memory)\|/.test(spec.name);
 }

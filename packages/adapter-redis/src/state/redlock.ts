@@ -14,9 +14,6 @@ export const REDLOCK_INSTANCES_MAX = INSTANCES;
 /** Like another server's data, it is out of reach of SELECT, COPY and FLUSHALL on other ports. */
 export const instanceDatabase = (instance: number): number => DATABASES + instance;
 
-/** Members below this feature level do not have the instances' databases. */
-export const INSTANCE_LEVEL = 2;
-
 /** Shorter values, such as `1`, may be shared by all clients. */
 const OWNER_BYTES_MIN = 16;
 

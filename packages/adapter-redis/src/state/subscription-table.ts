@@ -9,6 +9,7 @@ import {
   ProcedureFamily,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   ELECTION_TIMEOUT_OPTION,
   type KeyspaceDefinition,
@@ -28,9 +29,6 @@ import { PatternIndex } from './pattern-index.ts';
  * subscribers, so the counts must be linearizable. A member's records are attached to one lease,
  * which ends with the member's incarnation.
  */
-
-/** Below this feature level members gossip their counts instead. */
-export const SUBSCRIPTIONS_LEVEL = 3;
 
 /** `shard` is a channel of SSUBSCRIBE. */
 export type SubscriptionKind = 'channel' | 'pattern' | 'shard';
@@ -123,7 +121,7 @@ class SubscriptionIndex implements KeyspaceIndex<ByteString> {
 export const subscriptionKeyspace: KeyspaceDefinition<ByteString> = {
   id: SUBSCRIPTIONS_TABLE,
   name: 'redis/subscriptions',
-  since: SUBSCRIPTIONS_LEVEL,
+  since: SINCE.redisSubscriptions,
   unnumbered: true,
   leftByRestore: true,
   history: false,
@@ -156,7 +154,7 @@ export function countConnectionLeases(state: StateReader): number {
 export const announceSubscriptions: Procedure<readonly Announcement[], undefined> = {
   id: ProcedureFamily.Redis + 5,
   version: 1,
-  since: SUBSCRIPTIONS_LEVEL,
+  since: SINCE.redisSubscriptions,
   name: 'redis.announceSubscriptions',
   readOnly: false,
   decode(reader) {

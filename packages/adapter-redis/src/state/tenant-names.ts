@@ -1,6 +1,7 @@
 // Keys and channels have the same owners in every database that no tenant owns. Apply uses these
 // rules, so a change needs a feature level.
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { NameSpace } from '@lockstep/state-machine';
 import { DATABASES } from './keyspace-numbers.ts';
 
@@ -63,11 +64,9 @@ export const isServerChannel = (channel: ByteString): boolean =>
 const isReserved = (prefix: ByteString): boolean =>
   isServerChannel(prefix) || SERVER_CHANNELS.some((beginning) => beginning.startsWith(prefix));
 
-const DERIVED_CHANNELS_LEVEL = 5;
-
 /** The name whose owner may also use this channel. Keys of such names are not covered. */
 export function stemOfChannel(channel: ByteString, featureLevel: number): ByteString {
-  if (featureLevel < DERIVED_CHANNELS_LEVEL) return channel;
+  if (featureLevel < SINCE.derivedChannels) return channel;
   const stem = channel.replace(/^redisson_countdownlatch__channel__(?=\{)/, '');
   return /^[\w-]+-channel$/.test(stem) ? `${stem}:` : stem;
 }
@@ -83,7 +82,7 @@ export const REDIS_NAMES: NameSpace = {
   defaultPrefixes: (tenant, featureLevel = 0) => [
     `${tenant}:`,
     `${tenant}/`,
-    featureLevel < DERIVED_CHANNELS_LEVEL ? `${tenant}-channel` : `${tenant}-channel:`,
+    featureLevel < SINCE.derivedChannels ? `${tenant}-channel` : `${tenant}-channel:`,
   ],
   lastDatabase: DATABASES - 1,
   databaseOfFence,

@@ -1,3 +1,4 @@
+import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption } from '@lockstep/state-machine';
 
 /** Clients enable features by this version. The commands of 8.4 work as well. */
@@ -7,6 +8,6 @@ export const reportedVersion: ClusterOption<string> = {
   name: 'redis-reported-version',
   default: REPORTED_VERSION,
   doc: 'Redis version that INFO and HELLO report.',
-  since: 2,
+  since: SINCE.redisOptions,
   form: { fits: (text) => /^\d{1,3}(\.\d{1,3}){2}$/.test(text), words: 'three numbers: 8.4.0' },
 };

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { type ClusterOption, isClosed, type StateReader, withValue } from '@lockstep/state-machine';
 import { type CommandSpec, type Execution, hasFlag } from './command.ts';
 import { keysOf } from './command-keys.ts';
@@ -10,7 +11,7 @@ export const fenceKeySuffix: ClusterOption<string> = {
   name: 'redis-fence-key-suffix',
   default: '',
   doc: 'If set to `:fence`, reading `NAME:fence` returns the fencing token of NAME.',
-  since: 2,
+  since: SINCE.redisOptions,
 };
 
 /** The lock whose token a virtual key shows. Undefined for ordinary keys. */

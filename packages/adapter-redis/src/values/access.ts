@@ -1,4 +1,5 @@
 import { type ByteString, invariant, NO_LEASE } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { mayTake, type PutOptions, type Transaction } from '@lockstep/state-machine';
 import { confirmKey } from '@lockstep/state-machine/internal';
 import { dropElements, spendOnName } from '../state/collections.ts';
@@ -48,13 +49,10 @@ export function isFree(execution: Execution, key: ByteString): boolean {
   return mayTake(reader, keyspaceOf(db), key);
 }
 
-/** Below this feature level, scanning waiters costs no steps. */
-const QUEUE_LEVEL = 2;
-
 /** One scan of a queue is bounded by its length, but a script or EXEC may do thousands. */
 export function spendOnQueue(execution: Execution, key: ByteString, stepsEach: number): void {
   const { reader, db, nested } = execution;
-  if (!nested || reader.featureLevel < QUEUE_LEVEL) return;
+  if (!nested || reader.featureLevel < SINCE.redisCosts) return;
   execution.spend(stepsEach * reader.waiterCount(keyspaceOf(db), key));
 }
 

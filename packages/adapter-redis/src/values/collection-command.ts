@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { elementsOf } from '../state/collections.ts';
 import type {
   CommandFlag,
@@ -22,8 +23,6 @@ import {
   SCAN_CURSOR_MAX,
 } from './scan-options.ts';
 
-const LEVEL = 2;
-
 export const ONE_KEY: KeyPositions = [1, 1, 1];
 export const ALL_KEYS: KeyPositions = [1, -1, 1];
 export const READ: readonly CommandFlag[] = ['readonly'];
@@ -41,7 +40,7 @@ export function collectionCommand(
   summary: string,
   run: DataCommand,
 ): CommandSpec {
-  return { name, arity, flags, keys, summary, run, level: LEVEL };
+  return { name, arity, flags, keys, summary, run, level: SINCE.redisCollections };
 }
 
 /** Parses a count. Throws `otherwise` if it is not an integer. */

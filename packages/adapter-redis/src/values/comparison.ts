@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Execution } from '../state/command.ts';
 import { digestOf } from '../wire/digest.ts';
 import { CommandError } from '../wire/errors.ts';
@@ -9,13 +10,10 @@ export interface Comparison {
   readonly text: ByteString;
 }
 
-/** Below this feature level, IFDEQ and IFDNE are unknown options. */
-const DIGEST_LEVEL = 2;
-
 export function isComparison(execution: Execution, word: string): word is Comparison['kind'] {
   if (word === 'IFEQ' || word === 'IFNE') return true;
   const { featureLevel } = execution.reader;
-  return (word === 'IFDEQ' || word === 'IFDNE') && featureLevel >= DIGEST_LEVEL;
+  return (word === 'IFDEQ' || word === 'IFDNE') && featureLevel >= SINCE.redisComparisons;
 }
 
 const DIGEST_LENGTH = 16;

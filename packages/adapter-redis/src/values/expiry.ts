@@ -1,4 +1,5 @@
 import type { ByteString, ClusterTimeMs } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Execution } from '../state/command.ts';
 import type { AbsoluteExpiry, RedisRecord } from '../state/value.ts';
 import { CommandError, invalidExpire } from '../wire/errors.ts';
@@ -39,9 +40,6 @@ export function anyExpiry(
   return expiryAt(execution, unit, requireInteger(text), name);
 }
 
-/** Below this feature level, a time under -2^53 ms is an error instead of being in the past. */
-const LONG_AGO_LEVEL = 2;
-
 function expiryAt(
   execution: Execution,
   unit: ExpiryUnit,
@@ -56,7 +54,7 @@ function expiryAt(
   const deadline = isAbsolute ? time + (amountMs - wall) : time + amountMs;
   const isLongAgo =
     amountMs < Number.MIN_SAFE_INTEGER && narrow(BigInt(amount) * BigInt(scale)) !== undefined;
-  if (isLongAgo && execution.reader.featureLevel >= LONG_AGO_LEVEL) {
+  if (isLongAgo && execution.reader.featureLevel >= SINCE.redisLongAgo) {
     return { deadline: time, past: true };
   }
   if (!Number.isSafeInteger(amountMs) || !Number.isSafeInteger(deadline)) {

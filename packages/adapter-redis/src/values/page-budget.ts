@@ -1,10 +1,9 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Execution } from '../state/command.ts';
 import { budgetStepsMax } from '../wire/glob.ts';
 import { type Reply, replyBytes } from '../wire/reply.ts';
 
-/** Below this feature level, a scan in the log fails when its page exceeds the budget. */
-const SHORT_PAGES_LEVEL = 5;
 /** Covers the lookup of a short name, and the cursor in the reply. */
 const LOOKUP_STEPS = 100;
 /** Listing the names, before any is examined, may take about a quarter of the page's steps. */
@@ -28,7 +27,7 @@ export class PageBudget {
     const { tx, reader, nested, stepsLeft } = execution;
     this.#execution = execution;
     this.#pattern = pattern;
-    const mayShorten = tx === undefined || reader.featureLevel >= SHORT_PAGES_LEVEL;
+    const mayShorten = tx === undefined || reader.featureLevel >= SINCE.redisShortPages;
     if (mayShorten) this.#keptSteps = nested ? Math.ceil(stepsLeft / 2) : 0;
     else this.#keptSteps = Number.NEGATIVE_INFINITY;
   }

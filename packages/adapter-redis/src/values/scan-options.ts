@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Execution } from '../state/command.ts';
 import { type ScanIndex, type ScanPage, scanHash } from '../state/scan.ts';
@@ -58,8 +59,6 @@ export function parseScanOptions(
   return { count, pattern, other, flagged };
 }
 
-/** Below this feature level, a match is charged for its worst case, and pages have no limit. */
-const COUNTED_LEVEL = 2;
 /** COUNT is only a hint, and a longer page would stall other clients. */
 const PAGE_MAX = 10_000;
 /** Steps per name on a page. */
@@ -74,7 +73,7 @@ export function pageOf(
   count: number,
   budget?: PageBudget,
 ): ScanPage {
-  const isCounted = execution.reader.featureLevel >= COUNTED_LEVEL;
+  const isCounted = execution.reader.featureLevel >= SINCE.redisScanCosts;
   const namesMax = Math.min(PAGE_MAX, budget?.namesMax ?? PAGE_MAX);
   const page = index.page(cursor, isCounted ? Math.min(count, namesMax) : count);
   execution.spend(page.keys.length * (isCounted ? NAME_STEPS : 1));
@@ -130,14 +129,14 @@ export function pageReply(
 
 /** Reads and charges for the record of a key on a page. */
 export function recordOnPage(execution: Execution, key: ByteString): RedisRecord | undefined {
-  if (execution.reader.featureLevel >= COUNTED_LEVEL) execution.spend(RECORD_STEPS);
+  if (execution.reader.featureLevel >= SINCE.redisScanCosts) execution.spend(RECORD_STEPS);
   return execution.get(key);
 }
 
 /** Matches a key or member, and charges for the work. */
 export function matches(execution: Execution, pattern: ByteString, name: ByteString): boolean {
   if (pattern === '*') return true;
-  if (execution.reader.featureLevel < COUNTED_LEVEL) {
+  if (execution.reader.featureLevel < SINCE.redisScanCosts) {
     execution.spend(Math.floor((pattern.length * name.length) / 16));
     return new Matcher(Number.POSITIVE_INFINITY).matches(pattern, name);
   }

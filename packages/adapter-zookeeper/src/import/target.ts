@@ -1,10 +1,10 @@
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { BinaryFormatError, BinaryReader, type Revision } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { caughtUp, type Replica } from '@lockstep/replica';
 import { encodeAdvanceRevision, levelError } from '@lockstep/state-machine';
 import {
   clearTreeCommand,
-  IMPORT_LEVEL,
   type ImportConflict,
   importNodesCommand,
   importTypesCommand,
@@ -72,8 +72,8 @@ export class ReplicaImportTarget implements ImportTarget {
   async begin(replace: boolean): Promise<void> {
     await this.#catchUp();
     const { state } = this.#replica;
-    if (state.featureLevel < IMPORT_LEVEL) {
-      const { message, hint } = levelError(state, IMPORT_LEVEL);
+    if (state.featureLevel < SINCE.zookeeperImport) {
+      const { message, hint } = levelError(state, SINCE.zookeeperImport);
       throw new ImportRefusal(`${message}; ${hint}`);
     }
     const present = nodeCount(state) - SYSTEM_NODES;

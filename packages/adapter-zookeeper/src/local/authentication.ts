@@ -1,8 +1,9 @@
 import { isAscii } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { type ByteString, toByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { levelHold, type StateView } from '@lockstep/state-machine';
-import { ANY_SASL, ANY_SASL_LEVEL, type Identity } from '../state/acl.ts';
+import { ANY_SASL, type Identity } from '../state/acl.ts';
 import type { Wire } from '../wire/wire.ts';
 
 /** How clients authenticate. ACLs are replicated, so all members need the same options. */
@@ -90,15 +91,12 @@ export function identitiesOfWire(
 
 export type WireNames = Pick<Wire, 'address' | 'certificateName' | 'certificateAliases'>;
 
-/** Releases below this level know only the last spelling of a certificate's subject. */
-const JAVA_SUBJECT_LEVEL = 4;
-
 /** While members can roll back to such a release, new ACLs get the spelling that it matches. */
 export function namesForAcls(wire: WireNames, state: StateView): WireNames {
   const { address, certificateName, certificateAliases = [] } = wire;
   const oldest = certificateAliases.at(-1);
   if (certificateName === undefined || oldest === undefined) return wire;
-  if ((levelHold(state)?.level ?? JAVA_SUBJECT_LEVEL) >= JAVA_SUBJECT_LEVEL) return wire;
+  if ((levelHold(state)?.level ?? SINCE.zookeeperSubjects) >= SINCE.zookeeperSubjects) return wire;
   const others = [certificateName, ...certificateAliases];
   return { address, certificateName: oldest, certificateAliases: others };
 }
@@ -109,7 +107,7 @@ export function identitiesOfSasl(
   featureLevel: number,
 ): readonly Identity[] {
   const identities = spelled('sasl', [user, saslSharedUser].map(idOf));
-  if (user === 'super' && featureLevel >= ANY_SASL_LEVEL) identities.push(ANY_SASL);
+  if (user === 'super' && featureLevel >= SINCE.zookeeperSuperUser) identities.push(ANY_SASL);
   if (user === saslSuperUser || saslSuperUsers.includes(user)) identities.push(SUPER);
   return identities;
 }

@@ -1,4 +1,5 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure } from '@lockstep/state-machine';
 import { callerChange, createWithParents } from '../state/admin-change.ts';
 import { admitCreate } from '../state/locks/bridge-claims.ts';
@@ -33,7 +34,7 @@ function applyWrite(change: TreeChange, { path, data }: AdminWrite): number {
 export const adminWrite: Procedure<AdminWrite, number> = {
   id: ProcedureFamily.ZooKeeper + 32,
   version: 1,
-  since: 3,
+  since: SINCE.zookeeperAdminWrites,
   name: 'zookeeper.adminWrite',
   readOnly: false,
   decode(reader) {

@@ -7,6 +7,7 @@ import {
   ProcedureFamily,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
 import { type NodeChanged, ZOOKEEPER_PROTOCOL } from '../state/events.ts';
 import { smallest } from '../state/fresh-node.ts';
@@ -31,8 +32,6 @@ import {
 import { EventType } from '../wire/opcodes.ts';
 import { parentPath } from '../wire/paths.ts';
 
-export const IMPORT_LEVEL = 3;
-
 /** The first node of a batch that does not fit into the tree. Nothing of the batch was written. */
 export interface ImportConflict {
   readonly path: ByteString;
@@ -48,7 +47,7 @@ const importNodes: Procedure<readonly ImportedNode[], ImportConflict | undefined
   id: ProcedureFamily.ZooKeeper + 16,
   version: 1,
   name: 'zookeeper.importNodes',
-  since: IMPORT_LEVEL,
+  since: SINCE.zookeeperImport,
   readOnly: false,
   decode: (reader) => readAll(reader, readImportedNode),
   run(tx, nodes) {
@@ -137,7 +136,7 @@ const importTypes: Procedure<readonly ImportedType[], undefined> = {
   id: ProcedureFamily.ZooKeeper + 17,
   version: 1,
   name: 'zookeeper.importTypes',
-  since: IMPORT_LEVEL,
+  since: SINCE.zookeeperImport,
   readOnly: false,
   decode: (reader) => readAll(reader, readImportedType),
   run(tx, types) {
@@ -163,7 +162,7 @@ const clearTree: Procedure<undefined, number> = {
   id: ProcedureFamily.ZooKeeper + 18,
   version: 1,
   name: 'zookeeper.clearTree',
-  since: IMPORT_LEVEL,
+  since: SINCE.zookeeperImport,
   readOnly: false,
   decode: () => undefined,
   run(tx) {

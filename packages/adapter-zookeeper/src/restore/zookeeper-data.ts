@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
 import { ascending, type ByteString, type Revision } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { encodeAdvanceRevision, encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { Batches } from '../import/batches.ts';
 import { Finding, noteSchemes, pathText } from '../import/findings.ts';
 import { QUOTA_PATH, SystemNodes } from '../import/system-nodes.ts';
-import { IMPORT_LEVEL, importNodesCommand, importTypesCommand } from '../procedures/import.ts';
+import { importNodesCommand, importTypesCommand } from '../procedures/import.ts';
 import { openSessionCommand } from '../procedures/sessions.ts';
 import {
   formatZxid,
@@ -76,7 +77,7 @@ export async function readZooKeeperData(
     );
   }
   const commands = [
-    encodeRaiseFeatureLevel(IMPORT_LEVEL),
+    encodeRaiseFeatureLevel(SINCE.zookeeperImport),
     ...sessions.map(([id, timeoutMs]) =>
       // A lease without a TTL would never end.
       openSessionCommand({ id, timeoutMs: Math.max(1, timeoutMs), password: sessionPassword(id) }),

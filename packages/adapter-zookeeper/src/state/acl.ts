@@ -12,10 +12,9 @@ export interface Identity {
 
 /**
  * Matches every `sasl` entry, as ZooKeeper's SASL user `super` does. Members below
- * `ANY_SASL_LEVEL` would apply a command with it differently.
+ * `SINCE.zookeeperSuperUser` would apply a command with it differently.
  */
 export const ANY_SASL: Identity = { scheme: 'any-sasl', id: '', isHidden: true };
-export const ANY_SASL_LEVEL = 4;
 
 export interface AclEntry extends Identity {
   /** Bits of `Permission`; unknown bits are kept. */

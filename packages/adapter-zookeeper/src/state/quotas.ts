@@ -1,4 +1,5 @@
 import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption, Transaction } from '@lockstep/state-machine';
 import { childPath, parentPath } from '../wire/paths.ts';
 import { childrenIndex, findNode, type NodeValue, nodeKey } from './tree.ts';
@@ -8,11 +9,8 @@ export const enforceQuota: ClusterOption<boolean> = {
   name: 'zookeeper-enforce-quota',
   default: false,
   doc: 'Refuse ZooKeeper writes that would exceed a hard quota.',
-  since: 2,
+  since: SINCE.zookeeperQuotas,
 };
-
-/** Older members do not count usage, and all members must apply a command alike. */
-const QUOTA_LEVEL = 2;
 
 const QUOTA_PATH = '/zookeeper/quota';
 const QUOTA_KEY = nodeKey(QUOTA_PATH);
@@ -54,7 +52,7 @@ export class Quotas {
 
   constructor(drafts: Drafts) {
     this.#drafts = drafts;
-    this.#isCounting = drafts.tx.featureLevel >= QUOTA_LEVEL;
+    this.#isCounting = drafts.tx.featureLevel >= SINCE.zookeeperQuotas;
   }
 
   /** Whether adding `more` at a path stays within the hard limits. */

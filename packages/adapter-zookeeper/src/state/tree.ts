@@ -11,6 +11,7 @@ import {
   UnknownFormatError,
   type WallTimeMs,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
 import { type Acl, identityBytes, OPEN_ACL, READ_ACL, readAcl, writeAcl } from './acl.ts';
 import { ChildrenIndex } from './children-index.ts';
@@ -100,15 +101,13 @@ const NULL_WITHIN = 16;
 
 /** Inline data saves a record's memory, but is rewritten with each child created or deleted. */
 export const DATA_WITHIN_BYTES_MAX = 512;
-/** Older members can read data only from a separate record. */
-const DATA_WITHIN_LEVEL = 2;
 
 /** The data to store inline in the stat record; undefined if it needs its own record. */
 export function dataWithin(
   reader: StateReader,
   data: Uint8Array | null,
 ): ByteString | null | undefined {
-  if (reader.featureLevel < DATA_WITHIN_LEVEL) return undefined;
+  if (reader.featureLevel < SINCE.zookeeperInlineData) return undefined;
   if (data === null) return null;
   return data.length > DATA_WITHIN_BYTES_MAX ? undefined : toByteString(data);
 }

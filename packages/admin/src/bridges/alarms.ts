@@ -1,12 +1,12 @@
 // The wording of what members and `doctor` report about bridges.
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   Allowance,
   allowancesOf,
   bridgedLock,
   REFUSED_NAME_BYTES_MAX,
   type RefusedClaims,
-  STRICT_BRIDGE_LEVEL,
   type StateView,
   type UnservedClaim,
 } from '@lockstep/state-machine';
@@ -30,7 +30,7 @@ export const isLiteral = (state: StateView, name: ByteString): boolean =>
 
 /** Adds the `command` with which the operator can accept the finding. */
 function allowable(alarm: Alarm, state: StateView, command: string): Alarm {
-  const isStored = state.featureLevel >= STRICT_BRIDGE_LEVEL;
+  const isStored = state.featureLevel >= SINCE.strictBridges;
   const how = isStored ? 'with this command' : onceLevelRises(state);
   return {
     ...alarm,
@@ -95,7 +95,7 @@ export function refusalAlarms(state: StateView, withinMs: number, limit: number)
 }
 
 export function unservedAlarm(state: StateView, claim: UnservedClaim): Alarm {
-  const isAhead = state.featureLevel < STRICT_BRIDGE_LEVEL;
+  const isAhead = state.featureLevel < SINCE.strictBridges;
   const when = isAhead ? onceLevelRises(state) : 'at its next claim';
   const effect = `The client at ${claimText(claim)} will be refused ${when}`;
   return warning('bridge-unserved', `${effect}: ${sentence(claim.cause)}`, OTHER_CLIENT);

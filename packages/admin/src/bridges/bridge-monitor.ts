@@ -1,11 +1,11 @@
 import type { Clock, Incarnation, MemberId } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import {
   type Binding,
   type Extension,
   hasStarted,
   type MemberRecord,
-  STRICT_BRIDGE_LEVEL,
 } from '@lockstep/state-machine';
 import type { Alarm } from '../api.ts';
 import { crossingAlarm, mayCross, refusalAlarms } from './alarms.ts';
@@ -91,7 +91,7 @@ export class BridgeMonitor {
   /** Briefly waits for reports from members that have just started. */
   async survey(): Promise<AccessSurvey> {
     const isOld = (one: MemberRecord): boolean =>
-      hasStarted(one) && one.featureLevel < STRICT_BRIDGE_LEVEL && this.#isConnected(one);
+      hasStarted(one) && one.featureLevel < SINCE.strictBridges && this.#isConnected(one);
     const isDue = (one: MemberRecord): boolean =>
       this.#isConnected(one) &&
       !isOld(one) &&

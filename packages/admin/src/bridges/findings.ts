@@ -1,6 +1,7 @@
 // The bridge checks that a member runs for `doctor`. They read local state and need no quorum.
 import type { Sliced } from '@lockstep/model';
-import { type Extension, STRICT_BRIDGE_LEVEL } from '@lockstep/state-machine';
+import { SINCE } from '@lockstep/model/internal';
+import type { Extension } from '@lockstep/state-machine';
 import type { Alarm, BridgeFindings } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
@@ -92,7 +93,7 @@ function* storedFindings(
     yield;
   }
   const { state } = replica;
-  const foreseen = state.featureLevel < STRICT_BRIDGE_LEVEL ? (state.foreseenClaims?.() ?? []) : [];
+  const foreseen = state.featureLevel < SINCE.strictBridges ? (state.foreseenClaims?.() ?? []) : [];
   for (const claim of foreseen.filter(({ lastAt }) => state.time - lastAt < REFUSAL_FINDING_MS)) {
     const alarm = unservedAlarm(state, claim);
     if (!unserved.some(({ reason }) => reason === alarm.reason)) unserved.push(alarm);

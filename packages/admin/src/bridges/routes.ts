@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { caughtUp, keyBytes, keyText, type Replica, submitted } from '@lockstep/replica';
 import {
   Allowance,
@@ -6,13 +7,11 @@ import {
   type Binding,
   type BindOutcome,
   BRIDGE_BINDINGS,
-  BRIDGE_LEVEL,
   bindingsOf,
   type Extension,
   encodeAllow,
   encodeBind,
   encodeUnbind,
-  STRICT_BRIDGE_LEVEL,
 } from '@lockstep/state-machine';
 import type { Bridge, BridgeChangeReply, BridgeKey, BridgeList } from '../api.ts';
 import { onceLevelRises, requireLevel } from '../feature-level.ts';
@@ -70,7 +69,7 @@ export function bridgeRoutes(
     const name = keyBytes(text);
     const asked = allowancesIn(call.body);
     await caughtUp(replica);
-    requireLevel(replica.state, BRIDGE_LEVEL);
+    requireLevel(replica.state, SINCE.bridges);
     const run = async (act: string, command: Uint8Array): Promise<boolean> => {
       const outcome = await applied(replica, command);
       if (outcome.kind === 'unchanged') return false;
@@ -81,7 +80,7 @@ export function bridgeRoutes(
     };
     const places = replica.state.get(BRIDGE_BINDINGS, name)?.value;
     const stored = places && { name, places };
-    const canAllow = replica.state.featureLevel >= STRICT_BRIDGE_LEVEL;
+    const canAllow = replica.state.featureLevel >= SINCE.strictBridges;
     const allow = async (): Promise<boolean> => {
       const bits = asked & ~allowancesOf(replica.state, name);
       const what = bits & Allowance.CrossAuthentication ? 'crossing authentication' : 'spelling';
@@ -108,7 +107,7 @@ export function bridgeRoutes(
       return { bridge: shown(stored), changed: await run('remove bridge', encodeUnbind(name)) };
     }
     if (asked === 0) throw new ApiError(400, 'allow needs --cross-authentication or --literal');
-    requireLevel(replica.state, STRICT_BRIDGE_LEVEL);
+    requireLevel(replica.state, SINCE.strictBridges);
     const changed = await allow();
     return { bridge: shown(stored), changed };
   }

@@ -1,5 +1,6 @@
 // Questions to all members. They travel as gossip, outside the log, so they need no quorum.
 import { type Clock, type MemberId, utf8Bytes, utf8Text } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { memberName, type Replica } from '@lockstep/replica';
 import { hasStarted, type MemberRecord } from '@lockstep/state-machine';
 import type { MissingMember } from '../api.ts';
@@ -7,8 +8,6 @@ import type { MissingMember } from '../api.ts';
 /** Both topics end with the id of the call, because gossip replaces a message of the same topic. */
 const QUESTION = 'admin question ';
 const ANSWER = 'admin answer ';
-/** Members of an earlier level ignore questions. */
-const CALLS_LEVEL = 4;
 const WAIT_MS = 2000;
 /** For a member that left its last question unanswered. */
 const SHORT_WAIT_MS = 300;
@@ -104,7 +103,7 @@ export class MemberCalls {
   #obstacleOf({ id, featureLevel }: MemberRecord): string | undefined {
     const isConnected = this.#replica.status().peers.some((one) => one.id === id && one.connected);
     if (!isConnected) return 'is not connected';
-    return featureLevel < CALLS_LEVEL ? 'runs an older release' : undefined;
+    return featureLevel < SINCE.memberCalls ? 'runs an older release' : undefined;
   }
 
   async #receive(from: MemberId, topic: string, payload: Uint8Array): Promise<void> {

@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { caughtUp } from '@lockstep/replica';
-import { FORCED_RELEASE_LEVEL, levelHold } from '@lockstep/state-machine';
+import { levelHold } from '@lockstep/state-machine';
 import type { Lock, UnlockReply } from '../api.ts';
 import { requireLevel } from '../feature-level.ts';
 import { wholeNumber } from '../replica-calls.ts';
@@ -25,8 +26,8 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
   const { replica } = monitor;
   const clusterMs = await caughtUp(replica);
   await monitor.loaded();
-  if (replica.state.featureLevel < FORCED_RELEASE_LEVEL) {
-    if (levelHold(replica.state)) requireLevel(replica.state, FORCED_RELEASE_LEVEL);
+  if (replica.state.featureLevel < SINCE.forcedRelease) {
+    if (levelHold(replica.state)) requireLevel(replica.state, SINCE.forcedRelease);
     const hint =
       "start or upgrade them, or delete the holder's key with that protocol's own client";
     throw new ApiError(409, 'unlock needs every member to have started with this release', hint);

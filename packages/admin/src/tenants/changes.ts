@@ -1,5 +1,6 @@
 import { certificateNameOf, isAdministratorSocket, isTrustRestricted } from '@lockstep/listener';
 import { type Clock, LockstepError, printable, type Random } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { caughtUp, type Replica, submitted } from '@lockstep/replica';
 import {
   belowUse,
@@ -13,7 +14,6 @@ import {
   planChange,
   Refusal,
   recount,
-  TENANTS_LEVEL,
   type Tenant,
   type TenantChange,
   tenantsOf,
@@ -158,7 +158,7 @@ export class TenantChanges {
 
   async #prepare(needsEnforcement: boolean): Promise<void> {
     await caughtUp(this.#replica);
-    requireLevel(this.#replica.state, TENANTS_LEVEL);
+    requireLevel(this.#replica.state, SINCE.tenants);
     if (this.#replica.state.tenants === undefined)
       throw new ApiError(409, 'no adapter of this member supports tenants');
     const open = needsEnforcement ? this.#options.unconfined() : [];

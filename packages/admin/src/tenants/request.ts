@@ -1,6 +1,7 @@
 // Turns the body of `POST /api/tenants` into a change.
 
 import { printable } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { keyBytes } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import {
@@ -11,7 +12,6 @@ import {
   type TenantChange,
   tenantsOf,
 } from '@lockstep/tenants';
-import { DATABASES_LEVEL } from '@lockstep/tenants/internal';
 import { requireLevel } from '../feature-level.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
@@ -105,7 +105,7 @@ function databaseIn(state: StateView, body: Body): TenantChange['database'] {
       throw new ApiError(400, 'adopting keys needs a database', 'add --redis-database');
     return undefined;
   }
-  requireLevel(state, DATABASES_LEVEL);
+  requireLevel(state, SINCE.tenantDatabases);
   return { number, adoptsKeys: adoptKeys };
 }
 

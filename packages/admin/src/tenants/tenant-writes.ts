@@ -1,14 +1,12 @@
 // A tenant's commands carry its principal, so apply checks them like those of its other clients.
 import { decodeCommand, encodeCommand } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { type Replica, submitted } from '@lockstep/replica';
 import { type CommandOutcome, TENANT_FULL } from '@lockstep/state-machine';
 import { clientOf } from '../clients/admin-client.ts';
 import { requireLevel } from '../feature-level.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantCaller } from './tenant-scope.ts';
-
-/** Older members would apply these commands without checking ZooKeeper's ACLs. */
-const TENANT_WRITES_LEVEL = 5;
 
 export const mayNotChange = (
   tenant: TenantCaller,
@@ -29,7 +27,7 @@ export async function submitAsCaller(
     },
   };
   if (tenant === undefined) return submitted(replica, command, caller);
-  requireLevel(replica.state, TENANT_WRITES_LEVEL);
+  requireLevel(replica.state, SINCE.tenantWrites);
   if (tenant.principal === undefined) throw mayNotChange(tenant, 'anything');
   const own = encodeCommand({ ...decodeCommand(command), principal: tenant.principal });
   const flow = clientOf(socket)!.newFlow();

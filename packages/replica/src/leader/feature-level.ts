@@ -1,7 +1,7 @@
+import { SINCE } from '@lockstep/model/internal';
 import {
   encodeInitialFeatureLevel,
   FEATURE_LEVEL,
-  INITIAL_LEVEL_SINCE,
   type StateMachine,
 } from '@lockstep/state-machine';
 
@@ -42,5 +42,5 @@ export function dueFeatureLevel(
  */
 export function initialLevelCommands(met: readonly LevelSupport[]): Uint8Array[] {
   const level = allowedLevel(met, 0);
-  return level >= INITIAL_LEVEL_SINCE ? [encodeInitialFeatureLevel(level)] : [];
+  return level >= SINCE.initialLevel ? [encodeInitialFeatureLevel(level)] : [];
 }

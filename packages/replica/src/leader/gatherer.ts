@@ -8,8 +8,7 @@ import {
   type Run,
   type Timer,
 } from '@lockstep/model';
-import type { Arrival } from '@lockstep/model/internal';
-import { OVERTAKING_LEVEL } from '@lockstep/state-machine/internal';
+import { type Arrival, SINCE } from '@lockstep/model/internal';
 import type { Loop } from '../loop/loop.ts';
 import type { Proposer } from '../requests/proposer.ts';
 import { tickDue } from './leadership.ts';
@@ -101,7 +100,7 @@ export class Gatherer {
     const { machine, configuration } = this.#loop;
     const { voters, votersOutgoing, learners } = configuration;
     const isAlone = voters.length + votersOutgoing.length + learners.length === 1;
-    return !isAlone && machine.featureLevel >= OVERTAKING_LEVEL;
+    return !isAlone && machine.featureLevel >= SINCE.overtaking;
   }
 
   stop(): void {

@@ -1,4 +1,5 @@
 import { type MemberId, probe } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Contradiction, Entry, RaftConfig } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LeaderHealth } from '../leader/leader-health.ts';
@@ -6,9 +7,6 @@ import { priorityOf } from '../leader/leader-preference.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
 import type { Recovered } from '../recovery/recovery.ts';
 import type { Attention } from '../requests/attention.ts';
-
-/** The first feature level whose members can decode a durable notice. */
-const NOTICE_LEVEL = 4;
 
 export function raftConfigOf(
   options: ReplicaOptions,
@@ -54,7 +52,8 @@ export function raftConfigOf(
     applyLagMax: 10_000,
     isIdle: settings.deferralMs ? (id) => state.attention.isIdle(id) : undefined,
     takesNotices: (id) =>
-      state.machine.featureLevel >= NOTICE_LEVEL && state.levelOf(id) >= NOTICE_LEVEL,
+      state.machine.featureLevel >= SINCE.durableNotices &&
+      state.levelOf(id) >= SINCE.durableNotices,
     contradicted: (contradiction) => state.positions.contradicted(contradiction),
     mayVote: () => recovered.trust.mayVote,
   };

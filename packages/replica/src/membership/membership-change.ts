@@ -1,7 +1,7 @@
 import { type Clock, LockstepError, type MemberId, type Random } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   addRefusal,
-  ENSEMBLE_LEVEL,
   encodeAddMember,
   encodeRemoveMember,
   encodeUpdateMember,
@@ -95,7 +95,7 @@ export function changeMembership(
 }
 
 function atLevel(change: MembershipChange, level: number): MembershipChange {
-  if (level >= ENSEMBLE_LEVEL || !('zookeeperServer' in change)) return change;
+  if (level >= SINCE.observers || !('zookeeperServer' in change)) return change;
   const { zookeeperServer: _, ...older } = change;
   return older;
 }

@@ -11,8 +11,9 @@ import {
   utf8Bytes,
   utf8Text,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Configuration } from '@lockstep/raft';
-import { hasStarted, MEMBERSHIP_LEVEL } from '@lockstep/state-machine';
+import { hasStarted } from '@lockstep/state-machine';
 import { readConfiguration, writeConfiguration } from '../checkpoint/configuration-format.ts';
 import type { Loop } from '../loop/loop.ts';
 import { CAUGHT_UP, CatchUp } from './catch-up.ts';
@@ -148,7 +149,7 @@ export class MembershipKeeper {
       configuration,
       records,
       (id) => started.has(id) && this.catchUp.has(id),
-      machine.featureLevel >= MEMBERSHIP_LEVEL,
+      machine.featureLevel >= SINCE.membership,
     );
     if (next === undefined || !this.#isSound(next, nowMs)) return;
     const leaves =

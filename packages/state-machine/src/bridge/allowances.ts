@@ -7,8 +7,9 @@ import {
   UnknownFormatError,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceDefinition, Procedure, StateReader } from '../contract.ts';
-import { BINDINGS, STRICT_BRIDGE_LEVEL } from './bindings.ts';
+import { BINDINGS } from './bindings.ts';
 
 export const Allowance = {
   /** The bridge's places need not admit the same clients. */
@@ -23,7 +24,7 @@ const KNOWN = Allowance.CrossAuthentication | Allowance.Literal;
 export const ALLOWANCES: KeyspaceDefinition<number> = {
   id: 15,
   name: 'bridge/allowances',
-  since: STRICT_BRIDGE_LEVEL,
+  since: SINCE.strictBridges,
   unnumbered: true,
   history: false,
   ordered: false,
@@ -44,7 +45,7 @@ export const allowancesOf = (reader: StateReader, name: ByteString): number =>
 export const allow: Procedure<{ name: ByteString; bits: number }, { kind: 'done' | 'unknown' }> = {
   id: ProcedureFamily.Lock + 9,
   version: 1,
-  since: STRICT_BRIDGE_LEVEL,
+  since: SINCE.strictBridges,
   name: 'bridge.allow',
   readOnly: false,
   decode(reader) {

@@ -1,10 +1,7 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
 import { UnknownFormatError } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceDefinition, KeyspaceIndex, LiveRecord, StateReader } from '../contract.ts';
-
-export const BRIDGE_LEVEL = 3;
-/** From this level on, every possible claim on a bridged lock is queued or refused. */
-export const STRICT_BRIDGE_LEVEL = 4;
 
 export const LOCATION_BYTES_MAX = 1024;
 
@@ -49,7 +46,7 @@ export function readPlaces(reader: BinaryReader): BoundPlace[] {
 export const BINDINGS: KeyspaceDefinition<readonly BoundPlace[]> = {
   id: 11,
   name: 'bridge/bindings',
-  since: BRIDGE_LEVEL,
+  since: SINCE.bridges,
   unnumbered: true,
   history: false,
   ordered: true,
@@ -147,7 +144,7 @@ export const hasBindings = (reader: StateReader): boolean => reader.size(BINDING
 
 /** Whether any name is bridged under the strict rules. */
 export const hasStrictBindings = (reader: StateReader): boolean =>
-  reader.featureLevel >= STRICT_BRIDGE_LEVEL && hasBindings(reader);
+  reader.featureLevel >= SINCE.strictBridges && hasBindings(reader);
 
 export const bindingIndex = (reader: StateReader): BindingIndex => reader.index(BINDINGS);
 

@@ -1,4 +1,5 @@
 import { type ByteString, NameMap, probe, type Token } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
   ChangeEvent,
@@ -18,7 +19,6 @@ import {
   bindingIndex,
   bridgedLock,
   type LockPlace,
-  STRICT_BRIDGE_LEVEL,
 } from './bindings.ts';
 import { closeHead, type Delay, delayByRule, isClosedAt } from './delays.ts';
 import {
@@ -72,7 +72,7 @@ interface Touched extends LockPlace {
  * docs/internals/bridge.md.
  */
 export class BridgeWrites implements BridgePart {
-  /** Claims that pass now but are refused from `STRICT_BRIDGE_LEVEL` on. `doctor` lists them. */
+  /** Claims that pass now but are refused from `SINCE.strictBridges` on. `doctor` lists them. */
   readonly #foreseen: RefusalLog;
   readonly #tx: MachineTransaction;
   readonly #bindings: KeyspaceTable;
@@ -111,7 +111,7 @@ export class BridgeWrites implements BridgePart {
   }
 
   get isStrict(): boolean {
-    return this.isActive && this.#tx.featureLevel >= STRICT_BRIDGE_LEVEL;
+    return this.isActive && this.#tx.featureLevel >= SINCE.strictBridges;
   }
 
   attempts(keyspace: AnyKeyspace, key: ByteString, claimant: ByteString): void {

@@ -1,4 +1,5 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type {
   Extension,
   Location,
@@ -15,14 +16,12 @@ import { ALLOWANCES, allow, allowancesOf } from './allowances.ts';
 import {
   BINDINGS,
   type BoundPlace,
-  BRIDGE_LEVEL,
   type BridgedLock,
   bindingIndex,
   bridgedLock,
   isPattern,
   LOCATION_BYTES_MAX,
   readPlaces,
-  STRICT_BRIDGE_LEVEL,
   writePlaces,
 } from './bindings.ts';
 import type { BridgeWrites } from './bridge-writes.ts';
@@ -167,7 +166,7 @@ function presentAt(tx: MachineTransaction, { name, places }: Binding): Present[]
       const hasWaiters = tx.waiters(kind.keyspace, key).some((w) => w.kind === LOCK_WAITER_KIND);
       const fits = !at.isMirror && !hasWaiters && !tx.lockNote(kind.keyspace, key)?.sharers;
       const lock = stemOf(name) + at.location.slice(bound.length);
-      const isStrict = tx.featureLevel >= STRICT_BRIDGE_LEVEL;
+      const isStrict = tx.featureLevel >= SINCE.strictBridges;
       const recipe = isStrict && kind.form === 'queue' ? kind.recipeOf?.(key) : undefined;
       present.push({ lock, place, key, token: record.token, fits, recipe });
     };
@@ -181,7 +180,7 @@ function presentAt(tx: MachineTransaction, { name, places }: Binding): Present[]
 
 /** A record that may hold the lock, and that the new queue would leave out. */
 function firstUnserved(tx: MachineTransaction, binding: Binding): UnservedClaim | undefined {
-  if (tx.featureLevel < STRICT_BRIDGE_LEVEL) return undefined;
+  if (tx.featureLevel < SINCE.strictBridges) return undefined;
   for (const { keyspace, location } of binding.places) {
     const kind = tx.registry.placeKind(keyspace)!;
     const claim = kind.unserved?.(tx, location, isPattern(binding.name), 1)[0];
@@ -196,7 +195,7 @@ const CONTENDER_STEPS = 200;
 const bind: Procedure<Binding, BindOutcome> = {
   id: ProcedureFamily.Lock + 1,
   version: 1,
-  since: BRIDGE_LEVEL,
+  since: SINCE.bridges,
   name: 'bridge.bind',
   readOnly: false,
   decode: (reader) => ({ name: reader.byteString(), places: readPlaces(reader) }),
@@ -235,7 +234,7 @@ const bind: Procedure<Binding, BindOutcome> = {
 export const unbind: Procedure<ByteString, BindOutcome> = {
   id: ProcedureFamily.Lock + 2,
   version: 1,
-  since: BRIDGE_LEVEL,
+  since: SINCE.bridges,
   name: 'bridge.unbind',
   readOnly: false,
   decode: (reader) => reader.byteString(),

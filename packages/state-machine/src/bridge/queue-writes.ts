@@ -1,7 +1,8 @@
 import type { ByteString, Token } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption, KeyPlace, PlaceKind } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
-import { BRIDGE_LEVEL, type BridgedLock } from './bindings.ts';
+import type { BridgedLock } from './bindings.ts';
 import {
   type BridgeContender,
   belongsTo,
@@ -20,7 +21,7 @@ export const TURN_MS_OPTION: ClusterOption<number> = {
   name: 'bridge-turn-ms',
   default: 1000,
   doc: 'How long a bridged lock waits for a polling client whose turn has come.',
-  since: BRIDGE_LEVEL,
+  since: SINCE.bridges,
   min: 10,
   max: 600_000,
 };

@@ -4,9 +4,10 @@ import {
   type Token,
   UnknownFormatError,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { AnyKeyspace, BridgeHead, KeyspaceDefinition, StateReader } from '../contract.ts';
 import { u32Key } from '../records/checkpoint-rows.ts';
-import { BRIDGE_LEVEL, bindingIndex, hasBindings, type LockPlace } from './bindings.ts';
+import { bindingIndex, hasBindings, type LockPlace } from './bindings.ts';
 
 export const Role = {
   /** The contender has its own record at its place. */
@@ -51,7 +52,7 @@ export interface BridgeContender extends QueueEntry {
 export const QUEUE: KeyspaceDefinition<QueueEntry> = {
   id: 12,
   name: 'bridge/queue',
-  since: BRIDGE_LEVEL,
+  since: SINCE.bridges,
   unnumbered: true,
   history: false,
   ordered: true,
@@ -78,7 +79,7 @@ export const QUEUE: KeyspaceDefinition<QueueEntry> = {
 export const TICKETS: KeyspaceDefinition<Token> = {
   id: 13,
   name: 'bridge/tickets',
-  since: BRIDGE_LEVEL,
+  since: SINCE.bridges,
   unnumbered: true,
   history: false,
   ordered: true,
@@ -96,7 +97,7 @@ export const TICKETS: KeyspaceDefinition<Token> = {
 export const POLLERS: KeyspaceDefinition<true> = {
   id: 14,
   name: 'bridge/pollers',
-  since: BRIDGE_LEVEL,
+  since: SINCE.bridges,
   unnumbered: true,
   history: false,
   ordered: true,

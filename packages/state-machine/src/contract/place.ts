@@ -170,7 +170,7 @@ export type BridgeHead =
 export interface BridgeRequests {
   /** Whether any name is bridged. */
   readonly isActive?: boolean;
-  /** Whether any name is bridged, under the rules of `STRICT_BRIDGE_LEVEL`. */
+  /** Whether any name is bridged, under the rules of `SINCE.strictBridges`. */
   readonly isStrict?: boolean;
   /**
    * A client is about to try this key. Call it before the transaction's first write: if the key

@@ -8,8 +8,6 @@ import type { Transaction } from './writing.ts';
 /** From a replicated counter, and never reused. 0 means none. */
 export type TenantId = number;
 
-export const TENANTS_LEVEL = 4;
-
 /** What tenants can have of the cluster's space. The rest is for their reserves and for history. */
 export const TENANTS_SHARE = 0.8;
 

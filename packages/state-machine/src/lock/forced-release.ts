@@ -6,9 +6,8 @@ import {
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '../contract.ts';
-
-export const FORCED_RELEASE_LEVEL = 3;
 
 /** One holder of a lock: its record, and the token that the record must still have. */
 export interface HeldRecord {
@@ -51,7 +50,7 @@ export function forcedReleaseProcedure(
     version: 1,
     name,
     readOnly: false,
-    since: FORCED_RELEASE_LEVEL,
+    since: SINCE.forcedRelease,
     decode(reader) {
       const holders: HeldRecord[] = [];
       for (let left = reader.varint(); left > 0; left--) {

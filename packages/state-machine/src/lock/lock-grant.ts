@@ -1,4 +1,5 @@
 import { type ByteString, invariant, type MemberId } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { AnyKeyspace, LiveRecord, Transaction } from '../contract.ts';
 import type { LockClaim } from '../records/lock-claim.ts';
 
@@ -30,12 +31,9 @@ export function grantLock(
   return record;
 }
 
-/** Below this level, each repeated request queues separately and `askedAgain` is not stored. */
-export const ASKING_AGAIN_LEVEL = 2;
-
 /** On a shared lock any owner's request counts: an ended share can return under the same token. */
 export function noteAskedAgain(tx: Transaction, keyspace: AnyKeyspace, name: ByteString): void {
   const note = tx.lockNote(keyspace, name);
-  if (note === undefined || note.askedAgain || tx.featureLevel < ASKING_AGAIN_LEVEL) return;
+  if (note === undefined || note.askedAgain || tx.featureLevel < SINCE.repeatedAcquire) return;
   tx.setLockNote(keyspace, name, { ...note, askedAgain: true });
 }

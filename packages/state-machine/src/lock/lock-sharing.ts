@@ -1,4 +1,5 @@
 import type { ByteString, MemberId } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
   LiveRecord,
@@ -8,7 +9,6 @@ import type {
   Transaction,
 } from '../contract.ts';
 import type { LockClaim } from '../records/lock-claim.ts';
-import { LATE_REQUESTS_LEVEL } from '../store/feature-level.ts';
 import { grantLock, lockFacet } from './lock-grant.ts';
 import { mayBeLate } from './lock-lifetimes.ts';
 
@@ -66,7 +66,7 @@ export function shareLock(
 /** Called when a shared lock is full. Schedules serving its queue when the next share expires. */
 export function wakeAtNextLapse(tx: Transaction, keyspace: AnyKeyspace, name: ByteString): void {
   const sharers = sharersOf(tx, keyspace, name) ?? [];
-  if (sharers.length === 0 || tx.featureLevel < LATE_REQUESTS_LEVEL) return;
+  if (sharers.length === 0 || tx.featureLevel < SINCE.lockLifetimes) return;
   const wakeAt = Math.min(...sharers.map(({ deadline }) => deadline));
   const note = tx.lockNote(keyspace, name)!;
   if (note.wakeAt !== wakeAt) tx.setLockNote(keyspace, name, { ...note, wakeAt });

@@ -6,6 +6,7 @@ import {
   type Token,
   type WallTimeMs,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { AnyKeyspace, LiveRecord, StateReader, Transaction, Waiter } from '../contract.ts';
 import {
   claimantOf,
@@ -15,11 +16,10 @@ import {
   type LockClaim,
   type Sender,
 } from '../records/lock-claim.ts';
-import { LATE_REQUESTS_LEVEL } from '../store/feature-level.ts';
 import { LOCK_BARGING_OPTION } from '../store/option-table.ts';
 import { confirmKey, noteChanged } from '../transaction/overtaking.ts';
 import { closeLock, isClosed } from './closed-lock.ts';
-import { ASKING_AGAIN_LEVEL, grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
+import { grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
 import { addLifetime, extendLifetimes, mayBeLate } from './lock-lifetimes.ts';
 import { releaseShare, shareLock, sharersOf, wakeAtNextLapse } from './lock-sharing.ts';
 
@@ -105,7 +105,7 @@ export function acquireLock(
   const { deadline, queueMax } = request.wait;
   const length = tx.waiterCount(keyspace, name);
   // The owner may already wait, on a connection that may or may not still be open.
-  const isKnown = tx.featureLevel >= ASKING_AGAIN_LEVEL;
+  const isKnown = tx.featureLevel >= SINCE.repeatedAcquire;
   const former = isKnown ? tx.lockWaiter(keyspace, name, claimantOf(request)) : undefined;
   if (former === undefined && length >= queueMax) return { kind: 'queue-full', length };
   // The client may have abandoned either request, so both wait and both are served.
@@ -389,7 +389,7 @@ export function lockQueue(
   readonly waiter: Waiter;
 }[] {
   const waiters = reader.waiters(keyspace, name).filter(({ kind }) => kind === LOCK_WAITER_KIND);
-  const sharesPositions = reader.featureLevel >= LATE_REQUESTS_LEVEL;
+  const sharesPositions = reader.featureLevel >= SINCE.lockLifetimes;
   return waiters.slice(0, limit).flatMap((waiter) => {
     const claim = decodeClaim(waiter.args);
     if (sharesPositions && reader.lockWaiter(keyspace, name, claimantOf(claim)) !== waiter)

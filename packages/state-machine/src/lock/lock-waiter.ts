@@ -1,4 +1,5 @@
 import type { ByteString, Token } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { type Transaction, WAITER_CANCELLED, type Waiter, type WaiterKind } from '../contract.ts';
 import {
   claimantOf,
@@ -6,7 +7,6 @@ import {
   LOCK_WAITER_KIND,
   type LockClaim,
 } from '../records/lock-claim.ts';
-import { LATE_REQUESTS_LEVEL } from '../store/feature-level.ts';
 import { isClosed } from './closed-lock.ts';
 import { grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
 import { addLifetime } from './lock-lifetimes.ts';
@@ -28,7 +28,7 @@ export const LOCK_WAITER: WaiterKind = {
     const head = tx.bridgeHead?.(keyspace, name);
     if (head?.kind === 'elsewhere') return undefined;
     if (claim.shared === true) return serveShare(tx, waiter, claim);
-    if (tx.featureLevel >= LATE_REQUESTS_LEVEL && holdsAlone(tx, waiter, claim.owner)) {
+    if (tx.featureLevel >= SINCE.lockLifetimes && holdsAlone(tx, waiter, claim.owner)) {
       const { token } = addLifetime(tx, keyspace, name, claim.lease, claim.ttlMs);
       noteAskedAgain(tx, keyspace, name);
       return { token };
@@ -43,7 +43,7 @@ export const LOCK_WAITER: WaiterKind = {
 function serveShare(tx: Transaction, waiter: Waiter, claim: LockClaim): LockGrant | undefined {
   const { keyspace, origin } = waiter;
   const name = waiter.keys[0]!;
-  const sender = tx.featureLevel >= LATE_REQUESTS_LEVEL ? 'other' : undefined;
+  const sender = tx.featureLevel >= SINCE.lockLifetimes ? 'other' : undefined;
   const isRepeat = sender && sharersOf(tx, keyspace, name)?.some((s) => s.owner === claim.owner);
   const record = shareLock(tx, keyspace, name, { ...claim, sender }, origin);
   if (record === undefined) wakeAtNextLapse(tx, keyspace, name);

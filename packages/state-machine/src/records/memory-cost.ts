@@ -2,9 +2,6 @@ import type { ByteString } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord } from '../contract.ts';
 import { storedText } from './record.ts';
 
-/** From this feature level on, members publish a memory limit and apply enforces the lowest. */
-export const MEMORY_LIMIT_LEVEL = 3;
-
 /**
  * The memory overhead of each part of the state, rounded up from what V8 uses. Apply refuses writes
  * by this estimate, never by a measurement, so that all members refuse the same ones. Changing a

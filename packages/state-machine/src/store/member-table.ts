@@ -10,9 +10,6 @@ import {
 import type { Bootstrap, MemberRecord } from '../contract.ts';
 import { SystemRow, Table, u64Key } from '../records/checkpoint-rows.ts';
 
-/** Feature level of observers, peer address hints and ZooKeeper's server lines. */
-export const ENSEMBLE_LEVEL = 3;
-
 /** Bits of the flags that follow the memory limit. */
 const HAS_MEMORY_LIMIT = 1;
 const OBSERVER = 2;

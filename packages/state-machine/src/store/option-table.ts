@@ -8,6 +8,7 @@ import {
   utf8Bytes,
   utf8Text,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption } from '../contract.ts';
 import { SystemRow, Table } from '../records/checkpoint-rows.ts';
 
@@ -41,13 +42,13 @@ export const CORE_OPTIONS = {
     doc: 'Quota in bytes for all protocols, including history. 0 means 2 GiB, -1 means no limit.',
     min: -1,
     max: Number.MAX_SAFE_INTEGER,
-    since: 2,
+    since: SINCE.quota,
   },
   preferredLeaders: {
     name: 'preferred-leaders',
     default: '',
     doc: 'Comma-separated names of the members that should lead, most preferred first.',
-    since: 2,
+    since: SINCE.preferredLeaders,
   },
 } as const satisfies Record<string, ClusterOption>;
 

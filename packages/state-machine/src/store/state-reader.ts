@@ -9,7 +9,7 @@ import type {
   WallTimeMs,
 } from '@lockstep/model';
 import { invariant } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, SINCE, WORK } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
   BridgeHead,
@@ -28,7 +28,6 @@ import type {
   Waiter,
 } from '../contract.ts';
 import type { HistoryTable } from '../records/history.ts';
-import { LATE_REQUESTS_LEVEL } from './feature-level.ts';
 import type { Store } from './store.ts';
 
 /** Reads of the store, shared by transactions and views. */
@@ -165,7 +164,7 @@ export class StoreReader implements StateReader {
   waiterCount(keyspace: AnyKeyspace, key: ByteString): number {
     const queue = this.store.table(keyspace).queues.get(key);
     if (queue === undefined) return 0;
-    return this.featureLevel >= LATE_REQUESTS_LEVEL ? queue.size - queue.repeats : queue.size;
+    return this.featureLevel >= SINCE.lockLifetimes ? queue.size - queue.repeats : queue.size;
   }
 
   waiters(keyspace: AnyKeyspace, key: ByteString): readonly Waiter[] {

@@ -13,6 +13,7 @@ import {
   UnknownFormatError,
   type WallTimeMs,
 } from '@lockstep/model';
+import { FEATURE_LEVEL } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
   BridgeHead,
@@ -28,7 +29,6 @@ import { MEMORY_COST } from '../records/memory-cost.ts';
 import type { Slot } from '../records/slot.ts';
 import { type WaiterRow, WaitQueues } from '../records/wait-queue.ts';
 import { DuplicateTable } from './duplicate-table.ts';
-import { FEATURE_LEVEL } from './feature-level.ts';
 import { FenceTable } from './fence-table.ts';
 import { type LeaseRow, LeaseTable } from './lease-table.ts';
 import { initialMember, MemberRow } from './member-table.ts';

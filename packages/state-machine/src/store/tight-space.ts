@@ -1,5 +1,5 @@
+import { SINCE } from '@lockstep/model/internal';
 import { TENANTS_SHARE } from '../contract.ts';
-import { TENANT_SHARES_LEVEL } from './feature-level.ts';
 import type { Store } from './store.ts';
 
 /** Whether the cluster has used half of the space that it keeps back from tenants. */
@@ -12,5 +12,5 @@ export function isTight({ liveBytes, quotaBytes, memoryBytes, memoryLimitBytes }
 export function savesSpace(store: Store): boolean {
   const { outOfSpace, tenants, meta } = store;
   if (outOfSpace) return true;
-  return !!tenants?.directory.size && meta.featureLevel >= TENANT_SHARES_LEVEL && isTight(store);
+  return !!tenants?.directory.size && meta.featureLevel >= SINCE.tenantShares && isTight(store);
 }

@@ -8,8 +8,9 @@ import {
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { AnyProcedure, Procedure, Transaction } from '../contract.ts';
-import { ENSEMBLE_LEVEL, MemberRow, newMember, updatedMember } from '../store/member-table.ts';
+import { MemberRow, newMember, updatedMember } from '../store/member-table.ts';
 import { REMOVED_MEMBERS_MAX, RemovedRow } from '../store/removed-table.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { setMember } from './hello.ts';
@@ -30,8 +31,6 @@ const REMOVE_MEMBER = ProcedureFamily.System + 8;
 const VERSION = 2;
 /** Version 3 of adding and updating appends ZooKeeper's server line. */
 const WITH_SERVER = 3;
-/** Feature level of version 2, tombstones and joint configurations. */
-export const MEMBERSHIP_LEVEL = 2;
 
 /** Every member reaches the same outcome at apply. */
 export type MembershipOutcome =
@@ -48,7 +47,7 @@ export interface AddMember {
   readonly etcdId: bigint;
   readonly peerAddress: string;
   readonly learner: boolean;
-  /** Needs ENSEMBLE_LEVEL. A learner that has one is an observer. */
+  /** Needs SINCE.observers. A learner that has one is an observer. */
   readonly zookeeperServer?: string;
 }
 
@@ -66,7 +65,7 @@ function withServer<Args>(
   return {
     ...procedure,
     version: WITH_SERVER,
-    since: ENSEMBLE_LEVEL,
+    since: SINCE.observers,
     decode: (reader) => ({
       ...procedure.decode(reader),
       zookeeperServer: utf8Text(reader.bytes()),
@@ -85,7 +84,7 @@ const addMember: Procedure<AddMember, MembershipOutcome> = {
   id: ADD_MEMBER,
   version: VERSION,
   name: 'system.add-member',
-  since: MEMBERSHIP_LEVEL,
+  since: SINCE.membership,
   readOnly: false,
   decode(reader: BinaryReader): AddMember {
     return {
@@ -137,7 +136,7 @@ const updateMember: Procedure<UpdateMember, MembershipOutcome> = {
   id: UPDATE_MEMBER,
   version: VERSION,
   name: 'system.update-member',
-  since: MEMBERSHIP_LEVEL,
+  since: SINCE.membership,
   readOnly: false,
   decode(reader: BinaryReader): UpdateMember {
     const member = reader.varint();
@@ -161,8 +160,8 @@ const updateMember: Procedure<UpdateMember, MembershipOutcome> = {
 };
 
 /** Uses the procedure version that a cluster at feature level `level` supports. */
-export function encodeRemoveMember(member: MemberId, level = MEMBERSHIP_LEVEL): Uint8Array {
-  const version = level < MEMBERSHIP_LEVEL ? 1 : VERSION;
+export function encodeRemoveMember(member: MemberId, level = SINCE.membership): Uint8Array {
+  const version = level < SINCE.membership ? 1 : VERSION;
   return writeCommandHead(new BinaryWriter(16), REMOVE_MEMBER, version).varint(member).take();
 }
 
@@ -171,7 +170,7 @@ const removeMember: Procedure<MemberId, MembershipOutcome> = {
   id: REMOVE_MEMBER,
   version: VERSION,
   name: 'system.remove-member',
-  since: MEMBERSHIP_LEVEL,
+  since: SINCE.membership,
   readOnly: false,
   decode: (reader: BinaryReader) => reader.varint(),
   run(transaction: Transaction, member: MemberId): MembershipOutcome {

@@ -1,6 +1,6 @@
 import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure } from '../contract.ts';
-import { MEMORY_LIMIT_LEVEL } from '../records/memory-cost.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { setMember } from './hello.ts';
 
@@ -17,7 +17,7 @@ export const setMemoryLimit: Procedure<number, undefined> = {
   version: 1,
   name: 'system.set-memory-limit',
   readOnly: false,
-  since: MEMORY_LIMIT_LEVEL,
+  since: SINCE.memoryLimit,
   decode: (reader) => reader.varint(),
   run(transaction, memoryLimitBytes): undefined {
     const tx = transaction as MachineTransaction;

@@ -6,8 +6,8 @@ import {
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Procedure } from '../contract.ts';
-import { ENSEMBLE_LEVEL } from '../store/member-table.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { setMember } from './hello.ts';
 
@@ -30,7 +30,7 @@ export const hintPeerAddress: Procedure<PeerAddressHint, undefined> = {
   version: 1,
   name: 'system.hint-peer-address',
   readOnly: false,
-  since: ENSEMBLE_LEVEL,
+  since: SINCE.observers,
   decode: (reader) => ({ member: reader.varint(), peerAddress: utf8Text(reader.bytes()) }),
   run(transaction, { member, peerAddress }): undefined {
     const tx = transaction as MachineTransaction;

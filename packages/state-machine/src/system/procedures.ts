@@ -10,6 +10,7 @@ import {
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { AnyProcedure, ClusterOption, Procedure, Transaction } from '../contract.ts';
 import { acceptsOption } from '../store/option-range.ts';
 import { decodeOptionValue, encodeOptionValue, type OptionValue } from '../store/option-table.ts';
@@ -100,7 +101,7 @@ const seedOption: Procedure<SetOption, SetOptionOutcome | 'set-before'> = {
   ...setOption,
   id: SEED_OPTION,
   name: 'system.seed-option',
-  since: 2,
+  since: SINCE.optionSeeds,
   run(tx: Transaction, args: SetOption): SetOptionOutcome | 'set-before' {
     const isSet = (tx as MachineTransaction).store.options.has(args.name);
     return isSet ? 'set-before' : setOption.run(tx, args);
@@ -110,9 +111,6 @@ const seedOption: Procedure<SetOption, SetOptionOutcome | 'set-before'> = {
 export function encodeRaiseFeatureLevel(level: number): Uint8Array {
   return writeCommandHead(new BinaryWriter(16), RAISE_FEATURE_LEVEL, 1).varint(level).take();
 }
-
-/** The oldest feature level whose software knows `encodeInitialFeatureLevel`. */
-export const INITIAL_LEVEL_SINCE = 4;
 
 /** For a cluster's first entry: raises the level without the members that have not started. */
 export function encodeInitialFeatureLevel(level: number): Uint8Array {

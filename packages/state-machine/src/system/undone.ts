@@ -13,11 +13,11 @@ import {
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption, Procedure, StateReader, Transaction } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 
 const RECORD_UNDONE = ProcedureFamily.System + 17;
-const UNDONE_LEVEL = 5;
 
 const UNDONE: ClusterOption<string> = {
   name: 'restore/undone',
@@ -49,14 +49,15 @@ function earlierBounds(tx: MachineTransaction): Revision[] {
 export function recordUndone(tx: MachineTransaction, kept: Revision, keepsLeases = false): void {
   const lease = keepsLeases ? lastInherited(tx) : tx.store.meta.lastLease;
   const record = [lease, ...earlierBounds(tx), kept].join(' ');
-  if (tx.featureLevel >= UNDONE_LEVEL) tx.setOption(UNDONE, record);
-  tx.store.localUndone = tx.featureLevel >= UNDONE_LEVEL ? undefined : record;
+  if (tx.featureLevel >= SINCE.undoneRevisions) tx.setOption(UNDONE, record);
+  tx.store.localUndone = tx.featureLevel >= SINCE.undoneRevisions ? undefined : record;
 }
 
 /** The command that moves this member's record into the state, once the level allows it. */
 export function dueUndoneRecord(state: StateReader): Uint8Array | undefined {
   const { localUndone, featureLevel } = state;
-  if (!localUndone || featureLevel < UNDONE_LEVEL || state.option(UNDONE) !== '') return undefined;
+  if (!localUndone || featureLevel < SINCE.undoneRevisions || state.option(UNDONE) !== '')
+    return undefined;
   const writer = writeCommandHead(new BinaryWriter(64), RECORD_UNDONE, 1);
   return writer.bytes(utf8Bytes(localUndone)).take();
 }
@@ -65,7 +66,7 @@ export const recordUndoneProcedure: Procedure<string, void> = {
   id: RECORD_UNDONE,
   version: 1,
   name: 'system.record-undone',
-  since: UNDONE_LEVEL,
+  since: SINCE.undoneRevisions,
   readOnly: false,
   decode: (reader: BinaryReader) => utf8Text(reader.bytes()),
   run: (tx: Transaction, record: string) => (tx as MachineTransaction).setOption(UNDONE, record),

@@ -1,4 +1,5 @@
 import type { ByteString, Index, LeaseHandle, Sliced } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
   Extension,
@@ -17,7 +18,6 @@ import { TENANTS_SHARE } from '../contract.ts';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';
 import { Slot } from '../records/slot.ts';
-import { TENANT_SHARES_LEVEL } from '../store/feature-level.ts';
 import { LeaseRow } from '../store/lease-table.ts';
 import type { StoreReader } from '../store/state-reader.ts';
 import type { Store } from '../store/store.ts';
@@ -52,7 +52,7 @@ export function extraCharge(
   { key, record }: Slot,
 ): number {
   if (record === undefined) return 0;
-  const deposit = reader.featureLevel >= TENANT_SHARES_LEVEL ? rule.depositBytes?.(key, record) : 0;
+  const deposit = reader.featureLevel >= SINCE.tenantShares ? rule.depositBytes?.(key, record) : 0;
   return (rule.extraBytes?.(reader, record) ?? 0) + (deposit ?? 0);
 }
 
@@ -168,7 +168,7 @@ export class Ledger implements TenantState {
     const isShared =
       tenant.quotaBytes === 0 &&
       this.#sharers > 1 &&
-      this.#store.meta.featureLevel >= TENANT_SHARES_LEVEL;
+      this.#store.meta.featureLevel >= SINCE.tenantShares;
     return isShared ? Math.floor(POOL_SHARE * space) : space;
   }
 
@@ -248,7 +248,7 @@ export class Ledger implements TenantState {
 
   /** Charges the locks that were taken before the level that has deposits. */
   #followLevel(): void {
-    if (this.#hasDeposits || this.#store.meta.featureLevel < TENANT_SHARES_LEVEL) return;
+    if (this.#hasDeposits || this.#store.meta.featureLevel < SINCE.tenantShares) return;
     this.#hasDeposits = true;
     if (this.#accounts.size === 0) return;
     for (const { definition, generation } of this.#store.tables) {

@@ -1,8 +1,8 @@
 // What adapters need to bound the keyspaces that tenants share. See docs/decisions/0018-tenants.md.
 import type { LeaseHandle, WallTimeMs } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { AnyKeyspace, StateReader, TenantId, Transaction } from '../contract.ts';
 import { recordMemory } from '../records/memory-cost.ts';
-import { TENANT_SHARES_LEVEL } from '../store/feature-level.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import type { Pressure } from './account.ts';
 import type { Ledger } from './ledger.ts';
@@ -14,7 +14,7 @@ const ledgerOf = ({ tenants }: StateReader): Ledger | undefined => tenants as Le
 
 /** Whether apply bounds what tenants share. */
 export const boundsShares = (reader: StateReader): boolean =>
-  reader.featureLevel >= TENANT_SHARES_LEVEL && (reader.tenants?.directory.size ?? 0) > 0;
+  reader.featureLevel >= SINCE.tenantShares && (reader.tenants?.directory.size ?? 0) > 0;
 
 /** The limit for a shared keyspace whose records can be dropped. Infinity without tenants. */
 export const cacheBytesMax = (reader: StateReader): number =>

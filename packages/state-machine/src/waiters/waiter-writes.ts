@@ -6,10 +6,10 @@ import {
   NameMap,
   probe,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { type AnyKeyspace, WAITER_CANCELLED } from '../contract.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';
 import { WaiterRow } from '../records/wait-queue.ts';
-import { LATE_REQUESTS_LEVEL } from '../store/feature-level.ts';
 import type { WaiterPart } from '../transaction/parts.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 
@@ -129,7 +129,7 @@ export class WaiterWrites implements WaiterPart {
 
   /** The oldest request of the same owner for the same lock, with an id above `after`. */
   #repeatOf({ claimant, space, keys }: WaiterRow, after: number): WaiterRow | undefined {
-    if (claimant === undefined || this.#tx.featureLevel < LATE_REQUESTS_LEVEL) return undefined;
+    if (claimant === undefined || this.#tx.featureLevel < SINCE.lockLifetimes) return undefined;
     return space.queues.get(keys[0]!)?.oldestOf(claimant, after);
   }
 

@@ -1,10 +1,6 @@
 import { type BinaryReader, BinaryWriter, whole, writeCommandHead } from '@lockstep/model';
-import {
-  type Extension,
-  type Procedure,
-  TENANTS_LEVEL,
-  type Transaction,
-} from '@lockstep/state-machine';
+import { SINCE } from '@lockstep/model/internal';
+import type { Extension, Procedure, Transaction } from '@lockstep/state-machine';
 import {
   BEING_COUNTED,
   isInUse,
@@ -16,7 +12,6 @@ import {
 import { TENANTS, tenantsOf } from '../state/directory.ts';
 import {
   type Credential,
-  DATABASES_LEVEL,
   LIMIT_NAMES,
   readChoice,
   readCredential,
@@ -30,7 +25,7 @@ import type { Tenant } from '../state/tenant.ts';
 import { restoreRecord, restoreWithDatabase } from './restore.ts';
 
 const FAMILY = 0x0600;
-const COMMON = { version: 1, since: TENANTS_LEVEL, readOnly: false } as const;
+const COMMON = { version: 1, since: SINCE.tenants, readOnly: false } as const;
 
 const headOf = ({ id, version }: Pick<Procedure, 'id' | 'version'>): BinaryWriter =>
   writeCommandHead(new BinaryWriter(256), id, version);
@@ -105,7 +100,7 @@ const changeTenant: Procedure<TenantChange, Tenant | Refusal> = {
 const addWithDatabase: Procedure<TenantChange, Tenant | Refusal> = {
   ...changeTenant,
   version: 2,
-  since: DATABASES_LEVEL,
+  since: SINCE.tenantDatabases,
   decode: whole((reader) => {
     const number = reader.varint();
     const adoptsKeys = readChoice(reader, [false, true], 'way to take a database');
@@ -116,7 +111,7 @@ const addWithDatabase: Procedure<TenantChange, Tenant | Refusal> = {
 /** A removed certificate stays valid, and would otherwise pass for a metrics collector's. */
 function retire(tx: Transaction, removed: readonly Credential[]): void {
   const names = removed.filter(({ kind }) => kind === 'certificate').map(({ value }) => value);
-  if (names.length === 0 || tx.featureLevel < DATABASES_LEVEL) return;
+  if (names.length === 0 || tx.featureLevel < SINCE.tenantDatabases) return;
   const { settings } = tenantsOf(tx);
   const retired = [...new Set([...(settings.retired ?? []), ...names])];
   tx.put(TENANTS, SETTINGS_KEY, { ...settings, retired });

@@ -7,16 +7,15 @@ import {
   whole,
   writeCommandHead,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   encodeRaiseFeatureLevel,
   type Lease,
   type Procedure,
   type StateReader,
-  TENANTS_LEVEL,
 } from '@lockstep/state-machine';
 import { TENANTS } from '../state/directory.ts';
 import {
-  DATABASES_LEVEL,
   INITIAL_SETTINGS,
   needsLevel5,
   readList,
@@ -75,7 +74,7 @@ export function* restoreCommands(rows: Iterable<Uint8Array>): Generator<Uint8Arr
 export const restoreRecord: Procedure<SavedRecord, void> = {
   id: 0x0603,
   version: 1,
-  since: TENANTS_LEVEL,
+  since: SINCE.tenants,
   name: 'tenants.restore',
   readOnly: false,
   decode: whole((reader) => ({
@@ -103,5 +102,5 @@ export const restoreRecord: Procedure<SavedRecord, void> = {
 export const restoreWithDatabase: Procedure<SavedRecord, void> = {
   ...restoreRecord,
   version: 2,
-  since: DATABASES_LEVEL,
+  since: SINCE.tenantDatabases,
 };

@@ -1,17 +1,11 @@
 // The rules for adding and changing a tenant. Apply runs them, so a change needs a feature level.
 
 import { type ByteString, fromByteString, printable, utf8Text } from '@lockstep/model';
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes, SINCE } from '@lockstep/model/internal';
 import { bindingsOf, locationsOf, type NameSpace, type StateReader } from '@lockstep/state-machine';
 import { boundsShares } from '@lockstep/state-machine/internal';
 import { tenantsOf, usageOf } from './directory.ts';
-import {
-  DATABASES_LEVEL,
-  type Limits,
-  type NewCredential,
-  type Prefix,
-  type TenantRecord,
-} from './record.ts';
+import type { Limits, NewCredential, Prefix, TenantRecord } from './record.ts';
 import { Tenant } from './tenant.ts';
 
 export interface TenantChange {
@@ -167,8 +161,8 @@ function refuseDatabase(
   change: TenantChange,
 ): Refusal | undefined {
   if (database === undefined) return undefined;
-  if (reader.featureLevel < DATABASES_LEVEL) {
-    return new Refusal('conflict', `a Redis database needs feature level ${DATABASES_LEVEL}`);
+  if (reader.featureLevel < SINCE.tenantDatabases) {
+    return new Refusal('conflict', `a Redis database needs feature level ${SINCE.tenantDatabases}`);
   }
   const space = reader.tenants!.spaces.find((one) => one.lastDatabase !== undefined);
   const last = space?.lastDatabase ?? 0;

@@ -1,4 +1,5 @@
 import type { ByteString, Principal, Sliced } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   FIRST_TENANT_PRINCIPAL,
   isTenantPrincipal,
@@ -8,7 +9,6 @@ import {
   type Location,
   type NameSpace,
   type StateReader,
-  TENANTS_LEVEL,
   type Tenancy,
   type TenantId,
   type TenantUsage,
@@ -143,7 +143,7 @@ export class TenantDirectory implements KeyspaceIndex<StoredValue>, Tenancy {
 export const TENANTS: KeyspaceDefinition<StoredValue> = {
   id: 0x0600,
   name: 'tenants',
-  since: TENANTS_LEVEL,
+  since: SINCE.tenants,
   unnumbered: true,
   history: false,
   ordered: false,

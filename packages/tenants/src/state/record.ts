@@ -82,8 +82,6 @@ export const INITIAL_SETTINGS: Settings = {
 
 export type StoredValue = TenantRecord | Settings;
 
-export const DATABASES_LEVEL = 5;
-
 export const needsLevel5 = (value: StoredValue): boolean =>
   value.kind === 'tenant'
     ? value.database !== undefined

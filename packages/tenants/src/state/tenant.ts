@@ -1,4 +1,5 @@
 import { type ByteString, printable } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
   Lease,
@@ -10,8 +11,6 @@ import type {
   Use,
 } from '@lockstep/state-machine';
 import type { Prefix, TenantRecord } from './record.ts';
-
-export const RESERVED_NAMES_LEVEL = 5;
 
 const NONE: readonly ByteString[] = [];
 /** Clients' names are cut to this length in messages. */
@@ -148,14 +147,14 @@ export class Tenant implements TenantRights {
    * For an error message: why a name is refused, and how to allow it. It has one line. A script can
    * store the text, so apply must pass its feature level.
    */
-  refusal(space: NameSpace, name: ByteString, featureLevel = RESERVED_NAMES_LEVEL): ByteString {
+  refusal(space: NameSpace, name: ByteString, featureLevel = SINCE.reservedNames): ByteString {
     const shown = (text: ByteString): ByteString => asAscii(text.slice(0, SHOWN_BYTES_MAX));
     if (this.database !== undefined && space.lastDatabase !== undefined) {
       return `tenant ${this.name} has its keys in ${space.name}/${this.database}`;
     }
     if (this.may('read', space, name)) return `tenant ${this.name} may only read '${shown(name)}'`;
     const refused = `tenant ${this.name} does not own '${shown(name)}'`;
-    const isCurrent = featureLevel >= RESERVED_NAMES_LEVEL;
+    const isCurrent = featureLevel >= SINCE.reservedNames;
     const prefix = isCurrent ? prefixToAdd(space, name) : firstSegment(space, name);
     if (prefix === undefined) return refused;
     const escaped = prefix.replace(/[^\w:/.-]/g, asEscape);

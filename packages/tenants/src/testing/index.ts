@@ -1,8 +1,9 @@
 // Adds and changes tenants on a replica, for the tests of adapters.
 import { randomFillSync } from 'node:crypto';
 import type { Principal } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
-import { encodeRaiseFeatureLevel, TENANTS_LEVEL, type TenantId } from '@lockstep/state-machine';
+import { encodeRaiseFeatureLevel, type TenantId } from '@lockstep/state-machine';
 import { credentialOfCertificate, credentialOfSecret, newSecret } from '../local/secret.ts';
 import { encodeAuth, encodeChange, encodeRemove } from '../procedures/procedures.ts';
 import { defaultPrefixes, Refusal, type TenantChange } from '../state/change.ts';
@@ -39,8 +40,8 @@ function run(replica: Replica & { step?(): void }, command: Uint8Array): Promise
 }
 
 async function raiseLevel(replica: Replica): Promise<void> {
-  if (replica.state.featureLevel >= TENANTS_LEVEL) return;
-  await run(replica, encodeRaiseFeatureLevel(TENANTS_LEVEL));
+  if (replica.state.featureLevel >= SINCE.tenants) return;
+  await run(replica, encodeRaiseFeatureLevel(SINCE.tenants));
 }
 
 export const changeTenant = (

@@ -49,7 +49,7 @@ export const NOTICES: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/loop/raft-config.ts',
-        find: 'state.machine.featureLevel >= NOTICE_LEVEL &&',
+        find: 'state.machine.featureLevel >= SINCE.durableNotices &&',
         replace: '',
       },
     ],

@@ -1,5 +1,5 @@
+import { SINCE } from '@lockstep/model/internal';
 import {
-  ENSEMBLE_LEVEL,
   encodeAddMember,
   encodePeerAddressHint,
   encodeRemoveMember,
@@ -198,7 +198,7 @@ export class Membership {
   #serverLine(id: number): { zookeeperServer: string } | undefined {
     if (!this.#isEnsemble) return undefined;
     const levels = this.#nodes.map(({ replica }) => replica?.state.featureLevel ?? 0);
-    if (Math.max(...levels) < ENSEMBLE_LEVEL) return undefined;
+    if (Math.max(...levels) < SINCE.observers) return undefined;
     return { zookeeperServer: `server.${id}=n${id}:2380:2381` };
   }
 

@@ -1,8 +1,8 @@
 import { ETCD } from '@lockstep/adapter-etcd';
 import { ZOOKEEPER_KEYSPACE } from '@lockstep/adapter-zookeeper';
+import { SINCE } from '@lockstep/model/internal';
 import {
   type BindOutcome,
-  BRIDGE_LEVEL,
   encodeBind,
   encodeSetOption,
   encodeUnbind,
@@ -51,7 +51,7 @@ export class BridgeOperator extends ProtocolClient {
     const node = members.pick(stream, false)?.node;
     const replica = node?.replica;
     this.done(150);
-    if (!node || !replica || replica.state.featureLevel < BRIDGE_LEVEL) return;
+    if (!node || !replica || replica.state.featureLevel < SINCE.bridges) return;
     const submit = (what: string, command: Uint8Array): void => {
       oracle.commands.submit(node, replica, command, (outcome) => {
         if (outcome?.kind !== 'done') return;

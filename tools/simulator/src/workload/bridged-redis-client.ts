@@ -1,4 +1,4 @@
-import { BRIDGE_LEVEL } from '@lockstep/state-machine';
+import { SINCE } from '@lockstep/model/internal';
 import type { BridgedLock } from '../invariants/bridged-locks.ts';
 import { pickBridgedLock } from './bridge-operator.ts';
 import type { ProtocolContext } from './protocol-client.ts';
@@ -48,7 +48,7 @@ export class BridgedRedisClient extends RedisProtocolClient {
     const lock = this.#attempt?.lock ?? pickBridgedLock(this.context, visitor);
     // A new cluster may not have reached the feature level for these commands.
     const level = connection.adapters.node.replica?.state.featureLevel ?? 0;
-    if (lock === undefined || level < BRIDGE_LEVEL) {
+    if (lock === undefined || level < SINCE.bridges) {
       this.done();
       return;
     }

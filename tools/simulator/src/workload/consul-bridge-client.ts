@@ -1,5 +1,6 @@
 import { CONSUL_KEY_HOLDS, CONSUL_NAMED_HOLDS } from '@lockstep/adapter-consul';
-import { BRIDGE_LEVEL, encodeBind } from '@lockstep/state-machine';
+import { SINCE } from '@lockstep/model/internal';
+import { encodeBind } from '@lockstep/state-machine';
 import { BRIDGED_KEYS, CONSUL_BRIDGED } from '../invariants/consul-locks.ts';
 import { REDIS } from '../invariants/registers.ts';
 import type { RedisConnection } from './redis-connection.ts';
@@ -32,7 +33,7 @@ export class ConsulBridgeClient extends RedisProtocolClient {
     if (
       node.isUp &&
       node.replica !== undefined &&
-      node.replica.state.featureLevel >= BRIDGE_LEVEL
+      node.replica.state.featureLevel >= SINCE.bridges
     ) {
       const command = encodeBind({ name: CONSUL_BRIDGED, places: PLACES });
       oracle.commands.submit(node, node.replica, command, () => {});

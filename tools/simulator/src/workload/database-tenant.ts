@@ -1,5 +1,6 @@
 import { encodeTransaction } from '@lockstep/adapter-redis';
 import { BinaryWriter } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { MemberReplica } from '@lockstep/replica';
 import { FIRST_TENANT_PRINCIPAL } from '@lockstep/state-machine';
 import {
@@ -10,7 +11,6 @@ import {
   Refusal,
   tenantsOf,
 } from '@lockstep/tenants';
-import { DATABASES_LEVEL } from '@lockstep/tenants/internal';
 import { ProtocolClient } from './protocol-client.ts';
 
 const NAME = 'owner';
@@ -34,7 +34,7 @@ export class DatabaseTenant extends ProtocolClient {
     const { members, oracle, stream } = this.context;
     const node = members.pick(stream, false)?.node;
     this.done(PAUSE_MS);
-    if (!node?.replica || node.replica.state.featureLevel < DATABASES_LEVEL) return;
+    if (!node?.replica || node.replica.state.featureLevel < SINCE.tenantDatabases) return;
     const [what, command] = this.#next(node.replica);
     oracle.commands.submit(node, node.replica, command, (outcome) => {
       if (outcome?.kind !== 'done' || outcome.result instanceof Refusal) return;

@@ -1,4 +1,4 @@
-import { LATE_REQUESTS_LEVEL } from '@lockstep/state-machine';
+import { SINCE } from '@lockstep/model/internal';
 import { type Holding, REPEATED_PREFIX } from '../invariants/confirmed-locks.ts';
 import { type RedisConnection, RespError, type RespValue } from './redis-connection.ts';
 import { isOperating, RedisProtocolClient } from './redis-protocol-client.ts';
@@ -41,7 +41,7 @@ export class RedisRepeatingClient extends RedisProtocolClient {
     const { stream } = this.context;
     const hold = this.#hold;
     const draw = stream.below(100);
-    if ((connection.adapters.node.replica?.state.featureLevel ?? 0) < LATE_REQUESTS_LEVEL) {
+    if ((connection.adapters.node.replica?.state.featureLevel ?? 0) < SINCE.lockLifetimes) {
       this.done(300);
     } else if (hold === undefined) this.#acquire(this.#newClaim());
     else if (this.#hasAbandoned && hold.mode !== 'SESSION' && draw < 80) this.#outlast(hold);

@@ -1,4 +1,4 @@
-import { LATE_REQUESTS_LEVEL } from '@lockstep/state-machine';
+import { SINCE } from '@lockstep/model/internal';
 import { RedisConnection, type RespValue } from './redis-connection.ts';
 import { RedisProtocolClient } from './redis-protocol-client.ts';
 
@@ -14,7 +14,7 @@ export class RedisSubscriberCounter extends RedisProtocolClient {
     const { members, stream, world, settings } = this.context;
     const adapters = members.pick(stream, false);
     const level = adapters?.node.replica?.state.featureLevel ?? 0;
-    if (adapters === undefined || level < LATE_REQUESTS_LEVEL) {
+    if (adapters === undefined || level < SINCE.lockLifetimes) {
       this.done(300);
       return;
     }

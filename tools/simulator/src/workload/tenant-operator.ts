@@ -1,4 +1,5 @@
 import type { Principal } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { MemberReplica } from '@lockstep/replica';
 import { FIRST_TENANT_PRINCIPAL } from '@lockstep/state-machine';
 import {
@@ -8,7 +9,6 @@ import {
   newSecret,
   type Prefix,
   Refusal,
-  TENANTS_LEVEL,
   type TenantChange,
   type TenantRecord,
   tenantsOf,
@@ -52,7 +52,7 @@ export class TenantOperator extends ProtocolClient {
     const node = members.pick(stream, false)?.node;
     const replica = node?.replica;
     this.done(PAUSE_MS);
-    if (!node || !replica || replica.state.featureLevel < TENANTS_LEVEL) return;
+    if (!node || !replica || replica.state.featureLevel < SINCE.tenants) return;
     const name = stream.pick(TENANTS);
     const tenants = tenantsOf(replica.state);
     const taken = tenants.all().flatMap(({ record }) => record.prefixes);

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Status } from '../../state/services/records.ts';
-import { SERVICES_LEVEL } from '../../state/services/records.ts';
 import type { Call } from '../../wire/call.ts';
 import type { Context } from '../context.ts';
 import * as reads from './reads.ts';
@@ -18,7 +18,7 @@ const deregister =
   (context, call, id) =>
     writes.deregister(context, call, { kind, id });
 
-const since = SERVICES_LEVEL;
+const since = SINCE.consulServices;
 const get = (path: string, GET: Endpoint) => ({ path: `/v1/${path}`, methods: { GET }, since });
 const put = (path: string, PUT: Endpoint) => ({ path: `/v1/${path}`, methods: { PUT }, since });
 /** A check must not lapse because its client has asked for other work. */

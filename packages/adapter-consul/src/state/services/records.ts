@@ -8,10 +8,10 @@ import {
   UnknownFormatError,
   whole,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceDefinition, KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
 import { CONSUL_NAMES } from '../tenant-names.ts';
 
-export const SERVICES_LEVEL = 4;
 /** A check has a lease from each report until its TTL lapses. The payload is the check's id. */
 export const CHECK_LEASE: LeaseKind = 6;
 
@@ -118,7 +118,7 @@ export class CatalogIndex implements KeyspaceIndex {
   }
 }
 
-const TABLE = { since: SERVICES_LEVEL, history: false, ordered: true } as const;
+const TABLE = { since: SINCE.consulServices, history: false, ordered: true } as const;
 
 /** Each service is followed by its checks, so one prefix has all that a health query shows. */
 export const CATALOG_TABLE: KeyspaceDefinition<Item> = {

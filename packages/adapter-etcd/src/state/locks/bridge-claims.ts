@@ -1,9 +1,9 @@
 // A key at or below a bridged name is queued if etcd's recipe named it, and is otherwise refused.
 import { type ByteString, NO_LEASE } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   bindingIndex,
   hasBindings,
-  STRICT_BRIDGE_LEVEL,
   type StateReader,
   type Transaction,
   UNSERVED_VISITS_MAX,
@@ -78,7 +78,7 @@ function unservedKey(
  * queue, so no client may join until it is released.
  */
 export function isOccupied(reader: StateReader, location: ByteString): boolean {
-  if (reader.featureLevel < STRICT_BRIDGE_LEVEL) return false;
+  if (reader.featureLevel < SINCE.strictBridges) return false;
   return (reader.get(ETCD, location)?.lease ?? NO_LEASE) !== NO_LEASE;
 }
 
@@ -95,7 +95,7 @@ function hasDeeperKeys(tx: Transaction, location: ByteString): boolean {
 
 /** Call before a put. Undoes the transaction if the key is a claim that cannot be queued. */
 export function admitPut(tx: Transaction, key: ByteString, leaseId: bigint): void {
-  if (!hasBindings(tx) || tx.featureLevel < STRICT_BRIDGE_LEVEL) return;
+  if (!hasBindings(tx) || tx.featureLevel < SINCE.strictBridges) return;
   const bridged = bridgedKeys(tx);
   const lock = bridged.at(prefixOf(key));
   const queued = lock === undefined ? undefined : tx.get(ETCD, key);

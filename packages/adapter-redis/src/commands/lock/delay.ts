@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Execution } from '../../state/command.ts';
 import {
   DELAY_MS_MAX,
@@ -39,14 +40,11 @@ export function setDelay(execution: Execution, argv: readonly ByteString[]): Rep
   return OK;
 }
 
-/** Below this feature level, a member would mistake a closed lock for a held one. */
-const DELAY_LEVEL = 2;
-
 /** Parses the option of LOCK FORCE key [DELAY ms]. */
 export function forcedDelay({ reader }: Execution, argv: readonly ByteString[]): number {
   if (argv.length === 3) return 0;
   if (argv.length !== 5 || argv[3]!.toUpperCase() !== 'DELAY') throw new CommandError(SYNTAX_ERROR);
-  if (reader.featureLevel < DELAY_LEVEL) {
+  if (reader.featureLevel < SINCE.lockDelay) {
     throw new CommandError('ERR LOCK FORCE with DELAY is not supported yet');
   }
   return parseDelay(argv[4]!);

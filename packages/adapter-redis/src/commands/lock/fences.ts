@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../../state/command.ts';
 import { PageBudget } from '../../values/page-budget.ts';
 import { matches, parseScanOptions } from '../../values/scan-options.ts';
@@ -63,5 +64,5 @@ export const lockFences: CommandSpec = {
   keys: [0, 0, 0],
   summary: 'Iterates over resources and the highest token seen for each.',
   run: listFences,
-  level: 3,
+  level: SINCE.redisFences,
 };

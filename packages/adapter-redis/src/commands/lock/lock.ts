@@ -1,11 +1,11 @@
 import { type ByteString, NO_LEASE, probe, type Token } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   acquireLock,
   cancelLockWaiters,
   extendLock,
   forceLock,
   isOwner,
-  LATE_REQUESTS_LEVEL,
   type LockGrant,
   lockInfo,
   lockQueue,
@@ -58,7 +58,7 @@ function spendOnSharers(execution: Execution, key: ByteString, stepsEach: number
 /** Whether the request comes on the connection that the lock was granted to. */
 function senderOf(execution: Execution, key: ByteString): Sender | undefined {
   const { reader, db, client } = execution;
-  if (reader.featureLevel < LATE_REQUESTS_LEVEL) return undefined;
+  if (reader.featureLevel < SINCE.lockLifetimes) return undefined;
   const note = reader.lockNote(keyspaceOf(db), key);
   if (note === undefined || client === undefined) return 'other';
   execution.spend(LIFETIME_STEPS * (note.lifetimes?.length ?? 0));
@@ -89,9 +89,6 @@ function grantedToken(result: LockGrant | Reply): Token | undefined {
   return 'items' in result ? (result.items[1] as Token) : undefined;
 }
 
-/** Below this feature level, a member would mistake a shared lock for an exclusive one. */
-const SHARED_LEVEL = 2;
-
 function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
   const options = parseAcquire(argv);
   const { client, time } = execution;
@@ -102,7 +99,7 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
   const keyspace = keyspaceOf(execution.db);
   const [, , key, owner] = argv as readonly [ByteString, ByteString, ByteString, ByteString];
   const { ttlMs, blockMs, shared, reentrant, unfair } = options;
-  if (shared && tx.featureLevel < SHARED_LEVEL) {
+  if (shared && tx.featureLevel < SINCE.sharedLocks) {
     throw new CommandError('ERR SHARED locks are not supported yet');
   }
   spendOnSharers(execution, key, SHARER_WRITTEN_STEPS);
@@ -187,14 +184,14 @@ function tokenOption(argv: readonly ByteString[], at: number): Token | undefined
   return parseToken(argv[at + 1]!);
 }
 
-/** Extracts the option `word value`, from index `at` on. It needs LATE_REQUESTS_LEVEL. */
+/** Extracts the option `word value`, from index `at` on. It needs SINCE.lockLifetimes. */
 function takeOption(
   { reader }: Execution,
   argv: readonly ByteString[],
   at: number,
   word: string,
 ): [value: ByteString | undefined, rest: readonly ByteString[]] {
-  if (reader.featureLevel < LATE_REQUESTS_LEVEL) return [undefined, argv];
+  if (reader.featureLevel < SINCE.lockLifetimes) return [undefined, argv];
   const found = [at, at + 2].find((i) => i + 1 < argv.length && argv[i]!.toUpperCase() === word);
   if (found === undefined) return [undefined, argv];
   return [argv[found + 1], argv.toSpliced(found, 2)];
@@ -204,7 +201,7 @@ function takeOption(
 function isWantedAgain(tx: Transaction, keyspace: RedisKeyspace, key: ByteString): boolean {
   const note = tx.lockNote(keyspace, key);
   if (note === undefined || note.askedAgain) return note !== undefined;
-  if (tx.featureLevel < LATE_REQUESTS_LEVEL || note.sharers !== undefined) return false;
+  if (tx.featureLevel < SINCE.lockLifetimes || note.sharers !== undefined) return false;
   // SET and PEXPIRE confirm a lock too, and leave no trace in its note.
   return tx.get(keyspace, key)!.modRevision > note.token;
 }
@@ -408,7 +405,7 @@ subcommands.set('delay', {
   keys: [0, 0, 0],
   summary: 'Keeps locks closed for a while after their holder was lost.',
   run: setDelay,
-  level: 2,
+  level: SINCE.redisCommands,
 });
 subcommands.set('watch', lockWatch);
 subcommands.set('unfence', {

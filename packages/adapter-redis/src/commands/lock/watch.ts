@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { noPermission } from '../../acl/access.ts';
 import type { ClientSession, SessionCommand } from '../../local/client-session.ts';
 import { lockChannel, lockState } from '../../local/locks/channel.ts';
@@ -62,5 +63,5 @@ export const lockWatch: SessionCommand = {
   run: look,
   completed: watch,
   watches: true,
-  level: 2,
+  level: SINCE.redisCommands,
 };

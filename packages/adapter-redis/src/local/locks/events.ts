@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   commonEnding,
   EXPIRED,
@@ -16,7 +17,6 @@ import {
 } from '@lockstep/state-machine';
 import { databaseOf } from '../../state/keyspaces.ts';
 import {
-  CLAIMS_LEVEL,
   isClientLock,
   lockKey,
   redissonHolders,
@@ -48,7 +48,7 @@ export class LockEvents {
   readonly clock: RevisionClock;
   readonly #state: StateReader;
   readonly #observer: LockObserver;
-  /** Whether a plain key was listed as a lock below CLAIMS_LEVEL. If so, streams restart there. */
+  /** Whether a plain key was listed as a lock below SINCE.redisClaims: streams restart there. */
   hasGuessed = false;
 
   constructor(state: StateReader, observer: LockObserver) {
@@ -59,7 +59,7 @@ export class LockEvents {
 
   /** False while the feature level is too low to tell a SET NX lock from a cache key. */
   get knowsClaims(): boolean {
-    return this.#state.featureLevel >= CLAIMS_LEVEL;
+    return this.#state.featureLevel >= SINCE.redisClaims;
   }
 
   applied(transaction: AppliedTransaction): void {

@@ -1,11 +1,7 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { KeyPlace, StateReader, Transaction } from '@lockstep/state-machine';
-import {
-  BRIDGE_POLLERS_MAX,
-  closeLock,
-  lockPlaceAt,
-  STRICT_BRIDGE_LEVEL,
-} from '@lockstep/state-machine';
+import { BRIDGE_POLLERS_MAX, closeLock, lockPlaceAt } from '@lockstep/state-machine';
 import { dropElements } from '../collections.ts';
 import type { Execution } from '../command.ts';
 import { isForwarding } from '../forwarding.ts';
@@ -23,15 +19,15 @@ export function bridgedOwner(value: RedisValue): ByteString {
   return value.kind === 'string' ? value.text : (value.elements?.[0]?.name ?? '');
 }
 
-/** Like `bridgedOwner`. From STRICT_BRIDGE_LEVEL on, it also reads Symfony's sorted set. */
+/** Like `bridgedOwner`. From SINCE.strictBridges on, it also reads Symfony's sorted set. */
 export function shownOwner({ featureLevel }: StateReader, value: RedisValue): ByteString {
-  if (value.kind !== 'zset' || featureLevel < STRICT_BRIDGE_LEVEL) return bridgedOwner(value);
+  if (value.kind !== 'zset' || featureLevel < SINCE.strictBridges) return bridgedOwner(value);
   return value.elements?.find(({ name }) => name !== SYMFONY_MARK)?.name ?? '';
 }
 
 /** The holder of a bridged collection, for a library that expects a string at the key. */
 export function ownerAsText(execution: Execution, key: ByteString): ByteString | undefined {
-  if (execution.reader.featureLevel < STRICT_BRIDGE_LEVEL) return undefined;
+  if (execution.reader.featureLevel < SINCE.strictBridges) return undefined;
   const value = bridgedValue(execution, key);
   return value && value.kind !== 'string' ? shownOwner(execution.reader, value) : undefined;
 }
@@ -132,7 +128,7 @@ function placeOf(db: number): KeyPlace {
     },
     turnBegins(tx, key, deadline, hasClaimant) {
       publish(tx, db, redissonChannel(key), '0');
-      if (tx.featureLevel >= STRICT_BRIDGE_LEVEL) wakeSpring(tx, db, key);
+      if (tx.featureLevel >= SINCE.strictBridges) wakeSpring(tx, db, key);
       const signal = signalList(key);
       if (signal === undefined || lockPlaceAt(tx, keyspace, signal)) return;
       const count = hasClaimant ? tx.waiterCount(keyspace, signal) : 1;

@@ -2,9 +2,6 @@ import { type ByteString, ProcedureFamily } from '@lockstep/model';
 import type { AnyKeyspace, StateReader } from '@lockstep/state-machine';
 import type { Collection, RedisRecord } from '../value.ts';
 
-/** From this feature level on, a string records that it was `claimed`. */
-export const CLAIMS_LEVEL = 3;
-
 /** The id of the procedure that `unlock --force` submits. */
 export const FORCED_RELEASE = ProcedureFamily.Redis + 6;
 

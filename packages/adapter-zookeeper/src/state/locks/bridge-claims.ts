@@ -1,10 +1,10 @@
 // A new node at or below a bridged path must be a contender or a parent. Others are refused.
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import {
   bindingIndex,
   contendersOf,
   hasBindings,
-  STRICT_BRIDGE_LEVEL,
   type StateReader,
   UNSERVED_VISITS_MAX,
   type UnservedClaim,
@@ -55,7 +55,7 @@ export const LOCK_PATH_BYTES_MAX = 4096;
 const CHILDREN_PER_STEP = 4;
 
 export const isStrict = (reader: StateReader): boolean =>
-  reader.featureLevel >= STRICT_BRIDGE_LEVEL;
+  reader.featureLevel >= SINCE.strictBridges;
 
 interface NewNode {
   readonly path: ByteString;
