@@ -102,6 +102,18 @@ it('a new leader waits for the backlog of a slow follower', () => {
   expect(requests.map(({ outcome }) => outcome)).toEqual(['done', 'done']);
 });
 
+it.each(['leader', 'one'] as const)('writes go on if %s freezes again and again', (name) => {
+  const { time, [name]: member } = started();
+  const requests = [];
+  for (let round = 0; round < 10; round++) {
+    member.stalledUntilMs = time.monotonicMs() + 300;
+    time.advance(301);
+    requests.push(request(member, 'key'));
+    time.advance(2);
+  }
+  expect(requests.slice(0, 5).map(({ outcome }) => outcome)).toEqual(Array(5).fill('done'));
+});
+
 it('a clean-up outlasts the request timeout and its incarnation, and applies once', () => {
   const { world, time, leader, one } = started();
   const { incarnation, clients } = one.replica;

@@ -17,6 +17,8 @@ const SETTLING_MS_MAX = 50;
 export class Arrivals {
   /** When the last freeze of more than `LATE_MS` ended. */
   thawedMs = Number.NEGATIVE_INFINITY;
+  /** Like `thawedMs`, but for the first of freezes in a row: a wait after each would never end. */
+  firstThawedMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Clock;
   readonly #wake: () => void;
   #beatMs: number;
@@ -52,7 +54,7 @@ export class Arrivals {
 
   /** True just after a freeze, until the sockets have reported which callers have gone. */
   isSettling(nowMs: number): boolean {
-    return this.#freeze !== undefined && nowMs - this.thawedMs < SETTLING_MS_MAX;
+    return this.#freeze !== undefined && nowMs - this.firstThawedMs < SETTLING_MS_MAX;
   }
 
   /** The arrival of what is read now. */
@@ -85,7 +87,10 @@ export class Arrivals {
     const unread = this.#pollsLeft === POLLS ? this.#freeze : undefined;
     const earliestMs = unread?.earliestMs ?? this.#beatMs;
     this.#freeze = { earliestMs, latestMs: nowMs, index: unread?.index ?? this.#index };
-    if (nowMs - this.#beatMs > LATE_MS) this.thawedMs = this.#disruptedMs = nowMs;
+    if (nowMs - this.#beatMs > LATE_MS) {
+      if (this.#beatMs - this.thawedMs > FREEZE_MS) this.firstThawedMs = nowMs;
+      this.thawedMs = this.#disruptedMs = nowMs;
+    }
     this.#beatMs = nowMs;
     this.#pollsLeft = POLLS;
     this.#timer?.cancel();

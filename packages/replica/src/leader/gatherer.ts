@@ -87,12 +87,13 @@ export class Gatherer {
     const { machine, settings, contact, arrivals, configuration, nowMs } = this.#loop;
     const silenceMs = Math.max(settings.electionMs / 2, 3 * settings.heartbeatMs);
     const hasListened = this.#termStart === undefined && nowMs - arrivals.thawedMs > silenceMs;
-    const members = configuration.voters.concat(configuration.learners).filter((id) => {
+    const { voters, votersOutgoing, learners } = configuration;
+    const members = [...voters, ...votersOutgoing, ...learners].filter((id) => {
       const isSilent = hasListened && !contact.heardWithin(id, silenceMs, nowMs);
       if (id === settings.member || (this.#loop.isLinked(id) && !isSilent)) return false;
       return machine.leaseById(LeaseKind.Member, BigInt(id)) !== undefined;
     });
-    return members.length === 0 ? undefined : members;
+    return members.length === 0 ? undefined : [...new Set(members)];
   }
 
   /** Nothing can overtake the commands of a member that is alone. */
@@ -156,10 +157,10 @@ export class Gatherer {
     const { raft, arrivals } = this.#loop;
     if (arrivals.isSettling(nowMs)) return true;
     const start = this.#termStart;
-    if (start === undefined && this.#thawedMs === arrivals.thawedMs) return false;
+    if (start === undefined && this.#thawedMs === arrivals.firstThawedMs) return false;
     if (start !== undefined && this.#datesRuns && this.#awaitsPeers(start, nowMs)) return true;
     this.#termStart = undefined;
-    this.#thawedMs = arrivals.thawedMs;
+    this.#thawedMs = arrivals.firstThawedMs;
     this.#proposer.queue.catchUp(
       raft.lastIndex,
       this.#datesRuns ? nowMs : Number.NEGATIVE_INFINITY,

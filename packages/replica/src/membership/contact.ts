@@ -124,7 +124,7 @@ export class Contact {
   }
 
   #acked(id: MemberId, nowMs: number): boolean {
-    return nowMs - (this.#peers.get(id)?.ackedMs ?? NEVER) < this.#electionMs;
+    return nowMs - this.ackedMs(id) < this.#electionMs;
   }
 
   /**
@@ -156,8 +156,7 @@ export class Contact {
 
   /** Latest moment after which a majority of voters, of both halves, certainly heard this. */
   #majorityAckedMs({ voters, votersOutgoing }: Configuration, nowMs: number): number {
-    const acked = (id: MemberId): number =>
-      id === this.#member ? nowMs : (this.#peers.get(id)?.ackedMs ?? NEVER);
+    const acked = (id: MemberId): number => (id === this.#member ? nowMs : this.ackedMs(id));
     const majority = (ids: readonly MemberId[]): number =>
       ids.map(acked).sort((a, b) => b - a)[ids.length >> 1] ?? nowMs;
     return Math.min(majority(voters), majority(votersOutgoing));
