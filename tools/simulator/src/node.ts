@@ -386,7 +386,7 @@ export class SimNode {
           version: '0.1.0',
           ...software,
           dataDirectory: this.dataDirectory,
-          addresses: {},
+          addresses: settings.addresses ?? {},
         }),
       ...(settings.setsFirstLevel && software),
       ...(restored && { restored }),

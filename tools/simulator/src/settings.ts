@@ -38,6 +38,8 @@ export interface Settings {
   readonly pipeline: number;
   /** Mean pause of a client between two requests. */
   readonly thinkMs: number;
+  /** The client addresses that every member publishes. Default: none. */
+  readonly addresses?: Record<string, string>;
   /** The cluster option of that name. By default no member is preferred. */
   readonly preferredLeaders?: string;
   /** Clients that abandon lock requests and repeat them at another member. Default: none. */

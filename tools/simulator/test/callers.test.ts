@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { isLong } from '../../../test/support/rounds.ts';
-import { CALLER_SEEDS_FROM, runCallers } from '../src/callers/run.ts';
+import { CALLER_SEEDS_FROM, CUT_OFF_SEEDS_FROM, runCallers } from '../src/callers/run.ts';
 
 const SEEDS = Array.from({ length: isLong ? 150 : 3 }, (_, at) => CALLER_SEEDS_FROM + at);
 
@@ -11,11 +11,14 @@ const REGRESSIONS = [
   40_108_701, // A snapshot hides a waiter.
 ];
 
-it.each([...SEEDS, ...REGRESSIONS])('callers believe nothing wrong in seed %i', (seed) => {
-  const { violation, struck } = runCallers({ seed });
-  expect(violation).toBeUndefined();
-  expect(struck.size).toBeGreaterThan(0);
-});
+it.each([...SEEDS, CUT_OFF_SEEDS_FROM, ...REGRESSIONS])(
+  'callers believe nothing wrong in seed %i',
+  (seed) => {
+    const { violation, struck } = runCallers({ seed });
+    expect(violation).toBeUndefined();
+    expect(struck.size).toBeGreaterThan(0);
+  },
+);
 
 it('a run of the callers replays exactly', () => {
   const digest = (): number => runCallers({ seed: CALLER_SEEDS_FROM }).digest;

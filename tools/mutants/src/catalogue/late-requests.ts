@@ -7,6 +7,7 @@ const REDIS = 'packages/adapter-redis/src/session';
 
 /** The simulator's first seed whose callers give up. */
 const firstSeed = 40_000_000;
+const CUT_OFF_SEEDS_FROM = 40_900_000;
 const LATE_EFFECT = ['OneBeliever', 'NoLateWrite'];
 const LEFT_BEHIND = ['NoLockLeft', 'NoJobLost'];
 
@@ -252,5 +253,47 @@ export const LATE_REQUESTS: readonly Mutant[] = [
         replace: 'if (!isCutOff) return;',
       },
     ],
+  },
+  {
+    name: 'queued-request-counts-as-new',
+    title: 'a write that waited in its member during an outage counts as new',
+    firstSeed: CUT_OFF_SEEDS_FROM,
+    killedBy: ['NoLateWrite'],
+    edits: [
+      { file: `${REPLICA}/clients/arrivals.ts`, find: '? read : now', replace: '? now : now' },
+    ],
+  },
+  {
+    name: 'pipeline-keeps-its-end',
+    title: 'the writes after a withdrawn one are applied',
+    firstSeed: CUT_OFF_SEEDS_FROM,
+    killedBy: ['PipelineOrder'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/forwarder.ts`,
+        find: 'if (pipeline !== undefined) this.#broken.add(pipeline);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'endless-wait-outlasts-quorum',
+    title: 'a member without a quorum does not end a wait without a limit',
+    firstSeed: CUT_OFF_SEEDS_FROM,
+    killedBy: ['WaitEnds'],
+    edits: [
+      {
+        file: `${REDIS}/outage.ts`,
+        find: 'session.endWait(isCutOff);',
+        replace: 'session.endWait(false);',
+      },
+    ],
+  },
+  {
+    name: 'sentinel-client-stays',
+    title: 'a member without a quorum keeps the clients that Sentinel could move',
+    firstSeed: CUT_OFF_SEEDS_FROM,
+    killedBy: ['ClientMoves'],
+    edits: [{ file: `${REDIS}/outage.ts`, find: 'isNew &&', replace: 'false &&' }],
   },
 ];

@@ -36,6 +36,7 @@ export class AimedFaults {
   readonly #kinds: readonly AimedKind[];
   readonly #lastMs: number;
   readonly #thawsMs = new Map<SimNode, number>();
+  readonly #cuts: { node: SimNode; fromMs: number; forMs: number }[] = [];
   #healedMs = 0;
   #nextMs = FIRST_FAULT_MS;
 
@@ -65,6 +66,15 @@ export class AimedFaults {
     return (this.#thawsMs.get(node) ?? -1) >= sinceMs;
   }
 
+  /** Whether a cut of that member began after `sinceMs`, and has lasted for `leastMs`. */
+  wasCutOff(member: SimNode, sinceMs: number, leastMs: number): boolean {
+    const { nowMs } = this.#world;
+    return this.#cuts.some(
+      ({ node, fromMs, forMs }) =>
+        node === member && fromMs >= sinceMs && Math.min(forMs, nowMs - fromMs) >= leastMs,
+    );
+  }
+
   /** May strike this member or the leader. */
   aim(member: SimNode): void {
     const [world, stream] = [this.#world, this.#stream];
@@ -88,6 +98,7 @@ export class AimedFaults {
   #strike(kind: AimedKind, node: SimNode, forMs: number): void {
     const wires = this.#wires;
     const others = this.#nodes.filter((other) => other !== node);
+    if (kind.startsWith('cut')) this.#cuts.push({ node, fromMs: this.#world.nowMs, forMs });
     if (kind === 'freeze') this.#freeze(node, forMs);
     else if (kind === 'freeze the others') for (const other of others) this.#freeze(other, forMs);
     else if (kind === 'stuck disk') node.disk.speed.stuckUntilUs = this.#world.nowUs + forMs * 1000;

@@ -10,6 +10,7 @@ import { World } from '../world.ts';
 import { AIMED_KINDS } from './aimed-faults.ts';
 import { Caller } from './caller.ts';
 import { Contest } from './contest.ts';
+import { appendAndClose, waitAndIdle, writeBehindRead } from './cut-off.ts';
 import { Jobs } from './jobs.ts';
 import { RECIPES } from './recipes.ts';
 import { Stage } from './stage.ts';
@@ -17,11 +18,15 @@ import type { Task } from './task.ts';
 import { increment, keepWaiting, overwrite, pipeline, sendAndClose } from './values.ts';
 
 export const CALLER_SEEDS_FROM = 40_000_000;
+export const CUT_OFF_SEEDS_FROM = 40_900_000;
 const END_MS = 150_000;
 
 /** A million seeds in a row, and every fourth after them. */
 export const isCallerSeed = (seed: number): boolean =>
   seed >= CALLER_SEEDS_FROM && (seed < CALLER_SEEDS_FROM + 1_000_000 || seed % 4 === 1);
+
+const isCutOffSeed = (seed: number): boolean =>
+  seed >= CUT_OFF_SEEDS_FROM && (seed < CALLER_SEEDS_FROM + 1_000_000 || seed % 40 === 1);
 
 export function runCallers({ seed, trace }: RunOptions): RunResult {
   const world = new World(seed, trace);
@@ -52,6 +57,7 @@ export function runCallers({ seed, trace }: RunOptions): RunResult {
 
 function drawStage(world: World, stream: Stream): Stage {
   const settings = healthySettings(world, stream);
+  if (isCutOffSeed(world.seed)) return cutOffStage(world, settings);
   if (stream.chance(0.1)) {
     const usual = { ...settings, electionMs: 1000, requestTimeoutMs: 7000 };
     const stage = new Stage(world, usual, CURRENT, ['failover']);
@@ -73,6 +79,15 @@ function drawStage(world: World, stream: Stream): Stage {
   stage.run('closer', sendAndClose(new Caller(stage, 'closer'), stream.pick(PROTOCOLS)));
   for (const program of stream.shuffled(programsOf(stage)).slice(0, stream.between(1, 4))) {
     stage.run(...program);
+  }
+  return stage;
+}
+
+function cutOffStage(world: World, settings: Settings): Stage {
+  const addresses = { 'redis-sentinel': '127.0.0.1:26379' };
+  const stage = new Stage(world, { ...settings, addresses }, CURRENT, ['cut and reset']);
+  for (const [name, program] of Object.entries({ writeBehindRead, appendAndClose, waitAndIdle })) {
+    stage.run(name, program(new Caller(stage, name)));
   }
   return stage;
 }
