@@ -133,8 +133,18 @@ function rejectAppend(core: Core, message: AppendRequest): void {
 /** The answer promises nothing about the log, so it is sent at once. */
 export function handleHeartbeat(core: Core, message: HeartbeatRequest): void {
   const { log } = core;
-  if (log.commitTo(Math.min(message.commit, log.lastIndex))) core.tracer?.event('Commit');
+  const index = Math.min(message.commit, log.lastIndex);
+  if (matchesLeader(core, index) && log.commitTo(index)) core.tracer?.event('Commit');
   confirmRound(core, message.from, message.readRound);
+}
+
+/**
+ * A heartbeat commits only what this member has acknowledged. But damage can destroy the record of
+ * a truncation, which brings back the entries that the leader replaced. So a damaged log needs
+ * proof: an acknowledgement by this process, or an entry of this term.
+ */
+function matchesLeader(core: Core, index: number): boolean {
+  return core.mayVote || index <= core.promisedIndex || core.log.term(index) === core.term;
 }
 
 function confirmRound(core: Core, to: MemberId, readRound: number): void {

@@ -134,6 +134,33 @@ describe('a member with a damaged log and no copy of its term', () => {
   });
 });
 
+describe('a member whose log lost the record that replaced its uncommitted entries', () => {
+  it.each([{ lost: [] }, { lost: COPIES }])('never applies them, having lost $lost', ({ lost }) => {
+    // The first checkpoint comes after the damage. The victim then gets it as a snapshot.
+    const world = new World({ wal: true, tuning: { imageFlushMs: 5000 } });
+    const victim = world.elect();
+    world.time.advance(500);
+    world.isolate(victim);
+    victim.write('uncommitted');
+    world.time.until('another member leads', () => world.leader !== victim);
+    const from = victim.replica.status().logBytes;
+    world.kill(victim);
+    world.elect().write('lock');
+    world.rejoin(victim);
+    world.start(victim);
+    world.time.advance(500);
+    expect(victim.has('lock')).toBe(true);
+    world.powerLoss(victim);
+    garble(victim, from, victim.replica.status().logBytes);
+    remove(victim, lost);
+    world.start(victim);
+    world.time.until('it has caught up', () => {
+      expect(victim.has('uncommitted')).toBe(false);
+      return victim.has('lock') && victim.replica.status().health === 'ok';
+    });
+  });
+});
+
 describe('a sole voter whose last record is damaged', () => {
   function loseLastWrite(world: World, member: TestMember): void {
     const from = member.replica.status().logBytes;
