@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
+import { testEntries } from '../src/testing/log-driver.ts';
 import { CrashWorld, script, TINY } from './crash-world.ts';
 
 /** Runs the script with a crash before disk operation `at`; false when it was not reached. */
@@ -95,4 +96,31 @@ describe('write-ahead log under crashes', () => {
       expect(JSON.stringify({ ...second.state, health: '' })).toBe(before);
     }
   });
+});
+
+it('compaction keeps the last segment until the name of the next one is durable', () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const world = new CrashWorld(seed, TINY);
+    const append = (index: number): void => {
+      const hardState = { term: 1, vote: 1, commit: 0 };
+      world.append({ entries: testEntries(index, index, 1, 2500), hardState });
+      world.turns.advance(1);
+    };
+    world.open();
+    world.turns.advance(1);
+    for (const index of [1, 2]) append(index);
+    // The compaction ends while the next segment waits for the sync of its name.
+    let syncs = 0;
+    world.disk.delayMs = ({ kind }) => (kind === 'syncDirectory' ? 30 * ++syncs ** 2 : 0);
+    world.compact(2);
+    world.turns.advance(1);
+    append(3);
+    world.turns.advance(50);
+    world.crash('power');
+    world.disk.delayMs = undefined;
+    const opened = world.open();
+    world.turns.advance(10);
+    expect(opened.error).toBeUndefined();
+    expect(world.judge(opened.state!)).toBeUndefined();
+  }
 });

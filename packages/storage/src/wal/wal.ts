@@ -325,7 +325,8 @@ export class Wal extends ViewedLog implements LogStore {
   #removeSegments(): void {
     // The view is compacted at once, but the record of the compaction is written later.
     if (this.#isRemoving || this.#durableBase.index !== this.view.base.index) return;
-    const current = this.#writer.end.segment;
+    // The writer may have begun a newer segment, whose name is not durable yet.
+    const current = this.#segments.at(-1)!.segment;
     const keep = Math.min(this.view.records.firstSegment ?? current, current);
     const dead = this.#segments.filter(({ segment }) => segment < keep);
     if (dead.length === 0) return;
