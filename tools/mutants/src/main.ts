@@ -99,9 +99,9 @@ function writeKills(found: ReadonlyMap<string, Kill | undefined>, { from, minute
 async function killOf(hunter: Hunter, mutant: Mutant, plan: Plan, last: Kill | undefined) {
   const cpuSeconds = plan.minutes * 60;
   if (plan.known && last !== undefined) {
-    const range = { first: last.seed, last: last.seed, cpuSeconds };
+    const range = { first: last.seed, last: last.seed, cpuSeconds: Number.POSITIVE_INFINITY };
     const again = await hunter.hunt(mutant, range);
-    if (again.kind === 'caught' && again.invariant === last.invariant) return last;
+    if (again.kind === 'caught') return { ...last, invariant: again.invariant };
   }
   const first = Math.max(plan.from, mutant.firstSeed ?? 1);
   const range = { first, last: Number.MAX_SAFE_INTEGER, cpuSeconds };
