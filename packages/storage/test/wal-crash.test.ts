@@ -111,7 +111,7 @@ it('compaction keeps the last segment until the name of the next one is durable'
     for (const index of [1, 2]) append(index);
     // The compaction ends while the next segment waits for the sync of its name.
     let syncs = 0;
-    world.disk.delayMs = ({ kind }) => (kind === 'syncDirectory' ? 30 * ++syncs ** 2 : 0);
+    world.disk.delayMs = ({ kind }) => (kind === 'syncDirectory' ? 30 * (++syncs) ** 2 : 0);
     world.compact(2);
     world.turns.advance(1);
     append(3);
