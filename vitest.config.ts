@@ -37,6 +37,7 @@ const computing: TestUserConfig = {
   pool: 'threads',
   maxWorkers: availableParallelism(),
   isolate: false,
+  setupFiles: ['test/support/costly-invariants.ts'],
   // How long a busy machine may take to let a thing happen; a quiet one does not wait.
   expect: { poll: { timeout: 30_000, interval: 5 } },
 };

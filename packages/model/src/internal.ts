@@ -2,7 +2,8 @@
 export { type Arrival, LATE_MS } from './arrival.ts';
 export { bisect } from './bisect.ts';
 export { setBounded } from './bounded-map.ts';
+export { costlyInvariants } from './costly-invariants.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, FEATURES, SINCE } from './features.ts';
 export { formatBytes } from './format-bytes.ts';
 export { millisecondsOf, parseGoDuration } from './go-duration.ts';
-export { countWork, takeWork, WORK, watchWork } from './work-meter.ts';
+export { countWork, takeWork, WORK, watchWork, withoutCounting } from './work-meter.ts';

@@ -51,3 +51,15 @@ export function takeWork(): number {
   meter.steps = 0;
   return steps;
 }
+
+/** Runs work that is no part of any request. */
+export function withoutCounting(work: () => void): void {
+  const [counted, outer] = [{ ...meter }, watcher];
+  watcher = undefined;
+  try {
+    work();
+  } finally {
+    Object.assign(meter, counted);
+    watcher = outer;
+  }
+}

@@ -19,7 +19,7 @@ import {
   type Sliced,
   type Term,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { costlyInvariants, SINCE, withoutCounting } from '@lockstep/model/internal';
 import { bridgedLock } from './bridge/bindings.ts';
 import { BridgeWrites } from './bridge/bridge-writes.ts';
 import { BRIDGE_EXTENSION, BRIDGE_STATE, unbind } from './bridge/procedures.ts';
@@ -43,6 +43,7 @@ import {
   type VoidReason,
 } from './contract.ts';
 import { raiseFence, removeFence } from './fences/fence-writes.ts';
+import { checkChangedLocks } from './invariants.ts';
 import { LeaseWrites } from './lease/lease-writes.ts';
 import { liftAfterElection, renewGroups } from './lease/renewal.ts';
 import { LOCK_WAITER } from './lock/lock-waiter.ts';
@@ -464,11 +465,16 @@ class Machine extends StoreReader implements StateMachine {
     if (this.#ledger?.isActive) this.#ledger.record(tx);
     const revision = tx.commit();
     const { events, session } = tx;
+    if (costlyInvariants.areOn) this.#checkLocks();
     if (revision !== 0 || events.length > 0) {
       const { time, wall } = this.store.meta;
       this.#sink!.transaction({ revision, time, wall, origin, sequence, events, args, session });
     }
     return revision;
+  }
+
+  #checkLocks(): void {
+    withoutCounting(() => checkChangedLocks(this, this.#registry, this.#tx.events));
   }
 
   load(key: Uint8Array, value: Uint8Array): void {

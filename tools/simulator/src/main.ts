@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { costlyInvariants } from '@lockstep/model/internal';
 import { type Plan, planOf, USAGE } from './command-line.ts';
 import { probeCatalogue } from './probe-catalogue.ts';
 import { profileOptions } from './profiles.ts';
@@ -140,4 +141,5 @@ async function main(): Promise<number> {
   return tally.failures.length === 0 ? 0 : 1;
 }
 
+costlyInvariants.areOn = true;
 process.exitCode = await main();

@@ -1,4 +1,4 @@
-import { type ByteString, NameMap, probe, type Token } from '@lockstep/model';
+import { type ByteString, invariant, NameMap, probe, type Token } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
@@ -279,7 +279,8 @@ export class BridgeWrites implements BridgePart {
 
   #turnExpired(key: ByteString, record: LiveRecord | undefined): void {
     const { name, ticket } = parseQueueKey(key);
-    const lock = bridgedLock(this.#tx, name)!;
+    const lock = bridgedLock(this.#tx, name);
+    invariant(lock !== undefined, 'a turn has outlived its bridge');
     probe('bridged turn unused');
     const turn = { ...(record!.value as QueueEntry), ticket, deadline: 0 };
     if (this.isStrict) turnMissed(this.#tx, lock, turn);

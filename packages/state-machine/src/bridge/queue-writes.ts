@@ -1,4 +1,4 @@
-import type { ByteString, Token } from '@lockstep/model';
+import { type ByteString, invariant, type Token } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption, KeyPlace, PlaceKind } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
@@ -30,7 +30,9 @@ export const TURN_MS_OPTION: ClusterOption<number> = {
 export const BRIDGED_OWNER_BYTES_MAX = 200;
 
 export function kindOf(tx: MachineTransaction, lock: BridgedLock, place: number): PlaceKind {
-  return tx.registry.placeKind(lock.places[place]!.keyspace)!;
+  const kind = tx.registry.placeKind(lock.places[place]!.keyspace);
+  invariant(kind !== undefined, 'a lock is bound to a keyspace without places');
+  return kind;
 }
 
 export function mirroredOwner(
@@ -101,6 +103,7 @@ export function takeOver(
   record: Claim,
   owner: ByteString,
 ): void {
+  invariant(record.role === Role.Record, 'only a record takes over the head of a queue');
   const { since, mirrors, ticket } = head;
   const entry = { ...record, owner: shortened(owner), since, mirrors };
   tx.delete(TICKETS, ticketKey(name, head));

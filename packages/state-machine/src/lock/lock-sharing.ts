@@ -1,4 +1,4 @@
-import type { ByteString, MemberId } from '@lockstep/model';
+import { type ByteString, invariant, type MemberId } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
@@ -94,6 +94,7 @@ function keepSharers(
   sharers: readonly Sharer[],
   noted?: Pick<LockNote, 'lifetimes'>,
 ): LiveRecord | undefined {
+  invariant(sharers.length > 0, 'a shared lock without holders would never expire');
   const owners = ownersOf(tx, keyspace, name, sharers);
   const isTooLong = sharers.length > 1 && owners.length > SHARERS_BYTES_MAX;
   if (isTooLong || sharers.length > SHARERS_MAX) return undefined;

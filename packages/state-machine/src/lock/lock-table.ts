@@ -2,6 +2,7 @@ import {
   type ByteString,
   type ClusterTimeMs,
   EMPTY_BYTES,
+  invariant,
   type LeaseHandle,
   type Token,
   type WallTimeMs,
@@ -77,7 +78,8 @@ export function acquireLock(
   if (record === undefined) {
     if (mayTake(tx, keyspace, name, request.unfair === true, request.wait !== undefined)) {
       const grant = request.shared === true ? shareLock : grantLock;
-      const granted = grant(tx, keyspace, name, leased(request), tx.origin)!;
+      const granted = grant(tx, keyspace, name, leased(request), tx.origin);
+      invariant(granted !== undefined, 'a free lock cannot be shared');
       return { kind: 'granted', token: granted.token, record: granted, holds: 1 };
     }
   } else {
@@ -154,6 +156,7 @@ function reacquire(
   const extended = isUnordered
     ? addLifetime(tx, keyspace, name, request.lease, request.ttlMs)
     : prolong(tx, keyspace, name, record, request.ttlMs, request.lease);
+  invariant(extended.token === record.token, 'a repeated acquisition changes the token');
   const note = tx.lockNote(keyspace, name);
   const holds = (note?.holds ?? 1) + (request.reentrant === true ? 1 : 0);
   if (request.reentrant === true) {
@@ -238,7 +241,8 @@ export function releaseLock(
     return { kind: 'still-held', holds: held };
   }
   if (note?.sharers !== undefined) {
-    releaseShare(tx, keyspace, name, owner);
+    const hadShare = releaseShare(tx, keyspace, name, owner);
+    invariant(hadShare, 'a holder of a shared lock has no share');
     return { kind: 'released', token: record.token };
   }
   if (note !== undefined && holds > 0) {

@@ -1,0 +1,3 @@
+import { costlyInvariants } from '@lockstep/model/internal';
+
+costlyInvariants.areOn = true;
