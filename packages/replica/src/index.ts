@@ -19,6 +19,7 @@ export { Clients, clientsOf } from './clients/clients.ts';
 export type { Flow, Task } from './clients/flow.ts';
 export * from './contract.ts';
 export * from './deprecated.ts';
+export type { CreateEngine, Engine } from './engine.ts';
 export type { KeyContent, KeyRefusal, KeyStore, KeyWrite, LeaseName } from './key-store.ts';
 export * from './locks/inspector.ts';
 export { keyBytes, keyText } from './locks/key-text.ts';

@@ -15,6 +15,7 @@ import type { Configuration } from '@lockstep/raft';
 import type { CheckpointSink, StateMachine } from '@lockstep/state-machine';
 import type { LogIdentity, OpenLog } from '@lockstep/storage';
 import type { ReplicaObserver } from './contract.ts';
+import type { CreateEngine } from './engine.ts';
 
 /** What the data directory stores besides the log and checkpoints. */
 export interface MemberDirectory {
@@ -53,6 +54,8 @@ export interface ReplicaOptions {
   readonly random: Random;
   readonly scheduler: Scheduler;
   readonly network: Network;
+  /** Default: `createRaft`. All members of a cluster must use the same engine. */
+  readonly createEngine?: CreateEngine | undefined;
   readonly openLog: OpenLog;
   readonly images: CheckpointDirectory;
   readonly directory: MemberDirectory;

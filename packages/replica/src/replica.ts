@@ -7,7 +7,7 @@ import {
   type MemberId,
   type Sequence,
 } from '@lockstep/model';
-import type { Configuration, Raft } from '@lockstep/raft';
+import { type Configuration, createRaft } from '@lockstep/raft';
 import {
   FEATURE_LEVEL,
   type HistoryReference,
@@ -34,22 +34,22 @@ import {
   type ReplicaStatus,
   readIndex,
 } from './contract.ts';
+import type { Engine } from './engine.ts';
 import { finalizeLevel } from './leader/finalize.ts';
 import type { FollowedLog, LogFollower } from './log/log-follower.ts';
 import { Loop } from './loop/loop.ts';
 import { Meter } from './loop/meter.ts';
+import type { Parts } from './loop/parts.ts';
 import { statusOf } from './loop/status.ts';
-import { IncarnationKeeper } from './membership/incarnation.ts';
 import { isOnlyVoter } from './membership/next-configuration.ts';
 import { type ReplicaOptions, settingsOf } from './options.ts';
 import { type Recovered, type RecoveryHandlers, recover } from './recovery/recovery.ts';
 import { NEVER_LATE } from './requests/pending-commands.ts';
-import { SnapshotTransfer } from './snapshot/snapshot-transfer.ts';
 
 /** A replica that its owner can stop. */
 export interface MemberReplica extends Replica {
-  /** Read-only access to Raft, for the simulator's invariants. */
-  readonly raft: Pick<Raft, 'role' | 'leader' | 'term' | 'commit' | 'lastIndex' | 'status'>;
+  /** Read-only access to the engine, for the simulator's invariants. */
+  readonly raft: Pick<Engine, 'role' | 'leader' | 'term' | 'commit' | 'lastIndex' | 'status'>;
   /** The highest index for which a read waits, or 0. Also for the simulator's invariants. */
   readonly awaitedReadIndex?: Index;
   /**
@@ -75,30 +75,30 @@ export function openReplica(
   done: (error: Error | FileError | undefined, replica: MemberReplica) => void,
 ): void {
   const settings = settingsOf(options);
-  let loop: Loop | undefined;
+  let parts: Parts | undefined;
   const handlers: RecoveryHandlers = {
     failed(error) {
       const fatal = new Error(`${error.code}: ${error.message}`);
-      if (loop !== undefined) loop.fatal(fatal);
+      if (parts !== undefined) parts.fatal(fatal);
       else options.onFatal(fatal);
     },
     available() {
-      loop?.raft.logAvailable();
-      loop?.compaction.follower?.available();
-      loop?.wake();
+      parts?.engine.logAvailable();
+      parts?.compaction.follower?.available();
+      parts?.wake();
     },
-    space: (outOfSpace) => loop?.leaderHealth.space(outOfSpace),
-    damaged: (damage) => loop?.scrubber.logDamaged(damage),
-    checkpointSyncing: () => loop && options.observer?.imageCut(loop.machine),
+    space: (outOfSpace) => parts?.leaderHealth.space(outOfSpace),
+    damaged: (damage) => parts?.scrubber.logDamaged(damage),
+    checkpointSyncing: () => parts && options.observer?.imageCut(parts.machine),
     checkpointWritten(durable) {
-      if (loop === undefined) return;
+      if (parts === undefined) return;
       if (durable !== undefined) options.observer?.imageDurable(options.clock.wallMs());
       // A record written before the repair would discard the intact entries after the damage.
-      if (durable !== undefined && loop.pausedFor === undefined) {
-        loop.compaction.advance(durable, loop.snapshots?.keepFrom ?? Number.POSITIVE_INFINITY);
+      if (durable !== undefined && parts.pausedFor === undefined) {
+        parts.compaction.advance(durable, parts.snapshots.keepFrom);
       }
       // Resume work that waited for room in the backlog.
-      loop.wake();
+      parts.wake();
     },
   };
   recover(options, settings, handlers, (error, recovered) => {
@@ -106,8 +106,10 @@ export function openReplica(
       done(error, undefined as never);
       return;
     }
-    loop = new Loop(options, settings, recovered);
-    const replica = new Member(loop, recovered, handlers);
+    const { createEngine = createRaft } = options;
+    const loop = new Loop({ options, settings, recovered, handlers, createEngine });
+    parts = loop.parts;
+    const replica = new Member(loop, recovered);
     replica.start();
     done(undefined, replica);
   });
@@ -118,8 +120,8 @@ class Member implements MemberReplica {
   readonly clients: Clients;
   readonly applying: Applying;
   readonly #loop: Loop;
+  readonly #parts: Parts;
   readonly #recovered: Recovered;
-  readonly #incarnations: IncarnationKeeper;
   readonly #history: HistoryReader;
   readonly #views: CheckpointViews;
   readonly #servingFrom: number;
@@ -135,62 +137,57 @@ class Member implements MemberReplica {
   #featureLevel = 0;
   readonly #undone = new UndoneRecorder();
 
-  constructor(loop: Loop, recovered: Recovered, handlers: RecoveryHandlers) {
+  constructor(loop: Loop, recovered: Recovered) {
+    const { parts } = loop;
     this.#loop = loop;
+    this.#parts = parts;
     this.#recovered = recovered;
-    this.member = loop.settings.member;
-    this.clients = new Clients(this, loop.options, loop.settings.isFair);
-    loop.clients = this.clients;
+    this.member = parts.settings.member;
+    this.clients = new Clients(this, parts.options, parts.settings.isFair);
+    parts.clients = this.clients;
     this.applying = {
-      ms: () => loop.applier.transactionMs,
-      waiterOf: (sequence) => loop.forwarder.pending.get(sequence)?.waiter,
+      ms: () => parts.applier.transactionMs,
+      waiterOf: (sequence) => parts.forwarder.pending.get(sequence)?.waiter,
     };
-    this.#incarnations = new IncarnationKeeper(loop);
-    this.#history = new HistoryReader({
-      writer: () => loop.writer,
-      machine: () => loop.machine,
-      post: (callback) => loop.options.scheduler.post(callback),
-      failed: (error) => loop.fatal(new Error(error.message)),
-    });
-    this.#views = new CheckpointViews(loop);
-    loop.snapshots = new SnapshotTransfer(loop, handlers);
-    const { observer } = loop.options;
-    loop.meter = observer && new Meter(loop, this, observer);
+    this.#history = new HistoryReader(parts);
+    this.#views = new CheckpointViews(parts);
+    const { observer } = parts.options;
+    parts.meter = observer && new Meter(parts, this, observer);
     loop.afterIteration = () => this.#afterIteration();
     const alone = isOnlyVoter(recovered.position.configuration, this.member);
     // A sole voter commits every local entry, and may have acknowledged it before the restart.
     const { logState } = recovered;
     const replayed = alone ? logState.lastIndex : logState.hardState.commit;
-    const { restored } = loop.options;
+    const { restored } = parts.options;
     this.#servingFrom = Math.max(replayed, restored === undefined ? 0 : restored.index + 1);
   }
 
   start(): void {
     this.#loop.start();
-    this.#incarnations.hello();
+    this.#parts.incarnations.hello();
     if (this.#recovered.logState.health === 'damaged') this.#regainTrust();
   }
 
   get raft(): MemberReplica['raft'] {
-    return this.#loop.raft;
+    return this.#parts.engine;
   }
 
   get awaitedReadIndex(): Index {
-    return this.#loop.reader.awaitedIndex;
+    return this.#parts.reader.awaitedIndex;
   }
 
   get incarnation(): Incarnation {
-    return this.#loop.forwarder.incarnation;
+    return this.#parts.forwarder.incarnation;
   }
 
   get state(): StateMachine {
-    return this.#loop.machine;
+    return this.#parts.machine;
   }
 
   get inContact(): boolean {
-    const loop = this.#loop;
-    if (loop.stopped) return false;
-    return loop.contact.throughLeader(loop.raft.leader, loop.configuration, loop.nowMs);
+    const parts = this.#parts;
+    if (parts.stopped) return false;
+    return parts.contact.throughLeader(parts.engine.leader, parts.configuration, parts.nowMs);
   }
 
   get serving(): boolean {
@@ -198,7 +195,7 @@ class Member implements MemberReplica {
   }
 
   get joined(): boolean {
-    const { machine, reader } = this.#loop;
+    const { machine, reader } = this.#parts;
     // A hello on record was applied here, so everything that was committed before it was too.
     this.#joined ||=
       reader.hasServed ||
@@ -208,20 +205,20 @@ class Member implements MemberReplica {
   }
 
   submit(command: Uint8Array, waiter?: CommandWaiter, unhurried = false): Sequence {
-    const loop = this.#loop;
-    const refusal = this.#refusal() ?? loop.forwarder.refusal() ?? this.#tooNew(command);
+    const parts = this.#parts;
+    const refusal = this.#refusal() ?? parts.forwarder.refusal() ?? this.#tooNew(command);
     if (refusal !== undefined) {
       this.#refuse(waiter, refusal);
       return 0;
     }
-    loop.wake();
-    const waits = unhurried && Boolean(loop.settings.deferralMs);
+    parts.wake();
+    const waits = unhurried && Boolean(parts.settings.deferralMs);
     const caller = waiter?.caller;
-    const { nowMs, settings } = loop;
+    const { nowMs, settings } = parts;
     const arrival = caller
-      ? loop.arrivals.counted(caller.arrival, nowMs)
+      ? parts.arrivals.counted(caller.arrival, nowMs)
       : { ...NEVER_LATE, latestMs: nowMs };
-    return loop.forwarder.submit(
+    return parts.forwarder.submit(
       command,
       waiter,
       nowMs + settings.requestTimeoutMs,
@@ -231,33 +228,33 @@ class Member implements MemberReplica {
   }
 
   get arrivals(): Arrivals {
-    return this.#loop.arrivals;
+    return this.#parts.arrivals;
   }
 
   cleanUp(command: Uint8Array): void {
-    this.#loop.forwarder.cleanUp(command);
-    this.#loop.wake();
+    this.#parts.forwarder.cleanUp(command);
+    this.#parts.wake();
   }
 
   hurry(): void {
-    this.#loop.forwarder.hurry();
-    this.#loop.wake();
+    this.#parts.forwarder.hurry();
+    this.#parts.wake();
   }
 
   barrier(waiter: ReadIndexWaiter): void {
-    const loop = this.#loop;
+    const parts = this.#parts;
     const refusal = this.#refusal();
     if (refusal !== undefined) this.#later(() => waiter.failed(refusal));
-    else if (loop.reader.add(waiter, this.#deadlineMs)) loop.wake();
-    else this.#refuse(waiter, new LockstepError('OVERLOADED', loop.reader.count));
+    else if (parts.reader.add(waiter, this.#deadlineMs)) parts.wake();
+    else this.#refuse(waiter, new LockstepError('OVERLOADED', parts.reader.count));
   }
 
   renew(lease: LeaseHandle, waiter: RenewalWaiter): void {
-    const loop = this.#loop;
+    const parts = this.#parts;
     const refusal = this.#refusal();
     if (refusal !== undefined) this.#later(() => waiter.failed(refusal));
-    else if (loop.renewals.add(lease, waiter, this.#deadlineMs)) loop.wake();
-    else this.#refuse(waiter, new LockstepError('OVERLOADED', loop.renewals.count));
+    else if (parts.renewals.add(lease, waiter, this.#deadlineMs)) parts.wake();
+    else this.#refuse(waiter, new LockstepError('OVERLOADED', parts.renewals.count));
   }
 
   readHistory(references: readonly HistoryReference[], done: HistoryDone): void {
@@ -271,49 +268,49 @@ class Member implements MemberReplica {
   }
 
   followLog(follower: LogFollower): FollowedLog {
-    const loop = this.#loop;
-    loop.compaction.follower = follower;
+    const parts = this.#parts;
+    parts.compaction.follower = follower;
     return {
-      firstIndex: () => loop.log.firstIndex(),
+      firstIndex: () => parts.log.firstIndex(),
       // After a snapshot is installed, the state is ahead of the log until the log restarts.
       entries: (from, to, bytesMax) =>
-        loop.stopped || to > loop.log.lastIndex() + 1
+        parts.stopped || to > parts.log.lastIndex() + 1
           ? 'compacted'
-          : loop.log.entries(from, to, bytesMax),
+          : parts.log.entries(from, to, bytesMax),
     };
   }
 
   subscribe(sink: EventSink): () => void {
-    return this.#loop.subscribers.add(sink);
+    return this.#parts.subscribers.add(sink);
   }
 
   attend(): void {
-    this.#loop.attention.attend();
+    this.#parts.attention.attend();
   }
 
   gossip(topic: string, payload: Uint8Array): void {
-    this.#loop.gossip(topic, payload);
+    this.#parts.gossip(topic, payload);
   }
 
   status(): ReplicaStatus {
-    return statusOf(this.#loop);
+    return statusOf(this.#parts);
   }
 
   transferLeadership(
     target: MemberId | undefined,
     done: (error: LockstepError | undefined) => void,
   ): void {
-    const loop = this.#loop;
+    const parts = this.#parts;
     if (this.#stopping) {
       this.#later(() => done(new LockstepError('STOPPING')));
       return;
     }
-    loop.transfers.begin(target, loop.nowMs + 2 * loop.settings.electionMs, done);
-    loop.wake();
+    parts.transfers.begin(target, parts.nowMs + 2 * parts.settings.electionMs, done);
+    parts.wake();
   }
 
   finalizeLevel(done: (result: FinalizeResult) => void): void {
-    const { options, rollCall } = this.#loop;
+    const { options, rollCall } = this.#parts;
     finalizeLevel(
       {
         replica: this,
@@ -327,27 +324,27 @@ class Member implements MemberReplica {
 
   checkIncarnation(recorded: Incarnation): void {
     try {
-      this.#loop.positions.checkIncarnation(recorded);
+      this.#parts.positions.checkIncarnation(recorded);
     } catch (error) {
-      this.#loop.fatal(error as Error);
+      this.#parts.fatal(error as Error);
     }
   }
 
   handOver(done: () => void): void {
-    const loop = this.#loop;
-    if (loop.stopped || !loop.leads) {
+    const parts = this.#parts;
+    if (parts.stopped || !parts.leads) {
       done();
       return;
     }
     // To ask the next voter costs more than to wait for one whose disk is slow.
-    loop.transfers.leave(loop.settings.electionMs / 2, () => loop.nowMs, done);
-    loop.wake();
+    parts.transfers.leave(parts.settings.electionMs / 2, () => parts.nowMs, done);
+    parts.wake();
   }
 
   close(done: () => void): void {
-    const loop = this.#loop;
+    const parts = this.#parts;
     this.#closing = true;
-    if (loop.stopped) {
+    if (parts.stopped) {
       this.#later(done);
       return;
     }
@@ -355,82 +352,82 @@ class Member implements MemberReplica {
   }
 
   #stop(done: () => void): void {
-    const loop = this.#loop;
-    if (loop.stopped) {
+    const parts = this.#parts;
+    if (parts.stopped) {
       this.#later(done);
       return;
     }
-    loop.abandon();
+    parts.abandon();
     this.#views.abandon();
-    loop.applier.hold(true);
+    parts.applier.hold(true);
     const finish = () => {
-      if (loop.stopped) {
+      if (parts.stopped) {
         done();
         return;
       }
-      loop.stop();
-      loop.options.network.close(() => {
+      this.#loop.stop();
+      parts.options.network.close(() => {
         // Read the store only now: a snapshot installation may have switched it.
-        loop.log.close(() => loop.writer.store.close(() => done()));
+        parts.log.close(() => parts.writer.store.close(() => done()));
       });
     };
     // A batch cannot be cut in a half-applied entry. The next start replays it from the log.
-    if (loop.applier.midEntry) finish();
-    else loop.writer.drain(() => this.#later(finish));
+    if (parts.applier.midEntry) finish();
+    else parts.writer.drain(() => this.#later(finish));
   }
 
   get #stopping(): boolean {
-    return this.#closing || this.#loop.stopped;
+    return this.#closing || this.#parts.stopped;
   }
 
   get #deadlineMs(): number {
-    return this.#loop.nowMs + this.#loop.settings.requestTimeoutMs;
+    return this.#parts.nowMs + this.#parts.settings.requestTimeoutMs;
   }
 
   #refuse(waiter: Pick<CommandWaiter, 'failed'> | undefined, error: LockstepError): void {
-    if (error.code === 'OVERLOADED') this.#loop.options.onOverload?.();
+    if (error.code === 'OVERLOADED') this.#parts.options.onOverload?.();
     this.#later(() => waiter?.failed(error));
   }
 
   #refusal(): LockstepError | undefined {
     if (this.#stopping) return new LockstepError('STOPPING');
-    return this.#incarnations.ready ? undefined : new LockstepError('NOT_READY');
+    return this.#parts.incarnations.ready ? undefined : new LockstepError('NOT_READY');
   }
 
   /** Refuses a command above the cluster's feature level. */
   #tooNew(command: Uint8Array): LockstepError | undefined {
-    const { machine } = this.#loop;
+    const { machine } = this.#parts;
     const wanted = machine.levelWanted(command);
     return wanted === 0 ? undefined : levelError(machine, wanted);
   }
 
   #later(callback: () => void): void {
-    this.#loop.options.scheduler.post(callback);
+    this.#parts.options.scheduler.post(callback);
   }
 
   #afterIteration(): void {
-    const loop = this.#loop;
-    this.#incarnations.afterIteration();
-    if (this.#awaitsHello && loop.machine.lastSequence(this.member, this.incarnation) > 0) {
+    const parts = this.#parts;
+    parts.incarnations.afterIteration();
+    if (this.#awaitsHello && parts.machine.lastSequence(this.member, this.incarnation) > 0) {
       this.#awaitsHello = false;
       this.#regainTrust();
     }
     this.#views.look();
-    loop.meter?.afterIteration();
-    const { featureLevel } = loop.machine;
+    parts.meter?.afterIteration();
+    const { featureLevel } = parts.machine;
     if (featureLevel !== this.#featureLevel) {
-      if (this.#featureLevel !== 0) loop.options.log?.(`feature level raised to ${featureLevel}`);
+      if (this.#featureLevel !== 0) parts.options.log?.(`feature level raised to ${featureLevel}`);
       this.#featureLevel = featureLevel;
     }
-    if (!this.#serving && !loop.checkpointLost) {
-      this.#serving = loop.machine.appliedIndex >= this.#servingFrom;
+    if (!this.#serving && !parts.checkpointLost) {
+      this.#serving = parts.machine.appliedIndex >= this.#servingFrom;
     }
     const { inContact } = this;
-    const { leader } = loop.raft;
+    const { leader } = parts.engine;
     const { serving } = this;
-    if (!inContact) loop.arrivals.disrupted(loop.nowMs);
+    if (!inContact) parts.arrivals.disrupted(parts.nowMs);
     if (serving && inContact) this.#undone.check(this);
-    const { configuration } = loop;
+    const { configuration } = parts;
     const same = inContact === this.#inContact && leader === this.#leader;
     const reported = serving === this.#servingReported && configuration === this.#configuration;
     if (same && reported) return;
@@ -438,7 +435,7 @@ class Member implements MemberReplica {
     this.#inContact = inContact;
     this.#leader = leader;
     this.#servingReported = serving;
-    loop.subscribers.changed();
+    parts.subscribers.changed();
   }
 
   /**
@@ -449,13 +446,13 @@ class Member implements MemberReplica {
   #regainTrust(): void {
     readIndex(this, {
       reached: () => {
-        const { machine, forwarder } = this.#loop;
+        const { machine, forwarder } = this.#parts;
         if (machine.lastSequence(this.member, forwarder.incarnation) === 0) {
           this.#awaitsHello = true;
           return;
         }
         this.#recovered.trust.mayVote = true;
-        this.#loop.log.repaired();
+        this.#parts.log.repaired();
       },
       failed: () => {
         if (!this.#stopping) this.#regainTrust();

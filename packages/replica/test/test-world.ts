@@ -125,6 +125,7 @@ export class TestMember {
 
 export interface WorldOptions {
   readonly members?: number;
+  readonly createEngine?: ReplicaOptions['createEngine'];
   readonly seed?: number;
   readonly tuning?: Partial<Tuning>;
   readonly requestTimeoutMs?: number;
@@ -356,6 +357,7 @@ export class World {
       peers,
       observer: this.options.observer?.(member.id),
       joins: member.joins,
+      createEngine: this.options.createEngine,
       clock,
       scheduler,
       random: this.random,

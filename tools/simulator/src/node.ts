@@ -3,7 +3,7 @@ import { etcdExtension } from '@lockstep/adapter-etcd';
 import { redisExtension } from '@lockstep/adapter-redis';
 import { zookeeperExtension } from '@lockstep/adapter-zookeeper';
 import type { FileError, FileSystem, Random } from '@lockstep/model';
-import type { Configuration } from '@lockstep/raft';
+import { type Configuration, createRaft } from '@lockstep/raft';
 import {
   isLedByAnother,
   levelRefusal,
@@ -356,6 +356,7 @@ export class SimNode {
       scheduler,
       random: randomOf(world, `${this.id}:${this.starts}`, this.#isCopy),
       network: defects.network?.(network, this.id) ?? network,
+      createEngine: createRaft,
       openLog: observer.log(this, life, defects.log?.(wal, this.id) ?? wal),
       images: this.disk.checkpoints.mount(),
       directory: {

@@ -72,9 +72,9 @@ export const KEPT_NAMES: KeptNames = {
   'packages/replica/src/backup/restore.ts': ['founders'],
   'packages/replica/src/checkpoint/checkpoint-writer.ts': ['while the image was drained'],
   'packages/replica/src/locks/lock-rows.ts': ['door:'],
-  'packages/replica/src/loop/loop.ts': ['options.formation'],
+  'packages/replica/src/leader/leadership.ts': ['options.formation'],
   'packages/replica/src/loop/peer-input.ts': ['message.door'],
-  'packages/replica/src/loop/raft-config.ts': ['campaign without an image'],
+  'packages/replica/src/loop/engine-config.ts': ['campaign without an image'],
   'packages/replica/src/loop/status.ts': ['image is being replaced', 'damaged image'],
   'packages/replica/src/node': [
     'extensions, image,',

@@ -12,8 +12,8 @@ export const LAYERS: Readonly<Record<string, string>> = {
   'packages/client': 'api.ts errors.ts arguments.ts etcd.ts async connection streams recipes',
   'packages/lua': 'runtime syntax compiler library',
   'packages/replica':
-    'clients contract.ts options.ts key-store.ts locks adapter.ts checkpoint log requests ' +
-    'membership leader recovery snapshot backup loop replica.ts node testing',
+    'clients contract.ts engine.ts options.ts key-store.ts locks adapter.ts checkpoint log ' +
+    'requests host.ts membership leader recovery snapshot backup loop replica.ts node testing',
   'packages/state-machine':
     'contract contract.ts records store transaction lease waiters fences lock bridge system ' +
     'tenancy checkpoint',
@@ -21,24 +21,3 @@ export const LAYERS: Readonly<Record<string, string>> = {
   'apps/console': 'logo.svg styles text client state widgets pages shell',
   'apps/lockstep': 'version.ts exit-code.ts settings client member adapters commands cli',
 };
-
-export const LOOP = 'packages/replica/src/loop/loop.ts';
-
-/**
- * The one exception: these parts of the replica import the type `Loop` from a higher layer. The
- * list may only shrink. A new part declares what it needs, as `PeerInput` does.
- */
-export const LOOP_IMPORTERS: readonly string[] = [
-  'checkpoint/checkpoint-views',
-  'leader/gatherer',
-  'leader/leader-health',
-  'membership/catch-up',
-  'membership/incarnation',
-  'membership/membership',
-  'recovery/hash-checks',
-  'recovery/log-repair',
-  'recovery/scrubber',
-  'requests/apply-sink',
-  'snapshot/snapshot-install',
-  'snapshot/snapshot-transfer',
-].map((name) => `packages/replica/src/${name}.ts`);

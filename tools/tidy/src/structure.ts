@@ -1,12 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import type { Finding } from './finding.ts';
-import { LAYERS, LOOP, LOOP_IMPORTERS } from './layers.ts';
+import { LAYERS } from './layers.ts';
 import { listSources } from './sources.ts';
 
 const CYCLE_FILES_MAX = 8;
-/** The one exception: the replica's cycle through the type `Loop`. */
-const LOOP_CYCLE_FILES_MAX = 14;
 const FOLDER_FILES_MAX = 50;
 const RELATIVE_IMPORT = /\b(?:from |import\(|import )'(\.[^']+)'/g;
 
@@ -47,15 +45,13 @@ function checkLayers(path: string, targets: readonly string[]): Finding[] {
   if (isLayered && !/\.tsx?$/.test(entry) && !layers.includes(entry)) {
     whys.push(`${entry}/ is missing from the table in tools/tidy/src/layers.ts`);
   }
-  const mayImportLoop = LOOP_IMPORTERS.includes(path);
-  if (mayImportLoop && !targets.includes(LOOP)) whys.push('take it off the list LOOP_IMPORTERS');
   for (const target of targets) {
     const theirs = placeOf(target).entry;
     // Entry points re-export the former names, which include those of test helpers.
     if (theirs === 'deprecated.ts' && path.endsWith('/index.ts')) continue;
     if (theirs === 'testing' && !['testing', 'index.ts', 'deprecated.ts'].includes(entry)) {
       whys.push(`imports ${target}, which is for tests`);
-    } else if (rankOf(theirs) > rankOf(entry) && !(mayImportLoop && target === LOOP)) {
+    } else if (rankOf(theirs) > rankOf(entry)) {
       whys.push(`imports ${target}, of a higher layer`);
     }
   }
@@ -66,8 +62,7 @@ function checkCycles(imports: Imports): Finding[] {
   const reach = new Map([...imports.keys()].map((path) => [path, reachedFrom(path, imports)]));
   return [...reach].flatMap(([path, reached]) => {
     const cycle = [...reached].filter((other) => reach.get(other)?.has(path)).sort();
-    const filesMax = cycle.includes(LOOP) ? LOOP_CYCLE_FILES_MAX : CYCLE_FILES_MAX;
-    if (cycle.length <= filesMax || cycle[0] !== path) return [];
+    if (cycle.length <= CYCLE_FILES_MAX || cycle[0] !== path) return [];
     return { where: path, why: `import cycle of ${cycle.length} files: ${cycle.join(' ')}` };
   });
 }

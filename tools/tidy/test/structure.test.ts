@@ -35,11 +35,9 @@ it('keeps test code out of production code', () => {
   expect(whys(files)).toEqual([expect.stringMatching(/for tests/)]);
 });
 
-it('lets only the listed parts import the loop, for as long as they do', () => {
+it('lets no part of the replica import the loop', () => {
   const text = "import type { Loop } from '../loop/loop.ts';";
-  expect(whys({ 'packages/replica/src/leader/leader-health.ts': text })).toEqual([]);
-  expect(whys({ 'packages/replica/src/leader/leader-health.ts': '' })).toHaveLength(1);
-  expect(whys({ 'packages/replica/src/leader/new.ts': text })).toHaveLength(1);
+  expect(whys({ 'packages/replica/src/leader/leader-health.ts': text })).toHaveLength(1);
 });
 
 it('bounds cycles and folders', () => {

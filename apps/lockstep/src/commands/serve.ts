@@ -11,6 +11,7 @@ import {
 import { AcceptFirst, observeAccepts, restrictTrust } from '@lockstep/listener';
 import { countRefusal, observeLimitRefusals } from '@lockstep/listener/internal';
 import { type FileError, LockstepError } from '@lockstep/model';
+import { createRaft } from '@lockstep/raft';
 import {
   hasJoined,
   isLedByAnother,
@@ -309,6 +310,7 @@ export function openMember(
         clock: nodeClock,
         random: nodeRandom,
         scheduler,
+        createEngine: createRaft,
         network: mesh,
         openLog: openWal(data.fileSystem, {
           scheduler: nodeScheduler,

@@ -1,5 +1,5 @@
 import { type CheckpointSnapshot, type Index, LockstepError } from '@lockstep/model';
-import type { Loop } from '../loop/loop.ts';
+import type { CheckpointWriter } from './checkpoint-writer.ts';
 
 export type CheckpointViewDone = (
   error: LockstepError | undefined,
@@ -18,27 +18,33 @@ interface Asked {
   readonly done: CheckpointViewDone;
 }
 
+interface ViewsHost {
+  readonly machine: { readonly appliedIndex: Index };
+  readonly writer: CheckpointWriter;
+  wake(): void;
+}
+
 /**
  * Opens checkpoint views for backups and checks. The checkpoint trails apply, so a request waits
  * for the batch that covers the index applied when it was made.
  */
 export class CheckpointViews {
-  readonly #loop: Loop;
+  readonly #host: ViewsHost;
   #asked: Asked[] = [];
 
-  constructor(loop: Loop) {
-    this.#loop = loop;
+  constructor(host: ViewsHost) {
+    this.#host = host;
   }
 
   open(done: CheckpointViewDone): void {
-    this.#asked.push({ index: this.#loop.machine.appliedIndex, done });
-    this.#loop.wake();
+    this.#asked.push({ index: this.#host.machine.appliedIndex, done });
+    this.#host.wake();
   }
 
   /** Answers the requests that the checkpoint now covers. Called after each iteration. */
   look(): void {
     const first = this.#asked[0];
-    const { writer } = this.#loop;
+    const { writer } = this.#host;
     if (first === undefined || (writer.positionWritten?.index ?? -1) < first.index) return;
     this.#asked.shift();
     first.done(undefined, writer.store.snapshot());

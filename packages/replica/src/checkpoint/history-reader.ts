@@ -1,9 +1,9 @@
 import {
   type ByteString,
-  type FileError,
   fromByteString,
   type InvariantError,
   LockstepError,
+  type Scheduler,
 } from '@lockstep/model';
 import type { HistoryReference, LiveRecord, StateMachine } from '@lockstep/state-machine';
 import type { CheckpointWriter } from './checkpoint-writer.ts';
@@ -13,33 +13,27 @@ export type HistoryDone = (
   records: readonly LiveRecord[],
 ) => void;
 
+interface HistoryHost {
+  readonly writer: CheckpointWriter;
+  readonly machine: StateMachine;
+  readonly options: { readonly scheduler: Scheduler };
+  fatal(error: Error): void;
+}
+
 /**
  * Reads historical values from unwritten batches, then from the checkpoint. References must come
  * from the current state. Compaction does not affect a read that has begun
  * (`CheckpointStore.getMany`), but a reference kept across a compaction fails with COMPACTED.
  */
 export class HistoryReader {
-  readonly #writer: () => CheckpointWriter;
-  readonly #machine: () => StateMachine;
-  readonly #failed: (error: FileError | InvariantError) => void;
-  readonly #post: (callback: () => void) => void;
+  readonly #host: HistoryHost;
 
-  constructor(options: {
-    readonly writer: () => CheckpointWriter;
-    readonly machine: () => StateMachine;
-    readonly post: (callback: () => void) => void;
-    /** The checkpoint cannot be read, or holds a damaged value: the member stops. */
-    readonly failed: (error: FileError | InvariantError) => void;
-  }) {
-    this.#writer = options.writer;
-    this.#machine = options.machine;
-    this.#post = options.post;
-    this.#failed = options.failed;
+  constructor(host: HistoryHost) {
+    this.#host = host;
   }
 
   read(references: readonly HistoryReference[], done: HistoryDone): void {
-    const writer = this.#writer();
-    const machine = this.#machine();
+    const { writer, machine } = this.#host;
     const values: (Uint8Array | undefined)[] = [];
     const missing: number[] = [];
     const keys: ByteString[] = [];
@@ -53,12 +47,12 @@ export class HistoryReader {
     });
     const finish = () => this.#decode(references, values, done);
     if (keys.length === 0) {
-      this.#post(finish);
+      this.#host.options.scheduler.post(finish);
       return;
     }
     writer.store.getMany(keys.map(fromByteString), (error, found) => {
       if (error !== undefined) {
-        this.#failed(error);
+        this.#host.fatal(new Error(error.message));
         return;
       }
       missing.forEach((position, i) => {
@@ -73,7 +67,7 @@ export class HistoryReader {
     values: readonly (Uint8Array | undefined)[],
     done: HistoryDone,
   ): void {
-    const machine = this.#machine();
+    const machine = this.#host.machine;
     const records: LiveRecord[] = [];
     try {
       for (let i = 0; i < references.length; i++) {
@@ -86,7 +80,7 @@ export class HistoryReader {
         records.push(machine.decodeHistory(reference, value));
       }
     } catch (error) {
-      this.#failed(error as InvariantError);
+      this.#host.fatal(new Error((error as InvariantError).message));
       return;
     }
     done(undefined, records);

@@ -9,8 +9,11 @@ import {
   type Timer,
 } from '@lockstep/model';
 import { type Arrival, SINCE } from '@lockstep/model/internal';
-import type { Loop } from '../loop/loop.ts';
+import type { Arrivals } from '../clients/arrivals.ts';
+import type { Consensus, Data, Host, Peers, Requests } from '../host.ts';
+import type { Contact } from '../membership/contact.ts';
 import type { Proposer } from '../requests/proposer.ts';
+import type { ClusterClock } from './cluster-clock.ts';
 import { tickDue } from './leadership.ts';
 
 /** Keeps a forwarded run well below the frame limit. */
@@ -29,9 +32,15 @@ interface TermStart {
   readonly ms: number;
 }
 
+interface GathererHost extends Host, Peers, Consensus, Requests, Pick<Data, 'machine' | 'writer'> {
+  readonly contact: Contact;
+  readonly arrivals: Arrivals;
+  readonly clusterClock: ClusterClock;
+}
+
 /** Proposes an iteration's commands and renewals, or forwards them to the leader. */
 export class Gatherer {
-  readonly #loop: Loop;
+  readonly #host: GathererHost;
   readonly #proposer: Proposer;
   /** Called when this member gains or loses leadership. */
   readonly #roleChanged: () => void;
@@ -43,54 +52,54 @@ export class Gatherer {
   #termStart: TermStart | undefined;
   #thawedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(loop: Loop, proposer: Proposer, roleChanged: () => void) {
-    this.#loop = loop;
+  constructor(host: GathererHost, proposer: Proposer, roleChanged: () => void) {
+    this.#host = host;
     this.#proposer = proposer;
     this.#roleChanged = roleChanged;
   }
 
   /** Directs this member's commands and renewals to the current leader. */
   followLeader(nowMs: number): void {
-    const { raft, forwarder, leads } = this.#loop;
-    const { leader, term } = raft;
+    const { engine, forwarder, leads } = this.#host;
+    const { leader, term } = engine;
     if (leads) this.#proposer.enterTerm(term);
-    else if (this.#loop.contact.isLeading(leader, nowMs))
-      this.#proposer.queue.servedAt(this.#loop.contact.heardMs(leader));
+    else if (this.#host.contact.isLeading(leader, nowMs))
+      this.#proposer.queue.servedAt(this.#host.contact.heardMs(leader));
     if (leads !== this.#wasLeader) {
       this.#wasLeader = leads;
       if (!leads) this.#proposer.clear();
-      this.#termStart = leads ? { index: raft.lastIndex, ms: nowMs } : undefined;
+      this.#termStart = leads ? { index: engine.lastIndex, ms: nowMs } : undefined;
       this.#roleChanged();
-      this.#loop.renewals.resend();
+      this.#host.renewals.resend();
       if (leads) probe('became leader');
       else probe('lost leadership');
     }
-    forwarder.retarget(leader, this.#loop.linkOf(leader), term, nowMs);
+    forwarder.retarget(leader, this.#host.linkOf(leader), term, nowMs);
   }
 
   gather(nowMs: number): void {
-    if (this.#loop.leads) this.#propose(nowMs);
+    if (this.#host.leads) this.#propose(nowMs);
     else this.#forward(nowMs);
     this.#limitHold();
-    const delayMs = this.#loop.renewals.delayMs(nowMs);
+    const delayMs = this.#host.renewals.delayMs(nowMs);
     // With a delay of 0 the renewals wait for a leader, whose messages wake the loop.
     if (delayMs === undefined || delayMs === 0 || this.#renewalTimer !== undefined) return;
-    this.#renewalTimer = this.#loop.options.clock.setTimer(delayMs, () => {
+    this.#renewalTimer = this.#host.options.clock.setTimer(delayMs, () => {
       this.#renewalTimer = undefined;
-      this.#loop.wake();
+      this.#host.wake();
     });
   }
 
   /** The members whose waiters may be gone, although their incarnations have not ended yet. */
   unreachable(): MemberId[] | undefined {
     if (!this.#datesRuns) return undefined;
-    const { machine, settings, contact, arrivals, configuration, nowMs } = this.#loop;
+    const { machine, settings, contact, arrivals, configuration, nowMs } = this.#host;
     const silenceMs = Math.max(settings.electionMs / 2, 3 * settings.heartbeatMs);
     const hasListened = this.#termStart === undefined && nowMs - arrivals.thawedMs > silenceMs;
     const { voters, votersOutgoing, learners } = configuration;
     const members = [...voters, ...votersOutgoing, ...learners].filter((id) => {
       const isSilent = hasListened && !contact.heardWithin(id, silenceMs, nowMs);
-      if (id === settings.member || (this.#loop.isLinked(id) && !isSilent)) return false;
+      if (id === settings.member || (this.#host.isLinked(id) && !isSilent)) return false;
       return machine.leaseById(LeaseKind.Member, BigInt(id)) !== undefined;
     });
     return members.length === 0 ? undefined : [...new Set(members)];
@@ -98,7 +107,7 @@ export class Gatherer {
 
   /** Nothing can overtake the commands of a member that is alone. */
   get #datesRuns(): boolean {
-    const { machine, configuration } = this.#loop;
+    const { machine, configuration } = this.#host;
     const { voters, votersOutgoing, learners } = configuration;
     const isAlone = voters.length + votersOutgoing.length + learners.length === 1;
     return !isAlone && machine.featureLevel >= SINCE.overtaking;
@@ -112,7 +121,7 @@ export class Gatherer {
 
   /** Sends unhurried commands alone if no other command arrives in time. */
   #limitHold(): void {
-    const { forwarder, options, settings } = this.#loop;
+    const { forwarder, options, settings } = this.#host;
     if (!forwarder.isHolding) {
       this.#holdTimer?.cancel();
       this.#holdTimer = undefined;
@@ -122,39 +131,39 @@ export class Gatherer {
       this.#holdTimer = undefined;
       probe('unhurried command goes alone');
       forwarder.hurry();
-      this.#loop.wake();
+      this.#host.wake();
     });
   }
 
   #takeRenewals(nowMs: number): RenewalGroup | undefined {
-    const { renewals } = this.#loop;
+    const { renewals } = this.#host;
     const group = renewals.take(nowMs);
     // Enough renewals are waiting but more just arrived: check again in the next iteration.
-    if (group === undefined && renewals.delayMs(nowMs) === 0) this.#loop.wake();
+    if (group === undefined && renewals.delayMs(nowMs) === 0) this.#host.wake();
     return group;
   }
 
   #propose(nowMs: number): void {
-    const { raft, machine, settings, clusterClock, writer } = this.#loop;
+    const { engine, machine, settings, clusterClock, writer } = this.#host;
     const group = this.#takeRenewals(nowMs);
     if (group !== undefined) this.#proposer.takeRenewals(group);
-    if (tickDue(raft, machine, clusterClock.now)) this.#proposer.takeTick();
+    if (tickDue(engine, machine, clusterClock.now)) this.#proposer.takeTick();
     const held = writer.backlogBytes > settings.imageBacklogBytesMax;
     if (held) probe('proposals held');
     const waits = this.#awaitsBacklogs(nowMs) || held || this.#entryGrows(nowMs);
     const { queue } = this.#proposer;
     if (!waits) {
-      if (queue.length > 0) this.#loop.forwarder.hurry();
+      if (queue.length > 0) this.#host.forwarder.hurry();
       this.#takeRuns(settings.member, nowMs, (run, arrival) => queue.push(run, arrival, nowMs));
     }
-    this.#proposer.propose(raft, () => this.#loop.leaderTimes, waits, nowMs);
+    this.#proposer.propose(engine, () => this.#host.leaderTimes, waits, nowMs);
     const isWaiting = this.#termStart !== undefined || queue.isCatchingUp(nowMs);
     if (isWaiting || (!waits && queue.length > 0)) this.#wakeIn(ENTRY_WAIT_MS_MAX);
   }
 
   /** After an election or a freeze, commands wait until the older ones of all members are here. */
   #awaitsBacklogs(nowMs: number): boolean {
-    const { raft, arrivals } = this.#loop;
+    const { engine, arrivals } = this.#host;
     if (arrivals.isSettling(nowMs)) return true;
     const start = this.#termStart;
     if (start === undefined && this.#thawedMs === arrivals.firstThawedMs) return false;
@@ -162,7 +171,7 @@ export class Gatherer {
     this.#termStart = undefined;
     this.#thawedMs = arrivals.firstThawedMs;
     this.#proposer.queue.catchUp(
-      raft.lastIndex,
+      engine.lastIndex,
       this.#datesRuns ? nowMs : Number.NEGATIVE_INFINITY,
     );
     return false;
@@ -170,26 +179,26 @@ export class Gatherer {
 
   /** A member sends its backlog as soon as it hears of this leader, so before any answer. */
   #awaitsPeers(start: TermStart, nowMs: number): boolean {
-    const { raft, contact, settings } = this.#loop;
+    const { engine, contact, settings } = this.#host;
     const { electionMs, member } = settings;
-    return raft.status().peers.some(({ id, match }) => {
+    return engine.status().peers.some(({ id, match }) => {
       if (id === member || match >= start.index || contact.ackedMs(id) > start.ms) return false;
       const isAlive = contact.heardMs(id) > start.ms - electionMs / 2;
       const limitMs = isAlive ? electionMs / 2 : PEERS_WAIT_MS_MAX;
-      return nowMs - start.ms < limitMs && this.#loop.isLinked(id);
+      return nowMs - start.ms < limitMs && this.#host.isLinked(id);
     });
   }
 
   #wakeIn(ms: number): void {
-    this.#entryTimer ??= this.#loop.options.clock.setTimer(ms, () => {
+    this.#entryTimer ??= this.#host.options.clock.setTimer(ms, () => {
       this.#entryTimer = undefined;
-      this.#loop.wake();
+      this.#host.wake();
     });
   }
 
   /** Takes this member's commands for the leader, as many as fit into a frame. */
   #takeRuns(leader: MemberId, nowMs: number, send: (run: Run, arrival?: Arrival) => void): void {
-    const { forwarder } = this.#loop;
+    const { forwarder } = this.#host;
     let bytesLeft = FORWARD_RUN_BYTES_MAX;
     let commandsLeft = FORWARD_RUN_COMMANDS_MAX;
     while (bytesLeft > 0 && commandsLeft > 0) {
@@ -200,7 +209,7 @@ export class Gatherer {
       for (const command of run.commands) bytesLeft -= command.length + 8;
       commandsLeft -= run.commands.length;
     }
-    if (forwarder.hasMore) this.#loop.wake();
+    if (forwarder.hasMore) this.#host.wake();
   }
 
   /**
@@ -208,9 +217,10 @@ export class Gatherer {
    * costs each member a log record and frames, and the next one can share a frame with that commit.
    */
   #entryGrows(nowMs: number): boolean {
-    const { raft } = this.#loop;
+    const { engine } = this.#host;
     const { lastEntry } = this.#proposer;
-    if (lastEntry.commands < LARGE_ENTRY_COMMANDS || raft.commit === raft.lastIndex) return false;
+    if (lastEntry.commands < LARGE_ENTRY_COMMANDS || engine.commit === engine.lastIndex)
+      return false;
     const leftMs = lastEntry.madeMs + ENTRY_WAIT_MS_MAX - nowMs;
     if (leftMs <= 0) return false;
     probe('entry grows while another is on its way');
@@ -219,9 +229,9 @@ export class Gatherer {
   }
 
   #forward(nowMs: number): void {
-    const { raft, outbox, arrivals } = this.#loop;
-    const { leader } = raft;
-    if (leader === NO_MEMBER || !this.#loop.isLinked(leader)) return;
+    const { engine, outbox, arrivals } = this.#host;
+    const { leader } = engine;
+    if (leader === NO_MEMBER || !this.#host.isLinked(leader)) return;
     const group = this.#takeRenewals(nowMs);
     if (group !== undefined) outbox.add(leader, { kind: 'renew', group });
     if (arrivals.isSettling(nowMs)) return;

@@ -1,27 +1,34 @@
 import { probe } from '@lockstep/model';
+import type { Consensus, Data, Host, Peers } from '../host.ts';
 import type { LogAppender } from '../log/log-appender.ts';
-import type { Loop } from '../loop/loop.ts';
+import type { Contact } from '../membership/contact.ts';
 import { PreferredSuccessor } from './leader-preference.ts';
+import type { LeaderTransfers } from './leader-transfer.ts';
 import type { StallMeter } from './stall-meter.ts';
 
 /** Election timeouts without a leader before a member that cannot serve may campaign. */
 const LAST_RESORT_ELECTIONS = 4;
 
+interface HealthHost extends Host, Consensus, Data, Pick<Peers, 'nameOf'> {
+  readonly contact: Contact;
+  readonly transfers: LeaderTransfers;
+}
+
 /** Transfers leadership away when this member is unhealthy or another is preferred. */
 export class LeaderHealth {
-  readonly #loop: Loop;
+  readonly #host: HealthHost;
   readonly #stalls: StallMeter;
   readonly #appender: LogAppender;
   readonly #preferred: PreferredSuccessor;
   /** When a leader was last heard. */
   #ledMs: number;
 
-  constructor(loop: Loop, stalls: StallMeter, appender: LogAppender) {
-    this.#loop = loop;
+  constructor(host: HealthHost, stalls: StallMeter, appender: LogAppender) {
+    this.#host = host;
     this.#stalls = stalls;
     this.#appender = appender;
-    this.#preferred = new PreferredSuccessor(loop.settings.electionMs);
-    this.#ledMs = loop.nowMs;
+    this.#preferred = new PreferredSuccessor(host.settings.electionMs);
+    this.#ledMs = host.nowMs;
   }
 
   /** True once even a member that cannot serve may campaign. */
@@ -35,21 +42,21 @@ export class LeaderHealth {
   }
 
   get #electionsWithoutLeader(): number {
-    const { nowMs, settings } = this.#loop;
+    const { nowMs, settings } = this.#host;
     return (nowMs - this.#ledMs) / settings.electionMs;
   }
 
   /** Records whether the disk is full. A leader with a full disk transfers leadership. */
   space(outOfSpace: boolean): void {
-    this.#loop.trust.outOfSpace = outOfSpace;
+    this.#host.trust.outOfSpace = outOfSpace;
     probe('log space');
     this.#transferIfUnhealthy();
-    this.#loop.wake();
+    this.#host.wake();
   }
 
   tick(): void {
-    const { log, writer, trust, raft, contact, nowMs } = this.#loop;
-    if (contact.isLeading(raft.leader, nowMs)) this.#ledMs = nowMs;
+    const { log, writer, trust, engine, contact, nowMs } = this.#host;
+    if (contact.isLeading(engine.leader, nowMs)) this.#ledMs = nowMs;
     const outOfSpace = log.outOfSpace || writer.store.outOfSpace === true;
     if (outOfSpace !== trust.outOfSpace) this.space(outOfSpace);
     else this.#transferIfUnhealthy();
@@ -58,12 +65,12 @@ export class LeaderHealth {
 
   /** Transfers leadership to a preferred member that has kept up for long enough. */
   #transferToPreferred(): void {
-    const { raft, machine, transfers, nowMs, settings, options } = this.#loop;
-    const successor = this.#preferred.due(raft, machine, nowMs);
+    const { engine, machine, transfers, nowMs, settings, options } = this.#host;
+    const successor = this.#preferred.due(engine, machine, nowMs);
     if (successor === undefined) return;
     probe('hand-over to a preferred member');
     options.log?.(
-      `transferring leadership: ${this.#loop.nameOf(successor)} is preferred`,
+      `transferring leadership: ${this.#host.nameOf(successor)} is preferred`,
       'leader',
     );
     transfers.begin(successor, nowMs + settings.electionMs, () => {});
@@ -71,8 +78,8 @@ export class LeaderHealth {
 
   /** Tries at most once per election timeout, since there may be no successor. */
   #transferIfUnhealthy(): void {
-    const { raft, transfers, nowMs, settings, options, configuration } = this.#loop;
-    const leads = raft.role === 'leader';
+    const { engine, transfers, nowMs, settings, options, configuration } = this.#host;
+    const leads = engine.role === 'leader';
     const reason = leads && configuration.voters.length > 1 ? this.#reason(nowMs) : undefined;
     if (reason === undefined || !transfers.volunteer(nowMs, settings.electionMs)) return;
     this.#stalls.forgive();
@@ -81,10 +88,10 @@ export class LeaderHealth {
   }
 
   #reason(nowMs: number): string | undefined {
-    if (this.#loop.checkpointLost) return 'its checkpoint is being replaced';
+    if (this.#host.checkpointLost) return 'its checkpoint is being replaced';
     if (this.#stalls.isUnhealthy(nowMs)) return 'its event loop stalls';
-    const { tickMs, electionMs } = this.#loop.settings;
+    const { tickMs, electionMs } = this.#host.settings;
     if (this.#appender.stuckTicks * tickMs > electionMs) return 'the disk is not responding';
-    return this.#loop.trust.outOfSpace ? 'no space is left on its disk' : undefined;
+    return this.#host.trust.outOfSpace ? 'no space is left on its disk' : undefined;
   }
 }

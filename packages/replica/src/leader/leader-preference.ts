@@ -1,6 +1,7 @@
 import { type Index, type MemberId, NO_MEMBER } from '@lockstep/model';
-import type { Raft, RaftStatus } from '@lockstep/raft';
+import type { RaftStatus } from '@lockstep/raft';
 import { PREFERRED_LEADERS_OPTION, type StateMachine } from '@lockstep/state-machine';
+import type { Engine } from '../engine.ts';
 
 /**
  * A member's rank in the replicated option `preferred-leaders`. The first name has the highest
@@ -39,15 +40,15 @@ export class PreferredSuccessor {
   }
 
   /** Called once per tick. Returns the member to transfer leadership to now, if any. */
-  due(raft: Raft, machine: StateMachine, nowMs: number): MemberId | undefined {
+  due(engine: Engine, machine: StateMachine, nowMs: number): MemberId | undefined {
     if (nowMs - this.#roundMs < this.#electionMs) return undefined;
     this.#roundMs = nowMs;
     this.#sinceAttempt += 1;
-    if (raft.role !== 'leader' || machine.option(PREFERRED_LEADERS_OPTION) === '') {
+    if (engine.role !== 'leader' || machine.option(PREFERRED_LEADERS_OPTION) === '') {
       this.#steady.clear();
       return undefined;
     }
-    const status = raft.status();
+    const status = engine.status();
     const successor = this.#steadiest(status, priorityOf(machine, status.id));
     const pause = this.#patience * STEADY_ROUNDS;
     if (successor === NO_MEMBER || this.#sinceAttempt < pause) return undefined;

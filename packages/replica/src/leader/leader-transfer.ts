@@ -1,5 +1,6 @@
 import { LockstepError, type MemberId, NO_MEMBER } from '@lockstep/model';
-import type { PeerStatus, Raft } from '@lockstep/raft';
+import type { PeerStatus } from '@lockstep/raft';
+import type { Engine } from '../engine.ts';
 
 interface Transfer {
   /** The transfer succeeds when this member leads. */
@@ -13,7 +14,7 @@ const NEVER = -2;
 
 /** Leadership transfers requested on this member. Each is answered once. */
 export class LeaderTransfers {
-  readonly #raft: Raft;
+  readonly #engine: Engine;
   readonly #member: MemberId;
   readonly #isPrompt: (member: MemberId) => boolean;
   #waiting: Transfer[] = [];
@@ -21,8 +22,8 @@ export class LeaderTransfers {
   #volunteers = 0;
 
   /** `isPrompt`: the member is connected and was heard recently, so it should answer at once. */
-  constructor(raft: Raft, member: MemberId, isPrompt: (member: MemberId) => boolean) {
-    this.#raft = raft;
+  constructor(engine: Engine, member: MemberId, isPrompt: (member: MemberId) => boolean) {
+    this.#engine = engine;
     this.#member = member;
     this.#isPrompt = isPrompt;
   }
@@ -32,16 +33,16 @@ export class LeaderTransfers {
     deadlineMs: number,
     done: (error: LockstepError | undefined) => void,
   ): void {
-    const raft = this.#raft;
-    const from = raft.leader;
-    const target = wanted ?? (raft.role === 'leader' ? this.#successors()[0] : this.#member);
-    const known = target !== undefined && raft.status().configuration.voters.includes(target);
+    const engine = this.#engine;
+    const from = engine.leader;
+    const target = wanted ?? (engine.role === 'leader' ? this.#successors()[0] : this.#member);
+    const known = target !== undefined && engine.status().configuration.voters.includes(target);
     if (from === NO_MEMBER || !known) {
       this.#waiting.push({ target: NEVER, deadlineMs: 0, done });
       return;
     }
     this.#waiting.push({ target, deadlineMs, done });
-    if (target !== from) raft.transferLeader(target);
+    if (target !== from) engine.transferLeader(target);
   }
 
   /**
@@ -91,7 +92,7 @@ export class LeaderTransfers {
         else this.#attempt(others, attemptMs, nowMs, done);
       },
     });
-    if (this.#raft.role === 'leader') this.#raft.transferLeader(target);
+    if (this.#engine.role === 'leader') this.#engine.transferLeader(target);
   }
 
   /**
@@ -99,7 +100,7 @@ export class LeaderTransfers {
    * length. A voter that must catch up comes last, because the transfer may time out first.
    */
   #successors(): MemberId[] {
-    const { peers, configuration } = this.#raft.status();
+    const { peers, configuration } = this.#engine.status();
     const grade = (peer: PeerStatus): number =>
       Number(this.#isPrompt(peer.id)) + Number(peer.state === 'replicate');
     return peers
@@ -122,7 +123,7 @@ export class LeaderTransfers {
   }
 
   #succeeded({ target }: Transfer): boolean {
-    const { leader } = this.#raft;
+    const { leader } = this.#engine;
     if (target !== ANYBODY_ELSE) return target === leader;
     return leader !== NO_MEMBER && leader !== this.#member;
   }

@@ -1,24 +1,19 @@
 import { EntryKind, encodeEntry, entryStamps, type MemberId, probe } from '@lockstep/model';
-import type { Entry, Raft } from '@lockstep/raft';
+import type { Entry } from '@lockstep/raft';
 import { encodeRaiseFeatureLevel, type StateMachine } from '@lockstep/state-machine';
+import type { Engine } from '../engine.ts';
+import type { Host, Requests } from '../host.ts';
 import type { Contact } from '../membership/contact.ts';
 import { dueMemberRenewals } from '../membership/member-lease.ts';
-import type { RestoredStart } from '../options.ts';
 import type { Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
-import { dueFeatureLevel, type LevelSupport } from './feature-level.ts';
+import { dueFeatureLevel, initialLevelCommands, type LevelSupport } from './feature-level.ts';
 
-export interface TermStartOptions {
-  readonly clock: ClusterClock;
-  readonly machine: () => StateMachine;
-  readonly monotonicMs: () => number;
-  readonly wallMs: () => number;
-  readonly member: MemberId;
-  /** Commands of the very first entry of a cluster. */
-  readonly bootstrapCommands: readonly Uint8Array[];
-  readonly restored?: RestoredStart | undefined;
-  /** Commands that set the feature level of a new or restored cluster. */
-  readonly initialLevel?: () => readonly Uint8Array[];
+interface TermStartHost extends Host {
+  readonly clusterClock: ClusterClock;
+  readonly machine: StateMachine;
+  readonly met: ReadonlyMap<MemberId, LevelSupport>;
+  wallMs(nowMs: number): number;
 }
 
 /**
@@ -29,65 +24,63 @@ export interface TermStartOptions {
 export function termStartEntry(
   last: Entry | undefined,
   transferred: boolean,
-  options: TermStartOptions,
+  host: TermStartHost,
 ): Uint8Array {
-  const time = last === undefined ? options.machine().time : entryStamps(last.data).time;
-  options.clock.begin(time, options.monotonicMs());
+  const time = last === undefined ? host.machine.time : entryStamps(last.data).time;
+  host.clusterClock.begin(time, host.nowMs);
   const kind = transferred ? EntryKind.Transferred : EntryKind.Elected;
-  const commands = last === undefined ? firstCommands(options) : [];
-  const own = { origin: options.member, incarnation: 0, first: 0, commands };
+  const commands = last === undefined ? firstCommands(host) : [];
+  const own = { origin: host.settings.member, incarnation: 0, first: 0, commands };
   const runs = commands.length === 0 ? [] : [own];
-  return encodeEntry({ kind, time, wall: options.wallMs(), renewals: [], runs });
+  return encodeEntry({ kind, time, wall: host.wallMs(host.nowMs), renewals: [], runs });
 }
 
 /** Every log of a cluster begins with an entry made here, so no client command precedes these. */
-function firstCommands(options: TermStartOptions): readonly Uint8Array[] {
-  const { bootstrapCommands, restored } = options;
-  const machine = options.machine();
-  const level = options.initialLevel?.() ?? [];
-  const seeds = machine.appliedIndex === 0 ? bootstrapCommands : undefined;
+function firstCommands(host: TermStartHost): readonly Uint8Array[] {
+  const { options, machine, met } = host;
+  const { restored } = options;
+  const level = initialLevelCommands([options, ...met.values()]);
+  const seeds = machine.appliedIndex === 0 ? (options.formation ?? []) : undefined;
   if (machine.appliedIndex !== restored?.index) return seeds ? [...seeds, ...level] : [];
-  return [...(seeds ?? []), ...restored.commands(machine, options.wallMs()), ...level];
+  return [...(seeds ?? []), ...restored.commands(machine, host.wallMs(host.nowMs)), ...level];
 }
 
 /** True if due expiry, compaction or the freeing of a cleared keyspace needs an empty entry. */
-export function tickDue(raft: Raft, machine: StateMachine, clusterMs: number): boolean {
-  if (raft.role !== 'leader' || raft.lastIndex !== machine.appliedIndex) return false;
+export function tickDue(engine: Engine, machine: StateMachine, clusterMs: number): boolean {
+  if (engine.role !== 'leader' || engine.lastIndex !== machine.appliedIndex) return false;
   if (machine.expiryPending || machine.backgroundPending) return true;
   return machine.nextDeadline !== 0 && clusterMs >= machine.nextDeadline;
 }
 
+interface DutiesHost extends Host, Pick<Requests, 'forwarder'> {
+  readonly engine: Engine;
+  readonly machine: StateMachine;
+  readonly proposer: Proposer;
+  readonly contact: Contact;
+  readonly clusterClock: ClusterClock;
+  readonly links: ReadonlyMap<MemberId, LevelSupport>;
+}
+
 /** Proposes what a leader adds itself: member lease renewals and feature level raises. */
 export class LeaderDuties {
-  readonly #running: () => readonly LevelSupport[];
   #renewedUpTo = 0;
 
-  constructor(running: () => readonly LevelSupport[]) {
-    this.#running = running;
-  }
-
-  tick(
-    raft: Raft,
-    machine: StateMachine,
-    proposer: Proposer,
-    contact: Contact,
-    incarnation: number,
-    clusterMs: number,
-    nowMs: number,
-  ): void {
+  tick(host: DutiesHost, nowMs: number): void {
+    const { engine, machine, proposer, contact, clusterClock, options, links } = host;
+    const { incarnation } = host.forwarder;
     // One at a time: wait until the last one has been applied.
     if (machine.appliedIndex >= this.#renewedUpTo) {
-      const id = raft.status().id;
-      const group = dueMemberRenewals(machine, contact, id, incarnation, clusterMs, nowMs);
+      const id = engine.status().id;
+      const group = dueMemberRenewals(machine, contact, id, incarnation, clusterClock.now, nowMs);
       if (group !== undefined) {
         proposer.takeRenewals(group);
-        this.#renewedUpTo = raft.lastIndex + 1;
+        this.#renewedUpTo = engine.lastIndex + 1;
       }
-      const level = dueFeatureLevel(machine, this.#running());
+      const level = dueFeatureLevel(machine, [options, ...links.values()]);
       if (level !== undefined) {
         probe('feature level raised');
         proposer.takeOwn(encodeRaiseFeatureLevel(level));
-        this.#renewedUpTo = raft.lastIndex + 1;
+        this.#renewedUpTo = engine.lastIndex + 1;
       }
     }
   }

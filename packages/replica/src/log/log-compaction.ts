@@ -1,7 +1,8 @@
 import type { Index } from '@lockstep/model';
-import type { Configuration, Raft } from '@lockstep/raft';
+import type { Configuration } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
 import type { CheckpointPosition } from '../checkpoint/checkpoint-writer.ts';
+import type { Engine } from '../engine.ts';
 import type { Settings } from '../options.ts';
 import type { LogFollower } from './log-follower.ts';
 
@@ -14,16 +15,16 @@ const FOLLOWED_LOG_FACTOR = 4;
 export class LogCompaction {
   follower: LogFollower | undefined;
   readonly #log: LogStore;
-  readonly #raft: Raft;
+  readonly #engine: Engine;
   readonly #settings: Settings;
   #durable: CheckpointPosition | undefined;
   #damagedTo: Index = 0;
   /** Configurations with the index at which each took effect, oldest first. */
   #configurations: { readonly from: Index; readonly configuration: Configuration }[];
 
-  constructor(log: LogStore, raft: Raft, settings: Settings, start: CheckpointPosition) {
+  constructor(log: LogStore, engine: Engine, settings: Settings, start: CheckpointPosition) {
     this.#log = log;
-    this.#raft = raft;
+    this.#engine = engine;
     this.#settings = settings;
     this.#configurations = [{ from: start.index, configuration: start.configuration }];
   }
@@ -76,7 +77,7 @@ export class LogCompaction {
     const term = log.term(upTo);
     if (term === undefined) return;
     log.compact(upTo, term, this.#configurationAt(upTo));
-    this.#raft.compacted(log.firstIndex());
+    this.#engine.compacted?.(log.firstIndex());
   }
 
   #configurationAt(index: Index): Configuration {

@@ -1,26 +1,21 @@
-import type { Clock, MemberId, Network } from '@lockstep/model';
+import type { MemberId } from '@lockstep/model';
 import { watchWork } from '@lockstep/model/internal';
-import type { Raft } from '@lockstep/raft';
 import { encodeFrame, type PeerMessage } from '@lockstep/transport';
+import type { Consensus, Host } from '../host.ts';
 import type { StallMeter } from '../leader/stall-meter.ts';
-import type { Settings } from '../options.ts';
 
-interface Host {
-  readonly settings: Settings;
-  readonly raft: Pick<Raft, 'leader' | 'term' | 'status'>;
-  readonly options: { readonly clock: Clock; readonly network: Network };
-}
+type HeartbeatHost = Host & Pick<Consensus, 'engine'>;
 
 /**
  * Sends heartbeats, or responses to them, from inside a long transaction. Every member must apply
  * it, so another leader would be no faster. These messages commit nothing and confirm no read.
  */
 export class BusyHeartbeats {
-  readonly #host: Host;
+  readonly #host: HeartbeatHost;
   readonly #stalls: StallMeter;
   #sentMs = 0;
 
-  constructor(host: Host, stalls: StallMeter) {
+  constructor(host: HeartbeatHost, stalls: StallMeter) {
     this.#host = host;
     this.#stalls = stalls;
   }
@@ -31,16 +26,16 @@ export class BusyHeartbeats {
   }
 
   readonly #beat = (): void => {
-    const { settings, raft, options } = this.#host;
+    const { settings, engine, options } = this.#host;
     const elapsedMs = options.clock.monotonicMs() - this.#sentMs;
     if (elapsedMs < settings.heartbeatMs) return;
     this.#sentMs += elapsedMs;
     this.#stalls.excuse(elapsedMs);
-    const head = { from: settings.member, term: raft.term, readRound: 0 };
-    if (raft.leader !== settings.member) {
-      this.#send({ kind: 'heartbeat-response', ...head, to: raft.leader });
+    const head = { from: settings.member, term: engine.term, readRound: 0 };
+    if (engine.leader !== settings.member) {
+      this.#send({ kind: 'heartbeat-response', ...head, to: engine.leader });
     }
-    for (const { id } of raft.status().peers) {
+    for (const { id } of engine.status().peers) {
       this.#send({ kind: 'heartbeat', ...head, to: id, commit: 0 });
     }
   };

@@ -1,5 +1,6 @@
-import type { Clock, Index, Timer } from '@lockstep/model';
-import type { DeferringRaft } from '@lockstep/raft';
+import type { Index, Timer } from '@lockstep/model';
+import type { Engine } from '../engine.ts';
+import type { Consensus, Host } from '../host.ts';
 
 /** Several consecutive commits slower than this suggest that a deferred follower may be faster. */
 const SLOW_COMMIT_MS = 1;
@@ -7,12 +8,10 @@ const SLOW_COMMITS_MAX = 3;
 /** Minimum time between reports. If all followers are slow, each report only costs frames. */
 const REPORT_PAUSE_MS = 250;
 
-/** Releases deferred messages within `delayMs`, and reports when the chosen quorum is slow. */
+/** Releases deferred messages within `deferralMs`, and reports when the chosen quorum is slow. */
 export class DeferralTimer {
-  readonly #raft: DeferringRaft;
-  readonly #clock: Clock;
-  readonly #delayMs: number;
-  readonly #wake: () => void;
+  readonly #engine: Engine;
+  readonly #host: Host;
   #timer: Timer | undefined;
   #due = false;
   /** The entry whose commit is being timed; 0: none. */
@@ -21,26 +20,25 @@ export class DeferralTimer {
   #slowCommits = 0;
   #reportedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(raft: DeferringRaft, clock: Clock, delayMs: number, wake: () => void) {
-    this.#raft = raft;
-    this.#clock = clock;
-    this.#delayMs = delayMs;
-    this.#wake = wake;
+  constructor(host: Host & Consensus) {
+    this.#engine = host.engine;
+    this.#host = host;
   }
 
   /** Call after stepping an iteration's frames, so that an answer already received is not late. */
   release(nowMs: number): void {
-    if (this.#timedIndex > 0 && this.#raft.commit >= this.#timedIndex) this.#committed(nowMs);
+    if (this.#timedIndex > 0 && this.#engine.commit >= this.#timedIndex) this.#committed(nowMs);
     if (!this.#due) return;
     this.#due = false;
-    this.#raft.sendDeferred();
+    this.#engine.sendDeferred?.();
   }
 
   /** Call after sending an iteration's messages. */
   arm(nowMs: number): void {
-    const { deferring, commit, lastIndex } = this.#raft;
+    const { deferring, commit, lastIndex } = this.#engine;
     if (!deferring) return;
-    this.#timer ??= this.#clock.setTimer(this.#delayMs, this.#expired);
+    const { options, settings } = this.#host;
+    this.#timer ??= options.clock.setTimer(settings.deferralMs ?? 0, this.#expired);
     if (this.#timedIndex > 0 || commit === lastIndex) return;
     this.#timedIndex = lastIndex;
     this.#timedFromMs = nowMs;
@@ -56,12 +54,12 @@ export class DeferralTimer {
     if (this.#slowCommits < SLOW_COMMITS_MAX || nowMs < this.#reportedMs + REPORT_PAUSE_MS) return;
     this.#reportedMs = nowMs;
     this.#slowCommits = 0;
-    this.#raft.reportSlowQuorum();
+    this.#engine.reportSlowQuorum?.();
   }
 
   readonly #expired = (): void => {
     this.#timer = undefined;
     this.#due = true;
-    this.#wake();
+    this.#host.wake();
   };
 }

@@ -1,7 +1,7 @@
 import { entryStamps, type Index, type MemberId, NO_MEMBER } from '@lockstep/model';
 import type { AppendTask, Ready } from '@lockstep/raft';
 import { type Replica, type ReplicaObserver, readIndex } from '../contract.ts';
-import type { Loop } from './loop.ts';
+import type { Consensus, Data, Host, Peers } from '../host.ts';
 
 /** Interval for checking followers, and the tick delay that counts as a pause. */
 const LOOK_MS = 100;
@@ -13,9 +13,11 @@ interface Batch {
   readonly atMs: number;
 }
 
+type MeterHost = Host & Consensus & Pick<Peers, 'linkOf'> & Pick<Data, 'machine'>;
+
 /** Measures batches as they pass through the loop. Exists only if there is an observer. */
 export class Meter {
-  readonly #loop: Loop;
+  readonly #host: MeterHost;
   readonly #replica: Replica;
   readonly #observer: ReplicaObserver;
   readonly #proposed: Batch[] = [];
@@ -28,8 +30,8 @@ export class Meter {
   #iterationMs = Number.POSITIVE_INFINITY;
   #lookMs = 0;
 
-  constructor(loop: Loop, replica: Replica, observer: ReplicaObserver) {
-    this.#loop = loop;
+  constructor(host: MeterHost, replica: Replica, observer: ReplicaObserver) {
+    this.#host = host;
     this.#replica = replica;
     this.#observer = observer;
   }
@@ -43,11 +45,11 @@ export class Meter {
     const wallMs = entryStamps(committed[0]!.data).wall;
     const entries = committed.length;
     this.#applying.push({ end: committed.at(-1)!.index, entries, atMs: iterationMs, wallMs });
-    this.#observer.committed(entries, this.#loop.leads);
+    this.#observer.committed(entries, this.#host.leads);
   }
 
   #appending({ entries: all, sequence }: AppendTask, iterationMs: number): void {
-    const { nowMs: atMs, leads } = this.#loop;
+    const { nowMs: atMs, leads } = this.#host;
     const entries = all.length;
     this.#logging.push({ end: sequence, entries, atMs });
     if (leads) {
@@ -59,19 +61,19 @@ export class Meter {
   logged(sequence: number): void {
     while (isDue(this.#logging, sequence)) {
       const { entries, atMs } = this.#logging.shift()!;
-      this.#observer.logged(entries, this.#loop.nowMs - atMs);
+      this.#observer.logged(entries, this.#host.nowMs - atMs);
     }
   }
 
   streaming(to: MemberId): void {
-    this.#fed.set(to, this.#loop.linkOf(to));
+    this.#fed.set(to, this.#host.linkOf(to));
     this.#observer.fed('state');
   }
 
   afterIteration(): void {
-    const { raft, machine, nowMs, settings } = this.#loop;
+    const { engine, machine, nowMs, settings } = this.#host;
     this.#enterTerm();
-    while (isDue(this.#proposed, raft.commit)) {
+    while (isDue(this.#proposed, engine.commit)) {
       const { entries, atMs } = this.#proposed.shift()!;
       this.#observer.settled(entries, nowMs - atMs);
     }
@@ -85,12 +87,12 @@ export class Meter {
     this.#follow(nowMs);
     if (nowMs < this.#lookMs) return;
     this.#lookMs = nowMs + LOOK_MS;
-    if (this.#loop.leads) this.#lookAtFollowers();
+    if (this.#host.leads) this.#lookAtFollowers();
     else this.#askLeader();
   }
 
   #enterTerm(): void {
-    const { term } = this.#loop.raft;
+    const { term } = this.#host.engine;
     if (term === this.#term) return;
     this.#term = term;
     for (const { entries } of this.#proposed.splice(0)) this.#observer.settled(entries, undefined);
@@ -99,8 +101,8 @@ export class Meter {
   }
 
   #lookAtFollowers(): void {
-    for (const { id, state } of this.#loop.raft.status().peers) {
-      const link = this.#loop.linkOf(id);
+    for (const { id, state } of this.#host.engine.status().peers) {
+      const link = this.#host.linkOf(id);
       if (state !== 'replicate' || link === 0 || this.#fed.get(id) === link) continue;
       this.#fed.set(id, link);
       this.#observer.fed('log');
@@ -108,8 +110,8 @@ export class Meter {
   }
 
   #follow(nowMs: number): void {
-    const { leader } = this.#loop.raft;
-    const link = leader === NO_MEMBER ? 0 : this.#loop.linkOf(leader);
+    const { leader } = this.#host.engine;
+    const link = leader === NO_MEMBER ? 0 : this.#host.linkOf(leader);
     if (link === (this.#following?.link ?? 0)) return;
     this.#following = link === 0 ? undefined : { link, sinceMs: nowMs, asked: false };
     this.#askLeader();
@@ -123,7 +125,7 @@ export class Meter {
     readIndex(this.#replica, {
       reached: () => {
         if (this.#following !== following) return;
-        const { nowMs, configuration, settings } = this.#loop;
+        const { nowMs, configuration, settings } = this.#host;
         const votes = configuration.voters.includes(settings.member);
         this.#observer.caughtUp(nowMs - following.sinceMs, votes);
       },
@@ -134,7 +136,7 @@ export class Meter {
   }
 
   #ageOf(wallMs: number): number {
-    return Math.max(0, this.#loop.options.clock.wallMs() - wallMs);
+    return Math.max(0, this.#host.options.clock.wallMs() - wallMs);
   }
 }
 

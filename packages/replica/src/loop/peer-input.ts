@@ -1,80 +1,77 @@
 import {
   BinaryFormatError,
-  type Incarnation,
   type LinkInfo,
   type MemberId,
+  type NetworkHandler,
   probe,
 } from '@lockstep/model';
-import type { Message, Raft } from '@lockstep/raft';
-import {
-  decodeFrame,
-  type PeerMessage,
-  type SnapshotMessage,
-  type StateHash,
-} from '@lockstep/transport';
-import type { Contact } from '../membership/contact.ts';
+import type { Message } from '@lockstep/raft';
+import { decodeFrame, type PeerMessage, type SnapshotMessage } from '@lockstep/transport';
 import { LOG_REPAIR } from '../recovery/log-repair-message.ts';
-import type { Forwarder } from '../requests/forwarder.ts';
+import type { ApplyLag } from '../requests/apply-lag.ts';
+import type { Parts } from './parts.ts';
 
-import type { Applied, EntryTimes, Proposer } from '../requests/proposer.ts';
-import type { Subscribers } from '../requests/subscribers.ts';
-
-export interface PeerInputOptions {
-  /** For `Raft.leaderLinkLost`. */
-  readonly leaderLostTicks: number;
-  readonly raft: Raft;
-  readonly contact: Contact;
-  readonly forwarder: Forwarder;
-  readonly proposer: Proposer;
-  readonly subscribers: Subscribers;
-  readonly repair: {
-    received(from: MemberId, payload: Uint8Array): void;
-    /** True if Raft must not get this message, because the log is being repaired. */
-    holds(from: MemberId, message: PeerMessage): boolean;
-  };
-  readonly inquiry: { holds(from: MemberId, message: PeerMessage): boolean };
-  /** The sequence is that of the incarnation's last command applied here; 0 when unknown. */
-  applied(member: MemberId, incarnation: Incarnation): Applied;
-  /** This member leads and can take commands. */
-  leads(): boolean;
-  /** Number of the current connection to a member, or 0 if there is none. */
-  linkOf(member: MemberId): number;
-  send(to: MemberId, message: PeerMessage): void;
-  /** Closes a connection that delivered an invalid frame. */
-  reset(link: LinkInfo, reason: string): void;
-  snapshot(from: MemberId, message: SnapshotMessage): void;
-  /** True if appends are dropped, because a snapshot will cover their entries. */
-  awaitsSnapshot(): boolean;
-  stateHash(from: MemberId, sample: StateHash): void;
-  /** Handles the replica's own gossip. Returns false if it is for the adapters. */
-  gossip(from: MemberId, topic: string, payload: Uint8Array): boolean;
-  /** False for a command that would stop every member that applies it. */
-  knows(command: Uint8Array): boolean;
-}
+/** When its connection to the leader closes, a follower campaigns after 50–200 ms. */
+const LEADER_LOST_MS = 200;
 
 interface Received {
   readonly link: LinkInfo;
+  /** No frame means a disconnect, which is queued to stay after that connection's frames. */
   readonly frame: Uint8Array | undefined;
 }
 
-/** Queues frames from peers, and steps them at the start of the next iteration. */
-export class PeerInput {
-  readonly #options: PeerInputOptions;
+/** Queues frames from peers, and routes their messages to the parts in the next iteration. */
+export class PeerInput implements NetworkHandler {
+  readonly #parts: Parts;
+  readonly #lag: ApplyLag;
   #queue: Received[] = [];
-  #times: EntryTimes = { clusterMs: 0, wallMs: 0 };
 
-  constructor(options: PeerInputOptions) {
-    this.#options = options;
+  constructor(parts: Parts, lag: ApplyLag) {
+    this.#parts = parts;
+    this.#lag = lag;
   }
 
-  /** The leader's times as last heard, for the reads it answers. */
-  get leaderTimes(): EntryTimes {
-    return this.#times;
+  linkUp(info: LinkInfo): void {
+    const parts = this.#parts;
+    parts.links.set(info.member, info);
+    parts.met.set(info.member, info);
+    parts.contact.linkChanged(info.member);
+    parts.renewals.resend();
+    parts.snapshots.linkUp(info);
+    parts.membership.linkUp(info.member);
+    parts.positions.linkUp(info.member);
+    parts.attention.linkUp(info.member);
+    parts.wake();
   }
 
-  /** No frame means a disconnect, which is queued to stay after that connection's frames. */
-  push(link: LinkInfo, frame: Uint8Array | undefined): void {
-    this.#queue.push({ link, frame });
+  linkDown(info: LinkInfo): void {
+    const parts = this.#parts;
+    if (parts.stopped || parts.links.get(info.member)?.link !== info.link) return;
+    parts.links.delete(info.member);
+    parts.positions.linkDown(info.member);
+    parts.contact.linkChanged(info.member);
+    parts.engine.reportUnreachable?.(info.member);
+    this.#queue.push({ link: info, frame: undefined });
+    parts.wake();
+  }
+
+  frame(info: LinkInfo, frame: Uint8Array): void {
+    this.#queue.push({ link: info, frame });
+    this.#parts.wake();
+  }
+
+  advanced({ member }: LinkInfo, channel: 'control' | 'bulk', direction: 'in' | 'out'): void {
+    const parts = this.#parts;
+    const { engine, nowMs } = parts;
+    if (channel === 'bulk') {
+      parts.snapshots.advanced(member, direction);
+      return;
+    }
+    parts.contact.heard(member, nowMs);
+    if (direction === 'in') parts.repair.advanced(nowMs);
+    else parts.forwarder.advanced(member, nowMs);
+    // What a follower sends does not delay the leader's heartbeats.
+    if (direction === 'in' || engine.role === 'leader') engine.reportAlive?.(member);
   }
 
   step(nowMs: number): void {
@@ -96,24 +93,24 @@ export class PeerInput {
         if (!(error instanceof BinaryFormatError)) throw error;
         probe('malformed frame');
         const reason = `frame from member ${link.member} is malformed: ${error.message}`;
-        this.#options.reset(link, reason);
+        this.#parts.options.network.reset(link, reason);
         closed = link;
         continue;
       }
-      this.#options.contact.heard(link.member, nowMs);
+      this.#parts.contact.heard(link.member, nowMs);
       for (const message of messages) this.#one(link, message, nowMs);
     }
   }
 
   #ended({ member }: LinkInfo): void {
-    const { raft, leaderLostTicks } = this.#options;
-    if (raft.leader !== member) return;
+    const { engine, settings } = this.#parts;
+    if (engine.leader !== member) return;
     probe('leader link lost');
-    raft.leaderLinkLost(leaderLostTicks);
+    engine.leaderLinkLost?.(Math.ceil(LEADER_LOST_MS / settings.tickMs));
   }
 
   #one(link: LinkInfo, message: PeerMessage, nowMs: number): void {
-    const { raft, contact, proposer, subscribers, repair, inquiry } = this.#options;
+    const { engine, contact, proposer, snapshots, repair, inquiry } = this.#parts;
     switch (message.kind) {
       case 'forward':
         this.#forward(link, message, nowMs);
@@ -122,38 +119,48 @@ export class PeerInput {
         this.#refused(link, message.incarnation, message.expected, nowMs);
         return;
       case 'renew':
-        if (this.#options.leads() && message.group.origin === link.member) {
-          proposer.enterTerm(raft.term);
+        if (this.#parts.leads && message.group.origin === link.member) {
+          proposer.enterTerm(engine.term);
           proposer.takeRenewals(message.group);
         }
         return;
       case 'clock':
         // A sample from an earlier connection may come from another process of that member.
-        if (this.#options.linkOf(link.member) === link.link) {
+        if (this.#parts.linkOf(link.member) === link.link) {
           contact.received(link.member, message, nowMs);
         }
         return;
       case 'times':
-        if (raft.leader === link.member) {
-          this.#times = { clusterMs: message.clusterMs, wallMs: message.wallMs };
+        if (engine.leader === link.member) {
+          this.#parts.heardTimes = { clusterMs: message.clusterMs, wallMs: message.wallMs };
         }
         return;
       case 'state-hash':
-        this.#options.stateHash(link.member, message);
+        this.#parts.hashChecks.received(link.member, message);
         return;
       case 'gossip':
         if (message.door === LOG_REPAIR) repair.received(link.member, message.payload);
-        else if (!this.#options.gossip(link.member, message.door, message.payload)) {
-          subscribers.gossip(link.member, message.door, message.payload);
-        }
+        else this.#gossip(link.member, message.door, message.payload);
         return;
       default:
         if (inquiry.holds(link.member, message)) return;
         if (repair.holds(link.member, message)) return;
-        if (message.kind === 'append' && this.#options.awaitsSnapshot()) return;
-        if (isSnapshotMessage(message)) this.#options.snapshot(link.member, message);
-        else if (message.from === link.member) raft.step(message);
+        if (message.kind === 'append' && snapshots.replacesLog()) return;
+        if (isSnapshotMessage(message)) snapshots.received(link.member, message);
+        else if (message.from === link.member) engine.step(message);
     }
+  }
+
+  /** The adapters get the topics that no part knows. */
+  #gossip(from: MemberId, topic: string, payload: Uint8Array): void {
+    const { attention, rollCall, positions, membership, subscribers } = this.#parts;
+    const isOwn =
+      attention.received(from, topic, payload) ||
+      this.#lag.received(topic) ||
+      rollCall.received(from, topic, payload) ||
+      positions.gossip(from, topic, payload) ||
+      membership.gossip(from, topic, payload);
+    if (!isOwn) subscribers.gossip(from, topic, payload);
   }
 
   #forward(
@@ -161,24 +168,25 @@ export class PeerInput {
     { run, arrival }: Extract<PeerMessage, { kind: 'forward' }>,
     nowMs: number,
   ): void {
-    const { raft, proposer, send, reset } = this.#options;
-    const leads = this.#options.leads();
-    if (leads && !run.commands.every(this.#options.knows)) {
-      const { member } = link;
-      reset(link, `member ${member} forwarded a command that this version does not know`);
+    const { engine, proposer, leads, machine, outbox, options } = this.#parts;
+    // An unknown command would stop every member that applies it.
+    if (leads && !run.commands.every((command) => machine.knows(command))) {
+      const reason = `member ${link.member} forwarded a command that this version does not know`;
+      options.network.reset(link, reason);
       return;
     }
-    if (leads) proposer.enterTerm(raft.term);
-    const applied = this.#options.applied(run.origin, run.incarnation);
+    if (leads) proposer.enterTerm(engine.term);
+    const sequence = machine.lastSequence(run.origin, run.incarnation);
+    const applied = { index: machine.appliedIndex, sequence };
     const wanted = leads ? proposer.takeRun(link, run, applied, arrival, nowMs) : 0;
     if (leads && wanted === 0) return;
     const { incarnation } = run;
-    send(link.member, { kind: 'forward-refused', incarnation, expected: wanted });
+    outbox.add(link.member, { kind: 'forward-refused', incarnation, expected: wanted });
   }
 
   #refused(link: LinkInfo, incarnation: number, expected: number, nowMs: number): void {
-    const { raft, forwarder } = this.#options;
-    if (incarnation !== forwarder.incarnation || link.member !== raft.leader) return;
+    const { engine, forwarder } = this.#parts;
+    if (incarnation !== forwarder.incarnation || link.member !== engine.leader) return;
     forwarder.refused(expected, nowMs);
   }
 }

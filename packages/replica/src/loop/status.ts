@@ -1,55 +1,55 @@
 import { NO_MEMBER } from '@lockstep/model';
 import type { ReplicaStatus } from '../contract.ts';
-import type { Loop } from './loop.ts';
+import type { Parts } from './parts.ts';
 
-export function statusOf(loop: Loop): ReplicaStatus {
-  const { machine, forwarder, log } = loop;
-  const raft = loop.raft.status();
-  const { voters, votersOutgoing, learners } = raft.configuration;
+export function statusOf(parts: Parts): ReplicaStatus {
+  const { machine, forwarder, log } = parts;
+  const engine = parts.engine.status();
+  const { voters, votersOutgoing, learners } = engine.configuration;
   const members = [...new Set([...voters, ...votersOutgoing, ...learners])];
-  const others = members.filter((id) => id !== raft.id).sort((a, b) => a - b);
-  const progress = new Map(raft.peers.map((peer) => [peer.id, peer]));
+  const others = members.filter((id) => id !== engine.id).sort((a, b) => a - b);
+  const progress = new Map(engine.peers.map((peer) => [peer.id, peer]));
   return {
-    member: raft.id,
+    member: engine.id,
     incarnation: forwarder.incarnation,
-    role: raft.role,
-    leader: raft.leader,
-    term: raft.term,
-    lastIndex: raft.lastIndex,
-    lastTerm: raft.lastTerm ?? 0,
-    commitIndex: raft.commit,
+    role: engine.role,
+    leader: engine.leader,
+    term: engine.term,
+    lastIndex: engine.lastIndex,
+    lastTerm: engine.lastTerm ?? 0,
+    commitIndex: engine.commit,
     appliedIndex: machine.appliedIndex,
     revision: machine.revision,
     logBytes: log.sizeBytes,
     imageBytes: machine.liveBytes,
     pendingCommands: forwarder.pending.count,
-    health: healthOf(loop),
-    diskFull: loop.trust.outOfSpace,
-    stalledMs: loop.progress.stalledMs(machine),
-    scrub: loop.scrubber.status,
-    configuration: raft.configuration,
+    health: healthOf(parts),
+    diskFull: parts.trust.outOfSpace,
+    stalledMs: parts.progress.stalledMs(machine),
+    scrub: parts.scrubber.status,
+    configuration: engine.configuration,
     peers: others.map((id) => ({
       id,
-      connected: loop.isLinked(id),
-      caughtUp: loop.membership.catchUp.has(id),
+      connected: parts.isLinked(id),
+      caughtUp: parts.membership.catchUp.has(id),
       match: progress.get(id)?.match ?? 0,
       state: progress.get(id)?.state ?? 'unknown',
-      snapshotBytes: loop.snapshots?.sentBytes(id),
+      snapshotBytes: parts.snapshots.sentBytes(id),
     })),
   };
 }
 
-function healthOf(loop: Loop): string {
-  const { trust, checkpointLost, pausedFor } = loop;
-  if (loop.stopped) return 'stopped';
+function healthOf(parts: Parts): string {
+  const { trust, checkpointLost, pausedFor } = parts;
+  if (parts.stopped) return 'stopped';
   if (pausedFor !== undefined) return `log is being repaired: ${pausedFor.missing}`;
   if (!trust.mayVote) return 'damaged log';
   if (checkpointLost) return 'image is being replaced';
-  if (loop.scrubber.checkpointDamage !== '')
-    return `damaged image: ${loop.scrubber.checkpointDamage}`;
+  if (parts.scrubber.checkpointDamage !== '')
+    return `damaged image: ${parts.scrubber.checkpointDamage}`;
   if (trust.outOfSpace) return 'out of space';
-  const stalledMs = loop.progress.stalledMs(loop.machine);
+  const stalledMs = parts.progress.stalledMs(parts.machine);
   if (stalledMs === 0) return 'ok';
-  if (loop.raft.leader === NO_MEMBER) return 'no leader';
+  if (parts.engine.leader === NO_MEMBER) return 'no leader';
   return `no write was committed for ${Math.floor(stalledMs / 1000)} s`;
 }

@@ -1,5 +1,6 @@
 import { type BinaryReader, BinaryWriter, type MemberId } from '@lockstep/model';
-import type { Loop } from '../loop/loop.ts';
+import type { Consensus, Host, Peers } from '../host.ts';
+import type { Contact } from './contact.ts';
 import { isVoter } from './next-configuration.ts';
 
 /** Gossip topic on which the leader lists the learners that have caught up. */
@@ -16,50 +17,52 @@ const STATELESS_ELECTIONS = 2;
 /** The leader reports this often per election timeout. A report is valid for one timeout. */
 const REPORTS_PER_ELECTION = 4;
 
+export type CatchUpHost = Host & Consensus & Peers & { readonly contact: Contact };
+
 /**
  * Tracks which learners can be promoted: they have a state, and enough of the log not to delay
  * commits. Only the leader knows, and it gossips the list because any member may be asked.
  */
 export class CatchUp {
-  readonly #loop: Loop;
+  readonly #host: CatchUpHost;
   #reported: { readonly by: MemberId; readonly ids: readonly MemberId[]; readonly atMs: number };
   #reportMs = Number.NEGATIVE_INFINITY;
   /** Members that wait for a state, and when they last said so. */
   readonly #stateless = new Map<MemberId, number>();
 
-  constructor(loop: Loop) {
-    this.#loop = loop;
+  constructor(host: CatchUpHost) {
+    this.#host = host;
     this.#reported = { by: 0, ids: [], atMs: Number.NEGATIVE_INFINITY };
   }
 
   /** By this member's own view if it leads, otherwise by the leader's recent report. */
   has(id: MemberId): boolean {
-    const { leads, raft, nowMs, settings } = this.#loop;
+    const { leads, engine, nowMs, settings } = this.#host;
     if (leads) return this.#caughtUp().includes(id);
     const { by, ids, atMs } = this.#reported;
-    return by === raft.leader && nowMs - atMs < settings.electionMs && ids.includes(id);
+    return by === engine.leader && nowMs - atMs < settings.electionMs && ids.includes(id);
   }
 
   tick(nowMs: number): void {
-    const { settings, configuration } = this.#loop;
+    const { settings, configuration } = this.#host;
     if (configuration.learners.length === 0) return;
     if (nowMs - this.#reportMs < settings.electionMs / REPORTS_PER_ELECTION) return;
     this.#reportMs = nowMs;
     const ids = this.#caughtUp();
     const writer = new BinaryWriter(32).varint(ids.length);
     for (const id of ids) writer.varint(id);
-    this.#loop.gossip(CAUGHT_UP, writer.take());
+    this.#host.gossip(CAUGHT_UP, writer.take());
   }
 
   reported(by: MemberId, reader: BinaryReader): void {
     const ids: MemberId[] = [];
     for (let left = reader.varint(); left > 0; left--) ids.push(reader.varint());
-    this.#reported = { by, ids, atMs: this.#loop.nowMs };
+    this.#reported = { by, ids, atMs: this.#host.nowMs };
   }
 
   /** The member has at most the log, so it knows neither the state nor the members. */
   lacksState(id: MemberId): void {
-    this.#stateless.set(id, this.#loop.nowMs);
+    this.#stateless.set(id, this.#host.nowMs);
   }
 
   /** The member installed the snapshot that this member sent. */
@@ -68,8 +71,8 @@ export class CatchUp {
   }
 
   #caughtUp(): MemberId[] {
-    const { raft, contact, nowMs, settings } = this.#loop;
-    const { peers, lastIndex, configuration } = raft.status();
+    const { engine, contact, nowMs, settings } = this.#host;
+    const { peers, lastIndex, configuration } = engine.status();
     const statelessMs = nowMs - STATELESS_ELECTIONS * settings.electionMs;
     return peers
       .filter(({ id, match, state }) => {

@@ -3,11 +3,12 @@ import {
   type FileError,
   type Incarnation,
   LockstepError,
+  type MemberId,
   probe,
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { CommandOutcome, HelloOutcome } from '@lockstep/state-machine';
-import type { Loop } from '../loop/loop.ts';
+import type { Host, Requests } from '../host.ts';
 import { isMember } from './next-configuration.ts';
 
 /** Hello outcomes that are permanent refusals. */
@@ -17,20 +18,28 @@ const REFUSALS = {
   'too-old': 'SOFTWARE_TOO_OLD',
 } as const satisfies Record<Exclude<HelloOutcome, 'accepted' | 'old'>, ErrorCode>;
 
+interface IncarnationHost extends Host, Requests {
+  readonly configuration: Configuration;
+  readonly membership: { readonly isRemoved: boolean; readonly isDismissed: boolean };
+  readonly positions: {
+    recorded(id: MemberId): Incarnation;
+    checkIncarnation(recorded: Incarnation): void;
+  };
+}
+
 /**
  * Opens this member's incarnation with a `hello`. When the cluster voids it, fails its commands,
  * notifies the adapters so that they close their clients, and starts a new one.
  */
 export class IncarnationKeeper {
-  readonly #loop: Loop;
+  readonly #host: IncarnationHost;
   #renewing = false;
   /** The member's record is gone, but it votes until the configuration changes too. */
   #removed = false;
   #seen: Configuration | undefined;
 
-  constructor(loop: Loop) {
-    this.#loop = loop;
-    loop.expired = (incarnation) => this.#expired(incarnation);
+  constructor(host: IncarnationHost) {
+    this.#host = host;
   }
 
   /** While a new incarnation is being written no command can be numbered. */
@@ -40,22 +49,22 @@ export class IncarnationKeeper {
 
   /** Stops a removed member once the cluster no longer needs it. */
   afterIteration(): void {
-    const { configuration, membership } = this.#loop;
+    const { configuration, membership } = this.#host;
     // The tombstone precedes the configuration change, so checking on a change is enough.
     const tombstone = configuration !== this.#seen && membership.isRemoved;
     this.#seen = configuration;
     if (!tombstone && !membership.isDismissed && !(this.#removed && !this.#counts)) return;
-    this.#loop.fatal(new LockstepError('MEMBER_REMOVED'));
+    this.#host.fatal(new LockstepError('MEMBER_REMOVED'));
   }
 
   /** True while others may need this member's vote or log. */
   get #counts(): boolean {
-    const { configuration, settings } = this.#loop;
+    const { configuration, settings } = this.#host;
     return isMember(configuration, settings.member);
   }
 
   hello(): void {
-    const { forwarder, options } = this.#loop;
+    const { forwarder, options } = this.#host;
     const { incarnation } = forwarder;
     const waiter = {
       applied: (outcome: CommandOutcome) => this.#greeted(incarnation, outcome),
@@ -64,20 +73,20 @@ export class IncarnationKeeper {
     };
     // No deadline: no command of this member applies before its hello.
     forwarder.submit(options.hello(incarnation), waiter, Number.POSITIVE_INFINITY);
-    this.#loop.wake();
+    this.#host.wake();
   }
 
   #greeted(incarnation: Incarnation, outcome: CommandOutcome): void {
     const answer = outcome.kind === 'done' ? (outcome.result as HelloOutcome) : 'old';
     if (answer === 'accepted') return;
-    if (answer === 'old') this.#expired(incarnation);
+    if (answer === 'old') this.expired(incarnation);
     else if (answer === 'unknown-member' && this.#counts) this.#endCommands();
-    else this.#loop.fatal(new LockstepError(REFUSALS[answer]));
+    else this.#host.fatal(new LockstepError(REFUSALS[answer]));
   }
 
   /** The member's record is gone for good, so resent commands would be voided endlessly. */
   #endCommands(): void {
-    const { forwarder, renewals, subscribers } = this.#loop;
+    const { forwarder, renewals, subscribers } = this.#host;
     probe('removed member still votes');
     this.#removed = true;
     forwarder.end();
@@ -85,10 +94,11 @@ export class IncarnationKeeper {
     subscribers.changed();
   }
 
-  #expired(incarnation: Incarnation): void {
-    const { forwarder, options } = this.#loop;
+  /** The cluster has ended this incarnation, and no longer applies its commands. */
+  expired(incarnation: Incarnation): void {
+    const { forwarder, options } = this.#host;
     if (this.#renewing || this.#removed || incarnation !== forwarder.incarnation) return;
-    const { positions, settings } = this.#loop;
+    const { positions, settings } = this.#host;
     positions.checkIncarnation(positions.recorded(settings.member));
     this.#renewing = true;
     probe('incarnation expired');
@@ -97,19 +107,19 @@ export class IncarnationKeeper {
   }
 
   #renewed(error: FileError | undefined, next: Incarnation): void {
-    const loop = this.#loop;
-    if (loop.stopped) return;
+    const host = this.#host;
+    if (host.stopped) return;
     if (error !== undefined) {
-      loop.fatal(new Error(`incarnation cannot be written: ${error.message}`));
+      host.fatal(new Error(`incarnation cannot be written: ${error.message}`));
       return;
     }
     // Notified adapters may submit at once, and the hello must get the first sequence.
-    loop.forwarder.restart(next, (cleanUps) => {
+    host.forwarder.restart(next, (cleanUps) => {
       this.hello();
-      for (const command of cleanUps) loop.forwarder.cleanUp(command);
+      for (const command of cleanUps) host.forwarder.cleanUp(command);
     });
     this.#renewing = false;
-    loop.renewals.abandon('NOT_READY', next);
-    loop.subscribers.changed();
+    host.renewals.abandon('NOT_READY', next);
+    host.subscribers.changed();
   }
 }

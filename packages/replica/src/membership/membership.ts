@@ -15,8 +15,8 @@ import { SINCE } from '@lockstep/model/internal';
 import type { Configuration } from '@lockstep/raft';
 import { hasStarted } from '@lockstep/state-machine';
 import { readConfiguration, writeConfiguration } from '../checkpoint/configuration-format.ts';
-import type { Loop } from '../loop/loop.ts';
-import { CAUGHT_UP, CatchUp } from './catch-up.ts';
+import type { Data } from '../host.ts';
+import { CAUGHT_UP, CatchUp, type CatchUpHost } from './catch-up.ts';
 import { isMember, isVoter, nextConfiguration } from './next-configuration.ts';
 
 /** Prefix of the replica's own gossip topics. No adapter's topic begins with it. */
@@ -34,6 +34,10 @@ const FAREWELL_ELECTIONS = 10;
 /** Transfers that a leaving leader attempts before it changes the configuration. */
 const TRANSFERS_MAX = 3;
 
+interface MembershipHost extends CatchUpHost, Data {
+  readonly transfers: { begin(to: MemberId, deadlineMs: number, done: () => void): void };
+}
+
 /**
  * Membership follows the replicated member records: adding, promoting or removing a
  * member is a command like any other; the leader then moves raft's configuration towards the
@@ -41,7 +45,7 @@ const TRANSFERS_MAX = 3;
  */
 export class MembershipKeeper {
   readonly catchUp: CatchUp;
-  readonly #loop: Loop;
+  readonly #host: MembershipHost;
   /**
    * Each member's last known address. A voter is needed until its removal is applied, but its
    * record, which holds the address, is deleted earlier.
@@ -58,9 +62,9 @@ export class MembershipKeeper {
   #isTransferring = false;
   #waits = '';
 
-  constructor(loop: Loop) {
-    this.#loop = loop;
-    this.catchUp = new CatchUp(loop);
+  constructor(host: MembershipHost) {
+    this.#host = host;
+    this.catchUp = new CatchUp(host);
   }
 
   /** Another member has applied this member's removal and reported it. */
@@ -70,26 +74,26 @@ export class MembershipKeeper {
 
   /** This member's tombstone is applied, and it has left the configuration. */
   get isRemoved(): boolean {
-    const { configuration, settings, machine } = this.#loop;
+    const { configuration, settings, machine } = this.#host;
     if (isMember(configuration, settings.member)) return false;
     return machine.removedMembers().some(({ id }) => id === settings.member);
   }
 
   /** Once per tick: a record's address may change without a change of configuration. */
   follow(nowMs: number): void {
-    if (nowMs - this.#followedMs < this.#loop.settings.electionMs) return;
+    if (nowMs - this.#followedMs < this.#host.settings.electionMs) return;
     this.#followedMs = nowMs;
     this.#introduce();
-    if (this.#loop.checkpointLost) this.#loop.gossip(STATELESS, new Uint8Array());
+    if (this.#host.checkpointLost) this.#host.gossip(STATELESS, new Uint8Array());
     this.#sayFarewell(nowMs);
-    this.updatePeers(this.#loop.configuration);
+    this.updatePeers(this.#host.configuration);
   }
 
   /** Reports a missing state first, before the peer can conclude that this member has caught up. */
   linkUp(id: MemberId): void {
     const payload = new Uint8Array();
-    if (this.#loop.checkpointLost) {
-      this.#loop.outbox.add(id, { kind: 'gossip', door: STATELESS, payload });
+    if (this.#host.checkpointLost) {
+      this.#host.outbox.add(id, { kind: 'gossip', door: STATELESS, payload });
     }
   }
 
@@ -98,20 +102,20 @@ export class MembershipKeeper {
    * refuse its connection, and so would never learn of the change that added it.
    */
   #introduce(): void {
-    const { raft, settings } = this.#loop;
-    const address = this.#addresses.get(raft.leader)?.address;
-    if (raft.leader === settings.member || address === undefined) return;
-    const writer = new BinaryWriter(64).varint(raft.leader).bytes(utf8Bytes(address));
-    this.#loop.gossip(INTRODUCTIONS, writer.take());
+    const { engine, settings } = this.#host;
+    const address = this.#addresses.get(engine.leader)?.address;
+    if (engine.leader === settings.member || address === undefined) return;
+    const writer = new BinaryWriter(64).varint(engine.leader).bytes(utf8Bytes(address));
+    this.#host.gossip(INTRODUCTIONS, writer.take());
   }
 
   /** A removed member may never get the entry that removes it, since replication to it stops. */
   #sayFarewell(nowMs: number): void {
     for (const [id, untilMs] of this.#leaving) {
-      if (nowMs >= untilMs || !this.#loop.isLinked(id)) this.#leaving.delete(id);
+      if (nowMs >= untilMs || !this.#host.isLinked(id)) this.#leaving.delete(id);
       else {
         const payload = new BinaryWriter(8).varint(id).take();
-        this.#loop.outbox.add(id, { kind: 'gossip', door: FAREWELL, payload });
+        this.#host.outbox.add(id, { kind: 'gossip', door: FAREWELL, payload });
       }
     }
   }
@@ -123,13 +127,13 @@ export class MembershipKeeper {
       this.#reported(from, topic, new BinaryReader(payload));
     } catch (error) {
       if (!(error instanceof BinaryFormatError)) throw error;
-      this.#loop.options.log?.(`gossip ${topic} of member ${from} is malformed: ${error.message}`);
+      this.#host.options.log?.(`gossip ${topic} of member ${from} is malformed: ${error.message}`);
     }
     return true;
   }
 
   #reported(from: MemberId, topic: string, reader: BinaryReader): void {
-    const { member } = this.#loop.settings;
+    const { member } = this.#host.settings;
     if (topic === CAUGHT_UP) this.catchUp.reported(from, reader);
     else if (topic === STATELESS) this.catchUp.lacksState(from);
     else if (topic === FAREWELL) this.#dismissed ||= reader.varint() === member;
@@ -142,7 +146,7 @@ export class MembershipKeeper {
   /** Once per tick while leading; raft refuses while an earlier change is not applied. */
   tick(nowMs: number): void {
     this.catchUp.tick(nowMs);
-    const { configuration, machine, settings } = this.#loop;
+    const { configuration, machine, settings } = this.#host;
     const records = machine.members();
     const started = new Set(records.filter(hasStarted).map(({ id }) => id));
     const next = nextConfiguration(
@@ -164,7 +168,7 @@ export class MembershipKeeper {
    * configuration that cannot commit anything itself.
    */
   #isSound(next: Configuration, nowMs: number): boolean {
-    const { contact, settings, configuration, options } = this.#loop;
+    const { contact, settings, configuration, options } = this.#host;
     if (next.voters.every((id) => configuration.voters.includes(id))) {
       if (next.voters.length >= configuration.voters.length) return true;
     }
@@ -188,8 +192,8 @@ export class MembershipKeeper {
   /** A leaving leader first transfers leadership to a remaining voter. True while it does. */
   #transfersFirst(next: Configuration, nowMs: number): boolean {
     if (this.#isTransferring) return true;
-    const { raft, transfers, options, settings } = this.#loop;
-    const candidates = raft
+    const { engine, transfers, options, settings } = this.#host;
+    const candidates = engine
       .status()
       .peers.filter(({ id, recentlyActive }) => recentlyActive && next.voters.includes(id))
       .sort((a, b) => b.match - a.match);
@@ -197,7 +201,7 @@ export class MembershipKeeper {
     // Raft also transfers leadership away from a non-voter, but later.
     if (target === undefined || this.#transferAttempts >= TRANSFERS_MAX) return false;
     probe('a leader to be removed hands over');
-    const successor = this.#loop.nameOf(target.id);
+    const successor = this.#host.nameOf(target.id);
     options.log?.(`leaving the cluster: transferring leadership to ${successor}`, 'leader');
     this.#transferAttempts += 1;
     this.#isTransferring = true;
@@ -208,11 +212,11 @@ export class MembershipKeeper {
   }
 
   #propose(next: Configuration): void {
-    const { raft, leaderTimes } = this.#loop;
+    const { engine, leaderTimes } = this.#host;
     const writer = new BinaryWriter(64);
     writeConfiguration(writer, next);
     const { clusterMs: time, wallMs: wall } = leaderTimes;
-    const result = raft.proposeConfiguration(
+    const result = engine.proposeConfiguration(
       encodeEntry({
         kind: EntryKind.Configuration,
         time,
@@ -229,8 +233,8 @@ export class MembershipKeeper {
 
   /** Applies a Configuration entry to Raft, and returns the new configuration. */
   configured(change: Uint8Array): Configuration {
-    const { raft, compaction, machine, options } = this.#loop;
-    const configuration = raft.applyConfiguration({
+    const { engine, compaction, machine, options } = this.#host;
+    const configuration = engine.applyConfiguration({
       configuration: readConfiguration(new BinaryReader(change)),
     });
     compaction.configured(machine.appliedIndex, configuration);
@@ -246,12 +250,12 @@ export class MembershipKeeper {
   }
 
   #names(members: readonly MemberId[]): string {
-    return members.map((id) => this.#loop.nameOf(id)).join(', ');
+    return members.map((id) => this.#host.nameOf(id)).join(', ');
   }
 
   /** Connects to all members of the configuration, at the addresses in their records. */
   updatePeers(configuration: Configuration): void {
-    const { options, machine, settings } = this.#loop;
+    const { options, machine, settings } = this.#host;
     const addresses = this.#addresses;
     for (const peer of options.peers) if (!addresses.has(peer.id)) addresses.set(peer.id, peer);
     for (const { id, peerAddress, peerAddressIsHint } of machine.members()) {
@@ -263,7 +267,7 @@ export class MembershipKeeper {
     members.delete(settings.member);
     this.#keepLeaving(members);
     const introduced = this.#introduced;
-    const { leader } = this.#loop.raft;
+    const { leader } = this.#host.engine;
     if (introduced !== undefined && (leader === NO_MEMBER || leader === introduced.id)) {
       members.add(introduced.id);
       if (!addresses.has(introduced.id)) addresses.set(introduced.id, introduced);
@@ -274,10 +278,10 @@ export class MembershipKeeper {
 
   /** Keeps leaving members connected until notified, unless another member has their address. */
   #keepLeaving(members: Set<MemberId>): void {
-    const { nowMs, settings } = this.#loop;
+    const { nowMs, settings } = this.#host;
     const untilMs = nowMs + FAREWELL_ELECTIONS * settings.electionMs;
     for (const id of this.#peers) {
-      if (!members.has(id) && this.#loop.isLinked(id)) this.#leaving.set(id, untilMs);
+      if (!members.has(id) && this.#host.isLinked(id)) this.#leaving.set(id, untilMs);
     }
     this.#peers = new Set(members);
     const taken = new Set([...members].map((id) => this.#addresses.get(id)?.address));

@@ -1,10 +1,12 @@
 import { type MemberId, NO_MEMBER, probe } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { StateHash } from '@lockstep/transport';
-import type { Loop } from '../loop/loop.ts';
+import type { Consensus, Data, Host, Peers } from '../host.ts';
 
 /** Samples kept per member, so that a lagging member's still overlap with the others'. */
 const SAMPLES_KEPT = 8;
+
+type HashHost = Host & Consensus & Peers & Pick<Data, 'machine'>;
 
 /**
  * Compares state hashes through the log. Every member samples its hash at fixed indexes and reports
@@ -12,7 +14,7 @@ const SAMPLES_KEPT = 8;
  * own differs, so that a diverged member stops and never the majority.
  */
 export class HashChecks {
-  readonly #loop: Loop;
+  readonly #host: HashHost;
   readonly #samples = new Map<MemberId, StateHash[]>();
   #own: StateHash | undefined;
   /** Identifies the last report, so that it is sent once per leader and connection. */
@@ -20,14 +22,14 @@ export class HashChecks {
   #checkedIndex = 0;
   #disputedIndex = 0;
 
-  constructor(loop: Loop) {
-    this.#loop = loop;
+  constructor(host: HashHost) {
+    this.#host = host;
   }
 
   applied(index: number): void {
-    if (index % this.#loop.settings.hashCheckEntries !== 0) return;
-    this.#own = { kind: 'state-hash', index, hash: this.#loop.machine.stateHash() };
-    this.received(this.#loop.settings.member, this.#own);
+    if (index % this.#host.settings.hashCheckEntries !== 0) return;
+    this.#own = { kind: 'state-hash', index, hash: this.#host.machine.stateHash() };
+    this.received(this.#host.settings.member, this.#own);
   }
 
   /** Followers keep samples too, since they may become leader. */
@@ -39,10 +41,10 @@ export class HashChecks {
 
   /** A follower reports its sample. A leader returns a hash check command if one is due. */
   tick(): Uint8Array | undefined {
-    const { raft, options, leads } = this.#loop;
+    const { engine, options, leads } = this.#host;
     if (options.hashCheck === undefined || this.#own === undefined) return undefined;
     if (!leads) {
-      this.#report(raft.leader, this.#own);
+      this.#report(engine.leader, this.#own);
       return undefined;
     }
     const agreed = this.#agreed();
@@ -52,16 +54,16 @@ export class HashChecks {
   }
 
   #report(leader: MemberId, own: StateHash): void {
-    if (leader === NO_MEMBER || !this.#loop.isLinked(leader)) return;
-    const reported = `${leader} ${this.#loop.linkOf(leader)} ${own.index} ${own.hash}`;
+    if (leader === NO_MEMBER || !this.#host.isLinked(leader)) return;
+    const reported = `${leader} ${this.#host.linkOf(leader)} ${own.index} ${own.hash}`;
     if (reported === this.#reported) return;
     this.#reported = reported;
-    this.#loop.outbox.add(leader, own);
+    this.#host.outbox.add(leader, own);
   }
 
   /** The newest index, not checked yet, for which one hash has a majority. */
   #agreed(): StateHash | undefined {
-    const { configuration } = this.#loop;
+    const { configuration } = this.#host;
     for (const { index } of this.#own === undefined ? [] : this.#indexes()) {
       const hashes = this.#hashesAt(index);
       for (const hash of new Set(hashes.values())) {
@@ -75,7 +77,7 @@ export class HashChecks {
   }
 
   #indexes(): StateHash[] {
-    const own = this.#samples.get(this.#loop.settings.member) ?? [];
+    const own = this.#samples.get(this.#host.settings.member) ?? [];
     return own.filter(({ index }) => index > this.#checkedIndex).reverse();
   }
 
@@ -97,7 +99,7 @@ export class HashChecks {
     this.#disputedIndex = index;
     const said = [...hashes].map(([id, hash]) => `member ${id} has ${hash}`).join(', ');
     probe('state hashes in dispute');
-    this.#loop.options.log?.(
+    this.#host.options.log?.(
       `STATE DIVERGES at index ${index} and no majority agrees: ${said}; no member was stopped`,
     );
   }

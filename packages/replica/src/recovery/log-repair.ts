@@ -11,7 +11,7 @@ import {
 import type { Entry, Message } from '@lockstep/raft';
 import type { Salvage } from '@lockstep/storage';
 import type { SnapshotMessage } from '@lockstep/transport';
-import type { Loop } from '../loop/loop.ts';
+import type { Consensus, Host, Peers } from '../host.ts';
 import { isOnlyVoter } from '../membership/next-configuration.ts';
 import {
   decodeRepair,
@@ -43,6 +43,8 @@ export function gapIn({ entries, last }: Salvage, from: Index): Gap | undefined 
   return { first, last: end };
 }
 
+type RepairHost = Host & Consensus & Peers;
+
 /**
  * Repairs a log that is damaged in the middle (protocol-aware recovery, FAST'18). Lost entries that
  * the checkpoint does not cover are fetched from members that certainly had the same log.
@@ -52,7 +54,7 @@ export function gapIn({ entries, last }: Salvage, from: Index): Gap | undefined 
  * waits, and stops once every voter has reported them lost.
  */
 export class LogRepair {
-  readonly #loop: Loop;
+  readonly #host: RepairHost;
   readonly #recovered: Recovered;
   readonly #responder: RepairResponder;
   /** Grows as peers supply entries. Undefined if there is nothing left to repair. */
@@ -65,8 +67,8 @@ export class LogRepair {
   #askedMs = Number.NEGATIVE_INFINITY;
   #movedMs: number;
 
-  constructor(loop: Loop, recovered: Recovered) {
-    this.#loop = loop;
+  constructor(host: RepairHost, recovered: Recovered) {
+    this.#host = host;
     this.#recovered = recovered;
     const { salvage } = recovered.logState;
     const checkpoint = (recovered.installed ?? recovered.position).index;
@@ -75,7 +77,7 @@ export class LogRepair {
     // Entries that the checkpoint covers are not needed.
     const isNeeded = salvage !== undefined && salvage.last > checkpoint;
     this.#salvage = isNeeded ? { ...salvage, entries: this.#entries } : undefined;
-    this.#movedMs = loop.nowMs;
+    this.#movedMs = host.nowMs;
     this.#responder = new RepairResponder(recovered.log, () => this.#salvage);
   }
 
@@ -102,7 +104,7 @@ export class LogRepair {
 
   /** Once per tick while pending. */
   tick(nowMs: number): void {
-    const { electionMs } = this.#loop.settings;
+    const { electionMs } = this.#host.settings;
     if (this.#hasGivenUp(nowMs)) return;
     if (nowMs - this.#askedMs < electionMs / 2) return;
     this.#ask();
@@ -119,8 +121,8 @@ export class LogRepair {
    * from its checkpoint or by applying its log that the other voters were removed.
    */
   checkCampaign(): void {
-    const { raft, configuration, settings } = this.#loop;
-    if (raft.role !== 'candidate' || !isOnlyVoter(configuration, settings.member)) return;
+    const { engine, configuration, settings } = this.#host;
+    if (engine.role !== 'candidate' || !isOnlyVoter(configuration, settings.member)) return;
     const { file = '?', offset = 0, reason = '?' } = this.#recovered.logState.damage ?? {};
     throw new LockstepError('LOG_DAMAGED', file, offset, reason);
   }
@@ -133,10 +135,10 @@ export class LogRepair {
       return false;
     }
     if (message.kind !== 'append' && message.kind !== 'heartbeat') return true;
-    const { raft, outbox, nowMs } = this.#loop;
-    if (message.term < raft.term) {
+    const { engine, outbox, nowMs } = this.#host;
+    if (message.term < engine.term) {
       // Answer as Raft would, so that a stale leader learns of the later term and steps down.
-      const answer = { from: message.to, to: from, term: raft.term, readRound: 0 };
+      const answer = { from: message.to, to: from, term: engine.term, readRound: 0 };
       outbox.add(from, { kind: 'heartbeat-response', ...answer });
     } else if (this.#leader !== from) {
       this.#leader = from;
@@ -171,10 +173,10 @@ export class LogRepair {
 
   /** Asks every member, or only the one that is known to have entries. */
   #ask(supplier?: MemberId): void {
-    this.#askedMs = this.#loop.nowMs;
+    this.#askedMs = this.#host.nowMs;
     const gap = this.#gap;
     if (gap === undefined) return;
-    const { voters, votersOutgoing, learners } = this.#loop.configuration;
+    const { voters, votersOutgoing, learners } = this.#host.configuration;
     const request = {
       kind: 'request' as const,
       ...gap,
@@ -184,13 +186,13 @@ export class LogRepair {
     const payload = encodeRepair(request);
     const asked = supplier === undefined ? [...voters, ...votersOutgoing, ...learners] : [supplier];
     for (const id of new Set(asked)) {
-      if (id !== this.#loop.settings.member && this.#loop.isLinked(id)) this.#send(id, payload);
+      if (id !== this.#host.settings.member && this.#host.isLinked(id)) this.#send(id, payload);
     }
   }
 
   #send(to: MemberId, payload: Uint8Array): void {
-    this.#loop.outbox.add(to, { kind: 'gossip', door: LOG_REPAIR, payload });
-    this.#loop.wake();
+    this.#host.outbox.add(to, { kind: 'gossip', door: LOG_REPAIR, payload });
+    this.#host.wake();
   }
 
   #termAt(index: Index): Term | undefined {
@@ -223,7 +225,7 @@ export class LogRepair {
     const gap = this.#gap;
     if (gap === undefined || answer.first !== gap.first || answer.last !== gap.last) return;
     const lowest = this.#termAt(gap.first - 1) ?? 0;
-    const highest = this.#termAt(gap.last + 1) ?? this.#loop.raft.term;
+    const highest = this.#termAt(gap.last + 1) ?? this.#host.engine.term;
     const isPossible = answer.entries.every(
       ({ index, term }) =>
         index >= gap.first && index <= gap.last && term >= lowest && term <= highest,
@@ -243,14 +245,14 @@ export class LogRepair {
       `member ${from} sent ${answer.entries.length} of entries ${gap.first} to ${gap.last}`,
     );
     this.#answers.clear();
-    this.#movedMs = this.#loop.nowMs;
+    this.#movedMs = this.#host.nowMs;
     if (this.#gap === undefined) this.#finish();
     else this.#ask(from);
   }
 
   /** Lets the leader replace entries that no peer has. Without a leader, stops if all lack them. */
   #hasGivenUp(nowMs: number): boolean {
-    const { settings, configuration } = this.#loop;
+    const { settings, configuration } = this.#host;
     const isLate = nowMs - this.#movedMs > PATIENCE_ELECTIONS * settings.electionMs;
     if (this.#leader !== NO_MEMBER) {
       const answer = this.#answers.get(this.#leader);
@@ -276,20 +278,20 @@ export class LogRepair {
     const said = others.map((id) => `member ${id}: ${this.#answers.get(id)?.reason}`).join(', ');
     const { first, last } = this.#gap!;
     probe('lost log entries are nowhere');
-    this.#loop.fatal(new LockstepError('LOG_LOST', first, last, file, offset, reason, said));
+    this.#host.fatal(new LockstepError('LOG_LOST', first, last, file, offset, reason, said));
   }
 
   /** Restores the entries. One record, the first after the damage, makes the repair durable. */
   #finish(): void {
-    const { raft } = this.#loop;
+    const { engine } = this.#host;
     const salvage = this.#salvage!;
     this.#salvage = undefined;
     this.#release(salvage);
     const entries: Entry[] = [];
-    for (let index = Math.max(this.#start, raft.commit + 1); index <= salvage.last; index++) {
+    for (let index = Math.max(this.#start, engine.commit + 1); index <= salvage.last; index++) {
       entries.push(this.#entries.get(index)!);
     }
-    raft.restore(entries);
+    engine.restore(entries);
     this.#entries.clear();
     probe('log repaired');
     this.#say(`entries ${this.#start} to ${salvage.last} are repaired`);
@@ -302,8 +304,8 @@ export class LogRepair {
       trust.mayVote = true;
       log.repaired();
     }
-    if (installed !== undefined) this.#loop.raft.snapshotInstalled(installed);
-    this.#loop.wake();
+    if (installed !== undefined) this.#host.engine.snapshotInstalled(installed);
+    this.#host.wake();
   }
 
   /** Discards everything after the damage. The leader's log replaces it. */
@@ -316,6 +318,6 @@ export class LogRepair {
   }
 
   #say(text: string): void {
-    this.#loop.options.log?.(`log repair: ${text}`);
+    this.#host.options.log?.(`log repair: ${text}`);
   }
 }

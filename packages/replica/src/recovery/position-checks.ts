@@ -10,12 +10,10 @@ import {
   probe,
   type Random,
 } from '@lockstep/model';
-import type { Contradiction, HardState, Raft } from '@lockstep/raft';
-import type { StateMachine } from '@lockstep/state-machine';
-import type { LogState, LogStore } from '@lockstep/storage';
+import type { Contradiction, HardState } from '@lockstep/raft';
+import type { LogState } from '@lockstep/storage';
 import type { PeerMessage } from '@lockstep/transport';
-import type { Settings } from '../options.ts';
-import type { Forwarder } from '../requests/forwarder.ts';
+import type { Consensus, Data, Host, Peers, Requests } from '../host.ts';
 import {
   DIVERGED,
   type EntryId,
@@ -30,20 +28,6 @@ import {
 } from './position-message.ts';
 
 /** The parts of the loop that the checks use. */
-export interface PositionHost {
-  readonly settings: Settings;
-  readonly raft: Raft;
-  readonly log: LogStore;
-  readonly machine: StateMachine;
-  readonly trust: { readonly mayVote: boolean };
-  readonly forwarder: Forwarder;
-  readonly applier: { readonly midEntry: boolean };
-  readonly options: { readonly log?: (text: string) => void };
-  readonly outbox: {
-    add(to: MemberId, message: PeerMessage): void;
-    addFirst(to: MemberId, message: PeerMessage): void;
-  };
-}
 
 /** State of the current connection to one peer. */
 class Connection {
@@ -70,6 +54,8 @@ class Connection {
 }
 
 const NO_ENTRY: EntryId = { index: 0, term: 0, time: 0, wall: 0 };
+
+type PositionHost = Host & Consensus & Data & Pick<Peers, 'outbox'> & Pick<Requests, 'forwarder'>;
 
 /**
  * Stops a member whose data directory went back in time, or whose history is not the leader's.
@@ -170,13 +156,13 @@ export class PositionChecks {
 
   /** Runs before each apply: a lost vote allows two leaders in a term, which Raft cannot see. */
   compareHistories(): void {
-    const { raft, outbox } = this.#host;
+    const { engine, outbox } = this.#host;
     for (const [peer, connection] of this.#connections) {
-      if (raft.role !== 'leader' && raft.leader !== peer) continue;
+      if (engine.role !== 'leader' && engine.leader !== peer) continue;
       this.#compare(connection);
       const index = connection.divergedAt;
       if (index === 0) continue;
-      if (raft.leader === peer) throw diverged(index, peer);
+      if (engine.leader === peer) throw diverged(index, peer);
       if (connection.isVerdictSent) continue;
       connection.isVerdictSent = true;
       outbox.add(peer, gossip(DIVERGED, new BinaryWriter(8).varint(index).take()));

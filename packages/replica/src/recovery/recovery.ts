@@ -15,17 +15,11 @@ import {
 } from '@lockstep/storage';
 import { type LoadOutcome, loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
 import { type CheckpointPosition, CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
+import type { Trust } from '../host.ts';
 import { holdsWholeHistory } from '../log/opened-log.ts';
 import { isOnlyVoter } from '../membership/next-configuration.ts';
 import type { ReplicaOptions, Settings } from '../options.ts';
 import { gapIn } from './log-repair.ts';
-
-/** Restrictions on this member after disk trouble. */
-export interface Trust {
-  /** The log is intact or has caught up. Otherwise this member's vote is only conditional. */
-  mayVote: boolean;
-  outOfSpace: boolean;
-}
 
 /** Late-bound: the loop exists only after recovery. */
 export interface RecoveryHandlers extends LogStoreHandlers {

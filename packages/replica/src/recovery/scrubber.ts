@@ -8,7 +8,8 @@ import {
 import type { LogStoreHandlers } from '@lockstep/storage';
 import { CHECKPOINT_DAMAGED } from '@lockstep/storage';
 import { POSITION_KEY } from '../checkpoint/checkpoint-writer.ts';
-import type { Loop } from '../loop/loop.ts';
+import type { Consensus, Data, Host } from '../host.ts';
+import type { LeaderTransfers } from '../leader/leader-transfer.ts';
 
 /** Bytes per read. A pause after each read keeps the rate. */
 const STEP_BYTES = 64 * 1024;
@@ -22,13 +23,20 @@ export interface ScrubStatus {
 
 type LogDamage = Parameters<NonNullable<LogStoreHandlers['damaged']>>[0];
 
+interface ScrubberHost extends Host, Consensus, Data {
+  readonly repair: { readonly pending: boolean };
+  readonly snapshots: { readonly keepFrom: number };
+  readonly transfers: LeaderTransfers;
+  discardCheckpoint(): void;
+}
+
 /**
  * Rereads and verifies the log and checkpoint at a bounded rate, to find damage while peers still
  * have the data. A damaged part of the log is dropped once the checkpoint covers it. A damaged
  * checkpoint is fetched from the leader; a leader transfers leadership first.
  */
 export class Scrubber {
-  readonly #loop: Loop;
+  readonly #host: ScrubberHost;
   #part: 'none' | 'log' | 'checkpoint' = 'none';
   #isReading = false;
   #nextMs: number;
@@ -40,9 +48,9 @@ export class Scrubber {
   #bytes = 0;
   #damages = 0;
 
-  constructor(loop: Loop) {
-    this.#loop = loop;
-    this.#nextMs = loop.nowMs + loop.settings.scrubIntervalMs;
+  constructor(host: ScrubberHost) {
+    this.#host = host;
+    this.#nextMs = host.nowMs + host.settings.scrubIntervalMs;
   }
 
   get status(): ScrubStatus {
@@ -55,7 +63,7 @@ export class Scrubber {
   }
 
   tick(nowMs: number): void {
-    const { settings, checkpointLost, repair, trust } = this.#loop;
+    const { settings, checkpointLost, repair, trust } = this.#host;
     if (this.#checkpointDamage !== '') this.#replaceCheckpoint(nowMs);
     if (settings.scrubBytesPerSecond === 0 || this.#isReading || nowMs < this.#nextMs) return;
     if (checkpointLost || repair.pending || trust.outOfSpace) return;
@@ -66,7 +74,7 @@ export class Scrubber {
         return;
       case 'log':
         this.#isReading = true;
-        this.#loop.log.scrub(STEP_BYTES, (bytes) => this.#stepped(bytes, 'checkpoint'));
+        this.#host.log.scrub(STEP_BYTES, (bytes) => this.#stepped(bytes, 'checkpoint'));
         return;
       case 'checkpoint':
         this.#isReading = true;
@@ -82,15 +90,15 @@ export class Scrubber {
   logDamaged({ file, offset, reason, last }: LogDamage): void {
     probe('scrubbing found damage in the log');
     this.#damages += 1;
-    const { snapshots, compaction, options } = this.#loop;
+    const { snapshots, compaction, options } = this.#host;
     options.log?.(`${file} is damaged at offset ${offset}: ${reason}; the checkpoint replaces it`);
-    compaction.giveUp(last, snapshots?.keepFrom ?? Number.POSITIVE_INFINITY);
+    compaction.giveUp(last, snapshots.keepFrom);
   }
 
   #stepped(bytes: number, next: 'checkpoint' | 'none'): void {
     this.#isReading = false;
-    if (this.#loop.stopped) return;
-    const { nowMs, settings } = this.#loop;
+    if (this.#host.stopped) return;
+    const { nowMs, settings } = this.#host;
     this.#bytes += bytes;
     this.#nextMs = nowMs + (bytes * 1000) / settings.scrubBytesPerSecond;
     if (bytes > 0) return;
@@ -101,13 +109,13 @@ export class Scrubber {
   }
 
   #stepCheckpoint(): void {
-    const { store } = this.#loop.writer;
+    const { store } = this.#host.writer;
     if (this.#store !== store) this.#endCheckpoint();
     this.#store = store;
     this.#snapshot ??= store.snapshot();
     this.#snapshot.next(STEP_BYTES, (error, records) => {
       // Another checkpoint is active now, and was verified when it was loaded.
-      if (this.#loop.stopped || this.#loop.writer.store !== store) {
+      if (this.#host.stopped || this.#host.writer.store !== store) {
         this.#endRound();
         return;
       }
@@ -115,7 +123,7 @@ export class Scrubber {
       try {
         for (const { key, value } of records) {
           bytes += key.length + value.length;
-          if (key.length !== POSITION_KEY.length) this.#loop.machine.checkRow(key, value);
+          if (key.length !== POSITION_KEY.length) this.#host.machine.checkRow(key, value);
         }
       } catch (thrown) {
         if (!(thrown instanceof InvariantError || thrown instanceof BinaryFormatError))
@@ -144,22 +152,22 @@ export class Scrubber {
     probe('scrubbing found damage in the image');
     this.#damages += 1;
     this.#checkpointDamage = reason;
-    this.#loop.options.log?.(`the checkpoint is damaged: ${reason}`);
+    this.#host.options.log?.(`the checkpoint is damaged: ${reason}`);
     this.#endRound();
   }
 
   /** Memory has the live state but not the history, so the whole checkpoint must be fetched. */
   #replaceCheckpoint(nowMs: number): void {
-    const loop = this.#loop;
-    const { voters } = loop.configuration;
+    const host = this.#host;
+    const { voters } = host.configuration;
     // A sole voter can only report the damage. Its next start would refuse the checkpoint.
-    if (voters.every((id) => id === loop.settings.member)) return;
-    if (loop.leads) {
-      loop.transfers.volunteer(nowMs, loop.settings.electionMs);
+    if (voters.every((id) => id === host.settings.member)) return;
+    if (host.leads) {
+      host.transfers.volunteer(nowMs, host.settings.electionMs);
       return;
     }
     this.#checkpointDamage = '';
-    loop.discardCheckpoint();
-    loop.applier.hold(true);
+    host.discardCheckpoint();
+    host.applier.hold(true);
   }
 }

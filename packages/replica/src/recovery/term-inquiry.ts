@@ -1,23 +1,15 @@
-import { type Incarnation, type MemberId, probe, type Term } from '@lockstep/model';
-import type { Configuration, RecoveringRaft } from '@lockstep/raft';
+import { type MemberId, probe, type Term } from '@lockstep/model';
 import type { PeerMessage } from '@lockstep/transport';
-import type { Settings } from '../options.ts';
+import type { Consensus, Host, Peers } from '../host.ts';
 
 /** The parts of the loop that the inquiry uses. */
-export interface InquiryHost {
-  readonly settings: Settings;
-  readonly raft: RecoveringRaft;
-  readonly configuration: Configuration;
-  readonly options: { readonly incarnation: Incarnation; readonly log?: (text: string) => void };
-  readonly outbox: { add(to: MemberId, message: PeerMessage): void };
-  nameOf(member: MemberId): string;
-  isLinked(member: MemberId): boolean;
-}
 
 /** A pre-vote for term 0. Every release refuses it, and the refusal carries the member's term. */
 const QUESTION = { kind: 'vote', term: 0, preVote: true, transfer: false, campaign: 0 } as const;
 const ANSWER = { kind: 'vote-response', preVote: true, reject: true, conditional: false } as const;
 const REPORT_MS = 30_000;
+
+type InquiryHost = Host & Consensus & Peers;
 
 /**
  * Finds a safe term for a member whose log is damaged and that has no current copy of its term.
@@ -71,10 +63,10 @@ export class TermInquiry {
 
   /** True if the message must be withheld from Raft. Answers a peer's question even when paused. */
   holds(from: MemberId, message: PeerMessage): boolean {
-    const { raft, options, outbox } = this.#host;
+    const { engine, options, outbox } = this.#host;
     if (message.kind === 'vote' && message.term === QUESTION.term) {
       const { to, incarnation, campaign } = message;
-      outbox.add(from, { ...ANSWER, from: to, to: from, term: raft.term, incarnation, campaign });
+      outbox.add(from, { ...ANSWER, from: to, to: from, term: engine.term, incarnation, campaign });
       return true;
     }
     if (!this.pending) return false;
@@ -86,12 +78,12 @@ export class TermInquiry {
   }
 
   #answered(from: MemberId, term: Term): void {
-    const { raft, options } = this.#host;
+    const { engine, options } = this.#host;
     this.#highest = Math.max(this.#highest, term);
     this.#awaited.delete(from);
     if (this.pending) return;
-    raft.abstainThrough(Math.max(this.#highest, raft.term));
+    engine.abstainThrough(Math.max(this.#highest, engine.term));
     probe('term learned from all members');
-    options.log?.(`log repair: all members have answered; continuing in term ${raft.term}`);
+    options.log?.(`log repair: all members have answered; continuing in term ${engine.term}`);
   }
 }

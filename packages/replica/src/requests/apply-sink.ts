@@ -6,45 +6,33 @@ import {
   type Sequence,
 } from '@lockstep/model';
 import type { AppliedTransaction, ApplySink, CommandOutcome } from '@lockstep/state-machine';
-import type { Loop } from '../loop/loop.ts';
 import type { Forwarder } from './forwarder.ts';
+import type { RecentChanges } from './recent-changes.ts';
 import type { Renewals } from './renewals.ts';
 import type { Subscribers } from './subscribers.ts';
 
-export interface ApplySinkOptions {
-  readonly member: MemberId;
+interface SinkHost {
+  readonly settings: { readonly member: MemberId };
+  readonly nowMs: number;
+  readonly machine: { readonly appliedIndex: number };
   readonly forwarder: Forwarder;
   readonly renewals: Renewals;
   readonly subscribers: Subscribers;
-  readonly nowMs: () => number;
-  record(transaction: AppliedTransaction): void;
-  /** This incarnation is void: its lease expired, or another process of this member said hello. */
-  expired(incarnation: Incarnation): void;
-}
-
-export function adapterSinkOf(loop: Loop): AdapterSink {
-  const { forwarder, renewals, subscribers } = loop;
-  return new AdapterSink({
-    member: loop.settings.member,
-    forwarder,
-    renewals,
-    subscribers,
-    nowMs: () => loop.nowMs,
-    record: (transaction) => loop.changes.record(transaction, loop.machine.appliedIndex + 1),
-    expired: (incarnation) => loop.expired(incarnation),
-  });
+  readonly changes: RecentChanges;
+  /** An incarnation is void if its lease expired, or another process of this member said hello. */
+  readonly incarnations: { expired(incarnation: Incarnation): void };
 }
 
 /** Routes what apply reports: events to the adapters, outcomes to local waiters. */
-class AdapterSink implements ApplySink {
-  readonly #options: ApplySinkOptions;
+export class AdapterSink implements ApplySink {
+  readonly #host: SinkHost;
   readonly #member: MemberId;
   readonly #forwarder: Forwarder;
 
-  constructor(options: ApplySinkOptions) {
-    this.#options = options;
-    this.#member = options.member;
-    this.#forwarder = options.forwarder;
+  constructor(host: SinkHost) {
+    this.#host = host;
+    this.#member = host.settings.member;
+    this.#forwarder = host.forwarder;
   }
 
   wanted(origin: MemberId, incarnation: Incarnation, sequence: Sequence): boolean {
@@ -54,12 +42,12 @@ class AdapterSink implements ApplySink {
   }
 
   transaction(transaction: AppliedTransaction): void {
-    this.#options.record(transaction);
-    this.#options.subscribers.transaction(transaction);
+    this.#host.changes.record(transaction, this.#host.machine.appliedIndex + 1);
+    this.#host.subscribers.transaction(transaction);
     for (const event of transaction.events) {
       if (event.kind !== 'lease-ended' || event.lease.kind !== LeaseKind.Member) continue;
       const { id, incarnation } = event.lease;
-      if (id === BigInt(this.#member)) this.#options.expired(incarnation);
+      if (id === BigInt(this.#member)) this.#host.incarnations.expired(incarnation);
     }
   }
 
@@ -71,14 +59,14 @@ class AdapterSink implements ApplySink {
   ): void {
     if (sequence === 0 || !this.#isOwn(origin, incarnation)) return;
     if (outcome.kind === 'void' && outcome.reason === 'old-incarnation') {
-      this.#options.expired(incarnation);
+      this.#host.incarnations.expired(incarnation);
       return;
     }
-    this.#forwarder.result(sequence, outcome, this.#options.nowMs());
+    this.#forwarder.result(sequence, outcome, this.#host.nowMs);
   }
 
   renewed(group: RenewalGroup, alive: readonly boolean[]): void {
-    if (group.origin === this.#member) this.#options.renewals.renewed(group, alive);
+    if (group.origin === this.#member) this.#host.renewals.renewed(group, alive);
   }
 
   #isOwn(origin: MemberId, incarnation: Incarnation): boolean {

@@ -13,7 +13,8 @@ import {
   type Term,
 } from '@lockstep/model';
 import type { Arrival } from '@lockstep/model/internal';
-import type { DeferringRaft, ProposeResult, Raft } from '@lockstep/raft';
+import type { ProposeResult } from '@lockstep/raft';
+import type { Engine } from '../engine.ts';
 import type { Batch, RunQueue } from './run-queue.ts';
 
 /** What the leader knows of the commands of another member. */
@@ -132,20 +133,20 @@ export class Proposer {
    * Proposes everything gathered. `held`: back-pressure lets only renewals and leader's commands
    * through. Returns how many entries were made.
    */
-  propose(raft: DeferringRaft, times: () => EntryTimes, held: boolean, nowMs: number): number {
+  propose(engine: Engine, times: () => EntryTimes, held: boolean, nowMs: number): number {
     for (let count = 0; ; count++) {
       const batch = held ? undefined : this.queue.next(nowMs);
       const entry = this.#build(times, batch);
       if (entry === undefined) return count;
-      if (this.proposeEntry(raft, entry) !== 'ok') return count;
-      for (const { origin } of entry.runs) raft.awaitedBy(origin);
-      for (const { origin } of entry.renewals) raft.awaitedBy(origin);
-      this.#consume(batch, raft.lastIndex, nowMs);
+      if (this.proposeEntry(engine, entry) !== 'ok') return count;
+      for (const { origin } of entry.runs) engine.awaitedBy?.(origin);
+      for (const { origin } of entry.renewals) engine.awaitedBy?.(origin);
+      this.#consume(batch, engine.lastIndex, nowMs);
     }
   }
 
-  proposeEntry(raft: Raft, entry: LogEntry): ProposeResult {
-    return raft.propose([encodeEntry(entry)]);
+  proposeEntry(engine: Engine, entry: LogEntry): ProposeResult {
+    return engine.propose([encodeEntry(entry)]);
   }
 
   #build(times: () => EntryTimes, batch: Batch | undefined): LogEntry | undefined {

@@ -6,8 +6,9 @@ import {
   type MemberId,
   probe,
 } from '@lockstep/model';
-import type { Raft, ReadContext, ReadState } from '@lockstep/raft';
+import type { ReadContext, ReadState } from '@lockstep/raft';
 import type { ReadIndexWaiter } from '../contract.ts';
+import type { Engine } from '../engine.ts';
 
 interface Read {
   readonly waiter: ReadIndexWaiter;
@@ -79,14 +80,14 @@ export class Reader {
   }
 
   /** Requests one read index for the gathered reads, unless too many requests are open. */
-  ask(raft: Raft): void {
+  ask(engine: Engine): void {
     if (this.#paused || this.#gathered.length === 0) return;
     if (this.#asked.size >= CONTEXTS_IN_FLIGHT_MAX) return;
     const reads = this.#gathered;
     this.#gathered = [];
     const counter = ++this.#counter;
     this.#asked.set(counter, reads);
-    raft.readIndex({ member: this.#member, incarnation: this.#incarnation, counter });
+    engine.readIndex({ member: this.#member, incarnation: this.#incarnation, counter });
   }
 
   /** The index is known; `times` are the leader's. */

@@ -4,10 +4,18 @@ import type { SnapshotMeta } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import { loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
-import type { Loop } from '../loop/loop.ts';
+import type { Consensus, Data, Host, Requests } from '../host.ts';
+import type { IncarnationKeeper } from '../membership/incarnation.ts';
+import type { MembershipKeeper } from '../membership/membership.ts';
 import { openWriter, type RecoveryHandlers } from '../recovery/recovery.ts';
 
 export type InstallDone = (failure: string | undefined) => void;
+
+export interface InstallHost extends Host, Consensus, Data, Requests {
+  readonly membership: MembershipKeeper;
+  readonly incarnations: IncarnationKeeper;
+  installState(machine: StateMachine, writer: CheckpointWriter): void;
+}
 
 /**
  * Installs a received checkpoint: loads it to verify its hash, switches the data directory to it,
@@ -15,7 +23,7 @@ export type InstallDone = (failure: string | undefined) => void;
  * recovery finds the checkpoint ahead of the log and finishes the installation.
  */
 export class SnapshotInstall {
-  readonly #loop: Loop;
+  readonly #host: InstallHost;
   readonly #handlers: RecoveryHandlers;
   readonly #name: string;
   /** As announced, then as found inside the checkpoint. */
@@ -23,13 +31,13 @@ export class SnapshotInstall {
   readonly #done: InstallDone;
 
   constructor(
-    loop: Loop,
+    host: InstallHost,
     handlers: RecoveryHandlers,
     name: string,
     meta: SnapshotMeta,
     done: InstallDone,
   ) {
-    this.#loop = loop;
+    this.#host = host;
     this.#handlers = handlers;
     this.#name = name;
     this.#meta = meta;
@@ -37,11 +45,11 @@ export class SnapshotInstall {
   }
 
   begin(store: CheckpointStore): void {
-    const loop = this.#loop;
-    const writer = openWriter(store, loop.options, loop.settings, this.#handlers);
-    const machine = loop.options.createStateMachine(writer);
+    const host = this.#host;
+    const writer = openWriter(store, host.options, host.settings, this.#handlers);
+    const machine = host.options.createStateMachine(writer);
     loadCheckpoint(store, machine, (outcome) => {
-      if (loop.stopped) return;
+      if (host.stopped) return;
       if (outcome.kind !== 'loaded') {
         this.#done(outcome.kind === 'damaged' ? outcome.reason : outcome.kind);
       } else if (outcome.position.index < this.#meta.index) {
@@ -57,59 +65,59 @@ export class SnapshotInstall {
   }
 
   #switch(machine: StateMachine, writer: CheckpointWriter): void {
-    const loop = this.#loop;
-    loop.applier.hold(true);
-    if (loop.applier.midEntry) {
+    const host = this.#host;
+    host.applier.hold(true);
+    if (host.applier.midEntry) {
       // The current entry ends within a few iterations, and no new one begins.
-      loop.options.scheduler.post(() => {
-        if (!loop.stopped) this.#switch(machine, writer);
+      host.options.scheduler.post(() => {
+        if (!host.stopped) this.#switch(machine, writer);
       });
       return;
     }
-    if (this.#meta.index < this.#appliedByRaft || this.#overtaken(machine)) {
-      loop.applier.hold(loop.checkpointLost);
-      loop.wake();
+    if (this.#meta.index < this.#appliedByEngine || this.#overtaken(machine)) {
+      host.applier.hold(host.checkpointLost);
+      host.wake();
       probe('snapshot overtaken by the log');
       this.#done('overtaken by the log');
       return;
     }
-    loop.options.directory.switchImage(this.#name, (error) => {
-      if (loop.stopped) return;
-      if (error !== undefined) loop.fatal(new Error(`data directory: ${error.message}`));
+    host.options.directory.switchImage(this.#name, (error) => {
+      if (host.stopped) return;
+      if (error !== undefined) host.fatal(new Error(`data directory: ${error.message}`));
       else this.#activate(machine, writer);
     });
   }
 
-  get #appliedByRaft(): Index {
-    return this.#loop.raft.status().applied;
+  get #appliedByEngine(): Index {
+    return this.#host.engine.status().applied;
   }
 
   #overtaken(machine: StateMachine): boolean {
-    return !this.#loop.checkpointLost && machine.appliedIndex <= this.#loop.machine.appliedIndex;
+    return !this.#host.checkpointLost && machine.appliedIndex <= this.#host.machine.appliedIndex;
   }
 
   #activate(machine: StateMachine, writer: CheckpointWriter): void {
-    const loop = this.#loop;
-    const former = { machine: loop.machine, writer: loop.writer };
+    const host = this.#host;
+    const former = { machine: host.machine, writer: host.writer };
     const { configuration } = this.#meta;
     probe('snapshot installed');
-    loop.options.log?.(`installed snapshot at index ${this.#meta.index}`, 'snapshot');
-    loop.installState(machine, writer);
+    host.options.log?.(`installed snapshot at index ${this.#meta.index}`, 'snapshot');
+    host.installState(machine, writer);
     writer.restart(this.#meta);
-    loop.applier.replace(machine, configuration);
-    loop.compaction.restart(this.#meta);
-    if (this.#meta.index > this.#appliedByRaft) loop.raft.snapshotInstalled(this.#meta);
-    loop.log.setApplied(this.#meta.index, configuration);
-    const { forwarder } = loop;
-    const last = machine.lastSequence(loop.settings.member, forwarder.incarnation);
-    forwarder.skipTo(last, loop.nowMs);
-    loop.membership.updatePeers(configuration);
-    const lease = machine.leaseById(LeaseKind.Member, BigInt(loop.settings.member));
+    host.applier.replace(machine, configuration);
+    host.compaction.restart(this.#meta);
+    if (this.#meta.index > this.#appliedByEngine) host.engine.snapshotInstalled(this.#meta);
+    host.log.setApplied(this.#meta.index, configuration);
+    const { forwarder } = host;
+    const last = machine.lastSequence(host.settings.member, forwarder.incarnation);
+    forwarder.skipTo(last, host.nowMs);
+    host.membership.updatePeers(configuration);
+    const lease = machine.leaseById(LeaseKind.Member, BigInt(host.settings.member));
     if (last > 0 && lease === undefined) {
-      loop.expired(forwarder.incarnation);
+      host.incarnations.expired(forwarder.incarnation);
     }
-    loop.subscribers.skipped(former.machine.revision, machine.revision);
+    host.subscribers.skipped(former.machine.revision, machine.revision);
     former.writer.retire((store) => store.close(() => this.#done(undefined)));
-    loop.wake();
+    host.wake();
   }
 }

@@ -1,10 +1,11 @@
 import type { CheckpointStore, Index, LinkInfo, MemberId } from '@lockstep/model';
 import { probe } from '@lockstep/model';
 import { encodeFrame, type SnapshotBegin, type SnapshotMessage } from '@lockstep/transport';
-import type { Loop } from '../loop/loop.ts';
+import type { Peers } from '../host.ts';
+import type { LeaderHealth } from '../leader/leader-health.ts';
 import { isVoter } from '../membership/next-configuration.ts';
 import { nextCheckpointName, type RecoveryHandlers } from '../recovery/recovery.ts';
-import { SnapshotInstall } from './snapshot-install.ts';
+import { type InstallHost, SnapshotInstall } from './snapshot-install.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 
@@ -18,9 +19,14 @@ const STREAMS_PER_INCARNATION = 1_000_000;
 /** A member that receives a snapshot logs its progress at this interval. */
 const PROGRESS_MS = 5000;
 
+interface TransferHost extends InstallHost, Peers {
+  readonly leaderHealth: LeaderHealth;
+  readonly meter: { streaming(to: MemberId): void } | undefined;
+}
+
 /** Both directions of state transfer: at most one stream to each follower, one into this member. */
 export class SnapshotTransfer {
-  readonly #loop: Loop;
+  readonly #host: TransferHost;
   readonly #handlers: RecoveryHandlers;
   readonly #senders = new Map<MemberId, SnapshotSender>();
   /** Followers that installed a state and do not replicate yet: the log is kept for them. */
@@ -39,13 +45,13 @@ export class SnapshotTransfer {
   #appliedIndex: Index = -1;
   #appliedMs = 0;
 
-  constructor(loop: Loop, handlers: RecoveryHandlers) {
-    this.#loop = loop;
+  constructor(host: TransferHost, handlers: RecoveryHandlers) {
+    this.#host = host;
     this.#handlers = handlers;
   }
 
   get #timeoutMs(): number {
-    return TIMEOUT_ELECTIONS * this.#loop.settings.electionMs;
+    return TIMEOUT_ELECTIONS * this.#host.settings.electionMs;
   }
 
   /** First log entry that a stream under way still needs; Infinity when there is none. */
@@ -58,40 +64,40 @@ export class SnapshotTransfer {
 
   /** A new learner needs a snapshot anyway. Taking the log too would transfer the data twice. */
   replacesLog(): boolean {
-    const { checkpointLost, raft, configuration, settings } = this.#loop;
-    if (!checkpointLost || raft.lastIndex > 0) return false;
+    const { checkpointLost, engine, configuration, settings } = this.#host;
+    if (!checkpointLost || engine.lastIndex > 0) return false;
     if (isVoter(configuration, settings.member)) return false;
     return this.#receiver !== undefined || this.#installing || this.#requests <= REQUESTS_AWAITED;
   }
 
   /** Starts a stream, at the request of Raft or of the receiving member. */
   needed(member: MemberId): void {
-    const loop = this.#loop;
+    const host = this.#host;
     if (this.#senders.has(member)) return;
-    const meta = loop.writer.positionWritten;
-    if (meta === undefined || !loop.isLinked(member)) {
-      loop.raft.reportSnapshot(member, false);
+    const meta = host.writer.positionWritten;
+    if (meta === undefined || !host.isLinked(member)) {
+      host.engine.reportSnapshot(member, false);
       return;
     }
     probe('snapshot stream begun');
-    loop.meter?.streaming(member);
-    this.#log(`sending snapshot at index ${meta.index} to ${loop.nameOf(member)}`);
-    const { snapshotChunkBytes: chunkBytes, snapshotChunksInFlight } = loop.settings;
+    host.meter?.streaming(member);
+    this.#log(`sending snapshot at index ${meta.index} to ${host.nameOf(member)}`);
+    const { snapshotChunkBytes: chunkBytes, snapshotChunksInFlight } = host.settings;
     const sender = new SnapshotSender(
       {
         to: member,
         stream: this.#nextStream(),
         meta,
-        store: loop.writer.store,
+        store: host.writer.store,
         chunkBytes,
         chunksInFlight: snapshotChunksInFlight,
         timeoutMs: this.#timeoutMs,
-        resendMs: RESEND_ELECTIONS * loop.settings.electionMs,
-        send: (message) => loop.options.network.send(member, encodeFrame([message]), 'bulk'),
-        isSending: () => loop.options.network.unsentBytes(member, 'bulk') > 0,
+        resendMs: RESEND_ELECTIONS * host.settings.electionMs,
+        send: (message) => host.options.network.send(member, encodeFrame([message]), 'bulk'),
+        isSending: () => host.options.network.unsentBytes(member, 'bulk') > 0,
         ended: (ok, reason) => this.#sent(member, meta.index, ok, reason),
       },
-      loop.nowMs,
+      host.nowMs,
     );
     this.#senders.set(member, sender);
   }
@@ -99,23 +105,23 @@ export class SnapshotTransfer {
   /** Includes the incarnation, so that stream numbers are unique across restarts. */
   #nextStream(): number {
     this.#streams += 1;
-    return this.#loop.options.incarnation * STREAMS_PER_INCARNATION + this.#streams;
+    return this.#host.options.incarnation * STREAMS_PER_INCARNATION + this.#streams;
   }
 
   #sent(member: MemberId, index: Index, ok: boolean, reason: string): void {
-    const loop = this.#loop;
+    const host = this.#host;
     this.#senders.delete(member);
-    this.#log(`snapshot for ${loop.nameOf(member)}: ${reason}`);
+    this.#log(`snapshot for ${host.nameOf(member)}: ${reason}`);
     if (ok) {
-      this.#settling.set(member, { index, untilMs: loop.nowMs + this.#timeoutMs });
-      loop.membership.catchUp.hasState(member);
+      this.#settling.set(member, { index, untilMs: host.nowMs + this.#timeoutMs });
+      host.membership.catchUp.hasState(member);
     }
-    loop.raft.reportSnapshot(member, ok);
-    loop.wake();
+    host.engine.reportSnapshot(member, ok);
+    host.wake();
   }
 
   received(from: MemberId, message: SnapshotMessage): void {
-    const loop = this.#loop;
+    const host = this.#host;
     switch (message.kind) {
       case 'snapshot-begin':
         this.#begin(from, message);
@@ -138,27 +144,27 @@ export class SnapshotTransfer {
       return;
     }
     if (sender?.stream !== message.stream) return;
-    if (message.kind === 'snapshot-ack') sender.acknowledged(message.number, loop.nowMs);
+    if (message.kind === 'snapshot-ack') sender.acknowledged(message.number, host.nowMs);
     else if (message.kind === 'snapshot-installed') sender.end(true, 'installed');
     else sender.end(false, `refused: ${message.reason}`);
   }
 
   /** A part of a chunk has arrived from that member, or at it. */
   advanced(member: MemberId, direction: 'in' | 'out'): void {
-    if (direction === 'out') this.#senders.get(member)?.advanced(this.#loop.nowMs);
+    if (direction === 'out') this.#senders.get(member)?.advanced(this.#host.nowMs);
     else if (this.#receiver?.from === member) this.#receiver.advanced();
   }
 
   /** How much of a snapshot has been sent to this member; undefined if none is being sent. */
   sentBytes(member: MemberId): number | undefined {
     const sender = this.#senders.get(member);
-    const { network } = this.#loop.options;
+    const { network } = this.#host.options;
     return sender && Math.max(0, sender.sentBytes - network.unsentBytes(member, 'bulk'));
   }
 
   /** A stream survives a reconnect, but not a restart of its sender or receiver. */
   linkUp({ member, incarnation }: LinkInfo): void {
-    this.#senders.get(member)?.resend(this.#loop.nowMs);
+    this.#senders.get(member)?.resend(this.#host.nowMs);
     const receiver = this.#receiver;
     if (receiver?.from !== member) return;
     if (Math.floor(receiver.stream / STREAMS_PER_INCARNATION) !== incarnation) {
@@ -167,19 +173,19 @@ export class SnapshotTransfer {
   }
 
   tick(nowMs: number): void {
-    const loop = this.#loop;
+    const host = this.#host;
     for (const sender of [...this.#senders.values()]) sender.tick(nowMs);
     this.#receiver?.tick(nowMs);
     this.#reportProgress(nowMs);
     this.#settle(nowMs);
     const idle = this.#receiver === undefined && !this.#installing;
     if (!this.#wanted(nowMs) || !idle) return;
-    if (nowMs - this.#askedMs < loop.settings.electionMs) return;
+    if (nowMs - this.#askedMs < host.settings.electionMs) return;
     const source = this.#source;
     if (source === undefined) return;
     this.#askedMs = nowMs;
     this.#requests += 1;
-    loop.outbox.add(source, { kind: 'snapshot-request', from: loop.settings.member });
+    host.outbox.add(source, { kind: 'snapshot-request', from: host.settings.member });
   }
 
   #reportProgress(nowMs: number): void {
@@ -187,17 +193,17 @@ export class SnapshotTransfer {
     if (receiver === undefined || nowMs - this.#reportedMs < PROGRESS_MS) return;
     this.#reportedMs = nowMs;
     const mebibytes = (receiver.receivedBytes / 2 ** 20).toFixed(1);
-    this.#log(`received ${mebibytes} MiB of the snapshot from ${this.#loop.nameOf(receiver.from)}`);
+    this.#log(`received ${mebibytes} MiB of the snapshot from ${this.#host.nameOf(receiver.from)}`);
   }
 
   #log(text: string): void {
-    this.#loop.options.log?.(text, 'snapshot');
+    this.#host.options.log?.(text, 'snapshot');
   }
 
   /** Also serves a leader elected for its log alone, and any member if none can be elected. */
   #maySendTo(member: MemberId): boolean {
-    const { leads, raft, checkpointLost, leaderHealth } = this.#loop;
-    return leads || raft.leader === member || (!checkpointLost && leaderHealth.longWithoutLeader);
+    const { leads, engine, checkpointLost, leaderHealth } = this.#host;
+    return leads || engine.leader === member || (!checkpointLost && leaderHealth.longWithoutLeader);
   }
 
   /**
@@ -206,13 +212,13 @@ export class SnapshotTransfer {
    * cannot campaign until it has a state.
    */
   get #source(): MemberId | undefined {
-    const { raft, settings, configuration, checkpointLost, leaderHealth, log } = this.#loop;
+    const { engine, settings, configuration, checkpointLost, leaderHealth, log } = this.#host;
     const isAwaited =
       checkpointLost && leaderHealth.lastResortFailed && log.lastIndex() >= log.firstIndex();
-    if (raft.leader !== settings.member && !isAwaited) {
-      return this.#loop.isLinked(raft.leader) ? raft.leader : undefined;
+    if (engine.leader !== settings.member && !isAwaited) {
+      return this.#host.isLinked(engine.leader) ? engine.leader : undefined;
     }
-    const others = configuration.voters.filter((id) => this.#loop.isLinked(id));
+    const others = configuration.voters.filter((id) => this.#host.isLinked(id));
     this.#asked += 1;
     return others[this.#asked % others.length];
   }
@@ -222,7 +228,7 @@ export class SnapshotTransfer {
    * already counted. The leader will not resend those, so only a later snapshot helps.
    */
   #wanted(nowMs: number): boolean {
-    const { checkpointLost, trust, machine, settings } = this.#loop;
+    const { checkpointLost, trust, machine, settings } = this.#host;
     if (checkpointLost) return true;
     if (trust.mayVote) return false;
     if (machine.appliedIndex !== this.#appliedIndex) {
@@ -234,7 +240,7 @@ export class SnapshotTransfer {
 
   #settle(nowMs: number): void {
     if (this.#settling.size === 0) return;
-    const peers = new Map(this.#loop.raft.status().peers.map((peer) => [peer.id, peer.state]));
+    const peers = new Map(this.#host.engine.status().peers.map((peer) => [peer.id, peer.state]));
     for (const [member, { untilMs }] of this.#settling) {
       const state = peers.get(member);
       if (nowMs >= untilMs || state === undefined || state === 'replicate') {
@@ -253,11 +259,11 @@ export class SnapshotTransfer {
   #forgotten(from: MemberId, stream: number): void {
     const isLast = this.#isLast(from, stream);
     if (isLast && this.#installing) return;
-    const loop = this.#loop;
+    const host = this.#host;
     const reason = 'the stream is not known here';
-    if (isLast) loop.outbox.add(from, { kind: 'snapshot-installed', ...this.#last! });
-    else loop.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
-    loop.wake();
+    if (isLast) host.outbox.add(from, { kind: 'snapshot-installed', ...this.#last! });
+    else host.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
+    host.wake();
   }
 
   #isLast(from: MemberId, stream: number): boolean {
@@ -269,10 +275,10 @@ export class SnapshotTransfer {
   }
 
   #begin(from: MemberId, message: SnapshotBegin): void {
-    const loop = this.#loop;
+    const host = this.#host;
     const { stream, meta } = message;
     const refuse = (reason: string) => {
-      loop.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
+      host.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
     };
     // A duplicate of a stream's first message.
     if (this.#isCurrent(from, stream) || this.#isLast(from, stream)) return;
@@ -281,31 +287,31 @@ export class SnapshotTransfer {
       probe('second snapshot stream refused');
       // Drop the running stream if its sender has started another or is disconnected, or if the new
       // one is the leader's.
-      const isLeft = former?.from === from || !loop.isLinked(former?.from ?? from);
-      if (isLeft || from === loop.raft.leader) former?.fail('another stream begins');
+      const isLeft = former?.from === from || !host.isLinked(former?.from ?? from);
+      if (isLeft || from === host.engine.leader) former?.fail('another stream begins');
       refuse('another stream is being received');
       return;
     }
-    if (!loop.checkpointLost && meta.index <= loop.machine.appliedIndex) {
-      refuse(`already applied index ${loop.machine.appliedIndex}`);
+    if (!host.checkpointLost && meta.index <= host.machine.appliedIndex) {
+      refuse(`already applied index ${host.machine.appliedIndex}`);
       return;
     }
     probe('snapshot receive begun');
-    this.#log(`receiving snapshot at index ${meta.index} from ${loop.nameOf(from)}`);
-    this.#reportedMs = loop.nowMs;
-    const { directory, images } = loop.options;
+    this.#log(`receiving snapshot at index ${meta.index} from ${host.nameOf(from)}`);
+    this.#reportedMs = host.nowMs;
+    const { directory, images } = host.options;
     const name = nextCheckpointName(directory.image ?? 'image-0');
     this.#checkpointName = name;
     const receiver = new SnapshotReceiver({
       from,
       stream,
       meta,
-      chunksInFlight: loop.settings.snapshotChunksInFlight,
+      chunksInFlight: host.settings.snapshotChunksInFlight,
       timeoutMs: this.#timeoutMs,
-      nowMs: () => loop.nowMs,
+      nowMs: () => host.nowMs,
       reply: (reply) => {
-        loop.outbox.add(from, reply);
-        loop.wake();
+        host.outbox.add(from, reply);
+        host.wake();
       },
       complete: (store) => this.#install(receiver, store),
       failed: (reason, store) => this.#failed(receiver, reason, store),
@@ -313,7 +319,7 @@ export class SnapshotTransfer {
     this.#receiver = receiver;
     images.remove(name, () => {
       images.open(name, true, (error, store) => {
-        if (loop.stopped) return;
+        if (host.stopped) return;
         if (error !== undefined) receiver.fail(`cannot create the checkpoint: ${error.message}`);
         else receiver.opened(store);
       });
@@ -321,15 +327,15 @@ export class SnapshotTransfer {
   }
 
   #install(receiver: SnapshotReceiver, store: CheckpointStore): void {
-    const loop = this.#loop;
-    if (loop.stopped) return;
+    const host = this.#host;
+    if (host.stopped) return;
     const { from, stream, meta } = receiver;
-    const former = loop.options.directory.image;
+    const former = host.options.directory.image;
     this.#receiver = undefined;
     this.#installing = true;
     this.#last = { from, stream, index: meta.index };
     const install = new SnapshotInstall(
-      loop,
+      host,
       this.#handlers,
       this.#checkpointName,
       meta,
@@ -340,26 +346,26 @@ export class SnapshotTransfer {
           this.#failed(receiver, failure, store);
           return;
         }
-        loop.outbox.add(from, { kind: 'snapshot-installed', stream, index: meta.index });
-        if (former !== undefined) loop.options.images.remove(former, () => {});
-        loop.wake();
+        host.outbox.add(from, { kind: 'snapshot-installed', stream, index: meta.index });
+        if (former !== undefined) host.options.images.remove(former, () => {});
+        host.wake();
       },
     );
     install.begin(store);
   }
 
   #failed(receiver: SnapshotReceiver, reason: string, store: CheckpointStore | undefined): void {
-    const loop = this.#loop;
-    if (loop.stopped) return;
+    const host = this.#host;
+    if (host.stopped) return;
     const { from, stream } = receiver;
-    this.#log(`snapshot from ${loop.nameOf(from)} not installed: ${reason}`);
-    loop.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
-    loop.wake();
+    this.#log(`snapshot from ${host.nameOf(from)} not installed: ${reason}`);
+    host.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
+    host.wake();
     const name = this.#checkpointName;
     const over = () => {
       if (this.#receiver === receiver) this.#receiver = undefined;
     };
     if (store === undefined) over();
-    else store.close(() => loop.options.images.remove(name, over));
+    else store.close(() => host.options.images.remove(name, over));
   }
 }

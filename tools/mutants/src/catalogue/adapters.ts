@@ -10,7 +10,7 @@ export const ADAPTERS: readonly Mutant[] = [
     edits: [
       {
         file: INSTALL,
-        find: 'loop.subscribers.skipped(former.machine.revision, machine.revision);',
+        find: 'host.subscribers.skipped(former.machine.revision, machine.revision);',
         replace: '',
       },
     ],

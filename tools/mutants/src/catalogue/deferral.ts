@@ -30,7 +30,7 @@ export const DEFERRAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/requests/proposer.ts',
-        find: 'for (const { origin } of entry.runs) raft.awaitedBy(origin);',
+        find: 'for (const { origin } of entry.runs) engine.awaitedBy?.(origin);',
         replace: '',
       },
     ],
@@ -56,7 +56,7 @@ export const DEFERRAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/loop/deferral-timer.ts',
-        find: 'this.#raft.sendDeferred();',
+        find: 'this.#engine.sendDeferred?.();',
         replace: '',
       },
     ],

@@ -86,7 +86,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/leader/gatherer.ts`,
-        find: 'if (this.#loop.contact.isLeading(leader, nowMs))',
+        find: 'if (this.#host.contact.isLeading(leader, nowMs))',
         replace: '',
       },
     ],
@@ -164,7 +164,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/membership/incarnation.ts`,
-        find: 'for (const command of cleanUps) loop.forwarder.cleanUp(command);',
+        find: 'for (const command of cleanUps) host.forwarder.cleanUp(command);',
         replace: '',
       },
     ],

@@ -48,8 +48,8 @@ export const NOTICES: readonly Mutant[] = [
     killedBy: ['NoticeLevel'],
     edits: [
       {
-        file: 'packages/replica/src/loop/raft-config.ts',
-        find: 'state.machine.featureLevel >= SINCE.durableNotices &&',
+        file: 'packages/replica/src/loop/engine-config.ts',
+        find: 'host.machine.featureLevel >= SINCE.durableNotices &&',
         replace: '',
       },
     ],

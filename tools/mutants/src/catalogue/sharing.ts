@@ -15,7 +15,7 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/replica.ts',
-        find: 'loop.settings.isFair',
+        find: 'parts.settings.isFair',
         replace: 'false',
       },
     ],

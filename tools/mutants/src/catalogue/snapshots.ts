@@ -108,7 +108,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/snapshot/snapshot-install.ts',
-        find: 'loop.expired(forwarder.incarnation);',
+        find: 'host.incarnations.expired(forwarder.incarnation);',
         replace: '',
       },
     ],

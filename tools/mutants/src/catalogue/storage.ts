@@ -85,7 +85,7 @@ export const STORAGE: readonly Mutant[] = [
       {
         file: POSITIONS,
         find: 'log.initialState().hardState;',
-        replace: 'this.#host.raft.status();',
+        replace: 'this.#host.engine.status();',
       },
     ],
   },
@@ -96,7 +96,7 @@ export const STORAGE: readonly Mutant[] = [
       {
         file: 'packages/replica/src/log/log-compaction.ts',
         find: 'Math.min(position.index, log.lastIndex()',
-        replace: 'Math.min(this.#raft.status().applied, log.lastIndex()',
+        replace: 'Math.min(this.#engine.status().applied, log.lastIndex()',
       },
     ],
   },

@@ -60,10 +60,10 @@ export const TIME: readonly Mutant[] = [
     title: 'a leader stamps entries with its own clock',
     edits: [
       {
-        file: 'packages/replica/src/loop/loop.ts',
-        find: 'return { clusterMs: this.clusterClock.now, wallMs: this.#wallMs(this.nowMs) };',
+        file: 'packages/replica/src/loop/parts.ts',
+        find: 'return { clusterMs: this.clusterClock.now, wallMs: this.wallMs(this.nowMs) };',
         replace: `const clusterMs = Math.max(this.machine.time, Math.floor(this.nowMs));
-          return { clusterMs, wallMs: this.#wallMs(this.nowMs) };`,
+          return { clusterMs, wallMs: this.wallMs(this.nowMs) };`,
       },
     ],
   },
@@ -91,15 +91,15 @@ export const TIME: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/loop/loop.ts',
-        find: 'this.clusterClock.advance(nowMs, this.quorumLive);',
-        replace: 'this.clusterClock.advance(nowMs, nowMs > 0);',
+        find: 'parts.clusterClock.advance(nowMs, parts.quorumLive);',
+        replace: 'parts.clusterClock.advance(nowMs, nowMs > 0);',
       },
       {
         file: 'packages/replica/src/leader/leadership.ts',
-        find: 'options.clock.begin(time, options.monotonicMs());',
+        find: 'host.clusterClock.begin(time, host.nowMs);',
         replace:
-          'time = Math.max(time, options.clock.now); ' +
-          'options.clock.begin(time, options.monotonicMs());',
+          'time = Math.max(time, host.clusterClock.now); ' +
+          'host.clusterClock.begin(time, host.nowMs);',
       },
       {
         file: 'packages/replica/src/leader/leadership.ts',

@@ -109,7 +109,7 @@ export const UPGRADES: readonly Mutant[] = [
     edits: [
       {
         file: `${LEADER}/leadership.ts`,
-        find: '...restored.commands(machine, options.wallMs()),',
+        find: '...restored.commands(machine, host.wallMs(host.nowMs)),',
         replace: '',
       },
     ],

@@ -1,0 +1,52 @@
+import { type LinkInfo, type MemberId, probe } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
+import type { Contradiction, RaftConfig } from '@lockstep/raft';
+import type { Data, Host } from '../host.ts';
+import type { LeaderHealth } from '../leader/leader-health.ts';
+import { priorityOf } from '../leader/leader-preference.ts';
+import type { Attention } from '../requests/attention.ts';
+
+interface EngineHost extends Host, Data {
+  readonly leaderHealth: Pick<LeaderHealth, 'longWithoutLeader'>;
+  readonly attention: Pick<Attention, 'isIdle'>;
+  readonly positions: { contradicted(contradiction: Contradiction): void };
+  readonly links: ReadonlyMap<MemberId, LinkInfo>;
+}
+
+export function engineConfigOf(host: EngineHost, termStart: RaftConfig['termStart']): RaftConfig {
+  const { options, settings, log, trust } = host;
+  const { tickMs, electionMs, heartbeatMs } = settings;
+  /**
+   * A member without a checkpoint may hold the only entries that a majority needs. With an empty
+   * log it has no entries to offer, and no timestamp to continue cluster time from.
+   */
+  const isLastResort = (): boolean => {
+    if (!host.leaderHealth.longWithoutLeader || log.lastIndex() < log.firstIndex()) return false;
+    probe('campaign without an image');
+    return true;
+  };
+  return {
+    id: settings.member,
+    incarnation: options.incarnation,
+    electionTicks: Math.max(2, Math.round(electionMs / tickMs)),
+    heartbeatTicks: Math.max(1, Math.round(heartbeatMs / tickMs)),
+    appendBytesMax: settings.appendBytesMax,
+    appendEntriesMax: settings.appendEntriesMax,
+    inflightAppendsMax: settings.inflightAppendsMax,
+    inflightBytesMax: settings.inflightBytesMax,
+    uncommittedBytesMax: settings.uncommittedBytesMax,
+    committedBytesMax: settings.committedBytesMax,
+    random: () => options.random.u32(),
+    log,
+    termStart,
+    mayCampaign: () => !trust.outOfSpace && (!host.checkpointLost || isLastResort()),
+    priorityOf: (id) => priorityOf(host.machine, id),
+    applyLagMax: 10_000,
+    isIdle: settings.deferralMs ? (id) => host.attention.isIdle(id) : undefined,
+    takesNotices: (id) =>
+      host.machine.featureLevel >= SINCE.durableNotices &&
+      (host.links.get(id)?.featureLevel ?? 0) >= SINCE.durableNotices,
+    contradicted: (contradiction) => host.positions.contradicted(contradiction),
+    mayVote: () => trust.mayVote,
+  };
+}

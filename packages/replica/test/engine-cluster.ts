@@ -1,0 +1,159 @@
+// Drives three engines as the replica's loop does, and checks the safety of all that they put out.
+import assert from 'node:assert/strict';
+import { type Index, type MemberId, type Term, utf8Bytes, utf8Text } from '@lockstep/model';
+import {
+  type AppendTask,
+  type Configuration,
+  type Entry,
+  EntryType,
+  MemoryLog,
+  type Message,
+  type Ready,
+} from '@lockstep/raft';
+import { type CreateEngine, DEFAULT_TUNING, type Engine } from '../src/index.ts';
+import { seededRandom } from './test-world.ts';
+
+export const VOTERS: Configuration = {
+  voters: [1, 2, 3],
+  votersOutgoing: [],
+  learners: [],
+  learnersNext: [],
+  autoLeave: false,
+};
+const ELECTION_TICKS = 10;
+
+export class EngineMember {
+  readonly id: MemberId;
+  readonly log = new MemoryLog(VOTERS);
+  engine!: Engine;
+  incarnation = 0;
+  applied: Index = 0;
+  unwritten: AppendTask[] = [];
+  isDiskStalled = false;
+  isIsolated = false;
+  answeredReads = 0;
+
+  constructor(id: MemberId) {
+    this.id = id;
+  }
+}
+
+export class EngineCluster {
+  readonly members = VOTERS.voters.map((id) => new EngineMember(id));
+  /** Every entry that any member has applied, in order. */
+  readonly committed: Entry[] = [];
+  readonly snapshotsNeeded = new Set<MemberId>();
+  readonly #createEngine: CreateEngine;
+  readonly #random = seededRandom(1);
+  readonly #leaders = new Map<Term, MemberId>();
+  /** How much was committed when each read began, by its counter. */
+  readonly #readFloors: Index[] = [0];
+  readonly #network: Message[] = [];
+
+  constructor(createEngine: CreateEngine) {
+    this.#createEngine = createEngine;
+    for (const member of this.members) this.restart(member);
+    this.run();
+  }
+
+  get leader(): EngineMember {
+    const leaders = this.members.filter(({ engine }) => engine.role === 'leader');
+    assert.equal(leaders.length, 1, 'one member must lead');
+    return leaders[0]!;
+  }
+
+  get followers(): EngineMember[] {
+    return this.members.filter((member) => member !== this.leader);
+  }
+
+  /** Loses everything that is not on the member's disk. */
+  restart(member: EngineMember): void {
+    member.unwritten = [];
+    member.applied = member.log.initialState().applied;
+    member.engine = this.#createEngine({
+      ...DEFAULT_TUNING,
+      id: member.id,
+      incarnation: ++member.incarnation,
+      log: member.log,
+      electionTicks: ELECTION_TICKS,
+      heartbeatTicks: 1,
+      random: () => this.#random.u32(),
+      termStart: (last) => utf8Bytes(`after ${last?.index ?? 0}`),
+      mayCampaign: () => true,
+      mayVote: () => true,
+      takesNotices: () => true,
+    });
+    // The replica stamps entries as soon as it leads, by a clock that `termStart` sets.
+    assert.notEqual(member.engine.role, 'leader', 'a member leads before `termStart`');
+  }
+
+  read({ id, incarnation, engine }: EngineMember): void {
+    const counter = this.#readFloors.push(this.committed.length) - 1;
+    engine.readIndex({ member: id, incarnation, counter });
+  }
+
+  /** The proposals that a member has applied. */
+  textsOf({ applied }: EngineMember): string[] {
+    const entries = this.committed.slice(0, applied);
+    return entries
+      .filter(({ type }) => type === EntryType.Normal)
+      .map(({ data }) => utf8Text(data));
+  }
+
+  /** Runs for several election timeouts. The clock of `frozen` does not advance. */
+  run(frozen?: EngineMember): void {
+    for (let round = 0; round < 40 * ELECTION_TICKS; round++) {
+      for (const message of this.#network.splice(0)) {
+        const [from, to] = [this.members[message.from - 1]!, this.members[message.to - 1]!];
+        if (from === to || !(from.isIsolated || to.isIsolated)) to.engine.step(message);
+      }
+      for (const member of this.members) {
+        if (round % 4 === 0 && member !== frozen) member.engine.tick();
+        this.#iterate(member);
+      }
+    }
+  }
+
+  #iterate(member: EngineMember): void {
+    const { id, engine, log } = member;
+    for (const task of member.isDiskStalled ? [] : member.unwritten.splice(0)) {
+      log.write(task);
+      engine.appendDone(task.sequence);
+      this.#network.push(...task.after);
+    }
+    for (let count = 0; engine.hasReady(); count++) {
+      assert(count < 100, 'the work never ends');
+      this.#work(member, engine.ready());
+    }
+    if (engine.role !== 'leader') return;
+    assert.equal(this.#leaders.get(engine.term) ?? id, id, 'a term has two leaders');
+    this.#leaders.set(engine.term, id);
+  }
+
+  #work(member: EngineMember, ready: Ready): void {
+    this.#network.push(...ready.messages);
+    if (ready.append !== undefined) member.unwritten.push(ready.append);
+    for (const entry of ready.committed) this.#apply(member, entry);
+    for (const id of ready.snapshotsNeeded) this.snapshotsNeeded.add(id);
+    for (const { context, index } of ready.readStates) {
+      assert(index >= this.#readFloors[context.counter]!, 'a read is stale');
+      member.answeredReads++;
+    }
+  }
+
+  #apply(member: EngineMember, entry: Entry): void {
+    const { index, term, type, data } = entry;
+    const holders = this.members.filter(
+      ({ log }) => index < log.firstIndex() || log.term(index) === term,
+    );
+    assert.equal(index, ++member.applied, 'an entry is out of order');
+    assert(holders.includes(member), 'an entry is not on the local disk');
+    assert(holders.length >= 2, 'an entry is not on a majority of disks');
+    this.committed[index - 1] ??= entry;
+    assert.deepEqual(entry, this.committed[index - 1], 'members disagree');
+    if (type === EntryType.Configuration) {
+      member.engine.applyConfiguration({ configuration: JSON.parse(utf8Text(data)) });
+    }
+    member.engine.appliedTo(index);
+  }
+}

@@ -1,0 +1,136 @@
+// What the replica relies on in an `Engine`. Give each rule a new `EngineCluster` of your engine.
+import assert from 'node:assert/strict';
+import { utf8Bytes, utf8Text } from '@lockstep/model';
+import { EntryType } from '@lockstep/raft';
+import { type EngineCluster, VOTERS } from './engine-cluster.ts';
+
+function write(cluster: EngineCluster, ...texts: string[]): void {
+  assert.equal(cluster.leader.engine.propose(texts.map((text) => utf8Bytes(text))), 'ok');
+  cluster.run();
+}
+
+function assertApplied(cluster: EngineCluster, ...texts: string[]): void {
+  cluster.run();
+  for (const member of cluster.members) {
+    assert.deepEqual(cluster.textsOf(member), texts, 'a member has not applied the proposals');
+  }
+}
+
+export const ENGINE_CONTRACT: Readonly<Record<string, (cluster: EngineCluster) => void>> = {
+  "commits only the leader's proposals, once and in order"(cluster) {
+    for (const { engine } of cluster.followers) {
+      assert.equal(engine.leader, cluster.leader.id);
+      assert.equal(engine.propose([utf8Bytes('refused')]), 'not-leader');
+    }
+    write(cluster, 'a', 'b');
+    write(cluster, 'c');
+    assertApplied(cluster, 'a', 'b', 'c');
+  },
+
+  'commits nothing until a majority has it on disk'(cluster) {
+    const { followers } = cluster;
+    for (const member of followers) member.isDiskStalled = true;
+    write(cluster, 'a');
+    assertApplied(cluster);
+    for (const member of followers) {
+      member.isDiskStalled = false;
+      cluster.run();
+    }
+    assertApplied(cluster, 'a');
+  },
+
+  'gives every member a current read index, also a member that lags'(cluster) {
+    const lagging = cluster.followers[0]!;
+    lagging.isIsolated = true;
+    cluster.leader.engine.propose([utf8Bytes('a')]);
+    cluster.run(lagging);
+    lagging.isIsolated = false;
+    for (const member of cluster.members) cluster.read(member);
+    cluster.run();
+    for (const member of cluster.members) assert.equal(member.answeredReads, 1);
+  },
+
+  'lets an isolated leader neither commit nor serve a stale read'(cluster) {
+    const { leader, followers } = cluster;
+    leader.isIsolated = true;
+    leader.engine.propose([utf8Bytes('alone')]);
+    cluster.run(leader);
+    for (const { engine } of followers) engine.propose([utf8Bytes('if elected')]);
+    cluster.run(leader);
+    cluster.read(leader);
+    cluster.run();
+    assert.deepEqual(cluster.textsOf(leader), []);
+    leader.isIsolated = false;
+    cluster.run();
+    write(cluster, 'healed');
+    for (const member of cluster.members) assert.equal(cluster.textsOf(member).at(-1), 'healed');
+  },
+
+  'replays after a restart, and begins each leadership with `termStart`'(cluster) {
+    write(cluster, 'a');
+    const before = cluster.committed.length;
+    for (const member of cluster.members) cluster.restart(member);
+    assertApplied(cluster, 'a');
+    for (const last of [0, before]) {
+      const { type, data } = cluster.committed[last]!;
+      assert.deepEqual([type, utf8Text(data)], [EntryType.TermStart, `after ${last}`]);
+    }
+  },
+
+  'waits for entries that must be read from disk'(cluster) {
+    write(cluster, 'a');
+    const member = cluster.followers[0]!;
+    cluster.restart(member);
+    member.log.pending = true;
+    cluster.run();
+    member.log.pending = false;
+    member.engine.logAvailable();
+    assertApplied(cluster, 'a');
+  },
+
+  'asks for a snapshot in place of compacted entries, and continues after it'(cluster) {
+    const { leader } = cluster;
+    const lagging = cluster.followers[0]!;
+    lagging.isIsolated = true;
+    write(cluster, 'a', 'b');
+    const { index, term } = cluster.committed.at(-1)!;
+    leader.log.setApplied(index, VOTERS);
+    leader.log.compact(index);
+    leader.engine.compacted?.(index + 1);
+    lagging.isIsolated = false;
+    cluster.run();
+    assert(cluster.snapshotsNeeded.has(lagging.id), 'no snapshot was asked for');
+    lagging.applied = index;
+    lagging.engine.snapshotInstalled({ index, term, configuration: VOTERS });
+    leader.engine.reportSnapshot(lagging.id, true);
+    write(cluster, 'c');
+    assertApplied(cluster, 'a', 'b', 'c');
+  },
+
+  'writes restored entries without a leader, and enters a recovered term'(cluster) {
+    const member = cluster.followers[0]!;
+    member.isIsolated = true;
+    write(cluster, 'a');
+    const lost = cluster.committed.at(-1)!;
+    cluster.restart(member);
+    member.engine.abstainThrough(lost.term + 1);
+    member.engine.restore([lost]);
+    cluster.run(member);
+    assert.equal(member.log.lastIndex(), lost.index);
+    assert.equal(member.log.initialState().hardState.term, lost.term + 1);
+  },
+
+  'counts only the voters of the applied configuration'(cluster) {
+    const { leader } = cluster;
+    const [voter, learner] = cluster.followers;
+    const next = { ...VOTERS, voters: [leader.id, voter!.id].sort(), learners: [learner!.id] };
+    assert.equal(leader.engine.proposeConfiguration(utf8Bytes(JSON.stringify(next))), 'ok');
+    cluster.run();
+    for (const { engine } of cluster.members) assert.deepEqual(engine.status().configuration, next);
+    voter!.isDiskStalled = true;
+    write(cluster, 'a');
+    assertApplied(cluster);
+    voter!.isDiskStalled = false;
+    assertApplied(cluster, 'a');
+  },
+};
