@@ -364,7 +364,7 @@ describe("a tenant's put, del and unlock", () => {
     expect(await typed(`put --protocol zookeeper /pay${'/a'.repeat(2000)} x`)).toContain(
       'too deep',
     );
-    expect(await typed('put --protocol redis any 1', shop)).toContain('--protocol redis/3');
+    expect(await typed('put --protocol redis/2 any 1', shop)).toContain('--protocol redis/3');
     expect(await typed('put --protocol redis/3 pay:a 1')).toContain('may not change');
     await typed('put --protocol redis/3 any 1', shop);
     const redis = await connect();
@@ -373,6 +373,51 @@ describe("a tenant's put, del and unlock", () => {
     await redis.call('LOCK', 'ACQUIRE', 'pay:a', 'me', 'EX', 3600);
     expect(await typed('unlock 3:pay:a --force')).toContain('is not held');
     expect(await typed('unlock 3:pay:a --force', shop)).toMatch(/^released/);
+  });
+
+  it("resolve names as the tenant's clients spell them", async () => {
+    const { typed, replica, connect, redis, address, zookeeper, pay, etcd } = await writing();
+    const shop = await addTenant(replica, 'shop', { database: { number: 3, adoptsKeys: false } });
+    const own = await connect();
+    await own.call('AUTH', shop.secret);
+    await redis('LOCK', 'ACQUIRE', 'nightly', 'stranger', 'EX', 3600);
+    for (const name of ['nightly', '5:x'])
+      await own.call('LOCK', 'ACQUIRE', name, 'me', 'EX', 3600);
+    for (const [tenant, name, listed] of [
+      [shop, 'nightly', '3:nightly'],
+      [shop, '5:x', '3:5:x'],
+      [pay, '/lock', '/pay/lock'],
+    ] as const) {
+      for (const spelled of [name, listed]) {
+        expect(await typed(`inspect ${spelled}`, tenant)).toContain(`'${spelled}' is held`);
+        for (const format of ['', ' -o json'])
+          expect(await typed(`locks ${spelled}${format}`, tenant)).toMatch(
+            new RegExp(`[ "]${listed}[ "]`),
+          );
+      }
+      expect(await typed(`unlock ${name} --force`, tenant)).toContain(`lock '${listed}' from`);
+    }
+    expect(await redis('GET', 'nightly')).toBe('stranger');
+    await etcd.put('pay', '', undefined, await etcd.grant(3600));
+    expect(await typed('inspect pay')).toContain('is not held');
+
+    for (const [{ secret }, query, write] of [
+      [shop, 'redis&key=news', () => own.call('SET', 'news', 'fresh')],
+      [
+        pay,
+        'zookeeper&prefix=/ne',
+        () => zookeeper.call(Op.create, body.create('/pay/news', 'fresh')),
+      ],
+    ] as const) {
+      const headers = { authorization: `Bearer ${secret}` };
+      const watch = await fetch(`http://${address}/api/watch?protocol=${query}`, { headers });
+      const lines = watch.body!.pipeThrough(new TextDecoderStream()).getReader();
+      expect((await lines.read()).value).toContain('start');
+      await write();
+      expect((await lines.read()).value).toContain('fresh');
+      await lines.cancel();
+    }
+    expect(await typed('get --protocol zookeeper /news -o json')).toContain('fresh');
   });
 
   it('wait for the scheduler, and are checked again when they are applied', async () => {

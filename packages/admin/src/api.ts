@@ -28,6 +28,7 @@ export interface LockId {
   readonly name: string;
 }
 
+/** A lock that has only waiters has an empty `holder` and the token 0. */
 export interface Lock extends LockId {
   readonly holder: string;
   readonly token: number;
@@ -36,7 +37,10 @@ export interface Lock extends LockId {
   readonly waiters: number;
   /** The holder was lost, and no client can get the lock until `leaseMsLeft` has passed. */
   readonly closed?: true;
-  /** These two describe the first holder. `/api/locks` and the stream say when they add them. */
+  /** A key that is no contender, and that the waiters' recipe waits for all the same. */
+  readonly blockedBy?: string;
+  /** These describe the first holder. `/api/locks` and the stream say when they add them. */
+  readonly heldMs?: number;
   readonly identifier?: string;
   readonly client?: ClientIdentity;
 }
@@ -112,7 +116,7 @@ export interface CloseClientsReply {
 
 /**
  * `GET /api/locks?prefix=&all=1`, by name. `all` adds plain keys that merely have a TTL.
- * `clients=1` adds `identifier` and `client` to the first 1,000 locks.
+ * `clients=1` adds `heldMs`, `identifier` and `client` to the first 1,000 locks.
  */
 export interface LockList {
   readonly revision: number;
@@ -134,6 +138,10 @@ export interface HolderOrWaiter {
   /** What the recipe stored to name its holder, such as the data of a ZooKeeper node. */
   readonly identifier?: string;
   readonly client?: ClientIdentity;
+  /** The member cannot tell whether it holds, waits or only watches. */
+  readonly uncertain?: true;
+  /** For a holder: the locks for which the same worker has been waiting for some seconds. */
+  readonly waitsFor?: readonly LockId[];
 }
 
 /** `GET /api/lock?protocol=&name=`. A free lock has only its history. */
@@ -143,6 +151,10 @@ export interface LockDetail extends LockId {
   /** The first waiters, in order; `waiters` counts all. */
   readonly queue: readonly HolderOrWaiter[];
   readonly waiters: number;
+  /** Clients that wait outside the queue: they poll, subscribe or run a blocking query. */
+  readonly unqueued?: readonly HolderOrWaiter[];
+  /** As in `Lock`. */
+  readonly blockedBy?: string;
   /** The recent events that this member remembers, newest first. */
   readonly history: readonly LockEvent[];
   readonly missing?: readonly MissingMember[];
@@ -485,7 +497,7 @@ export type StreamMessage =
     }
   /** Once a second for the locks of the last `visible`, because renewals create no revision. */
   | { readonly type: 'countdown'; readonly locks: readonly Lock[] }
-  /** The same locks with `identifier` and `client`, when the other members have answered. */
+  /** The same locks with `heldMs`, `identifier` and `client`, once the members have answered. */
   | { readonly type: 'holders'; readonly locks: readonly Lock[] };
 
 /** To the WebSocket: the locks on screen, at most 200. */

@@ -50,19 +50,30 @@ async function protocolNames(addresses: readonly string[]): Promise<string[]> {
 }
 
 function printDetail(lock: LockDetail, index: number): void {
-  const { name, protocol, holders, queue, waiters, history } = lock;
+  const { name, protocol, holders, queue, waiters, history, unqueued = [], blockedBy } = lock;
   if (index > 0) console.log('');
   const state = holders.length === 0 ? 'has no holder' : 'is held';
-  console.log(printable(`${protocol} lock '${name}' ${state}; ${waiters} waiting`));
+  const outside = unqueued.length > 0 ? ` in its queue, and ${unqueued.length} outside` : '';
+  console.log(printable(`${protocol} lock '${name}' ${state}; ${waiters} waiting${outside}`));
   const rows = [
-    ...holders.map((one) => partyRow('holds', one)),
-    ...queue.map((one, i) => partyRow(`waits (${i + 1})`, one)),
+    ...holders.map((one) => partyRow(one.uncertain ? 'may hold' : 'holds', one)),
+    ...queue.map((one, i) => partyRow(one.uncertain ? 'may wait' : `waits (${i + 1})`, one)),
+    ...unqueued.map((one) => partyRow(one.uncertain ? 'may wait' : 'waits', one)),
   ];
   if (rows.length > 0)
     printTable(
       ['state', cut('owner'), 'token', 'for', cut('lease'), 'lease left', CLIENT_COLUMN],
       rows,
     );
+  if (blockedBy !== undefined) {
+    console.log(printable(`The waiters wait for '${blockedBy}', which is not part of this lock.`));
+  }
+  for (const { identifier, owner, waitsFor = [] } of holders) {
+    for (const other of waitsFor) {
+      const awaited = `${other.protocol} lock '${other.name}'`;
+      console.log(printable(`The holder ${identifier ?? owner} waits for the ${awaited}.`));
+    }
+  }
   if (history.length > 0)
     printTable(
       ['time', 'event', cut('owner'), 'token', { title: 'detail', ifTooWide: 'below' }],

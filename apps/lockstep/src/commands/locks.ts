@@ -79,10 +79,11 @@ async function withHoldersAndWaiters(
     const path = pathWith('/api/lock', { protocol: lock.protocol, name: lock.name });
     const detail = await askAny<LockDetail>(addresses, path).catch(() => undefined);
     // The lock may have changed hands since it was listed.
-    if (detail === undefined || detail.holders[0]?.token !== lock.token) return;
-    const [sharers, queue] = [detail.holders.slice(1), detail.queue].map((list) =>
-      list.map((one) => ({ ...one, holder: one.owner })),
-    );
+    if (detail === undefined || (detail.holders[0]?.token ?? 0) !== lock.token) return;
+    const [sharers, queue] = [
+      detail.holders.slice(1),
+      [...detail.queue, ...(detail.unqueued ?? [])],
+    ].map((list) => list.map((one) => ({ ...one, holder: one.owner })));
     detailed.set(lock, { ...lock, sharers: sharers!, queue: queue! });
   };
   await Promise.all(wanted.slice(0, DETAILED_LOCKS_MAX).map(add));
@@ -95,7 +96,10 @@ async function readRows(
   { prefix = '' }: LockFilter,
 ): Promise<LockRow[]> {
   const { locks } = await askLocks(addresses);
-  return locks.filter(({ name }) => name.startsWith(prefix));
+  return locks.filter(
+    ({ name, ownName }: LockRow & { ownName?: string }) =>
+      name.startsWith(prefix) || ownName?.startsWith(prefix),
+  );
 }
 
 async function readLocks(
@@ -152,11 +156,15 @@ function linesOf(lock: ListedLock): string[][] {
     '',
     whoText(who),
   ];
-  const [token, holder] = closed ? ['', '(closed)'] : [String(lock.token), lock.holder];
+  const [token, holder] =
+    closed || lock.token === 0
+      ? ['', closed ? '(closed)' : '(none)']
+      : [String(lock.token), lock.holder];
   return [
     [name, protocol, token, holder, formatLeft(lock.leaseMsLeft), String(waiters), whoText(lock)],
-    ...sharers.map((one) => below('holds too', one)),
-    ...queue.slice(0, WAITERS_SHOWN).map((one) => below('waits', one)),
+    ...(lock.blockedBy ? [['  blocked by', '', '', lock.blockedBy, '', '', '']] : []),
+    ...sharers.map((one) => below(one.uncertain ? 'may hold' : 'holds too', one)),
+    ...queue.slice(0, WAITERS_SHOWN).map((one) => below(one.uncertain ? 'may wait' : 'waits', one)),
   ];
 }
 
@@ -191,7 +199,9 @@ export async function watchLocks(
         IDLE_MS_MAX,
         Math.max(idleMs, IDLE_FACTOR * (performance.now() - startedAt)),
       );
-      const state = JSON.stringify(locks, (key, value) => (key === 'leaseMsLeft' ? 0 : value));
+      const state = JSON.stringify(locks, (key, value) =>
+        key === 'leaseMsLeft' || key === 'heldMs' ? 0 : value,
+      );
       if (redraws) redraw(locks as ListedLock[], filter);
       else if (state !== shown && json) printJson({ locks });
       else if (state !== shown) {

@@ -75,6 +75,12 @@ export function valueLength(record: EtcdRecord): number {
   return heldBy(record).length;
 }
 
+/** The first bytes of a record's value. */
+export function valueStart(record: EtcdRecord, length: number): ByteString {
+  const held = heldBy(record);
+  return typeof held === 'string' ? held.slice(0, length) : toByteString(held.subarray(0, length));
+}
+
 /** Byte order of two records' values. */
 export function compareValues(a: EtcdRecord, b: EtcdRecord): number {
   const [x, y] = [heldBy(a), heldBy(b)];

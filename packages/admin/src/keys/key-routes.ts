@@ -20,7 +20,13 @@ import { clientOf } from '../clients/admin-client.ts';
 import { inSlices, wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
-import { mayReadKey, mayUseKey, spaceOf, type TenantCaller } from '../tenants/tenant-scope.ts';
+import {
+  chrootOf,
+  mayReadKey,
+  mayUseKey,
+  spaceOf,
+  type TenantCaller,
+} from '../tenants/tenant-scope.ts';
 import { mayNotChange, submitAsCaller } from '../tenants/tenant-writes.ts';
 import { parseBytes } from './json-bytes.ts';
 import { listKeys } from './key-listing.ts';
@@ -75,9 +81,11 @@ function keyOf(given: unknown): ByteString {
   throw new ApiError(400, 'the request names no key');
 }
 
-function readableKey({ query, tenant }: ApiCall, store: KeyStore): ByteString {
+function readableKey({ query, tenant }: ApiCall, store: KeyStore, { state }: Replica): ByteString {
   const key = keyOf(query.get('key'));
   if (mayReadKey(tenant, store, key)) return key;
+  const own = (chrootOf(tenant!.rights(), spaceOf(store)) ?? '') + key;
+  if (mayReadKey(tenant, store, own) && store.read(state, own) !== undefined) return own;
   throw new ApiError(403, `tenant ${tenant!.rights().name} does not own this key`);
 }
 
@@ -89,6 +97,9 @@ function checkWritable(tenant: TenantCaller, store: KeyStore, key: ByteString): 
   const hint = database ? `use --protocol ${space.name}/${database}` : undefined;
   throw mayNotChange(tenant, `this ${store.name} key`, hint);
 }
+
+const databaseOf = ({ keyspace: { tenants } }: KeyStore): number | undefined =>
+  tenants === 'shared' ? undefined : tenants?.database;
 
 function pageLimit({ query }: ApiCall): number {
   return Math.min(wholeNumber('limit', query.get('limit')) || PAGE_ENTRIES, PAGE_ENTRIES_MAX);
@@ -125,7 +136,7 @@ class Keys {
 
   async list(call: ApiCall): Promise<KeyList> {
     const { query } = call;
-    const store = this.#store(query.get('protocol'));
+    const store = this.#store(query.get('protocol'), call);
     const prefix = keyBytes(query.get('prefix') ?? '');
     const after = query.get('after') ? keyOf(query.get('after')) : undefined;
     const [limit, flat] = [pageLimit(call), query.get('flat') === '1'];
@@ -155,8 +166,8 @@ class Keys {
 
   async read(call: ApiCall): Promise<KeyRecord> {
     const { query } = call;
-    const store = this.#store(query.get('protocol'));
-    const key = readableKey(call, store);
+    const store = this.#store(query.get('protocol'), call);
+    const key = readableKey(call, store, this.#replica);
     const revision = wholeNumber('revision', query.get('revision'));
     const clusterMs = await caughtUp(this.#replica);
     const content = revision
@@ -167,8 +178,8 @@ class Keys {
   }
 
   async history(call: ApiCall): Promise<KeyHistory> {
-    const store = this.#store(call.query.get('protocol'));
-    const key = readableKey(call, store);
+    const store = this.#store(call.query.get('protocol'), call);
+    const key = readableKey(call, store, this.#replica);
     const before = wholeNumber('before', call.query.get('before'));
     const limit = pageLimit(call);
     await caughtUp(this.#replica);
@@ -186,12 +197,13 @@ class Keys {
 
   async watch(call: ApiCall): Promise<undefined> {
     const { query, request, response, tenant } = call;
-    const store = this.#store(query.get('protocol'));
-    const only = query.has('key') ? readableKey(call, store) : undefined;
+    const store = this.#store(query.get('protocol'), call);
+    const only = query.has('key') ? readableKey(call, store, this.#replica) : undefined;
     const prefix = keyBytes(query.get('prefix') ?? '');
     const since = wholeNumber('since', query.get('since'));
+    const ownPrefix = ((tenant && chrootOf(tenant.rights(), spaceOf(store))) ?? '') + prefix;
     const matches = (key: ByteString): boolean =>
-      (only === undefined ? key.startsWith(prefix) : key === only) &&
+      (only === undefined ? key.startsWith(prefix) || key.startsWith(ownPrefix) : key === only) &&
       mayReadKey(tenant, store, key);
     await caughtUp(this.#replica);
     if (tenant?.mayWatch() === false) throw new ApiError(429, 'the tenant has too many watches');
@@ -206,7 +218,7 @@ class Keys {
 
   async change(call: ApiCall): Promise<KeyChangeReply> {
     const { body, audit, tenant } = call;
-    const store = this.#store(body.protocol);
+    const store = this.#store(body.protocol, call);
     const key = keyOf(body.key);
     if (tenant !== undefined) checkWritable(tenant, store, key);
     const write = await this.#writeOf(store, key, body);
@@ -259,10 +271,12 @@ class Keys {
     return { key, value: former.value, ifRevision: unchanged, keepsLease };
   }
 
-  #store(name: unknown): KeyStore {
+  #store(name: unknown, { tenant }: ApiCall): KeyStore {
     const stores = this.#adapters.flatMap(({ keys = [] }) => keys);
     const store = name ? stores.find((one) => one.name === name) : stores[0];
-    if (store !== undefined) return store;
+    // A tenant's clients see its database as database 0.
+    const own = store && databaseOf(store) === 0 && tenant?.rights().database;
+    if (store !== undefined) return (own && stores.find((one) => databaseOf(one) === own)) || store;
     const names = this.protocols(true).protocols.map((one) => one.name);
     throw new ApiError(400, `there is no protocol '${name}'`, `use one of ${names.join(', ')}`);
   }

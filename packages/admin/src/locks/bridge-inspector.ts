@@ -122,6 +122,10 @@ export class BridgeInspector implements LockInspector {
     return queuedNames(this.#state);
   }
 
+  contended(): Iterable<ByteString> {
+    return this.counts().waiters > 0 ? this.keys() : [];
+  }
+
   summary(name: ByteString, clusterMs: number): LockSummary | undefined {
     const [head, ...waiters] = contendersOf(this.#state, name);
     if (head === undefined) return undefined;

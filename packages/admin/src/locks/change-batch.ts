@@ -38,7 +38,8 @@ export function changeBatch(
     const source = monitor.sources[entry.source]!;
     characters += key.length + entry.owner.length;
     const name = source.nameOf(key);
-    if (!name.startsWith(prefix) || !monitor.shows(tenant, source, key)) continue;
+    if (!monitor.hasPrefix(tenant, source, name, prefix) || !monitor.shows(tenant, source, key))
+      continue;
     const event = source.event(entry);
     if (event !== undefined) events.push(event);
     if (seen[entry.source]!.has(key)) continue;

@@ -9,6 +9,7 @@ import {
 import {
   type Adapter,
   type InspectLocks,
+  keyText,
   type LockParty,
   lockRowOf,
   type Replica,
@@ -27,7 +28,7 @@ import type { Metric } from 'prom-client';
 import { type Authors, LockAuthors } from '../clients/authors.ts';
 import { type Identify, identifyNone } from '../clients/identify.ts';
 import { createSlicer } from '../slicer.ts';
-import type { TenantCaller } from '../tenants/tenant-scope.ts';
+import { chrootOf, type TenantCaller } from '../tenants/tenant-scope.ts';
 import {
   BRIDGE,
   type BridgedAdapter,
@@ -128,6 +129,43 @@ export class LockMonitor {
     return places.length > 0 && places.every(mayUse);
   }
 
+  /**
+   * The key of the lock that a caller names. A tenant may leave out its database or chroot, as its
+   * clients do. A name that listings would show to that tenant takes precedence.
+   */
+  keyFor(tenant: TenantCaller | undefined, source: LockSource, name: string): ByteString {
+    const listed = source.keyOf(name);
+    const home = this.#homeOf(tenant, source);
+    if (home === undefined || this.shows(tenant, source, listed)) return listed;
+    const own = source.keyOf(home + name);
+    return this.shows(tenant, source, own) ? own : listed;
+  }
+
+  /** Whether a listed name begins with a prefix, in either spelling. */
+  hasPrefix(
+    tenant: TenantCaller | undefined,
+    source: LockSource,
+    name: string,
+    prefix: string,
+  ): boolean {
+    return name.startsWith(prefix) || !!this.#ownName(tenant, source, name)?.startsWith(prefix);
+  }
+
+  #ownName(tenant: TenantCaller | undefined, source: LockSource, name: string): string | undefined {
+    const home = this.#homeOf(tenant, source);
+    return home !== undefined && name.startsWith(home) ? name.slice(home.length) : undefined;
+  }
+
+  /** What listings put before the names that a tenant's clients use. */
+  #homeOf(tenant: TenantCaller | undefined, source: LockSource): string | undefined {
+    const rule = this.#adapters[source.number]?.extension?.places?.[0]?.keyspace.tenants;
+    if (tenant === undefined || typeof rule !== 'object') return undefined;
+    const rights = tenant.rights();
+    if (rule.space.lastDatabase && rights.database) return `${rights.database}:`;
+    const chroot = chrootOf(rights, rule.space);
+    return chroot && keyText(chroot);
+  }
+
   /** The holders, then the first waiters. On a bridge, the places' inspectors add identifiers. */
   parties(
     source: LockSource,
@@ -185,7 +223,11 @@ export class LockMonitor {
     for (const source of this.sources) {
       for (const key of source.inspector.keys(withPlainKeys, clusterMs)) {
         const name = key === undefined ? undefined : source.nameOf(key);
-        if (name?.startsWith(prefix) && this.shows(tenant, source, key!))
+        if (
+          name !== undefined &&
+          this.hasPrefix(tenant, source, name, prefix) &&
+          this.shows(tenant, source, key!)
+        )
           found.push({ source, key: key!, name });
         yield;
       }
@@ -201,11 +243,12 @@ export class LockMonitor {
   /** The rows of `/locks`, by name. */
   *rows(clusterMs: number, tenant?: TenantCaller): Sliced<LockRow[]> {
     while (this.#waiting !== undefined) yield;
-    return yield* mapSliced(yield* this.find('', true, clusterMs, tenant), ({ source, key }) =>
-      source.isHidden(key)
-        ? undefined
-        : lockRowOf(source.protocol, source.inspector, key, clusterMs),
-    );
+    return yield* mapSliced(yield* this.find('', true, clusterMs, tenant), ({ source, key }) => {
+      if (source.isHidden(key)) return undefined;
+      const row = lockRowOf(source.protocol, source.inspector, key, clusterMs);
+      const ownName = row && this.#ownName(tenant, source, row.name);
+      return row && ownName !== undefined ? { ...row, ownName } : row;
+    });
   }
 
   /** @deprecated Use `rows`. */
@@ -231,7 +274,7 @@ export class LockMonitor {
     for (const place of adapter ? contendedPlaces(state, adapter) : []) {
       const own = inspector.countsAt?.(place);
       const lock = own ? undefined : inspector.summary(place.location, state.time, false);
-      held -= own?.held ?? (lock ? 1 : 0);
+      held -= own?.held ?? (lock?.token ? 1 : 0);
       waiters -= (own ?? lock)?.waiters ?? 0;
     }
     return { held, waiters };

@@ -24,7 +24,14 @@ export function lockRoutes(monitor: LockMonitor): ApiRoute[] {
       if (call.response.destroyed) return undefined;
       const listed = await inSlices(call, listOf(monitor, filter, clusterMs));
       const hasClients = call.query.get('clients') === '1';
-      const named = hasClients && (await withHolderClients(monitor, listed.locks, call.tenant));
+      const named =
+        hasClients &&
+        (await withHolderClients(
+          monitor,
+          listed.locks,
+          call.tenant,
+          Math.max(clusterMs, monitor.replica.state.time),
+        ));
       return sendSliced(call.response, { ...listed, ...named });
     });
   };
@@ -55,15 +62,14 @@ async function detail(monitor: LockMonitor, { query, tenant }: ApiCall): Promise
   if (name === null) throw new ApiError(400, 'name is missing', 'add &name=NAME to the URL');
   const clusterMs = await caughtUp(monitor.replica);
   await monitor.loaded();
-  const key = source.keyOf(name);
-  const { inspector } = source;
+  const key = monitor.keyFor(tenant, source, name);
   const lock = { protocol: source.protocol, name, revision: monitor.replica.state.revision };
   // To a tenant, the locks of others look as if they had never been held.
   const isShown = !source.isHidden(key) && monitor.shows(tenant, source, key);
   if (!isShown) return { ...lock, holders: [], queue: [], waiters: 0, history: [] };
   const [holders, queue] = monitor.parties(source, key, clusterMs, WAITERS_SHOWN);
   const parties = [...holders, ...queue];
-  const waiters = inspector.summary(key, clusterMs, true)?.waiters ?? 0;
+  const { waiters = 0, blockedBy } = source.lock(key, clusterMs, true) ?? {};
   const start = historyStart(monitor.replica.state, tenant);
   const history = monitor.log
     .history(source.number, key)
@@ -79,6 +85,7 @@ async function detail(monitor: LockMonitor, { query, tenant }: ApiCall): Promise
     holders: named.slice(0, holders.length),
     queue: named.slice(holders.length),
     waiters,
+    ...(blockedBy && { blockedBy }),
     history,
     ...missingOf(found),
   };

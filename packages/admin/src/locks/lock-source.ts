@@ -112,7 +112,7 @@ export class LockSource implements LockObserver {
   lock(key: ByteString, clusterMs: number, withPlainKeys: boolean): Lock | undefined {
     const summary = this.inspector.summary(key, clusterMs, withPlainKeys);
     if (summary === undefined || this.isHidden(key)) return undefined;
-    const { owner, token, leaseMsLeft, waiters, closed } = summary;
+    const { owner, token, leaseMsLeft, waiters, closed, blockedBy } = summary;
     return {
       protocol: this.protocol,
       name: this.nameOf(key),
@@ -121,6 +121,7 @@ export class LockSource implements LockObserver {
       ...(leaseMsLeft !== undefined && { leaseMsLeft: Math.round(leaseMsLeft) }),
       waiters,
       ...(closed === true && { closed }),
+      ...(blockedBy && { blockedBy: keyText(blockedBy) }),
     };
   }
 
@@ -160,5 +161,6 @@ export function holderOrWaiterOf(party: LockParty): HolderOrWaiter {
     ...(leaseMsLeft !== undefined && { leaseMsLeft: Math.round(leaseMsLeft) }),
     ...(leaseTtlMs !== undefined && { leaseTtlMs }),
     ...(identifier && { identifier: ownerText(identifier) }),
+    ...(party.uncertain && { uncertain: true }),
   };
 }

@@ -241,7 +241,7 @@ export class LockStream implements ApiRoute {
     const locks = client.visible.flatMap(({ protocol, name }) => {
       const source = this.#monitor.sourceOf(protocol);
       if (source === undefined) return [];
-      const key = source.keyOf(name);
+      const key = this.#monitor.keyFor(client.filter.tenant, source, name);
       if (!this.#monitor.shows(client.filter.tenant, source, key)) return [];
       return source.lock(key, clusterMs, client.filter.all) ?? [];
     });
@@ -251,9 +251,14 @@ export class LockStream implements ApiRoute {
 
   async #sendHolders(client: StreamClient, visible: readonly Lock[]): Promise<void> {
     client.awaitsHolders = true;
-    const named = await withHolderClients(this.#monitor, visible, client.filter.tenant);
+    const named = await withHolderClients(
+      this.#monitor,
+      visible,
+      client.filter.tenant,
+      this.#time.now,
+    );
     client.awaitsHolders = false;
-    const locks = named.locks.filter((lock) => lock.client ?? lock.identifier);
+    const locks = named.locks.filter((lock) => lock.client || lock.identifier || 'heldMs' in lock);
     if (locks.length > 0 && client.hasRoom) client.send(encode({ type: 'holders', locks }));
   }
 }

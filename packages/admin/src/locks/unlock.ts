@@ -13,6 +13,7 @@ import { requireSource } from './lock-query.ts';
 import { holderOrWaiterOf, type LockSource } from './lock-source.ts';
 
 const REASON_LENGTH_MAX = 2000;
+const TOKENS_SHOWN = 20;
 
 const conflict = (message: string): ApiError =>
   new ApiError(409, message, 'check the holder with `lockstep locks`');
@@ -33,17 +34,24 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
     throw new ApiError(409, 'unlock needs every member to have started with this release', hint);
   }
   const { tenant } = call;
-  const visible = sources.filter((one) => monitor.shows(tenant, one, one.keyOf(name)));
+  const visible = sources
+    .map((source) => ({ source, key: monitor.keyFor(tenant, source, name) }))
+    .filter(({ source, key }) => monitor.shows(tenant, source, key));
   const { source, key, lock } = findHeld(visible, name, clusterMs);
   if (tenant !== undefined) {
     if (!monitor.shows(tenant, source, key, 'write')) throw mayNotChange(tenant, 'this lock');
     if (lock.closed) throw mayNotChange(tenant, 'a lock-delay', 'wait, or ask an administrator');
   }
+  if (lock.blockedBy !== undefined && lock.token === 0) {
+    const error = `lock '${name}' has no holder: its waiters wait for '${lock.blockedBy}'`;
+    throw new ApiError(409, error, 'delete or move that key, or give the lock another name');
+  }
   const holders = source.inspector.holders(key, clusterMs).map(holderOrWaiterOf);
   // A closed lock has a token and no holder.
   const held = new Set([lock.token, ...holders.flatMap((holder) => holder.token ?? [])]);
   if (token !== undefined && !held.has(token)) {
-    throw conflict(`lock '${name}' is held with token ${lock.token}, not ${token}`);
+    const shown = [...held].slice(0, TOKENS_SHOWN).join(', ');
+    throw conflict(`lock '${name}' is held with token ${shown}, not ${token}`);
   }
   const tokens = token === undefined ? [...held] : [token];
   const audit = (action: string): void => {
@@ -94,15 +102,16 @@ function parseRequest(monitor: LockMonitor, body: ApiCall['body']) {
 }
 
 function findHeld(
-  sources: readonly LockSource[],
+  candidates: readonly { source: LockSource; key: ByteString }[],
   name: string,
   clusterMs: number,
 ): { source: LockSource; key: ByteString; lock: Lock } {
   const find = (withPlainKeys: boolean) =>
-    sources.flatMap((source) => {
-      const key = source.keyOf(name);
+    candidates.flatMap(({ source, key }) => {
       const lock = source.lock(key, clusterMs, withPlainKeys);
-      return lock === undefined ? [] : { source, key, lock };
+      return lock === undefined || (lock.token === 0 && lock.waiters > 0 && !lock.blockedBy)
+        ? []
+        : { source, key, lock };
     });
   const locks = find(false);
   const [first, ...others] = locks.length > 0 ? locks : find(true);

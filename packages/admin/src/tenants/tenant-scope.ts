@@ -32,6 +32,14 @@ export function mayReadKey(
   return tenant === undefined || mayUseKey(tenant.rights(), 'read', store, key);
 }
 
+/** The path that a tenant's clients name as their chroot: `/NAME`, or else its only tree. */
+export function chrootOf(tenant: Tenant, space: NameSpace | undefined): ByteString | undefined {
+  if (!space?.isTree) return undefined;
+  const own = tenant.prefixes('write', space);
+  const [usual] = space.defaultPrefixes(tenant.name);
+  return own.find((prefix) => own.length === 1 || prefix === usual)?.slice(0, -1);
+}
+
 /** Lock events up to this revision are hidden: others may have used the tenant's database. */
 export function historyStart(state: StateReader, tenant: TenantCaller | undefined): number {
   const rights = tenant?.rights();

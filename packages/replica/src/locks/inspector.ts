@@ -14,6 +14,8 @@ export interface LockInspector {
   applied(transaction: AppliedTransaction): void;
   /** Every key that may be a lock, in any order. Yields undefined for each skipped record. */
   keys(withPlainKeys: boolean, clusterMs?: number): Iterable<ByteString | undefined>;
+  /** Every key whose queue may have waiters. Only these are searched for deadlocks. */
+  contended?(): Iterable<ByteString>;
   /** The display name, which must be unique per key. Defaults to the key itself. */
   nameOf?(key: ByteString): ByteString;
   /** The inverse of `nameOf`. */
@@ -38,12 +40,17 @@ export interface LockInspector {
   represents?(protocol: string, key: ByteString): boolean;
 }
 
+/** A lock that has only waiters has an empty `owner` and the token 0. */
 export interface LockSummary {
   readonly owner: ByteString;
   readonly token: Token;
   readonly leaseMsLeft: number | undefined;
   readonly waiters: number;
   readonly closed?: boolean;
+  /** A record that is no contender, and that the waiters' recipe waits for all the same. */
+  readonly blockedBy?: ByteString | undefined;
+  /** A waiter needs only one of the holders to leave. */
+  readonly isSemaphore?: boolean;
 }
 
 /** A holder or a waiter. */
@@ -60,6 +67,10 @@ export interface LockParty {
   readonly leaseHandle?: LeaseHandle | undefined;
   /** What the recipe stored to name its holder, if that is not the `owner`. */
   readonly identifier?: ByteString | undefined;
+  /** The stored data does not show whether it holds or waits. It is listed as the likelier. */
+  readonly uncertain?: boolean;
+  /** A candidate of an election, which goes on working while it waits. */
+  readonly isCandidate?: boolean;
 }
 
 /** Receives an inspector's reports during `applied`. A time is undefined when it is not known. */

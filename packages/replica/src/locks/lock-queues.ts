@@ -1,5 +1,5 @@
 import type { ByteString, ClusterTimeMs, LeaseHandle, Sliced, Token } from '@lockstep/model';
-import { ForcedRelease, PartedMap, type StateView } from '@lockstep/state-machine';
+import { ForcedRelease, type Lease, PartedMap, type StateView } from '@lockstep/state-machine';
 import type { LockEnding, LockObserver, LockParty, LockSummary } from './inspector.ts';
 
 /** A record with which a client holds a lock or waits for it. */
@@ -14,12 +14,16 @@ export interface Contender {
   grantedAt: ClusterTimeMs | undefined;
   /** False in a new contender. */
   holds: boolean;
+  /** It was taken for a holder, and then found to be unrelated. Its end is still reported. */
+  hasHeld?: boolean;
 }
 
 /** The protocol-specific rules of a queue. */
 export interface QueueRules<C extends Contender> {
-  /** Picks at least one holder from a lock's contenders, which are ordered oldest first. */
-  holdersOf(contenders: readonly C[]): readonly C[];
+  /** Picks the holders, if any, from a lock's contenders, which are ordered oldest first. */
+  holdersOf(contenders: readonly C[], name: ByteString): readonly C[];
+  /** Records that only look like contenders. They count as neither holders nor waiters. */
+  unrelatedOf?(contenders: readonly C[]): readonly C[];
   /** The extra record of a client that waits with two. It counts as neither holder nor waiter. */
   duplicateOf?(contenders: readonly C[], holders: readonly C[]): C | undefined;
   /** The order of two contenders with the same token. */
@@ -27,6 +31,9 @@ export interface QueueRules<C extends Contender> {
   leaseText(id: bigint): string;
   /** See `LockParty.identifier`. Only listings call it. */
   identifierOf?(contender: C, state: StateView): ByteString | undefined;
+  /** Further fields of a party and of a summary. Only listings call them. */
+  partyFields?(contender: C, contenders: readonly C[], name: ByteString): Partial<LockParty>;
+  summaryFields?(contenders: readonly C[], name: ByteString): Partial<LockSummary>;
 }
 
 interface Queue<C> {
@@ -34,6 +41,8 @@ interface Queue<C> {
   readonly contenders: C[];
   holders: readonly C[];
   duplicate: C | undefined;
+  unrelated: readonly C[];
+  isContended: boolean;
   /** Whether it changed since the last `settle`. */
   isChanged: boolean;
 }
@@ -51,8 +60,10 @@ export class LockQueues<C extends Contender> {
   readonly #queues = new PartedMap<Queue<C>>();
   readonly #changed: Queue<C>[] = [];
   readonly #joined: [name: ByteString, contender: C][] = [];
+  readonly #contended = new Set<Queue<C>>();
   #contenders = 0;
-  /** Holders and duplicates. */
+  #held = 0;
+  /** Holders, duplicates and unrelated records. */
   #notWaiting = 0;
   /** While loading, the index is incomplete and could report a waiter as a holder. */
   #isLoaded = false;
@@ -81,6 +92,8 @@ export class LockQueues<C extends Contender> {
         contenders: [contender],
         holders: NOBODY,
         duplicate: undefined,
+        unrelated: NOBODY,
+        isContended: false,
         isChanged: false,
       };
       this.#queues.set(name, queue);
@@ -88,8 +101,8 @@ export class LockQueues<C extends Contender> {
       const at = this.#positionOf(queue, contender);
       if (queue.contenders[at]?.key === contender.key) return;
       queue.contenders.splice(at, 0, contender);
-      if (this.#isLoaded) this.#joined.push([name, contender]);
     }
+    if (this.#isLoaded) this.#joined.push([name, contender]);
     this.#contenders++;
     this.#markChanged(queue);
   }
@@ -106,12 +119,20 @@ export class LockQueues<C extends Contender> {
     this.#contenders--;
     this.#markChanged(queue);
     if (!this.#isLoaded) return true;
-    if (!contender.holds) this.#observer.changed(name);
+    if (!contender.holds && !contender.hasHeld) this.#observer.changed(name);
     else {
       const heldMs = since(contender.grantedAt, this.#state.time);
       this.#observer.ended(name, contender.owner, token, heldMs, ending);
     }
     return true;
+  }
+
+  /** Call it when something other than a lock's contenders may have changed its holders. */
+  reconsider(name: ByteString): void {
+    const queue = this.#queues.get(name);
+    if (queue === undefined) return;
+    if (this.#isLoaded && !queue.isChanged) this.#observer.changed(name);
+    this.#markChanged(queue);
   }
 
   /** Reports the new holders and waiters. Call it at the end of each transaction. */
@@ -121,10 +142,19 @@ export class LockQueues<C extends Contender> {
     for (let queue = this.#changed.pop(); queue !== undefined; queue = this.#changed.pop()) {
       this.#elect(queue, time);
     }
-    if (this.#joined.length === 0) return;
-    for (const [name, { holds, owner, token }] of this.#joined.splice(0)) {
+    for (const [name, { holds, owner, token }] of this.#joined) {
       if (!holds) this.#observer.queued(name, owner, token);
     }
+    // Unlike setting the length, this keeps the array's storage.
+    while (this.#joined.pop() !== undefined);
+  }
+
+  get isEmpty(): boolean {
+    return this.#contenders === 0;
+  }
+
+  *contended(): Iterable<ByteString> {
+    for (const { name } of this.#contended) yield name;
   }
 
   names(): Iterable<ByteString> {
@@ -137,30 +167,33 @@ export class LockQueues<C extends Contender> {
   }
 
   counts(): { held: number; waiters: number } {
-    return { held: this.#queues.size, waiters: this.#contenders - this.#notWaiting };
+    return { held: this.#held, waiters: this.#contenders - this.#notWaiting };
   }
 
   summary(name: ByteString, clusterMs: number): LockSummary | undefined {
     const queue = this.#queues.get(name);
-    const first = queue?.holders[0];
-    if (queue === undefined || first === undefined) return undefined;
+    if (queue === undefined || !this.#isLoaded) return undefined;
+    const first = queue.holders[0];
     return {
-      owner: first.owner,
-      token: first.token,
-      leaseMsLeft: Math.max(0, (this.#state.lease(first.lease)?.deadline ?? 0) - clusterMs),
+      owner: first?.owner ?? '',
+      token: first?.token ?? 0,
+      leaseMsLeft: first && msLeft(this.#state.lease(first.lease), clusterMs),
       waiters: queue.contenders.length - notWaiting(queue),
+      ...this.#rules.summaryFields?.(queue.contenders, name),
     };
   }
 
   holders(name: ByteString, clusterMs: number): LockParty[] {
     const holders = this.#queues.get(name)?.holders ?? NOBODY;
-    return holders.map((holder) => this.#party(holder, holder.grantedAt, clusterMs));
+    return holders.map((holder) => this.#party(name, holder, holder.grantedAt, clusterMs));
   }
 
   waiters(name: ByteString, clusterMs: number, limit: number): LockParty[] {
-    const duplicate = this.#queues.get(name)?.duplicate;
-    const waiters = this.contendersOf(name).filter((one) => !one.holds && one !== duplicate);
-    return waiters.slice(0, limit).map((one) => this.#party(one, one.askedAt, clusterMs));
+    const queue = this.#queues.get(name);
+    const skipped = new Set(queue?.unrelated);
+    if (queue?.duplicate !== undefined) skipped.add(queue.duplicate);
+    const waiters = this.contendersOf(name).filter((one) => !one.holds && !skipped.has(one));
+    return waiters.slice(0, limit).map((one) => this.#party(name, one, one.askedAt, clusterMs));
   }
 
   forcedRelease(
@@ -174,7 +207,12 @@ export class LockQueues<C extends Contender> {
     return new ForcedRelease(holders, by, reason);
   }
 
-  #party(contender: C, from: ClusterTimeMs | undefined, clusterMs: number): LockParty {
+  #party(
+    name: ByteString,
+    contender: C,
+    from: ClusterTimeMs | undefined,
+    clusterMs: number,
+  ): LockParty {
     const lease = this.#state.lease(contender.lease);
     return {
       owner: contender.owner,
@@ -182,9 +220,10 @@ export class LockQueues<C extends Contender> {
       token: contender.token,
       ageMs: since(from, clusterMs),
       lease: lease && this.#rules.leaseText(lease.id),
-      leaseMsLeft: lease && Math.max(0, lease.deadline - clusterMs),
-      leaseTtlMs: lease?.ttlMs,
+      leaseMsLeft: msLeft(lease, clusterMs),
+      leaseTtlMs: lease?.ttlMs || undefined,
       leaseHandle: lease?.handle,
+      ...this.#rules.partyFields?.(contender, this.contendersOf(name), name),
     };
   }
 
@@ -196,18 +235,26 @@ export class LockQueues<C extends Contender> {
   /** Finds a queue's holders. `time` is undefined while loading. */
   #elect(queue: Queue<C>, time: ClusterTimeMs | undefined): void {
     const { name, contenders, holders: former } = queue;
-    const holders = contenders.length === 0 ? NOBODY : this.#rules.holdersOf(contenders);
+    const holders = contenders.length === 0 ? NOBODY : this.#rules.holdersOf(contenders, name);
     for (const holder of holders) {
-      if (holder.holds || time === undefined) continue;
+      if (holder.holds || holder.hasHeld || time === undefined) continue;
       holder.grantedAt = time;
       this.#observer.granted(name, holder.owner, holder.token, since(holder.askedAt, time));
     }
+    const unrelated = this.#rules.unrelatedOf?.(contenders) ?? NOBODY;
+    for (const one of unrelated) if (one.holds) one.hasHeld = true;
     for (const holder of former) holder.holds = false;
     for (const holder of holders) holder.holds = true;
+    this.#held += Math.sign(holders.length) - Math.sign(former.length);
     this.#notWaiting -= notWaiting(queue);
     queue.holders = holders;
     queue.duplicate = this.#rules.duplicateOf?.(contenders, holders);
+    queue.unrelated = unrelated;
     this.#notWaiting += notWaiting(queue);
+    const isContended = contenders.length > notWaiting(queue);
+    if (isContended && !queue.isContended) this.#contended.add(queue);
+    if (!isContended && queue.isContended) this.#contended.delete(queue);
+    queue.isContended = isContended;
     queue.isChanged = false;
     if (contenders.length === 0) this.#queues.delete(name);
   }
@@ -226,8 +273,11 @@ export class LockQueues<C extends Contender> {
   }
 }
 
-const notWaiting = ({ holders, duplicate }: Queue<unknown>): number =>
-  holders.length + (duplicate === undefined ? 0 : 1);
+const notWaiting = ({ holders, duplicate, unrelated }: Queue<unknown>): number =>
+  holders.length + unrelated.length + (duplicate === undefined ? 0 : 1);
 
 const since = (from: ClusterTimeMs | undefined, now: ClusterTimeMs): number | undefined =>
   from === undefined ? undefined : Math.max(0, now - from);
+
+const msLeft = (lease: Lease | undefined, clusterMs: number): number | undefined =>
+  lease?.deadline ? Math.max(0, lease.deadline - clusterMs) : undefined;

@@ -13,10 +13,15 @@ export function lockRowOf(
 ): LockRow | undefined {
   const summary = inspector.summary(key, clusterMs, true);
   if (summary === undefined) return undefined;
-  const { owner, token, leaseMsLeft, waiters, closed } = summary;
+  const { owner, token, leaseMsLeft, waiters, closed, blockedBy } = summary;
   const name = keyText(inspector.nameOf?.(key) ?? key);
   const row = { door: protocol, name, holder: keyText(owner), token, leaseMsLeft, waiters };
-  return { ...row, ...(closed && { closed }), ...inspector.rowFields?.(key, clusterMs) };
+  return {
+    ...row,
+    ...(closed && { closed }),
+    ...(blockedBy && { blockedBy: keyText(blockedBy) }),
+    ...inspector.rowFields?.(key, clusterMs),
+  };
 }
 
 const ignore = (): void => undefined;

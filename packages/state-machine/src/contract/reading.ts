@@ -90,6 +90,8 @@ export interface StateReader {
 
   /** The length of a key's queue. From feature level 3, one claimant's requests count once. */
   waiterCount(keyspace: AnyKeyspace, key: ByteString): number;
+  /** The keys for which lock waiters queue, in no order; for listings only. */
+  contendedKeys?(keyspace: AnyKeyspace): Iterable<ByteString>;
   /** Queue of a key, oldest first. */
   waiters(keyspace: AnyKeyspace, key: ByteString): readonly Waiter[];
   /** The oldest lock waiter of a key with that `claimantOf`, and an id above `after`. */

@@ -161,6 +161,11 @@ export class StoreReader implements StateReader {
     return this.store.table(keyspace).generation.attached.size;
   }
 
+  *contendedKeys(keyspace: AnyKeyspace): Iterable<ByteString> {
+    const { queues } = this.store.table(keyspace);
+    for (const key of queues.keys()) if (queues.get(key)?.claimants) yield key;
+  }
+
   waiterCount(keyspace: AnyKeyspace, key: ByteString): number {
     const queue = this.store.table(keyspace).queues.get(key);
     if (queue === undefined) return 0;

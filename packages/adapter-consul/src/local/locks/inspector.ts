@@ -1,4 +1,4 @@
-import { type ByteString, NO_LEASE, toByteString } from '@lockstep/model';
+import { type ByteString, NO_LEASE, type Sliced } from '@lockstep/model';
 import {
   commonEnding,
   type LockEnding,
@@ -15,8 +15,16 @@ import {
 } from '@lockstep/state-machine';
 import { ProcedureId } from '../../procedures/ids.ts';
 import type { Txn } from '../../procedures/txn.ts';
-import { ENTRIES, type Hold, KEY_HOLDS, NAMED_HOLDS, SESSIONS } from '../../state/keyspaces.ts';
-import { heldKeyAt, holdOf, holdPlaceOf, MIRROR_SESSION } from '../../state/locks/recognize.ts';
+import { ENTRIES, type Hold, KEY_HOLDS, NAMED_HOLDS } from '../../state/keyspaces.ts';
+import {
+  heldKeyAt,
+  holdOf,
+  holdPlaceOf,
+  LOCK_SUFFIX,
+  MIRROR_SESSION,
+} from '../../state/locks/recognize.ts';
+import { identifierOf } from './identifier.ts';
+import { Semaphores } from './semaphores.ts';
 
 const TREE_DELETED: LockEnding = {
   kind: 'forced',
@@ -47,48 +55,60 @@ function summaryOf(state: StateView, key: ByteString, clusterMs: number): LockSu
   return lease === NO_LEASE ? { ...summary, closed: true } : summary;
 }
 
-const IDENTIFIER_BYTES_MAX = 256;
-
-/** Recipes put their host or id into the key's value. Without one, the session's name is used. */
-function identifierOf(
-  state: StateView,
-  key: ByteString,
-  session: ByteString,
-): ByteString | undefined {
-  const value = toByteString(
-    state.get(ENTRIES, key)!.value.value.subarray(0, IDENTIFIER_BYTES_MAX),
-  );
-  return (
-    value || state.get(SESSIONS, session)!.value.name.slice(0, IDENTIFIER_BYTES_MAX) || undefined
-  );
-}
-
 const holderOf = (record: LiveRecord | undefined): LiveRecord<Hold> | undefined =>
   record?.lease ? (record as LiveRecord<Hold>) : undefined;
 
 export function inspectConsulLocks(state: StateView, observer: LockObserver): LockInspector {
+  const semaphores = new Semaphores(state, observer);
+  const { queues } = semaphores;
   return {
+    *load(): Sliced<void> {
+      for (const [key, hold] of state.eachRecord(KEY_HOLDS)) {
+        if (hold.lease !== NO_LEASE) semaphores.join(key, hold);
+        yield;
+      }
+      yield* queues.finishLoading();
+    },
+
     applied(transaction) {
       for (const event of transaction.events) {
         if (event.kind !== 'change') continue;
+        if (
+          semaphores.keys.size > 0 &&
+          event.keyspace === ENTRIES &&
+          event.key.endsWith(LOCK_SUFFIX)
+        ) {
+          semaphores.holdersChanged(
+            event.key,
+            commonEnding(transaction) ?? endingOf(transaction.args),
+          );
+        }
         if (event.keyspace !== NAMED_HOLDS && event.keyspace !== KEY_HOLDS) continue;
         const key = heldKeyAt(event.keyspace, event.key);
         const [before, after] = [holderOf(event.previous), holderOf(event.record)];
         if (before === undefined && after === undefined) observer.changed(key);
-        else if (before === undefined) observer.granted(key, after!.value.session, after!.token, 0);
-        else if (after === undefined) {
+        else if (before === undefined) {
+          if (!semaphores.join(key, after!))
+            observer.granted(key, after!.value.session, after!.token, 0);
+        } else if (after === undefined) {
           const ending = commonEnding(transaction) ?? endingOf(transaction.args);
+          if (semaphores.leave(key, before, ending)) continue;
           const { session, since } = before.value;
           observer.ended(key, session, before.token, transaction.time - since, ending);
         }
       }
+      queues.settle();
     },
 
-    keys: () => heldKeys(state),
-    summary: (key, clusterMs) => summaryOf(state, key, clusterMs),
+    *keys() {
+      for (const key of heldKeys(state)) yield semaphores.keys.has(key) ? undefined : key;
+      yield* queues.names();
+    },
+    contended: () => queues.contended(),
+    summary: (key, clusterMs) => summaryOf(state, key, clusterMs) ?? queues.summary(key, clusterMs),
     holders(key, clusterMs) {
       const summary = summaryOf(state, key, clusterMs);
-      if (summary === undefined) return [];
+      if (summary === undefined) return queues.holders(key, clusterMs);
       const { owner, token, leaseMsLeft } = summary;
       const hold = holdOf(state, key)!;
       const party = { owner, token, ageMs: Math.max(0, clusterMs - hold.value.since), leaseMsLeft };
@@ -98,18 +118,26 @@ export function inspectConsulLocks(state: StateView, observer: LockObserver): Lo
       const identifier = identifierOf(state, key, owner);
       return [{ ...party, lease: owner, leaseHandle, leaseTtlMs, identifier }];
     },
-    queue: () => [],
-    counts: () => ({
-      held: state.leasedCount(NAMED_HOLDS) + state.leasedCount(KEY_HOLDS),
-      waiters: 0,
-    }),
+    queue: (key, clusterMs, limit) =>
+      holdOf(state, key) ? [] : queues.waiters(key, clusterMs, limit),
+    counts() {
+      const { held, waiters } = queues.counts();
+      const acquired = state.leasedCount(NAMED_HOLDS) + state.leasedCount(KEY_HOLDS);
+      return { held: held + acquired - semaphores.keys.size, waiters };
+    },
     countsAt({ keyspace, location }) {
       const record = state.get(keyspace === NAMED_HOLDS.id ? NAMED_HOLDS : KEY_HOLDS, location);
       return { held: holderOf(record) ? 1 : 0, waiters: 0 };
     },
     releaseCommand(key, tokens, by, reason) {
-      const holders = tokens.map((token) => ({ key, token }));
-      return encodeForcedRelease(ProcedureId.ForcedRelease, new ForcedRelease(holders, by, reason));
+      const release = holdOf(state, key)
+        ? new ForcedRelease(
+            tokens.map((token) => ({ key, token })),
+            by,
+            reason,
+          )
+        : queues.forcedRelease(key, tokens, by, reason);
+      return encodeForcedRelease(ProcedureId.ForcedRelease, release);
     },
     placeOf(key) {
       const [{ id }, location] = holdPlaceOf(key);

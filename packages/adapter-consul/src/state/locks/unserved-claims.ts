@@ -12,7 +12,7 @@ import type { Operation } from '../operation.ts';
 import { heldKeyAt, holdOf, holdPlaceOf, LOCK_SUFFIX, MIRROR_SESSION } from './recognize.ts';
 
 /** Go's Semaphore sets these flags on each of its keys. */
-const SEMAPHORE_FLAGS = 16210313421097356768n;
+export const SEMAPHORE_FLAGS = 16210313421097356768n;
 /** `unserved` reads no more keys than this. */
 const READ_KEYS_MAX = 10_000;
 

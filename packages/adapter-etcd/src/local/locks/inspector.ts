@@ -1,11 +1,4 @@
-import {
-  ascending,
-  type ByteString,
-  LeaseKind,
-  runWhole,
-  type Sliced,
-  toByteString,
-} from '@lockstep/model';
+import { ascending, type ByteString, LeaseKind, runWhole, type Sliced } from '@lockstep/model';
 import {
   type Contender,
   commonEnding,
@@ -13,36 +6,93 @@ import {
   type LockEnding,
   type LockInspector,
   type LockObserver,
+  type LockParty,
   LockQueues,
+  type LockSummary,
   type QueueRules,
   RELEASED,
 } from '@lockstep/replica';
-import { encodeForcedRelease, type LockRow, type StateView } from '@lockstep/state-machine';
+import {
+  encodeForcedRelease,
+  ForcedRelease,
+  type LockRow,
+  type StateView,
+} from '@lockstep/state-machine';
+import { tenantsOf } from '@lockstep/tenants';
 import { ProcedureId } from '../../procedures/outcome.ts';
-import { ETCD, type EtcdRecord, valueBytes } from '../../state/keyspace.ts';
-import { leaseHex, lockOwnerOf, mayBeLockKey } from '../../state/locks/recognize.ts';
+import { ETCD, type EtcdRecord, valueLength } from '../../state/keyspace.ts';
+import { leaseHex } from '../../state/locks/recognize.ts';
 import type { DeleteOperation } from '../../state/operation.ts';
+import { ETCD_NAMES } from '../../state/tenant-names.ts';
+import { OtherKeys } from './other-keys.ts';
+import {
+  claimOf,
+  holdersIn,
+  identifierIn,
+  type QueuedKey,
+  type Wants,
+  waitsFor,
+} from './recipes.ts';
 
-/** An election's value names its candidate. Listings show this much of it. */
-const IDENTIFIER_BYTES_MAX = 256;
+interface LockKey extends Contender {
+  readonly wants: Wants;
+}
 
-/** Begins the value of a reader of `@lockstep/client`. */
-const SHARED = 'lockstep/shared ';
+/** Other keys are not followed under a name with more segments. This bounds a write's cost. */
+const DEPTH_MAX = 32;
 
-const RULES: QueueRules<Contender & { readonly isReader: boolean }> = {
-  holdersOf(contenders) {
-    const writer = contenders.findIndex(({ isReader }) => !isReader);
-    return contenders.slice(0, writer < 0 ? undefined : Math.max(writer, 1));
-  },
-  compare: (a, b) => ascending(a.key, b.key),
-  leaseText: leaseHex,
-  identifierOf({ key }, state) {
-    const record = state.get(ETCD, key);
-    const value =
-      record && toByteString(valueBytes(record.value).subarray(0, IDENTIFIER_BYTES_MAX));
-    return value || undefined;
-  },
-};
+const isShallow = (name: ByteString): boolean =>
+  name.length < DEPTH_MAX || name.split('/', DEPTH_MAX + 1).length <= DEPTH_MAX;
+
+const isSingle = ({ wants }: LockKey): boolean => wants === 'single';
+
+/** The tenant with the prefix `KEY/` sees the lock `KEY`, but may not read the key `KEY`. */
+const namesTenantPrefix = (state: StateView, key: ByteString): boolean =>
+  state.tenants !== undefined &&
+  tenantsOf(state)
+    .all()
+    .some((tenant) => tenant.prefixes('read', ETCD_NAMES).includes(`${key}/`));
+
+function rulesOf(others: OtherKeys): QueueRules<LockKey> {
+  function holdersOf(contenders: readonly LockKey[], name: ByteString): readonly LockKey[] {
+    // The key `NAME` and the queue under `NAME/` do not see each other.
+    const single = contenders.find(isSingle);
+    if (single)
+      return [
+        ...holdersOf(
+          contenders.filter((one) => one !== single),
+          name,
+        ),
+        single,
+      ];
+    const keys = others.of(name)?.keys;
+    if (keys === undefined) return holdersIn(name, contenders);
+    const line: QueuedKey[] = [...contenders, ...keys].sort((a, b) => a.token - b.token);
+    return holdersIn(name, line) as LockKey[];
+  }
+  return {
+    holdersOf,
+    compare: (a, b) => ascending(a.key, b.key),
+    leaseText: leaseHex,
+    identifierOf(contender, state) {
+      const record = state.get(ETCD, contender.key);
+      return record && !isSingle(contender) ? identifierIn(record) : undefined;
+    },
+    partyFields: ({ holds }, _, name) =>
+      holds && others.of(name)?.isTruncated ? { uncertain: true } : {},
+    summaryFields(contenders, name) {
+      const keys = others.of(name)?.keys;
+      const next = keys && contenders.find(({ holds }) => !holds);
+      const blocks = (one: QueuedKey): boolean =>
+        one.token < next!.token &&
+        (typeof next!.wants === 'number' || waitsFor(name, next!.wants, one));
+      return {
+        blockedBy: next && keys?.find(blocks)?.key,
+        isSemaphore: typeof contenders[0]?.wants === 'number',
+      };
+    },
+  };
+}
 
 const forced = (cause: string, reason: string): LockEnding => ({ kind: 'forced', cause, reason });
 const OVERWRITTEN = forced('overwrite', "the holder's key was put without its lease");
@@ -55,17 +105,26 @@ function endingOf(args: unknown, record: unknown): LockEnding {
   return operation.kind === 'delete' && operation.rangeEnd ? RANGE_DELETED : RELEASED;
 }
 
-/** Mutexes, elections and the Lock service use keys `NAME/LEASE`. The oldest key holds. */
+/** The locks, elections and semaphores of client-side recipes and of the Lock service. */
 function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspector {
-  const queues = new LockQueues(state, observer, RULES);
+  const others = new OtherKeys(state);
+  const queues = new LockQueues(state, observer, rulesOf(others));
+  const isInUse = (name: ByteString): boolean => queues.contendersOf(name).length > 0;
 
-  function join(key: ByteString, record: EtcdRecord, askedAt: number | undefined): void {
-    const owner = lockOwnerOf(key, record);
-    if (owner === undefined) return;
+  /** Returns the lock's name, if the key is a contender. */
+  function join(
+    key: ByteString,
+    record: EtcdRecord,
+    askedAt: number | undefined,
+  ): ByteString | undefined {
+    const claim = claimOf(key, record);
+    if (claim === undefined) return undefined;
+    const { name, owner, wants } = claim;
+    if (wants === 'single' && namesTenantPrefix(state, key)) return undefined;
     const { lease, token } = record;
-    const isReader = toByteString(valueBytes(record.value).subarray(0, SHARED.length)) === SHARED;
-    const contender = {
-      isReader,
+    if (!isInUse(name) && isShallow(name)) others.scan(name, key);
+    queues.join(name, {
+      wants,
       key,
       owner,
       token,
@@ -73,8 +132,49 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
       askedAt,
       grantedAt: undefined,
       holds: false,
+    });
+    return name;
+  }
+
+  /** Goes by the key alone, because a contender may have changed its value. */
+  function leave(key: ByteString, { token }: EtcdRecord, ending: LockEnding): void {
+    const leaves = (name: ByteString): boolean => {
+      if (!queues.leave(name, key, token, ending)) return false;
+      if (!others.isEmpty && !isInUse(name)) others.forget(name);
+      return true;
     };
-    queues.join(key.slice(0, key.lastIndexOf('/')), contender);
+    const parent = key.slice(0, key.lastIndexOf('/'));
+    if (!leaves(parent) && !leaves(key)) leaves(parent.slice(0, parent.lastIndexOf('/')));
+  }
+
+  /** Updates the locks above a key. `own` is the one for which the key now contends. */
+  function updateAbove(key: ByteString, record: EtcdRecord | undefined, own?: ByteString): void {
+    let slash = key.indexOf('/');
+    for (let depth = 0; slash >= 0 && depth < DEPTH_MAX; depth++) {
+      const name = key.slice(0, slash);
+      if (record !== undefined && slash !== own?.length) {
+        if (isInUse(name)) others.add(name, key, record);
+      } else if (others.remove(name, key)) queues.reconsider(name);
+      slash = key.indexOf('/', slash + 1);
+    }
+  }
+
+  /** The lock of npm's etcd3 is an empty key with a lease, and so is much that is no lock. */
+  function plainHolder(key: ByteString, clusterMs: number): (LockParty & LockSummary) | undefined {
+    const record = isInUse(key) ? undefined : state.get(ETCD, key);
+    const lease = record && state.lease(record.lease);
+    if (!record || !lease || valueLength(record) > 0 || claimOf(key, record)) return undefined;
+    if (namesTenantPrefix(state, key)) return undefined;
+    const owner = leaseHex(lease.id);
+    const leaseMsLeft = Math.max(0, lease.deadline - clusterMs);
+    return {
+      owner,
+      token: record.token,
+      lease: owner,
+      leaseHandle: lease.handle,
+      leaseMsLeft,
+      waiters: 0,
+    };
   }
 
   return {
@@ -93,24 +193,39 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
     applied(transaction) {
       for (const event of transaction.events) {
         if (event.kind !== 'change' || event.keyspace !== ETCD) continue;
-        const { key, record, previous } = event;
-        if ((record?.lease ?? 0) === (previous?.lease ?? 0)) continue;
-        if (previous !== undefined && previous.lease !== 0 && mayBeLockKey(key)) {
-          const ending = commonEnding(transaction) ?? endingOf(transaction.args, record);
-          queues.leave(key.slice(0, key.lastIndexOf('/')), key, previous.token, ending);
+        const { key } = event;
+        const record = event.record as EtcdRecord | undefined;
+        const previous = event.previous as EtcdRecord | undefined;
+        if (record?.lease === previous?.lease) continue;
+        if (previous?.lease && !queues.isEmpty) {
+          leave(key, previous, commonEnding(transaction) ?? endingOf(transaction.args, record));
         }
-        if (record !== undefined) join(key, record as EtcdRecord, transaction.time);
+        const own = record && join(key, record, transaction.time);
+        if (!(record ? queues : others).isEmpty) updateAbove(key, record, own);
       }
       queues.settle();
     },
 
     keys: () => queues.names(),
-    summary: (key, clusterMs) => queues.summary(key, clusterMs),
-    holders: (key, clusterMs) => queues.holders(key, clusterMs),
+    contended: () => queues.contended(),
+    summary: (key, clusterMs, withPlainKeys) =>
+      queues.summary(key, clusterMs) ?? (withPlainKeys ? plainHolder(key, clusterMs) : undefined),
+    holders(key, clusterMs) {
+      const plain = plainHolder(key, clusterMs);
+      return plain ? [plain] : queues.holders(key, clusterMs);
+    },
     queue: (key, clusterMs, limit) => queues.waiters(key, clusterMs, limit),
     counts: () => queues.counts(),
-    releaseCommand: (...args) =>
-      encodeForcedRelease(ProcedureId.ForcedRelease, queues.forcedRelease(...args)),
+    releaseCommand(key, tokens, by, reason) {
+      const release = isInUse(key)
+        ? queues.forcedRelease(key, tokens, by, reason)
+        : new ForcedRelease(
+            tokens.map((token) => ({ key, token })),
+            by,
+            reason,
+          );
+      return encodeForcedRelease(ProcedureId.ForcedRelease, release);
+    },
   };
 }
 

@@ -70,6 +70,12 @@ class RedisLockInspector implements LockInspector {
     }
   }
 
+  *contended(): Iterable<string> {
+    for (const [db, keyspace] of redisKeyspaces.entries()) {
+      for (const key of this.#state.contendedKeys?.(keyspace) ?? []) yield lockKey(db, key);
+    }
+  }
+
   nameOf(joined: string): ByteString {
     const [db, key] = splitLockKey(joined);
     return db === 0 && databaseIn(key) === undefined ? key : `${db}:${key}`;

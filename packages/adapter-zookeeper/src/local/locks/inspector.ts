@@ -2,12 +2,12 @@ import {
   ascending,
   type ByteString,
   LeaseKind,
+  NameMap,
   runWhole,
   type Sliced,
   toByteString,
 } from '@lockstep/model';
 import {
-  type Contender,
   commonEnding,
   inspectedLocks,
   keyText,
@@ -21,15 +21,41 @@ import {
 } from '@lockstep/replica';
 import {
   type AppliedTransaction,
+  bindingIndex,
   encodeForcedRelease,
+  hasBindings,
   type LiveRecord,
   type LockRow,
   type StateView,
 } from '@lockstep/state-machine';
 import { forcedRelease } from '../../procedures/forced-release.ts';
-import { type Claim, CURATOR_GATE, claimOf, semaphoreBehind } from '../../state/locks/recognize.ts';
-import { type NodeValue, pathOfNodeKey, readData, ZOOKEEPER_KEYSPACE } from '../../state/tree.ts';
+import {
+  type Claim,
+  CURATOR_GATE,
+  claimOf,
+  KAZOO_GATE,
+  semaphoreBehind,
+} from '../../state/locks/recognize.ts';
+import {
+  childrenIndex,
+  findNode,
+  findRecord,
+  NodeMode,
+  type NodeValue,
+  pathOfNodeKey,
+  readData,
+  ZOOKEEPER_KEYSPACE,
+} from '../../state/tree.ts';
 import { baseName, parentPath } from '../../wire/paths.ts';
+import {
+  duplicateOf,
+  holdersOf,
+  isUncertain,
+  type RecipeNode,
+  recipeOf,
+  unrelatedOf,
+  waitsForSibling,
+} from './recipes.ts';
 
 type Party = Pick<LockRow, 'holder' | 'token' | 'leaseMsLeft'>;
 
@@ -45,27 +71,20 @@ const partyOf = ({ owner, token, leaseMsLeft }: LockParty): Party => ({
   leaseMsLeft,
 });
 
-interface RecipeNode extends Contender {
-  /** `gate`: the node queues at the mutex that guards a semaphore's permits. */
-  readonly wants: Claim['wants'] | 'gate';
-}
-
 const sessionText = (id: bigint): string => `0x${id.toString(16)}`;
 
 const IDENTIFIER_BYTES_MAX = 256;
 
-const RULES: QueueRules<RecipeNode> = {
-  holdersOf(nodes) {
-    const first = nodes[0]!;
-    if (first.wants === 'alone') return [first];
-    if (first.wants !== 'shared') return permitsOf(nodes);
-    const writer = nodes.findIndex(({ wants }) => wants !== 'shared');
-    return nodes.slice(0, writer === -1 ? nodes.length : writer);
-  },
-  duplicateOf: (nodes, holders) =>
-    holders[0]?.wants === 'permit'
-      ? nodes.filter(({ wants }) => wants === 'permit')[holders.length]
-      : undefined,
+/** Persistent nodes are not searched among more children. */
+const SIBLINGS_MAX = 1000;
+
+const RULES: Omit<QueueRules<RecipeNode>, 'holdersOf'> = {
+  duplicateOf,
+  unrelatedOf,
+  partyFields: (node, nodes) => ({
+    ...(isUncertain(node, nodes) && { uncertain: true }),
+    ...(node.recipe === 'latch' && { isCandidate: true }),
+  }),
   // Nodes created by one multi share a revision, so their sequence numbers break the tie.
   compare: (a, b) => ascending(a.key.slice(-10), b.key.slice(-10)) || ascending(a.key, b.key),
   leaseText: sessionText,
@@ -75,18 +94,26 @@ const RULES: QueueRules<RecipeNode> = {
   },
 };
 
-/**
- * In Curator, the client that holds the semaphore's mutex creates its permit before it may use it.
- */
-function permitsOf(nodes: readonly RecipeNode[]): readonly RecipeNode[] {
-  const permits = nodes.filter(({ wants }) => wants === 'permit');
-  const next = nodes.find(({ wants }) => wants !== 'permit');
-  const newest = permits.at(-1);
-  if (newest === undefined) return [next!];
-  if (next?.lease !== newest.lease || next.token > newest.token) return permits;
-  newest.askedAt = next.askedAt;
-  const isEarly = permits.length > 1 && parentPath(next.key).endsWith(CURATOR_GATE);
-  return isEarly ? permits.slice(0, -1) : permits;
+/** The key of a persistent node for which the first contender of a lock waits. */
+function obstacleOf(
+  state: StateView,
+  path: ByteString,
+  first: RecipeNode,
+  contenders: number,
+): ByteString | undefined {
+  const children = findNode(state, path)?.children ?? 0;
+  if (children <= contenders || children > SIBLINGS_MAX) return undefined;
+  // A bridged lock has mirrors, and an inspector of its own.
+  if (hasBindings(state) && bindingIndex(state).placeAt(ZOOKEEPER_KEYSPACE.id, path))
+    return undefined;
+  return childrenIndex(state)
+    .family(path)
+    .keys.find((key) => {
+      const node = waitsForSibling(first, key) ? findRecord(state, key) : undefined;
+      // After a restart, a contender that is older than the node is taken to hold already.
+      const isSeen = first.askedAt !== undefined || (node?.czxid ?? 0) < first.token;
+      return node !== undefined && node.mode !== NodeMode.Ephemeral && isSeen;
+    });
 }
 
 const DELETED: LockEnding = {
@@ -111,25 +138,68 @@ function endingOf(transaction: AppliedTransaction, node: LiveRecord, state: Stat
 
 /** The locks, elections and semaphores of client-side recipes, recognized by their node names. */
 function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockInspector {
-  const queues = new LockQueues(state, observer, RULES);
+  /** By the name of the lock that they block. */
+  const obstacles = new NameMap<ByteString>();
+  const queues: LockQueues<RecipeNode> = new LockQueues(state, observer, {
+    ...RULES,
+    holdersOf(nodes, name) {
+      const holders = holdersOf(nodes);
+      const isGrant = holders.length === 1 && !holders[0]!.holds;
+      const obstacle = isGrant ? obstacleOf(state, name, holders[0]!, nodes.length) : undefined;
+      if (obstacle !== undefined) obstacles.set(name, obstacle);
+      else if (obstacles.size > 0) obstacles.delete(name);
+      return obstacle === undefined ? holders : [];
+    },
+    summaryFields: (nodes, name) => ({
+      blockedBy: obstacles.get(name)?.slice(1),
+      isSemaphore: nodes[0]?.recipe === 'semaphore',
+    }),
+  });
 
-  const hasPermits = (name: ByteString): boolean =>
-    queues.contendersOf(name).some(({ wants }) => wants === 'permit');
+  /** A mutex of its own may also be named `locks`, so Curator's gate needs further evidence. */
+  function semaphoreGuardedBy(lock: ByteString): ByteString | undefined {
+    const name = semaphoreBehind(lock);
+    if (name === undefined || lock.endsWith(KAZOO_GATE)) return name;
+    if (queues.contendersOf(name).some(({ recipe }) => recipe === 'semaphore')) return name;
+    const leases = findNode(state, `${name}/leases`);
+    const isIdle = leases?.mode === NodeMode.Container && leases.children === 0;
+    return isIdle && queues.contendersOf(lock).length === 0 ? name : undefined;
+  }
+
+  /** The first permit shows that the mutex beside it is a gate. */
+  function adoptGate(name: ByteString): void {
+    const gate = name + CURATOR_GATE;
+    for (const node of [...queues.contendersOf(gate)]) {
+      queues.leave(gate, node.key, node.token, RELEASED);
+      queues.join(name, { ...node, wants: 'gate', recipe: 'semaphore', holds: false });
+    }
+  }
 
   function join(key: ByteString, record: LiveRecord, askedAt: number | undefined, claim: Claim) {
-    const semaphore = claim.wants === 'permit' ? undefined : semaphoreBehind(claim.lock);
-    const isGate = semaphore !== undefined && hasPermits(semaphore);
+    const isPermit = claim.wants === 'permit';
+    if (isPermit && parentPath(key.slice(1)) !== claim.lock) adoptGate(claim.lock);
+    const semaphore = isPermit ? undefined : semaphoreGuardedBy(claim.lock);
+    const isGate = semaphore !== undefined;
     const node = record.value as NodeValue;
-    queues.join(isGate ? semaphore : claim.lock, {
+    const name = baseName(key);
+    queues.join(semaphore ?? claim.lock, {
       key,
-      owner: `${sessionText(node.owner)} ${baseName(key)}`,
+      owner: `${sessionText(node.owner)} ${name}`,
       token: node.czxid,
       lease: record.lease,
       askedAt,
       grantedAt: undefined,
       holds: false,
       wants: isGate ? 'gate' : claim.wants,
+      recipe: isGate || isPermit ? 'semaphore' : recipeOf(name),
     });
+  }
+
+  /** The deleted node may have been the obstacle, or the last contender that it blocked. */
+  function recheckObstacle(name: ByteString): void {
+    if (!obstacles.has(name)) return;
+    obstacles.delete(name);
+    queues.reconsider(name);
   }
 
   /** A node is queued under its parent, or under the semaphore that the parent belongs to. */
@@ -177,14 +247,16 @@ function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockIn
         if (previous === undefined) {
           const claim = record?.lease ? claimAt(key) : undefined;
           if (claim !== undefined) join(key, record!, transaction.time, claim);
-        } else if (record === undefined && previous.lease !== 0) {
-          leave(key, previous, endingOf(transaction, previous, state));
+        } else if (record === undefined) {
+          if (previous.lease !== 0) leave(key, previous, endingOf(transaction, previous, state));
+          if (obstacles.size > 0) recheckObstacle(parentPath(key.slice(1)));
         }
       }
       queues.settle();
     },
 
     keys: () => queues.names(),
+    contended: () => queues.contended(),
     summary: (key, clusterMs) => queues.summary(key, clusterMs),
     holders: (key, clusterMs) => queues.holders(key, clusterMs),
     queue: (key, clusterMs, limit) => queues.waiters(key, clusterMs, limit),

@@ -15,12 +15,15 @@ import (
 var ctx = context.Background()
 
 func init() {
-	session := sync.OnceValue(func() *concurrency.Session {
+	client := sync.OnceValue(func() *clientv3.Client {
 		config := clientv3.Config{Endpoints: []string{os.Getenv("ETCD")}, Logger: zap.NewNop()}
 		config.Username, config.Password, _ = strings.Cut(os.Getenv("ETCDCTL_USER"), ":")
-		ttl := concurrency.WithTTL(int(sessionTime.Seconds()))
-		return must(concurrency.NewSession(must(clientv3.New(config)), ttl))
+		return must(clientv3.New(config))
 	})
+	// Contenders with one session would share a key.
+	session := func() *concurrency.Session {
+		return must(concurrency.NewSession(client(), concurrency.WithTTL(int(sessionTime.Seconds()))))
+	}
 	recipes["clientv3/Mutex"] = func(name string) (hold, error) {
 		mutex := concurrency.NewMutex(session(), name)
 		return hold{release: func() error { return mutex.Unlock(ctx) }}, mutex.Lock(ctx)

@@ -1,0 +1,87 @@
+// What the keys of etcd's lock recipes look like, and which of them hold.
+import type { ByteString, Token } from '@lockstep/model';
+import { type EtcdRecord, recordLeaseId, valueLength, valueStart } from '../../state/keyspace.ts';
+import { leaseHex } from '../../state/locks/recognize.ts';
+
+/**
+ * `shared` is a reader of `@lockstep/client`, and a number is the permits of its semaphore. `read`
+ * is a reader of clientv3's RWMutex. `single` is a lock that is one key and has no queue.
+ */
+export type Wants = 'alone' | 'shared' | 'read' | 'single' | number;
+
+/** A key that a recipe sees when it reads its lock's prefix. */
+export interface QueuedKey {
+  readonly key: ByteString;
+  readonly token: Token;
+  readonly wants: Wants;
+  /** Absent unless the key is a contender of this lock. */
+  readonly owner?: ByteString;
+}
+
+export interface Claim {
+  readonly name: ByteString;
+  readonly owner: ByteString;
+  readonly wants: Wants;
+}
+
+/** How `@lockstep/client` begins the value of a reader or a permit. */
+const ROLE = /^(?:lockstep\/shared|semaphore\/(\d+)) /;
+const ROLE_BYTES_MAX = 32;
+const IDENTIFIER_BYTES_MAX = 256;
+/** clientv3's RWMutex ends its keys with the time in nanoseconds. */
+const RW_MUTEX = /\/(read|write)\/\d{19}$/;
+/** python-etcd3, etcd3gw and tooz put a UUID here, as bytes or as text. */
+const SINGLE_KEY = /^\/(locks\/|tooz\/locks)/;
+const UUID_LENGTHS = [16, 36];
+
+export function wantsOf(record: EtcdRecord): Wants {
+  const role = valueLength(record) === 0 ? null : ROLE.exec(valueStart(record, ROLE_BYTES_MAX));
+  if (role === null) return 'alone';
+  return role[1] === undefined ? 'shared' : Number(role[1]);
+}
+
+/** An election's value names its candidate, and our client's value its owner. */
+export const identifierIn = (record: EtcdRecord): ByteString | undefined =>
+  valueStart(record, IDENTIFIER_BYTES_MAX).replace(ROLE, '') || undefined;
+
+export function claimOf(key: ByteString, record: EtcdRecord): Claim | undefined {
+  const slash = record.lease === 0 ? -1 : key.lastIndexOf('/');
+  if (slash < 0) return undefined;
+  const lease = recordLeaseId(record);
+  const owner = leaseHex(lease);
+  const last = key.slice(slash + 1);
+  // The election of npm's etcd3 writes its lease in decimal.
+  if (last === owner || (/^\d+$/.test(last) && last === String(lease))) {
+    return { name: key.slice(0, slash), owner, wants: wantsOf(record) };
+  }
+  const length = valueLength(record);
+  const side = length === 0 ? RW_MUTEX.exec(key) : null;
+  if (side !== null) {
+    return { name: key.slice(0, side.index), owner, wants: side[1] === 'read' ? 'read' : 'alone' };
+  }
+  const isSingle = UUID_LENGTHS.includes(length) && SINGLE_KEY.test(key);
+  return isSingle ? { name: key, owner, wants: 'single' } : undefined;
+}
+
+/** Whether a contender waits for this older key, however few other keys there are. */
+export function waitsFor(name: ByteString, wants: Wants, older: QueuedKey): boolean {
+  if (wants === 'read') return older.key.startsWith('write', name.length + 1);
+  return wants === 'alone' || older.wants !== wants;
+}
+
+/** The contenders that hold, given all keys under the lock's prefix, oldest first. */
+export function holdersIn<K extends QueuedKey>(name: ByteString, line: readonly K[]): K[] {
+  const holders: K[] = [];
+  /** The keys before this index do not block what the last holder wants. */
+  let checked = 0;
+  for (let at = 0; at < line.length; at++) {
+    const { owner, wants } = line[at]!;
+    if (owner === undefined) continue;
+    if (typeof wants === 'number' && at >= wants) break;
+    if (wants !== holders.at(-1)?.wants) checked = 0;
+    while (checked < at && !waitsFor(name, wants, line[checked]!)) checked++;
+    if (checked < at) break;
+    holders.push(line[at]!);
+  }
+  return holders;
+}
