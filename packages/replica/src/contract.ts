@@ -39,11 +39,11 @@ export interface Replica {
    * Proposes a command, directly or through the leader, and takes ownership of the bytes. A
    * member's commands apply in submission order, each at most once. The waiter is called exactly
    * once. Returns the command's sequence, which identifies queued waiters (`Waiter.request`). An
-   * `unhurried` command waits up to 10 ms to share the entry of this member's next command.
+   * `deferred` command waits up to 10 ms to share the entry of this member's next command.
    */
-  submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence;
+  submit(command: Uint8Array, waiter?: CommandWaiter, deferred?: boolean): Sequence;
 
-  /** Ends the wait of unhurried commands. */
+  /** Ends the wait of deferred commands. */
   hurry?(): void;
 
   /** @deprecated Call `readIndex(replica, waiter)`. An implementation still provides this. */
@@ -127,7 +127,7 @@ export const readIndex = (replica: Replica, waiter: ReadIndexWaiter): void =>
   replica.barrier(waiter);
 
 /**
- * With this many clients ahead in a lock's queue, an unhurried command costs nothing: their
+ * With this many clients ahead in a lock's queue, a deferred command costs nothing: their
  * acquisitions take longer than its delay.
  */
 export const LONG_QUEUE_CONTENDERS = 8;

@@ -127,7 +127,7 @@ export interface Tuning {
   readonly uncommittedBytesMax: number;
   /** Page of committed entries handed to the state machine in one piece. */
   readonly committedBytesMax: number;
-  /** Longest time for which a leader holds back messages from an idle follower. An unhurried
+  /** Longest time for which a leader holds back messages from an idle follower. A deferred
    * command waits twice as long. 0: nothing waits. */
   readonly deferralMs?: number;
   /** False starts all clients' work at once, without the scheduler. Default: true. */

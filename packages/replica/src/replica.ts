@@ -204,7 +204,7 @@ class Member implements MemberReplica {
     return this.#joined;
   }
 
-  submit(command: Uint8Array, waiter?: CommandWaiter, unhurried = false): Sequence {
+  submit(command: Uint8Array, waiter?: CommandWaiter, deferred = false): Sequence {
     const parts = this.#parts;
     const refusal = this.#refusal() ?? parts.forwarder.refusal() ?? this.#tooNew(command);
     if (refusal !== undefined) {
@@ -212,7 +212,7 @@ class Member implements MemberReplica {
       return 0;
     }
     parts.wake();
-    const waits = unhurried && Boolean(parts.settings.deferralMs);
+    const waits = deferred && Boolean(parts.settings.deferralMs);
     const caller = waiter?.caller;
     const { nowMs, settings } = parts;
     const arrival = caller
@@ -237,7 +237,7 @@ class Member implements MemberReplica {
   }
 
   hurry(): void {
-    this.#parts.forwarder.hurry();
+    this.#parts.forwarder.flush();
     this.#parts.wake();
   }
 
@@ -285,7 +285,7 @@ class Member implements MemberReplica {
   }
 
   attend(): void {
-    this.#parts.attention.attend();
+    this.#parts.idleMembers.noteActivity();
   }
 
   gossip(topic: string, payload: Uint8Array): void {

@@ -144,7 +144,7 @@ describe('a leader with idle followers', () => {
   });
 });
 
-describe('an unhurried command', () => {
+describe('a deferred command', () => {
   it('shares the entry of the next command of its member', () => {
     const { world, leader } = idleCluster();
     for (const member of world.members) {

@@ -586,7 +586,7 @@ describe('a member that applies slowly', () => {
   });
 });
 
-it('sends unhurried commands once a flow waits for their room', () => {
+it('sends deferred commands once a flow waits for their room', () => {
   const time = new VirtualTime();
   let hurried = 0;
   const submitter = { member: 1, submit: () => 1, hurry: () => void hurried++ };

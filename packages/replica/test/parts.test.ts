@@ -171,7 +171,7 @@ function forwarderTo(leader: number) {
   forwarder.retarget(leader, 5, 1, 0);
   const send = (countMax = 100) => {
     const run = forwarder.peek(leader, 1 << 20, countMax);
-    if (run !== undefined) forwarder.handed(run, 0);
+    if (run !== undefined) forwarder.markSent(run, 0);
     return run && `${run.first}: ${run.commands.map(toByteString).join(' ')}`;
   };
   return { forwarder, outcomes, submit, send };
@@ -301,7 +301,7 @@ describe('the proposer', () => {
       const own = forwarder.peek(1, 1 << 20, 100);
       if (own !== undefined) {
         queue.push(own, undefined, 0);
-        forwarder.handed(own, 0);
+        forwarder.markSent(own, 0);
       }
       return proposer.propose(raft, () => times, held, 0);
     };
@@ -416,7 +416,7 @@ describe('the window of the forwarder', () => {
     const forwarder = new Forwarder(2, 1, 10);
     forwarder.retarget(1, 1, 1, 0);
     forwarder.submit(new Uint8Array(10), undefined, 100);
-    forwarder.handed(forwarder.peek(1, 100, 100)!, 0);
+    forwarder.markSent(forwarder.peek(1, 100, 100)!, 0);
     forwarder.submit(new Uint8Array(4), undefined, 900);
     expect(forwarder.peek(1, 100, 100)).toBe(undefined);
     forwarder.tick(200, 1000);

@@ -103,7 +103,7 @@ export class TestMember {
   }
 
   /** Submits a text and notes its answer. */
-  write(text: string, unhurried = false): void {
+  write(text: string, deferred = false): void {
     const waiter: CommandWaiter = {
       applied: (outcome) => {
         const told = outcome.kind === 'done' ? String(outcome.result) : outcome.reason;
@@ -111,7 +111,7 @@ export class TestMember {
       },
       failed: (error: LockstepError) => this.answers.push({ text, outcome: error.code }),
     };
-    this.replica.submit(journalCommand(text), waiter, unhurried);
+    this.replica.submit(journalCommand(text), waiter, deferred);
   }
 
   has(text: string): boolean {

@@ -51,7 +51,7 @@ export class Window extends Budget {
     const { minMs, maxMs, delayMs } = this.#limits;
     const tookMs = nowMs - submittedMs;
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
-    // What was submitted before a change says nothing about the new limit.
+    // Ignore commands that were submitted under the previous limit.
     if (submittedMs < this.#cutMs) return;
     if (tookMs > this.#fastestMs + delayMs) {
       // A delay that the lowest limit does not remove may be the distance to a new leader.

@@ -37,10 +37,10 @@ export interface ClientDescription {
 export interface ClientHost {
   readonly dispatcher: Dispatcher;
   readonly arrivals?: Arrivals | undefined;
-  submit(command: Uint8Array, submitted: Submitted, unhurried: boolean | undefined): Sequence;
+  submit(command: Uint8Array, submitted: Submitted, deferred: boolean | undefined): Sequence;
   cleanUp(command: Uint8Array): void;
-  /** Unhurried commands must not keep their room while a flow waits for it. */
-  hurry?(): void;
+  /** Deferred commands must not keep their room while a flow waits for it. */
+  flushDeferred?(): void;
   /** How long the command that is being applied has taken. */
   applyMs(): number;
   /** Moves the client to the group of its tenant, or else of its address. */
@@ -67,7 +67,7 @@ export class Client {
   /** Time on this member's event loop, including the apply of its commands. */
   workMs = 0;
   group: Group;
-  /** Its requests since the last one that cost a quantum. */
+  /** The number of its requests since the last one that cost `QUANTUM_MS` or more. */
   streak = 0;
   readonly #host: ClientHost;
   readonly #flows = new Set<Flow>();
@@ -107,7 +107,7 @@ export class Client {
     return this.#heldMs + this.#host.dispatcher.clock.monotonicMs() - this.#heldSinceMs;
   }
 
-  /** Work that has no order among itself gets separate flows. */
+  /** Use separate flows for requests that may run in any order. */
   newFlow(): Flow {
     const flow = new Flow(this, this.#host);
     if (this.#hasEnded) flow.close();
@@ -123,7 +123,7 @@ export class Client {
     this.#host.ended(this);
   }
 
-  /** For its flows, as are the next two. */
+  /** Called by `Flow`, as are `held` and `released`. */
   forget(flow: Flow): void {
     this.#flows.delete(flow);
   }

@@ -21,9 +21,9 @@ export class Clients {
     this.#host = {
       dispatcher: new Dispatcher(ports, isFair),
       arrivals: replica.arrivals,
-      submit: (command, waiter, unhurried): Sequence => replica.submit(command, waiter, unhurried),
+      submit: (command, waiter, deferred): Sequence => replica.submit(command, waiter, deferred),
       cleanUp: (command) => (replica.cleanUp ?? replica.submit).call(replica, command),
-      hurry: () => replica.hurry?.(),
+      flushDeferred: () => replica.hurry?.(),
       applyMs: () => replica.applying?.ms() ?? 0,
       regroup: (client) => this.#regroup(client),
       ended: (client) => {

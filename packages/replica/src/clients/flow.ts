@@ -3,8 +3,8 @@ import { countWork, LATE_MS, takeWork, WORK } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Budget } from './budget.ts';
 import type { Client, ClientHost } from './client.ts';
+import { CostClass } from './cost-classes.ts';
 import type { Dispatcher } from './dispatcher.ts';
-import { Kind } from './kinds.ts';
 import type { Lane, Waiting } from './lanes.ts';
 import type { Resource } from './resource.ts';
 import { QUANTUM_MS } from './share.ts';
@@ -12,7 +12,7 @@ import type { Caller, CommandWaiter } from './submitter.ts';
 
 /** This many commands fill the window, if their expected cost cannot be trusted. */
 const UNTRUSTED_MAX = 3;
-/** A held flow is read this far ahead. Less than one read, or a crowd's requests are read whole. */
+/** A held flow is read this far ahead. Less than one read, so that the rest stays unread. */
 const READ_AHEAD_BYTES = 16 * 1024;
 /** Input beyond this size is paid for in steps of its own, each for at most one read. */
 const SHORT_INPUT_BYTES = 4096;
@@ -25,19 +25,19 @@ const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
 // biome-ignore lint/suspicious/noConfusingVoidType: a task of one step returns nothing
 export type Task = () => boolean | void;
 
-/** A request for a resource, and who pays for it. */
-interface Claim {
-  readonly kind: Kind;
+/** Permission to use a resource, with the budget and the lane that are charged. */
+interface Admission {
+  readonly kind: CostClass;
   readonly budget: Budget | undefined;
   readonly lane: Lane | undefined;
 }
 
-/** What a flow waits for, and then may use. */
-interface Turn {
+/** The time that a waiting flow may use once its lane serves it. */
+interface Allotment {
   readonly resource: Resource;
   readonly lane: Lane;
-  /** Kept for the first step, because `Kinds` may drop it meanwhile. */
-  kind: Kind | undefined;
+  /** Kept for the first step, because `CostClasses` may drop it meanwhile. */
+  kind: CostClass | undefined;
   stepsMs: number;
   commandsMs: number;
 }
@@ -55,12 +55,12 @@ export class Flow implements Waiting {
   #next = 0;
   #state: 'idle' | 'running' | 'held' = 'idle';
   #isClosed = false;
-  /** The kind of its steps that name none. */
-  readonly #plain = new Kind();
-  #awaited: Turn | undefined;
-  #turn: Turn | undefined;
-  #step: Claim | undefined;
-  #command: Claim | undefined;
+  /** Default cost class, for steps without their own. */
+  readonly #defaultClass = new CostClass();
+  #awaited: Allotment | undefined;
+  #allotment: Allotment | undefined;
+  #step: Admission | undefined;
+  #command: Admission | undefined;
   /** Its use of the event loop since it was last idle. */
   #busyMs = 0;
   /** Its commands that are not yet applied, and their expected cost. */
@@ -72,7 +72,7 @@ export class Flow implements Waiting {
     this.client = client;
     this.#host = host;
     this.#dispatcher = host.dispatcher;
-    this.#plain.add(0);
+    this.#defaultClass.add(0);
   }
 
   /** True while a task waits for the scheduler. Stop reading from the client meanwhile. */
@@ -121,42 +121,42 @@ export class Flow implements Waiting {
    */
   mayRun(kind: string, bytes = 0): boolean {
     const { loop } = this.#dispatcher;
-    const claim = this.#claim(loop, this.#kindOf(loop, kind, bytes), 0);
-    this.#step = claim ?? this.#step;
-    return claim !== undefined;
+    const admission = this.#admit(loop, this.#classOf(loop, kind, bytes), 0);
+    this.#step = admission ?? this.#step;
+    return admission !== undefined;
   }
 
   /** Like `mayRun`, for room in the log. */
   maySubmit(kind: string, bytes: number): boolean {
     const { log } = this.#dispatcher;
-    this.#command = this.#claim(log, this.#kindOf(log, kind, bytes), overheadMs(bytes));
+    this.#command = this.#admit(log, this.#classOf(log, kind, bytes), overheadMs(bytes));
     return this.#command !== undefined;
   }
 
   /** `Replica.submit`, charged to this flow. It never waits, so ask `maySubmit` first. */
-  submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence {
+  submit(command: Uint8Array, waiter?: CommandWaiter, deferred?: boolean): Sequence {
     const { log, clock } = this.#dispatcher;
-    const claim = this.#command ?? {
-      kind: log.kinds.of('', 0),
+    const admission = this.#command ?? {
+      kind: log.costClasses.of('', 0),
       budget: log.costly,
       lane: undefined,
     };
-    const submitted = new Submitted(this, waiter, claim, command.length, clock.monotonicMs());
+    const submitted = new Submitted(this, waiter, admission, command.length, clock.monotonicMs());
     const ms = submitted.expectedMs;
     this.#command = undefined;
     this.#inFlight++;
     this.#inFlightMs += ms;
-    const isTrusted = ++claim.kind.inFlight <= claim.kind.trusted;
-    const knownMs = claim.kind.isMeasured ? ms : overheadMs(command.length);
+    const isTrusted = ++admission.kind.inFlight <= admission.kind.trusted;
+    const knownMs = admission.kind.isMeasured ? ms : overheadMs(command.length);
     submitted.roomMs = Math.max(
       knownMs,
-      isTrusted ? 0 : (claim.budget?.limitMs ?? 0) / UNTRUSTED_MAX,
+      isTrusted ? 0 : (admission.budget?.limitMs ?? 0) / UNTRUSTED_MAX,
     );
-    if (this.#turn !== undefined) this.#turn.commandsMs -= submitted.roomMs;
-    claim.budget?.use(submitted.roomMs);
-    claim.lane?.charge(ms);
-    if (claim.lane === this.#turn?.lane) claim.lane?.submitted(submitted);
-    return this.#host.submit(command, submitted, unhurried);
+    if (this.#allotment !== undefined) this.#allotment.commandsMs -= submitted.roomMs;
+    admission.budget?.use(submitted.roomMs);
+    admission.lane?.charge(ms);
+    if (admission.lane === this.#allotment?.lane) admission.lane?.submitted(submitted);
+    return this.#host.submit(command, submitted, deferred);
   }
 
   /**
@@ -218,7 +218,7 @@ export class Flow implements Waiting {
   /** Called by the dispatcher. */
   resume(): void {
     this.client.released(this.#dispatcher.clock.monotonicMs());
-    this.#turn = this.#awaited;
+    this.#allotment = this.#awaited;
     this.#proceed();
   }
 
@@ -231,21 +231,21 @@ export class Flow implements Waiting {
       dispatcher.log.costly.applied(submitted.atMs, nowMs);
       this.client.workMs += this.#host.applyMs();
     }
-    submitted.claim.budget?.use(-submitted.roomMs);
-    submitted.claim.kind.settled();
-    submitted.claim.lane?.settled(submitted);
+    submitted.admission.budget?.use(-submitted.roomMs);
+    submitted.admission.kind.settled();
+    submitted.admission.lane?.settled(submitted);
     this.#inFlightMs = --this.#inFlight === 0 ? 0 : this.#inFlightMs - submitted.expectedMs;
     dispatcher.isLeaderless = error?.code === 'NO_LEADER' || error?.code === 'UNKNOWN_OUTCOME';
     if (dispatcher.log.queue.waiting > 0) dispatcher.wake();
   }
 
   /** Called by `Submitted`, after its waiter, whose work is a part of the command's. */
-  measured({ claim, bytes, expectedMs }: Submitted): void {
+  measured({ admission, bytes, expectedMs }: Submitted): void {
     const ms = takeWork() / WORK.ms;
     const excessMs = ms + overheadMs(bytes) - expectedMs;
-    // A new kind kept others out of the window, however cheap it was.
-    if (claim.kind.isMeasured || excessMs > 0) claim.lane?.charge(excessMs);
-    claim.kind.add(ms);
+    // An unmeasured class gets no refund, because it kept other commands out of the window.
+    if (admission.kind.isMeasured || excessMs > 0) admission.lane?.charge(excessMs);
+    admission.kind.add(ms);
     this.#record(ms + overheadMs(bytes));
     this.client.workMs += overheadMs(bytes) - overheadMs(0);
   }
@@ -254,13 +254,13 @@ export class Flow implements Waiting {
     this.client.streak = ms < QUANTUM_MS ? this.client.streak + 1 : 0;
   }
 
-  #kindOf(resource: Resource, name: string, bytes: number): Kind {
-    const awaited = this.#turn?.resource === resource ? this.#turn.kind : undefined;
-    return awaited?.name === name ? awaited : resource.kinds.of(name, bytes);
+  #classOf(resource: Resource, name: string, bytes: number): CostClass {
+    const awaited = this.#allotment?.resource === resource ? this.#allotment.kind : undefined;
+    return awaited?.name === name ? awaited : resource.costClasses.of(name, bytes);
   }
 
   /** Undefined if the request has to wait. `#awaited` then says where. */
-  #claim(resource: Resource, kind: Kind, extraMs: number): Claim | undefined {
+  #admit(resource: Resource, kind: CostClass, extraMs: number): Admission | undefined {
     const { log, isFair, isLeaderless } = this.#dispatcher;
     const isLog = resource === log;
     // Without a leader nothing leaves the window, and each client must still get its error.
@@ -268,13 +268,14 @@ export class Flow implements Waiting {
       return { kind, budget: undefined, lane: undefined };
     }
     const ms = kind.expectedMs + extraMs;
-    const turn = this.#turn;
-    if (turn !== undefined && (isLog ? turn.commandsMs : turn.stepsMs) > 0) {
-      const { lane } = turn;
-      const budget = turn.resource === resource ? resource.budgetFor(lane.sizeMs) : undefined;
+    const allotment = this.#allotment;
+    if (allotment !== undefined && (isLog ? allotment.commandsMs : allotment.stepsMs) > 0) {
+      const { lane } = allotment;
+      const budget = allotment.resource === resource ? resource.budgetFor(lane.sizeMs) : undefined;
       const fits = kind.isMeasured ? ms <= (lane.sizeMs ?? -1) : lane.sizeMs === undefined;
-      // A turn in the log includes the steps that parse and submit its commands.
-      if (kind === this.#plain || (fits && budget !== undefined)) return { kind, budget, lane };
+      // An allotment in the log includes the steps that parse and submit its commands.
+      if (kind === this.#defaultClass || (fits && budget !== undefined))
+        return { kind, budget, lane };
     }
     const usedMs = isLog ? this.#inFlightMs : this.#busyMs;
     const demandMs = Math.max(ms, Math.min(QUANTUM_MS, ms + usedMs));
@@ -283,8 +284,8 @@ export class Flow implements Waiting {
     const lanes = isLog ? this.client.group.log : this.client.group.loop;
     const lane = lanes.laneFor(kind, demandMs, this.client.streak);
     if (resource.letsSkip(lane, budget)) return { kind, budget, lane };
-    const turnMs = Math.min(QUANTUM_MS, lane.sizeMs ?? QUANTUM_MS);
-    this.#awaited = { resource, lane, kind, stepsMs: turnMs, commandsMs: turnMs };
+    const allottedMs = Math.min(QUANTUM_MS, lane.sizeMs ?? QUANTUM_MS);
+    this.#awaited = { resource, lane, kind, stepsMs: allottedMs, commandsMs: allottedMs };
     return undefined;
   }
 
@@ -297,12 +298,12 @@ export class Flow implements Waiting {
     this.#awaited = undefined;
     try {
       while (this.backlog > 0 && this.#awaited === undefined) {
-        this.#step = this.#claim(dispatcher.loop, this.#plain, 0);
+        this.#step = this.#admit(dispatcher.loop, this.#defaultClass, 0);
         if (this.#step !== undefined) nowMs = this.#runStep(nowMs);
       }
     } finally {
       this.#state = 'idle';
-      this.#turn = undefined;
+      this.#allotment = undefined;
       countWork(outerWork);
       dispatcher.wake();
     }
@@ -310,10 +311,10 @@ export class Flow implements Waiting {
     else this.#wait(this.#awaited!, nowMs);
   }
 
-  #wait({ resource, lane }: Turn, nowMs: number): void {
+  #wait({ resource, lane }: Allotment, nowMs: number): void {
     if (resource === this.#dispatcher.log) {
       probe('flow waits for room in the log');
-      this.#host.hurry?.();
+      this.#host.flushDeferred?.();
     } else probe('flow waits for the event loop');
     this.#state = 'held';
     this.client.held(nowMs);
@@ -333,12 +334,12 @@ export class Flow implements Waiting {
     const dueMs = Math.max(ms, Math.min(QUANTUM_MS, tookMs));
     const { kind, budget, lane } = this.#step!;
     kind.add(ms);
-    if (kind !== this.#plain) this.#record(ms);
+    if (kind !== this.#defaultClass) this.#record(ms);
     budget?.use(Math.max(ms, tookMs));
     if (budget !== undefined) this.#busyMs += ms;
-    if (this.#turn !== undefined) {
-      this.#turn.stepsMs -= dueMs;
-      this.#turn.kind = undefined;
+    if (this.#allotment !== undefined) {
+      this.#allotment.stepsMs -= dueMs;
+      this.#allotment.kind = undefined;
     }
     lane?.charge(dueMs);
     this.client.workMs += tookMs;
@@ -372,25 +373,25 @@ const trafficOf = ({ requests, bytesOut }: Client): number =>
 /** A flow's command on its way through the log. */
 export class Submitted implements CommandWaiter {
   readonly flow: Flow;
-  readonly claim: Claim;
+  readonly admission: Admission;
   readonly bytes: number;
   readonly expectedMs: number;
   readonly atMs: number;
-  /** What it holds of the window. */
+  /** The part of the log's window that this command occupies. */
   roomMs = 0;
   readonly #waiter: CommandWaiter | undefined;
 
   constructor(
     flow: Flow,
     waiter: CommandWaiter | undefined,
-    claim: Claim,
+    admission: Admission,
     bytes: number,
     atMs: number,
   ) {
     this.flow = flow;
-    this.claim = claim;
+    this.admission = admission;
     this.bytes = bytes;
-    this.expectedMs = claim.kind.expectedMs + overheadMs(bytes);
+    this.expectedMs = admission.kind.expectedMs + overheadMs(bytes);
     this.atMs = atMs;
     this.#waiter = waiter;
   }

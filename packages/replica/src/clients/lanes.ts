@@ -1,5 +1,5 @@
-// Rule 3 of decision 17: flows wait behind those of their group that ask for about as much.
-import type { Kind } from './kinds.ts';
+// Rule 3 of decision 17: a group has one queue for each size of request.
+import type { CostClass } from './cost-classes.ts';
 import { Share } from './share.ts';
 
 /** The largest demand of each lane. */
@@ -7,7 +7,7 @@ const SIZES_MS = [1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4, Number.POSITIVE_INFINITY
 const LONG_STREAK = 16;
 
 export interface Waiting {
-  /** Runs its turn. */
+  /** Called when the lane serves this flow. */
   resume(): void;
 }
 
@@ -18,7 +18,7 @@ export class Lane extends Share {
   readonly #flows: Waiting[] = [];
 
   constructor(group: Share, sizeMs: number | undefined) {
-    // The flows that stay must not pay for one that cost more than expected. Their group does.
+    // Limit the lane's debt, so that an underestimated request is charged only to the group.
     super(group, sizeMs);
     this.sizeMs = sizeMs;
   }
@@ -39,10 +39,10 @@ export class Lanes extends Share {
   readonly #lanes: Lane[] = [];
 
   /**
-   * A crowd can fill any lane with requests that look like a lock. So each lane exists three times,
-   * for connections with no, a short or a long streak of small requests.
+   * Many connections can fill any lane with requests that look like a lock. So each lane exists
+   * three times, for connections with no, a short or a long streak of small requests.
    */
-  laneFor({ isMeasured, name }: Kind, demandMs: number, streak: number): Lane {
+  laneFor({ isMeasured, name }: CostClass, demandMs: number, streak: number): Lane {
     let size = isMeasured ? 0 : SIZES_MS.length + Number(name.startsWith('#'));
     while (isMeasured && demandMs > SIZES_MS[size]!) size++;
     const index = 3 * size + Number(streak > 0) + Number(streak >= LONG_STREAK);

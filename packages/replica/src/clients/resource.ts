@@ -1,6 +1,6 @@
 // Rules 2 and 5 of decision 17: one queue before two budgets, for cheap and for costly requests.
 import type { Budget } from './budget.ts';
-import { Kinds } from './kinds.ts';
+import { CostClasses } from './cost-classes.ts';
 import type { Lane } from './lanes.ts';
 import { Share } from './share.ts';
 
@@ -9,7 +9,7 @@ const CHEAP_MS_MAX = 1 / 2;
 /** Time on the event loop, or room in the log. */
 export class Resource<B extends Budget = Budget> {
   readonly queue = new Share();
-  readonly kinds = new Kinds();
+  readonly costClasses = new CostClasses();
   readonly cheap: B;
   readonly costly: B;
 

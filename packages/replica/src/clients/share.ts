@@ -2,7 +2,7 @@
 
 /** What each waiting share may use per round. */
 export const QUANTUM_MS = 1;
-/** What a waiting share may keep of the rounds that it could not use. */
+/** Limit on the unused allowance that a waiting share keeps for later rounds. */
 const SAVINGS_MS_MAX = 64;
 
 export class Share {

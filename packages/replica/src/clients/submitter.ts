@@ -10,8 +10,8 @@ export interface Submitter {
   readonly arrivals?: Arrivals | undefined;
   /** See `Flow.cleanUp`. */
   cleanUp?(command: Uint8Array): void;
-  submit(command: Uint8Array, waiter?: CommandWaiter, unhurried?: boolean): Sequence;
-  /** Sends the unhurried commands now. */
+  submit(command: Uint8Array, waiter?: CommandWaiter, deferred?: boolean): Sequence;
+  /** Sends the deferred commands now. */
   hurry?(): void;
 }
 
@@ -27,7 +27,7 @@ export interface Applying {
 export interface Caller {
   /** From `Client.input`. Default: when the command is submitted. */
   readonly arrival?: Arrival | undefined;
-  /** It has cancelled or disconnected. False proves nothing. */
+  /** It has cancelled or disconnected. If false, it may still have given up. */
   readonly isGone: boolean;
   /** Shared by commands that must apply without a gap, such as those of one connection. */
   readonly pipeline?: object | undefined;

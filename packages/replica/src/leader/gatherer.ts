@@ -46,7 +46,7 @@ export class Gatherer {
   readonly #roleChanged: () => void;
   #renewalTimer: Timer | undefined;
   #entryTimer: Timer | undefined;
-  #holdTimer: Timer | undefined;
+  #deferralTimer: Timer | undefined;
   #wasLeader = false;
   /** Set until the connected members have answered this leader's first entry. */
   #termStart: TermStart | undefined;
@@ -80,7 +80,7 @@ export class Gatherer {
   gather(nowMs: number): void {
     if (this.#host.leads) this.#propose(nowMs);
     else this.#forward(nowMs);
-    this.#limitHold();
+    this.#limitDeferral();
     const delayMs = this.#host.renewals.delayMs(nowMs);
     // With a delay of 0 the renewals wait for a leader, whose messages wake the loop.
     if (delayMs === undefined || delayMs === 0 || this.#renewalTimer !== undefined) return;
@@ -116,21 +116,21 @@ export class Gatherer {
   stop(): void {
     this.#renewalTimer?.cancel();
     this.#entryTimer?.cancel();
-    this.#holdTimer?.cancel();
+    this.#deferralTimer?.cancel();
   }
 
-  /** Sends unhurried commands alone if no other command arrives in time. */
-  #limitHold(): void {
+  /** Sends deferred commands alone if no other command arrives in time. */
+  #limitDeferral(): void {
     const { forwarder, options, settings } = this.#host;
-    if (!forwarder.isHolding) {
-      this.#holdTimer?.cancel();
-      this.#holdTimer = undefined;
+    if (!forwarder.hasDeferred) {
+      this.#deferralTimer?.cancel();
+      this.#deferralTimer = undefined;
       return;
     }
-    this.#holdTimer ??= options.clock.setTimer(2 * (settings.deferralMs ?? 0), () => {
-      this.#holdTimer = undefined;
-      probe('unhurried command goes alone');
-      forwarder.hurry();
+    this.#deferralTimer ??= options.clock.setTimer(2 * (settings.deferralMs ?? 0), () => {
+      this.#deferralTimer = undefined;
+      probe('deferred command goes alone');
+      forwarder.flush();
       this.#host.wake();
     });
   }
@@ -153,7 +153,7 @@ export class Gatherer {
     const waits = this.#awaitsBacklogs(nowMs) || held || this.#entryGrows(nowMs);
     const { queue } = this.#proposer;
     if (!waits) {
-      if (queue.length > 0) this.#host.forwarder.hurry();
+      if (queue.length > 0) this.#host.forwarder.flush();
       this.#takeRuns(settings.member, nowMs, (run, arrival) => queue.push(run, arrival, nowMs));
     }
     this.#proposer.propose(engine, () => this.#host.leaderTimes, waits, nowMs);
@@ -205,7 +205,7 @@ export class Gatherer {
       const run = forwarder.peek(leader, bytesLeft, commandsLeft, nowMs);
       if (run === undefined) return;
       send(run, this.#datesRuns ? forwarder.arrivalOf(run) : undefined);
-      forwarder.handed(run, nowMs);
+      forwarder.markSent(run, nowMs);
       for (const command of run.commands) bytesLeft -= command.length + 8;
       commandsLeft -= run.commands.length;
     }

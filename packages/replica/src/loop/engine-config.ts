@@ -4,11 +4,11 @@ import type { Contradiction, RaftConfig } from '@lockstep/raft';
 import type { Data, Host } from '../host.ts';
 import type { LeaderHealth } from '../leader/leader-health.ts';
 import { priorityOf } from '../leader/leader-preference.ts';
-import type { Attention } from '../requests/attention.ts';
+import type { IdleMembers } from '../requests/idle-members.ts';
 
 interface EngineHost extends Host, Data {
   readonly leaderHealth: Pick<LeaderHealth, 'longWithoutLeader'>;
-  readonly attention: Pick<Attention, 'isIdle'>;
+  readonly idleMembers: Pick<IdleMembers, 'isIdle'>;
   readonly positions: { contradicted(contradiction: Contradiction): void };
   readonly links: ReadonlyMap<MemberId, LinkInfo>;
 }
@@ -42,7 +42,7 @@ export function engineConfigOf(host: EngineHost, termStart: RaftConfig['termStar
     mayCampaign: () => !trust.outOfSpace && (!host.checkpointLost || isLastResort()),
     priorityOf: (id) => priorityOf(host.machine, id),
     applyLagMax: 10_000,
-    isIdle: settings.deferralMs ? (id) => host.attention.isIdle(id) : undefined,
+    isIdle: settings.deferralMs ? (id) => host.idleMembers.isIdle(id) : undefined,
     takesNotices: (id) =>
       host.machine.featureLevel >= SINCE.durableNotices &&
       (host.links.get(id)?.featureLevel ?? 0) >= SINCE.durableNotices,

@@ -155,7 +155,7 @@ export class Loop implements LoopControl {
     parts.reader.applied(appliedIndex);
     parts.transfers.settle(nowMs);
     this.afterIteration();
-    if (parts.settings.deferralMs) parts.attention.update(parts.subscribers.listening, nowMs);
+    if (parts.settings.deferralMs) parts.idleMembers.update(parts.subscribers.listening, nowMs);
     if (more) this.#applyDueMs = 0;
     if (more || engine.hasReady()) this.wake();
   }
@@ -166,9 +166,9 @@ export class Loop implements LoopControl {
    * uncommitted entries, and their commit starts another iteration.
    */
   #postponesApply(nowMs: number): boolean {
-    const { engine, forwarder, reader, renewals, settings, attention } = this.parts;
+    const { engine, forwarder, reader, renewals, settings, idleMembers } = this.parts;
     const mayWait =
-      attention.idle && engine.role === 'follower' && engine.commit < engine.lastIndex;
+      idleMembers.idle && engine.role === 'follower' && engine.commit < engine.lastIndex;
     if (mayWait && nowMs < this.#applyDueMs) {
       if (forwarder.pending.count + reader.count + renewals.count === 0) return true;
     }

@@ -29,8 +29,8 @@ import { Scrubber } from '../recovery/scrubber.ts';
 import { TermInquiry } from '../recovery/term-inquiry.ts';
 import { Applier } from '../requests/applier.ts';
 import { AdapterSink } from '../requests/apply-sink.ts';
-import { Attention } from '../requests/attention.ts';
 import { Forwarder } from '../requests/forwarder.ts';
+import { IdleMembers } from '../requests/idle-members.ts';
 import { type EntryTimes, Proposer } from '../requests/proposer.ts';
 import { Reader } from '../requests/reader.ts';
 import { RecentChanges } from '../requests/recent-changes.ts';
@@ -65,7 +65,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
   readonly renewals: Renewals;
   readonly reader: Reader;
   readonly subscribers = new Subscribers();
-  readonly attention = new Attention((name, payload) => this.gossip(name, payload));
+  readonly idleMembers = new IdleMembers((name, payload) => this.gossip(name, payload));
   readonly transfers: LeaderTransfers;
   readonly applier: Applier;
   readonly compaction: LogCompaction;

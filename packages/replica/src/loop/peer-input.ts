@@ -40,7 +40,7 @@ export class PeerInput implements NetworkHandler {
     parts.snapshots.linkUp(info);
     parts.membership.linkUp(info.member);
     parts.positions.linkUp(info.member);
-    parts.attention.linkUp(info.member);
+    parts.idleMembers.linkUp(info.member);
     parts.wake();
   }
 
@@ -153,9 +153,9 @@ export class PeerInput implements NetworkHandler {
 
   /** The adapters get the topics that no part knows. */
   #gossip(from: MemberId, topic: string, payload: Uint8Array): void {
-    const { attention, rollCall, positions, membership, subscribers } = this.#parts;
+    const { idleMembers, rollCall, positions, membership, subscribers } = this.#parts;
     const isOwn =
-      attention.received(from, topic, payload) ||
+      idleMembers.received(from, topic, payload) ||
       this.#lag.received(topic) ||
       rollCall.received(from, topic, payload) ||
       positions.gossip(from, topic, payload) ||

@@ -124,7 +124,7 @@ export class PositionChecks {
   /** The cluster has applied a hello of this member with that incarnation. */
   checkIncarnation(recorded: Incarnation): void {
     const { incarnation, pending } = this.#host.forwarder;
-    const isHelloUnsent = pending.get(1)?.handed === false;
+    const isHelloUnsent = pending.get(1)?.isSent === false;
     if (recorded < incarnation || (recorded === incarnation && !isHelloUnsent)) return;
     throw outdated(`the cluster has seen incarnation ${recorded}, the directory has not`);
   }

@@ -47,11 +47,11 @@ export class Forwarder {
   #target: Target = NOBODY;
   /** Next sequence to send. */
   #next: Sequence = 1;
-  /** Sequences from here on are unhurried: they are sent only with other commands. */
-  #unhurried: Sequence = 1;
+  /** Sequences from here on are deferred: they are sent only with other commands. */
+  #firstDeferred: Sequence = 1;
   /** Sequences below this have timed out. Deadlines grow with the sequence. */
   #expired: Sequence = 1;
-  #bytesHanded = 0;
+  #bytesSent = 0;
   #progressMs = 0;
   /** The target said that it does not lead. Wait for a new leader or the progress timeout. */
   #refused = false;
@@ -91,11 +91,11 @@ export class Forwarder {
     command: Uint8Array,
     waiter: CommandWaiter | undefined,
     deadlineMs: number,
-    unhurried = false,
+    deferred = false,
     arrival?: Arrival,
   ): Sequence {
     const sequence = this.pending.push(command, waiter, deadlineMs, arrival);
-    if (!unhurried) this.hurry();
+    if (!deferred) this.flush();
     return sequence;
   }
 
@@ -103,13 +103,13 @@ export class Forwarder {
     this.submit(command, CLEAN_UP, Number.POSITIVE_INFINITY);
   }
 
-  /** True while unhurried commands wait for another command. */
-  get isHolding(): boolean {
-    return this.#unhurried < this.pending.next;
+  /** True while deferred commands wait for another command. */
+  get hasDeferred(): boolean {
+    return this.#firstDeferred < this.pending.next;
   }
 
-  hurry(): void {
-    this.#unhurried = this.pending.next;
+  flush(): void {
+    this.#firstDeferred = this.pending.next;
   }
 
   /** Resends if the target changed. `link` is 0 if another leader is not connected. */
@@ -128,7 +128,7 @@ export class Forwarder {
   /** Restarts from the first unapplied sequence. */
   resend(nowMs: number): void {
     this.#next = this.pending.first;
-    this.#bytesHanded = 0;
+    this.#bytesSent = 0;
     this.#refused = false;
     this.#progressMs = nowMs;
   }
@@ -144,13 +144,13 @@ export class Forwarder {
     if (expected > this.#next && expected <= this.pending.next) this.#next = expected;
   }
 
-  /** The next commands for `leader`, if any. They count as sent only after `handed`. */
+  /** The next commands for `leader`, if any. They count as sent only after `markSent`. */
   peek(leader: MemberId, bytesMax: number, countMax: number, nowMs = 0): Run | undefined {
     const first = this.#next;
     const { pending } = this;
     if (first >= pending.next || this.#target.leader !== leader || this.#refused) return undefined;
-    if (this.#bytesHanded >= this.#bytesMax || first >= this.#unhurried) return undefined;
-    this.hurry();
+    if (this.#bytesSent >= this.#bytesMax || first >= this.#firstDeferred) return undefined;
+    this.flush();
     const commands: Uint8Array[] = [];
     const end = Math.min(pending.next, first + countMax);
     const { arrival } = pending.get(first)!;
@@ -167,7 +167,7 @@ export class Forwarder {
     return { origin: this.#member, incarnation: this.#incarnation, first, commands };
   }
 
-  /** A caller that leaves at once still wants its write. One that has waited has given up. */
+  /** A caller that closes at once expects its write to apply. One that closes later has given up. */
   #withdrawIfLate(command: PendingCommand, nowMs: number): void {
     const pipeline = command.caller?.pipeline;
     const followsGap = pipeline !== undefined && this.#broken.has(pipeline);
@@ -183,17 +183,17 @@ export class Forwarder {
 
   /** True while there are commands to send to the current target. */
   get hasMore(): boolean {
-    return this.#next < this.#unhurried && this.#bytesHanded < this.#bytesMax;
+    return this.#next < this.#firstDeferred && this.#bytesSent < this.#bytesMax;
   }
 
   /** Marks a run from `peek` as sent. From now on a timeout means an unknown outcome. */
-  handed(run: Run, nowMs: number): void {
+  markSent(run: Run, nowMs: number): void {
     if (this.#next === this.pending.first) this.#progressMs = nowMs;
     for (let i = 0; i < run.commands.length; i++) {
       const pending = this.pending.get(run.first + i)!;
       // An emptied command is sent without its body, so it cannot take effect.
-      if (pending.command.length > 0) pending.handed = true;
-      this.#bytesHanded += pending.command.length;
+      if (pending.command.length > 0) pending.isSent = true;
+      this.#bytesSent += pending.command.length;
     }
     this.#next = run.first + run.commands.length;
   }
@@ -221,7 +221,7 @@ export class Forwarder {
     );
     const { waiter, caller, command } = pending.shift();
     this.#progressMs = nowMs;
-    this.#bytesHanded = Math.max(0, this.#bytesHanded - command.length);
+    this.#bytesSent = Math.max(0, this.#bytesSent - command.length);
     if (this.#next < pending.first) this.#next = pending.first;
     const reason = outcome.kind === 'void' ? outcome.reason : undefined;
     if (waiter === undefined) caller?.appliedLate?.(outcome);
@@ -258,13 +258,13 @@ export class Forwarder {
       if (command.deadlineMs > nowMs) break;
       // Subtract the dropped body, or it would shrink the window permanently.
       if (this.#expired < this.#next) {
-        this.#bytesHanded = Math.max(0, this.#bytesHanded - command.command.length);
+        this.#bytesSent = Math.max(0, this.#bytesSent - command.command.length);
       }
       this.#expired++;
-      const { waiter, handed } = command;
+      const { waiter, isSent } = command;
       pending.empty(command);
       command.waiter = undefined;
-      waiter?.failed(new LockstepError(handed ? 'UNKNOWN_OUTCOME' : 'NO_LEADER'));
+      waiter?.failed(new LockstepError(isSent ? 'UNKNOWN_OUTCOME' : 'NO_LEADER'));
     }
     if (this.#target.leader === this.#member) return;
     const waits = this.#next > pending.first || this.#refused;
@@ -297,13 +297,13 @@ export class Forwarder {
   /** Fails all commands: with UNKNOWN_OUTCOME if a leader may hold them, otherwise with `code`. */
   abandon(code: 'NOT_READY' | 'STOPPING', beforeWaiters?: () => void): void {
     this.#next = 1;
-    this.#unhurried = 1;
+    this.#firstDeferred = 1;
     this.#expired = 1;
-    this.#bytesHanded = 0;
+    this.#bytesSent = 0;
     const abandoned = this.pending.reset();
     beforeWaiters?.();
-    for (const { waiter, handed } of abandoned) {
-      waiter?.failed(new LockstepError(handed ? 'UNKNOWN_OUTCOME' : code));
+    for (const { waiter, isSent } of abandoned) {
+      waiter?.failed(new LockstepError(isSent ? 'UNKNOWN_OUTCOME' : code));
     }
   }
 }

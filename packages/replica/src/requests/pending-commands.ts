@@ -15,7 +15,7 @@ export interface PendingCommand {
   /** Monotonic time at which the request times out. */
   readonly deadlineMs: number;
   /** True once any leader may hold a copy with its body: the outcome is then unknown. */
-  handed: boolean;
+  isSent: boolean;
 }
 
 export const NEVER_LATE: Arrival = { earliestMs: Number.POSITIVE_INFINITY, latestMs: 0, index: 0 };
@@ -64,7 +64,7 @@ export class PendingCommands {
       caller: waiter?.caller,
       arrival,
       deadlineMs,
-      handed: false,
+      isSent: false,
     };
     this.#bytes += command.length;
     return sequence;

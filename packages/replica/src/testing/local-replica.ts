@@ -112,7 +112,7 @@ class LocalMember implements LocalReplica, ApplySink {
   readonly #subscribers = new Subscribers();
   readonly #startMs: number;
   readonly #startTime: number;
-  #handed: Sequence = 0;
+  #sent: Sequence = 0;
   #reads: ReadIndexWaiter[] = [];
   #renewals: HeldRenewal[] = [];
   #renewing: HeldRenewal[] = [];
@@ -220,7 +220,7 @@ class LocalMember implements LocalReplica, ApplySink {
     const reads = this.#reads;
     this.#reads = [];
     try {
-      while (this.#handed + 1 < this.#pending.next || this.#renewals.length > 0) this.#apply();
+      while (this.#sent + 1 < this.#pending.next || this.#renewals.length > 0) this.#apply();
     } finally {
       this.#stepping = false;
     }
@@ -352,7 +352,7 @@ class LocalMember implements LocalReplica, ApplySink {
   }
 
   #takeRun(): Run {
-    const first = this.#handed + 1;
+    const first = this.#sent + 1;
     const commands: Uint8Array[] = [];
     let bytes = 0;
     for (let sequence = first; sequence < this.#pending.next; sequence++) {
@@ -361,7 +361,7 @@ class LocalMember implements LocalReplica, ApplySink {
       if (full || commands.length >= LIMITS.entryCommandsMax) break;
       commands.push(command);
       bytes += command.length;
-      this.#handed = sequence;
+      this.#sent = sequence;
     }
     return { origin: this.member, incarnation: this.incarnation, first, commands };
   }

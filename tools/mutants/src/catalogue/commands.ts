@@ -54,8 +54,8 @@ export const COMMANDS: readonly Mutant[] = [
     edits: [
       {
         file: FORWARDER,
-        find: 'this.#bytesHanded += pending.command.length;',
-        replace: `this.#bytesHanded += pending.command.length;
+        find: 'this.#bytesSent += pending.command.length;',
+        replace: `this.#bytesSent += pending.command.length;
           if (pending.deadlineMs !== Number.POSITIVE_INFINITY) {
             pending.waiter?.applied({ kind: 'done', result: undefined, revision: 0 });
             pending.waiter = undefined;
@@ -69,8 +69,8 @@ export const COMMANDS: readonly Mutant[] = [
     edits: [
       {
         file: FORWARDER,
-        find: "new LockstepError(handed ? 'UNKNOWN_OUTCOME' : 'NO_LEADER')",
-        replace: "new LockstepError(handed ? 'NO_LEADER' : 'NO_LEADER')",
+        find: "new LockstepError(isSent ? 'UNKNOWN_OUTCOME' : 'NO_LEADER')",
+        replace: "new LockstepError(isSent ? 'NO_LEADER' : 'NO_LEADER')",
       },
     ],
   },
@@ -91,8 +91,8 @@ export const COMMANDS: readonly Mutant[] = [
     edits: [
       {
         file: FORWARDER,
-        find: 'this.#next = this.pending.first; this.#bytesHanded = 0;',
-        replace: 'this.#next = Math.max(this.#next, this.pending.first); this.#bytesHanded = 0;',
+        find: 'this.#next = this.pending.first; this.#bytesSent = 0;',
+        replace: 'this.#next = Math.max(this.#next, this.pending.first); this.#bytesSent = 0;',
       },
     ],
   },

@@ -81,7 +81,7 @@ export const DEFERRAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/leader/gatherer.ts',
-        find: "probe('unhurried command goes alone'); forwarder.hurry();",
+        find: "probe('deferred command goes alone'); forwarder.flush();",
         replace: '',
       },
     ],

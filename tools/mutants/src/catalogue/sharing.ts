@@ -28,8 +28,8 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: `${CLIENTS}/flow.ts`,
-        find: 'resource.kinds.of(name, bytes)',
-        replace: "resource.kinds.of('', 0)",
+        find: 'resource.costClasses.of(name, bytes)',
+        replace: "resource.costClasses.of('', 0)",
       },
     ],
   },
@@ -53,7 +53,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['SurpriseIsBounded'],
     edits: [
       {
-        file: `${CLIENTS}/kinds.ts`,
+        file: `${CLIENTS}/cost-classes.ts`,
         find: '2 * this.inFlight--',
         replace: '1000 * this.inFlight--',
       },

@@ -3,21 +3,21 @@ import type { MemberId } from '@lockstep/model';
 /** Name of the gossip by which a member says whether it is idle. Older versions ignore it. */
 const IDLE = ':idle';
 
-/** How long a member stays attentive after a client last depended on it. */
-const ATTENTIVE_MS = 1000;
+/** How long a member stays active after a client last depended on it. */
+const ACTIVE_MS = 1000;
 /** Gossip is best effort, so it is repeated. */
 const REPEAT_MS = 5000;
 
 /**
  * Which members are idle: no client there watches, is blocked or reads local state. The leader may
- * send an idle member its entries in batches. A member is attentive until it says otherwise.
+ * send an idle member its entries in batches. A member is active until it says otherwise.
  */
-export class Attention {
+export class IdleMembers {
   readonly #gossip: (name: string, payload: Uint8Array) => void;
   readonly #idlePeers = new Set<MemberId>();
   #idle = false;
-  #attended = true;
-  #attentiveUntilMs = 0;
+  #hadActivity = true;
+  #activeUntilMs = 0;
   #repeatMs = 0;
 
   constructor(gossip: (name: string, payload: Uint8Array) => void) {
@@ -34,16 +34,16 @@ export class Attention {
   }
 
   /** A client depends on this member's state now. */
-  attend(): void {
-    this.#attended = true;
+  noteActivity(): void {
+    this.#hadActivity = true;
     if (this.#idle) this.#announce(false);
   }
 
   /** Called once per iteration. `listening`: a client waits for events here. */
   update(listening: boolean, nowMs: number): void {
-    if (listening || this.#attended) this.#attentiveUntilMs = nowMs + ATTENTIVE_MS;
-    this.#attended = false;
-    const idle = nowMs >= this.#attentiveUntilMs;
+    if (listening || this.#hadActivity) this.#activeUntilMs = nowMs + ACTIVE_MS;
+    this.#hadActivity = false;
+    const idle = nowMs >= this.#activeUntilMs;
     if (idle === this.#idle && nowMs < this.#repeatMs) return;
     this.#repeatMs = nowMs + REPEAT_MS;
     this.#announce(idle);

@@ -3,16 +3,18 @@
 const UNMEASURED_MS = 4;
 /** Each cheaper request moves the expectation by this part of the difference. */
 const DECAY = 1 / 8;
-const KINDS_MAX = 4096;
+const CLASSES_MAX = 4096;
 
-export class Kind {
+/** The estimated cost of requests of one kind and size. */
+export class CostClass {
   /** It begins with `#` if clients can invent any number of such kinds, as with scripts. */
   readonly name: string;
   isMeasured = false;
   /** The recent peak. */
   expectedMs = UNMEASURED_MS;
-  /** Its commands that are not yet applied, and for how many at once the expectation is trusted. */
+  /** Its commands that are not yet applied. */
   inFlight = 0;
+  /** The estimate is trusted for this many commands in flight. */
   trusted = 0;
 
   constructor(name = '') {
@@ -32,20 +34,20 @@ export class Kind {
 }
 
 /** Clients choose some kinds, such as scripts, so those that are no longer used are dropped. */
-export class Kinds {
-  #recent = new Map<string, Kind[]>();
-  #older = new Map<string, Kind[]>();
+export class CostClasses {
+  #recent = new Map<string, CostClass[]>();
+  #older = new Map<string, CostClass[]>();
 
-  /** Each doubling of the size from 256 bytes on is a kind of its own. */
-  of(name: string, bytes: number): Kind {
+  /** Each doubling of the size from 256 bytes on has its own class. */
+  of(name: string, bytes: number): CostClass {
     let sizes = this.#recent.get(name);
     if (sizes === undefined) {
       sizes = this.#older.get(name) ?? [];
-      if (this.#recent.size >= KINDS_MAX) [this.#older, this.#recent] = [this.#recent, new Map()];
+      if (this.#recent.size >= CLASSES_MAX) [this.#older, this.#recent] = [this.#recent, new Map()];
       this.#recent.set(name, sizes);
     }
     const size = 32 - Math.clz32(bytes >> 8);
-    sizes[size] ??= new Kind(name);
+    sizes[size] ??= new CostClass(name);
     return sizes[size];
   }
 }
