@@ -38,7 +38,7 @@ export interface Replica {
   /**
    * Proposes a command, directly or through the leader, and takes ownership of the bytes. A
    * member's commands apply in submission order, each at most once. The waiter is called exactly
-   * once. Returns the command's sequence, which identifies queued waiters (`Waiter.request`). An
+   * once. Returns the command's sequence, which identifies queued waiters (`Waiter.request`). A
    * `deferred` command waits up to 10 ms to share the entry of this member's next command.
    */
   submit(command: Uint8Array, waiter?: CommandWaiter, deferred?: boolean): Sequence;

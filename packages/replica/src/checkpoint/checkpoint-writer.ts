@@ -144,11 +144,16 @@ export class CheckpointWriter implements CheckpointSink {
   }
 
   entryBegun(): void {
+    invariant(!this.#midEntry, 'an entry begins inside another');
     this.#midEntry = true;
   }
 
   /** A batch may be cut here, between entries. */
   entryDone(position: CheckpointPosition): void {
+    invariant(
+      position.index >= (this.#position?.index ?? 0),
+      'the checkpoint goes back in the log',
+    );
     this.#midEntry = false;
     this.#position = position;
     if (this.#gathered.bytes >= this.#options.flushBytes) this.#flush();
@@ -232,6 +237,7 @@ export class CheckpointWriter implements CheckpointSink {
     }
     this.#timer?.cancel();
     this.#timer = undefined;
+    invariant(this.#writing.isEmpty, 'two batches of the checkpoint are written at once');
     this.#writing = this.#gathered;
     this.#gathered = new CheckpointChanges();
     this.#intervals = 0;

@@ -1,4 +1,4 @@
-import { type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
+import { invariant, type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
 import { countWork, LATE_MS, takeWork, WORK } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Budget } from './budget.ts';
@@ -217,6 +217,7 @@ export class Flow implements Waiting {
 
   /** Called by the dispatcher. */
   resume(): void {
+    invariant(this.#state === 'held', 'a flow is resumed although it does not wait');
     this.client.released(this.#dispatcher.clock.monotonicMs());
     this.#allotment = this.#awaited;
     this.#proceed();
@@ -224,6 +225,7 @@ export class Flow implements Waiting {
 
   /** Called by `Submitted`, before its waiter. */
   settled(submitted: Submitted, error: LockstepError | undefined): void {
+    invariant(this.#inFlight > 0, 'a command is answered twice');
     const dispatcher = this.#dispatcher;
     if (error === undefined) {
       const nowMs = dispatcher.clock.monotonicMs();

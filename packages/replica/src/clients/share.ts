@@ -1,4 +1,5 @@
 // Rule 4 of decision 17: deficit round robin, as a tree of groups and their lanes.
+import { invariant } from '@lockstep/model';
 
 /** What each waiting share may use per round. */
 export const QUANTUM_MS = 1;
@@ -85,6 +86,7 @@ export class Share {
   protected countWaiting(change: 1 | -1): void {
     const parent = this.#parent;
     this.waiting += change;
+    invariant(this.waiting >= 0, 'an empty lane is served');
     if (parent === undefined) return;
     this.#dropSavings(parent);
     if (!this.#isInRing) parent.#ring.push(this);

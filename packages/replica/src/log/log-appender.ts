@@ -1,3 +1,4 @@
+import { invariant } from '@lockstep/model';
 import type { AppendTask } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
 
@@ -13,6 +14,7 @@ export class LogAppender {
   /** Tasks given to the log and not yet durable, oldest first. */
   readonly #writing: { readonly task: AppendTask; readonly startTick: number }[] = [];
   #ticks = 0;
+  #lastDurable = 0;
   #durable: AppendTask[] = [];
 
   constructor(log: LogStore, wake: () => void) {
@@ -27,6 +29,7 @@ export class LogAppender {
   }
 
   add(task: AppendTask): void {
+    invariant(task.mustSync || task.entries.length === 0, 'entries are appended without a sync');
     const hint = this.#hint;
     this.#hint = task.mustSync ? undefined : task;
     if (!task.mustSync) return;
@@ -51,8 +54,10 @@ export class LogAppender {
     }
   }
 
-  readonly #written = (): void => {
+  readonly #written = (sequence: number): void => {
     const { task } = this.#writing.shift()!;
+    this.#lastDurable = Math.max(this.#lastDurable, sequence);
+    invariant(task.sequence <= this.#lastDurable, 'an append counts as durable before it is');
     this.#durable.push(task);
     if (task.mustSync) this.#wake();
   };

@@ -1,4 +1,4 @@
-import type { Index } from '@lockstep/model';
+import { type Index, invariant } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
 import type { CheckpointPosition } from '../checkpoint/checkpoint-writer.ts';
@@ -73,6 +73,10 @@ export class LogCompaction {
 
   #compact(upTo: Index): void {
     const log = this.#log;
+    invariant(
+      upTo <= (this.#durable?.index ?? 0),
+      'the log drops entries that no checkpoint holds',
+    );
     if (upTo < log.firstIndex()) return;
     const term = log.term(upTo);
     if (term === undefined) return;

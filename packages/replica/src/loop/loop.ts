@@ -1,4 +1,4 @@
-import { type MemberId, NO_MEMBER, probe, type Timer } from '@lockstep/model';
+import { invariant, type MemberId, NO_MEMBER, probe, type Timer } from '@lockstep/model';
 import { LATE_MS } from '@lockstep/model/internal';
 import type { Ready } from '@lockstep/raft';
 import type { LoopControl } from '../host.ts';
@@ -222,6 +222,7 @@ export class Loop implements LoopControl {
 
   #work(ready: Ready, nowMs: number): void {
     const { parts } = this;
+    invariant(parts.pausedFor === undefined, 'the engine runs while its log is being repaired');
     parts.meter?.work(ready, nowMs);
     let timesSentTo: MemberId = NO_MEMBER;
     for (const message of ready.messages) {
@@ -234,7 +235,12 @@ export class Loop implements LoopControl {
     }
     if (ready.append !== undefined) parts.appender.add(ready.append);
     if (!parts.leads && ready.append?.entries.length) parts.proposer.queue.servedAt(nowMs);
-    if (ready.committed.length > 0) parts.applier.push(ready.committed);
+    if (ready.committed.length > 0) {
+      const { index } = ready.committed.at(-1)!;
+      invariant(index <= parts.engine.commit, 'the engine delivers an uncommitted entry');
+      invariant(index <= parts.log.lastIndex(), 'the engine delivers an entry that is not durable');
+      parts.applier.push(ready.committed);
+    }
     for (const state of ready.readStates) parts.reader.state(state, parts.leaderTimes);
     for (const context of ready.readsDropped) parts.reader.drop(context);
     for (const member of ready.snapshotsNeeded) parts.snapshots.needed(member);

@@ -2,6 +2,7 @@ import {
   type ErrorCode,
   type FileError,
   type Incarnation,
+  invariant,
   LockstepError,
   type MemberId,
   probe,
@@ -72,7 +73,8 @@ export class IncarnationKeeper {
       failed: () => {},
     };
     // No deadline: no command of this member applies before its hello.
-    forwarder.submit(options.hello(incarnation), waiter, Number.POSITIVE_INFINITY);
+    const sequence = forwarder.submit(options.hello(incarnation), waiter, Number.POSITIVE_INFINITY);
+    invariant(sequence === 1, 'a command precedes the hello of its incarnation');
     this.#host.wake();
   }
 

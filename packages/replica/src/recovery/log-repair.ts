@@ -2,6 +2,7 @@ import {
   BinaryFormatError,
   copyBytes,
   type Index,
+  invariant,
   LockstepError,
   type MemberId,
   NO_MEMBER,
@@ -284,6 +285,7 @@ export class LogRepair {
   /** Restores the entries. One record, the first after the damage, makes the repair durable. */
   #finish(): void {
     const { engine } = this.#host;
+    invariant(this.#gap === undefined, 'a repair ends while entries are missing');
     const salvage = this.#salvage!;
     this.#salvage = undefined;
     this.#release(salvage);

@@ -131,6 +131,7 @@ export class Applier {
       this.#configuration = this.#options.configured(change);
     }
     const { index, term } = entry;
+    invariant(this.#machine.appliedIndex === index, 'an entry ends without being applied');
     const configuration = this.#configuration;
     this.#options.writer().entryDone({ index, term, configuration });
     this.#options.applied(index, entry.data.length, this.#hasCommands);

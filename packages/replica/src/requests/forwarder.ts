@@ -167,7 +167,7 @@ export class Forwarder {
     return { origin: this.#member, incarnation: this.#incarnation, first, commands };
   }
 
-  /** A caller that closes at once expects its write to apply. One that closes later has given up. */
+  /** A caller that closes at once expects its write. One that closes later has given up. */
   #withdrawIfLate(command: PendingCommand, nowMs: number): void {
     const pipeline = command.caller?.pipeline;
     const followsGap = pipeline !== undefined && this.#broken.has(pipeline);
@@ -188,6 +188,7 @@ export class Forwarder {
 
   /** Marks a run from `peek` as sent. From now on a timeout means an unknown outcome. */
   markSent(run: Run, nowMs: number): void {
+    invariant(run.first === this.#next, 'commands are sent out of order');
     if (this.#next === this.pending.first) this.#progressMs = nowMs;
     for (let i = 0; i < run.commands.length; i++) {
       const pending = this.pending.get(run.first + i)!;

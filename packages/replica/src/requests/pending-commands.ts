@@ -83,11 +83,13 @@ export class PendingCommands {
     this.#slots[at] = undefined;
     this.#first++;
     this.#bytes -= pending.command.length;
+    invariant(this.count > 0 || this.#bytes === 0, 'an empty queue of commands counts bytes');
     return pending;
   }
 
   /** Drops the body of a command that must not be sent any more. */
   empty(pending: PendingCommand): void {
+    invariant(this.get(pending.sequence) === pending, 'a command is withdrawn after its apply');
     this.#bytes -= pending.command.length;
     pending.command = EMPTY_BYTES;
   }

@@ -3,6 +3,7 @@ import {
   encodeEntry,
   type Incarnation,
   type Index,
+  invariant,
   type LinkInfo,
   type LogEntry,
   type MemberId,
@@ -161,6 +162,7 @@ export class Proposer {
       newer &&= { ...newer, counts: ['not-late', ...newer.counts] };
     }
     if (renewals.length === 0 && runs.length === 0 && !this.#tick) return undefined;
+    invariant(!newer || newer.counts.length === runs.length, 'an entry judges only some runs');
     const { clusterMs: time, wallMs: wall } = times();
     const unreachable = this.#unreachable();
     return { kind: EntryKind.Commands, time, wall, renewals, runs, unreachable, newer };

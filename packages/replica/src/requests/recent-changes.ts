@@ -1,4 +1,4 @@
-import type { Index, LogEntry, MemberId } from '@lockstep/model';
+import { type Index, invariant, type LogEntry, type MemberId } from '@lockstep/model';
 import type { AppliedTransaction } from '@lockstep/state-machine';
 import { protectedKeyOf } from '@lockstep/state-machine/internal';
 
@@ -46,6 +46,7 @@ export class RecentChanges {
   }
 
   record({ origin, events }: AppliedTransaction, index: Index): void {
+    invariant(index > this.#start, 'a change is older than the state that it changes');
     let changes = this.#byOrigin.get(origin);
     if (changes === undefined) {
       changes = new Changes();

@@ -1,5 +1,6 @@
 import {
   type Incarnation,
+  invariant,
   type LeaseHandle,
   LIMITS,
   LockstepError,
@@ -90,6 +91,7 @@ export class Renewals {
   }
 
   #form(nowMs: number): void {
+    invariant(this.#inFlight.length === 0, 'two groups of renewals are in flight');
     this.#ticket++;
     this.#sent = false;
     this.#startedMs = nowMs;

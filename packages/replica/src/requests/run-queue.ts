@@ -1,4 +1,12 @@
-import { type Index, LIMITS, type LogEntry, type MemberId, probe, type Run } from '@lockstep/model';
+import {
+  type Index,
+  invariant,
+  LIMITS,
+  type LogEntry,
+  type MemberId,
+  probe,
+  type Run,
+} from '@lockstep/model';
 import { type Arrival, LATE_MS } from '@lockstep/model/internal';
 import type { StateView } from '@lockstep/state-machine';
 import type { RecentChanges } from './recent-changes.ts';
@@ -122,6 +130,7 @@ export class RunQueue {
   }
 
   proposed({ runs, frontierMs }: Batch, index: Index): void {
+    invariant(runs.length <= this.#queue.length, 'a batch of runs is proposed twice');
     const taken = runs.length === this.#queue.length ? undefined : new Set(runs);
     this.#queue = taken === undefined ? [] : this.#queue.filter(({ run }) => !taken.has(run));
     this.#frontierMs = frontierMs;
@@ -162,6 +171,7 @@ export class RunQueue {
     }
     if (runs.length === 0) return undefined;
     if (arrivals.length === 0) return { runs, newer: undefined, frontierMs };
+    invariant(this.isApplied, 'a late run is judged before the newer changes are known');
     probe('late run proposed');
     const since = changes.since(
       origin,

@@ -1,5 +1,4 @@
-import type { CheckpointStore, Index } from '@lockstep/model';
-import { LeaseKind, probe } from '@lockstep/model';
+import { type CheckpointStore, type Index, invariant, LeaseKind, probe } from '@lockstep/model';
 import type { SnapshotMeta } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import { loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
@@ -100,6 +99,7 @@ export class SnapshotInstall {
     const host = this.#host;
     const former = { machine: host.machine, writer: host.writer };
     const { configuration } = this.#meta;
+    invariant(!host.applier.midEntry, 'a snapshot replaces the state inside an entry');
     probe('snapshot installed');
     host.options.log?.(`installed snapshot at index ${this.#meta.index}`, 'snapshot');
     host.installState(machine, writer);

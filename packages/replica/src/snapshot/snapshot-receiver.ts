@@ -3,6 +3,7 @@ import {
   type CheckpointChange,
   type CheckpointStore,
   type FileError,
+  invariant,
   type MemberId,
   probe,
 } from '@lockstep/model';
@@ -133,6 +134,7 @@ export class SnapshotReceiver {
       return;
     }
     this.#write(changes, store, () => {
+      invariant(chunk.number === this.#written + 1, 'snapshot chunks are written out of order');
       this.#written = chunk.number;
       const { stream } = this.#options;
       this.#options.reply({ kind: 'snapshot-ack', stream, number: this.#written });
@@ -152,6 +154,7 @@ export class SnapshotReceiver {
   }
 
   #finish(store: CheckpointStore): void {
+    invariant(this.#written === this.#received, 'a snapshot is complete before it is written');
     this.#over = true;
     this.#options.complete(store);
   }

@@ -1,5 +1,11 @@
-import type { CheckpointStore, Index, LinkInfo, MemberId } from '@lockstep/model';
-import { probe } from '@lockstep/model';
+import {
+  type CheckpointStore,
+  type Index,
+  invariant,
+  type LinkInfo,
+  type MemberId,
+  probe,
+} from '@lockstep/model';
 import { encodeFrame, type SnapshotBegin, type SnapshotMessage } from '@lockstep/transport';
 import type { Peers } from '../host.ts';
 import type { LeaderHealth } from '../leader/leader-health.ts';
@@ -332,6 +338,7 @@ export class SnapshotTransfer {
     const { from, stream, meta } = receiver;
     const former = host.options.directory.image;
     this.#receiver = undefined;
+    invariant(!this.#installing, 'two snapshots are installed at once');
     this.#installing = true;
     this.#last = { from, stream, index: meta.index };
     const install = new SnapshotInstall(
