@@ -474,7 +474,9 @@ class Machine extends StoreReader implements StateMachine {
   }
 
   #checkLocks(): void {
-    withoutCounting(() => checkChangedLocks(this, this.#registry, this.#tx.events));
+    // A reader of its own, because the simulator charges time for reads of the machine.
+    const state = new StoreReader(this.store);
+    withoutCounting(() => checkChangedLocks(state, this.#registry, this.#tx.events));
   }
 
   load(key: Uint8Array, value: Uint8Array): void {
