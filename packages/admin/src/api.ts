@@ -4,6 +4,7 @@ import type { BackupView } from './backup/api.ts';
 
 export type * from './backup/api.ts';
 export type * from './deprecated.ts';
+export type * from './history/api.ts';
 export type * from './tenants/api.ts';
 
 /** The body of every answer with a status of 400 or above. */
