@@ -1,5 +1,5 @@
 // One in-process member with all four protocols and an admin port. Time passes only on request.
-import { ClusterMonitor, Metrics, startAdmin } from '@lockstep/admin';
+import { ClusterMonitor, LockHistory, LockMonitor, Metrics, startAdmin } from '@lockstep/admin';
 import { onTestFinished } from 'vitest';
 import { bridgedMember } from '../../../test/support/bridged-member.ts';
 import { adminContents } from '../src/adapters/admin.ts';
@@ -22,6 +22,13 @@ export async function operatedMember(awaited: readonly string[] = [], more = {},
     replica,
     settings: { 'trusted-ca-file': '' },
     monitor: cluster,
+    history: new LockHistory(
+      new LockMonitor(
+        replica,
+        ADAPTERS.map(({ adapter }) => adapter),
+      ),
+      cluster,
+    ),
     metrics: new Metrics(replica),
     audit: cluster.audit,
   };

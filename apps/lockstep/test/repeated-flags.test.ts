@@ -11,6 +11,7 @@ const SAMPLES = [
   ['a:1', 'b:2'],
   ['etcd', 'redis'],
   ['etcd=a', 'etcd=b'],
+  ['@1', '@2'],
   ['2026-03-01 09:14:00Z', 'newest'],
 ];
 

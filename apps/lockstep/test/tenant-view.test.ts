@@ -109,7 +109,7 @@ describe('a tenant at the admin port', () => {
       expect(text, path).not.toMatch(/\bother\b[/:"]/);
     }
     const reads =
-      'bridges clients cluster key key/history keys leases lock locks protocols stream tenants watch';
+      'bridges clients cluster history key key/history keys leases lock locks protocols stream tenants watch';
     const paths = [
       ...reads.split(' ').map((name) => `/api/${name}`),
       '/livez',

@@ -23,7 +23,7 @@ import {
   toByteString,
   utf8Bytes,
 } from '@lockstep/model';
-import type { ClientCounts, Replica, RequestMeter } from '@lockstep/replica';
+import type { ClientCounts, LockJournal, Replica, RequestMeter } from '@lockstep/replica';
 import type { Forwarder } from './forward/forwarder.ts';
 import type { OwnPassword } from './local/client-session.ts';
 import { RedisServer } from './session/server.ts';
@@ -60,6 +60,8 @@ export interface RedisServerOptions {
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
+  /** For LOCK HISTORY. Without it, the server remembers the latest changes in memory. */
+  readonly journal?: LockJournal | undefined;
   /** Without it, clients' writes are refused while the cluster forwards to another Redis. */
   readonly forwarder?: Forwarder | undefined;
   /** Maximum number of open connections; 10,000 by default. */
@@ -145,6 +147,7 @@ export function startRedisServer(
       isProtected: options.isProtected,
       audit: options.audit,
       meter: options.meter,
+      journal: options.journal,
       port: listener.port,
       ...(sentinelName !== undefined && { sentinelName: toByteString(utf8Bytes(sentinelName)) }),
       sentinelNoAuth: options.sentinelNoAuth,

@@ -1,4 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { adapterJournal } from '../../admin/src/history/lock-events.ts';
+import { LockMonitor } from '../../admin/src/index.ts';
+import { redisAdapter } from '../src/index.ts';
 import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -40,11 +43,25 @@ describe('LOCK HISTORY when its room is used up', () => {
   });
 });
 
-describe('how LOCK HISTORY says that a lock was lost', () => {
+function journalOf(replica: OpenServer['replica']) {
+  const monitor = new LockMonitor(replica, [redisAdapter]);
+  return adapterJournal(monitor, monitor.sourceOf('redis')!);
+}
+
+const namesIn = (reply: string): string =>
+  [...reply.matchAll(/event\r\n\$\d+\r\n(\w+)/g)]
+    .map(([, name]) => name)
+    .reverse()
+    .join(' ');
+
+describe.each([
+  ['a journal', { journalOf }],
+  ['no journal', {}],
+])('LOCK HISTORY with %s', (_, options) => {
   let server: OpenServer;
   let client: RawClient;
   beforeAll(async () => {
-    server = await openServer({});
+    server = await openServer(options);
     client = await RawClient.open(server.port);
   });
   afterAll(async () => {
@@ -54,6 +71,35 @@ describe('how LOCK HISTORY says that a lock was lost', () => {
 
   const script = (name: string) => `redis.call('${name}',KEYS[1])`;
   let count = 0;
+  async function say(lines: string): Promise<string> {
+    const replies = lines.split('; ').map((line) => client.call(...line.split(' ')));
+    return (await Promise.all(replies)).at(-1)!;
+  }
+
+  it('counts each change once in INFO, and shows the address of LOCK ACQUIRE', async () => {
+    await say('LOCK ACQUIRE a me PX 9000; PEXPIRE a 10000; PEXPIRE a 11000; LOCK FORCE a');
+    await say('SET a cached PX 9000; DEL a; SET a me NX PX 9000; DELIFEQ a me');
+    const history = await say('LOCK HISTORY a');
+    expect(namesIn(history)).toBe('acquire extend force acquire delete acquire release');
+    expect(history.match(/127\.0\.0\.1:/g)).toHaveLength(3);
+    expect(
+      (await say('INFO everything')).match(/(?<=lock_)(acq|ex|rel|dis|for)\w+:\d+/g)!.join(' '),
+    ).toBe('acquire:3 extend:2 release:2 expire:0 disconnect:0 force:1');
+  });
+
+  it('answers inside MULTI, with old events and those of the transaction', async () => {
+    await say('SELECT 5; SET quiet me NX PX 9000; SELECT 0');
+    const busy =
+      "for i = 1, 100 do redis.call('SET', 'b', ARGV[1], 'NX', 'PX', 9) redis.call('DEL', 'b') end";
+    for (let i = 0; i < 4; i++) await client.call('EVAL', busy, '0', 'x'.repeat(1000));
+    const reply = await say('MULTI; SELECT 5; DEL quiet; LOCK HISTORY quiet; SELECT 0; EXEC');
+    expect(namesIn(reply)).toBe('acquire delete');
+  });
+
+  it('keeps the order of a flush and a grant in one transaction', async () => {
+    await say('MULTI; SET f one NX PX 9000; FLUSHDB; SET f two NX PX 9000; EXEC');
+    expect(namesIn(await say('LOCK HISTORY f'))).toBe('acquire flush acquire');
+  });
 
   describe.each(['SET KEY me NX PX 600000', 'LOCK ACQUIRE KEY me PX 600000'])('%s', (take) => {
     it.each([
@@ -106,9 +152,7 @@ describe('how LOCK HISTORY says that a lock was lost', () => {
           .replace('SHA', sha);
         expect(await client.call(...words.split(' '))).not.toMatch(/^-/);
       }
-      const history = await client.call('LOCK', 'HISTORY', key);
-      const names = [...history.matchAll(/event\r\n\$\d+\r\n(\w+)/g)].map(([, name]) => name);
-      expect(names.reverse().join(' ')).toBe(`acquire ${events}`);
+      expect(namesIn(await client.call('LOCK', 'HISTORY', key))).toBe(`acquire ${events}`);
     });
   });
 });

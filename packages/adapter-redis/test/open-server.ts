@@ -29,6 +29,7 @@ interface TestOptions extends Partial<RedisServerOptions> {
   readonly sharedClock?: ManualClock;
   readonly isFair?: boolean;
   readonly forwards?: boolean;
+  readonly journalOf?: (replica: LocalReplica) => RedisServerOptions['journal'];
 }
 
 export interface OpenServer {
@@ -43,7 +44,7 @@ export interface OpenServer {
 
 /** A server on a real socket over a local replica; its clock moves when the test says so. */
 export function openServer(
-  { sharedClock, isFair = true, forwards, ...options }: TestOptions = {},
+  { sharedClock, isFair = true, forwards, journalOf, ...options }: TestOptions = {},
   loaded?: StateMachine,
   featureLevel = FEATURE_LEVEL,
   softwareLevel = featureLevel,
@@ -71,7 +72,7 @@ export function openServer(
   const forwarder = forwards ? new Forwarder(replica) : undefined;
   const given = { replica, clock, forwarder, random: nodeRandom, address: '127.0.0.1:0' };
   return new Promise((resolve, reject) => {
-    startRedisServer({ ...given, ...options }, (error, server) => {
+    startRedisServer({ ...given, journal: journalOf?.(replica), ...options }, (error, server) => {
       if (error !== undefined || server === undefined) {
         reject(error);
         return;

@@ -66,6 +66,7 @@ export class ClusterMonitor {
   readonly #events: ClusterEvent[] = [];
   readonly #unsubscribe: () => void;
   readonly #checks: AlarmCheck[] = [];
+  #follower: ((event: ClusterEvent) => void) | undefined;
   #checked: Alarm[] = [];
   readonly #load: { readonly atMs: number; readonly busyMs: number }[] = [];
   #lastSnapshotAt = 0;
@@ -140,6 +141,16 @@ export class ClusterMonitor {
     return this.#events.filter((event) => event.sequence > sequence);
   }
 
+  /** Passes the remembered events to `follower`, and then each new one. */
+  followEvents(follower: (event: ClusterEvent) => void): void {
+    this.#follower = follower;
+    for (const event of this.#events) follower(event);
+  }
+
+  get wallMs(): number {
+    return this.#options.clock.wallMs();
+  }
+
   /** Adds an event, and passes it to `onEvent`, with `fields` for a structured log. */
   record(
     kind: ClusterEvent['kind'],
@@ -150,6 +161,7 @@ export class ClusterMonitor {
     const at = this.#options.clock.wallMs();
     const event: ClusterEvent = { kind, sequence: ++this.#sequence, at, level, text };
     if (this.#events.push(event) > EVENTS_MAX) this.#events.shift();
+    this.#follower?.(event);
     this.#options.onEvent?.(event, fields);
   }
 

@@ -8,6 +8,7 @@ export { clientRoutes } from './clients/routes.ts';
 export { clusterMetrics } from './cluster-metrics.ts';
 export { ClusterMonitor, type ClusterMonitorOptions, clusterRoute } from './cluster-monitor.ts';
 export { finalizeRoute } from './feature-level.ts';
+export { LockHistory } from './history/lock-history.ts';
 export { Instruments } from './instruments.ts';
 export { keyRoutes } from './keys/key-routes.ts';
 export { usageRoute } from './keys/usage.ts';

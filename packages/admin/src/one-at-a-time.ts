@@ -8,7 +8,10 @@ export class OneAtATime {
   readonly #last = new Map<number | undefined, Promise<unknown>>();
 
   run<T>(tenant: TenantCaller | undefined, work: () => Promise<T>): Promise<T> {
-    const id = tenant?.rights().id;
+    return this.runAs(tenant?.rights().id, work);
+  }
+
+  runAs<T>(id: number | undefined, work: () => Promise<T>): Promise<T> {
     const result = (this.#last.get(id) ?? Promise.resolve()).then(work);
     const forget = (): void => {
       if (this.#last.get(id) === last) this.#last.delete(id);

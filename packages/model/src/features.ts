@@ -83,6 +83,7 @@ export const FEATURES = {
 
   overtaking: [6, 'Entries can mark runs as late, and members as unreachable.'],
   scriptCredit: [6, "Collections add to a script's budget, and its `LREM` calls share work."],
+  lockHistory: [6, "Members answer each other's questions about their lock history."],
   redisKeepAlive: [6, '`CONFIG SET` accepts `tcp-keepalive`.'],
   redisOwnedSwap: [6, '`SWAPDB` refuses a database that a tenant owns.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;

@@ -23,6 +23,7 @@ export type { CreateEngine, Engine } from './engine.ts';
 export type { KeyContent, KeyRefusal, KeyStore, KeyWrite, LeaseName } from './key-store.ts';
 export * from './locks/inspector.ts';
 export { keyBytes, keyText } from './locks/key-text.ts';
+export type * from './locks/lock-journal.ts';
 export * from './locks/lock-queues.ts';
 export { inspectedLocks, lockRowOf } from './locks/lock-rows.ts';
 export type { FollowedLog, LogFollower } from './log/log-follower.ts';

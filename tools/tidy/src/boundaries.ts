@@ -11,6 +11,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   fencing: [],
   client: [],
   listener: ['model'],
+  journal: ['model'],
   raft: ['model'],
   'state-machine': ['model'],
   storage: ['model', 'raft'],
@@ -22,7 +23,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   'adapter-zookeeper': ['model', 'state-machine', 'replica', 'listener', 'tenants'],
   'adapter-redis': ['model', 'state-machine', 'replica', 'lua', 'listener', 'tenants'],
   'adapter-consul': ['model', 'state-machine', 'replica', 'listener', 'tenants'],
-  admin: ['model', 'state-machine', 'replica', 'listener', 'tenants'],
+  admin: ['model', 'journal', 'state-machine', 'replica', 'listener', 'tenants'],
 };
 
 /** Layers that only tools and tests may import. */

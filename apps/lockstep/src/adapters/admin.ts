@@ -7,7 +7,6 @@ import {
   clusterRoute,
   finalizeRoute,
   keyRoutes,
-  LockMonitor,
   LockStream,
   LongHolds,
   leaseRoute,
@@ -92,7 +91,7 @@ export async function openAdmin(
   });
 }
 
-/** Starts to follow the locks, and returns the routes and listings of the port. */
+/** The routes and listings of the port. */
 export function adminContents(
   member: MemberContext,
   adapters: readonly Registration[],
@@ -102,10 +101,9 @@ export function adminContents(
   const protocols = adapters.map(({ adapter }) => adapter);
   const extensions = protocols.map(({ extension }) => extension);
   const { bridges, clients } = member.monitor;
-  const monitor = new LockMonitor(replica, protocols);
+  const monitor = member.history.locks;
   metrics.include(monitor.metrics());
   metrics.includeAboutTenants(tenantMetrics(replica, ADAPTER_PORTS.clock));
-  clients?.follow(monitor);
   const longHolds = new LongHolds(monitor, (protocol) =>
     served.find(({ adapter }) => adapter.name === protocol)?.open?.awaitedLocks?.(),
   );
@@ -132,6 +130,7 @@ export function adminContents(
         unconfined: () => unconfinedProtocols(adapters, settings, replica.state),
       }),
       tenantFindingsRoute(replica, ADAPTER_PORTS.clock),
+      member.history,
       ...lockRoutes(monitor),
       new LockStream({ monitor, cluster: member.monitor }),
       ...adapters.flatMap((one) => one.routes?.(member) ?? []),

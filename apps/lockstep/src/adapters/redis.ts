@@ -65,7 +65,7 @@ export const redis: Registration = {
 const SCRIPT_LOG_LEVELS = ['debug', 'debug', 'info', 'warn'] as const;
 
 async function open(
-  { settings, security, replica, log, isProtected, audit }: MemberContext,
+  { settings, security, replica, log, isProtected, audit, history }: MemberContext,
   meter: RequestMeter,
   requirepass: string | Secrets,
 ): Promise<OpenAdapter | undefined> {
@@ -92,6 +92,7 @@ async function open(
     isProtected,
     audit,
     meter,
+    journal: history.journalOf(redisAdapter.name),
     requirepass,
     forwarder: operatorOf(replica).forwarder,
   });

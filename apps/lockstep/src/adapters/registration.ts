@@ -1,4 +1,4 @@
-import type { ApiRoute, ClusterMonitor, Instruments, Metrics } from '@lockstep/admin';
+import type { ApiRoute, ClusterMonitor, Instruments, LockHistory, Metrics } from '@lockstep/admin';
 import type { Audit, IsProtected } from '@lockstep/listener';
 import type {
   Adapter,
@@ -58,6 +58,7 @@ export interface MemberContext {
   readonly replica: MemberReplica;
   readonly metrics: Metrics;
   readonly monitor: ClusterMonitor;
+  readonly history: LockHistory;
   readonly log: Logger;
   /** Pass it to `mayAdminister` before any request that affects the whole cluster. */
   readonly isProtected: IsProtected;

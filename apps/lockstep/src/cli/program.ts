@@ -1,5 +1,6 @@
 // Each file of this folder declares a group of commands. Declarations load on every start, so an
 // action imports its code from `commands/` only when it runs.
+
 import { Command } from 'commander';
 import { EXIT_CODES } from '../exit-code.ts';
 import { VERSION } from '../version.ts';
@@ -14,6 +15,7 @@ import { declareCompletion } from './completion.ts';
 import { declareDemo } from './demo.ts';
 import { declareElect } from './elect.ts';
 import { declareFence } from './fence.ts';
+import { declareHistory } from './history.ts';
 import { declareImport } from './import.ts';
 import { declareInit } from './init.ts';
 import { declareKeys } from './keys.ts';
@@ -28,7 +30,7 @@ import { declareUpgrade } from './upgrade.ts';
 /** In the order of `--help`, under its headings. */
 const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   'Run:': [declareInit, declareServe, declareBootstrap, declareDemo, declareConfig, declareCerts],
-  'Locks:': [declareLocks, declareBridge, declareElect, declareFence],
+  'Locks:': [declareLocks, declareHistory, declareBridge, declareElect, declareFence],
   'Keys:': [declareKeys],
   'Cluster:': [declareCluster, declareClients, declareMember, declareUpgrade],
   'Tenants:': [declareTenant, declareAuth],

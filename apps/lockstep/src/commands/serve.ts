@@ -3,6 +3,8 @@ import {
   type ClusterMonitor,
   clusterMetrics,
   Instruments,
+  LockHistory,
+  LockMonitor,
   type MeasuredProtocol,
   Metrics,
   protocolMetrics,
@@ -52,6 +54,7 @@ import { type MemberData, openMemberData } from '../member/data.ts';
 import { hintPeerAddresses, warnOfEditedList } from '../member/ensemble.ts';
 import { checkForForeignData } from '../member/foreign-data.ts';
 import { boundHeapGrowth } from '../member/heap-growth.ts';
+import { openJournal } from '../member/history.ts';
 import {
   configurationOf,
   hex64,
@@ -124,6 +127,7 @@ export async function serve(
   );
   const say = (text: string): void => log.info(text);
   const data = await openMemberData(settings, say, security.peers, instruments, gate);
+  const journal = await openJournal(settings, data, log);
   const { initial } = data;
   const { restoredIndex, restoredFloor } = data.directory.identity;
   const floor = restoredIndex === 0 ? restoredFloor : undefined;
@@ -156,6 +160,11 @@ export async function serve(
     observer,
     log: (text, topic) => (topic && events ? events.record(topic, 'info', text) : log.info(text)),
   });
+  const locks = new LockMonitor(
+    replica,
+    adapters.map(({ adapter }) => adapter),
+    journal,
+  );
   const loadMs = nodeClock.monotonicMs() - loadingAtMs;
   member = replica;
   instruments.labelOf = (peer) => {
@@ -190,6 +199,7 @@ export async function serve(
     replica,
     metrics,
     monitor,
+    history: new LockHistory(locks, monitor, say),
     log,
     loadMs,
   };
@@ -221,7 +231,7 @@ export async function serve(
   );
   const openness = watchUnprotectedPorts(adapters, context, zoo);
   const space = new SpaceMonitor(replica, nodeClock, log, memoryLimit);
-  const release = (): Promise<void> => data.release();
+  const release = (): Promise<void> => journal.flush().then(() => data.release());
   stopOnSignal(
     {
       servers: open,

@@ -5,13 +5,7 @@ import { setTimeout } from 'node:timers/promises';
 import { Instruments } from '@lockstep/admin';
 import type { Credentials } from '@lockstep/listener';
 import { type FileError, type Incarnation, LockstepError } from '@lockstep/model';
-import {
-  DataDirectory,
-  type DataIdentity,
-  type LevelCheckpointDirectory,
-  lockDirectory,
-  NodeFileSystem,
-} from '@lockstep/storage';
+import { DataDirectory, type DataIdentity, lockDirectory, NodeFileSystem } from '@lockstep/storage';
 import { RESTORE_MARKER, refuseIncomplete, syncName } from '@lockstep/storage/internal';
 import { unwatched } from '../client/stall-limit.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -43,7 +37,7 @@ class DataError extends Error {
 export interface MemberData {
   readonly path: string;
   readonly fileSystem: NodeFileSystem;
-  readonly checkpoints: LevelCheckpointDirectory;
+  readonly checkpoints: MeasuredCheckpoints;
   readonly directory: DataDirectory;
   /** The cluster's initial members as stored, regardless of the flags of this start. */
   readonly initial: InitialCluster;

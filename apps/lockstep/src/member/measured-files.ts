@@ -29,6 +29,8 @@ export class MeasuredFileSystem extends NodeFileSystem {
 
 /** Measures how long checkpoint batches take to write. */
 export class MeasuredCheckpoints extends LevelCheckpointDirectory {
+  /** Each batch waits for it. It must not reject. */
+  beforeWrite: (() => Promise<void>) | undefined;
   readonly #instruments: Instruments;
 
   constructor(root: string, instruments: Instruments) {
@@ -49,12 +51,21 @@ export class MeasuredCheckpoints extends LevelCheckpointDirectory {
 
   #measure(store: CheckpointStore): void {
     const write = store.write.bind(store);
-    store.write = (changes, sync, done) => {
+    const measured: CheckpointStore['write'] = (changes, sync, done) => {
       const begun = performance.now();
       write(changes, sync, (error) => {
         this.#instruments.imageCommitted(since(begun));
         done(error);
       });
     };
+    const close = store.close.bind(store);
+    let started: Promise<void> | undefined;
+    store.write = (...batch) => {
+      if (this.beforeWrite === undefined) measured(...batch);
+      else started = this.beforeWrite().then(() => measured(...batch));
+    };
+    // The store must get the two calls in their order.
+    store.close = (done) =>
+      started === undefined ? close(done) : void started.then(() => close(done));
   }
 }

@@ -15,7 +15,7 @@ import { shellWord } from '../client/output.ts';
 
 /** What Lockstep writes into a data directory. Other files there are left alone. */
 const OWN =
-  /^(identity\.json.*|images|lock|term-[12].*|wal(-[0-9a-f]+)?|rejected\.txt|retired-[0-9a-f]+)$/;
+  /^(identity\.json.*|history|images|lock|term-[12].*|wal|(wal|retired)-[\da-f]+|rejected\.txt)$/;
 
 const isRoot = (): boolean => process.geteuid?.() === 0;
 

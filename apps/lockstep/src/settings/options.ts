@@ -388,6 +388,20 @@ export const OPTIONS = [
       'means up to 40 % of the heap, -1 no limit.',
   },
   {
+    name: 'history-retention',
+    type: { kind: 'duration', min: 60_000, max: 3650 * DAY_MS },
+    default: '7d',
+    scope: 'member',
+    doc: 'How long this member keeps the history of locks.',
+  },
+  {
+    name: 'history-max-bytes',
+    type: { kind: 'integer', min: 0, max: 4 * 2 ** 30, unit: 'bytes' },
+    default: '1073741824',
+    scope: 'member',
+    doc: 'Maximum disk space for the history of locks. 0 keeps 8 MiB in memory instead.',
+  },
+  {
     name: 'auto-compaction-mode',
     type: { kind: 'choice', choices: ['periodic', 'revision'] },
     default: 'periodic',

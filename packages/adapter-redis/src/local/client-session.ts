@@ -11,7 +11,7 @@ import type { PortMode } from '../wire/wire.ts';
 import type { ClientPause } from './client-pause.ts';
 import type { CommandLog } from './command-log.ts';
 import type { DeniedContext, DeniedLog } from './denied-log.ts';
-import type { LockHistory } from './locks/history.ts';
+import type { LockHistory } from './locks/history-view.ts';
 import type { LockInterest, LockNews } from './locks/news.ts';
 import type { Matching } from './pattern-table.ts';
 import type { PubSub, Subscriber, SubscriptionKind } from './pubsub.ts';
@@ -25,6 +25,12 @@ export interface SessionCommand extends CommandSpec {
   readonly local?: LocalCommand;
   /** @deprecated Use `local`. */
   readonly door?: LocalCommand;
+  /** Reads from disk what a connection command needs. `done` gets what then runs as `local`. */
+  readonly prefetch?: (
+    session: ClientSession,
+    argv: readonly ByteString[],
+    done: (local: LocalCommand) => void,
+  ) => void;
   /** Post-processes the reply of `run` on the state that it ran on. Not called in scripts. */
   readonly completed?: Completion;
   /** Builds a blocked command's reply from its waiter's result, on the origin member. */

@@ -198,6 +198,7 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     if (session.server.monitors.size > 0 && !this.#isShown) showCommand(session, spec, request);
     this.#isShown = true;
     if (spec.name === 'exec') return this.#exec(spec, size);
+    if (spec.prefetch !== undefined) return this.#prefetch(spec, request, size);
     if (session.multi.open !== undefined && !RUNS_IN_MULTI.has(spec.name)) {
       this.#answer(spec, session.multi.hold(spec, request), size);
       return true;
@@ -233,6 +234,22 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     this.#replies.push(slot);
     this.blocking = slot;
     return slot;
+  }
+
+  /** EXEC cannot wait for the disk, so inside MULTI the reply QUEUED does. */
+  #prefetch(spec: SessionCommand, request: Request, size: number): boolean {
+    const session = this.#session;
+    if (this.#replies.length > 0 || !session.mayRun(spec.name, size)) return false;
+    session.lastCommand = spec.name;
+    const [argv, fetched] = [request.argv(), { ...spec }];
+    const queued = session.multi.open && session.multi.hold(fetched, request);
+    const slot = this.#block(spec, size);
+    const answer = (): void => this.settle(slot, queued ?? runLocal(session, fetched, argv));
+    spec.prefetch!(session, argv, (local) => {
+      fetched.local = local;
+      this.#core.scheduler.post(() => session.flow.run(answer));
+    });
+    return true;
   }
 
   #logInAgain(spec: SessionCommand, argv: readonly ByteString[], size: number): void {

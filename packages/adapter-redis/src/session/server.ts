@@ -18,6 +18,7 @@ import {
   type Clients,
   clientsOf,
   type EventSink,
+  type LockJournal,
   type Replica,
   type RequestMeter,
 } from '@lockstep/replica';
@@ -31,7 +32,7 @@ import { CommandLog } from '../local/command-log.ts';
 import { DeniedLog } from '../local/denied-log.ts';
 import { AwaitedLocks } from '../local/locks/awaited.ts';
 import { publishFlushed, publishLock } from '../local/locks/channel.ts';
-import { LockHistory } from '../local/locks/history.ts';
+import { LockHistory } from '../local/locks/history-view.ts';
 import { LockNews } from '../local/locks/news.ts';
 import { publishMessage, publishNotification } from '../local/messages.ts';
 import { showCall } from '../local/monitor.ts';
@@ -68,6 +69,7 @@ export interface RedisServerSettings {
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
+  readonly journal?: LockJournal | undefined;
   readonly port: number;
   /** Default: `mymaster`. */
   readonly sentinelName?: ByteString;
@@ -167,7 +169,7 @@ export class RedisServer implements EventSink {
       monitors: new Set(),
       log: new CommandLog(settings),
       lockNews: new LockNews(clock),
-      lockHistory: new LockHistory(random.u32()),
+      lockHistory: new LockHistory(options.journal),
       denied: new DeniedLog(),
       randomHex: (bytes) => randomHex(random, bytes),
       redlock: new RedlockDetector(),
@@ -175,6 +177,8 @@ export class RedisServer implements EventSink {
         replica.submit(encodeEndConnection(connection));
       },
     };
+    // The simulator's recorded seeds depend on the number of values that a server draws.
+    random.u32();
     this.context.gate.shares.limitConnections(options.clientsMax, REDIS_PROTOCOL);
     this.announcer = new SubscriptionAnnouncer(this.context, this.scheduler);
     this.#pubsub.changed = (...count) => this.announcer.changedCount(...count);
@@ -305,7 +309,7 @@ export class RedisServer implements EventSink {
         if (this.#clears.get(event.keyspace) !== event) return;
         publishFlushed(this.#pubsub, db);
         this.context.lockNews.cleared(db);
-        this.context.lockHistory.cleared(db, transaction.wall);
+        this.context.lockHistory.cleared(db, transaction.wall, this.context.replica.state);
         if (tenantsOf(this.context.replica.state).ownerOfDatabase(db)) this.#tracking.cleared(db);
         else this.#tracking.changedAll();
         return;

@@ -15,6 +15,12 @@ const PARTIES_PER_LOCK_MAX = 2000;
 export interface Author {
   client: Client | undefined;
   closed?: { readonly identity: ClientIdentity; readonly at: number };
+  /** As the journal stores it. */
+  described?: {
+    readonly text: ByteString;
+    readonly at: number;
+    readonly tenant: string | undefined;
+  };
 }
 
 export class Authors {
@@ -102,13 +108,16 @@ export class LockAuthors {
   }
 
   /** A waiter gets its lock in the transaction of the client that left, which is not its author. */
-  granted(key: ByteString, owner: ByteString, waitedMs: number | undefined): void {
+  granted(key: ByteString, owner: ByteString, waitedMs: number | undefined): Author | undefined {
     const hasLeft = this.#leftIn === this.#authors.applied && (this.#leftKey ?? key) === key;
-    if (!hasLeft && !waitedMs) this.queued(key, owner);
+    if (hasLeft || waitedMs)
+      return this.#parties.get(key)?.find((one) => one.owner === owner)?.author;
+    const author = this.#authors.current();
+    if (author !== undefined) this.queued(key, owner, author);
+    return author;
   }
 
-  queued(key: ByteString, owner: ByteString): void {
-    const author = this.#authors.current();
+  queued(key: ByteString, owner: ByteString, author = this.#authors.current()): void {
     if (author === undefined || this.#count >= REMEMBERED_MAX) return;
     if (key.length > AUTHORED_BYTES_MAX || owner.length > AUTHORED_BYTES_MAX) return;
     const parties = this.#parties.get(key);

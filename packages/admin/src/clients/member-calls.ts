@@ -20,6 +20,12 @@ export interface Answers<A> {
   readonly missing: MissingMember[];
 }
 
+interface CallRules {
+  /** Members that know only lower feature levels do not answer. */
+  readonly level: number;
+  readonly waitMs: number;
+}
+
 type Answerer = (question: never) => Promise<unknown>;
 
 export class MemberCalls {
@@ -51,19 +57,27 @@ export class MemberCalls {
   declare<Q, A>(
     kind: string,
     answerer: (question: Q) => Promise<A>,
+    rules: CallRules = { level: SINCE.memberCalls, waitMs: WAIT_MS },
   ): (question: Q) => Promise<Answers<A>> {
     this.#answerers.set(kind, answerer);
     return async (question) => {
-      const [others, own] = await Promise.all([this.#ask<A>(kind, question), answerer(question)]);
+      const [others, own] = await Promise.all([
+        this.#ask<A>(kind, question, rules),
+        answerer(question),
+      ]);
       return { answers: [own, ...others.answers], missing: others.missing };
     };
   }
 
-  async #ask<A>(kind: string, question: unknown): Promise<Answers<A>> {
+  async #ask<A>(
+    kind: string,
+    question: unknown,
+    { level, waitMs }: CallRules,
+  ): Promise<Answers<A>> {
     const replica = this.#replica;
     const { state, member, incarnation } = replica;
     const others = state.members().filter((one) => one.id !== member && hasStarted(one));
-    const reasons = new Map(others.map((one) => [one.id, this.#obstacleOf(one)]));
+    const reasons = new Map(others.map((one) => [one.id, this.#obstacleOf(one, level)]));
     const awaited = new Set(others.map(({ id }) => id).filter((id) => !reasons.get(id)));
     const answers: A[] = [];
     const call = `${member}-${incarnation}-${++this.#calls}`;
@@ -76,7 +90,7 @@ export class MemberCalls {
           resolve();
         };
         const timers = [
-          this.#clock.setTimer(WAIT_MS, finish),
+          this.#clock.setTimer(waitMs, finish),
           this.#clock.setTimer(SHORT_WAIT_MS, () => {
             isLate = true;
             if (areSilent()) finish();
@@ -100,10 +114,10 @@ export class MemberCalls {
     return { answers, missing };
   }
 
-  #obstacleOf({ id, featureLevel }: MemberRecord): string | undefined {
+  #obstacleOf({ id, featureLevel }: MemberRecord, level: number): string | undefined {
     const isConnected = this.#replica.status().peers.some((one) => one.id === id && one.connected);
     if (!isConnected) return 'is not connected';
-    return featureLevel < SINCE.memberCalls ? 'runs an older release' : undefined;
+    return featureLevel < level ? 'runs an older release' : undefined;
   }
 
   async #receive(from: MemberId, topic: string, payload: Uint8Array): Promise<void> {

@@ -25,6 +25,7 @@ export interface Hold extends LockId {
   readonly queuedAt?: number;
   /** Absent if the hold began during a gap. */
   readonly grantedAt?: number;
+  readonly grantRevision?: number;
   /** Absent while the lock is held. */
   readonly end?: HoldEnd;
 }
@@ -49,6 +50,8 @@ export interface HistoryGap {
 export interface History {
   /** The time of the answer. */
   readonly at: number;
+  /** Pass it as `after` to get only the holds that begin or end later. */
+  readonly revision?: number;
   readonly holds: readonly Hold[];
   readonly events: readonly TimelineEvent[];
   readonly gaps: readonly HistoryGap[];

@@ -9,13 +9,13 @@ export const MESSAGE_CHARACTERS_MAX = 256 * 1024;
 
 export interface ChangeBatch {
   readonly message: Buffer;
-  /** The first journal entry that is not in it. */
+  /** The first ring entry that is not in it. */
   readonly next: number;
 }
 
 export const encode = (message: StreamMessage): Buffer => Buffer.from(JSON.stringify(message));
 
-/** The `changes` message that starts at a journal entry. Its rows show the current state. */
+/** The `changes` message that starts at a ring entry. Its rows show the current state. */
 export function changeBatch(
   monitor: LockMonitor,
   from: number,

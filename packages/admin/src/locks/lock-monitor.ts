@@ -1,8 +1,10 @@
+import { Journal } from '@lockstep/journal/internal';
 import {
   ascending,
   type ByteString,
   type LeaseHandle,
   mapSliced,
+  runWhole,
   type Sliced,
   sortSliced,
 } from '@lockstep/model';
@@ -24,9 +26,12 @@ import {
   type PlaceKind,
   type Use,
 } from '@lockstep/state-machine';
+import { type Tenant, tenantsOf } from '@lockstep/tenants';
 import type { Metric } from 'prom-client';
 import { type Authors, LockAuthors } from '../clients/authors.ts';
 import { type Identify, identifyNone } from '../clients/identify.ts';
+import { Recorder } from '../history/recorder.ts';
+import { OneAtATime } from '../one-at-a-time.ts';
 import { createSlicer } from '../slicer.ts';
 import { chrootOf, type TenantCaller } from '../tenants/tenant-scope.ts';
 import {
@@ -41,6 +46,10 @@ import { LockLog } from './lock-log.ts';
 import { type LockCounts, lockMetrics } from './lock-metrics.ts';
 import { LockSource } from './lock-source.ts';
 
+const NOT_RUNNING =
+  'The member recorded nothing: it was restored, lost power or files, or ran without a history.';
+const SKIPPED = 'The member caught up from a snapshot.';
+
 export interface FoundLock {
   readonly source: LockSource;
   readonly key: ByteString;
@@ -51,6 +60,10 @@ export interface FoundLock {
 export class LockMonitor {
   readonly replica: Replica;
   readonly log: LockLog;
+  readonly journal: Journal;
+  readonly recorder: Recorder;
+  /** Searches for one lock's events, in one line for each tenant. */
+  readonly searches = new OneAtATime();
   readonly sources: readonly LockSource[];
   readonly slicer = createSlicer();
   identify: Identify = identifyNone;
@@ -65,9 +78,11 @@ export class LockMonitor {
   #waiting: (() => void)[] | undefined;
   #loads = 0;
 
+  /** With a `journal`, call it as soon as the replica has opened, before the log is replayed. */
   constructor(
     replica: Replica,
     adapters: readonly (Pick<Adapter<never>, 'listLocks' | 'inspectLocks'> & BridgedAdapter)[],
+    journal?: Journal,
   ) {
     this.replica = replica;
     this.#adapters = adapters;
@@ -76,14 +91,27 @@ export class LockMonitor {
         this.#kinds.set(kind.keyspace.id, { kind, number });
     }
     this.log = new LockLog(replica);
+    this.journal = journal ?? new Journal();
+    this.recorder = new Recorder(this.journal, replica, (at, key) =>
+      this.tenantOf(this.sources[at]!, key),
+    );
     const own = adapters.map((adapter, at) => {
       const inspect = adapter.inspectLocks ?? listedLocks(adapter);
-      return new LockSource(adapter.name, at, inspect, this.log, replica.state);
+      return new LockSource(adapter.name, at, inspect, this.log, this.recorder, replica.state);
     });
     const placeOf: PlaceOf = (protocol, key) => this.sourceOf(protocol)?.inspector.placeOf?.(key);
     const inspectBridge: InspectLocks = (state, observer) =>
       new BridgeInspector(state, observer, adapters, placeOf);
-    this.#bridge = new LockSource(BRIDGE, own.length, inspectBridge, this.log, replica.state);
+    this.#bridge = new LockSource(
+      BRIDGE,
+      own.length,
+      inspectBridge,
+      this.log,
+      this.recorder,
+      replica.state,
+    );
+    this.#bridge.identifierOf = (key) =>
+      this.parties(this.#bridge, key, replica.state.time, 0)[0][0]?.identifier;
     this.sources = [...own, this.#bridge];
     this.#measured = [...own.filter((_, at) => adapters[at]!.inspectLocks), this.#bridge];
     this.#unsubscribe = replica.subscribe({
@@ -94,7 +122,8 @@ export class LockMonitor {
         this.#load();
       },
     });
-    this.#load();
+    this.#resumeJournal(NOT_RUNNING);
+    this.#load(journal !== undefined);
   }
 
   rememberAuthors(authors: Authors, identify: Identify): void {
@@ -164,6 +193,33 @@ export class LockMonitor {
     if (rule.space.lastDatabase && rights.database) return `${rights.database}:`;
     const chroot = chrootOf(rights, rule.space);
     return chroot && keyText(chroot);
+  }
+
+  /** The tenant that owns the lock's name now. */
+  tenantOf(source: LockSource, key: ByteString): Tenant | undefined {
+    const tenants = tenantsOf(this.replica.state);
+    if (tenants.size === 0) return undefined;
+    const [place] = this.#placesOf(source, key);
+    const rules = place && this.#kinds.get(place.keyspace)?.kind.keyspace.tenants;
+    if (place === undefined || typeof rules !== 'object') return undefined;
+    const name = rules.nameAt?.(place.location) ?? place.location;
+    return tenants.byId(tenants.ownerOf(rules.space, name, rules.database));
+  }
+
+  keyspaceOf({ protocol, key }: { protocol: string; key: ByteString }): number | undefined {
+    return this.sourceOf(protocol)?.inspector.placeOf?.(key).keyspace;
+  }
+
+  /** Notes that the journal has all changes so far. While inspectors load, they report none. */
+  advance(): void {
+    const { revision, time, wall } = this.replica.state;
+    this.recorder.wallTimes.note(time, wall);
+    if (this.#waiting === undefined) this.journal.advance(revision, wall);
+  }
+
+  #resumeJournal(reason: string): void {
+    const { revision, wall: at } = this.replica.state;
+    this.journal.resume({ revision, at }, reason);
   }
 
   /** The holders, then the first waiters. On a bridge, the places' inspectors add identifiers. */
@@ -289,8 +345,11 @@ export class LockMonitor {
     this.log.revision = transaction.revision;
     this.log.wall = transaction.wall;
     this.#authors?.follow(transaction);
+    this.recorder.follow(transaction);
     for (const { inspector } of this.sources) inspector.applied(transaction);
     this.#authors?.follow(undefined);
+    this.recorder.follow(undefined);
+    if (this.#waiting === undefined) this.journal.advance(transaction.revision, transaction.wall);
     for (const event of transaction.events) {
       if (event.kind !== 'door' || event.door !== FENCED_WRITE) continue;
       const source = this.sourceOf(event.payload as string);
@@ -298,7 +357,7 @@ export class LockMonitor {
     }
   }
 
-  #load(): void {
+  #load(isAtOnce = false): void {
     const load = ++this.#loads;
     const inspectors = this.sources.map(({ inspector }) => inspector);
     for (const source of this.sources) {
@@ -310,12 +369,16 @@ export class LockMonitor {
       for (const inspector of inspectors) yield* inspector.load?.() ?? [];
     }
     const done = (): void => {
+      if (this.journal.reached.revision < this.replica.state.revision) this.#resumeJournal(SKIPPED);
       this.log.interrupt();
       for (const resolve of this.#waiting ?? []) resolve();
       this.#waiting = undefined;
     };
     this.#waiting ??= [];
     this.log.interrupt();
-    this.slicer.run(loadAll(), done, () => load !== this.#loads);
+    if (isAtOnce) {
+      runWhole(loadAll());
+      done();
+    } else this.slicer.run(loadAll(), done, () => load !== this.#loads);
   }
 }

@@ -2,11 +2,12 @@ import { mapSliced, type Sliced } from '@lockstep/model';
 import { caughtUp } from '@lockstep/replica';
 import type { Lock, LockDetail, LockList } from '../api.ts';
 import { missingOf, wantedOf, withClients } from '../clients/identify.ts';
+import { lockEvents } from '../history/lock-events.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
 import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
-import { historyStart, ownClients } from '../tenants/tenant-scope.ts';
+import { ownClients } from '../tenants/tenant-scope.ts';
 import { withHolderClients } from './holder-clients.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf, type LockFilter, requireSource } from './lock-query.ts';
@@ -70,11 +71,7 @@ async function detail(monitor: LockMonitor, { query, tenant }: ApiCall): Promise
   const [holders, queue] = monitor.parties(source, key, clusterMs, WAITERS_SHOWN);
   const parties = [...holders, ...queue];
   const { waiters = 0, blockedBy } = source.lock(key, clusterMs, true) ?? {};
-  const start = historyStart(monitor.replica.state, tenant);
-  const history = monitor.log
-    .history(source.number, key)
-    .filter(({ position }) => position > start)
-    .flatMap((one) => source.event(one) ?? []);
+  const history = await lockEvents(monitor, source, key, tenant);
   const found = ownClients(
     tenant,
     await monitor.identify(parties.map((one) => wantedOf(source.protocol, key, one))),

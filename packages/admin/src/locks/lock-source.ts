@@ -1,3 +1,4 @@
+import { Kind } from '@lockstep/journal/internal';
 import type { ByteString, Sliced, Token } from '@lockstep/model';
 import type {
   InspectLocks,
@@ -10,7 +11,8 @@ import { keyBytes, keyText } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { HolderOrWaiter, Lock, LockEvent } from '../api.ts';
 import type { LockAuthors } from '../clients/authors.ts';
-import type { JournalEntry } from './journal.ts';
+import type { Recorder } from '../history/recorder.ts';
+import type { LockChange } from './change-ring.ts';
 import type { LockLog } from './lock-log.ts';
 import { LockStatistics } from './statistics.ts';
 
@@ -19,7 +21,7 @@ export const WAITERS_SHOWN = 1000;
 /** The holder of a plain key is its value, which can be megabytes long. */
 const OWNER_BYTES_MAX = 1024;
 
-const ownerText = (owner: ByteString): string =>
+export const ownerText = (owner: ByteString): string =>
   owner.length > OWNER_BYTES_MAX ? `${keyText(owner.slice(0, OWNER_BYTES_MAX))}…` : keyText(owner);
 
 /** One adapter's locks: it records what the inspector reports, and converts to the API's types. */
@@ -27,6 +29,19 @@ export class LockSource implements LockObserver {
   readonly protocol: string;
   readonly number: number;
   readonly statistics = new LockStatistics();
+  /** `LockJournal.counts`. */
+  readonly recorded = {
+    grants: 0,
+    renewals: 0,
+    releases: 0,
+    expiries: 0,
+    disconnects: 0,
+    unlocks: 0,
+  };
+  /** Set if the adapter reads the journal: its own history includes its part of bridged locks. */
+  recordsBridged = false;
+  /** For an inspector that reports grants without an identifier. */
+  identifierOf: ((key: ByteString) => ByteString | undefined) | undefined;
   inspector: LockInspector;
   wantsPlainKeys = false;
   authors: LockAuthors | undefined;
@@ -34,14 +49,17 @@ export class LockSource implements LockObserver {
   representatives: readonly LockInspector[] = [];
   readonly #inspect: InspectLocks;
   readonly #log: LockLog;
+  readonly #recorder: Recorder;
 
   constructor(
     protocol: string,
     number: number,
     inspect: InspectLocks,
     log: LockLog,
+    recorder: Recorder,
     state: StateView,
   ) {
+    this.#recorder = recorder;
     this.protocol = protocol;
     this.number = number;
     this.#inspect = inspect;
@@ -54,16 +72,34 @@ export class LockSource implements LockObserver {
     this.inspector = this.#inspect(state, this);
   }
 
-  granted(key: ByteString, owner: ByteString, token: Token, waitedMs: number | undefined): void {
-    if (this.isHidden(key)) return;
+  granted(
+    key: ByteString,
+    owner: ByteString,
+    token: Token,
+    waitedMs: number | undefined,
+    identifier = this.identifierOf?.(key),
+    address?: ByteString,
+  ): void {
+    const isHidden = this.isHidden(key);
+    if (isHidden && !this.recordsBridged) return;
+    const author = isHidden ? undefined : this.authors?.granted(key, owner, waitedMs);
+    const details = this.#recorder.describe(author, identifier, address);
+    this.#recorder.append(Kind.Granted, this, key, owner, token, waitedMs, details);
+    this.recorded.grants++;
+    if (isHidden) return;
     this.statistics.granted(waitedMs);
-    this.authors?.granted(key, owner, waitedMs);
     this.#log.append(this.number, key, 'granted', owner, token, waitedMs);
+  }
+
+  renewed(key: ByteString, owner: ByteString, token: Token, isShortened: boolean): void {
+    this.#recorder.append(isShortened ? Kind.Shortened : Kind.Extended, this, key, owner, token);
+    this.recorded.renewals++;
   }
 
   queued(key: ByteString, owner: ByteString, token: Token | undefined): void {
     if (this.isHidden(key)) return;
     this.authors?.queued(key, owner);
+    this.#recorder.append(Kind.Queued, this, key, owner, token);
     this.#log.append(this.number, key, 'queued', owner, token, undefined);
   }
 
@@ -74,7 +110,14 @@ export class LockSource implements LockObserver {
     heldMs: number | undefined,
     ending: LockEnding,
   ): void {
-    if (this.isHidden(key)) return;
+    const isHidden = this.isHidden(key);
+    if (isHidden && !this.recordsBridged) return;
+    this.#recorder.ended(this, key, owner, token, heldMs, ending);
+    if (ending.cause === 'unlock') this.recorded.unlocks++;
+    else if (ending.cause === 'disconnect') this.recorded.disconnects++;
+    else if (ending.kind === 'expired') this.recorded.expiries++;
+    else this.recorded.releases++;
+    if (isHidden) return;
     this.statistics.ended(ending, heldMs);
     this.authors?.ended(key, owner);
     this.#log.append(this.number, key, ending, owner, token, heldMs);
@@ -85,10 +128,8 @@ export class LockSource implements LockObserver {
     this.#log.append(this.number, key, 'changed', '', undefined, undefined);
   }
 
-  reset(isRemoved?: (key: ByteString) => boolean, ending?: LockEnding): void {
-    if (isRemoved !== undefined && ending !== undefined) {
-      this.#log.removedAll(this.number, isRemoved, ending);
-    }
+  reset(_?: (key: ByteString) => boolean, ending?: LockEnding, keyspace?: number): void {
+    if (ending !== undefined && keyspace !== undefined) this.#recorder.cleared(keyspace, ending);
     this.#log.interrupt();
   }
 
@@ -126,7 +167,7 @@ export class LockSource implements LockObserver {
   }
 
   /** Undefined for a `changed` entry. */
-  event({ key, kind, owner, token, ms, position, at }: JournalEntry): LockEvent | undefined {
+  event({ key, kind, owner, token, ms, position, at }: LockChange): LockEvent | undefined {
     if (kind === 'changed') return undefined;
     const duration = ms === undefined ? undefined : Math.round(ms);
     return {

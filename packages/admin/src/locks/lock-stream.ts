@@ -39,7 +39,7 @@ export interface LockStreamOptions {
 }
 
 /**
- * The WebSocket `/api/stream`. A client is only a cursor into the shared journal, so a slow one
+ * The WebSocket `/api/stream`. A client is only a cursor into the shared ring, so a slow one
  * holds no queue, and clients at the same cursor share each encoded message.
  */
 export class LockStream implements ApiRoute {

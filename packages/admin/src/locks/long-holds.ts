@@ -44,7 +44,7 @@ interface LongHold extends Awaited {
 /** The locks that this member's clients wait for outside a queue, by protocol. */
 export type AwaitedLocks = (protocol: string) => Iterable<ByteString> | undefined;
 
-/** Reads the journal once a second, so that taking and releasing a lock costs nothing more. */
+/** Reads the changes once a second, so that taking and releasing a lock costs nothing more. */
 export class LongHolds {
   readonly #monitor: LockMonitor;
   readonly #awaitedHere: AwaitedLocks;
@@ -62,7 +62,7 @@ export class LongHolds {
 
   /** Call it once a second. Returns at most one alarm, about the longest hold. */
   tick(): Alarm[] {
-    this.#readJournal();
+    this.#readChanges();
     this.#checkQueues();
     const found = new Map(this.#longQueued);
     for (const source of this.#monitor.sources) {
@@ -77,7 +77,7 @@ export class LongHolds {
     return longest === undefined ? [] : [alarmOf(longest, found.size)];
   }
 
-  #readJournal(): void {
+  #readChanges(): void {
     const { log, sources } = this.#monitor;
     const { first, end } = log.recent;
     const from = Math.max(first, this.#nextEntry);

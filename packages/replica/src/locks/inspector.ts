@@ -77,7 +77,17 @@ export interface LockParty {
 export interface LockObserver {
   /** True while changes of plain keys must be reported through `changed`. */
   readonly wantsPlainKeys: boolean;
-  granted(key: ByteString, owner: ByteString, token: Token, waitedMs: number | undefined): void;
+  /** `identifier` is as in `LockParty`. `address` is the client's, if the lock itself stores it. */
+  granted(
+    key: ByteString,
+    owner: ByteString,
+    token: Token,
+    waitedMs: number | undefined,
+    identifier?: ByteString,
+    address?: ByteString,
+  ): void;
+  /** A write has set the lock's lifetime again. Renewals of a lease are not reported. */
+  renewed?(key: ByteString, owner: ByteString, token: Token, isShortened: boolean): void;
   queued(key: ByteString, owner: ByteString, token: Token | undefined): void;
   ended(
     key: ByteString,
@@ -88,8 +98,11 @@ export interface LockObserver {
   ): void;
   /** The summary changed in something other than its time left. */
   changed(key: ByteString): void;
-  /** Too many locks changed to report each. The locks that `isRemoved` matches have ended. */
-  reset(isRemoved?: (key: ByteString) => boolean, ending?: LockEnding): void;
+  /**
+   * Too many locks changed to report each. The locks that `isRemoved` matches have ended. The
+   * history records that only with `keyspace`, which is their keyspace in `placeOf`.
+   */
+  reset(isRemoved?: (key: ByteString) => boolean, ending?: LockEnding, keyspace?: number): void;
 }
 
 export type InspectLocks = (state: StateView, observer: LockObserver) => LockInspector;

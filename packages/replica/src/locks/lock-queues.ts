@@ -29,7 +29,7 @@ export interface QueueRules<C extends Contender> {
   /** The order of two contenders with the same token. */
   compare(a: Pick<C, 'key'>, b: Pick<C, 'key'>): number;
   leaseText(id: bigint): string;
-  /** See `LockParty.identifier`. Only listings call it. */
+  /** See `LockParty.identifier`. It is called for listings, and once for each grant. */
   identifierOf?(contender: C, state: StateView): ByteString | undefined;
   /** Further fields of a party and of a summary. Only listings call them. */
   partyFields?(contender: C, contenders: readonly C[], name: ByteString): Partial<LockParty>;
@@ -239,7 +239,13 @@ export class LockQueues<C extends Contender> {
     for (const holder of holders) {
       if (holder.holds || holder.hasHeld || time === undefined) continue;
       holder.grantedAt = time;
-      this.#observer.granted(name, holder.owner, holder.token, since(holder.askedAt, time));
+      this.#observer.granted(
+        name,
+        holder.owner,
+        holder.token,
+        since(holder.askedAt, time),
+        this.#rules.identifierOf?.(holder, this.#state),
+      );
     }
     const unrelated = this.#rules.unrelatedOf?.(contenders) ?? NOBODY;
     for (const one of unrelated) if (one.holds) one.hasHeld = true;

@@ -1,5 +1,5 @@
-import type { LeaseKind, RenewalGroup } from '@lockstep/model';
-import type { ApplySink } from '../contract.ts';
+import type { ClusterTimeMs, LeaseKind, RenewalGroup } from '@lockstep/model';
+import type { ApplySink, Lease } from '../contract.ts';
 import type { LeaseRow } from '../store/lease-table.ts';
 import { ELECTION_TIMEOUT_OPTION } from '../store/option-table.ts';
 import type { Store } from '../store/store.ts';
@@ -30,9 +30,20 @@ export function liftAfterElection(store: Store, kinds: readonly LeaseKind[]): vo
   for (const kind of kinds) {
     for (const lease of store.leases.each(kind)) {
       const lifted = store.meta.time + Math.min(lease.ttlMs, grace);
-      if (lease.deadline !== 0 && lease.deadline < lifted) moveDeadline(store, lease, lifted);
+      if (lease.deadline === 0 || lease.deadline >= lifted) continue;
+      lifts.set(lease, { deadline: lifted, renewedAt: lastRenewalOf(lease) });
+      moveDeadline(store, lease, lifted);
     }
   }
+}
+
+/** Deadlines that an election set. They are local to this process, and apply never reads them. */
+const lifts = new WeakMap<Lease, { deadline: ClusterTimeMs; renewedAt: ClusterTimeMs }>();
+
+/** For the lock history. */
+export function lastRenewalOf(lease: Lease): ClusterTimeMs {
+  const lift = lifts.get(lease);
+  return lift?.deadline === lease.deadline ? lift.renewedAt : lease.deadline - lease.ttlMs;
 }
 
 function moveDeadline(store: Store, lease: LeaseRow, deadline: number): void {

@@ -89,7 +89,13 @@ export function inspectConsulLocks(state: StateView, observer: LockObserver): Lo
         if (before === undefined && after === undefined) observer.changed(key);
         else if (before === undefined) {
           if (!semaphores.join(key, after!))
-            observer.granted(key, after!.value.session, after!.token, 0);
+            observer.granted(
+              key,
+              after!.value.session,
+              after!.token,
+              0,
+              identifierOf(state, key, after!.value.session),
+            );
         } else if (after === undefined) {
           const ending = commonEnding(transaction) ?? endingOf(transaction.args);
           if (semaphores.leave(key, before, ending)) continue;

@@ -42,6 +42,7 @@ import { requireInteger } from '../../wire/integer.ts';
 import type { Reply } from '../../wire/reply.ts';
 import { forcedDelay, setDelay } from './delay.ts';
 import { lockFences } from './fences.ts';
+import { lockHistory } from './history.ts';
 import { listLocks } from './list.ts';
 import { lockWatch } from './watch.ts';
 
@@ -324,21 +325,6 @@ function force(execution: Execution, argv: readonly ByteString[]): Reply {
   return freed;
 }
 
-/** What this member has seen of a lock, newest first. */
-function history(session: ClientSession, argv: readonly ByteString[]): Reply {
-  const [word, text, ...rest] = argv.slice(3);
-  const isCount = word === undefined || (word.toUpperCase() === 'COUNT' && text !== undefined);
-  if (!isCount || rest.length > 0) throw new CommandError(SYNTAX_ERROR);
-  const count = text === undefined ? Number.POSITIVE_INFINITY : Number(requireInteger(text));
-  if (count < 1) throw new CommandError(NOT_POSITIVE);
-  const { lockHistory, replica } = session.server;
-  const events = lockHistory.of(replica.state, session.db, argv[2]!).slice(0, count);
-  return events.map(({ name, token, owner, wallMs, client }): Reply => {
-    const items: Reply[] = ['event', name, 'token', token, 'owner', owner];
-    return { kind: 'map', items: [...items, 'time', wallMs, 'client', client] };
-  });
-}
-
 /** Only this command removes a high-water mark. Afterwards any token is accepted, however low. */
 function unfence(execution: Execution, argv: readonly ByteString[]): Reply {
   const resource = namedFence(execution, argv[2]!);
@@ -417,15 +403,7 @@ subcommands.set('unfence', {
   run: unfence,
 });
 subcommands.set('fences', lockFences);
-subcommands.set('history', {
-  name: 'lock|history',
-  arity: -3,
-  flags: ['readonly'],
-  keys: [2, 2, 1],
-  summary: 'Who had a lock, and how each lost it.',
-  local: history,
-  exclusive: true,
-});
+subcommands.set('history', lockHistory);
 subcommands.set('list', {
   name: 'lock|list',
   arity: -3,

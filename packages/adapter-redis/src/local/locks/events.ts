@@ -16,6 +16,7 @@ import {
   type StateReader,
 } from '@lockstep/state-machine';
 import { databaseOf } from '../../state/keyspaces.ts';
+import { decodeLockDetails } from '../../state/lock-session.ts';
 import {
   isClientLock,
   lockKey,
@@ -24,7 +25,7 @@ import {
 } from '../../state/locks/recognize.ts';
 import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
 import type { RedisRecord } from '../../state/value.ts';
-import { keepsToken, wasLock } from './change.ts';
+import { isShortened, keepsToken, wasLock } from './change.ts';
 import { type Loss, lossOf } from './removal.ts';
 import { RevisionClock } from './revision-clock.ts';
 
@@ -90,7 +91,8 @@ export class LockEvents {
       this.#observer.changed(lockKey(db, event.waiter.keys[0]!));
     } else if (event.kind === 'clear') {
       const db = databaseOf.get(event.keyspace);
-      if (db !== undefined) this.#observer.reset((key) => splitLockKey(key)[0] === db, FLUSHED);
+      if (db !== undefined)
+        this.#observer.reset((key) => splitLockKey(key)[0] === db, FLUSHED, event.keyspace.id);
     }
   }
 
@@ -112,7 +114,11 @@ export class LockEvents {
     const note = record && this.#state.lockNote(event.keyspace, event.key);
     if (note !== undefined && note.token === record!.token) {
       if (note.holds === 0) this.#observer.changed(key);
-      else this.#observer.granted(key, textOf(record!), note.token, waitedMs(transaction, at));
+      else {
+        const { meta, client } = decodeLockDetails(note.meta);
+        const waited = waitedMs(transaction, at);
+        this.#observer.granted(key, textOf(record!), note.token, waited, meta, client?.address);
+      }
     } else if (this.#observer.wantsPlainKeys || !this.knowsClaims) this.#observer.changed(key);
   }
 
@@ -128,11 +134,15 @@ export class LockEvents {
       record.value.elements?.[0]?.name === 'mode' &&
       record.value.elements.length === 1;
     if (note === undefined && !isClientLock(record) && !isEmptied) {
+      this.#renewed(key, event, transaction);
       this.#observer.changed(key);
       return;
     }
     const [before, after] = [textOf(previous), textOf(record)];
-    if (record.value.kind === 'string' && before === after) return;
+    if (record.value.kind === 'string' && before === after) {
+      this.#renewed(key, event, transaction);
+      return;
+    }
     if (note?.sharers !== undefined && after.startsWith(`${before},`)) {
       const owner = after.slice(before.length + 1);
       this.#observer.granted(key, owner, record.token, waitedMs(transaction, at));
@@ -148,7 +158,16 @@ export class LockEvents {
     for (const owner of present.filter((one) => !known.has(one))) {
       this.#observer.granted(key, owner, record.token, note && waitedMs(transaction, at));
     }
+    if (left.length === 0 && present.length === former.length)
+      this.#renewed(key, event, transaction);
     if (note !== undefined) this.#observer.changed(key);
+  }
+
+  #renewed(key: string, event: ChangeEvent, transaction: AppliedTransaction): void {
+    const previous = event.previous as RedisRecord;
+    const [owner] = ownersOf(previous, undefined);
+    if (owner)
+      this.#observer.renewed?.(key, owner, previous.token, isShortened(event, owner, transaction));
   }
 
   #end(

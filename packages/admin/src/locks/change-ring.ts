@@ -4,7 +4,7 @@ import type { LockEnding } from '@lockstep/replica';
 /** `changed` is not an event. It only makes streams send the lock's row again. */
 export type EntryKind = 'granted' | 'queued' | 'changed' | LockEnding;
 
-export interface JournalEntry {
+export interface LockChange {
   /** The index of the lock's source in `LockMonitor.sources`. */
   readonly source: number;
   readonly key: ByteString;
@@ -25,7 +25,7 @@ const NUMBERS = 5;
  * The newest lock events in a ring, bounded in count and in bytes. Appending allocates nothing and
  * hashes nothing, because it runs twice in every lock cycle. Entries are numbered from 0.
  */
-export class Journal {
+export class ChangeRing {
   readonly #capacity: number;
   readonly #bytesMax: number;
   readonly #numbers: Float64Array;
@@ -76,7 +76,7 @@ export class Journal {
   }
 
   /** `number` is from `first` up to, and excluding, `end`. */
-  entry(number: number): JournalEntry {
+  entry(number: number): LockChange {
     const slot = this.#slotOf(number);
     const field = (offset: number): number => this.#numbers[slot * NUMBERS + offset]!;
     return {
@@ -109,17 +109,6 @@ export class Journal {
       else high = middle;
     }
     return low;
-  }
-
-  /** The newest events of one lock, newest first. */
-  eventsOf(source: number, key: ByteString, limit: number): JournalEntry[] {
-    const found: JournalEntry[] = [];
-    for (let number = this.end - 1; number >= this.first && found.length < limit; number--) {
-      const slot = this.#slotOf(number);
-      if (this.#keys[slot] !== key || this.#kinds[slot] === 'changed') continue;
-      if (this.#numbers[slot * NUMBERS] === source) found.push(this.entry(number));
-    }
-    return found;
   }
 
   #slotOf(number: number): number {

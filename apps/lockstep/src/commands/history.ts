@@ -1,0 +1,164 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { History, Hold, HoldEnd } from '@lockstep/admin/api';
+import { printable } from '@lockstep/model';
+import { askAny, pathWith } from '../client/admin-client.ts';
+import { exitWhenOutputCloses, formatMs, printJson } from '../client/output.ts';
+import { addressOf, namesOf } from '../client/who.ts';
+
+const POLL_MS = 1000;
+const FOLLOW_LIMIT = 1000;
+/** Each poll asks again for this much time, because the members' clocks differ. */
+const OVERLAP_MS = 60_000;
+const FAILING_MS_MAX = 60_000;
+
+export interface HistoryFlags {
+  readonly admin: readonly string[];
+  readonly json?: boolean;
+  readonly protocol?: string;
+  readonly at?: number;
+  readonly since?: number;
+  readonly until?: number;
+  readonly token?: number;
+  readonly holder?: string;
+  readonly lost?: true;
+  readonly limit: number;
+  readonly follow?: true;
+}
+
+type Ask = (more?: Record<string, number>) => Promise<History>;
+
+export async function showHistory(name: string | undefined, flags: HistoryFlags): Promise<void> {
+  const { admin, json, protocol, at, since, until, token, holder, lost, limit } = flags;
+  const query = { name, protocol, at, since, until, token, holder, lost: lost && 1, limit };
+  const ask: Ask = (more) =>
+    askAny<History>(admin, pathWith('/api/history', { ...query, ...more }));
+  if (flags.follow) exitWhenOutputCloses();
+  const first = await ask();
+  if (json) printJson(first);
+  else {
+    printTimeline(first);
+    if (first.more)
+      console.error('lockstep: older holds match too; use --until or a higher --limit');
+    else if (first.holds.length === 0 && !flags.follow) console.log('No recorded hold matches.');
+  }
+  if (flags.follow) await follow(ask, first, flags);
+}
+
+const holdId = ({ protocol, name, holder, token, grantedAt }: Hold): string =>
+  JSON.stringify([protocol, name, holder, token, grantedAt]);
+
+/** Polls by revision, so it continues at any member. */
+async function follow(ask: Ask, first: History, { json, since = 0 }: HistoryFlags): Promise<never> {
+  for (let last = first, after = first.revision ?? 0, answeredMs = performance.now(); ; ) {
+    await sleep(POLL_MS);
+    const from = Math.max(since, last.at - OVERLAP_MS);
+    const next = await ask({ after, since: from, limit: FOLLOW_LIMIT }).catch((error) => {
+      if (performance.now() - answeredMs > FAILING_MS_MAX) throw error;
+    });
+    if (next === undefined) continue;
+    const added = <T>(of: (history: History) => readonly T[], id: (one: T) => string): T[] => {
+      const known = new Set(of(last).map(id));
+      return of(next).filter((one) => !known.has(id(one)));
+    };
+    const news = {
+      holds: added(
+        ({ holds }) => holds,
+        (hold) => `${holdId(hold)} ${hold.end?.kind}`,
+      ),
+      events: added(
+        ({ events }) => events,
+        (event) => JSON.stringify(event),
+      ),
+      gaps: added(
+        ({ gaps }) => gaps,
+        ({ from, reason }) => `${from} ${reason}`,
+      ),
+      missing: added(
+        ({ missing }) => missing,
+        ({ member }) => member,
+      ),
+    };
+    if (!json)
+      printTimeline(
+        news,
+        (hold) =>
+          (hold.grantRevision ?? 0) > after &&
+          !last.holds.some((one) => one.token === hold.token && holdId(one) === holdId(hold)),
+      );
+    else if (Object.values(news).some((list) => list.length > 0)) printJson({ ...next, ...news });
+    if (next.more)
+      console.error(`lockstep: skipped some holds, as over ${FOLLOW_LIMIT} changed at once`);
+    // A member that did not answer this time will report its events again.
+    last = { ...next, events: [...last.events, ...news.events].filter(({ at }) => at >= from) };
+    after = Math.max(after, next.revision ?? 0);
+    answeredMs = performance.now();
+  }
+}
+
+const timeText = (at: number): string => new Date(at).toISOString();
+
+type Line = readonly [at: number, revision: number, kind: string, text: string];
+
+function printTimeline(
+  { holds, events, gaps, missing }: Pick<History, 'holds' | 'events' | 'gaps' | 'missing'>,
+  showsGrant: (hold: Hold) => boolean = () => true,
+): void {
+  const lines: Line[] = [
+    ...gaps.map(
+      ({ from, until, reason }): Line => [from, 0, 'gap', `until ${timeText(until)}: ${reason}`],
+    ),
+    ...events.map(({ at, kind, member, text }): Line => [at, 0, kind, `${member}: ${text}`]),
+    ...holds.flatMap((hold) => [
+      ...(showsGrant(hold) ? [grantLine(hold)] : []),
+      ...(hold.end ? [endLine(hold, hold.end)] : []),
+    ]),
+  ];
+  for (const [at, , kind, text] of lines.sort((a, b) => a[0] - b[0] || a[1] - b[1])) {
+    console.log(
+      printable(`${(at > 0 ? timeText(at) : 'earlier').padEnd(24)}  ${kind.padEnd(14)}  ${text}`),
+    );
+  }
+  for (const { member, reason } of missing) {
+    console.error(
+      printable(
+        `lockstep: ${member} ${reason}, so its events and its clients' addresses are not shown`,
+      ),
+    );
+  }
+}
+
+function holdText(
+  { name, protocol, identifier, holder, token }: Hold,
+  details: readonly unknown[],
+): string {
+  const who = identifier === undefined ? holder : `${identifier} (${holder})`;
+  return [`${name} (${protocol}): ${who}`, `token ${token}`, ...details].filter(Boolean).join(', ');
+}
+
+function grantLine(hold: Hold): Line {
+  const { grantedAt = 0, grantRevision = 0, queuedAt, client } = hold;
+  const from = client ? [`from ${addressOf(client)} via ${client.member}`, ...namesOf(client)] : [];
+  const waited = queuedAt && `waited ${formatMs(grantedAt - queuedAt)}`;
+  return [
+    grantedAt,
+    grantRevision,
+    'granted',
+    holdText(hold, [waited, ...from, !hold.end && 'still held']),
+  ];
+}
+
+function endLine(
+  hold: Hold,
+  { kind, at, revision = Infinity, lastRenewedAt, by, reason }: HoldEnd,
+): Line {
+  const isRecorded = kind !== 'unknown' && kind !== 'undone';
+  const details = [
+    isRecorded && hold.grantedAt && `held ${formatMs(Math.max(0, at - hold.grantedAt))}`,
+    kind === 'unknown' && 'its end is not on record',
+    kind === 'undone' && 'a restore undid its grant',
+    lastRenewedAt && `last renewed ${timeText(lastRenewedAt)}`,
+    by && `by ${by}`,
+    reason && `reason: ${reason}`,
+  ];
+  return [at, revision, kind, holdText(hold, details)];
+}

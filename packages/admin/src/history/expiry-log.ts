@@ -1,0 +1,79 @@
+// Names the holders of expired locks in the log. Keys that serve as rate limits expire by the
+// thousand, so most of a flood is only counted.
+import { hashOf, type JournalRecord, Kind, storedName, Topic } from '@lockstep/journal/internal';
+import { printable } from '@lockstep/model';
+import { keyText } from '@lockstep/replica';
+import { addressOf } from '../clients/identity.ts';
+import type { LockMonitor } from '../locks/lock-monitor.ts';
+import { clientOf, GRANT } from './records.ts';
+
+const INTERVAL_TICKS = 60;
+const LINES_PER_TENANT = 10;
+const LINES_MAX = 50;
+/** A longer Redis value or a Consul session id may be all that protects its owner's other locks. */
+const OWNER_SHOWN = 18;
+const NAME_SHOWN = 200;
+
+const quoted = (text: string, most: number): string =>
+  JSON.stringify(text.length > most ? `${text.slice(0, most)}…` : text);
+
+export class ExpiryLog {
+  readonly #monitor: LockMonitor;
+  readonly #log: (text: string) => void;
+  readonly #linesByTenant = new Map<number, number>();
+  #lines = 0;
+  #skipped = 0;
+  #ticks = 0;
+
+  constructor(monitor: LockMonitor, log: (text: string) => void) {
+    this.#monitor = monitor;
+    this.#log = log;
+  }
+
+  add(end: JournalRecord): void {
+    const lines = this.#linesByTenant.get(end.tenant) ?? 0;
+    if (lines >= LINES_PER_TENANT || this.#lines >= LINES_MAX) this.#skipped++;
+    else {
+      this.#lines++;
+      this.#linesByTenant.set(end.tenant, lines + 1);
+      this.#describe(end).then(this.#log, () => this.#skipped++);
+    }
+  }
+
+  /** Call it once a second. */
+  tick(): void {
+    if (++this.#ticks % INTERVAL_TICKS !== 0) return;
+    if (this.#skipped > 0)
+      this.#log(
+        `${this.#skipped} more locks expired in the last minute. The lock history lists them.`,
+      );
+    this.#linesByTenant.clear();
+    this.#lines = 0;
+    this.#skipped = 0;
+  }
+
+  async #describe({ protocol, key, owner, token }: JournalRecord): Promise<string> {
+    const hash = hashOf(storedName(key));
+    let grant: JournalRecord | undefined;
+    await this.#monitor.journal.scan({
+      deadlineMs: performance.now() + 1000,
+      wants: (index) => index.mayHaveToken(token) && index.mayHave(Topic.Lock, hash),
+      visit(cursor) {
+        if (cursor.hash !== hash || cursor.token !== token || cursor.kind !== Kind.Granted)
+          return true;
+        const record = cursor.read();
+        if (record.owner === storedName(owner) && !record.isBridged) grant = record;
+        return grant === undefined;
+      },
+    });
+    const [identifier, client] = [grant?.details[GRANT.identifier], grant && clientOf(grant)];
+    const name = quoted(this.#monitor.sourceOf(protocol)!.nameOf(key), NAME_SHOWN);
+    const who = identifier
+      ? quoted(keyText(identifier), 4 * OWNER_SHOWN)
+      : quoted(keyText(owner), OWNER_SHOWN);
+    const where = client ? ` at ${addressOf(client)}` : '';
+    return printable(
+      `Lock ${name} (${protocol}, token ${token}) expired. Its holder was ${who}${where}.`,
+    );
+  }
+}

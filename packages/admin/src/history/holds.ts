@@ -1,0 +1,172 @@
+// Joins the members' records, and the present holders, into holds.
+import {
+  BLANK,
+  isEnd,
+  type JournalRecord,
+  Kind,
+  type Span,
+  storedName,
+} from '@lockstep/journal/internal';
+import type { Sliced } from '@lockstep/model';
+import { undoneUntil } from '@lockstep/state-machine/internal';
+import type { LockMonitor } from '../locks/lock-monitor.ts';
+import { type LockSource, ownerText } from '../locks/lock-source.ts';
+import type { Hold, HoldEnd } from './api.ts';
+import { isAskedHolder, type Question } from './question.ts';
+import {
+  clientOf,
+  END,
+  endingOf,
+  GRANT,
+  hasGapBetween,
+  partyIdOf,
+  recordIdOf,
+  withFlushedEnds,
+} from './records.ts';
+
+/** What is known of one hold. */
+export interface Parts {
+  /** Any of its records, or one that describes a present holder. */
+  readonly party: JournalRecord;
+  grant?: JournalRecord;
+  renewal?: JournalRecord;
+  end?: JournalRecord;
+  isHeld?: boolean;
+}
+
+/** Each list is oldest first, and so is the result. */
+export function* pairRecords(
+  monitor: LockMonitor,
+  lists: readonly (readonly JournalRecord[])[],
+  gaps: readonly Span[],
+): Sliced<Parts[]> {
+  const distinct = new Map<string, JournalRecord>();
+  for (const record of lists.flat()) {
+    const id = recordIdOf(record);
+    const hasClient = record.kind === Kind.Granted && record.details[GRANT.client];
+    if (hasClient || !distinct.has(id)) distinct.set(id, record);
+    yield;
+  }
+  const sorted = [...distinct.values()].sort((a, b) => a.position - b.position);
+  const holds: Parts[] = [];
+  const open = new Map<string, Parts>();
+  for (const record of withFlushedEnds(sorted, (one) => monitor.keyspaceOf(one), gaps)) {
+    const id = partyIdOf(record);
+    const known = open.get(id);
+    const parts = known ?? { party: record };
+    if (record.kind === Kind.Extended) {
+      if (known) known.renewal = record;
+      continue;
+    }
+    if (known === undefined) holds.push(parts);
+    if (isEnd(record.kind)) {
+      parts.end = record;
+      open.delete(id);
+    } else {
+      parts.grant ??= record;
+      open.set(id, parts);
+    }
+    yield;
+  }
+  return holds;
+}
+
+/** A lock's present holders, in the form of grants. */
+export function presentHolders(
+  monitor: LockMonitor,
+  source: LockSource,
+  key: string,
+): JournalRecord[] {
+  const { time, revision } = monitor.replica.state;
+  if (source.inspector.summary(key, time, true)?.closed) return [];
+  const tenant = monitor.tenantOf(source, key);
+  return monitor.parties(source, key, time, 0)[0].map(({ owner, token = 0, identifier = '' }) => ({
+    ...BLANK,
+    kind: Kind.Granted,
+    tenant: tenant?.id ?? 0,
+    tenantName: tenant?.name ?? '',
+    position: revision + 0.5,
+    protocol: source.protocol,
+    key: storedName(key),
+    owner: storedName(owner),
+    token,
+    details: [identifier],
+  }));
+}
+
+const END_KINDS: Partial<Record<Kind, HoldEnd['kind']>> = {
+  [Kind.Released]: 'released',
+  [Kind.SessionClosed]: 'session-closed',
+  [Kind.Expired]: 'expired',
+  [Kind.Forced]: 'forced',
+};
+
+function recordedEnd(
+  { grant, renewal }: Parts,
+  end: JournalRecord,
+  gaps: readonly Span[],
+): HoldEnd {
+  const last = renewal ?? grant;
+  const isLast = last !== undefined && !hasGapBetween(gaps, last.position, end.position);
+  const lastRenewedAt = Number(end.details[END.renewedAt]) || (isLast ? last.at : undefined);
+  return {
+    ...endingOf(end),
+    kind: END_KINDS[end.kind]!,
+    at: end.at,
+    revision: Math.floor(end.position),
+    ...(end.kind === Kind.Expired && lastRenewedAt !== undefined && { lastRenewedAt }),
+  };
+}
+
+/** The hold is over, and no member has its end. Its time is that of the next gap. */
+function unrecordedEnd(
+  { replica: { state } }: LockMonitor,
+  grant: JournalRecord,
+  gaps: readonly Span[],
+): HoldEnd {
+  const later = gaps.filter(({ until }) => until.revision > grant.position);
+  if (undoneUntil(state, grant.position) !== undefined) {
+    const next = gaps.find(({ from }) => from.at >= grant.at);
+    return { kind: 'undone', at: Math.max(grant.at, next?.from.at ?? 0) };
+  }
+  return {
+    kind: 'unknown',
+    at: Math.max(grant.at, Math.min(state.wall, ...later.map(({ until }) => until.at))),
+  };
+}
+
+/** Undefined if the hold does not match the question. */
+export function holdOf(
+  monitor: LockMonitor,
+  question: Question,
+  parts: Parts,
+  gaps: readonly Span[],
+): Hold | undefined {
+  const { party, grant, isHeld } = parts;
+  const { protocol, key, owner, token, tenantName } = party;
+  const { since, until, after, lost, tenant } = question;
+  const identifier = party.kind === Kind.Granted ? party.details[GRANT.identifier] : undefined;
+  const client = grant && clientOf(grant);
+  let end = parts.end && recordedEnd(parts, parts.end, gaps);
+  if (!isHeld) end ??= unrecordedEnd(monitor, party, gaps);
+  const grantedAt =
+    grant?.at ?? (parts.end && parts.end.ms >= 0 ? parts.end.at - parts.end.ms : undefined);
+  if ((grantedAt ?? 0) > until || (end !== undefined && end.at < since)) return undefined;
+  if (lost && (end === undefined || end.kind === 'released' || end.kind === 'unknown'))
+    return undefined;
+  if ((parts.end ?? party).position <= after) return undefined;
+  if (!isAskedHolder(question, owner, identifier, client)) return undefined;
+  return {
+    protocol,
+    name: monitor.sourceOf(protocol)?.nameOf(key) ?? key,
+    ...(tenantName && (tenant?.name ?? tenantName) === tenantName && { tenant: tenantName }),
+    holder: ownerText(owner),
+    ...(identifier && { identifier: ownerText(identifier) }),
+    ...(client && (tenant === undefined || client.tenant === tenant.name) && { client }),
+    token,
+    ...(grant && grant.ms > 0 && { queuedAt: grant.at - grant.ms }),
+    ...(grantedAt !== undefined && { grantedAt }),
+    ...(grant && { grantRevision: Math.floor(grant.position) }),
+    ...(end && { end }),
+  };
+}

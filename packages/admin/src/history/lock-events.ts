@@ -1,0 +1,190 @@
+// The newest events of one lock in this member's journal, for `/api/lock` and for `LOCK HISTORY`.
+import { performance } from 'node:perf_hooks';
+import {
+  type Cursor,
+  hashOf,
+  isEnd,
+  type JournalRecord,
+  Kind,
+  type SegmentIndex,
+  storedName,
+  Topic,
+} from '@lockstep/journal/internal';
+import type { ByteString } from '@lockstep/model';
+import type { LockJournal, RecordedLockEvent } from '@lockstep/replica';
+import type { LockEvent } from '../api.ts';
+import type { LockMonitor } from '../locks/lock-monitor.ts';
+import type { LockSource } from '../locks/lock-source.ts';
+import { historyStart, type TenantCaller } from '../tenants/tenant-scope.ts';
+import {
+  addOlder,
+  clearedHash,
+  endingOf,
+  GRANT,
+  partyIdOf,
+  recordIdOf,
+  withFlushedEnds,
+} from './records.ts';
+
+const EVENTS_MAX = 100;
+const SEARCH_MS = 2000;
+
+type Filter = (
+  record: Pick<JournalRecord, 'kind' | 'tenant' | 'position' | 'isBridged'>,
+) => boolean;
+
+/** Collects records, newest first. Of renewals in a row it keeps the last. */
+class EventScan {
+  readonly deadlineMs = performance.now() + SEARCH_MS;
+  readonly isOwnOnly = true;
+  readonly records: JournalRecord[] = [];
+  readonly #monitor: LockMonitor;
+  readonly #protocol: string;
+  readonly #key: ByteString;
+  readonly #keyspace: number | undefined;
+  readonly #hashes: readonly [lock: number, cleared: number];
+  readonly #accepts: Filter;
+  readonly #limit: number;
+  readonly #withRenewals: boolean;
+  readonly #seen = new Set<string>();
+
+  constructor(
+    monitor: LockMonitor,
+    source: LockSource,
+    key: ByteString,
+    limit: number,
+    withRenewals: boolean,
+    accepts: Filter,
+  ) {
+    this.#monitor = monitor;
+    this.#protocol = source.protocol;
+    this.#key = storedName(key);
+    this.#keyspace = source.inspector.placeOf?.(key).keyspace;
+    this.#hashes = [hashOf(this.#key), clearedHash(this.#keyspace)];
+    this.#accepts = accepts;
+    this.#limit = limit;
+    this.#withRenewals = withRenewals;
+  }
+
+  readonly wants = (index: SegmentIndex): boolean =>
+    this.#hashes.some((hash) => index.mayHave(Topic.Lock, hash)) ||
+    (this.#wantsKind(Kind.Extended) && index.mayHave(Topic.Renewal, this.#hashes[0]));
+
+  readonly visit = (cursor: Cursor): boolean => {
+    const { hash, kind } = cursor;
+    if (hash !== this.#hashes[kind === Kind.Cleared ? 1 : 0] || !this.#wantsKind(kind)) return true;
+    return kind === Kind.Cleared || this.#accepts(cursor) ? this.add(cursor.read()) : true;
+  };
+
+  /** Returns whether there is room for more. */
+  add(record: JournalRecord): boolean {
+    const { kind, key, protocol } = record;
+    if (kind === Kind.Cleared) addOlder(this.records, record);
+    else if (key === this.#key && protocol === this.#protocol && this.#wantsKind(kind)) {
+      const id = recordIdOf(record);
+      if (!this.#seen.has(id) && this.#accepts(record)) this.records.push(record);
+      this.#seen.add(id);
+    }
+    return this.#seen.size < this.#limit;
+  }
+
+  /** Oldest first. */
+  events(): JournalRecord[] {
+    const gaps = this.#monitor.journal.gaps({ hashes: this.#hashes });
+    return withFlushedEnds(this.records.toReversed(), () => this.#keyspace, gaps);
+  }
+
+  #wantsKind(kind: Kind): boolean {
+    if (kind !== Kind.Extended && kind !== Kind.Shortened) return true;
+    const last = this.records.findLast((record) => record.kind !== Kind.Cleared);
+    return this.#withRenewals && !(kind === Kind.Extended && last?.kind === kind);
+  }
+}
+
+/** The `history` of `/api/lock`, newest first. */
+export async function lockEvents(
+  monitor: LockMonitor,
+  source: LockSource,
+  key: ByteString,
+  caller: TenantCaller | undefined,
+): Promise<LockEvent[]> {
+  const start = historyStart(monitor.replica.state, caller);
+  const owner = monitor.tenantOf(source, key)?.id ?? 0;
+  const accepts: Filter = ({ isBridged, tenant, position }) =>
+    !isBridged && position > start && (caller === undefined || tenant === 0 || tenant === owner);
+  const scan = new EventScan(monitor, source, key, EVENTS_MAX, false, accepts);
+  await monitor.searches.runAs(caller?.rights().id, () => monitor.journal.scan(scan));
+  return scan
+    .events()
+    .slice(-EVENTS_MAX)
+    .reverse()
+    .flatMap((record) => {
+      const { kind, token, ms } = record;
+      return (
+        source.event({
+          ...record,
+          key,
+          source: source.number,
+          kind: isEnd(kind) ? endingOf(record) : kind === Kind.Queued ? 'queued' : 'granted',
+          token: token || undefined,
+          ms: ms < 0 ? undefined : ms,
+        }) ?? []
+      );
+    });
+}
+
+const NAMES: Partial<Record<Kind, RecordedLockEvent['kind']>> = {
+  [Kind.Granted]: 'granted',
+  [Kind.Extended]: 'extended',
+  [Kind.Shortened]: 'shortened',
+};
+
+/** The journal as one adapter reads it. It leaves out the former owners of a name. */
+export function adapterJournal(monitor: LockMonitor, source: LockSource): LockJournal {
+  const { journal, replica } = monitor;
+  source.recordsBridged = true;
+  function scanOf(key: ByteString, limit: number): [EventScan, number] {
+    const { id: owner = 0, database } = monitor.tenantOf(source, key) ?? {};
+    const accepts: Filter = ({ kind, tenant }) =>
+      kind !== Kind.Queued && (tenant === owner || (tenant === 0 && database === undefined));
+    // The oldest events need their grant, for its address.
+    return [new EventScan(monitor, source, key, 2 * limit, true, accepts), owner];
+  }
+  function events(
+    key: ByteString,
+    limit: number,
+    older: JournalRecord[],
+    until: number,
+  ): RecordedLockEvent[] {
+    const [scan] = scanOf(key, limit);
+    journal.scanNewest(
+      (cursor) => cursor.kind === Kind.Event || (cursor.position > until && scan.visit(cursor)),
+    );
+    for (const record of older) if (record.position <= until) scan.add(record);
+    const addresses = new Map<string, string | undefined>();
+    const all = scan.events().map((record) => {
+      const { kind, owner, token, at, position, details } = record;
+      if (kind === Kind.Granted) addresses.set(partyIdOf(record), details[GRANT.address]);
+      const address = addresses.get(partyIdOf(record)) || undefined;
+      return {
+        kind: NAMES[kind] ?? endingOf(record),
+        owner,
+        token,
+        at,
+        revision: position,
+        address,
+      };
+    });
+    return all.slice(-limit).reverse();
+  }
+  return {
+    counts: source.recorded,
+    newest: (key, limit) => events(key, limit, [], 0),
+    read(key, limit, done) {
+      const [scan, owner] = scanOf(key, limit);
+      const { revision } = replica.state;
+      const finish = (): void => done(() => events(key, limit, scan.records, revision));
+      monitor.searches.runAs(owner, () => journal.scan(scan)).then(finish, finish);
+    },
+  };
+}

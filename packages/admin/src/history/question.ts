@@ -1,0 +1,112 @@
+import { hashOf, type JournalRecord, storedName } from '@lockstep/journal/internal';
+import type { ByteString } from '@lockstep/model';
+import { keyText } from '@lockstep/replica';
+import { TENANTS } from '@lockstep/tenants/internal';
+import { addressOf } from '../clients/identity.ts';
+import type { LockMonitor } from '../locks/lock-monitor.ts';
+import { requireSource } from '../locks/lock-query.ts';
+import { wholeNumber } from '../replica-calls.ts';
+import { type ApiCall, ApiError } from '../route.ts';
+import type { Hold } from './api.ts';
+
+export const FOREVER = Number.MAX_SAFE_INTEGER;
+const LIMIT_DEFAULT = 100;
+const LIMIT_MAX = 1000;
+const PARAMETERS = 'name protocol at since until after token holder lost limit'.split(' ');
+
+/** A request for history, as members pass it to each other. */
+export interface Question {
+  /** What the name stands for in each protocol. Absent for all locks. */
+  readonly locks: readonly { readonly protocol: string; readonly key: ByteString }[] | undefined;
+  readonly protocol: string | undefined;
+  readonly since: number;
+  readonly until: number;
+  /** Only holds that began or ended after this revision. */
+  readonly after: number;
+  readonly token: number | undefined;
+  readonly holder: string | undefined;
+  readonly lost: boolean;
+  readonly limit: number;
+  /** A tenant reads only what was recorded for these owners after the tenant was added. */
+  readonly tenant:
+    | { readonly name: string; readonly owners: readonly number[]; readonly start: number }
+    | undefined;
+}
+
+export function questionOf(monitor: LockMonitor, { query, tenant }: ApiCall): Question {
+  for (const name of query.keys()) {
+    if (!PARAMETERS.includes(name)) {
+      throw new ApiError(
+        400,
+        `unknown parameter ${JSON.stringify(name)}`,
+        `use ${PARAMETERS.join(', ')}`,
+      );
+    }
+    if (query.getAll(name).length > 1) throw new ApiError(400, `${name} is given more than once`);
+  }
+  const text = (name: string): string | undefined => query.get(name) || undefined;
+  const number = (name: string): number | undefined => wholeNumber(name, query.get(name));
+  const [name, protocol, lost = '0'] = [text('name'), text('protocol'), text('lost')];
+  const [at, limit = LIMIT_DEFAULT] = [number('at'), number('limit')];
+  const [since = at ?? 0, until = at ?? FOREVER] = [number('since'), number('until')];
+  if (at !== undefined && (text('since') ?? text('until')) !== undefined) {
+    throw new ApiError(400, 'at cannot be combined with since or until');
+  }
+  if (since > until) throw new ApiError(400, 'since is later than until', 'swap the two times');
+  if (limit < 1 || limit > LIMIT_MAX) throw new ApiError(400, `limit must be 1 to ${LIMIT_MAX}`);
+  if (!['0', '1', 'false', 'true'].includes(lost)) throw new ApiError(400, 'lost must be 0 or 1');
+  const sources = protocol === undefined ? monitor.sources : [requireSource(monitor, protocol)];
+  const locks =
+    name === undefined
+      ? undefined
+      : sources
+          .map((source) => ({ source, key: monitor.keyFor(tenant, source, name) }))
+          .filter(({ source, key }) => monitor.shows(tenant, source, key));
+  const rights = tenant?.rights();
+  return {
+    locks: locks?.map(({ source, key }) => ({ protocol: source.protocol, key })),
+    protocol,
+    since,
+    until,
+    after: number('after') ?? 0,
+    token: number('token'),
+    holder: text('holder'),
+    lost: lost === '1' || lost === 'true',
+    limit,
+    tenant: rights && {
+      name: rights.name,
+      owners: locks?.map(({ source, key }) => monitor.tenantOf(source, key)?.id ?? 0) ?? [
+        rights.id,
+      ],
+      start: monitor.replica.state.get(TENANTS, rights.name)?.createRevision ?? FOREVER,
+    },
+  };
+}
+
+export const hashesOf = ({ locks }: Question): number[] | undefined =>
+  locks && [...new Set(locks.map(({ key }) => hashOf(storedName(key))))];
+
+export const isInScope = (
+  { tenant }: Question,
+  record: Pick<JournalRecord, 'tenant' | 'position'>,
+): boolean =>
+  tenant === undefined || (tenant.owners.includes(record.tenant) && record.position > tenant.start);
+
+export function isAskedLock({ locks, protocol }: Question, record: JournalRecord): boolean {
+  if (locks === undefined) return (protocol ?? record.protocol) === record.protocol;
+  return locks.some(
+    (one) => one.protocol === record.protocol && storedName(one.key) === record.key,
+  );
+}
+
+export function isAskedHolder(
+  { holder: wanted, tenant }: Question,
+  holder: ByteString,
+  identifier: ByteString = '',
+  client?: Hold['client'],
+): boolean {
+  if (wanted === undefined) return true;
+  const isShown = client !== undefined && (tenant === undefined || client.tenant === tenant.name);
+  const names = isShown ? [addressOf(client), client.user, client.name] : [];
+  return [keyText(holder), keyText(identifier), ...names].some((text) => text?.includes(wanted));
+}

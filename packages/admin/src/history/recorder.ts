@@ -1,0 +1,139 @@
+import { BLANK, type Journal, type JournalRecord, Kind } from '@lockstep/journal/internal';
+import type { ByteString, Token } from '@lockstep/model';
+import type { LockEnding, Replica } from '@lockstep/replica';
+import type { AppliedTransaction, LeaseEndedEvent } from '@lockstep/state-machine';
+import { lastRenewalOf } from '@lockstep/state-machine/internal';
+import type { Tenant } from '@lockstep/tenants';
+import type { Author } from '../clients/authors.ts';
+import { identityOf } from '../clients/identity.ts';
+import { clearedKey, encodeClient, NO_DETAILS } from './records.ts';
+import { WallTimes } from './wall-times.ts';
+
+/** A connection may change its name or log in again, so its description is not kept for longer. */
+const DESCRIPTION_MS = 1000;
+
+/** The adapter whose lock changed. */
+interface Source {
+  readonly protocol: string;
+  readonly number: number;
+  isHidden(key: ByteString): boolean;
+}
+
+/** Turns the inspectors' reports into records. It runs during apply, and keeps nothing per lock. */
+export class Recorder {
+  readonly wallTimes = new WallTimes();
+  onExpiry: ((record: JournalRecord) => void) | undefined;
+  readonly #journal: Journal;
+  readonly #replica: Replica;
+  readonly #tenantOf: (source: number, key: ByteString) => Tenant | undefined;
+  #transaction: AppliedTransaction | undefined;
+  /** Null until the transaction has been searched for it. */
+  #leaseEnd: LeaseEndedEvent | undefined | null = null;
+
+  constructor(
+    journal: Journal,
+    replica: Replica,
+    tenantOf: (source: number, key: ByteString) => Tenant | undefined,
+  ) {
+    this.#journal = journal;
+    this.#replica = replica;
+    this.#tenantOf = tenantOf;
+    this.wallTimes.note(replica.state.time, replica.state.wall);
+  }
+
+  /** Call it before the inspectors see a transaction, and with undefined after them. */
+  follow(transaction: AppliedTransaction | undefined): void {
+    this.#transaction = transaction;
+    this.#leaseEnd = null;
+    if (transaction !== undefined) this.wallTimes.note(transaction.time, transaction.wall);
+  }
+
+  append(
+    kind: Kind,
+    source: Source,
+    key: ByteString,
+    owner: ByteString,
+    token: Token = 0,
+    ms = -1,
+    details = NO_DETAILS,
+  ): void {
+    const tenant = this.#tenantOf(source.number, key);
+    const record: JournalRecord = {
+      kind,
+      isBridged: source.isHidden(key),
+      tenant: tenant?.id ?? 0,
+      position: this.#position,
+      at: this.#wall,
+      token,
+      ms,
+      protocol: source.protocol,
+      key,
+      owner,
+      tenantName: tenant?.name ?? '',
+      details,
+    };
+    const isNew = this.#journal.append(record);
+    if (kind === Kind.Expired && isNew && !record.isBridged) this.onExpiry?.(record);
+  }
+
+  /** The `details` of a grant. */
+  describe(author: Author | undefined, identifier = '', address = ''): readonly string[] {
+    if (author === undefined) return identifier || address ? [identifier, address] : NO_DETAILS;
+    const { client, closed, described } = author;
+    const at = this.#wall;
+    if (
+      !described ||
+      Math.abs(at - described.at) > DESCRIPTION_MS ||
+      described.tenant !== client?.tenant
+    ) {
+      const text = encodeClient(client ? identityOf(this.#replica, client) : closed!.identity);
+      author.described = { text, at, tenant: client?.tenant };
+    }
+    return [identifier, address, author.described!.text];
+  }
+
+  ended(
+    source: Source,
+    key: ByteString,
+    owner: ByteString,
+    token: Token,
+    heldMs: number | undefined,
+    { kind: reported, cause = '', by = '', reason = '' }: LockEnding,
+  ): void {
+    if (this.#leaseEnd === null) this.#leaseEnd = this.#transaction?.events.findLast(isLeaseEnd);
+    const leaseEnd = this.#leaseEnd;
+    let kind: Kind = reported === 'released' ? Kind.Released : Kind.Expired;
+    let renewedAt = '';
+    if (reported === 'forced') kind = Kind.Forced;
+    else if (leaseEnd?.cause === 'expired') {
+      renewedAt = String(this.wallTimes.of(lastRenewalOf(leaseEnd.lease)));
+    } else if (leaseEnd && (reported === 'released' || cause === 'disconnect'))
+      kind = Kind.SessionClosed;
+    const details =
+      cause || by || reason || renewedAt ? [cause, by, reason, renewedAt] : NO_DETAILS;
+    this.append(kind, source, key, owner, token, heldMs, details);
+  }
+
+  cleared(keyspace: number, { cause = '', by = '', reason = '' }: LockEnding): void {
+    const when = { position: this.#position, at: this.#wall };
+    const details = [cause, by, reason];
+    this.#journal.append({
+      ...BLANK,
+      ...when,
+      kind: Kind.Cleared,
+      key: clearedKey(keyspace),
+      details,
+    });
+  }
+
+  get #position(): number {
+    return this.#transaction?.revision || this.#replica.state.revision + 0.5;
+  }
+
+  get #wall(): number {
+    return (this.#transaction ?? this.#replica.state).wall;
+  }
+}
+
+const isLeaseEnd = (event: AppliedTransaction['events'][number]): event is LeaseEndedEvent =>
+  event.kind === 'lease-ended';

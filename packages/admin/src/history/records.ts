@@ -1,0 +1,105 @@
+// What the journal's records mean: their `details`, and the ends that a flush implies.
+import { hashOf, isEnd, type JournalRecord, Kind, type Span } from '@lockstep/journal/internal';
+import type { ByteString } from '@lockstep/model';
+import { keyBytes, keyText, type LockEnding } from '@lockstep/replica';
+import type { ClientIdentity } from '../api.ts';
+import { addressOf } from '../clients/identity.ts';
+
+/** The `details` of a grant. Only the member that served the client has `client`. */
+export const GRANT = { identifier: 0, address: 1, client: 2 } as const;
+/** The `details` of an end or a flush. */
+export const END = { cause: 0, by: 1, reason: 2, renewedAt: 3 } as const;
+
+export const NO_DETAILS: readonly string[] = [];
+
+/** The key of the record of a flush. No lock's key has its first character. */
+export const clearedKey = (keyspace: number | undefined): string => `\uffff${keyspace}`;
+export const clearedHash = (keyspace: number | undefined): number => hashOf(clearedKey(keyspace));
+
+export function encodeClient(client: ClientIdentity): ByteString {
+  const { member, protocol, tenant, user, name, library } = client;
+  const parts = [addressOf(client), member, protocol, tenant, user, name, library];
+  return parts.map((part = '') => keyBytes(part).replaceAll('\n', ' ')).join('\n');
+}
+
+export function clientOf({ details }: JournalRecord): ClientIdentity | undefined {
+  const stored = details[GRANT.client];
+  if (!stored) return undefined;
+  const [address = '', member = '', protocol = '', tenant, user, name, library] = stored
+    .split('\n')
+    .map(keyText);
+  const [, v6, other, port] = /^(?:\[(.*)\]|([^:]*)):(\d+)$/.exec(address) ?? [];
+  return {
+    member,
+    protocol,
+    host: v6 ?? other ?? address,
+    ...(port && { port: Number(port) }),
+    ...(tenant && { tenant }),
+    ...(user && { user }),
+    ...(name && { name }),
+    ...(library && { library }),
+  };
+}
+
+/** An end as lock events report it. They have no kind for a closed session. */
+export function endingOf({ kind, details: [cause, by, reason] }: JournalRecord): LockEnding {
+  const isExpired = kind === Kind.Expired || cause === 'disconnect';
+  return {
+    kind: kind === Kind.Forced ? 'forced' : isExpired ? 'expired' : 'released',
+    ...(cause && { cause }),
+    ...(by && { by }),
+    ...(reason && { reason }),
+  };
+}
+
+export const lockIdOf = ({ protocol, key }: Pick<JournalRecord, 'protocol' | 'key'>): string =>
+  `${protocol} ${key.length} ${key}`;
+
+export const partyIdOf = (
+  record: Pick<JournalRecord, 'protocol' | 'key' | 'token' | 'owner'>,
+): string => `${lockIdOf(record)} ${record.token} ${record.owner}`;
+
+/** Peers have the same records, and a replay may repeat some. */
+export const recordIdOf = (record: JournalRecord): string =>
+  `${record.position} ${record.kind} ${partyIdOf(record)}`;
+
+export const hasGapBetween = (gaps: readonly Span[], after: number, before: number): boolean =>
+  gaps.some(({ from, until }) => from.revision < before && until.revision > after);
+
+/** Adds to a list that is newest first. Of flushes in a row, only the oldest ends holds. */
+export function addOlder(records: JournalRecord[], record: JournalRecord): void {
+  let at = records.length - 1;
+  while (records[at]?.kind === Kind.Cleared && records[at]!.key !== record.key) at--;
+  if (record.kind === Kind.Cleared && records[at]?.kind === Kind.Cleared) records.splice(at, 1);
+  records.push(record);
+}
+
+/** Replaces each flush by an end for each hold that was open. Both lists are oldest first. */
+export function withFlushedEnds(
+  records: readonly JournalRecord[],
+  keyspaceOf: (record: JournalRecord) => number | undefined,
+  gaps: readonly Span[],
+): JournalRecord[] {
+  if (!records.some(({ kind }) => kind === Kind.Cleared)) return [...records];
+  const open = new Map<string, Map<string, JournalRecord>>();
+  return records.flatMap((record) => {
+    const { kind, position, at, details } = record;
+    const key = kind === Kind.Cleared ? record.key : clearedKey(keyspaceOf(record));
+    const grants = open.get(key) ?? new Map<string, JournalRecord>();
+    open.set(key, grants);
+    if (kind === Kind.Granted) grants.set(partyIdOf(record), record);
+    else if (isEnd(kind)) grants.delete(partyIdOf(record));
+    if (kind !== Kind.Cleared) return record;
+    open.delete(key);
+    return [...grants.values()]
+      .filter((grant) => !hasGapBetween(gaps, grant.position, position))
+      .map((grant) => ({
+        ...grant,
+        kind: Kind.Forced,
+        position,
+        at,
+        details,
+        ms: Math.max(0, at - grant.at),
+      }));
+  });
+}

@@ -1,0 +1,76 @@
+// Each member records the cluster's events as it sees them. An answer merges all members' events.
+import { performance } from 'node:perf_hooks';
+import { BLANK, type Journal, Kind, Topic } from '@lockstep/journal/internal';
+import type { ClusterEvent, HistoryGap } from '../api.ts';
+import type { TimelineEvent } from './api.ts';
+import { SEARCH_MS } from './find-holds.ts';
+
+const EVENTS_MAX = 200;
+const SAME_MS = 10_000;
+
+export interface Period {
+  readonly since: number;
+  readonly until: number;
+}
+
+export interface Timeline {
+  readonly events: readonly TimelineEvent[];
+  readonly gaps: readonly HistoryGap[];
+}
+
+export function recordEvent(
+  journal: Journal,
+  member: string,
+  { kind, at, level, text }: ClusterEvent,
+): void {
+  journal.append({
+    ...BLANK,
+    kind: Kind.Event,
+    at,
+    key: kind,
+    owner: member,
+    details: [level, text],
+  });
+}
+
+export async function readTimeline(journal: Journal, { since, until }: Period): Promise<Timeline> {
+  const events: TimelineEvent[] = [];
+  const [unsearched] = await journal.scan({
+    deadlineMs: performance.now() + SEARCH_MS,
+    wants: (index) =>
+      index.bounds.lastAt >= since &&
+      index.bounds.firstAt <= until &&
+      index.mayHave(Topic.Kind, Kind.Event),
+    visit(cursor) {
+      if (cursor.kind !== Kind.Event || cursor.at < since || cursor.at > until) return true;
+      const {
+        at,
+        key: kind,
+        owner: member,
+        details: [level, text = ''],
+      } = cursor.read();
+      return events.push({ kind, at, level, text, member } as TimelineEvent) <= EVENTS_MAX;
+    },
+  });
+  const cutAt = events.length > EVENTS_MAX ? events.pop()!.at : unsearched?.until.at;
+  const reason = 'Older events of the cluster are left out. Ask for a shorter time to see them.';
+  return {
+    events: events.reverse(),
+    gaps: cutAt === undefined ? [] : [{ from: since, until: cutAt, reason }],
+  };
+}
+
+/** Oldest first. All members report a new leader, and only the first report is kept. */
+export function mergeTimelines(timelines: readonly Timeline[]): Timeline {
+  const reported = new Map<string, number>();
+  const events = timelines
+    .flatMap((one) => one.events)
+    .sort((a, b) => a.at - b.at)
+    .filter(({ kind, text, at }) => {
+      const isRepeated = kind === 'leader' && at - (reported.get(text) ?? -SAME_MS) < SAME_MS;
+      reported.set(text, at);
+      return !isRepeated;
+    });
+  const gaps = timelines.flatMap((one) => one.gaps).sort((a, b) => b.until - a.until);
+  return { events, gaps: gaps.slice(0, 1) };
+}

@@ -1,0 +1,17 @@
+// For Lockstep's own packages. Any release may change these names.
+export { directoryFiles, type JournalFiles, memoryFiles } from './files.ts';
+export { BEGINNING, commonGaps, type Point, type Span } from './gaps.ts';
+export { type GapScope, Journal } from './journal.ts';
+export { paced, within } from './pace.ts';
+export {
+  BLANK,
+  type Cursor,
+  hashOf,
+  holdIdOf,
+  isEnd,
+  isLoss,
+  type JournalRecord,
+  Kind,
+  storedName,
+} from './record.ts';
+export { type SegmentIndex, Topic } from './segment-index.ts';

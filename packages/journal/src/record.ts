@@ -1,0 +1,225 @@
+// One record: a fixed head, which searches read without decoding, and then its texts.
+import { crc32 } from 'node:zlib';
+
+export const Kind = {
+  /** The first record of a file. */
+  Start: 0,
+  /** Ends one write, with a checksum. */
+  Commit: 1,
+  /** An event of the cluster. */
+  Event: 2,
+  /** All locks of a keyspace ended. */
+  Cleared: 3,
+  Queued: 4,
+  Extended: 5,
+  Shortened: 6,
+  Granted: 7,
+  Released: 8,
+  SessionClosed: 9,
+  Expired: 10,
+  Forced: 11,
+} as const;
+export type Kind = (typeof Kind)[keyof typeof Kind];
+
+export const isEnd = (kind: Kind): boolean => kind >= Kind.Released;
+export const isLoss = (kind: Kind): boolean => kind > Kind.Released;
+
+export interface JournalRecord {
+  readonly kind: Kind;
+  /** A bridge has its own record of the same change. */
+  readonly isBridged: boolean;
+  /** The id of the tenant that owned the lock's name, or 0. */
+  readonly tenant: number;
+  /** The transaction's revision, or the previous revision plus 0.5 if it created none. */
+  readonly position: number;
+  readonly at: number;
+  /** 0 if there is none. */
+  readonly token: number;
+  /** The time waited before a grant, or held before an end. -1 if it is not known. */
+  readonly ms: number;
+  readonly protocol: string;
+  readonly key: string;
+  readonly owner: string;
+  readonly tenantName: string;
+  /** At most four texts, which depend on the kind. */
+  readonly details: readonly string[];
+}
+
+export const BLANK: JournalRecord = {
+  kind: Kind.Event,
+  isBridged: false,
+  tenant: 0,
+  position: 0,
+  at: 0,
+  token: 0,
+  ms: -1,
+  protocol: '',
+  key: '',
+  owner: '',
+  tenantName: '',
+  details: [],
+};
+
+export const HEAD_BYTES = 40;
+export const HASH_OFFSET = 36;
+export const RECORD_BYTES_MAX = 65_535;
+/** Eight texts of this length fit into a record, even if every character is escaped. */
+const TEXT_LENGTH_MAX = 2000;
+const NAME_LENGTH_MAX = 1100;
+const NO_MS = 0xffff_ffff;
+const SEPARATOR = 0xfe;
+const ESCAPE = 0xff;
+
+/** A key or owner as it is stored. A long one ends with a checksum in place of its rest. */
+export function storedName(name: string): string {
+  if (name.length <= NAME_LENGTH_MAX) return name;
+  return `${name.slice(0, NAME_LENGTH_MAX - 11)}...${crc32(name).toString(16).padStart(8, '0')}`;
+}
+
+/** FNV-1a, cut to 30 bits so that V8 does not box it. */
+export function hashOf(key: string): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
+  return hash >>> 2;
+}
+
+function writeText(bytes: Buffer, start: number, text: string): number {
+  let at = start;
+  const length = Math.min(text.length, TEXT_LENGTH_MAX);
+  for (let i = 0; i < length; i++) {
+    const code = text.charCodeAt(i);
+    if (code < SEPARATOR) bytes[at++] = code;
+    else {
+      bytes[at++] = ESCAPE;
+      bytes[at++] = code >> 12;
+      bytes[at++] = (code >> 6) & 63;
+      bytes[at++] = code & 63;
+    }
+  }
+  bytes[at] = SEPARATOR;
+  return at + 1;
+}
+
+const unescaped = (text: string): string =>
+  text.replace(/\xff.../gs, (one) =>
+    String.fromCharCode((one.charCodeAt(1) << 12) | (one.charCodeAt(2) << 6) | one.charCodeAt(3)),
+  );
+
+/** Reads and writes the record at `offset`. */
+export class Cursor {
+  offset = 0;
+  readonly bytes: Buffer;
+  readonly #view: DataView;
+
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  }
+
+  get size(): number {
+    return this.#view.getUint16(this.offset, true);
+  }
+
+  get kind(): Kind {
+    return this.bytes[this.offset + 2] as Kind;
+  }
+
+  get isBridged(): boolean {
+    return this.bytes[this.offset + 3] === 1;
+  }
+
+  get tenant(): number {
+    return this.#view.getUint32(this.offset + 4, true);
+  }
+
+  get position(): number {
+    return this.#view.getFloat64(this.offset + 8, true);
+  }
+
+  get at(): number {
+    return this.#view.getFloat64(this.offset + 16, true);
+  }
+
+  get token(): number {
+    return this.#view.getFloat64(this.offset + 24, true);
+  }
+
+  get hash(): number {
+    return this.#view.getUint32(this.offset + HASH_OFFSET, true);
+  }
+
+  /** Equal for the records of one lock and token, and almost never for others. */
+  get holdId(): number {
+    return holdIdOf(this.hash, this.token);
+  }
+
+  /** A cheap test before `read`. `text` must have no character that is escaped. */
+  includes(text: string): boolean {
+    return text === '' || this.#texts.includes(text);
+  }
+
+  get #texts(): string {
+    return this.bytes.toString('latin1', this.offset + HEAD_BYTES, this.offset + this.size);
+  }
+
+  read(): JournalRecord {
+    const { offset, kind, isBridged, tenant, position, at, token } = this;
+    const joined = this.#texts;
+    const parts = joined.split('\xfe');
+    const texts = joined.includes('\xff') ? parts.map(unescaped) : parts;
+    const [protocol = '', key = '', owner = '', tenantName = '', ...details] = texts;
+    const stored = this.#view.getUint32(offset + 32, true);
+    const ms = stored === NO_MS ? -1 : stored;
+    return {
+      kind,
+      isBridged,
+      tenant,
+      position,
+      at,
+      token,
+      ms,
+      protocol,
+      key,
+      owner,
+      tenantName,
+      details,
+    };
+  }
+
+  /** Needs room for `RECORD_BYTES_MAX`. Moves on to the end of the record. */
+  write(record: JournalRecord): void {
+    const { bytes, offset } = this;
+    const view = this.#view;
+    const { ms, details } = record;
+    const key = storedName(record.key);
+    let end = writeText(bytes, offset + HEAD_BYTES, record.protocol);
+    end = writeText(bytes, end, key);
+    end = writeText(bytes, end, storedName(record.owner));
+    end = writeText(bytes, end, record.tenantName);
+    for (let i = 0; i < details.length; i++) end = writeText(bytes, end, details[i]!);
+    while (end > offset + HEAD_BYTES && bytes[end - 1] === SEPARATOR) end--;
+    view.setUint16(offset, end - offset, true);
+    bytes[offset + 2] = record.kind;
+    bytes[offset + 3] = record.isBridged ? 1 : 0;
+    view.setUint32(offset + 4, record.tenant, true);
+    view.setFloat64(offset + 8, record.position, true);
+    view.setFloat64(offset + 16, record.at, true);
+    view.setFloat64(offset + 24, record.token, true);
+    view.setUint32(offset + 32, ms < 0 || ms >= NO_MS ? NO_MS : Math.round(ms), true);
+    view.setUint32(offset + HASH_OFFSET, hashOf(key), true);
+    this.offset = end;
+  }
+
+  /** Where the records begin, without those that frame the file. The bytes must be verified. */
+  offsets(): Uint32Array {
+    const offsets = new Uint32Array(Math.ceil(this.bytes.length / HEAD_BYTES));
+    let count = 0;
+    for (this.offset = 0; this.offset < this.bytes.length; this.offset += this.size) {
+      if (this.kind > Kind.Commit) offsets[count++] = this.offset;
+    }
+    return offsets.subarray(0, count);
+  }
+}
+
+export const holdIdOf = (hash: number, token: number): number =>
+  (hash & 0x7f_ffff) * 2 ** 30 + ((token ^ hash) & 0x3fff_ffff);

@@ -1,0 +1,218 @@
+import { createHash } from 'node:crypto';
+import { describe, expect, it, vi } from 'vitest';
+import {
+  BLANK,
+  commonGaps,
+  hashOf,
+  Journal,
+  type JournalFiles,
+  type JournalRecord,
+  Kind,
+  memoryFiles,
+  Topic,
+} from '../src/internal.ts';
+
+const MIB = 2 ** 20;
+const DAY = 86_400_000;
+
+async function open(files = memoryFiles(), from = 1, options = {}) {
+  const warnings: string[] = [];
+  const warn = (text: string) => warnings.push(text);
+  const journal = await Journal.open({
+    files,
+    bytesMax: MIB,
+    retentionMs: 7 * DAY,
+    origin: 'a',
+    warn,
+    ...options,
+  });
+  const now = { revision: from, at: DAY + from };
+  journal.resume({ ...now }, 'stopped');
+  function add(key: string, more: Partial<JournalRecord> = {}): void {
+    const [position, at] = [++now.revision, ++now.at];
+    journal.append({ ...BLANK, kind: Kind.Granted, key, token: position, position, at, ...more });
+    journal.advance(position, at);
+  }
+  async function read(key?: string): Promise<JournalRecord[]> {
+    const found: JournalRecord[] = [];
+    await journal.scan({
+      deadlineMs: Infinity,
+      wants: (index) => key === undefined || index.mayHave(Topic.Lock, hashOf(key)),
+      visit: (cursor) =>
+        (key !== undefined && cursor.hash !== hashOf(key)) || found.push(cursor.read()) > 0,
+    });
+    return found.reverse();
+  }
+  async function fill(count: number, each = (i: number) => add(`lock-${i}`)): Promise<void> {
+    for (let i = 0; i < count; i++) {
+      each(i);
+      if (i % 100 === 99) await journal.flush();
+    }
+    await journal.flush();
+  }
+  /** Every revision has one record or lies in a gap, and never both. */
+  async function expectAccounted(): Promise<number> {
+    const positions = (await read()).map(({ position }) => position);
+    const gaps = journal.gaps();
+    const covered = Array.from({ length: now.revision - 1 }, (_, i) => i + 2).filter(
+      (one) => !gaps.some(({ from, until }) => from.revision < one && one <= until.revision),
+    );
+    expect(positions.join()).toBe(covered.join());
+    return positions.length;
+  }
+  return { journal, files, warnings, now, add, read, fill, expectAccounted };
+}
+
+const contents = (files: JournalFiles, name: string) => files.read(name, 0, Buffer.alloc(65_536));
+const bytesOf = async (files: JournalFiles): Promise<number> =>
+  (await Promise.all((await files.list()).map(files.sizeOf))).reduce((a, b) => a + b, 0);
+
+it('returns any text and number as it was given', async () => {
+  const { add, journal, files } = await open();
+  const given = {
+    owner: '\xfe\xff\0\n\uffff',
+    details: ['', '😀'.repeat(1000)],
+    token: 2 ** 53 - 1,
+    ms: 0,
+    tenant: 70_000,
+  };
+  add('\u0103job', given);
+  await journal.flush();
+  expect(await (await open(files, 2)).read('\u0103job')).toMatchObject([given]);
+});
+
+it('records nothing twice when the log is replayed after a kill', async () => {
+  const first = await open();
+  await first.fill(1000);
+  first.add('not flushed');
+  const second = await open(first.files, 500);
+  await second.fill(1000);
+  expect(await second.expectAccounted()).toBe(1499);
+});
+
+it('names the revisions that passed while it was not running', async () => {
+  const first = await open();
+  await first.fill(10);
+  const gaps = (await open(first.files, 50)).journal.gaps();
+  expect(gaps).toMatchObject([
+    { from: { revision: 11 }, until: { revision: 50 }, reason: 'stopped' },
+  ]);
+  const peer = (await open(memoryFiles(), 20)).journal.gaps();
+  expect(commonGaps(gaps, peer)).toMatchObject([
+    { from: { revision: 11 }, until: { revision: 20 } },
+  ]);
+});
+
+it('does not grow with writes that concern no lock', async () => {
+  const { journal, files } = await open();
+  for (let revision = 2; revision <= 500; revision++) {
+    journal.advance(revision, DAY);
+    await journal.flush();
+  }
+  expect(await bytesOf(files)).toBeLessThan(200);
+  expect((await open(files, 500)).journal.gaps()).toEqual([]);
+});
+
+it.each(['flip', 'cut', 'delete'])('turns damage anywhere into a gap: %s', async (damage) => {
+  for (let place = 0; place < 30; place++) {
+    const { files, fill } = await open();
+    await fill(900);
+    const name = (await files.list())[place % 3]!;
+    const bytes = await contents(files, name);
+    const at = Math.floor(((bytes.length - 1) * Math.floor(place / 3)) / 9);
+    bytes[at]! ^= 4;
+    if (damage === 'delete') await files.remove(name);
+    else await files.writeWhole(name, damage === 'cut' ? bytes.subarray(0, at) : bytes);
+    expect(await (await open(files, 901)).expectAccounted()).toBeGreaterThan(500);
+  }
+});
+
+it('continues after a full disk, and warns once', async () => {
+  const { files, fill, expectAccounted, warnings } = await open();
+  await fill(500);
+  const full = vi.spyOn(files, 'write').mockRejectedValue(new Error('ENOSPC'));
+  await fill(1000);
+  full.mockRestore();
+  await fill(500);
+  const count = await expectAccounted();
+  expect(count).toBeGreaterThan(800);
+  expect(warnings).toEqual([expect.stringContaining('ENOSPC')]);
+  expect(await (await open(files, 2001)).expectAccounted()).toBe(count);
+});
+
+it('does not wait for a disk that hangs', async () => {
+  const { files, fill, expectAccounted } = await open();
+  files.write = () => new Promise(() => {});
+  await fill(2000);
+  expect(await expectAccounted()).toBe(2000);
+});
+
+it("reads another cluster's files only after a restore", async () => {
+  const { files, fill } = await open();
+  await fill(10);
+  const other = await open(files, 1, { origin: 'b' });
+  other.add('own');
+  expect(await other.read()).toMatchObject([{ key: 'own' }]);
+  const restored = await open(files, 5, { origin: 'c', inherits: true });
+  restored.add('own');
+  expect(await restored.read()).toHaveLength(11);
+  expect(restored.journal.gaps()).toHaveLength(1);
+});
+
+describe('its bounds', () => {
+  const random = (i: number): string => createHash('md5').update(`${i}`).digest('base64');
+
+  it.each<[string, (i: number) => string, number]>([
+    ['a busy lock', () => 'job:77', 0],
+    ['numbered names', (i) => `order:${i}`, 0],
+    ['random names', random, 0],
+    ['a tenant with names like the quiet ones', (i) => `job:${100 + i}`, 7],
+  ])('keep quiet locks, before and during a flood of %s', async (_, nameOf, tenant) => {
+    const { journal, files, fill, add, read, now } = await open();
+    await fill(600, () => {
+      now.at += 1000;
+      add('before');
+    });
+    await fill(20_000, (i) => {
+      add(nameOf(i), { tenant, owner: 'x'.repeat(100) });
+      if (i % 200 === 0) add('job:12');
+      if (i === 5000) add(nameOf(i), { tenant, kind: Kind.Forced, token: now.revision });
+    });
+    await journal.tick(now.at);
+    await expect.poll(() => bytesOf(files)).toBeLessThan(MIB);
+    expect(await read('before')).toHaveLength(600);
+    expect(await read('job:12')).toHaveLength(100);
+    const all = await read();
+    expect(all.filter(({ kind }) => kind === Kind.Forced)).toHaveLength(1);
+    const [kept, gaps] = [new Set(all.map(({ position }) => position)), journal.gaps()];
+    const isNamed = (one: number) =>
+      gaps.some((gap) => gap.from.revision < one && one <= gap.until.revision);
+    for (let one = 2; one <= now.revision; one++)
+      if (!kept.has(one) && !isNamed(one)) expect.fail(`${one}`);
+    if (tenant !== 0) expect(journal.gaps({ tenants: [0] })).toEqual([]);
+    expect(await (await open(files, now.revision)).read()).toHaveLength(all.length);
+  });
+
+  it('remove what is older than the retention', async () => {
+    const { journal, add, read, now, expectAccounted } = await open();
+    for (let day = 0; day < 10; day++) {
+      now.at += DAY;
+      add(`${day}`);
+      await journal.tick(now.at);
+    }
+    await journal.tick(now.at + 60_000);
+    expect((await read()).map(({ key }) => key).join('')).toBe('3456789');
+    await expectAccounted();
+  });
+
+  it('leave a small disk to the log', async () => {
+    const files = {
+      ...memoryFiles(),
+      space: async () => ({ freeBytes: 50 * MIB, totalBytes: 100 * MIB }),
+    };
+    const { journal, fill, add, now } = await open(files, 1, { bytesMax: 1024 * MIB });
+    await fill(4000, () => add('busy', { owner: 'x'.repeat(1000) }));
+    await journal.tick(now.at);
+    await expect.poll(() => bytesOf(files)).toBeLessThan(MIB);
+  });
+});
