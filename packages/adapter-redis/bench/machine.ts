@@ -8,7 +8,7 @@ import {
   FEATURE_LEVEL,
 } from '@lockstep/state-machine';
 import { redisExtension } from '../src/index.ts';
-import { encodeWords } from '../src/procedures/procedures.ts';
+import { encodeWords } from '../src/procedures/encoding.ts';
 
 const image = new ImageChanges();
 const machine = createStateMachine({

@@ -13,12 +13,8 @@ export {
 export { ForwardingRefusal } from './forward/steps.ts';
 export { type RedisServerHandle, type RedisServerOptions, startRedisServer } from './listener.ts';
 export { listRedisLocks } from './local/locks/inspector.ts';
-export {
-  encodeEndConnection,
-  encodeTransaction,
-  encodeWords,
-  redisExtension,
-} from './procedures/procedures.ts';
+export { encodeEndConnection, encodeTransaction, encodeWords } from './procedures/encoding.ts';
+export { redisExtension } from './procedures/procedures.ts';
 export { RedisServer } from './session/server.ts';
 export { redisKeyspaces, scriptKeyspace } from './state/keyspaces.ts';
 export {

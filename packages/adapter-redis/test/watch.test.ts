@@ -1,7 +1,8 @@
 import { BinaryWriter, decodeCommand } from '@lockstep/model';
 import { expect, it, vi } from 'vitest';
 import { MEMBER } from '../src/acl/user-table.ts';
-import { encodeWords, redisExtension } from '../src/procedures/procedures.ts';
+import { encodeWords } from '../src/procedures/encoding.ts';
+import { redisExtension } from '../src/procedures/procedures.ts';
 import { keyspaceOf } from '../src/state/keyspaces.ts';
 import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';

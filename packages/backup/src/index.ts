@@ -1,4 +1,5 @@
-export { Archiver, type ArchiverOptions, type ArchiverStatus } from './archiver/archiver.ts';
+export type { ArchiverOptions, ArchiverStatus } from './archiver/archive-state.ts';
+export { Archiver } from './archiver/archiver.ts';
 export {
   AGE_HEAD,
   type Cipher,

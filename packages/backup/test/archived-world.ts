@@ -5,7 +5,8 @@ import { type ApplySink, createStateMachine, type StateMachine } from '@lockstep
 import { expect } from 'vitest';
 import { journalExtension, journalSpace } from '../../replica/test/journal-extension.ts';
 import { type TestMember, World, type WorldOptions } from '../../replica/test/test-world.ts';
-import { Archiver, type ArchiverOptions } from '../src/archiver/archiver.ts';
+import type { ArchiverOptions } from '../src/archiver/archive-state.ts';
+import { Archiver } from '../src/archiver/archiver.ts';
 import {
   decodeLogPages,
   decodePiece,

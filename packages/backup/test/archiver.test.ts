@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
-import type { ArchiverOptions } from '../src/archiver/archiver.ts';
+import type { ArchiverOptions } from '../src/archiver/archive-state.ts';
 import { readSummary } from '../src/format/index.ts';
 import { ArchivedWorld, FULL, running, SHORT_LOG, TestTarget } from './archived-world.ts';
 

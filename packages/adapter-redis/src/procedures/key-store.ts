@@ -15,8 +15,8 @@ import { keyspaceOf } from '../state/keyspaces.ts';
 import { isSubscriptionLease } from '../state/subscription-table.ts';
 import { type Collection, type CollectionKind, sizeOf } from '../state/value.ts';
 import { isError, type Reply } from '../wire/reply.ts';
+import { encodeTransaction } from './encoding.ts';
 import { CommandExecution, runCommand } from './execution.ts';
-import { encodeTransaction } from './procedures.ts';
 
 /** Roughly how many elements a preview shows. */
 const SHOWN = '100';

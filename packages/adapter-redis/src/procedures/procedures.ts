@@ -1,15 +1,5 @@
 import { DEFAULT_BUDGET } from '@lockstep/lua';
-import {
-  BinaryReader,
-  BinaryWriter,
-  type ByteString,
-  decodeCommand,
-  LeaseKind,
-  type Principal,
-  ProcedureFamily,
-  type Token,
-  writeCommandHead,
-} from '@lockstep/model';
+import { LeaseKind } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import {
   type Extension,
@@ -28,7 +18,6 @@ import { resolveCommand } from '../commands/command-table.ts';
 import { streamReaders } from '../commands/stream-read.ts';
 import { absentWatchers, watchAbsent } from '../state/absent-watch.ts';
 import { collectionKeyspace, elementKeyspaces, freeDropped } from '../state/collections.ts';
-import type { ClientIdentity } from '../state/command.ts';
 import { futureTokens } from '../state/fence.ts';
 import { accessKeyspace, forwardingKeyspace, isForwarding } from '../state/forwarding.ts';
 import {
@@ -52,178 +41,28 @@ import {
 } from '../state/subscription-table.ts';
 import { reportedVersion } from '../state/version.ts';
 import { fenceKeySuffix } from '../state/virtual-token.ts';
-import type { WatchedKey } from '../state/watched-key.ts';
-import type { Request } from '../wire/codec.ts';
 import { OUT_OF_MEMORY } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { runAttempts } from './bridge-attempts.ts';
+import {
+  type CommandArguments,
+  decodeArguments,
+  decodeTransaction,
+  decodeUnderLocks,
+  type HeldLock,
+  ProcedureNumber,
+  type TransactionArguments,
+  UNDER_LOCKS,
+  type UnderLocks,
+  VERSION,
+} from './encoding.ts';
 import { CommandExecution, type CommandWatcher, runCommand } from './execution.ts';
 import { forcedRelease } from './forced-release.ts';
 import { forwardingCopy, forwardingStep } from './forwarding.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
-import {
-  type LocalStep,
-  type QueuedCommand,
-  readLocalSteps,
-  runQueued,
-  writeLocalSteps,
-} from './queued-commands.ts';
+import { type QueuedCommand, runQueued } from './queued-commands.ts';
 import { StrictAttempts } from './strict-attempts.ts';
 import { loggedExecution } from './tracked-execution.ts';
-
-/** A command in the log: a short header, then the client's arguments. */
-export interface CommandArguments {
-  readonly db: number;
-  readonly client: ClientIdentity | undefined;
-  readonly argv: readonly ByteString[];
-}
-
-export interface TransactionArguments {
-  readonly client: ClientIdentity | undefined;
-  readonly watched: readonly WatchedKey[];
-  /** Ids of the waiters on absent watched keys. Each stays queued until one of its keys changes. */
-  readonly posted?: readonly number[] | undefined;
-  readonly commands: readonly QueuedCommand[];
-  readonly turns?: readonly LocalStep[];
-}
-
-interface HeldLock {
-  readonly db: number;
-  readonly key: ByteString;
-  readonly token: Token;
-}
-
-export interface CommandOrigin {
-  readonly principal: Principal;
-  readonly db: number;
-  readonly client: ClientIdentity | undefined;
-}
-
-const ProcedureNumber = {
-  command: ProcedureFamily.Redis,
-  read: ProcedureFamily.Redis + 1,
-  transaction: ProcedureFamily.Redis + 2,
-  endConnection: ProcedureFamily.Redis + 3,
-  // Then come `watchAbsent`, `announceSubscriptions`, `forcedRelease` and two of forwarding.
-} as const;
-const VERSION = 1;
-/** The transaction version that also carries `locks`, `posted` and `turns`. */
-const UNDER_LOCKS = 2;
-const NO_CLIENT = 0;
-const HAS_CLIENT = 1;
-const HAS_LIBRARY = 2;
-/** Precedes HAS_CLIENT or HAS_LIBRARY. */
-const IS_TRACKED = 3;
-/** Precedes all other tags. */
-const MAY_NOT_ADMINISTER = 4;
-
-function writeClient(writer: BinaryWriter, client: ClientIdentity | undefined): void {
-  if (client === undefined) {
-    writer.u8(NO_CLIENT);
-    return;
-  }
-  const { id, address, library } = client;
-  if (client.mayAdminister === false) writer.u8(MAY_NOT_ADMINISTER);
-  if (client.tracked === true) writer.u8(IS_TRACKED);
-  writer
-    .u8(library === undefined ? HAS_CLIENT : HAS_LIBRARY)
-    .f64(id)
-    .byteString(address);
-  if (library !== undefined) writer.byteString(library);
-}
-
-function readClient(reader: BinaryReader): ClientIdentity | undefined {
-  const kind = reader.u8();
-  if (kind === NO_CLIENT) return undefined;
-  if (kind !== MAY_NOT_ADMINISTER) return readTracked(reader, kind);
-  return { ...readTracked(reader, reader.u8()), mayAdminister: false };
-}
-
-function readTracked(reader: BinaryReader, kind: number): ClientIdentity {
-  if (kind === IS_TRACKED) return { ...readIdentity(reader, reader.u8()), tracked: true };
-  return readIdentity(reader, kind);
-}
-
-function readIdentity(reader: BinaryReader, kind: number): ClientIdentity {
-  const client = { id: reader.f64(), address: reader.byteString() };
-  return kind === HAS_LIBRARY ? { ...client, library: reader.byteString() } : client;
-}
-
-function readArgv(reader: BinaryReader): ByteString[] {
-  const argv: ByteString[] = [];
-  for (let left = reader.varint(); left > 0; left--) argv.push(reader.byteString());
-  return argv;
-}
-
-function writeArgv(writer: BinaryWriter, argv: readonly ByteString[]): void {
-  writer.varint(argv.length);
-  for (const argument of argv) writer.byteString(argument);
-}
-
-/** One command, straight from the request's bytes. The caller owns the result. */
-export function encodeRequest(
-  writer: BinaryWriter,
-  readOnly: boolean,
-  { principal, db, client }: CommandOrigin,
-  request: Request,
-): Uint8Array {
-  const procedure = readOnly ? ProcedureNumber.read : ProcedureNumber.command;
-  writeCommandHead(writer, procedure, VERSION, principal);
-  writeClient(writer.u8(db), client);
-  request.writeTo(writer);
-  return writer.cut();
-}
-
-/** Encodes a command that the server builds or rewrites itself. */
-export function encodeWords(
-  writer: BinaryWriter,
-  { principal, db, client }: CommandOrigin,
-  argv: readonly ByteString[],
-): Uint8Array {
-  writeCommandHead(writer, ProcedureNumber.command, VERSION, principal);
-  writeClient(writer.u8(db), client);
-  writeArgv(writer, argv);
-  return writer.cut();
-}
-
-export function encodeTransaction(
-  writer: BinaryWriter,
-  principal: Principal,
-  args: TransactionArguments,
-): Uint8Array {
-  const locks = args.watched.filter(({ token }) => token !== undefined);
-  const keys = args.watched.filter(({ token }) => token === undefined);
-  const { posted = [], turns = [] } = args;
-  const version = locks.length + posted.length + turns.length === 0 ? VERSION : UNDER_LOCKS;
-  writeCommandHead(writer, ProcedureNumber.transaction, version, principal);
-  if (version === UNDER_LOCKS) writer.varint(locks.length);
-  for (const { db, key, token } of locks) writer.u8(db).byteString(key).varint(token!);
-  if (version === UNDER_LOCKS) writer.varint(posted.length);
-  for (const waiter of posted) writer.varint(waiter);
-  if (version === UNDER_LOCKS) writeLocalSteps(writer, turns);
-  writeClient(writer, args.client);
-  writer.varint(keys.length);
-  for (const { db, key, revision } of keys) writer.u8(db).byteString(key).varint(revision);
-  writer.varint(args.commands.length);
-  for (const { db, argv } of args.commands) writeArgv(writer.u8(db), argv);
-  return writer.cut();
-}
-
-/** Ends the lease of a connection with its SESSION locks. */
-export function encodeEndConnection(connection: number): Uint8Array {
-  return writeCommandHead(new BinaryWriter(24), ProcedureNumber.endConnection, VERSION)
-    .f64(connection)
-    .copy();
-}
-
-function decodeArguments(reader: BinaryReader): CommandArguments {
-  return { db: reader.u8(), client: readClient(reader), argv: readArgv(reader) };
-}
-
-/** The client's arguments in an encoded `redis.command` or `redis.read`. */
-export function commandWords(command: Uint8Array): readonly ByteString[] {
-  return decodeArguments(new BinaryReader(decodeCommand(command).args)).argv;
-}
 
 function runOne(
   tx: Transaction,
@@ -286,18 +125,7 @@ const transaction: Procedure<TransactionArguments, Reply> = {
   version: VERSION,
   name: 'redis.transaction',
   readOnly: false,
-  decode(reader) {
-    const client = readClient(reader);
-    const watched: WatchedKey[] = [];
-    for (let left = reader.varint(); left > 0; left--) {
-      watched.push({ db: reader.u8(), key: reader.byteString(), revision: reader.varint() });
-    }
-    const commands: QueuedCommand[] = [];
-    for (let left = reader.varint(); left > 0; left--) {
-      commands.push({ db: reader.u8(), argv: readArgv(reader) });
-    }
-    return { client, watched, commands };
-  },
+  decode: decodeTransaction,
   run(tx, { client, watched, commands, turns }) {
     if (isForwarding(tx)) return FORWARDED;
     for (const { db, key, revision } of watched) {
@@ -318,25 +146,13 @@ const transaction: Procedure<TransactionArguments, Reply> = {
 };
 
 /** EXEC that also returns null if a lock lost its token or a `posted` waiter has left. */
-const transactionUnderLocks: Procedure<
-  readonly [locks: readonly HeldLock[], posted: readonly number[], args: TransactionArguments],
-  Reply
-> = {
+const transactionUnderLocks: Procedure<UnderLocks, Reply> = {
   id: ProcedureNumber.transaction,
   version: UNDER_LOCKS,
   since: SINCE.redisCommands,
   name: 'redis.transaction',
   readOnly: false,
-  decode(reader) {
-    const locks: HeldLock[] = [];
-    for (let left = reader.varint(); left > 0; left--) {
-      locks.push({ db: reader.u8(), key: reader.byteString(), token: reader.varint() });
-    }
-    const posted: number[] = [];
-    for (let left = reader.varint(); left > 0; left--) posted.push(reader.varint());
-    const turns = readLocalSteps(reader);
-    return [locks, posted, { ...transaction.decode(reader), turns }];
-  },
+  decode: decodeUnderLocks,
   run(tx, [locks, posted, args]) {
     const stood = posted.map((waiter) => tx.removeWaiter(waiter));
     if (stood.includes(false)) return NULL_ARRAY;

@@ -4,8 +4,8 @@ import { readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
 import { showCommand } from '../local/monitor.ts';
+import { encodeTransaction } from '../procedures/encoding.ts';
 import { CommandExecution, performRead } from '../procedures/execution.ts';
-import { encodeTransaction } from '../procedures/procedures.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import type { Request, RequestParser } from '../wire/codec.ts';
 import {

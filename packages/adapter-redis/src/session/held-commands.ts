@@ -1,7 +1,7 @@
 import type { BinaryWriter, ByteString } from '@lockstep/model';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import { guardedWords } from '../local/locks/news.ts';
-import { encodeRequest, encodeWords } from '../procedures/procedures.ts';
+import { encodeRequest, encodeWords } from '../procedures/encoding.ts';
 import type { ClientIdentity } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { CommandError } from '../wire/errors.ts';

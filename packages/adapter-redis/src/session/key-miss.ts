@@ -2,7 +2,7 @@ import { BinaryWriter, type ByteString, type Principal } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { tenantOf } from '@lockstep/tenants';
 import { MEMBER } from '../acl/user-table.ts';
-import { type CommandOrigin, encodeWords } from '../procedures/procedures.ts';
+import { type CommandOrigin, encodeWords } from '../procedures/encoding.ts';
 import { notifyKeyspaceEvents } from '../state/notification.ts';
 
 /** Readers do not wait for these notifications, so nothing else would bound them. */

@@ -1,7 +1,7 @@
 import { resolveCommand } from '../commands/command-table.ts';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import type { AwaitedLocks } from '../local/locks/awaited.ts';
-import { commandWords } from '../procedures/procedures.ts';
+import { commandWords } from '../procedures/encoding.ts';
 import { hasFlag } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';

@@ -1,7 +1,7 @@
 import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
 import type { ServerContext } from '../local/client-session.ts';
 import { excerpts } from '../local/command-log.ts';
-import { commandWords } from '../procedures/procedures.ts';
+import { commandWords } from '../procedures/encoding.ts';
 import { hasFlag } from '../state/command.ts';
 import type { Sent, Slot } from './slot.ts';
 

@@ -54,8 +54,8 @@ export const ADAPTERS: readonly Mutant[] = [
     killedBy: ['LeaseNeverEarly'],
     edits: [
       {
-        file: 'packages/adapter-zookeeper/src/session/session.ts',
-        find: 'renewals.hasLapsed(this, arrivedMs)',
+        file: 'packages/adapter-zookeeper/src/session/dispatcher.ts',
+        find: 'renewals.hasLapsed(session, arrivedMs)',
         replace: 'false',
       },
       {

@@ -30,7 +30,7 @@ const LASTING: readonly Mutant[] = [
   ]),
   mutant('repair-loop', 'repairs follow each other without a pause', [
     'archiver',
-    'this.#repairAgeMs < this.#repaired.pauseMs',
+    'this.#repairAgeMs < this.#writer.repaired.pauseMs',
     'false',
   ]),
 ].map((one) => ({ ...one, firstSeed: 20_500_000 }));
@@ -79,11 +79,11 @@ export const ARCHIVE: readonly Mutant[] = [
   ]),
   mutant('no-repair', 'damage causes no new snapshot', [
     'archiver',
-    '|| isBroken(this.#progress!)',
+    '|| isBroken(state.progress!)',
     '',
   ]),
   mutant('gap-unrecorded', 'a real gap gets no note', [
-    'archiver',
+    'archive-writer',
     "await putNote(run, timeline, { kind: 'gap', first: after + 1, number: last });",
     '',
   ]),
@@ -98,7 +98,7 @@ export const ARCHIVE: readonly Mutant[] = [
     '#shared(file: string): void { return;',
   ]),
   mutant('no-takeover', 'an uploader that hangs stays the uploader', [
-    'archiver',
+    'archive-state',
     '|| log.isStalled || listing.isStalled',
     '',
   ]),

@@ -1,0 +1,105 @@
+import { describe, expect, it } from 'vitest';
+import { Clients } from '../src/clients/clients.ts';
+import { forever, openMember, times } from './scheduled-member.ts';
+import { VirtualTime } from './virtual-time.ts';
+
+describe('the scheduler', () => {
+  it('never holds 500 clients with cheap requests, once it knows them', () => {
+    const { connect, runFor } = openMember();
+    const all = times(500, () => connect());
+    for (const { write } of all) forever((done) => write('lock', 0.01, done));
+    runFor(2000);
+    const heldMs = () => all.reduce((ms, { client }) => ms + client.heldMs, 0);
+    const before = heldMs();
+    runFor(200);
+    expect(heldMs()).toBe(before);
+  });
+
+  it('lets a lone client fill the window with cheap commands', () => {
+    const { connect, replica, time, runFor } = openMember();
+    const { write } = connect();
+    times(20_000, () => write('set', 0.02));
+    runFor(100);
+    const inFlight = times(6, () => {
+      time.step();
+      return replica.status().pendingCommands;
+    });
+    expect(Math.max(...inFlight)).toBeGreaterThan(200);
+  });
+
+  it('runs long work in slices, between which others are served', () => {
+    const { connect, worstOf, work, time } = openMember();
+    const results: number[] = [];
+    function* scan() {
+      for (let i = 0; i < 2000; i++) yield work(0.2);
+      return 2000;
+    }
+    const quiet = connect();
+    times(10, () => quiet.read(0.05));
+    times(20, () => connect().flow.slice(scan(), (count) => results.push(count)));
+    expect(worstOf((done) => quiet.read(0.05, done))).toBeLessThan(20);
+    time.settle();
+    expect(results).toEqual(times(20, () => 2000));
+  });
+
+  it('gives every waiting client its error while there is no leader, and still reads', () => {
+    const { connect, replica, time } = openMember();
+    replica.setContact(false);
+    const all = times(200, () => connect());
+    for (const { write } of all) write('lock', 0.05);
+    const reader = connect();
+    reader.read(0.05);
+    expect(reader.answers).toEqual(['read']);
+    times(2, () => {
+      time.settle();
+      replica.failPending('NO_LEADER');
+    });
+    expect(all.map(({ answers }) => answers)).toEqual(times(200, () => ['NO_LEADER']));
+  });
+
+  it('drops the work of a client that has gone, and forgets the client', () => {
+    const { connect, replica, time } = openMember();
+    const { write, answers, client } = connect();
+    const ended: unknown[] = [];
+    replica.clients.observeEnds((one) => ended.push(one));
+    times(1000, () => write('script', 7));
+    client.end();
+    time.settle();
+    expect(answers.length).toBeLessThan(10);
+    expect([ended, replica.clients.count]).toEqual([[client], 0]);
+  });
+
+  it('admits one costly command at a time while another member is behind', () => {
+    const { connect, replica, time, runFor } = openMember();
+    const { write } = connect();
+    times(1000, () => write('script', 3));
+    runFor(50);
+    const inFlight = () =>
+      Math.max(
+        ...times(6, () => {
+          time.step();
+          return replica.status().pendingCommands;
+        }),
+      );
+    expect(inFlight()).toBeGreaterThan(3);
+    replica.clients.slowDown(100);
+    runFor(30);
+    expect(inFlight()).toBe(1);
+    runFor(100);
+    expect(inFlight()).toBeGreaterThan(3);
+  });
+});
+
+it('sends deferred commands once a flow waits for their room', () => {
+  const time = new VirtualTime();
+  let hurried = 0;
+  const submitter = { member: 1, submit: () => 1, hurry: () => void hurried++ };
+  const clients = new Clients(submitter, { clock: time, scheduler: time });
+  const connection = { protocol: 'x', host: '10.0.0.1', describe: () => ({}), close() {} };
+  const flow = clients.connect(connection).newFlow();
+  for (let sent = 0; !flow.isHeld; sent++) {
+    expect([hurried, sent < 100]).toEqual([0, true]);
+    flow.write('join', 10, () => flow.submit(new Uint8Array(10), undefined, true));
+  }
+  expect(hurried).toBe(1);
+});
