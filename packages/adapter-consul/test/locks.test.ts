@@ -1,9 +1,9 @@
 import { encodeBind, encodeUnbind } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
-import { CONSUL_KEY_HOLDS, CONSUL_NAMED_HOLDS } from '../src/index.ts';
+import { CONSUL_KEY_HOLDS, CONSUL_NAMED_HOLDS, ConsulApi } from '../src/index.ts';
 import { encodeTxn, NEVER_OUTDATED } from '../src/procedures/txn.ts';
 import { operation } from '../src/state/operation.ts';
-import { apply, openPort } from './open-port.ts';
+import { apply, openPort, random, scheduler } from './open-port.ts';
 
 describe('a lock', () => {
   it('has the revision of its grant as its token, whatever happens to the key', async () => {
@@ -24,6 +24,34 @@ describe('a lock', () => {
     expect(await entry('l')).toMatchObject({ LockIndex: 1, Flags: 4, Value: 'eA==' });
     expect((await ask('GET kv/l')).token).toBeNaN();
   });
+
+  it.each([
+    [true, 500],
+    [false, 200],
+  ])(
+    'with a later acquire (%s), an abandoned release that had to wait gets %i',
+    async (isRetaken, status) => {
+      const { ask, entry, session, replica, clock } = await openPort();
+      const me = await session();
+      await ask(`PUT kv/l?acquire=${me}`);
+      const api = new ConsulApi({ replica, clock, random, scheduler, datacenter: 'dc1' });
+      const peer = { protocol: 'consul', host: '', describe: () => ({}), close() {} };
+      const flow = replica.clients.connect(peer).newFlow();
+      let start = () => {};
+      flow.read = (_kind, _bytes, task) => {
+        start = () => flow.run(task);
+      };
+      const release = { method: 'PUT', path: '/v1/kv/l', query: new Map([['release', me]]) };
+      const answer = new Promise((reply) =>
+        api.handle({ ...release, body: new Uint8Array(), isAbandoned: true, flow, reply } as never),
+      );
+      if (isRetaken) await ask(`PUT kv/l?acquire=${me}`);
+      start();
+      expect(await answer).toMatchObject({ status });
+      expect((await entry('l')).Session).toBe(isRetaken ? me : undefined);
+      api.queries.close();
+    },
+  );
 
   it.each([
     ['release', 200],

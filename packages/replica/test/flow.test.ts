@@ -69,6 +69,20 @@ describe('the scheduler', () => {
     expect([ended, replica.clients.count]).toEqual([[client], 0]);
   });
 
+  it.each([
+    [20, ['script']],
+    [300, []],
+  ])('after a wait of %i ms and a hang-up, starts %j', (waitedMs, expected) => {
+    const { connect, time, runFor } = openMember();
+    times(100, () => connect().write('script', 7));
+    const { write, answers, flow } = connect();
+    write('script', 7);
+    runFor(waitedMs);
+    flow.linger(() => flow.close());
+    time.settle();
+    expect(answers).toEqual(expected);
+  });
+
   it('admits one costly command at a time while another member is behind', () => {
     const { connect, replica, time, runFor } = openMember();
     const { write } = connect();

@@ -114,6 +114,7 @@ export class ConsulApi {
 
   handle(call: Call): void {
     const { path } = call;
+    call.revision = this.#context.replica.state.revision;
     const route = ROUTES.find((one) =>
       one.path.endsWith('/') ? path.startsWith(one.path) : path === one.path,
     );

@@ -92,6 +92,7 @@ export class HttpCall implements Call {
   heldBytes = 0;
   begun = NOT_TIMED;
   principal: Principal | undefined = undefined;
+  revision: Call['revision'] = undefined;
   isReceived = false;
   isRefused = false;
   isAnswered = false;

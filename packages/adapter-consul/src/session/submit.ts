@@ -115,10 +115,13 @@ export function submitTxn(
     operations: operations.length,
     arrival,
     encode(principal) {
-      const { revision, time, appliedTerm: term, featureLevel } = context.replica.state;
+      const { state } = context.replica;
+      const { time, appliedTerm: term, featureLevel } = state;
+      // A client that left while its call waited here may have acquired the key again.
+      const revision = (call.isAbandoned && call.revision) || state.revision;
       const isTimed = featureLevel < SINCE.overtaking;
       const seen = { revision, time: isTimed ? time : Number.POSITIVE_INFINITY, term };
-      return encodeTxn({ seen, operations, insists }, principal);
+      return encodeTxn({ seen, operations, insists: insists && !call.isAbandoned }, principal);
     },
     applied(result) {
       if (result !== 'outdated') call.reply(answer(result));

@@ -1,4 +1,4 @@
-import type { LeaseHandle, Principal } from '@lockstep/model';
+import type { LeaseHandle, Principal, Revision } from '@lockstep/model';
 import type { Caller, Flow } from '@lockstep/replica';
 import { jsonArray } from './json.ts';
 
@@ -18,6 +18,8 @@ export interface Call {
   readonly query: Query;
   readonly body: Uint8Array;
   readonly arrival?: Caller['arrival'];
+  /** The member's revision when the call arrived. The API sets it. */
+  revision?: Revision | undefined;
   readonly isAbandoned: boolean;
   /** Called if the client closes its connection before the reply. */
   onAbandoned: (() => void) | undefined;
