@@ -33,6 +33,9 @@ export class ConsulRequest implements ConsulCall {
   onAbandoned: (() => void) | undefined;
   flow: Flow | undefined;
   arrival: ConsulCall['arrival'];
+  /** If this is set before the request reaches its member, it never does. */
+  isLost = false;
+  onArrival: (() => void) | undefined;
   readonly #world: World;
   readonly #toServer: Pipe;
   readonly #toClient: Pipe;
@@ -56,6 +59,8 @@ export class ConsulRequest implements ConsulCall {
     this.#toServer = new Pipe(world, stream, life, meanUs);
     this.#toClient = new Pipe(world, stream, undefined, meanUs);
     this.#toServer.send(() => {
+      if (this.isLost) return;
+      this.onArrival?.();
       this.flow = clients.connect(CONNECTION).newFlow();
       this.arrival = this.flow.client.input.before(0);
       api.handle(this);

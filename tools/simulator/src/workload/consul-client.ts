@@ -1,4 +1,4 @@
-import type { ConsulAnswer } from '../adapters/consul-request.ts';
+import type { ConsulAnswer, ConsulRequest } from '../adapters/consul-request.ts';
 import type { ShownEntry } from '../invariants/consul-keys.ts';
 import { ProtocolClient } from './protocol-client.ts';
 
@@ -13,7 +13,7 @@ export abstract class ConsulClient extends ProtocolClient {
     line: string,
     body: string,
     answered: (answer: ConsulAnswer | undefined) => void,
-  ): void {
+  ): ConsulRequest | undefined {
     const { members, stream, world } = this.context;
     let isOpen = true;
     const request = members.pick(stream, false)?.askConsul(line, body, (answer) => {
@@ -31,6 +31,7 @@ export abstract class ConsulClient extends ProtocolClient {
       request?.abandon();
       answered(undefined);
     });
+    return request;
   }
 
   /** A scope with a final slash is read recursively. */

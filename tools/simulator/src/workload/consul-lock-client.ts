@@ -1,4 +1,5 @@
 import { CONSUL_SESSION_LEASE } from '@lockstep/adapter-consul';
+import type { ConsulRequest } from '../adapters/consul-request.ts';
 import { CONSUL_LOCK_KEYS } from '../invariants/consul-locks.ts';
 import { ConsulClient } from './consul-client.ts';
 
@@ -14,6 +15,8 @@ interface Session {
 /** Locks like Go's `Lock`, or by polling. It also abandons and repeats requests, and vanishes. */
 export class ConsulLockClient extends ConsulClient {
   #session: Session | undefined;
+  /** The releases that no later acquire has followed to a member yet. */
+  readonly #releases: (ConsulRequest | undefined)[] = [];
 
   protected act(): void {
     const { stream, world } = this.context;
@@ -88,7 +91,7 @@ export class ConsulLockClient extends ConsulClient {
 
   #acquire(session: Session): void {
     const { id, key } = session;
-    this.ask(`PUT kv/${key}?acquire=${id}`, id, (answer) => {
+    const request = this.ask(`PUT kv/${key}?acquire=${id}`, id, (answer) => {
       if (answer?.status === 500) this.#session = undefined;
       else if (answer?.text === 'true') {
         this.context.oracle.consul!.locks.acquired(key, id, answer.token);
@@ -97,6 +100,11 @@ export class ConsulLockClient extends ConsulClient {
       }
       this.done(40);
     });
+    if (request === undefined) return;
+    // No member can tell a release that the network has reordered from a new one.
+    request.onArrival = () => {
+      for (const release of this.#releases.splice(0)) if (release) release.isLost = true;
+    };
   }
 
   /** Sometimes sends a release to several members, and reacquires while the copies are delayed. */
@@ -108,8 +116,9 @@ export class ConsulLockClient extends ConsulClient {
     const copies = Array.from({ length: stream.pick([0, 4]) }, () =>
       members.pick(stream, false)?.askConsul(line, '', () => {}),
     );
-    this.ask(line, '', (answer) => {
+    const request = this.ask(line, '', (answer) => {
       for (const copy of copies) copy?.abandon();
+      this.#releases.push(request, ...copies);
       if (answer !== undefined && copies.length === 0) this.done(40);
       else {
         session.keepsUntilUs = world.nowUs + stream.exponential(300_000);
