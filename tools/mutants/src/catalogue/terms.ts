@@ -58,7 +58,15 @@ const DEFECTS: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'replaced-entries-committed',
+    title: 'a heartbeat commits entries that the leader had replaced and damage has brought back',
+    firstSeed: 50_000_000,
+    edits: [
+      { file: 'packages/raft/src/follower.ts', find: 'matchesLeader(core, index) &&', replace: '' },
+    ],
+  },
 ];
 
 /** The rules of docs/decisions/0008-votes-of-damaged-members.md. */
-export const TERMS: readonly Mutant[] = DEFECTS.map((one) => ({ ...one, firstSeed: 8_000_000 }));
+export const TERMS: readonly Mutant[] = DEFECTS.map((one) => ({ firstSeed: 8_000_000, ...one }));

@@ -1,6 +1,6 @@
 import type { Medium } from './atlas.ts';
 import { leaderOf } from './leader.ts';
-import { lostFiles, lostTerm } from './lost-term.ts';
+import { lostFiles, lostTerm, lostTruncation } from './lost-term.ts';
 import type { Battlefield, Strike } from './nemesis.ts';
 import { isolate } from './network-faults.ts';
 import { olderCopy } from './older-copy.ts';
@@ -39,6 +39,9 @@ export function strikeDisk(field: Battlefield, strike: Strike): boolean {
       return true;
     case 'lost term':
       lostTerm(field, strike);
+      return true;
+    case 'lost truncation':
+      lostTruncation(field, strike);
       return true;
     case 'lost files':
       lostFiles(field, strike);

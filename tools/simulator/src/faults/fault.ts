@@ -52,6 +52,7 @@ const KINDS = {
   'leader in a minority': 2,
   'lost term': 2,
   'lost files': 1,
+  'lost truncation': 1,
 } as const;
 export type FaultKind = keyof typeof KINDS;
 

@@ -88,3 +88,39 @@ function depose(field: Battlefield, strike: Strike, victim: SimNode): void {
   // Mostly before the checkpoint has the new term.
   field.atProbe('became leader', () => field.later(5 + 300 * strike.fault.amount ** 3, losePower));
 }
+
+/**
+ * A leader is cut off with uncommitted entries, which the next leader then replaces. The member
+ * loses the record of that truncation, so it restarts with the replaced entries.
+ */
+export function lostTruncation(field: Battlefield, strike: Strike): void {
+  const { nodes, wires } = field;
+  const victim = nodes.find((node) => mayLoseLog(field, node));
+  if (victim === undefined) return;
+  leaderOf(nodes)?.replica?.transferLeadership(victim.id, () => {});
+  field.later(START_MS, () => {
+    if (leaderOf(nodes) !== victim) return;
+    const peers = nodes.filter((node) => node !== victim);
+    for (const { id } of peers) {
+      wires.clog(victim.id, id);
+      wires.reset(victim.id, id);
+    }
+    const heal = (): void => {
+      for (const { id } of peers.splice(0)) wires.unclog(victim.id, id);
+    };
+    field.later(CUT_MS, heal);
+    field.atProbe('became leader', () => {
+      // Before the new leader compacts its log: a snapshot would replace the truncation.
+      field.later(1, heal);
+      field.atProbe('log overwritten', (node) => {
+        const end = endOfLog(victim.disk);
+        if (node !== victim || end === undefined) return;
+        // Mostly after the acknowledgement, and before the checkpoint has the new entries.
+        field.later(3 + 60 * strike.fault.amount ** 2, () => {
+          if (!mayLoseLog(field, victim)) return;
+          wreck(field, strike, victim, () => garbleLog(victim.disk, end));
+        });
+      });
+    });
+  });
+}

@@ -38,7 +38,9 @@ const AT_PROBES: readonly FaultKind[] = [
 
 /** Kinds with a random stream of their own, so that they do not shift the rest of a script. */
 const SCENARIOS: readonly FaultKind[] = ['older copy', 'leader in a minority'];
-const LOSSES: readonly FaultKind[] = ['lost term', 'lost files'];
+const LOSSES: readonly FaultKind[] = ['lost term', 'lost files', 'lost truncation'];
+/** Lower seeds lose no truncations, so that their runs do not change. */
+const LOST_TRUNCATIONS_FROM = 50_000_000;
 
 /**
  * Draws the script before the run. Unless the kinds are given, each kind is omitted with
@@ -95,10 +97,12 @@ function drawScript(
  */
 function withLosses(world: World, { faultsMs, members }: Settings, faults: Fault[]): Fault[] {
   const stream = world.stream('losses');
-  if (members < 3 || !stream.chance(0.25)) return faults;
+  const losesTruncations = world.seed >= LOST_TRUNCATIONS_FROM && world.seed % 12 === 2;
+  if (members < 3 || !(losesTruncations || stream.chance(0.25))) return faults;
   const kept = stream.shuffled(faults).slice(0, stream.pick([0, 2, 8]));
   for (let atMs = 1200, id = faults.length + 1; atMs < faultsMs; id++) {
-    const kind = stream.chance(0.8) ? 'lost term' : 'lost files';
+    const other = stream.chance(0.8) ? 'lost term' : 'lost files';
+    const kind = losesTruncations ? 'lost truncation' : other;
     const who = { aim: 'member', node: 1, other: 1 } as const;
     kept.push({
       id,
