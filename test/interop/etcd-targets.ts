@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { FEATURE_LEVEL } from '../../packages/state-machine/src/store/feature-level.ts';
+import { FEATURE_LEVEL } from '../../packages/model/src/features.ts';
 import { Cluster } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
 import { spawnTied } from '../support/processes.ts';

@@ -42,12 +42,17 @@ export interface Contender {
   release(): Promise<unknown>;
 }
 
-async function opened(start, options): Promise<number> {
+async function opened(
+  start,
+  options,
+  keep = (_server: object): unknown => undefined,
+): Promise<number> {
   const server: { port?: number; address: string; close(done: () => void): void } =
     await new Promise((resolve, reject) =>
       start(options, (error, open) => (open ? resolve(open) : reject(error))),
     );
   onTestFinished(() => new Promise<void>((closed) => server.close(closed)));
+  keep(server);
   return server.port ?? Number(server.address.split(':').at(-1));
 }
 
@@ -82,10 +87,12 @@ export async function bridgedMember(level: number, key = 'job', create = createS
 
   const ports = { clock, scheduler, random };
   const given = { replica, ...ports, ports, datacenter: 'dc1', address: '127.0.0.1:0' };
-  const redisPort = await opened(startRedisServer, given);
+  const servers = new Map<string, object>();
+  const redisPort = await opened(startRedisServer, given, (one) => servers.set('redis', one));
   const zookeeperPort = await opened(startZookeeperServer, { ...given, sessionTimeoutMaxMs: LONG });
-  const consulPort = await opened(openConsul, given);
-  const etcd = kept(new Etcd(await opened(startEtcdServer, given)));
+  const consulPort = await opened(openConsul, given, (one) => servers.set('consul', one));
+  const etcdPort = await opened(startEtcdServer, given);
+  const etcd = kept(new Etcd(etcdPort));
   const connect = async (): Promise<Redis> => kept(await Redis.open(redisPort));
   const connection = await connect();
 
@@ -166,7 +173,8 @@ export async function bridgedMember(level: number, key = 'job', create = createS
     replica,
     clock,
     etcd,
-    ports: { zookeeper: zookeeperPort, redis: redisPort, consul: consulPort },
+    servers,
+    ports: { etcd: etcdPort, zookeeper: zookeeperPort, redis: redisPort, consul: consulPort },
     state,
     apply,
     add,

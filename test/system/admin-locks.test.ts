@@ -341,6 +341,20 @@ describe('locks at the admin port', () => {
     expect(await metric('lockstep_lock_expiries_total', 'redis')).toBe(2);
   });
 
+  it('lists a client that polls at any member', async () => {
+    const clients = await Promise.all(cluster.members.map(({ ports }) => Redis.open(ports.redis)));
+    const attempt = (at: number, owner: string) => clients[at].call('SET', 'polled', owner, 'NX', 'EX', 3600);
+    await attempt(0, 'holder');
+    async function members(): Promise<string[]> {
+      await Promise.all(clients.map((_, at) => attempt(at, `poller-${at}`)));
+      const { unqueued = [] } = await get('lock', { protocol: 'redis', name: 'polled' });
+      return unqueued.map(({ client }) => client.member).sort();
+    }
+    await expect.poll(members).toEqual(cluster.members.map(({ name }) => name));
+    await clients[0].call('DEL', 'polled');
+    for (const client of clients) client.close();
+  });
+
   it('counts fenced writes', async () => {
     await redis.call('GUARD', 'free', 1, 'SET', 'x', 'y').catch(() => {});
     await redis.call('SET', 'fenced', 'new', 'IFTOKEN', 2);

@@ -32,7 +32,10 @@ export async function operatedMember(awaited: readonly string[] = [], more = {},
     metrics: new Metrics(replica),
     audit: cluster.audit,
   };
-  const served = [{ adapter: { name: 'redis' }, open: { awaitedLocks: () => awaited } }];
+  const served = [...member.servers].map(([name, open]) => ({
+    adapter: { name },
+    open: { ...open, awaitedLocks: () => (name === 'redis' ? awaited : []) },
+  }));
   const contents = adminContents(context, ADAPTERS, served);
   const where = { version: '0', host: '127.0.0.1', port: 0, ports: ADAPTER_PORTS };
   const admin = await new Promise((resolve, reject) =>

@@ -69,6 +69,7 @@ export function openConsul(
       port: listener.port,
       counts: () => ({ connections: front.connections, watches: api.queries.size }),
       awaitedLocks: () => api.queries.awaitedKeys(),
+      unqueuedWaiters: () => api.queries.waiters(),
       drain(drained) {
         front.isDraining = true;
         api.queries.drain();

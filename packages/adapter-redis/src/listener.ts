@@ -23,7 +23,7 @@ import {
   toByteString,
   utf8Bytes,
 } from '@lockstep/model';
-import type { ClientCounts, LockJournal, Replica, RequestMeter } from '@lockstep/replica';
+import type { ClientCounts, LockJournal, Replica, RequestMeter, UnqueuedWaiter } from '@lockstep/replica';
 import type { Forwarder } from './forward/forwarder.ts';
 import type { OwnPassword } from './local/client-session.ts';
 import { RedisServer } from './session/server.ts';
@@ -79,6 +79,7 @@ export interface RedisServerHandle {
   counts?(): ClientCounts;
   /** The locks for which clients poll or subscribe, by the inspector's keys. */
   awaitedLocks?(): Iterable<string>;
+  unqueuedWaiters?(): Iterable<UnqueuedWaiter>;
   /**
    * Stops accepting requests, and closes each connection after its last reply. Calls `done` when
    * all are closed, which a blocked client can delay forever.
@@ -170,6 +171,7 @@ function handleOf(listener: Listener, core: RedisServer): RedisServerHandle {
     address: listener.address,
     counts: () => core.counts(),
     awaitedLocks: () => core.awaitedLocks(),
+    unqueuedWaiters: () => core.unqueuedWaiters(),
     drain(done) {
       listener.close(done);
       core.drain();

@@ -29,3 +29,4 @@ export * from './status.ts';
 export { tenantFindingsRoute, tenantMetrics } from './tenants/monitoring.ts';
 export { type TenantRouteOptions, tenantRoutes } from './tenants/routes.ts';
 export type { TenantCaller } from './tenants/tenant-scope.ts';
+export { WaitMonitor } from './waits/wait-monitor.ts';

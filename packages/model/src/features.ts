@@ -86,6 +86,7 @@ export const FEATURES = {
   lockHistory: [6, "Members answer each other's questions about their lock history."],
   redisKeepAlive: [6, '`CONFIG SET` accepts `tcp-keepalive`.'],
   redisOwnedSwap: [6, '`SWAPDB` refuses a database that a tenant owns.'],
+  waiterCalls: [6, 'Members report the clients that wait for a lock outside its queue.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

@@ -2,6 +2,7 @@ import type { ByteString, Sliced } from '@lockstep/model';
 import type { Extension, Lease, LockRow, StateView } from '@lockstep/state-machine';
 import type { KeyStore, LeaseName } from './key-store.ts';
 import type { InspectLocks } from './locks/inspector.ts';
+import type { UnqueuedWaiter } from './locks/unqueued-waiters.ts';
 
 /** Serves one protocol from a replica. Each adapter package exports one such value. */
 export interface Adapter<Options> {
@@ -43,6 +44,8 @@ export interface OpenAdapter {
    * queue, such as by a subscription. Called once a second, and read up to a limit.
    */
   awaitedLocks?(): Iterable<ByteString>;
+  /** Those clients themselves, for listings and the search for deadlocks. */
+  unqueuedWaiters?(): Iterable<UnqueuedWaiter>;
   /** Accepts nothing new and answers the requests in flight; a blocked client can delay `done`. */
   drain(done: () => void): void;
   /** Closes every connection at once. */

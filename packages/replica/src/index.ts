@@ -26,6 +26,7 @@ export { keyBytes, keyText } from './locks/key-text.ts';
 export type * from './locks/lock-journal.ts';
 export * from './locks/lock-queues.ts';
 export { inspectedLocks, lockRowOf } from './locks/lock-rows.ts';
+export { RefusedAttempts, type UnqueuedWaiter } from './locks/unqueued-waiters.ts';
 export type { FollowedLog, LogFollower } from './log/log-follower.ts';
 export { auditMembership, memberName } from './membership/member-names.ts';
 export {

@@ -17,6 +17,7 @@ import {
   tenantMetrics,
   tenantRoutes,
   usageRoute,
+  WaitMonitor,
 } from '@lockstep/admin';
 
 import { RefusalLog } from '@lockstep/listener';
@@ -108,6 +109,11 @@ export function adminContents(
     served.find(({ adapter }) => adapter.name === protocol)?.open?.awaitedLocks?.(),
   );
   member.monitor.addCheck(() => longHolds.tick());
+  if (clients)
+    clients.ownWaiters = () =>
+      served.map(({ adapter, open }) => [adapter.name, open?.unqueuedWaiters?.()]);
+  const waits = clients && new WaitMonitor(monitor, clients.unqueued);
+  member.monitor.addCheck(() => waits?.tick() ?? []);
   return {
     locks: (clusterMs) => monitor.rows(clusterMs),
     tenantLocks: (clusterMs, tenant) => monitor.rows(clusterMs, tenant),
@@ -131,7 +137,7 @@ export function adminContents(
       }),
       tenantFindingsRoute(replica, ADAPTER_PORTS.clock),
       member.history,
-      ...lockRoutes(monitor),
+      ...lockRoutes(monitor, waits),
       new LockStream({ monitor, cluster: member.monitor }),
       ...adapters.flatMap((one) => one.routes?.(member) ?? []),
     ],

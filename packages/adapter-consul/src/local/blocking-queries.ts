@@ -5,14 +5,17 @@ import {
   clientsOf,
   type Flow,
   hasJoined,
+  RefusedAttempts,
   type Replica,
   readIndex,
+  type UnqueuedWaiter,
 } from '@lockstep/replica';
 import type { AnyKeyspace, AppliedTransaction, StateView, TenantId } from '@lockstep/state-machine';
 import { undoneUntil } from '@lockstep/state-machine/internal';
 import { gateOf, tenantOf } from '@lockstep/tenants';
 import type { Indexes } from '../state/indexes.ts';
 import { ENTRIES } from '../state/keyspaces.ts';
+import { holdOf } from '../state/locks/recognize.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
 import { failureReply } from '../wire/errors.ts';
 import type { ReadOptions } from '../wire/read-options.ts';
@@ -22,6 +25,7 @@ import { type Listing, PrefixScans, type ScanRequest } from './prefix-scans.ts';
 import { type Watch, WatchIndexes } from './watch-index.ts';
 
 export const QUERIES_MAX = 50_000;
+const WATCHERS_LISTED_MAX = 2000;
 const QUORUM_CHECK_MS = 1000;
 const UNREPEATABLE_WAIT_MS = 100;
 /** Spreads the timeouts of clients that began together. */
@@ -68,10 +72,15 @@ interface Waiting extends Watch {
   readonly tenant: TenantId | undefined;
 }
 
+/** The holder of a Go lock watches it too, but with consistent reads. */
+const mayAwaitLock = ({ read, options }: Waiting): boolean =>
+  read.keyspace === ENTRIES && !read.isPrefix && options.consistency !== 'consistent';
+
 const NO_LISTINGS: readonly Listing[] = [];
 
 /** Answers reads, at once or when their result has changed. */
 export class BlockingQueries {
+  readonly attempts = new RefusedAttempts();
   readonly contact: LeaderContact;
   readonly oldDeletions: OldDeletions;
   readonly #replica: Replica;
@@ -115,12 +124,32 @@ export class BlockingQueries {
     return this.#open.size;
   }
 
-  /** The keys for which a client waits. The holder of a Go lock watches with consistent reads. */
+  /** The keys for which a client waits. */
   *awaitedKeys(): Iterable<ByteString> {
-    for (const { read, options } of this.#open) {
-      const isKey = read.keyspace === ENTRIES && !read.isPrefix;
-      if (isKey && options.consistency !== 'consistent') yield read.key;
+    for (const query of this.#open) if (mayAwaitLock(query)) yield query.read.key;
+  }
+
+  /** A query alone does not show whether its client wants the lock. A refused `acquire` does. */
+  *waiters(): Iterable<UnqueuedWaiter> {
+    const { state } = this.#replica;
+    const idOf = ({ client, key }: UnqueuedWaiter): string => `${client.id} ${key}`;
+    const watchers = new Map<string, UnqueuedWaiter>();
+    for (const query of this.#open) {
+      const { key } = query.read;
+      if (!mayAwaitLock(query) || holdOf(state, key) === undefined) continue;
+      const watcher = { key, client: this.flowOf(query.call).client, owner: '', uncertain: true };
+      if (watchers.set(idOf(watcher), watcher).size === WATCHERS_LISTED_MAX) break;
     }
+    const refused = [
+      ...this.attempts.waiters(
+        this.#ports.clock.monotonicMs(),
+        (key) => holdOf(state, key)?.token,
+        (one) => watchers.has(idOf(one)),
+      ),
+    ];
+    for (const one of refused) watchers.delete(idOf(one));
+    yield* refused;
+    yield* watchers.values();
   }
 
   flowOf(call: Call): Flow {

@@ -1,7 +1,8 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
+import { identifierOf } from '../local/locks/identifier.ts';
 import { deletedAt, keyIndexes, ownIndexes } from '../state/indexes.ts';
-import { ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import { ENTRIES, KEY_BYTES_MAX, leaseOfSession } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { type Operation, operation } from '../state/operation.ts';
 import { CONSUL_NAMES } from '../state/tenant-names.ts';
@@ -121,6 +122,24 @@ export const sessionFault = (session: ByteString): string =>
     ? 'missing session'
     : (malformedId(session) ?? `invalid session ${quoted(session)}`);
 
+function noteRefusedAttempt(
+  context: Context,
+  call: Call,
+  { key, session, value }: Operation,
+): void {
+  const { replica, queries, ports } = context;
+  const hold = holdOf(replica.state, key);
+  if (hold === undefined) return;
+  const waiter = {
+    key,
+    client: queries.flowOf(call).client,
+    owner: session,
+    identifier: identifierOf(replica.state, key, session, value),
+    leaseHandle: leaseOfSession(replica.state, session),
+  };
+  queries.attempts.add(waiter, hold.token, ports.clock.monotonicMs());
+}
+
 function write(context: Context, call: Call, one: Operation): void {
   submitTxn(context, call, [one], ({ failures }: Evaluation): Reply => {
     switch (failures[0]?.fault) {
@@ -136,6 +155,7 @@ function write(context: Context, call: Call, one: Operation): void {
       case 'evades-bridge':
         return EVADES_BRIDGE;
       default:
+        if (one.verb === 'lock') noteRefusedAttempt(context, call, one);
         return FALSE;
     }
   });

@@ -26,11 +26,11 @@ import { type Authentication, recordDeniedLogin } from './authentication.ts';
 import { kindOf, kindOfTransaction } from './command-kind.ts';
 import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
-import { noteRefusedAttempt } from './lookups.ts';
 import type { Preconditions } from './preconditions.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { ReadQueue, type ReadQueueOwner } from './read-queue.ts';
 import type { ReadTracking } from './read-tracking.ts';
+import { noteRefusedAttempt } from './refused-attempts.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 import type { RedisServer } from './server.ts';
 import type { Session } from './session.ts';
@@ -434,7 +434,8 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
       return;
     }
     const reply = outcome.result as Reply;
-    if (reply === null || reply === 0) noteRefusedAttempt(this.#core.awaited, slot, reply);
+    if (outcome.revision === 0 && (reply === null || typeof reply === 'number'))
+      noteRefusedAttempt(this.#core.awaited, session, slot, reply);
     slot.hasWaited = isQueued(reply);
     if (isQueued(reply)) this.#core.waits.add(slot, session);
     else if (

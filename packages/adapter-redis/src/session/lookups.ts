@@ -1,6 +1,5 @@
 import { resolveCommand } from '../commands/command-table.ts';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
-import type { AwaitedLocks } from '../local/locks/awaited.ts';
 import { commandWords } from '../procedures/encoding.ts';
 import { hasFlag } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
@@ -40,12 +39,4 @@ export function countLookups(
 function count({ statistics }: ServerContext, isFound: boolean): void {
   if (isFound) statistics.hits++;
   else statistics.misses++;
-}
-
-/** SET NX and SETNX answer null and 0 if the key is taken. Their clients then poll. */
-export function noteRefusedAttempt(awaited: AwaitedLocks, slot: LoggedSlot, reply: null | 0): void {
-  if (slot.spec.name !== (reply === null ? 'set' : 'setnx') || !awaited.hasRoom) return;
-  const [name, key, , ...options] = commandWords(slot.command!);
-  if (/^guard$/i.test(name!)) return;
-  if (reply === 0 || options.some((word) => /^nx$/i.test(word))) awaited.refused(slot.db, key!);
 }

@@ -21,6 +21,7 @@ import {
   type LockJournal,
   type Replica,
   type RequestMeter,
+  type UnqueuedWaiter,
 } from '@lockstep/replica';
 import type { AppliedTransaction, StateEvent } from '@lockstep/state-machine';
 import { gateOf, tenantsOf } from '@lockstep/tenants';
@@ -210,6 +211,11 @@ export class RedisServer implements EventSink {
 
   counts(): ClientCounts {
     return { connections: this.#sessions.size, watches: this.#pubsub.subscriptionsHere };
+  }
+
+  unqueuedWaiters(): Iterable<UnqueuedWaiter> {
+    const { replica, clock } = this.context;
+    return this.awaited.waiters(this.#pubsub, replica.state, clock.monotonicMs());
   }
 
   awaitedLocks(): Iterable<ByteString> {

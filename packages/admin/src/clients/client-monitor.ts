@@ -5,6 +5,7 @@ import type { Alarm, ClientList } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { scrapedNumbers } from '../scraped.ts';
 import { createSlicer, settled } from '../slicer.ts';
+import { declareUnqueued, type FindUnqueued, type OwnWaiters } from '../waits/unqueued.ts';
 import { Activity } from './activity.ts';
 import { Authors } from './authors.ts';
 import { HeldAlarm } from './held-alarm.ts';
@@ -26,6 +27,9 @@ const SWEEP_TICKS = 10;
 export class ClientMonitor {
   readonly calls: MemberCalls;
   readonly closeClients: (question: CloseQuestion) => Promise<Answers<number>>;
+  readonly unqueued: FindUnqueued;
+  /** Empty on a member without an admin port. */
+  ownWaiters: OwnWaiters = () => [];
   readonly #find: (wanted: readonly Wanted[]) => Promise<Answers<Found[]>>;
   readonly #list: (question: ListQuestion) => Promise<Answers<OwnList>>;
   readonly #replica: Replica;
@@ -62,6 +66,7 @@ export class ClientMonitor {
       this.#authors.ended(client);
     });
     this.calls = new MemberCalls(replica, clock);
+    this.unqueued = declareUnqueued(replica, this.calls, () => this.ownWaiters());
     // Each kind has a slicer of its own, so that a long listing delays no other kind.
     const declare = <Q, A>(kind: string, answer: (question: Q) => Sliced<A>) => {
       const slicer = createSlicer();

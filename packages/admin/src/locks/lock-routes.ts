@@ -1,6 +1,6 @@
 import { mapSliced, type Sliced } from '@lockstep/model';
 import { caughtUp } from '@lockstep/replica';
-import type { Lock, LockDetail, LockList } from '../api.ts';
+import type { HolderOrWaiter, Lock, LockDetail, LockList } from '../api.ts';
 import { missingOf, wantedOf, withClients } from '../clients/identify.ts';
 import { lockEvents } from '../history/lock-events.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
@@ -8,13 +8,14 @@ import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
 import { ownClients } from '../tenants/tenant-scope.ts';
+import type { WaitMonitor } from '../waits/wait-monitor.ts';
 import { withHolderClients } from './holder-clients.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf, type LockFilter, requireSource } from './lock-query.ts';
 import { holderOrWaiterOf, WAITERS_SHOWN } from './lock-source.ts';
 import { unlock } from './unlock.ts';
 
-export function lockRoutes(monitor: LockMonitor): ApiRoute[] {
+export function lockRoutes(monitor: LockMonitor, waits?: WaitMonitor): ApiRoute[] {
   const listings = new OneAtATime();
   const list = async (call: ApiCall): Promise<undefined> => {
     const filter = filterOf(call);
@@ -38,7 +39,12 @@ export function lockRoutes(monitor: LockMonitor): ApiRoute[] {
   };
   return [
     { method: 'GET', path: '/api/locks', tenants: true, answer: list },
-    { method: 'GET', path: '/api/lock', tenants: true, answer: (call) => detail(monitor, call) },
+    {
+      method: 'GET',
+      path: '/api/lock',
+      tenants: true,
+      answer: (call) => detail(monitor, waits, call),
+    },
     { method: 'POST', path: '/api/unlock', tenants: true, answer: (call) => unlock(monitor, call) },
   ];
 }
@@ -57,7 +63,11 @@ function* listOf(
   return { revision, locks };
 }
 
-async function detail(monitor: LockMonitor, { query, tenant }: ApiCall): Promise<LockDetail> {
+async function detail(
+  monitor: LockMonitor,
+  waits: WaitMonitor | undefined,
+  { query, tenant }: ApiCall,
+): Promise<LockDetail> {
   const source = requireSource(monitor, query.get('protocol'));
   const name = query.get('name');
   if (name === null) throw new ApiError(400, 'name is missing', 'add &name=NAME to the URL');
@@ -72,16 +82,31 @@ async function detail(monitor: LockMonitor, { query, tenant }: ApiCall): Promise
   const parties = [...holders, ...queue];
   const { waiters = 0, blockedBy } = source.lock(key, clusterMs, true) ?? {};
   const history = await lockEvents(monitor, source, key, tenant);
-  const found = ownClients(
-    tenant,
-    await monitor.identify(parties.map((one) => wantedOf(source.protocol, key, one))),
-  );
+  const [identified, outside = []] = await Promise.all([
+    monitor.identify(parties.map((one) => wantedOf(source.protocol, key, one))),
+    holders.length > 0 ? waits?.unqueued({ protocol: source.protocol, key }) : undefined,
+  ]);
+  const found = ownClients(tenant, identified);
+  const unqueued = outside
+    .filter(({ client }) => tenant === undefined || client.tenant === tenant.rights().name)
+    .filter(({ party }) => !queue.some(({ owner }) => owner === party.owner))
+    .map(({ party, client }) => ({ ...holderOrWaiterOf(party), client }));
+  function withWaits(holder: HolderOrWaiter, at: number): HolderOrWaiter {
+    const waitsFor = (waits?.awaitedBy(source.protocol, holders[at]!, identified.clients[at]) ?? [])
+      .filter(
+        (one) =>
+          (one.source !== source || one.key !== key) && monitor.shows(tenant, one.source, one.key),
+      )
+      .map((one) => ({ protocol: one.source.protocol, name: one.source.nameOf(one.key) }));
+    return waitsFor.length === 0 ? holder : { ...holder, waitsFor };
+  }
   const named = withClients(parties.map(holderOrWaiterOf), found);
   return {
     ...lock,
-    holders: named.slice(0, holders.length),
+    holders: named.slice(0, holders.length).map(withWaits),
     queue: named.slice(holders.length),
     waiters,
+    ...(unqueued.length > 0 && { unqueued }),
     ...(blockedBy && { blockedBy }),
     history,
     ...missingOf(found),

@@ -6,7 +6,7 @@ import { defaultPlaces, type Places, type Server } from './server.ts';
 import type { Tap } from './tap.ts';
 
 /** What takes longer hangs. A busy machine needs far less, and no lease ends this early. */
-const PATIENCE_MS = Number(process.env.LOCKSTEP_MATRIX_PATIENCE_MS ?? 90_000);
+export const PATIENCE_MS = Number(process.env.LOCKSTEP_MATRIX_PATIENCE_MS ?? 90_000);
 /** A waiter is watched for longer than a turn lasts. */
 const OVERLAP_MS = 1200;
 const TAKE_OVER_MS = 1000;
@@ -20,7 +20,7 @@ export interface CellResult {
   readonly takeOverMs: number | undefined;
 }
 
-function orFail<T>(promise: Promise<T>, fault: string): Promise<T> {
+export function orFail<T>(promise: Promise<T>, fault: string): Promise<T> {
   let timer: NodeJS.Timeout;
   return new Promise<T>((resolve, reject) => {
     timer = setTimeout(() => reject(new Error(`${fault} (hangs)`)), PATIENCE_MS);

@@ -12,6 +12,7 @@ import { testsWithFile } from '../../consul/servers.ts';
 import { here } from '../programs.ts';
 import { Cell, type CellResult } from './cell.ts';
 import { OPPONENTS, type Opponent, type Stage } from './contender.ts';
+import { checkListing } from './listing.ts';
 import { ROWS, type Row } from './rows.ts';
 import { defaultPlaces, Server } from './server.ts';
 import { outcomesIn, titleOf, withTable } from './table.ts';
@@ -99,6 +100,15 @@ describe.concurrent('the lock matrix', () => {
         if (IS_WRITING) outcomes.set(title, outcome);
         expect(outcome, errors[0]).toBe(outcomes.get(title));
       },
+    );
+  }
+});
+
+describe.concurrent('the listing without a bridge', () => {
+  for (const row of ROWS) {
+    it.runIf(!SERVER && (isLong || !row.runner.isLong) && testsWithFile(row.runner.file))(
+      titleOf(row),
+      () => checkListing(server, row, row.runner.open(stage, row.recipe), tap.newLockName()),
     );
   }
 });

@@ -109,13 +109,29 @@ export class Server {
     const places = PROTOCOLS.flatMap((protocol) =>
       [...new Set([own[protocol], opponents[protocol]])].map((key) => placeOf(protocol, key)),
     );
-    const response = await fetch(`http://127.0.0.1:${this.#member.ports.admin}/api/bridges`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ action: 'add', name, places }),
-    });
-    const text = await response.text();
-    if (!response.ok) throw new Error(`bridge add: ${text}`);
+    await this.admin('bridges', { action: 'add', name, places });
+  }
+
+  /** Calls a route under `/api`, with POST if there is a body. */
+  async admin<T>(path: string, sent?: object): Promise<T> {
+    const headers = { 'content-type': 'application/json' };
+    const init = sent && { method: 'POST', headers, body: JSON.stringify(sent) };
+    const response = await fetch(`http://127.0.0.1:${this.#member.ports.admin}/api/${path}`, init);
+    if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
+    return (await response.json()) as T;
+  }
+
+  /** Writes unrelated data beside a lock, and also below it. */
+  async putNear(protocol: Protocol, name: string, isAlsoBelow: boolean): Promise<void> {
+    const { etcd, zookeeper, redis } = this.#clients;
+    const stem = name.replace(/\/\.lock$/, '');
+    for (const key of [`${stem}-settings`, ...(isAlsoBelow ? [`${stem}/settings`] : [])]) {
+      if (protocol === 'etcd')
+        await etcd.put(key, 'data', HOUR_MS, await etcd.grant(3600, HOUR_MS));
+      else if (protocol === 'ZooKeeper') await zookeeper.call(Op.create, body.create(key, 'data'));
+      else if (protocol === 'Redis') await redis.call('SET', key, 'data', 'PX', HOUR_MS);
+      else await this.#put(`kv/${key}`);
+    }
   }
 
   /** The lock's row of `lockstep locks`, read after this call. All callers share one request. */

@@ -6,7 +6,7 @@ import type { Collection, RedisRecord } from '../value.ts';
 export const FORCED_RELEASE = ProcedureFamily.Redis + 6;
 
 /** Redisson's hash field for a holder: client id, thread id, and `:write` in a write lock. */
-const REDISSON_HOLDER = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}:-?\d+(:write)?$/;
+export const REDISSON_HOLDER = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}:-?\d+(:write)?$/;
 const NOBODY: readonly ByteString[] = [];
 
 /** The holders of a Redisson lock; none for any other hash. */
