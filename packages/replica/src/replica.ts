@@ -342,12 +342,7 @@ class Member implements MemberReplica {
   }
 
   close(done: () => void): void {
-    const parts = this.#parts;
     this.#closing = true;
-    if (parts.stopped) {
-      this.#later(done);
-      return;
-    }
     this.handOver(() => this.#stop(done));
   }
 

@@ -1,5 +1,6 @@
-import { firstAfter, type LockHistory } from './grants.ts';
+import type { LockHistory } from './grants.ts';
 import type { GuardedWrite } from './operation.ts';
+import { firstAbove } from './sorted.ts';
 import type { Violation } from './verdict.ts';
 
 /** A `held` write must be accepted while its token holds the lock, and refused afterwards. */
@@ -8,7 +9,7 @@ export function checkGuard(
   { grants, earliest }: LockHistory,
 ): Violation | undefined {
   if (write.guard !== 'held') return undefined;
-  const next = firstAfter(grants, write.token);
+  const next = firstAbove(grants, 'token', write.token);
   const mine = grants[next - 1]?.token === write.token ? grants[next - 1] : undefined;
   if (!write.result) {
     if (mine === undefined || mine.acquire.return > write.call) return undefined;

@@ -98,14 +98,3 @@ function historyOf(unsorted: readonly Grant[]): LockHistory {
   }
   return { grants, earliest };
 }
-
-/** Index of the first grant whose token is greater. */
-export function firstAfter(grants: readonly Grant[], token: number): number {
-  let [low, high] = [0, grants.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((grants[middle]?.token ?? 0) <= token) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}

@@ -1,4 +1,5 @@
 import type { Operation, Value } from './operation.ts';
+import { firstAbove } from './sorted.ts';
 
 /** The value that one operation gave an object at a revision. */
 export interface Mutation {
@@ -85,13 +86,7 @@ export class Timeline {
   /** The newest known mutation at or before the revision. */
   last(revision: number): Mutation | undefined {
     const sorted = this.sorted();
-    let [low, high] = [0, sorted.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((sorted[middle]?.revision ?? 0) <= revision) low = middle + 1;
-      else high = middle;
-    }
-    return sorted[low - 1];
+    return sorted[firstAbove(sorted, 'revision', revision) - 1];
   }
 
   sorted(): readonly Mutation[] {

@@ -1,4 +1,5 @@
 import type { Operation, Watch, WatchEvent } from './operation.ts';
+import { firstAbove } from './sorted.ts';
 import { effectOf } from './timeline.ts';
 import type { Verdict, Violation } from './verdict.ts';
 
@@ -159,16 +160,6 @@ function between<T extends { readonly revision: number }>(
   first: number,
   last: number,
 ): readonly T[] {
-  const start = lowerBound(sorted, first);
-  return sorted.slice(start, lowerBound(sorted, last + 1));
-}
-
-function lowerBound(sorted: readonly { readonly revision: number }[], revision: number): number {
-  let [low, high] = [0, sorted.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle]?.revision ?? 0) < revision) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  const start = firstAbove(sorted, 'revision', first - 1);
+  return sorted.slice(start, firstAbove(sorted, 'revision', last));
 }

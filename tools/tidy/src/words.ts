@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Finding } from './finding.ts';
 import { KEPT_NAMES, type KeptNames } from './kept-names.ts';
-import { listSources } from './sources.ts';
+import { listSources, PRODUCT } from './sources.ts';
 
 /** Words that the docs do not use, each with the one that they do. */
 const RETIRED: readonly (readonly [word: RegExp, instead: string])[] = [
@@ -19,7 +19,6 @@ const RETIRED: readonly (readonly [word: RegExp, instead: string])[] = [
   [/^(standings?|sentry|sentries|spots?)$/, 'a word that says what it is'],
 ];
 
-const SOURCE = /^(apps|packages)\/[\w-]+\/src\//;
 /** Aliases of released names. */
 const EXEMPT = /\/src\/deprecated\.ts$/;
 const WORD = /[A-Z]+(?![a-z])|[A-Z]?[a-z]+/g;
@@ -33,7 +32,7 @@ export function checkWords(
   kept: KeptNames = KEPT_NAMES,
   used = new Set<string>(),
 ): Finding[] {
-  if (!SOURCE.test(path) || EXEMPT.test(path)) return [];
+  if (!PRODUCT.test(path) || EXEMPT.test(path)) return [];
   const allowed = Object.entries(kept)
     .filter(([folder]) => path.startsWith(folder))
     .flatMap(([folder, names]) => names.map((name) => ({ folder, name })))

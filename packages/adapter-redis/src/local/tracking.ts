@@ -1,4 +1,5 @@
 import { type ByteString, NameMap } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 import type { Reply } from '../wire/reply.ts';
 import type { ClientSession } from './client-session.ts';
 
@@ -265,13 +266,7 @@ export class TrackingTable {
 
 /** Prefixes do not nest, so only the last one that sorts at or before `key` can match. */
 function prefixOf(prefixes: readonly ByteString[], key: Key): ByteString | undefined {
-  let low = 0;
-  let high = prefixes.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (prefixes[middle]! <= key) low = middle + 1;
-    else high = middle;
-  }
+  const low = bisect(0, prefixes.length, (at) => prefixes[at]! <= key);
   const prefix = prefixes[low - 1];
   return prefix !== undefined && key.startsWith(prefix) ? prefix : undefined;
 }

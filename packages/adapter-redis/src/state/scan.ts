@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
 import { isClientLock } from './locks/recognize.ts';
 import type { RedisRecord } from './value.ts';
@@ -193,14 +194,7 @@ function part({ keys, hashes }: Bucket, depth: number, from: number, to: number)
 
 /** Index of the first key whose hash is at least `hash`. */
 function firstFrom({ hashes }: Bucket, hash: number): number {
-  let low = 0;
-  let high = hashes.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (hashes[middle]! < hash) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return bisect(0, hashes.length, (at) => hashes[at]! < hash);
 }
 
 /** Index at which the key is, or would be inserted. */

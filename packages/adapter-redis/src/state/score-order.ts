@@ -1,3 +1,4 @@
+import { bisect } from '@lockstep/model/internal';
 import type { Element } from './value.ts';
 
 /** A longer run is split in two. */
@@ -77,24 +78,10 @@ export class ScoreOrder {
 
   /** The first run whose last element does not precede. */
   #runOf(precedes: (element: Element) => boolean): number {
-    let low = 0;
-    let high = this.#runs.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (precedes(this.#runs[middle]!.at(-1)!)) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(0, this.#runs.length, (at) => precedes(this.#runs[at]!.at(-1)!));
   }
 }
 
 function indexIn(run: readonly Element[], precedes: (element: Element) => boolean): number {
-  let low = 0;
-  let high = run.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (precedes(run[middle]!)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return bisect(0, run.length, (at) => precedes(run[at]!));
 }

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 
 /** Large enough to need few blocks, and small enough that an insertion moves few names. */
 const BLOCK_MAX = 512;
@@ -59,25 +60,11 @@ export class SortedNames {
 
   /** The first block whose last name is not before this one, else the last block. */
   #blockOf(name: ByteString): number {
-    let low = 0;
-    let high = this.#blocks.length - 1;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#blocks[middle]!.at(-1)! < name) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(0, this.#blocks.length - 1, (at) => this.#blocks[at]!.at(-1)! < name);
   }
 }
 
 /** The index of `name` in a sorted list, or the index at which to insert it. */
 function positionOf(sorted: readonly ByteString[], name: ByteString): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (sorted[middle]! < name) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return bisect(0, sorted.length, (at) => sorted[at]! < name);
 }

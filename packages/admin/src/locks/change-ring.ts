@@ -1,4 +1,5 @@
 import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 import type { LockEnding } from '@lockstep/replica';
 
 /** `changed` is not an event. It only makes streams send the lock's row again. */
@@ -101,14 +102,7 @@ export class ChangeRing {
 
   /** The number of the first entry after a revision. */
   firstAfter(revision: number): number {
-    let low = this.first;
-    let high = this.end;
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2);
-      if (this.positionOf(middle) <= revision) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(this.first, this.end, (at) => this.positionOf(at) <= revision);
   }
 
   #slotOf(number: number): number {

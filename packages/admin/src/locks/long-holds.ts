@@ -1,6 +1,7 @@
 // Finds locks that are held far longer than usual while other clients wait. That is how a leaked
 // renewal thread shows: the lease stays healthy, but nothing will release the lock.
 import type { ByteString } from '@lockstep/model';
+import { setBounded } from '@lockstep/model/internal';
 import type { Alarm } from '../api.ts';
 import { excerpt } from '../bridges/places.ts';
 import type { LockMonitor } from './lock-monitor.ts';
@@ -107,11 +108,7 @@ export class LongHolds {
       [releases.longestBeforeMs, releases.longestMs] = [releases.longestMs, 0];
     }
     releases.longestMs = Math.max(releases.longestMs, heldMs);
-    this.#releases.delete(family);
-    this.#releases.set(family, releases);
-    if (this.#releases.size > FAMILIES_MAX) {
-      this.#releases.delete(this.#releases.keys().next().value!);
-    }
+    setBounded(this.#releases, family, releases, FAMILIES_MAX);
   }
 
   #checkQueues(): void {

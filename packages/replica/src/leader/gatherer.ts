@@ -36,14 +36,14 @@ interface GathererHost extends Host, Peers, Consensus, Requests, Pick<Data, 'mac
   readonly contact: Contact;
   readonly arrivals: Arrivals;
   readonly clusterClock: ClusterClock;
+  readonly proposer: Proposer;
+  readonly duties: { begin(): void };
 }
 
 /** Proposes an iteration's commands and renewals, or forwards them to the leader. */
 export class Gatherer {
   readonly #host: GathererHost;
   readonly #proposer: Proposer;
-  /** Called when this member gains or loses leadership. */
-  readonly #roleChanged: () => void;
   #renewalTimer: Timer | undefined;
   #entryTimer: Timer | undefined;
   #deferralTimer: Timer | undefined;
@@ -52,10 +52,9 @@ export class Gatherer {
   #termStart: TermStart | undefined;
   #thawedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(host: GathererHost, proposer: Proposer, roleChanged: () => void) {
+  constructor(host: GathererHost) {
     this.#host = host;
-    this.#proposer = proposer;
-    this.#roleChanged = roleChanged;
+    this.#proposer = host.proposer;
   }
 
   /** Directs this member's commands and renewals to the current leader. */
@@ -69,7 +68,7 @@ export class Gatherer {
       this.#wasLeader = leads;
       if (!leads) this.#proposer.clear();
       this.#termStart = leads ? { index: engine.lastIndex, ms: nowMs } : undefined;
-      this.#roleChanged();
+      this.#host.duties.begin();
       this.#host.renewals.resend();
       if (leads) probe('became leader');
       else probe('lost leadership');

@@ -11,22 +11,20 @@ const LAST_RESORT_ELECTIONS = 4;
 
 interface HealthHost extends Host, Consensus, Data, Pick<Peers, 'nameOf'> {
   readonly contact: Contact;
+  readonly stalls: StallMeter;
+  readonly appender: LogAppender;
   readonly transfers: LeaderTransfers;
 }
 
 /** Transfers leadership away when this member is unhealthy or another is preferred. */
 export class LeaderHealth {
   readonly #host: HealthHost;
-  readonly #stalls: StallMeter;
-  readonly #appender: LogAppender;
   readonly #preferred: PreferredSuccessor;
   /** When a leader was last heard. */
   #ledMs: number;
 
-  constructor(host: HealthHost, stalls: StallMeter, appender: LogAppender) {
+  constructor(host: HealthHost) {
     this.#host = host;
-    this.#stalls = stalls;
-    this.#appender = appender;
     this.#preferred = new PreferredSuccessor(host.settings.electionMs);
     this.#ledMs = host.nowMs;
   }
@@ -82,16 +80,16 @@ export class LeaderHealth {
     const leads = engine.role === 'leader';
     const reason = leads && configuration.voters.length > 1 ? this.#reason(nowMs) : undefined;
     if (reason === undefined || !transfers.volunteer(nowMs, settings.electionMs)) return;
-    this.#stalls.forgive();
+    this.#host.stalls.forgive();
     probe('hand-over');
     options.log?.(`transferring leadership: ${reason}`, 'leader');
   }
 
   #reason(nowMs: number): string | undefined {
     if (this.#host.checkpointLost) return 'its checkpoint is being replaced';
-    if (this.#stalls.isUnhealthy(nowMs)) return 'its event loop stalls';
+    if (this.#host.stalls.isUnhealthy(nowMs)) return 'its event loop stalls';
     const { tickMs, electionMs } = this.#host.settings;
-    if (this.#appender.stuckTicks * tickMs > electionMs) return 'the disk is not responding';
+    if (this.#host.appender.stuckTicks * tickMs > electionMs) return 'the disk is not responding';
     return this.#host.trust.outOfSpace ? 'no space is left on its disk' : undefined;
   }
 }

@@ -9,7 +9,7 @@ import type { Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { dueFeatureLevel, initialLevelCommands, type LevelSupport } from './feature-level.ts';
 
-interface TermStartHost extends Host {
+export interface TermStartHost extends Host {
   readonly clusterClock: ClusterClock;
   readonly machine: StateMachine;
   readonly met: ReadonlyMap<MemberId, LevelSupport>;

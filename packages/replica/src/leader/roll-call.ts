@@ -1,24 +1,14 @@
 // Finds out which software the other members run now. Their records say what they ran at their last
 // hello, and a connection can outlive its process, so neither shows that a member was rolled back.
-import {
-  type Incarnation,
-  type LinkInfo,
-  type MemberId,
-  utf8Bytes,
-  utf8Text,
-} from '@lockstep/model';
+import { type LinkInfo, type MemberId, utf8Bytes, utf8Text } from '@lockstep/model';
+import type { Host, Peers } from '../host.ts';
 
 /** The payload is the caller's incarnation and round. Older releases ignore both topics. */
 const CALL = ':roll-call';
 /** The topic ends with the caller's id, and the payload is that of the call. */
 const PRESENT = ':present ';
 
-export interface RollCallOptions {
-  readonly member: MemberId;
-  readonly incarnation: Incarnation;
-  linkTo(member: MemberId): LinkInfo | undefined;
-  gossip(topic: string, payload: Uint8Array): void;
-}
+type RollCallHost = Host & Peers & { readonly links: ReadonlyMap<MemberId, LinkInfo> };
 
 /** Why a member cannot be counted for a level. */
 export type Absence = 'older' | 'not-connected' | 'no-answer';
@@ -32,14 +22,14 @@ interface Call {
 }
 
 export class RollCall {
-  readonly #options: RollCallOptions;
+  readonly #host: RollCallHost;
   /** The newest round that each member has answered. */
   readonly #answered = new Map<MemberId, number>();
   #calls: Call[] = [];
   #round = 0;
 
-  constructor(options: RollCallOptions) {
-    this.#options = options;
+  constructor(host: RollCallHost) {
+    this.#host = host;
   }
 
   /** Calls back with the members that have not proved since now that they support `level`. */
@@ -58,14 +48,15 @@ export class RollCall {
       else call.done(mayComplete ? absent : without(absent, 'no-answer'));
     }
     // Gossip can be lost, so every tick repeats it.
-    const payload = utf8Bytes(`${this.#options.incarnation} ${this.#round}`);
-    if (this.#calls.length > 0) this.#options.gossip(CALL, payload);
+    const payload = utf8Bytes(`${this.#host.options.incarnation} ${this.#round}`);
+    if (this.#calls.length > 0) this.#host.gossip(CALL, payload);
   }
 
   /** Returns false if the topic is not the roll call's. */
   received(from: MemberId, topic: string, payload: Uint8Array): boolean {
-    const { member, incarnation } = this.#options;
-    if (topic === CALL) this.#options.gossip(PRESENT + from, payload.slice());
+    const { member } = this.#host.settings;
+    const { incarnation } = this.#host.options;
+    if (topic === CALL) this.#host.gossip(PRESENT + from, payload.slice());
     else if (topic === PRESENT + member) {
       const [caller, round = 0] = utf8Text(payload).split(' ').map(Number);
       const isNew = round > (this.#answered.get(from) ?? 0) && round <= this.#round;
@@ -84,7 +75,7 @@ export class RollCall {
   #absent({ members, level, round }: Call): Map<MemberId, Absence> {
     const absent = new Map<MemberId, Absence>();
     for (const id of members) {
-      const link = this.#options.linkTo(id);
+      const link = this.#host.links.get(id);
       if (link === undefined) absent.set(id, 'not-connected');
       else if ((link.featureLevel ?? level) < level) absent.set(id, 'older');
       else if ((this.#answered.get(id) ?? 0) < round) absent.set(id, 'no-answer');

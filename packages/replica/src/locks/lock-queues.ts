@@ -1,4 +1,5 @@
 import type { ByteString, ClusterTimeMs, LeaseHandle, Sliced, Token } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 import { ForcedRelease, type Lease, PartedMap, type StateView } from '@lockstep/state-machine';
 import type { LockEnding, LockObserver, LockParty, LockSummary } from './inspector.ts';
 
@@ -267,15 +268,10 @@ export class LockQueues<C extends Contender> {
 
   /** Where a contender is, or would be inserted. */
   #positionOf({ contenders }: Queue<C>, wanted: Pick<Contender, 'key' | 'token'>): number {
-    let low = 0;
-    let high = contenders.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const other = contenders[middle]!;
-      if ((other.token - wanted.token || this.#rules.compare(other, wanted)) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(0, contenders.length, (at) => {
+      const other = contenders[at]!;
+      return (other.token - wanted.token || this.#rules.compare(other, wanted)) < 0;
+    });
   }
 }
 

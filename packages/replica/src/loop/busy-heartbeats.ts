@@ -4,7 +4,7 @@ import { encodeFrame, type PeerMessage } from '@lockstep/transport';
 import type { Consensus, Host } from '../host.ts';
 import type { StallMeter } from '../leader/stall-meter.ts';
 
-type HeartbeatHost = Host & Pick<Consensus, 'engine'>;
+type HeartbeatHost = Host & Pick<Consensus, 'engine'> & { readonly stalls: StallMeter };
 
 /**
  * Sends heartbeats, or responses to them, from inside a long transaction. Every member must apply
@@ -12,12 +12,10 @@ type HeartbeatHost = Host & Pick<Consensus, 'engine'>;
  */
 export class BusyHeartbeats {
   readonly #host: HeartbeatHost;
-  readonly #stalls: StallMeter;
   #sentMs = 0;
 
-  constructor(host: HeartbeatHost, stalls: StallMeter) {
+  constructor(host: HeartbeatHost) {
     this.#host = host;
-    this.#stalls = stalls;
   }
 
   during(applier: { run(): boolean }, nowMs: number): boolean {
@@ -30,7 +28,7 @@ export class BusyHeartbeats {
     const elapsedMs = options.clock.monotonicMs() - this.#sentMs;
     if (elapsedMs < settings.heartbeatMs) return;
     this.#sentMs += elapsedMs;
-    this.#stalls.excuse(elapsedMs);
+    this.#host.stalls.excuse(elapsedMs);
     const head = { from: settings.member, term: engine.term, readRound: 0 };
     if (engine.leader !== settings.member) {
       this.#send({ kind: 'heartbeat-response', ...head, to: engine.leader });

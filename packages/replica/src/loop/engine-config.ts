@@ -1,19 +1,20 @@
 import { type LinkInfo, type MemberId, probe } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { Contradiction, RaftConfig } from '@lockstep/raft';
-import type { Data, Host } from '../host.ts';
+import type { Data } from '../host.ts';
 import type { LeaderHealth } from '../leader/leader-health.ts';
 import { priorityOf } from '../leader/leader-preference.ts';
 import type { IdleMembers } from '../requests/idle-members.ts';
+import { termStartEntry, type TermStartHost } from '../leader/leadership.ts';
 
-interface EngineHost extends Host, Data {
+interface EngineHost extends TermStartHost, Data {
   readonly leaderHealth: Pick<LeaderHealth, 'longWithoutLeader'>;
   readonly idleMembers: Pick<IdleMembers, 'isIdle'>;
   readonly positions: { contradicted(contradiction: Contradiction): void };
   readonly links: ReadonlyMap<MemberId, LinkInfo>;
 }
 
-export function engineConfigOf(host: EngineHost, termStart: RaftConfig['termStart']): RaftConfig {
+export function engineConfigOf(host: EngineHost): RaftConfig {
   const { options, settings, log, trust } = host;
   const { tickMs, electionMs, heartbeatMs } = settings;
   /**
@@ -38,7 +39,7 @@ export function engineConfigOf(host: EngineHost, termStart: RaftConfig['termStar
     committedBytesMax: settings.committedBytesMax,
     random: () => options.random.u32(),
     log,
-    termStart,
+    termStart: (last, transferred) => termStartEntry(last, transferred, host),
     mayCampaign: () => !trust.outOfSpace && (!host.checkpointLost || isLastResort()),
     priorityOf: (id) => priorityOf(host.machine, id),
     applyLagMax: 10_000,

@@ -47,7 +47,7 @@ export class Loop implements LoopControl {
     this.parts = new Parts(this, startup);
     this.#input = new PeerInput(this.parts, this.#lag);
     this.#deferrals = new DeferralTimer(this.parts);
-    this.#heartbeats = new BusyHeartbeats(this.parts, this.parts.stalls);
+    this.#heartbeats = new BusyHeartbeats(this.parts);
   }
 
   start(): void {

@@ -1,5 +1,5 @@
 import type { LinkInfo, MemberId } from '@lockstep/model';
-import type { Configuration, Entry } from '@lockstep/raft';
+import type { Configuration } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LogStore } from '@lockstep/storage';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
@@ -11,7 +11,7 @@ import { ClusterClock } from '../leader/cluster-clock.ts';
 import { Gatherer } from '../leader/gatherer.ts';
 import { LeaderHealth } from '../leader/leader-health.ts';
 import { LeaderTransfers } from '../leader/leader-transfer.ts';
-import { LeaderDuties, termStartEntry } from '../leader/leadership.ts';
+import { LeaderDuties } from '../leader/leadership.ts';
 import { RollCall } from '../leader/roll-call.ts';
 import { StallMeter } from '../leader/stall-meter.ts';
 import { LogAppender } from '../log/log-appender.ts';
@@ -55,6 +55,7 @@ export interface Startup {
 export class Parts implements Host, Peers, Consensus, Data, Requests {
   readonly options: ReplicaOptions;
   readonly settings: Settings;
+  readonly handlers: RecoveryHandlers;
   readonly engine: Engine;
   readonly log: LogStore;
   readonly contact: Contact;
@@ -104,6 +105,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     const { member, electionMs, heartbeatMs } = settings;
     this.#loop = loop;
     this.options = options;
+    this.handlers = handlers;
     this.settings = settings;
     this.log = recovered.log;
     this.machine = recovered.machine;
@@ -119,12 +121,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     this.outbox = new PeerOutbox(options.network);
     this.positions = new PositionChecks(this, recovered.logState, options.random);
     this.progress = new ProgressWatch(settings);
-    this.rollCall = new RollCall({
-      member,
-      incarnation: options.incarnation,
-      linkTo: (id) => this.links.get(id),
-      gossip: (topic, payload) => this.gossip(topic, payload),
-    });
+    this.rollCall = new RollCall(this);
     this.membership = new MembershipKeeper(this);
     this.arrivals = new Arrivals(options.clock, () => this.wake());
     this.changes.restart(this.machine.appliedIndex);
@@ -135,10 +132,8 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     });
     queue.servedAt(this.nowMs);
     this.proposer = new Proposer(member, queue, () => this.gatherer.unreachable());
-    this.gatherer = new Gatherer(this, this.proposer, () => this.duties.begin());
-    const termStart = (last: Entry | undefined, transferred: boolean): Uint8Array =>
-      termStartEntry(last, transferred, this);
-    this.engine = createEngine(engineConfigOf(this, termStart));
+    this.gatherer = new Gatherer(this);
+    this.engine = createEngine(engineConfigOf(this));
     this.transfers = new LeaderTransfers(
       this.engine,
       member,
@@ -153,11 +148,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
       sink: new AdapterSink(this),
       writer: () => this.writer,
       backlogBytesMax: settings.imageBacklogBytesMax,
-      configured: (change) => {
-        const configuration = this.membership.configured(change);
-        this.membership.updatePeers(configuration);
-        return configuration;
-      },
+      configured: (change) => this.membership.configured(change),
       applied: (index, entryBytes, hasCommands) => {
         this.hashChecks.applied(index);
         this.compaction.follower?.applied(entryBytes, hasCommands);
@@ -168,8 +159,8 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     this.inquiry = new TermInquiry(this, recovered.logState.isTermLost === true);
     this.scrubber = new Scrubber(this);
     this.appender = new LogAppender(this.log, () => this.wake());
-    this.leaderHealth = new LeaderHealth(this, this.stalls, this.appender);
-    this.snapshots = new SnapshotTransfer(this, handlers);
+    this.leaderHealth = new LeaderHealth(this);
+    this.snapshots = new SnapshotTransfer(this);
   }
 
   installState(machine: StateMachine, writer: CheckpointWriter): void {

@@ -1,12 +1,12 @@
 import { NO_MEMBER } from '@lockstep/model';
 import type { ReplicaStatus } from '../contract.ts';
+import { membersOf } from '../membership/next-configuration.ts';
 import type { Parts } from './parts.ts';
 
 export function statusOf(parts: Parts): ReplicaStatus {
   const { machine, forwarder, log } = parts;
   const engine = parts.engine.status();
-  const { voters, votersOutgoing, learners } = engine.configuration;
-  const members = [...new Set([...voters, ...votersOutgoing, ...learners])];
+  const members = [...membersOf(engine.configuration)];
   const others = members.filter((id) => id !== engine.id).sort((a, b) => a - b);
   const progress = new Map(engine.peers.map((peer) => [peer.id, peer]));
   return {

@@ -17,7 +17,7 @@ import { hasStarted } from '@lockstep/state-machine';
 import { readConfiguration, writeConfiguration } from '../checkpoint/configuration-format.ts';
 import type { Data } from '../host.ts';
 import { CAUGHT_UP, CatchUp, type CatchUpHost } from './catch-up.ts';
-import { isMember, isVoter, nextConfiguration } from './next-configuration.ts';
+import { isMember, isVoter, membersOf, nextConfiguration } from './next-configuration.ts';
 
 /** Prefix of the replica's own gossip topics. No adapter's topic begins with it. */
 const OWN_GOSSIP = ':';
@@ -231,7 +231,7 @@ export class MembershipKeeper {
     if (next.votersOutgoing.length > 0) probe('joint configuration proposed');
   }
 
-  /** Applies a Configuration entry to Raft, and returns the new configuration. */
+  /** Applies a Configuration entry to the engine and the network, and returns the new configuration. */
   configured(change: Uint8Array): Configuration {
     const { engine, compaction, machine, options } = this.#host;
     const configuration = engine.applyConfiguration({
@@ -240,6 +240,7 @@ export class MembershipKeeper {
     compaction.configured(machine.appliedIndex, configuration);
     if (configuration.votersOutgoing.length > 0) probe('joint configuration in force');
     options.log?.(this.#describe(configuration), 'membership');
+    this.updatePeers(configuration);
     return configuration;
   }
 
@@ -262,8 +263,7 @@ export class MembershipKeeper {
       if (peerAddressIsHint && options.peers.some((peer) => peer.id === id)) continue;
       if (peerAddress !== '') addresses.set(id, { id, address: peerAddress });
     }
-    const { voters, votersOutgoing, learners } = configuration;
-    const members = new Set([...voters, ...votersOutgoing, ...learners]);
+    const members = membersOf(configuration);
     members.delete(settings.member);
     this.#keepLeaving(members);
     const introduced = this.#introduced;

@@ -91,6 +91,9 @@ export function isMember(configuration: Configuration, id: MemberId): boolean {
   return voters.includes(id) || votersOutgoing.includes(id) || learners.includes(id);
 }
 
+export const membersOf = ({ voters, votersOutgoing, learners }: Configuration): Set<MemberId> =>
+  new Set([...voters, ...votersOutgoing, ...learners]);
+
 /** If so, no other member is sure to have the state. */
 export function isOnlyVoter({ voters, votersOutgoing }: Configuration, id: MemberId): boolean {
   return [...voters, ...votersOutgoing].every((voter) => voter === id);

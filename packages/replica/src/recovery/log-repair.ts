@@ -13,7 +13,7 @@ import type { Entry, Message } from '@lockstep/raft';
 import type { Salvage } from '@lockstep/storage';
 import type { SnapshotMessage } from '@lockstep/transport';
 import type { Consensus, Host, Peers } from '../host.ts';
-import { isOnlyVoter } from '../membership/next-configuration.ts';
+import { isOnlyVoter, membersOf } from '../membership/next-configuration.ts';
 import {
   decodeRepair,
   encodeRepair,
@@ -177,7 +177,6 @@ export class LogRepair {
     this.#askedMs = this.#host.nowMs;
     const gap = this.#gap;
     if (gap === undefined) return;
-    const { voters, votersOutgoing, learners } = this.#host.configuration;
     const request = {
       kind: 'request' as const,
       ...gap,
@@ -185,8 +184,8 @@ export class LogRepair {
       known: this.#runsBehind(gap.last),
     };
     const payload = encodeRepair(request);
-    const asked = supplier === undefined ? [...voters, ...votersOutgoing, ...learners] : [supplier];
-    for (const id of new Set(asked)) {
+    const asked = supplier === undefined ? membersOf(this.#host.configuration) : [supplier];
+    for (const id of asked) {
       if (id !== this.#host.settings.member && this.#host.isLinked(id)) this.#send(id, payload);
     }
   }

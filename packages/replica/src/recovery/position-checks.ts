@@ -27,8 +27,6 @@ import {
   readRemembered,
 } from './position-message.ts';
 
-/** The parts of the loop that the checks use. */
-
 /** State of the current connection to one peer. */
 class Connection {
   /** When to send the peer its remembered position. Repeated until its own position arrives. */

@@ -1,8 +1,7 @@
 import { type MemberId, probe, type Term } from '@lockstep/model';
 import type { PeerMessage } from '@lockstep/transport';
 import type { Consensus, Host, Peers } from '../host.ts';
-
-/** The parts of the loop that the inquiry uses. */
+import { membersOf } from '../membership/next-configuration.ts';
 
 /** A pre-vote for term 0. Every release refuses it, and the refusal carries the member's term. */
 const QUESTION = { kind: 'vote', term: 0, preVote: true, transfer: false, campaign: 0 } as const;
@@ -30,8 +29,7 @@ export class TermInquiry {
     this.#host = host;
     if (!isTermLost) return;
     // A learner may have been promoted by one of the lost entries.
-    const { voters, votersOutgoing, learners } = host.configuration;
-    for (const id of [...voters, ...votersOutgoing, ...learners]) this.#awaited.add(id);
+    for (const id of membersOf(host.configuration)) this.#awaited.add(id);
     this.#awaited.delete(host.settings.member);
   }
 

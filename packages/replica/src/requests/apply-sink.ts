@@ -26,18 +26,14 @@ interface SinkHost {
 /** Routes what apply reports: events to the adapters, outcomes to local waiters. */
 export class AdapterSink implements ApplySink {
   readonly #host: SinkHost;
-  readonly #member: MemberId;
-  readonly #forwarder: Forwarder;
 
   constructor(host: SinkHost) {
     this.#host = host;
-    this.#member = host.settings.member;
-    this.#forwarder = host.forwarder;
   }
 
   wanted(origin: MemberId, incarnation: Incarnation, sequence: Sequence): boolean {
     if (!this.#isOwn(origin, incarnation)) return false;
-    const pending = this.#forwarder.pending.get(sequence);
+    const pending = this.#host.forwarder.pending.get(sequence);
     return pending?.waiter !== undefined || pending?.caller?.appliedLate !== undefined;
   }
 
@@ -47,7 +43,7 @@ export class AdapterSink implements ApplySink {
     for (const event of transaction.events) {
       if (event.kind !== 'lease-ended' || event.lease.kind !== LeaseKind.Member) continue;
       const { id, incarnation } = event.lease;
-      if (id === BigInt(this.#member)) this.#host.incarnations.expired(incarnation);
+      if (id === BigInt(this.#host.settings.member)) this.#host.incarnations.expired(incarnation);
     }
   }
 
@@ -62,14 +58,16 @@ export class AdapterSink implements ApplySink {
       this.#host.incarnations.expired(incarnation);
       return;
     }
-    this.#forwarder.result(sequence, outcome, this.#host.nowMs);
+    this.#host.forwarder.result(sequence, outcome, this.#host.nowMs);
   }
 
   renewed(group: RenewalGroup, alive: readonly boolean[]): void {
-    if (group.origin === this.#member) this.#host.renewals.renewed(group, alive);
+    if (group.origin === this.#host.settings.member) this.#host.renewals.renewed(group, alive);
   }
 
   #isOwn(origin: MemberId, incarnation: Incarnation): boolean {
-    return origin === this.#member && incarnation === this.#forwarder.incarnation;
+    return (
+      origin === this.#host.settings.member && incarnation === this.#host.forwarder.incarnation
+    );
   }
 }

@@ -11,6 +11,7 @@ import { openWriter, type RecoveryHandlers } from '../recovery/recovery.ts';
 export type InstallDone = (failure: string | undefined) => void;
 
 export interface InstallHost extends Host, Consensus, Data, Requests {
+  readonly handlers: RecoveryHandlers;
   readonly membership: MembershipKeeper;
   readonly incarnations: IncarnationKeeper;
   installState(machine: StateMachine, writer: CheckpointWriter): void;
@@ -23,21 +24,13 @@ export interface InstallHost extends Host, Consensus, Data, Requests {
  */
 export class SnapshotInstall {
   readonly #host: InstallHost;
-  readonly #handlers: RecoveryHandlers;
   readonly #name: string;
   /** As announced, then as found inside the checkpoint. */
   #meta: SnapshotMeta;
   readonly #done: InstallDone;
 
-  constructor(
-    host: InstallHost,
-    handlers: RecoveryHandlers,
-    name: string,
-    meta: SnapshotMeta,
-    done: InstallDone,
-  ) {
+  constructor(host: InstallHost, name: string, meta: SnapshotMeta, done: InstallDone) {
     this.#host = host;
-    this.#handlers = handlers;
     this.#name = name;
     this.#meta = meta;
     this.#done = done;
@@ -45,7 +38,7 @@ export class SnapshotInstall {
 
   begin(store: CheckpointStore): void {
     const host = this.#host;
-    const writer = openWriter(store, host.options, host.settings, this.#handlers);
+    const writer = openWriter(store, host.options, host.settings, host.handlers);
     const machine = host.options.createStateMachine(writer);
     loadCheckpoint(store, machine, (outcome) => {
       if (host.stopped) return;

@@ -10,7 +10,7 @@ import { encodeFrame, type SnapshotBegin, type SnapshotMessage } from '@lockstep
 import type { Peers } from '../host.ts';
 import type { LeaderHealth } from '../leader/leader-health.ts';
 import { isVoter } from '../membership/next-configuration.ts';
-import { nextCheckpointName, type RecoveryHandlers } from '../recovery/recovery.ts';
+import { nextCheckpointName } from '../recovery/recovery.ts';
 import { type InstallHost, SnapshotInstall } from './snapshot-install.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
@@ -33,7 +33,6 @@ interface TransferHost extends InstallHost, Peers {
 /** Both directions of state transfer: at most one stream to each follower, one into this member. */
 export class SnapshotTransfer {
   readonly #host: TransferHost;
-  readonly #handlers: RecoveryHandlers;
   readonly #senders = new Map<MemberId, SnapshotSender>();
   /** Followers that installed a state and do not replicate yet: the log is kept for them. */
   readonly #settling = new Map<MemberId, { readonly index: Index; readonly untilMs: number }>();
@@ -51,9 +50,8 @@ export class SnapshotTransfer {
   #appliedIndex: Index = -1;
   #appliedMs = 0;
 
-  constructor(host: TransferHost, handlers: RecoveryHandlers) {
+  constructor(host: TransferHost) {
     this.#host = host;
-    this.#handlers = handlers;
   }
 
   get #timeoutMs(): number {
@@ -265,11 +263,14 @@ export class SnapshotTransfer {
   #forgotten(from: MemberId, stream: number): void {
     const isLast = this.#isLast(from, stream);
     if (isLast && this.#installing) return;
-    const host = this.#host;
     const reason = 'the stream is not known here';
-    if (isLast) host.outbox.add(from, { kind: 'snapshot-installed', ...this.#last! });
-    else host.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
-    host.wake();
+    if (isLast) this.#reply(from, { kind: 'snapshot-installed', ...this.#last! });
+    else this.#reply(from, { kind: 'snapshot-failed', stream, reason });
+  }
+
+  #reply(to: MemberId, message: SnapshotMessage): void {
+    this.#host.outbox.add(to, message);
+    this.#host.wake();
   }
 
   #isLast(from: MemberId, stream: number): boolean {
@@ -315,10 +316,7 @@ export class SnapshotTransfer {
       chunksInFlight: host.settings.snapshotChunksInFlight,
       timeoutMs: this.#timeoutMs,
       nowMs: () => host.nowMs,
-      reply: (reply) => {
-        host.outbox.add(from, reply);
-        host.wake();
-      },
+      reply: (reply) => this.#reply(from, reply),
       complete: (store) => this.#install(receiver, store),
       failed: (reason, store) => this.#failed(receiver, reason, store),
     });
@@ -341,23 +339,17 @@ export class SnapshotTransfer {
     invariant(!this.#installing, 'two snapshots are installed at once');
     this.#installing = true;
     this.#last = { from, stream, index: meta.index };
-    const install = new SnapshotInstall(
-      host,
-      this.#handlers,
-      this.#checkpointName,
-      meta,
-      (failure) => {
-        this.#installing = false;
-        if (failure !== undefined) {
-          this.#last = undefined;
-          this.#failed(receiver, failure, store);
-          return;
-        }
-        host.outbox.add(from, { kind: 'snapshot-installed', stream, index: meta.index });
-        if (former !== undefined) host.options.images.remove(former, () => {});
-        host.wake();
-      },
-    );
+    const install = new SnapshotInstall(host, this.#checkpointName, meta, (failure) => {
+      this.#installing = false;
+      if (failure !== undefined) {
+        this.#last = undefined;
+        this.#failed(receiver, failure, store);
+        return;
+      }
+      host.outbox.add(from, { kind: 'snapshot-installed', stream, index: meta.index });
+      if (former !== undefined) host.options.images.remove(former, () => {});
+      host.wake();
+    });
     install.begin(store);
   }
 
@@ -366,8 +358,7 @@ export class SnapshotTransfer {
     if (host.stopped) return;
     const { from, stream } = receiver;
     this.#log(`snapshot from ${host.nameOf(from)} not installed: ${reason}`);
-    host.outbox.add(from, { kind: 'snapshot-failed', stream, reason });
-    host.wake();
+    this.#reply(from, { kind: 'snapshot-failed', stream, reason });
     const name = this.#checkpointName;
     const over = () => {
       if (this.#receiver === receiver) this.#receiver = undefined;

@@ -1,4 +1,5 @@
 import type { Revision } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 import type { VersionedSlot } from './slot.ts';
 
 const CHUNK = 1024;
@@ -118,14 +119,9 @@ export class RevisionIndex {
 
   /** First chunk whose last revision is not below `revision`. */
   #chunkOf(revision: Revision): number {
-    let low = this.#firstChunk;
-    let high = this.#chunks.length;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      const chunk = this.#chunks[middle]!;
-      if (chunk.revisions[chunk.count - 1]! < revision) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(this.#firstChunk, this.#chunks.length, (at) => {
+      const chunk = this.#chunks[at]!;
+      return chunk.revisions[chunk.count - 1]! < revision;
+    });
   }
 }

@@ -1,4 +1,5 @@
 import type { ByteString, ClusterTimeMs, Revision } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 import type { LiveRecord } from '../contract.ts';
 import { NOT_TIMED, type Timed } from './deadline-index.ts';
 import type { Generation } from './keyspace.ts';
@@ -136,14 +137,7 @@ export class VersionedSlot extends Slot {
 
   /** Position of the newest version at or below `revision`; −1 when there is none. */
   find(revision: Revision): number {
-    let low = 0;
-    let high = this.count;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.revision(middle) <= revision) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
+    return bisect(0, this.count, (at) => this.revision(at) <= revision) - 1;
   }
 }
 

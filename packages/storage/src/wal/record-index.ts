@@ -1,5 +1,6 @@
 import type { Index } from '@lockstep/model';
 import { invariant } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 
 /** Where the entries `first` to `last` are stored. `last` shrinks when entries are overwritten. */
 export interface RecordLocation {
@@ -59,14 +60,9 @@ export class RecordIndex {
 
   /** The record with `index`, and following records of its segment up to `bytesMax` in all. */
   run(index: Index, bytesMax: number): readonly RecordLocation[] {
-    let low = this.#head;
-    let high = this.#locations.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#locations[middle]!.last < index) low = middle + 1;
-      else high = middle;
-    }
-    const first = this.#locations[low];
+    const all = this.#locations;
+    const low = bisect(this.#head, all.length, (at) => all[at]!.last < index);
+    const first = all[low];
     if (first === undefined || first.first > index) return [];
     const run = [first];
     for (let at = low + 1; at < this.#locations.length; at++) {

@@ -1,5 +1,6 @@
 import type { Index, Term } from '@lockstep/model';
 import { invariant } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 
 /** Terms of all entries of the log, as runs of equal terms: small however long the log is. */
 export class TermRuns {
@@ -7,13 +8,7 @@ export class TermRuns {
 
   /** Term of an index that is known to be in the log. */
   at(index: Index): Term | undefined {
-    let low = 0;
-    let high = this.#runs.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#runs[middle]!.first <= index) low = middle + 1;
-      else high = middle;
-    }
+    const low = bisect(0, this.#runs.length, (at) => this.#runs[at]!.first <= index);
     return this.#runs[low - 1]?.term;
   }
 

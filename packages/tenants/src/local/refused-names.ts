@@ -1,4 +1,5 @@
 import type { ByteString, WallTimeMs } from '@lockstep/model';
+import { setBounded } from '@lockstep/model/internal';
 import type { NameSpace } from '@lockstep/state-machine';
 import { prefixToAdd, type Tenant } from '../state/tenant.ts';
 
@@ -30,19 +31,8 @@ export class RefusedNames {
     const prefix = prefixToAdd(space, name);
     const key = `${tenant} ${space.name} ${prefix}`;
     const count = (this.#refusals.get(key)?.count ?? 0) + 1;
-    this.#refusals.delete(key);
-    this.#refusals.set(key, {
-      tenant,
-      protocol: space.name,
-      name,
-      prefix,
-      wasReadable,
-      count,
-      lastAt,
-    });
-    if (this.#refusals.size > REMEMBERED_MAX) {
-      this.#refusals.delete(this.#refusals.keys().next().value!);
-    }
+    const refusal = { tenant, protocol: space.name, name, prefix, wasReadable, count, lastAt };
+    setBounded(this.#refusals, key, refusal, REMEMBERED_MAX);
   }
 
   /** Oldest first. */

@@ -1,4 +1,5 @@
 import type { Clock } from '@lockstep/model';
+import { setBounded } from '@lockstep/model/internal';
 
 const FIRST_DELAY_MS = 100;
 const DELAY_MS_MAX = 3200;
@@ -30,11 +31,7 @@ export class WrongGuesses {
     const last = this.#failures.get(address);
     const isRecent = last !== undefined && atMs - last.atMs < MEMORY_MS;
     const delayMs = isRecent ? Math.min(2 * last.delayMs, DELAY_MS_MAX) : FIRST_DELAY_MS;
-    this.#failures.delete(address);
-    this.#failures.set(address, { delayMs, atMs });
-    if (this.#failures.size > ADDRESSES_MAX) {
-      this.#failures.delete(this.#failures.keys().next().value!);
-    }
+    setBounded(this.#failures, address, { delayMs, atMs }, ADDRESSES_MAX);
     this.#clock.setTimer(this.#waiting++ < WAITING_MAX ? delayMs : 0, () => {
       this.#waiting--;
       answer();

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 import type { TenantId } from '@lockstep/state-machine';
 
 export interface OwnedPrefix {
@@ -12,14 +13,7 @@ export class PrefixTable {
 
   /** The position of the first prefix above `text`. */
   #above(text: ByteString): number {
-    let low = 0;
-    let high = this.#entries.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#entries[middle]!.prefix <= text) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(0, this.#entries.length, (at) => this.#entries[at]!.prefix <= text);
   }
 
   add(prefix: ByteString, owner: TenantId): void {

@@ -1,5 +1,6 @@
 import { ETCD } from '@lockstep/adapter-etcd';
 import type { Revision } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 import type { World } from '../world.ts';
 import type { History } from './history.ts';
 import { GRACE_US } from './messages.ts';
@@ -148,13 +149,7 @@ export class EtcdWatches {
   }
 
   #positionOf(revision: Revision): number {
-    let [low, high] = [0, this.#events.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.#events[middle]!.revision < revision) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(0, this.#events.length, (at) => this.#events[at]!.revision < revision);
   }
 
   #fail(invariant: string, { who, from, to }: WatchCursor, what: string): void {

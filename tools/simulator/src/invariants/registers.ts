@@ -2,6 +2,7 @@ import { ETCD, type EtcdValue, valueBytes } from '@lockstep/adapter-etcd';
 import { type RedisValue, redisKeyspaces } from '@lockstep/adapter-redis';
 import { type TreeValue, ZOOKEEPER_KEYSPACE } from '@lockstep/adapter-zookeeper';
 import { type ByteString, type Revision, toByteString } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 import type { AnyKeyspace, ChangeEvent } from '@lockstep/state-machine';
 import type { History } from './history.ts';
 import { withTreeData } from './tree-data.ts';
@@ -65,12 +66,7 @@ export class Registers {
 
   /** Ordinal of the last transaction that a read at `revision` is certain to reflect. */
   ordinalOf(revision: Revision): number {
-    let [low, high] = [0, this.#revisions.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.#revisions[middle]! < revision) low = middle + 1;
-      else high = middle;
-    }
+    const low = bisect(0, this.#revisions.length, (at) => this.#revisions[at]! < revision);
     return this.#revisions[low] === revision ? low : low - 1;
   }
 
@@ -85,12 +81,7 @@ export class Registers {
   /** Undefined if the key had never existed by that revision. */
   at(keyspace: AnyKeyspace, key: ByteString, revision: Revision): Version | undefined {
     const versions = this.of(keyspace, key);
-    let [low, high] = [0, versions.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (versions[middle]!.revision <= revision) low = middle + 1;
-      else high = middle;
-    }
+    const low = bisect(0, versions.length, (at) => versions[at]!.revision <= revision);
     return versions[low - 1];
   }
 

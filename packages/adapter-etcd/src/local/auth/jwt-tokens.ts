@@ -1,5 +1,6 @@
 import type { KeyObject } from 'node:crypto';
 import type { Clock, Principal } from '@lockstep/model';
+import { setBounded } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { readIndex } from '@lockstep/replica';
 import { authOf, userOf } from '../../state/auth/keyspaces.ts';
@@ -79,10 +80,7 @@ export class JwtTokens implements Tokens {
     this.#checked.delete(token);
     this.#check(token).then(
       (checked) => {
-        if (this.#checked.size >= CHECKED_MAX) {
-          this.#checked.delete(this.#checked.keys().next().value!);
-        }
-        this.#checked.set(token, checked);
+        setBounded(this.#checked, token, checked, CHECKED_MAX);
         if (!this.#catchUp(checked, settled)) settled();
       },
       () => settled(),

@@ -1,3 +1,4 @@
+import { bisect } from '@lockstep/model/internal';
 import type { KeyRange } from '../../wire/key-range.ts';
 
 /** The union of a user's granted ranges, so that a request may span adjacent grants. */
@@ -17,13 +18,7 @@ export class Grants {
   }
 
   #rangeAround(key: string): KeyRange | undefined {
-    let low = 0;
-    let high = this.#ranges.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#ranges[middle]!.from <= key) low = middle + 1;
-      else high = middle;
-    }
+    const low = bisect(0, this.#ranges.length, (at) => this.#ranges[at]!.from <= key);
     const range = this.#ranges[low - 1];
     return range === undefined || (range.to !== undefined && range.to <= key) ? undefined : range;
   }

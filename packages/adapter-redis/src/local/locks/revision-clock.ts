@@ -1,4 +1,5 @@
 import type { ClusterTimeMs, Revision } from '@lockstep/model';
+import { bisect } from '@lockstep/model/internal';
 
 const SAMPLES_MAX = 16_384;
 /** Thinning keeps one sample per 1/256 of its age: under 7,000 samples for ten years. */
@@ -32,15 +33,10 @@ export class RevisionClock {
   }
 
   ageOf(revision: Revision, now: ClusterTimeMs): number | undefined {
-    let low = 0;
-    let high = this.#count;
+    const high = this.#count;
     // Most locks are young.
-    if (high > 16 && this.#after[high - 16]! < revision) low = high - 16;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#after[middle]! < revision) low = middle + 1;
-      else high = middle;
-    }
+    const from = high > 16 && this.#after[high - 16]! < revision ? high - 16 : 0;
+    const low = bisect(from, high, (at) => this.#after[at]! < revision);
     return low === 0 ? undefined : Math.max(0, now - this.#times[low - 1]!);
   }
 

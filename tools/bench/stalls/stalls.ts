@@ -1,4 +1,4 @@
-import { printRuntime } from '../../../tools/bench/src/runtime.ts';
+import { printRuntime } from '../src/runtime.ts';
 
 /** What a transaction may take. */
 const STALL_MS = 40;

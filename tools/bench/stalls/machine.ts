@@ -1,5 +1,5 @@
 import { BinaryWriter, EntryKind, invariant, type LogEntry } from '@lockstep/model';
-import { ImageChanges } from '@lockstep/replica';
+import { CheckpointChanges } from '@lockstep/replica';
 import {
   type ApplySink,
   createStateMachine,
@@ -7,10 +7,10 @@ import {
   encodeRaiseFeatureLevel,
   FEATURE_LEVEL,
 } from '@lockstep/state-machine';
-import { redisExtension } from '../src/index.ts';
-import { encodeWords } from '../src/procedures/encoding.ts';
+import { redisExtension } from '../../../packages/adapter-redis/src/index.ts';
+import { encodeWords } from '../../../packages/adapter-redis/src/procedures/encoding.ts';
 
-const image = new ImageChanges();
+const image = new CheckpointChanges();
 const machine = createStateMachine({
   extensions: [redisExtension],
   image,

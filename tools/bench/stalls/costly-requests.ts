@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encode as encodeCommand } from '../../../test/support/redis.ts';
-import { printRuntime } from '../../../tools/bench/src/runtime.ts';
+import { printRuntime } from '../src/runtime.ts';
 import { exchange, keepPinging, startMember } from './attacked-member.ts';
 import { type Attack, type Requests, SCENES } from './attacks.ts';
 
@@ -9,7 +9,7 @@ import { type Attack, type Requests, SCENES } from './attacks.ts';
  * longest turn of the member's event loop and the longest wait for a PING, which also counts what
  * else the machine does; of those above 50 ms the best of three. Fails if any turn stays above.
  * A first argument is a regular expression that chooses among `scene: attack`, a second the tries.
- *   npm run build && node --import tsx packages/adapter-redis/bench/costly-requests.ts
+ *   npm run build && node --import tsx tools/bench/stalls/costly-requests.ts
  */
 const STALL_MS = 50;
 const TRIES = Number(process.argv[3] ?? 3);
