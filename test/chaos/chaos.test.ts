@@ -64,7 +64,7 @@ function missingFor({ smallDisks, slowDisks, fromPrevious }: Planned): string | 
   return fromPrevious ? previousBuild().missing : undefined;
 }
 
-describe('clients of all doors while a cluster is broken', () => {
+describe('clients of all protocols while a cluster is broken', () => {
   for (const planned of scenarios) {
     if (REPEATING.includes(planned.name) && !isLong && asked === undefined) continue;
     const { long, fromPrevious, ...scenario } = planned;

@@ -1,8 +1,8 @@
 import type { Member } from '../support/cluster.ts';
 import { pass } from '../support/until.ts';
-import { etcdDoor, redisDoor, zookeeperDoor } from './load.ts';
+import { etcdConnector, redisConnector, zookeeperConnector } from './load.ts';
 
-/** One client of one door that writes without pause and remembers when it was answered. */
+/** One client of one protocol that writes without pause and remembers when it was answered. */
 export interface GapClient {
   readonly name: string;
   /** Monotonic times of the acknowledgements so far, rising. */
@@ -12,16 +12,16 @@ export interface GapClient {
   stop(): Promise<void>;
 }
 
-/** Clients of the three doors of each of these members. ZooKeeper's node `/load` must exist. */
+/** Clients of the three protocols of each of these members. ZooKeeper's node `/load` must exist. */
 export function startGapClients(members: readonly Member[], prefix: string): GapClient[] {
   return members.flatMap((member) => [
-    startClient(`${prefix}-etcd-${member.name}`, etcdDoor(member)),
-    startClient(`${prefix}-zookeeper-${member.name}`, zookeeperDoor(member)),
-    startClient(`${prefix}-redis-${member.name}`, redisDoor(member)),
+    startClient(`${prefix}-etcd-${member.name}`, etcdConnector(member)),
+    startClient(`${prefix}-zookeeper-${member.name}`, zookeeperConnector(member)),
+    startClient(`${prefix}-redis-${member.name}`, redisConnector(member)),
   ]);
 }
 
-type Open = ReturnType<typeof etcdDoor>;
+type Open = ReturnType<typeof etcdConnector>;
 
 function startClient(name: string, open: Open): GapClient {
   const acknowledgedMs: number[] = [];
@@ -29,14 +29,14 @@ function startClient(name: string, open: Open): GapClient {
   let stopping = false;
   const run = async (): Promise<void> => {
     for (let n = 0; !stopping; ) {
-      const door = await open().catch(() => undefined);
-      if (door === undefined) {
+      const connection = await open().catch(() => undefined);
+      if (connection === undefined) {
         await pass(50);
         continue;
       }
       try {
         while (!stopping) {
-          await door.write(`${name}-${++n}`);
+          await connection.write(`${name}-${++n}`);
           acknowledgedMs.push(performance.now());
           // Leaves the cores to the members: gaps are measured, not throughput.
           await pass(2);
@@ -44,7 +44,7 @@ function startClient(name: string, open: Open): GapClient {
       } catch (error) {
         failures.push(`${name}-${n}: ${(error as Error).message}`);
       }
-      door.close();
+      connection.close();
     }
   };
   const done = run();

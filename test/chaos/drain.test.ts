@@ -66,7 +66,7 @@ interface Departure {
   readonly clients: readonly GapClient[];
 }
 
-/** Ends the leader under load on the doors of the others, and starts it again afterwards. */
+/** Ends the leader under load on the protocols of the others, and starts it again afterwards. */
 async function leaderGoes(
   cluster: Cluster,
   signal: 'SIGTERM' | 'SIGKILL',

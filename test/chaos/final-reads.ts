@@ -5,37 +5,37 @@ import { Redis } from '../support/redis.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 import type { Stage } from './stage.ts';
 
-/** What one member shows of the unique keys of one door. */
+/** What one member shows of the unique keys of one protocol. */
 interface Look {
   readonly found: ReadonlySet<string>;
   readonly revision?: number;
 }
 
 /**
- * Reads every key whose write was acknowledged, through every door of every member, and records
+ * Reads every key whose write was acknowledged, through every protocol of every member, and records
  * each as a read. Gives how many are missing somewhere.
  */
 export async function readEverything(stage: Stage): Promise<number> {
   const { cluster, acknowledged, recorder } = stage;
   let missing = 0;
   for (const member of cluster.members) {
-    for (const [door, look] of Object.entries(DOORS) as [Operation['door'], LookAt][]) {
-      const keys = acknowledged.filter((each) => each.door === door).map(({ key }) => key);
+    for (const [protocol, look] of Object.entries(PROTOCOLS) as [Operation['door'], LookAt][]) {
+      const keys = acknowledged.filter((each) => each.door === protocol).map(({ key }) => key);
       const call = monotonicNs();
       const { found, revision } = await look(member, keys);
       const end = monotonicNs();
       keys.forEach((key, i) => {
         if (!found.has(key)) missing++;
         recorder.record({
-          client: `last-${member.name}-${door}-${i}`,
-          door,
+          client: `last-${member.name}-${protocol}-${i}`,
+          door: protocol,
           op: 'read',
           key,
           call,
           return: end,
           outcome: 'ok',
           // Each of them was written once, with the end of its name.
-          result: found.has(key) ? key.slice(UNIQUE[door].length) : null,
+          result: found.has(key) ? key.slice(UNIQUE[protocol].length) : null,
           ...(revision !== undefined && { revision }),
         } as Operation);
       });
@@ -47,7 +47,7 @@ export async function readEverything(stage: Stage): Promise<number> {
 const UNIQUE = { etcd: 'chaos/u/', zookeeper: '/chaos/u/', redis: 'chaos:u:' };
 type LookAt = (member: Member, keys: readonly string[]) => Promise<Look>;
 
-const DOORS: Record<Operation['door'], LookAt> = {
+const PROTOCOLS: Record<Operation['door'], LookAt> = {
   etcd: async (member) => {
     const etcd = new Etcd(member.ports.etcd);
     const { header, kvs } = await etcd.prefix(UNIQUE.etcd);

@@ -56,7 +56,7 @@ class Line {
   }
 }
 
-/** Clients of all doors of one member, each waiting for something that happens while it sleeps. */
+/** Clients of all protocols of one member, each waiting for something that happens while it sleeps. */
 class Audience {
   readonly zookeepers: ZooKeeper[] = [];
   readonly etcd: Etcd;
@@ -158,7 +158,7 @@ describe('a follower that slept past the end of the log', () => {
     ['which still has the history', false],
     ['which no longer has the history', true],
   ])(
-    'leaves no client of its doors silent when it gets a state %s',
+    'leaves no client of its protocols silent when it gets a state %s',
     async (_, compacted) => {
       const leader = await cluster.leader();
       const follower = await cluster.follower();

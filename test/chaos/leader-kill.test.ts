@@ -7,20 +7,20 @@ import { rounds } from '../support/rounds.ts';
 import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 import {
-  etcdDoor,
+  etcdConnector,
   type Journal,
   judge,
-  redisDoor,
+  redisConnector,
   startUnderLoad,
   startWriter,
-  tokenDoor,
+  tokenConnector,
   type Writer,
-  zookeeperDoor,
+  zookeeperConnector,
 } from './load.ts';
 
 const KILLS = rounds(2, 20);
 
-describe('the leader is killed under load on all doors', () => {
+describe('the leader is killed under load on all protocols', () => {
   let cluster: Cluster;
   const writers: Writer[] = [];
   /** By member, since only one member's answers come in a known order. */
@@ -32,15 +32,15 @@ describe('the leader is killed under load on all doors', () => {
     await setUp.call(Op.create, body.create('/load', ''));
     setUp.close();
     cluster.members.forEach((member, i) => {
-      writers.push(startWriter(`etcd-${i}`, etcdDoor(member)));
-      writers.push(startWriter(`zookeeper-${i}`, zookeeperDoor(member)));
-      writers.push(startWriter(`redis-${i}`, redisDoor(member)));
-      writers.push(startWriter(`token-${i}`, tokenDoor(member, tokens[i] ?? [])));
+      writers.push(startWriter(`etcd-${i}`, etcdConnector(member)));
+      writers.push(startWriter(`zookeeper-${i}`, zookeeperConnector(member)));
+      writers.push(startWriter(`redis-${i}`, redisConnector(member)));
+      writers.push(startWriter(`token-${i}`, tokenConnector(member, tokens[i] ?? [])));
     });
   });
   afterAll(() => cluster?.stop());
 
-  it(`${KILLS} times: surviving doors serve again`, async () => {
+  it(`${KILLS} times: surviving protocols serve again`, async () => {
     const slowest: number[] = [];
     for (let kill = 0; kill < KILLS; kill++) {
       await pass(300);
@@ -49,7 +49,7 @@ describe('the leader is killed under load on all doors', () => {
       const killedAt = performance.now();
       await leader.stop('SIGKILL');
       const served = await Promise.all(
-        survivors.flatMap((member) => doorsServe(member, `after-${kill}`)),
+        survivors.flatMap((member) => protocolsServe(member, `after-${kill}`)),
       );
       slowest.push(Math.max(...served) - killedAt);
       await startUnderLoad(leader);
@@ -59,15 +59,15 @@ describe('the leader is killed under load on all doors', () => {
         () => leader.output,
       );
     }
-    console.log(`leader killed → all doors serve: ${slowest.map(Math.round).join(', ')} ms`);
+    console.log(`leader killed → all protocols serve: ${slowest.map(Math.round).join(', ')} ms`);
     reportFigure('leader killed: until all protocols serve, ms', Math.max(...slowest));
   });
 
   it('no acknowledged write is lost, each is applied once, tokens rise', async () => {
     await Promise.all(writers.map((writer) => writer.stop()));
-    const journals = (door: string): Journal[] =>
+    const journals = (protocol: string): Journal[] =>
       writers
-        .filter((_, i) => ['etcd', 'zookeeper', 'redis', 'token'][i % 4] === door)
+        .filter((_, i) => ['etcd', 'zookeeper', 'redis', 'token'][i % 4] === protocol)
         .map((writer) => writer.journal);
     const [member] = cluster.members;
     if (member === undefined) throw new Error('no member');
@@ -147,8 +147,8 @@ describe('the leader is killed under load on all doors', () => {
   });
 });
 
-/** When each door of the member acknowledged a write again. */
-function doorsServe(member: Member, key: string): Promise<number>[] {
+/** When each protocol of the member acknowledged a write again. */
+function protocolsServe(member: Member, key: string): Promise<number>[] {
   const attempt = async (write: () => Promise<unknown>): Promise<number> => {
     await until(
       () =>

@@ -14,13 +14,13 @@ export interface Journal {
   readonly history: Operation[];
 }
 
-/** Writes unique keys one after another through one door of one member until told to stop. */
+/** Writes unique keys one after another through one protocol of one member until told to stop. */
 export interface Writer {
   readonly journal: Journal;
   stop(): Promise<void>;
 }
 
-interface Door {
+interface Connection {
   /** What a write under that key is, in a history. */
   operation(key: string): object;
   /** What its answer tells: the witness. */
@@ -58,25 +58,25 @@ export function startUnderLoad(member: Member): Promise<void> {
 }
 
 /** Reconnects when its connection fails; a failed write is never repeated under the same key. */
-export function startWriter(name: string, open: () => Promise<Door>): Writer {
+export function startWriter(name: string, open: () => Promise<Connection>): Writer {
   const journal: Journal = { acknowledged: [], unknown: [], history: [] };
   let stopping = false;
   const run = async (): Promise<void> => {
     for (let n = 0; !stopping; ) {
-      const door = await open().catch(() => undefined);
-      if (door === undefined) {
+      const connection = await open().catch(() => undefined);
+      if (connection === undefined) {
         await new Promise((resolve) => setTimeout(resolve, 50));
         continue;
       }
       for (let broken = false; !stopping && !broken; ) {
         if (pauseMs > 0) await pass(pauseMs);
         const key = `${name}-${++n}`;
-        const base = { client: name, ...door.operation(key), call: monotonicNs() };
+        const base = { client: name, ...connection.operation(key), call: monotonicNs() };
         const record = (outcome: Operation['outcome'], told: object): void => {
           const when = { return: monotonicNs(), outcome };
           journal.history.push({ ...base, ...when, ...told } as Operation);
         };
-        await door.write(key).then(
+        await connection.write(key).then(
           (told) => {
             record('ok', told);
             journal.acknowledged.push(key);
@@ -88,7 +88,7 @@ export function startWriter(name: string, open: () => Promise<Door>): Writer {
           },
         );
       }
-      door.close();
+      connection.close();
       // Lets a member that is gone be gone: no spinning on refused connections.
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
@@ -103,7 +103,7 @@ export function startWriter(name: string, open: () => Promise<Door>): Writer {
   };
 }
 
-export const etcdDoor = (member: Member) => async (): Promise<Door> => {
+export const etcdConnector = (member: Member) => async (): Promise<Connection> => {
   const client = new Etcd(member.ports.etcd);
   return {
     operation: (key) => ({ door: 'etcd', op: 'write', key: `load/${key}`, value: key }),
@@ -112,7 +112,7 @@ export const etcdDoor = (member: Member) => async (): Promise<Door> => {
   };
 };
 
-export const zookeeperDoor = (member: Member) => async (): Promise<Door> => {
+export const zookeeperConnector = (member: Member) => async (): Promise<Connection> => {
   const client = await ZooKeeper.open(member.ports.zookeeper, 10_000);
   return {
     operation: (key) => ({ door: 'zookeeper', op: 'write', key: `/load/${key}`, value: key }),
@@ -126,7 +126,7 @@ export const zookeeperDoor = (member: Member) => async (): Promise<Door> => {
 };
 
 /** RPUSH-free "once" check: each key is a counter, so a second apply would show as 2. */
-export const redisDoor = (member: Member) => async (): Promise<Door> => {
+export const redisConnector = (member: Member) => async (): Promise<Connection> => {
   const client = await Redis.open(member.ports.redis);
   return {
     operation: (key) => ({ door: 'redis', op: 'add', key: `load:${key}`, value: 1 }),
@@ -140,16 +140,23 @@ export const redisDoor = (member: Member) => async (): Promise<Door> => {
 };
 
 /** Takes and gives back one lock again and again; each token must exceed all before it. */
-export const tokenDoor = (member: Member, tokens: number[]) => async (): Promise<Door> => {
-  const client = await Redis.open(member.ports.redis);
-  return {
-    operation: (key) => ({ door: 'redis', op: 'write', key: 'token-lock', value: key, lease: key }),
-    write: async (key) => {
-      const reply = await client.call('SET', 'token-lock', key, 'PX', 60_000, 'FENCE');
-      if (typeof reply !== 'number') throw new Error(`SET FENCE: ${String(reply)}`);
-      tokens.push(reply);
-      return { revision: reply };
-    },
-    close: () => client.close(),
+export const tokenConnector =
+  (member: Member, tokens: number[]) => async (): Promise<Connection> => {
+    const client = await Redis.open(member.ports.redis);
+    return {
+      operation: (key) => ({
+        door: 'redis',
+        op: 'write',
+        key: 'token-lock',
+        value: key,
+        lease: key,
+      }),
+      write: async (key) => {
+        const reply = await client.call('SET', 'token-lock', key, 'PX', 60_000, 'FENCE');
+        if (typeof reply !== 'number') throw new Error(`SET FENCE: ${String(reply)}`);
+        tokens.push(reply);
+        return { revision: reply };
+      },
+      close: () => client.close(),
+    };
   };
-};

@@ -12,7 +12,7 @@ const within = <T>(promise: Promise<T>, ms: number): Promise<T | 'no answer'> =>
     new Promise<'no answer'>((resolve) => setTimeout(() => resolve('no answer'), ms)),
   ]);
 
-/** A connection to each door of a member, all after the same three locks. */
+/** A connection to each protocol of a member, all after the same three locks. */
 async function contender({ name, ports }: Member) {
   const etcd = new Etcd(ports.etcd);
   await etcd.ready(60_000);
@@ -21,13 +21,13 @@ async function contender({ name, ports }: Member) {
   const reader = await Redis.open(ports.redis);
   const zookeeper = await ZooKeeper.attach(ports.zookeeper, 40_000);
   return {
-    /** Whether each door grants its lock. */
+    /** Whether each protocol grants its lock. */
     acquire: (): Promise<boolean>[] => [
       etcd.guardedPut('lock', 0, 'lock', name).then(({ succeeded }) => succeeded),
       redis.call('SET', 'lock', name, 'NX', 'PX', 600_000).then((reply) => reply === 'OK'),
       zookeeper.call(Op.create, body.create('/lock', name)).then(({ error }) => error === 0),
     ],
-    /** Who holds it, by the doors whose reads are linearizable. */
+    /** Who holds it, by the protocols whose reads are linearizable. */
     holders: (): Promise<unknown>[] => [
       etcd.range({ key: Buffer.from('lock') }).then(({ kvs }) => kvs[0]?.value.toString()),
       reader
@@ -110,7 +110,7 @@ describe.concurrent('two of three members are stopped', () => {
   });
   afterAll(() => cluster?.stop());
 
-  it('no door grants or acknowledges, a serializable read answers, and all do when they are back', async () => {
+  it('no protocol grants or acknowledges, a serializable read answers, and all do when they are back', async () => {
     const [alone, ...others] = cluster.members as [Member, Member, Member];
     const etcd = new Etcd(alone.ports.etcd);
     await etcd.put('before', 'kept');

@@ -9,14 +9,14 @@ import { Redis } from '../support/redis.ts';
 import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 import {
-  etcdDoor,
+  etcdConnector,
   judge,
-  redisDoor,
+  redisConnector,
   startUnderLoad,
   startWriter,
-  tokenDoor,
+  tokenConnector,
   type Writer,
-  zookeeperDoor,
+  zookeeperConnector,
 } from './load.ts';
 
 for (const release of RUN_RELEASES) {
@@ -38,19 +38,19 @@ for (const release of RUN_RELEASES) {
         setUp.close();
         writers.set(
           'etcd',
-          each(cluster, (member) => etcdDoor(member), 'etcd'),
+          each(cluster, (member) => etcdConnector(member), 'etcd'),
         );
         writers.set(
           'zookeeper',
-          each(cluster, (member) => zookeeperDoor(member), 'zookeeper'),
+          each(cluster, (member) => zookeeperConnector(member), 'zookeeper'),
         );
         writers.set(
           'redis',
-          each(cluster, (member) => redisDoor(member), 'redis'),
+          each(cluster, (member) => redisConnector(member), 'redis'),
         );
         writers.set(
           'token',
-          each(cluster, (member, i) => tokenDoor(member, tokens[i] ?? []), 'token'),
+          each(cluster, (member, i) => tokenConnector(member, tokens[i] ?? []), 'token'),
         );
         await pass(500);
       });
@@ -91,8 +91,9 @@ for (const release of RUN_RELEASES) {
       it('has lost no acknowledged write, applied each once, and its tokens rise', async () => {
         await Promise.all([...writers.values()].flat().map((writer) => writer.stop()));
         const [member] = cluster.members as [Member];
-        const of = (door: string) => (writers.get(door) ?? []).map(({ journal }) => journal);
-        const sure = (door: string) => of(door).flatMap(({ acknowledged }) => acknowledged);
+        const of = (protocol: string) =>
+          (writers.get(protocol) ?? []).map(({ journal }) => journal);
+        const sure = (protocol: string) => of(protocol).flatMap(({ acknowledged }) => acknowledged);
 
         const etcd = new Etcd(member.ports.etcd);
         const { kvs } = await etcd.prefix('load/');
@@ -115,7 +116,7 @@ for (const release of RUN_RELEASES) {
         for (const own of tokens) {
           for (let i = 1; i < own.length; i++) expect(own[i]).toBeGreaterThan(own[i - 1] ?? 0);
         }
-        const written = ['etcd', 'zookeeper', 'redis'].map((door) => sure(door).length);
+        const written = ['etcd', 'zookeeper', 'redis'].map((protocol) => sure(protocol).length);
         console.log(
           `acknowledged over the upgrade: ${written.join(', ')}; ${tokens.flat().length} tokens`,
         );
@@ -143,10 +144,10 @@ function shownVersions({ ports }: Member): Promise<string[]> {
 
 function each(
   cluster: Cluster,
-  door: (member: Member, i: number) => ReturnType<typeof etcdDoor>,
+  connector: (member: Member, i: number) => ReturnType<typeof etcdConnector>,
   name: string,
 ): Writer[] {
-  return cluster.members.map((member, i) => startWriter(`${name}-${i}`, door(member, i)));
+  return cluster.members.map((member, i) => startWriter(`${name}-${i}`, connector(member, i)));
 }
 
 /** Stops the member as a supervisor does and starts it as another build. */

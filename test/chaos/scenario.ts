@@ -52,7 +52,7 @@ export interface Scenario {
 }
 
 /**
- * Breaks a cluster of three while clients of all doors run, and judges what they saw. Prints what
+ * Breaks a cluster of three while clients of all protocols run, and judges what they saw. Prints what
  * happened, and returns what went wrong.
  */
 export async function play(scenario: Scenario): Promise<string[]> {
@@ -181,8 +181,8 @@ function actors(stage: Stage): Actor[] {
 
 /** In less time the faults may leave some of the clients without a turn. */
 const TURNS_SECONDS_MIN = 60;
-/** In less time the few holders of one door may all have been punctual. */
-const DOORS_SECONDS_MIN = 600;
+/** In less time the few holders of one protocol may all have been punctual. */
+const PROTOCOLS_SECONDS_MIN = 600;
 
 /** What a run of that length must have met and has not: a check of nothing holds, too. */
 function untestedBy(
@@ -198,17 +198,19 @@ function untestedBy(
   // No client here writes one.
   counts.delete('ephemerals');
   counts.set('stale writes', Math.max(...refusals.map(([, count]) => count)));
-  if (!mixedFleet && seconds >= DOORS_SECONDS_MIN) {
-    for (const [door, count] of refusals) counts.set(`stale writes at ${door}`, count);
+  if (!mixedFleet && seconds >= PROTOCOLS_SECONDS_MIN) {
+    for (const [protocol, count] of refusals) counts.set(`stale writes at ${protocol}`, count);
   }
   return [...counts].filter(([, count]) => count === 0).map(([what]) => what);
 }
 
-/** How many guarded writes each door refused; the checker says whether rightly. */
+/** How many guarded writes each protocol refused; the checker says whether rightly. */
 function refusalsOf(operations: readonly Operation[]): ReadonlyMap<string, number> {
   const refused = operations.filter((one) => one.op === 'guarded' && one.result === false);
-  const doors = ['etcd', 'zookeeper', 'redis'];
-  return new Map(doors.map((door) => [door, refused.filter((one) => one.door === door).length]));
+  const protocols = ['etcd', 'zookeeper', 'redis'];
+  return new Map(
+    protocols.map((protocol) => [protocol, refused.filter((one) => one.door === protocol).length]),
+  );
 }
 
 const listed = (counts: ReadonlyMap<string, number>): string =>

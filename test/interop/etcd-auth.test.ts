@@ -19,7 +19,7 @@ const required = process.env.CI !== undefined;
 
 const CHEAP_HASHES = ['--bcrypt-cost', '4'];
 
-/** The table that our door is held to is etcd's own: this asks etcd. */
+/** The table that our adapter is held to is etcd's own: this asks etcd. */
 describe.runIf(ETCD_NEWEST !== undefined || required)('etcd itself, with authentication on', () => {
   let etcd: EtcdTarget;
   let table: AuthTable;

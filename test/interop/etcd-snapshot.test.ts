@@ -63,7 +63,7 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot saved from
     await etcd.compact(150);
     await etcd.delete('key/199');
     etcd.close();
-    // Another door moves the revision on.
+    // Another protocol moves the revision on.
     const redis = await Redis.open(member!.ports.redis);
     for (let i = 0; i < 10; i++) await redis.call('SET', 'k', String(i));
     redis.close();

@@ -107,7 +107,7 @@ export const MEMBERS = ['leader', 'follower', 'other follower'] as const;
 export type Asked = (typeof MEMBERS)[number] | 'any';
 
 /**
- * What is compared with the reference: a fresh cluster of real members, or a local door when
+ * What is compared with the reference: a fresh cluster of real members, or a local adapter when
  * LOCKSTEP_ETCD is `local`, or the fresh cluster at LOCKSTEP_ETCD_ENDPOINTS.
  */
 export async function startOurs(asked: Asked = 'follower'): Promise<EtcdTarget> {

@@ -35,7 +35,7 @@ const AS_POSTGRES = isRoot
   ? ['setpriv', '--reuid=postgres', '--regid=postgres', '--clear-groups']
   : [];
 
-/** The section of Patroni's settings for each door. */
+/** The section of Patroni's settings for each protocol. */
 const SECTIONS = { etcd: 'etcd3', zookeeper: 'zookeeper' } as const;
 
 /** A Patroni and the server it starts. */
@@ -121,23 +121,23 @@ class Node {
   }
 }
 
-describe.runIf(isLong).each(['etcd', 'zookeeper', 'consul'] as const)('Patroni by %s', (door) => {
-  const witness = door === 'zookeeper' ? new Witness() : undefined;
+describe.runIf(isLong).each(['etcd', 'zookeeper', 'consul'] as const)('Patroni by %s', (api) => {
+  const witness = api === 'zookeeper' ? new Witness() : undefined;
   let cluster: Cluster;
   let directory = '';
   let nodes: [Node, Node];
 
   beforeAll(async () => {
     let store: object;
-    if (door === 'consul') {
+    if (api === 'consul') {
       const ours = await ConsulCluster.start(3);
       cluster = ours.cluster;
       store = { consul: { host: await ours.followerAddress() } };
     } else {
       cluster = await (witness?.startCluster() ?? Cluster.start());
       const hosts =
-        witness?.addresses ?? cluster.members.map((member) => `127.0.0.1:${member.ports[door]}`);
-      store = { [SECTIONS[door]]: { hosts } };
+        witness?.addresses ?? cluster.members.map((member) => `127.0.0.1:${member.ports[api]}`);
+      store = { [SECTIONS[api]]: { hosts } };
     }
     directory = mkdtempSync(join(tmpdir(), 'lockstep-patroni-'));
     // Where it was installed only this user may look.

@@ -141,7 +141,7 @@ bob.stop()
 });
 
 it('mntr counts TLS handshakes that are under way, and those that failed', async () => {
-  // No other test speaks to the ZooKeeper door of this member.
+  // No other test speaks to the ZooKeeper adapter of this member.
   const counts = async (): Promise<string[]> => {
     const client = await SocketClient.dial(`127.0.0.1:${cluster.members[2]!.ports.zookeeper}`);
     client.socket.write('mntr');
@@ -194,6 +194,6 @@ it.runIf(testsWith('redis-cli'))('redis-cli is served with a certificate only', 
   const where = ['-p', String(redisPorts[0]), '--tls', '--cacert', authority.ca];
   expect(await run('redis-cli', ...where, ...shown(ada), 'SET', 'k', 'v', 'NX')).toBe('OK');
   expect(await run('redis-cli', ...where, 'GET', 'k')).toMatch(/^failed/);
-  // The plain port is the same door.
+  // The plain port is the same adapter.
   expect(await run('redis-cli', '-p', String(member.ports.redis), 'GET', 'k')).toBe('v');
 });

@@ -74,7 +74,7 @@ class Noise {
 const least = (before: readonly number[] | undefined, sizes: readonly number[]): number[] =>
   sizes.map((size, i) => Math.min(size, before?.[i] ?? size));
 
-describe.runIf(isLong)('other doors under the noise of Redis', () => {
+describe.runIf(isLong)('other protocols under the noise of Redis', () => {
   let cluster: Cluster;
   let etcd: Etcd;
   beforeAll(async () => {
@@ -168,7 +168,7 @@ describe.runIf(isLong)('other doors under the noise of Redis', () => {
     return refused;
   };
 
-  /** Asks while the other doors have their kinds of leases: a session, a lock, keys with a time. */
+  /** Asks while the other protocols have their kinds of leases: a session, a lock, keys with a time. */
   const expectOnlyLease = async (lease: bigint): Promise<void> => {
     const { ports } = cluster.members[1]!;
     const redis = await Redis.open(ports.redis);

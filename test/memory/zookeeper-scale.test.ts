@@ -11,7 +11,7 @@ import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 /**
- * The ZooKeeper door at the sizes it is made for. LOCKSTEP_SCALE takes a part of them: 0.1 is a
+ * The ZooKeeper adapter at the sizes it is made for. LOCKSTEP_SCALE takes a part of them: 0.1 is a
  * quick look, LOCKSTEP_HELD_MS another time for which sessions are held. All of it needs
  * `ulimit -n 65536`, or 20000 where members that die come back.
  */
@@ -108,7 +108,7 @@ async function stallOfListing(port: number, other: ZooKeeper): Promise<number> {
   return longestMs;
 }
 
-describe.runIf(isLong)('the ZooKeeper door at full size', () => {
+describe.runIf(isLong)('the ZooKeeper adapter at full size', () => {
   let cluster: Cluster | undefined;
   const start = async (members: number): Promise<Cluster> => {
     cluster = await Cluster.start(members);

@@ -150,11 +150,11 @@ function portsFrom(ports: readonly number[]): MemberPorts {
 }
 
 function flagsOf(name: string, ports: MemberPorts): string[] {
-  const doors = Object.entries(ports).flatMap(([door, port]) => [
-    `--listen-${door}`,
+  const listeners = Object.entries(ports).flatMap(([protocol, port]) => [
+    `--listen-${protocol}`,
     `127.0.0.1:${port}`,
   ]);
-  return ['--name', name, ...doors];
+  return ['--name', name, ...listeners];
 }
 
 /** Members as processes on loopback with data in a temporary directory. */

@@ -50,18 +50,18 @@ describe('a data directory that cannot be', () => {
 });
 
 describe('a port that is in use', () => {
-  it.each(['peer', 'etcd', 'zookeeper', 'redis', 'admin'])('%s: is named', async (door) => {
+  it.each(['peer', 'etcd', 'zookeeper', 'redis', 'admin'])('%s: is named', async (listener) => {
     const [taken = 0, ...free] = await freePorts(6);
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(taken, '127.0.0.1', resolve));
     const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
-    const doors = ['peer', 'etcd', 'zookeeper', 'redis', 'admin'].flatMap((each, i) => [
+    const listeners = ['peer', 'etcd', 'zookeeper', 'redis', 'admin'].flatMap((each, i) => [
       `--listen-${each}`,
-      `127.0.0.1:${each === door ? taken : free[i]}`,
+      `127.0.0.1:${each === listener ? taken : free[i]}`,
     ]);
-    const { status, stderr } = lockstep('serve', '--data-dir', directory, ...doors);
+    const { status, stderr } = lockstep('serve', '--data-dir', directory, ...listeners);
     expect(stderr).toContain(`127.0.0.1:${taken} is in use`);
-    expect(stderr).toContain(`--listen-${door}`);
+    expect(stderr).toContain(`--listen-${listener}`);
     expect(status).toBe(1);
     await new Promise((resolve) => server.close(resolve));
     rmSync(directory, { recursive: true, force: true });
@@ -110,29 +110,37 @@ describe('the command that npm links', () => {
 
 describe('lockstep lock', () => {
   let cluster: Cluster;
-  let door: string;
+  let listener: string;
   beforeAll(async () => {
     cluster = await Cluster.start(1);
-    door = `127.0.0.1:${cluster.members[0]?.ports.redis}`;
+    listener = `127.0.0.1:${cluster.members[0]?.ports.redis}`;
   });
   afterAll(() => cluster?.stop());
 
-  it('ends when the door refuses its password', () => {
-    const { status, stderr } = lockstep('lock', '--redis', door, '--password', 'x', 'a', 'true');
+  it('ends when the port refuses its password', () => {
+    const { status, stderr } = lockstep(
+      'lock',
+      '--redis',
+      listener,
+      '--password',
+      'x',
+      'a',
+      'true',
+    );
     expect(stderr).toContain('AUTH');
     expect(status).toBe(1);
   });
 
-  it('goes on to the next door when one does not answer', async () => {
-    const doors = `${await closedAddress()},${door}`;
+  it('goes on to the next port when one does not answer', async () => {
+    const listeners = `${await closedAddress()},${listener}`;
     const show = [process.execPath, '-p', 'process.env.LOCKSTEP_TOKEN'];
-    const { status, stdout } = lockstep('lock', '--redis', doors, 'a', '--', ...show);
+    const { status, stdout } = lockstep('lock', '--redis', listeners, 'a', '--', ...show);
     expect(stdout).toMatch(/^\d+\n$/);
     expect(status).toBe(0);
   });
 
   it('says that options come before the name', () => {
-    const { status, stderr } = lockstep('lock', 'a', '--redis', door, '--', 'true');
+    const { status, stderr } = lockstep('lock', 'a', '--redis', listener, '--', 'true');
     expect(stderr).toContain("'--redis' is not accepted; options come before the name");
     expect(status).toBe(2);
   });

@@ -28,7 +28,7 @@ describe('a leader that is told to stop', () => {
   });
   afterAll(() => cluster?.stop());
 
-  it('answers through every door what it has taken, and takes nothing more', async () => {
+  it('answers through every protocol what it has taken, and takes nothing more', async () => {
     const leader: Member = await cluster.leader();
     const etcd = new Etcd(leader.ports.etcd);
     const redis = await Redis.open(leader.ports.redis);
@@ -48,7 +48,7 @@ describe('a leader that is told to stop', () => {
     await pass(500);
     const stopped = performance.now();
     await leader.stop('SIGTERM');
-    // Doors that take longer are closed on what is still under way.
+    // Adapters that take longer are closed on what is still under way.
     const isCut = performance.now() - stopped > 1000;
     const unanswered = isCut ? IN_FLIGHT : 0;
     const expectDone = (done: number, acknowledged: number): void => {

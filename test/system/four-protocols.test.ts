@@ -121,9 +121,9 @@ describe('three members with all four protocols', () => {
     expect(etcdRow).toMatchObject({ door: 'etcd', token: put.header?.revision });
     etcd.close();
 
-    const door = ['--redis', `127.0.0.1:${portsOf(1).redis}`];
+    const endpoint = ['--redis', `127.0.0.1:${portsOf(1).redis}`];
     const script = ['sh', '-c', 'echo "token $LOCKSTEP_TOKEN"; exit 7'];
-    const locked = run(process.execPath, [MAIN, 'lock', ...door, 'nightly', '--', ...script]);
+    const locked = run(process.execPath, [MAIN, 'lock', ...endpoint, 'nightly', '--', ...script]);
     const failure = await locked.then(
       () => undefined,
       (error: { code: number; stdout: string }) => error,

@@ -5,13 +5,13 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { MemberTable } from '../../packages/admin/src/index.ts';
 import {
-  etcdDoor,
-  redisDoor,
+  etcdConnector,
+  redisConnector,
   startUnderLoad,
   startWriter,
   underLightLoad,
   type Writer,
-  zookeeperDoor,
+  zookeeperConnector,
 } from '../chaos/load.ts';
 import { etcdctls } from '../interop/etcd-targets.ts';
 import { Cluster, MAIN, Member } from '../support/cluster.ts';
@@ -166,9 +166,9 @@ describe.for(CYCLES)('a cluster that grows and shrinks', (operators) => {
   /** At that member, and at another once it was removed. */
   const write = (member: Member): void => {
     const home = () => (cluster.members.includes(member) ? member : cluster.members[0]!);
-    const doors = { etcd: etcdDoor, zk: zookeeperDoor, redis: redisDoor };
-    for (const [door, open] of Object.entries(doors)) {
-      writers.push(startWriter(`${door}-${member.name}`, () => open(home())()));
+    const connectors = { etcd: etcdConnector, zk: zookeeperConnector, redis: redisConnector };
+    for (const [protocol, open] of Object.entries(connectors)) {
+      writers.push(startWriter(`${protocol}-${member.name}`, () => open(home())()));
     }
   };
 

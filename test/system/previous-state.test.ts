@@ -147,7 +147,7 @@ for (const release of RUN_RELEASES) {
       for (let applied = 0; applied < 10_000; ) {
         const argv = commands.next();
         const spec = table.resolveCommand(argv, release.featureLevel);
-        // A door of that release would not have let it into the log.
+        // An adapter of that release would not have let it into the log.
         if ('kind' in spec || spec.run === undefined) continue;
         nowMs += 50;
         for (const member of [before, after]) {

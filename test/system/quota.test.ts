@@ -7,7 +7,7 @@ import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
 
-describe('a quota that one door uses up', () => {
+describe('a quota that one protocol uses up', () => {
   let cluster: Cluster;
   let ports: MemberPorts;
   beforeAll(async () => {
@@ -16,7 +16,7 @@ describe('a quota that one door uses up', () => {
   });
   afterAll(() => cluster?.stop());
 
-  it('refuses every door in its own words what would add, until something is deleted', async () => {
+  it('refuses every protocol in its own words what would add, until something is deleted', async () => {
     const [etcd, redis] = [new Etcd(ports.etcd), await Redis.open(ports.redis)];
     const zookeeper = await ZooKeeper.open(ports.zookeeper, 30_000);
     await etcd.put('kept', 'x');
@@ -33,7 +33,7 @@ describe('a quota that one door uses up', () => {
     );
     const replies = [redis.call('MULTI'), redis.call('SET', 'k', 'v'), redis.call('EXEC')];
     expect(text((await Promise.all(replies))[2])).toMatch(/^EXECABORT .*OOM/);
-    // Reading and deleting go on; one door's space is another's.
+    // Reading and deleting go on; one protocol's space is another's.
     expect((await etcd.prefix('kept')).count).toBe(1);
     await etcd.delete('kept');
     expect((await zookeeper.call(Op.delete, body.delete('/kept'))).error).toBe(0);

@@ -13,7 +13,7 @@ import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 const lockstep = (...args: string[]) =>
   spawnSync(process.execPath, [MAIN, 'snapshot', ...args], { encoding: 'utf8', timeout: 60_000 });
 
-describe('a snapshot of all doors', () => {
+describe('a snapshot of all protocols', () => {
   let cluster: Cluster;
   let restored: Cluster;
   let file = '';

@@ -157,7 +157,7 @@ describe('a long list', () => {
     expect(order.lastIndexOf('quiet')).toBe(1);
   });
 
-  it('frees its slot while its query waits, and when its client leaves', async () => {
+  it('frees its permit while its query waits, and when its client leaves', async () => {
     const { ask, queries, raw, replica } = await openPort();
     await fill(replica);
     const line = `GET /v1/kv/a/?keys&index=${replica.state.revision} HTTP/1.1\r\nHost: a\r\n\r\n`;

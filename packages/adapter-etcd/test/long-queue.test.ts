@@ -14,7 +14,7 @@ afterEach(async () => {
   await server.close();
 });
 
-/** Sends the transaction of clientv3's Mutex, and says whether it was unhurried. */
+/** Sends the transaction of clientv3's Mutex, and says whether it was deferred. */
 async function join(lock: string, id: number, lease = 1n) {
   const submit = vi.spyOn(server.replica, 'submit');
   const key = b(`${lock}/${id}`);
@@ -30,7 +30,7 @@ async function join(lock: string, id: number, lease = 1n) {
   return (submit.mock.lastCall as unknown[])[2];
 }
 
-it("only a Mutex's new contender with eight others ahead is unhurried", async () => {
+it("only a Mutex's new contender with eight others ahead is deferred", async () => {
   for (let id = 0; id < 8; id++) expect(await join('job', id)).toBe(false);
   expect(await join('job', 8)).toBe(true);
   expect(await join('job', 0)).toBe(false);

@@ -3,6 +3,8 @@
 import { SINCE } from '@lockstep/model/internal';
 import { commandTable } from './commands/command-table.ts';
 
+/** @deprecated Use `RedisProxy`. */
+export { RedisProxy as Forwarder } from './forward/proxy.ts';
 export {
   /** @deprecated Use `RedisServerHandle`. */
   type RedisServerHandle as RedisDoor,

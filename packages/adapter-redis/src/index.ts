@@ -2,7 +2,6 @@ export { hasRedisUsers, isRedisOpen } from './acl/user-table.ts';
 export { redisAdapter } from './adapter.ts';
 export { commandTable } from './commands/command-table.ts';
 export * from './deprecated.ts';
-export { Forwarder } from './forward/forwarder.ts';
 export {
   type CutOverReport,
   type CutOverStart,
@@ -10,6 +9,7 @@ export {
   type ForwardingView,
   type OldClients,
 } from './forward/operator.ts';
+export { RedisProxy } from './forward/proxy.ts';
 export { ForwardingRefusal } from './forward/steps.ts';
 export { type RedisServerHandle, type RedisServerOptions, startRedisServer } from './listener.ts';
 export { listRedisLocks } from './local/locks/inspector.ts';

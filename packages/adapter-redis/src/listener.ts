@@ -24,7 +24,7 @@ import {
   utf8Bytes,
 } from '@lockstep/model';
 import type { ClientCounts, LockJournal, Replica, RequestMeter, UnqueuedWaiter } from '@lockstep/replica';
-import type { Forwarder } from './forward/forwarder.ts';
+import type { RedisProxy } from './forward/proxy.ts';
 import type { OwnPassword } from './local/client-session.ts';
 import { RedisServer } from './session/server.ts';
 import { instanceDatabase } from './state/redlock.ts';
@@ -63,7 +63,7 @@ export interface RedisServerOptions {
   /** For LOCK HISTORY. Without it, the server remembers the latest changes in memory. */
   readonly journal?: LockJournal | undefined;
   /** Without it, clients' writes are refused while the cluster forwards to another Redis. */
-  readonly forwarder?: Forwarder | undefined;
+  readonly forwarder?: RedisProxy | undefined;
   /** Maximum number of open connections; 10,000 by default. */
   readonly clientsMax?: number;
   /** Schedules socket writes; `process.nextTick` by default, which batches a callback's replies. */
@@ -189,7 +189,7 @@ function attach(
   core: RedisServer,
   socket: Socket,
   port: Pick<Wire, 'mode' | 'home'>,
-  forwarder: Forwarder | undefined,
+  forwarder: RedisProxy | undefined,
 ): void {
   const server = forwarder?.isActive && port.mode !== 'sentinel' ? forwarder : core;
   const isClosed = server !== core && (port.mode === 'cluster' || port.home !== undefined);

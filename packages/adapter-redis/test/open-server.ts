@@ -8,7 +8,7 @@ import {
   type StateMachine,
 } from '@lockstep/state-machine';
 import {
-  Forwarder,
+  RedisProxy,
   type RedisServerHandle,
   type RedisServerOptions,
   redisExtension,
@@ -38,7 +38,7 @@ export interface OpenServer {
   readonly clock: ManualClock;
   readonly image: LocalImage;
   readonly handle: RedisServerHandle;
-  readonly forwarder: Forwarder | undefined;
+  readonly forwarder: RedisProxy | undefined;
   close(): Promise<void>;
 }
 
@@ -69,7 +69,7 @@ export function openServer(
   const replica = createLocalReplica({ stateMachine, image, hello, incarnation, ...ports });
   replica.submit(encodeRaiseFeatureLevel(featureLevel));
   replica.step();
-  const forwarder = forwards ? new Forwarder(replica) : undefined;
+  const forwarder = forwards ? new RedisProxy(replica) : undefined;
   const given = { replica, clock, forwarder, random: nodeRandom, address: '127.0.0.1:0' };
   return new Promise((resolve, reject) => {
     startRedisServer({ ...given, journal: journalOf?.(replica), ...options }, (error, server) => {

@@ -54,7 +54,7 @@ export interface AccessRules {
   readonly onWrongToken?: (caller: string) => void;
 }
 
-export type Refusal = readonly [status: number, body: ApiFailure];
+export type HttpFailure = readonly [status: number, body: ApiFailure];
 
 const tokens = new WeakMap<Socket, AdminToken>();
 
@@ -144,7 +144,7 @@ export function refusalOf(
   path: string,
   rules: AccessRules,
   requiresLogin = false,
-): Refusal | undefined {
+): HttpFailure | undefined {
   if (!PROBES.includes(path) && !isMeant(request, rules.names ?? [])) {
     const { host } = request.headers;
     return [421, { error: `unknown host '${host}'; use the IP address, or set --advertise-admin` }];
@@ -161,7 +161,7 @@ export function refusalOf(
 }
 
 /** The error for an untrusted caller. `otherwise` applies without an admin token, CA or names. */
-export function untrusted(request: IncomingMessage, otherwise: ApiFailure): Refusal {
+export function untrusted(request: IncomingMessage, otherwise: ApiFailure): HttpFailure {
   const hint = 'see docs/operations/security.md';
   if (tokenOf(request) !== undefined) {
     const isWrong = bearerOf(request) !== undefined;

@@ -8,9 +8,9 @@ import { type Audit, auditOf } from './audit.ts';
 import {
   type AccessRules,
   callerOf,
+  type HttpFailure,
   isTrusted,
   mayRead,
-  type Refusal,
   setTenant,
   tenantOfRequest,
   tokenOf,
@@ -88,7 +88,7 @@ function logIn(
       callers.check(request, typed, (principal) => {
         const own =
           principal === undefined ? undefined : callers.logins.logIn(request, principal, typed);
-        const refusal: Refusal | undefined =
+        const refusal: HttpFailure | undefined =
           own === undefined ? [401, WRONG_SECRET] : callers.admit(request, principal);
         if (refusal === undefined) accept(own!);
         else reply(...refusal);

@@ -9,11 +9,14 @@ import type { Running } from './resource.ts';
 
 const MAIN = fileURLToPath(new URL('../../../apps/lockstep/dist/main.js', import.meta.url));
 
-/** One member with only its Redis door open, its data in a temporary directory. */
+/** One member with only its Redis port open, its data in a temporary directory. */
 export async function startLockstep(): Promise<Running> {
   const directory = mkdtempSync(join(tmpdir(), 'paused-holder-'));
   const [peer, redis] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
-  const closed = ['etcd', 'zookeeper', 'admin'].flatMap((door) => [`--listen-${door}`, 'none']);
+  const closed = ['etcd', 'zookeeper', 'admin'].flatMap((protocol) => [
+    `--listen-${protocol}`,
+    'none',
+  ]);
   const open = ['--listen-peer', peer, '--listen-redis', redis];
   const args = [MAIN, 'serve', '--data-dir', directory, ...open, ...closed];
   const member = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });

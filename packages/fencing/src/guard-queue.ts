@@ -10,7 +10,7 @@ export interface Mark {
 type Tails = Map<string, Promise<unknown>>;
 
 /** One running task. */
-interface Turn {
+interface Section {
   readonly queue: GuardQueue;
   readonly key: string;
   readonly mark: Mark | undefined;
@@ -24,14 +24,14 @@ interface Wait {
 }
 
 /** The tasks that the current code runs inside, outermost first. */
-const enclosing = new AsyncLocalStorage<readonly Turn[]>();
+const enclosing = new AsyncLocalStorage<readonly Section[]>();
 
 /** Wraps a guard's work, so that it ends only after the guards that it has started. */
 export type WithNested = <Result>(work: () => Promise<Result>) => Promise<Result>;
 
 /**
  * Runs the tasks of each key one at a time, in order of arrival. A task that is started inside
- * another of its key shares that one's turn, because it would otherwise wait for ever.
+ * another of its key shares that one's section, because it would otherwise wait for ever.
  */
 export class GuardQueue {
   readonly #tails: Tails = new Map();
@@ -53,13 +53,13 @@ export class GuardQueue {
       }
       this.#waits.add(wait);
     }
-    const turn: Turn = { queue: this, key, mark, nested: new Map(), isOver: false };
+    const section: Section = { queue: this, key, mark, nested: new Map(), isOver: false };
     const withNested: WithNested = async (work) => {
       try {
-        return await enclosing.run([...outer, turn], work);
+        return await enclosing.run([...outer, section], work);
       } finally {
-        while (turn.nested.has(key)) await turn.nested.get(key);
-        turn.isOver = true;
+        while (section.nested.has(key)) await section.nested.get(key);
+        section.isOver = true;
       }
     };
     return enqueue(parent?.nested ?? this.#tails, key, () => {
@@ -79,7 +79,7 @@ export class GuardQueue {
 }
 
 /** After a higher token had passed, the outer work would go on writing with a stale one. */
-function checkNesting({ resource, token }: Mark, outer: readonly Turn[]): void {
+function checkNesting({ resource, token }: Mark, outer: readonly Section[]): void {
   const held = outer.find(({ mark }) => mark?.resource === resource)?.mark?.token ?? token;
   checkToken(resource, token, held);
   if (token === held) return;

@@ -3,7 +3,7 @@ import { encodeFrame, type PeerMessage } from '@lockstep/transport';
 import { describe, expect, it } from 'vitest';
 import { World } from './test-world.ts';
 
-/** Of all members, which must agree: revision, and what the doors saw. */
+/** Of all members, which must agree: revision, and what the adapters saw. */
 function story(world: World): string {
   const stories = world.members.map(({ replica, journal }) => {
     return `${replica.state.revision} ${replica.state.stateHash()} ${journal.join()}`;

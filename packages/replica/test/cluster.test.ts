@@ -327,7 +327,7 @@ describe('a cluster of three', () => {
     world.time.until('that one is closed too', () => closed === 2, 1000);
   });
 
-  it('carries gossip of a door to the other members', () => {
+  it('carries gossip of an adapter to the other members', () => {
     const world = new World();
     world.elect();
     world.members[0]!.replica.gossip('redis', Uint8Array.of(65));

@@ -4,7 +4,7 @@ import { journalCommand } from './journal-extension.ts';
 import { type TestMember, World } from './test-world.ts';
 
 describe('a void incarnation', () => {
-  /** As a door does that tries again at once when its command has failed. */
+  /** As an adapter does that tries again at once when its command has failed. */
   const writeAtOnceAgain = (member: TestMember, text: string): string[] => {
     const failures: string[] = [];
     const again = (): void => {
@@ -20,7 +20,7 @@ describe('a void incarnation', () => {
     return failures;
   };
 
-  it('is followed by one that opens with its hello, whatever its doors do meanwhile', () => {
+  it('is followed by one that opens with its hello, whatever its adapters do meanwhile', () => {
     const world = new World();
     world.elect();
     world.time.advance(500);

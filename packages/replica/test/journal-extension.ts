@@ -10,7 +10,7 @@ import {
 } from '@lockstep/model';
 import type { Extension, KeyspaceDefinition, Procedure } from '@lockstep/state-machine';
 
-/** Keys are texts, values who wrote them; every text is also an event of the door `journal`. */
+/** Keys are texts, values who wrote them; every text is also an event of the adapter `journal`. */
 export const journalSpace: KeyspaceDefinition<string> = {
   id: 100,
   name: 'journal',

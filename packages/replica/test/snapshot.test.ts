@@ -76,7 +76,7 @@ describe('a member that lags behind the log', () => {
     expect(late.outcome('after')).toBe('new after');
   });
 
-  it('tells its doors that events were skipped and that outcomes are unknown', () => {
+  it('tells its adapters that events were skipped and that outcomes are unknown', () => {
     const { world, leader, late } = lagging({ cutWhileAway: true });
     const before = late.replica.state.revision;
     late.write('in flight');

@@ -74,7 +74,7 @@ export class TestMember {
   network: Network | undefined;
   /** False once this process life is over; nothing of it runs any more. */
   life = { alive: false };
-  /** Texts in the order this life's doors saw them. */
+  /** Texts in the order this life's adapters saw them. */
   journal: string[] = [];
   answers: Answer[] = [];
   skipped: [number, number][] = [];
@@ -244,8 +244,8 @@ export class World {
         }
       },
       skipped: (from, to) => member.skipped.push([from, to]),
-      gossip: (from, door, payload) => {
-        member.gossip.push(`${from} ${door} ${toByteString(payload)}`);
+      gossip: (from, topic, payload) => {
+        member.gossip.push(`${from} ${topic} ${toByteString(payload)}`);
       },
     });
   }

@@ -95,7 +95,7 @@ class Machine extends StoreReader implements StateMachine {
   readonly #tail: EntryTail;
   readonly #ledger: Ledger | undefined;
   readonly #refusals = new RefusalLog();
-  readonly #foreseen = new RefusalLog();
+  readonly #tolerated = new RefusalLog();
   readonly #head: TransactionHead = {
     origin: 0,
     incarnation: 0,
@@ -136,7 +136,7 @@ class Machine extends StoreReader implements StateMachine {
     this.#tx = new MachineTransaction(this.store, registry, {
       leases: (tx) => new LeaseWrites(tx),
       waiters: (tx) => new WaiterWrites(tx),
-      bridge: (tx) => new BridgeWrites(tx, this.#foreseen),
+      bridge: (tx) => new BridgeWrites(tx, this.#tolerated),
       raiseFence,
       removeFence,
       setLockNote,
@@ -166,11 +166,11 @@ class Machine extends StoreReader implements StateMachine {
   }
 
   foreseenClaims(): readonly RefusedClaims[] {
-    return this.#foreseen.list();
+    return this.#tolerated.list();
   }
 
   noteRefusal(claim: UnservedClaim): void {
-    (this.#tx.bridge.isStrict ? this.#refusals : this.#foreseen).add(claim, this.time);
+    (this.#tx.bridge.isStrict ? this.#refusals : this.#tolerated).add(claim, this.time);
   }
 
   get memoryBytes(): number {

@@ -106,15 +106,15 @@ const DIFFERENT: Readonly<Record<string, string>> = {
 
 describe.runIf(isThere)('bad input beside ZooKeeper 3.9', () => {
   let real: RealZooKeeper;
-  let door: OpenServer;
+  let adapter: OpenServer;
 
   beforeAll(async () => {
     real = await RealZooKeeper.start('3.9');
-    door = await openServer({ tickMs: 500, electionTimeoutMs: 100 });
+    adapter = await openServer({ tickMs: 500, electionTimeoutMs: 100 });
   });
   afterAll(async () => {
     await real?.stop();
-    await door?.close();
+    await adapter?.close();
   });
 
   /** What the server answers to the greeting, and whether it closes. */
@@ -148,12 +148,12 @@ describe.runIf(isThere)('bad input beside ZooKeeper 3.9', () => {
 
   test.each(Object.keys(GREETINGS))('a greeting of %s', async (name) => {
     const greeting = GREETINGS[name]!;
-    expect(await greeted(door.address, greeting)).toBe(await greeted(real.address, greeting));
+    expect(await greeted(adapter.address, greeting)).toBe(await greeted(real.address, greeting));
   });
 
   test.each(Object.keys(FRAMES))('a request of %s', async (name) => {
     const sent = FRAMES[name]!;
-    const ours = await answered(door.address, sent);
+    const ours = await answered(adapter.address, sent);
     const theirs = DIFFERENT[name] ?? (await answered(real.address, sent));
     // It closes behind an unknown request; whether a ping is answered before that is chance there.
     expect(ours).toBe(theirs.replace('-6, open', '-6, closed'));

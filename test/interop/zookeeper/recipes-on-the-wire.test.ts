@@ -105,14 +105,14 @@ const PROGRAMS: readonly [library: string, command: string[], recipes: Recipes][
 ];
 
 async function transcriptOf(commandOf: (address: string) => string[], input = '') {
-  const door = await openServer();
+  const adapter = await openServer();
   const transcript = new WireTranscript();
   const tap = await WireTap.open(transcript);
-  tap.target = Number(door.address.split(':')[1]);
+  tap.target = Number(adapter.address.split(':')[1]);
   const [program = '', ...args] = commandOf(tap.address);
   const { code, errors } = await runProgram(program, args, input);
   tap.close();
-  await door.close();
+  await adapter.close();
   expect(code, errors).toBe(0);
   return transcript;
 }

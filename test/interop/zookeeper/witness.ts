@@ -5,7 +5,7 @@ import { SessionHistory } from './session-history.ts';
 import { WireTap } from './wire-tap.ts';
 import { WireTranscript } from './wire-transcript.ts';
 
-/** Sees all that clients and the ZooKeeper doors of a cluster say to each other. */
+/** Sees all that clients and the ZooKeeper ports of a cluster say to each other. */
 export class Witness {
   readonly transcript = new WireTranscript();
   readonly #history = new SessionHistory();

@@ -36,12 +36,12 @@ const RULES: readonly [word: string, what: string, rule: RegExp][] = [
 
 describe.runIf(isThere)('four-letter words beside ZooKeeper 3.9', () => {
   let real: RealZooKeeper;
-  let door: OpenServer;
+  let adapter: OpenServer;
 
   beforeAll(async () => {
     real = await RealZooKeeper.start('3.9');
-    door = await openServer({ words: new Set(FOUR_LETTER_WORDS) });
-    for (const { address } of [real, door]) {
+    adapter = await openServer({ words: new Set(FOUR_LETTER_WORDS) });
+    for (const { address } of [real, adapter]) {
       const client = await SocketClient.dial(address);
       await client.handshake();
       await client.ask(OpCode.Create, body.create('/e', 'x', 1));
@@ -51,11 +51,11 @@ describe.runIf(isThere)('four-letter words beside ZooKeeper 3.9', () => {
   });
   afterAll(async () => {
     await real?.stop();
-    await door?.close();
+    await adapter?.close();
   });
 
   const both = (word: string | Buffer): Promise<[theirs: string, ours: string]> =>
-    Promise.all([SocketClient.word(real.address, word), SocketClient.word(door.address, word)]);
+    Promise.all([SocketClient.word(real.address, word), SocketClient.word(adapter.address, word)]);
 
   test('wchs counts no watches of children', async () => {
     const [theirs, ours] = await both('wchs');

@@ -76,11 +76,11 @@ class Truth {
     return undefined;
   }
 
-  ofProtocol(door: string): readonly WatchEvent[] {
-    const own = this.#ofProtocol.get(door) ?? [];
-    if (!this.#sorted.has(door)) {
+  ofProtocol(protocol: string): readonly WatchEvent[] {
+    const own = this.#ofProtocol.get(protocol) ?? [];
+    if (!this.#sorted.has(protocol)) {
       own.sort((a, b) => a.revision - b.revision);
-      this.#sorted.add(door);
+      this.#sorted.add(protocol);
     }
     return own;
   }

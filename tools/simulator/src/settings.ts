@@ -57,7 +57,7 @@ export interface Settings {
   readonly hasVariedBridges?: boolean;
   /** Members report that they are idle even while clients watch, which causes more deferral. */
   readonly isAlwaysIdle?: boolean;
-  /** Share of all commands that are submitted as unhurried. By default the adapters decide. */
+  /** Share of all commands that are submitted as deferred. By default the adapters decide. */
   readonly unhurriedShare?: number;
   /** Consul clients of each kind. Default: none. */
   readonly consulClients?: number;

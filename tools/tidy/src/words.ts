@@ -14,6 +14,7 @@ const RETIRED: readonly (readonly [word: RegExp, instead: string])[] = [
   [/^refound(ed|ing)?$/, 'force a new cluster'],
   [/^lenders?$/, 'repair responder'],
   [/^fitness$/, 'leader health'],
+  [/^unhurried$/, 'deferred'],
   [/^twins?$/, 'in-memory implementation'],
   [/^rivals?$/, 'baseline'],
   [/^(standings?|sentry|sentries|spots?)$/, 'a word that says what it is'],

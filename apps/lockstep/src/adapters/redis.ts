@@ -1,9 +1,9 @@
 import {
-  Forwarder,
   ForwardingOperator,
   hasRedisUsers,
   isRedisOpen,
   REDLOCK_INSTANCES_MAX,
+  RedisProxy,
   redisAdapter,
 } from '@lockstep/adapter-redis';
 import type { Secrets } from '@lockstep/listener';
@@ -20,7 +20,7 @@ const operators = new WeakMap<Replica, ForwardingOperator>();
 
 /** The ports, the routes and the background work of one member share it. */
 function operatorOf(replica: Replica): ForwardingOperator {
-  const operator = operators.get(replica) ?? new ForwardingOperator(new Forwarder(replica));
+  const operator = operators.get(replica) ?? new ForwardingOperator(new RedisProxy(replica));
   operators.set(replica, operator);
   return operator;
 }

@@ -132,7 +132,7 @@ export async function serve(
   const { restoredIndex, restoredFloor } = data.directory.identity;
   const floor = restoredIndex === 0 ? restoredFloor : undefined;
   let member: MemberReplica | undefined;
-  const refusal: Refusal = (theirs, isPeer) =>
+  const refusal: PeerCheck = (theirs, isPeer) =>
     member === undefined
       ? isPeer
         ? undefined
@@ -249,7 +249,7 @@ export async function serve(
   return { replica, protocols, admin: adminServer };
 }
 
-type Refusal = NonNullable<MeshOptions['verify']>;
+type PeerCheck = NonNullable<MeshOptions['verify']>;
 
 function openMemberMesh(
   settings: Settings,

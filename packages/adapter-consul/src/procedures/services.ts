@@ -28,7 +28,7 @@ import { ProcedureId } from './ids.ts';
 export const CHECKS_MAX = 32;
 
 /** Why nothing was written. */
-export interface Refusal {
+export interface ServiceFault {
   readonly fault: 'taken' | 'unknown' | 'too-many-checks';
   readonly kind: Item['kind'];
   readonly id: ByteString;
@@ -98,7 +98,7 @@ const continued = (service: Service, { node, host }: Service = service): Service
   host: service.address === '' ? service.host : host,
 });
 
-function runRegister(tx: Transaction, asked: Registration): Refusal | undefined {
+function runRegister(tx: Transaction, asked: Registration): ServiceFault | undefined {
   const { service, checks, replacesChecks } = asked;
   const id = service?.id ?? checks[0]?.serviceId ?? '';
   const former = find(tx, 'service', id);
@@ -140,7 +140,7 @@ function registerCheck(tx: Transaction, key: ByteString, check: Check, owner?: S
   putCheck(tx, key, { ...check, status, output, node, host });
 }
 
-export const register: Procedure<Registration, Refusal | undefined> = {
+export const register: Procedure<Registration, ServiceFault | undefined> = {
   ...COMMON,
   id: ProcedureId.Register,
   name: 'consul.register',
@@ -153,7 +153,7 @@ export function encodeReport({ id, status, output }: Report, principal?: Princip
   return writer.byteString(id).byteString(output).take();
 }
 
-export const report: Procedure<Report, Refusal | undefined> = {
+export const report: Procedure<Report, ServiceFault | undefined> = {
   ...COMMON,
   id: ProcedureId.Report,
   name: 'consul.report',
@@ -178,7 +178,7 @@ export function encodeDeregister({ kind, id }: Removal, principal?: Principal): 
     .take();
 }
 
-export const deregister: Procedure<Removal, Refusal | undefined> = {
+export const deregister: Procedure<Removal, ServiceFault | undefined> = {
   ...COMMON,
   id: ProcedureId.Deregister,
   name: 'consul.deregister',

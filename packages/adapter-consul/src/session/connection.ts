@@ -10,7 +10,7 @@ import {
   type Flow,
   NOT_TIMED,
 } from '@lockstep/replica';
-import type { Call, Query, Reply, Slot } from '../wire/call.ts';
+import type { Call, Permit, Query, Reply } from '../wire/call.ts';
 import { NO_QUERY } from '../wire/target.ts';
 import type { Relay } from './raw-targets.ts';
 
@@ -79,7 +79,7 @@ export class HttpConnection implements Connection {
 /** What a call needs of the server. */
 export interface CallHost {
   answer(call: HttpCall, reply: Reply): void;
-  listingSlot(call: HttpCall): Slot;
+  listingPermit(call: HttpCall): Permit;
 }
 
 export class HttpCall implements Call {
@@ -96,8 +96,8 @@ export class HttpCall implements Call {
   isReceived = false;
   isRefused = false;
   isAnswered = false;
-  uploadSlot: Slot | undefined = undefined;
-  listingSlot: Slot | undefined = undefined;
+  uploadPermit: Permit | undefined = undefined;
+  listingPermit: Permit | undefined = undefined;
   readonly arrival: Call['arrival'];
   readonly connection: HttpConnection;
   readonly request: IncomingMessage;
@@ -128,9 +128,9 @@ export class HttpCall implements Call {
     return this.connection.flow;
   }
 
-  get slot(): Slot {
-    this.listingSlot ??= this.#host.listingSlot(this);
-    return this.listingSlot;
+  get slot(): Permit {
+    this.listingPermit ??= this.#host.listingPermit(this);
+    return this.listingPermit;
   }
 
   renews(lease: LeaseHandle): void {

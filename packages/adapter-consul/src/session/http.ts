@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { clientOn, countRefusal } from '@lockstep/listener/internal';
 import { type Clock, EMPTY_BYTES } from '@lockstep/model';
 import { type Clients, NOT_TIMED, type Replica, type RequestMeter } from '@lockstep/replica';
-import { type Call, type Reply, type Slot, textReply } from '../wire/call.ts';
+import { type Call, type Permit, type Reply, textReply } from '../wire/call.ts';
 import { BODY_BYTES_MAX, NO_NAMESPACES, RequestError, tooLarge } from '../wire/errors.ts';
 import { pretty } from '../wire/pretty.ts';
 import { ABSOLUTE_FORM, parseTarget } from '../wire/target.ts';
@@ -11,9 +11,9 @@ import type { Access } from './access.ts';
 import type { ConsulApi } from './api.ts';
 import { type CallHost, HttpCall, HttpConnection } from './connection.ts';
 import { Login } from './login.ts';
+import { Permits } from './permits.ts';
 import { type ParseError, Relay, requestWithRawTarget } from './raw-targets.ts';
 import { Sender } from './send.ts';
-import { Slots } from './slots.ts';
 
 /** For the headers and bodies of all requests that are not answered yet. */
 export const REQUESTS_BYTES_MAX = 64 * 1024 * 1024;
@@ -74,8 +74,8 @@ export class HttpFront implements CallHost {
   readonly #clients: Clients;
   readonly #connections = new Map<Socket, HttpConnection>();
   readonly #sender = new Sender();
-  readonly #uploads: Slots;
-  readonly #listings: Slots;
+  readonly #uploads: Permits;
+  readonly #listings: Permits;
   #heldBytes = 0;
 
   constructor({ replica, api, access, clients, clock, meter }: FrontOptions) {
@@ -84,8 +84,8 @@ export class HttpFront implements CallHost {
     this.#meter = meter;
     this.#login = new Login(replica, clock, access, this.#loggedIn);
     this.#clients = clients;
-    this.#uploads = new Slots(clock, UPLOADS_BYTES_MAX, UPLOAD_HOLD_MS);
-    this.#listings = new Slots(clock, LISTINGS_MAX, LISTING_HOLD_MS);
+    this.#uploads = new Permits(clock, UPLOADS_BYTES_MAX, UPLOAD_HOLD_MS);
+    this.#listings = new Permits(clock, LISTINGS_MAX, LISTING_HOLD_MS);
   }
 
   get connections(): number {
@@ -102,7 +102,7 @@ export class HttpFront implements CallHost {
       connection.relay?.destroy();
       for (const call of connection.calls) {
         call.onAbandoned?.();
-        call.listingSlot?.leave();
+        call.listingPermit?.leave();
         this.#release(call);
       }
       connection.flow.linger(() => connection.client.end());
@@ -190,10 +190,10 @@ export class HttpFront implements CallHost {
     this.#sender.send(call, laidOut, isFailedRead ? [...cors, ...NO_READ] : cors);
   }
 
-  listingSlot({ connection, response }: HttpCall): Slot {
-    const slot = this.#listings.slotFor(connection.client);
-    response.once('finish', slot.leave);
-    return slot;
+  listingPermit({ connection, response }: HttpCall): Permit {
+    const permit = this.#listings.permitFor(connection.client);
+    response.once('finish', permit.leave);
+    return permit;
   }
 
   #received(call: HttpCall): void {
@@ -221,7 +221,7 @@ export class HttpFront implements CallHost {
     call.body = EMPTY_BYTES;
     call.onAbandoned = undefined;
     call.isAnswered = true;
-    call.uploadSlot?.leave();
+    call.uploadPermit?.leave();
   }
 
   #readHead(call: HttpCall): Reply | undefined {
@@ -256,10 +256,10 @@ export class HttpFront implements CallHost {
     const { request, connection } = call;
     const chunks: Buffer[] = [];
     let length = 0;
-    const awaitSlot = (bytes: number): void => {
+    const awaitPermit = (bytes: number): void => {
       request.pause();
-      call.uploadSlot = this.#uploads.slotFor(connection.client, bytes);
-      call.uploadSlot.take(() => request.resume());
+      call.uploadPermit = this.#uploads.permitFor(connection.client, bytes);
+      call.uploadPermit.take(() => request.resume());
     };
     request.on('data', (chunk: Buffer) => {
       if (call.isAnswered) return;
@@ -267,7 +267,7 @@ export class HttpFront implements CallHost {
       length += chunk.length;
       if (length > BODY_BYTES_MAX) call.reply(tooLarge(length, isTxn(call)));
       else if (!this.#hold(call, chunk.length + CHUNK_BYTES)) call.reply(BUSY);
-      else if (length > SMALL_BYTES && call.uploadSlot === undefined) awaitSlot(BODY_BYTES_MAX);
+      else if (length > SMALL_BYTES && call.uploadPermit === undefined) awaitPermit(BODY_BYTES_MAX);
       if (call.isAnswered) chunks.length = 0;
     });
     request.on('end', () => {
@@ -276,7 +276,7 @@ export class HttpFront implements CallHost {
       this.#received(call);
     });
     const declared = Number(request.headers['content-length'] ?? 0);
-    if (declared > SMALL_BYTES) awaitSlot(declared);
+    if (declared > SMALL_BYTES) awaitPermit(declared);
   }
 }
 

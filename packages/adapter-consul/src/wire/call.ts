@@ -30,7 +30,7 @@ export interface Call {
   /** Runs the call's work. Calls without a flow share one. */
   readonly flow?: Flow | undefined;
   /** Needed for a long list, until its reply is sent. Without it, no list waits. */
-  readonly slot?: Slot | undefined;
+  readonly slot?: Permit | undefined;
   /** If the connection breaks, the client repeats its later reads, but not this one. */
   readonly isUnrepeatable?: boolean;
   /** Notes that the client renews this session. */
@@ -38,9 +38,9 @@ export interface Call {
 }
 
 /** Permission to use much memory. */
-export interface Slot {
+export interface Permit {
   take(granted: () => void): void;
-  /** Returns the slot, or stops waiting for it. */
+  /** Returns the permit, or stops waiting for it. */
   leave(): void;
 }
 

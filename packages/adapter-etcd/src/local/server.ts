@@ -231,7 +231,7 @@ export class EtcdServer {
   }
 
   /** Proposes the command when that is fair, unless it is too large or its caller is unknown. */
-  submit(writer: BinaryWriter, waiter: LateWaiter, refused: Done<never>, unhurried = false): void {
+  submit(writer: BinaryWriter, waiter: LateWaiter, refused: Done<never>, deferred = false): void {
     const size = writer.length;
     // The bytes are held only until apply, so they need no copy. This empties the writer.
     const command = writer.cut();
@@ -245,7 +245,7 @@ export class EtcdServer {
       const isQueued = connection.write(this.#kind, size, (flow) => {
         if (call.cancelled) return refused(CANCELLED);
         waiter.submitted?.();
-        flow.submit(command, own, unhurried);
+        flow.submit(command, own, deferred);
       });
       if (!isQueued) refused(rpcError('TOO_MANY_REQUESTS'));
     }

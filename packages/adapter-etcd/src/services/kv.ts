@@ -36,7 +36,7 @@ import { type Call, type Done, type Output, type RpcError, rpcError } from '../w
 import { REPLY_BYTES_MAX } from '../wire/connection.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
 import { keyRange } from '../wire/key-range.ts';
-import { inside, Refusal, runSteps, type Steps } from '../wire/steps.ts';
+import { CallAborted, inside, runSteps, type Steps } from '../wire/steps.ts';
 import { keepsFewRows, refuseRevision, selectInSteps } from './large-range.ts';
 import { answerLarge, SMALL_REPLY_BYTES } from './large-reply.ts';
 import { joinsLongQueue } from './long-queue.ts';
@@ -114,7 +114,7 @@ export class KvService {
   /** The read may have waited, and must not show a state in which the caller has no permission. */
   *#selectInSteps(operation: RangeOperation, call: Call): Steps<Selection> {
     const refusal = this.#refuse(operation, call);
-    if (refusal !== undefined) throw new Refusal(rpcError(refusal));
+    if (refusal !== undefined) throw new CallAborted(rpcError(refusal));
     return yield* selectInSteps(this.#server.replica, operation);
   }
 

@@ -16,7 +16,7 @@ import {
 import { rpcError } from '../wire/call.ts';
 import { type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
 import { keyRange } from '../wire/key-range.ts';
-import { Refusal, type Steps } from '../wire/steps.ts';
+import { CallAborted, type Steps } from '../wire/steps.ts';
 import { PinnedRange } from './pinned-range.ts';
 
 const PAGE_KEYS = 1000;
@@ -69,7 +69,7 @@ function* collectPast(replica: Replica, collector: Collector): Steps<void> {
   for (let from: string | undefined = first; from !== undefined; ) {
     const { state } = replica;
     const refusal = refuseRevision(state, operation.revision);
-    if (refusal !== undefined) throw new Refusal(rpcError(refusal));
+    if (refusal !== undefined) throw new CallAborted(rpcError(refusal));
     const page: HistoryReference[] = [];
     state.rangeAt(ETCD, from, to, operation.revision, (one) => page.push(one) <= PAGE_KEYS);
     from = page.length > PAGE_KEYS ? page.pop()!.key : undefined;
@@ -96,7 +96,7 @@ function* rowsOf(replica: Replica, references: readonly HistoryReference[]): Ste
       [error, records] = result;
       resume();
     });
-  if (error !== undefined) throw new Refusal(rpcError(etcdErrorOf(error)));
+  if (error !== undefined) throw new CallAborted(rpcError(etcdErrorOf(error)));
   let next = 0;
   for (const row of rows) row.record ??= records[next++] as EtcdRecord;
   return rows;

@@ -191,7 +191,7 @@ function* refuseReading(
   return undefined;
 }
 
-interface Slot {
+interface PendingRenewal {
   answer: LeaseKeepAliveResponse | undefined;
 }
 
@@ -199,7 +199,7 @@ interface Slot {
 class KeepAliveStream {
   readonly #server: EtcdServer;
   readonly #call: StreamCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
-  #slots: Slot[] = [];
+  #renewals: PendingRenewal[] = [];
   #halfClosed = false;
   #ended = false;
 
@@ -213,22 +213,22 @@ class KeepAliveStream {
     });
     call.onCancelled(() => {
       this.#ended = true;
-      this.#slots = [];
+      this.#renewals = [];
     });
   }
 
   #request(id: bigint): void {
     this.#server.settings.meter?.count();
-    const slot: Slot = { answer: undefined };
-    this.#slots.push(slot);
-    if (this.#slots.length >= KEEP_ALIVES_MAX) this.#call.pause();
-    if (!this.#ended) this.#renew(id, slot);
+    const renewal: PendingRenewal = { answer: undefined };
+    this.#renewals.push(renewal);
+    if (this.#renewals.length >= KEEP_ALIVES_MAX) this.#call.pause();
+    if (!this.#ended) this.#renew(id, renewal);
   }
 
-  #renew(id: bigint, slot: Slot): void {
+  #renew(id: bigint, renewal: PendingRenewal): void {
     const header = this.#server.header();
     const answer = (TTL: number): void => {
-      slot.answer = { header, ID: id, TTL };
+      renewal.answer = { header, ID: id, TTL };
       this.#flush();
     };
     const fail = (error: RpcError): void => this.#fail(error);
@@ -261,13 +261,13 @@ class KeepAliveStream {
   #flush(): void {
     if (this.#ended) return;
     let answered = 0;
-    while (this.#slots[answered]?.answer !== undefined) {
-      this.#call.send(this.#slots[answered]!.answer!);
+    while (this.#renewals[answered]?.answer !== undefined) {
+      this.#call.send(this.#renewals[answered]!.answer!);
       answered += 1;
     }
-    if (answered > 0) this.#slots = this.#slots.slice(answered);
-    if (this.#slots.length < KEEP_ALIVES_MAX / 2) this.#call.resume();
-    if (this.#halfClosed && this.#slots.length === 0) this.#end();
+    if (answered > 0) this.#renewals = this.#renewals.slice(answered);
+    if (this.#renewals.length < KEEP_ALIVES_MAX / 2) this.#call.resume();
+    if (this.#halfClosed && this.#renewals.length === 0) this.#end();
   }
 
   #fail(error: RpcError): void {
@@ -276,7 +276,7 @@ class KeepAliveStream {
 
   #end(error?: RpcError): void {
     this.#ended = true;
-    this.#slots = [];
+    this.#renewals = [];
     this.#call.end(error);
   }
 }

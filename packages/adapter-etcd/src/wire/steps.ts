@@ -12,7 +12,7 @@ type Wait = (resume: () => void) => void;
 export type Steps<T> = Generator<Wait | void, T, void>;
 
 /** Ends the steps, and answers the call with the error. */
-export class Refusal extends Error {
+export class CallAborted extends Error {
   readonly error: RpcError;
 
   constructor(error: RpcError) {
@@ -41,7 +41,7 @@ export function runSteps<T>(flow: Flow, call: Call, steps: Steps<T>, done: Done<
     } catch (error) {
       stopIfWrong(error);
       const failure = { code: StatusCode.Internal, message: (error as Error).message };
-      return end(error instanceof Refusal ? error.error : failure);
+      return end(error instanceof CallAborted ? error.error : failure);
     }
     if (step.done === true) return end(undefined, step.value);
     if (step.value === undefined) return true;

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import type { Refusal } from '../state/command.ts';
+import type { Denial } from '../state/command.ts';
 import { type CommandSpec, hasFlag } from '../state/command.ts';
 import { keysOf, type Resolve, WRAPPERS_MAX } from '../state/command-keys.ts';
 import { raisesFence } from '../state/fence.ts';
@@ -10,7 +10,7 @@ import { type KeyAccess, keyAccess } from './key-access.ts';
 import { hasAllChannels, hasAllKeys, type Selector } from './user.ts';
 
 /** If all selectors refuse, Redis reports the refusal that got furthest in this order. */
-const STEPS: readonly Refusal['reason'][] = ['auth', 'command', 'key', 'channel'];
+const STEPS: readonly Denial['reason'][] = ['auth', 'command', 'key', 'channel'];
 
 /** Matcher steps per argument that a selector checks. */
 const WORD_STEPS = 4;
@@ -30,10 +30,10 @@ export class Access {
     argv: readonly ByteString[],
     resolve: Resolve,
     matcher = new Matcher(),
-  ): Refusal | undefined {
+  ): Denial | undefined {
     // Authentication commands are always allowed, or a client could never gain permissions.
     if (hasFlag(spec, 'no_auth')) return undefined;
-    let furthest: Refusal = { reason: 'auth', object: '' };
+    let furthest: Denial = { reason: 'auth', object: '' };
     for (const selector of this.#selectors) {
       const refusal = selector.refuses(spec, argv, resolve, matcher);
       if (refusal === undefined) return undefined;
@@ -88,7 +88,7 @@ class SelectorAccess {
     resolve: Resolve,
     matcher: Matcher,
     wrappers = 0,
-  ): Refusal | undefined {
+  ): Denial | undefined {
     matcher.steps +=
       this.#selector.rules.length + WORD_STEPS * argv.length + ((argv[1]?.length ?? 0) >> 4);
     if (wrappers > WRAPPERS_MAX || !this.#allowsCommand(spec, argv))
@@ -133,7 +133,7 @@ class SelectorAccess {
     argv: readonly ByteString[],
     resolve: Resolve,
     matcher: Matcher,
-  ): Refusal | undefined {
+  ): Denial | undefined {
     if (this.#allKeys) return undefined;
     const resource = fenceResource(spec, argv);
     if (resource !== undefined && !this.allowsKey(resource, { read: true, write: true }, matcher)) {
@@ -164,7 +164,7 @@ class SelectorAccess {
     spec: CommandSpec,
     argv: readonly ByteString[],
     matcher: Matcher,
-  ): Refusal | undefined {
+  ): Denial | undefined {
     const channels = channelsOf(spec.name, argv);
     const isPattern = spec.name === 'psubscribe';
     const refused = channels.find((channel) => !this.allowsChannel(channel, isPattern, matcher));
@@ -203,17 +203,17 @@ const LOST = {
   command: 'no permission to execute the command or subcommand',
   key: 'no permission to touch the specified keys',
   channel: 'no permission to access one of the channels used as arguments',
-} as const satisfies Record<Refusal['reason'], string>;
+} as const satisfies Record<Denial['reason'], string>;
 
 /** EXEC's error for a command that was still allowed when MULTI queued it. */
-export function permissionLost({ reason }: Refusal): ByteString {
+export function permissionLost({ reason }: Denial): ByteString {
   return (
     'NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC ' +
     `call. This command is no longer allowed for the following reason: ${LOST[reason]}`
   );
 }
 
-export function noPermission({ reason, object, isUndecided, text }: Refusal): ByteString {
+export function noPermission({ reason, object, isUndecided, text }: Denial): ByteString {
   if (text !== undefined) return `NOPERM ${text}`;
   if (isUndecided)
     return 'NOPERM checking the rules of this user takes too long: use fewer or shorter keys';

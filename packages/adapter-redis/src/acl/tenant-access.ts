@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { Tenant, Use } from '@lockstep/tenants';
-import type { CommandSpec, Refusal } from '../state/command.ts';
+import type { CommandSpec, Denial } from '../state/command.ts';
 import { keysOf, type Resolve, WRAPPERS_MAX } from '../state/command-keys.ts';
 import { foreignDatabase } from '../state/keyspaces.ts';
 import {
@@ -72,7 +72,7 @@ export class TenantAccess implements Permissions {
     resolve: Resolve,
     matcher = new Matcher(),
     wrappers = 0,
-  ): Refusal | undefined {
+  ): Denial | undefined {
     const rule = this.#ownsDatabase && FOR_OWNERS.has(spec.name) ? 'open' : tenantRuleOf(spec.name);
     if (rule === 'closed' || wrappers > WRAPPERS_MAX) {
       return refusalOf(spec, `tenants may not run the '${spec.name}' command`);
@@ -123,7 +123,7 @@ export class TenantAccess implements Permissions {
     return this.#tenant.may(use, REDIS_NAMES, stemOfChannel(channel, this.#featureLevel));
   }
 
-  #refusesDatabase(spec: CommandSpec, db: number | undefined): Refusal | undefined {
+  #refusesDatabase(spec: CommandSpec, db: number | undefined): Denial | undefined {
     if (db === undefined || this.#tenant.uses(db)) return undefined;
     return refusalOf(spec, foreignDatabase(this.#tenant, db));
   }
@@ -133,7 +133,7 @@ export class TenantAccess implements Permissions {
     argv: readonly ByteString[],
     resolve: Resolve,
     matcher: Matcher,
-  ): Refusal | undefined {
+  ): Denial | undefined {
     const isGuard = spec.name === 'client|fence' && argv.length > 3;
     const keys = isGuard ? [argv[2]!] : keysOf(spec, argv, resolve);
     if (keys === undefined) return refusalOf(spec, `'${spec.name}' has no valid list of keys`);
@@ -149,7 +149,7 @@ export class TenantAccess implements Permissions {
     return undefined;
   }
 
-  #refusesKey(use: Use, key: ByteString, matcher: Matcher): Refusal | undefined {
+  #refusesKey(use: Use, key: ByteString, matcher: Matcher): Denial | undefined {
     this.#charge(matcher, 1);
     return this.#tenant.may(use, REDIS_NAMES, key, this.#db)
       ? undefined
@@ -160,7 +160,7 @@ export class TenantAccess implements Permissions {
     spec: CommandSpec,
     argv: readonly ByteString[],
     matcher: Matcher,
-  ): Refusal | undefined {
+  ): Denial | undefined {
     const { name } = spec;
     const channels = name.startsWith('pubsub|') ? argv.slice(2) : channelsOf(name, argv);
     this.#charge(matcher, channels.length);
@@ -191,11 +191,11 @@ export class TenantAccess implements Permissions {
     matcher.steps += names * (NAME_STEPS + this.#tenant.prefixes('read', REDIS_NAMES).length);
   }
 
-  #refusal(reason: 'key' | 'channel', object: ByteString): Refusal {
+  #refusal(reason: 'key' | 'channel', object: ByteString): Denial {
     return { reason, object, text: this.#tenant.refusal(REDIS_NAMES, object, this.#featureLevel) };
   }
 }
 
-function refusalOf({ name }: CommandSpec, text: string): Refusal {
+function refusalOf({ name }: CommandSpec, text: string): Denial {
   return { reason: 'command', object: name, text };
 }

@@ -24,7 +24,6 @@ import {
   unknownScripts,
 } from '../state/forwarding.ts';
 import { ALREADY_FENCED, hasFence } from './fence.ts';
-import type { Forwarder } from './forwarder.ts';
 import { lossesAt } from './losses.ts';
 import {
   attempt,
@@ -36,6 +35,7 @@ import {
   isSentinel,
   within,
 } from './old-server.ts';
+import type { RedisProxy } from './proxy.ts';
 import { type Rehearsal, rehearse } from './rehearsal.ts';
 import { ANONYMOUS } from './shared-login.ts';
 import { ForwardingRefusal, takeStep } from './steps.ts';
@@ -144,12 +144,12 @@ async function unfitBecause(client: RespClient): Promise<string | undefined> {
 }
 
 export class ForwardingOperator {
-  readonly forwarder: Forwarder;
+  readonly forwarder: RedisProxy;
   #listing: { since: number; login: Login; atMs: number; done: Promise<void> } | undefined;
   #listed: Pick<ForwardingView, 'clients' | 'problem' | 'outage'> = {};
   #waiting: { asked: string; risks: readonly string[] } | undefined;
 
-  constructor(forwarder: Forwarder) {
+  constructor(forwarder: RedisProxy) {
     this.forwarder = forwarder;
   }
 

@@ -2,7 +2,7 @@ import type { IsProtected } from '@lockstep/listener';
 import type { ByteString, Clock, Principal } from '@lockstep/model';
 import type { Flow, Replica, RequestMeter } from '@lockstep/replica';
 import type { Tenant, TenantGate } from '@lockstep/tenants';
-import type { ClientIdentity, CommandSpec, Refusal } from '../state/command.ts';
+import type { ClientIdentity, CommandSpec, Denial } from '../state/command.ts';
 import type { RedlockDetector } from '../state/redlock.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import type { PushReply, Reply, StatusReply } from '../wire/reply.ts';
@@ -146,7 +146,7 @@ export interface ClientSession extends Subscriber {
   /** Whether the user may subscribe to the channel or pattern. */
   mayHear(kind: SubscriptionKind, name: ByteString): boolean;
   /** Records a denial in ACL LOG. */
-  denied(refusal: Refusal, context: DeniedContext, user?: ByteString): void;
+  denied(refusal: Denial, context: DeniedContext, user?: ByteString): void;
   resume(): void;
   /** Keeps the lease of this connection's SESSION locks alive from now on. */
   keepLease(): void;

@@ -1,11 +1,11 @@
 import type { ByteString } from '@lockstep/model';
-import type { Refusal } from '../state/command.ts';
+import type { Denial } from '../state/command.ts';
 import { excerpt } from './command-log.ts';
 
 /** The `context` field of ACL LOG. */
 export type DeniedContext = 'toplevel' | 'multi' | 'lua';
 
-export interface Denied extends Refusal {
+export interface Denied extends Denial {
   readonly context: DeniedContext;
   readonly user: ByteString;
   readonly client: ByteString;

@@ -22,7 +22,7 @@ const SHARED_PATTERNS_MAX = 8;
 /** About 0.1 ms. */
 const SLICE_STEPS = 10_000;
 
-interface Further {
+interface ExtraPatterns {
   readonly patterns: Set<ByteString>;
   /** A copy for the messages that wait, so that later changes do not affect them. */
   list: readonly ByteString[] | undefined;
@@ -32,7 +32,7 @@ interface Further {
 export class PatternTable<S extends PatternSubscriber> {
   readonly #shared = new Map<ByteString, Set<S>>();
   readonly #sharedCounts = new Map<S, number>();
-  readonly #further = new Map<S, Further>();
+  readonly #extra = new Map<S, ExtraPatterns>();
   readonly #matching: ListenerMatching;
 
   constructor(matching: ListenerMatching) {
@@ -40,7 +40,7 @@ export class PatternTable<S extends PatternSubscriber> {
   }
 
   get isEmpty(): boolean {
-    return this.#shared.size === 0 && this.#further.size === 0;
+    return this.#shared.size === 0 && this.#extra.size === 0;
   }
 
   /** The subscriber must not have the pattern yet. */
@@ -51,8 +51,8 @@ export class PatternTable<S extends PatternSubscriber> {
       this.#shared.set(pattern, (this.#shared.get(pattern) ?? new Set<S>()).add(subscriber));
       return;
     }
-    const patterns = this.#further.get(subscriber)?.patterns ?? new Set();
-    this.#further.set(subscriber, { patterns: patterns.add(pattern), list: undefined });
+    const patterns = this.#extra.get(subscriber)?.patterns ?? new Set();
+    this.#extra.set(subscriber, { patterns: patterns.add(pattern), list: undefined });
   }
 
   delete(pattern: ByteString, subscriber: S): void {
@@ -64,10 +64,10 @@ export class PatternTable<S extends PatternSubscriber> {
       else this.#sharedCounts.set(subscriber, count);
       return;
     }
-    const further = this.#further.get(subscriber);
+    const further = this.#extra.get(subscriber);
     if (further?.patterns.delete(pattern) !== true) return;
     further.list = undefined;
-    if (further.patterns.size === 0) this.#further.delete(subscriber);
+    if (further.patterns.size === 0) this.#extra.delete(subscriber);
   }
 
   publish(channel: ByteString, message: ByteString, accepts?: (subscriber: S) => boolean): void {
@@ -76,7 +76,7 @@ export class PatternTable<S extends PatternSubscriber> {
       const push = pushOf(pattern, channel, message);
       for (const one of subscribers) if (accepts?.(one) ?? true) one.deliver(push);
     }
-    for (const [one, further] of this.#further) {
+    for (const [one, further] of this.#extra) {
       if (accepts?.(one) === false) continue;
       further.list ??= [...further.patterns];
       const steps = matchAll(one, further.list, channel, message);

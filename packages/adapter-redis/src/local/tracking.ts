@@ -70,7 +70,7 @@ export class TrackingTable {
   /** By the id of a tenant's connection. */
   readonly #held = new Map<number, Held>();
   /** Invalidations to send at the end of the transaction, after the replies to served waiters. */
-  #news: (readonly [id: number, key: Key | null])[] = [];
+  #invalidations: (readonly [id: number, key: Key | null])[] = [];
   #all = false;
 
   constructor(
@@ -186,7 +186,7 @@ export class TrackingTable {
     for (const id of readers) {
       if (db !== undefined && this.#sessions.get(id)?.tenant?.uses(db) === false) continue;
       this.#dropReader(key, readers, id);
-      this.#news.push([id, key]);
+      this.#invalidations.push([id, key]);
     }
   }
 
@@ -202,7 +202,7 @@ export class TrackingTable {
   /** A tenant's database was emptied. Other tenants keep their caches. */
   cleared(db: number): void {
     for (const session of this.#clients) {
-      if (session.tenant?.uses(db) !== false) this.#news.push([session.id, null]);
+      if (session.tenant?.uses(db) !== false) this.#invalidations.push([session.id, null]);
     }
   }
 
@@ -232,14 +232,14 @@ export class TrackingTable {
   }
 
   notifyReaders(): void {
-    const news = this.#news;
-    this.#news = [];
-    for (const [id, key] of news) this.#notifyReader(id, key);
+    const invalidations = this.#invalidations;
+    this.#invalidations = [];
+    for (const [id, key] of invalidations) this.#notifyReader(id, key);
   }
 
   /** End of a transaction: broadcasts go out, one message for each prefix, as Redis does. */
   flush(): void {
-    if (this.#news.length === 0 && !this.#all && this.#broadcast.size === 0) return;
+    if (this.#invalidations.length === 0 && !this.#all && this.#broadcast.size === 0) return;
     this.notifyReaders();
     if (this.#all) {
       this.#all = false;

@@ -18,7 +18,7 @@ import { noPermission } from '../acl/access.ts';
 import { isProbeWrite } from '../acl/tenant-access.ts';
 import { permissionsOf } from '../acl/user-table.ts';
 import { resolveInLog } from '../commands/command-table.ts';
-import type { ClientIdentity, CommandSpec, Execution, Refusal } from '../state/command.ts';
+import type { ClientIdentity, CommandSpec, Denial, Execution } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import {
@@ -138,7 +138,7 @@ export class CommandExecution implements Execution {
     return resolveInLog(argv, this.reader.featureLevel);
   }
 
-  refuses(spec: CommandSpec, argv: readonly ByteString[]): Refusal | undefined {
+  refuses(spec: CommandSpec, argv: readonly ByteString[]): Denial | undefined {
     const access = permissionsOf(this.reader, this.#principal, this.db);
     if (access === undefined) return undefined;
     const matcher = new Matcher();

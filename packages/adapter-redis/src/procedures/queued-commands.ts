@@ -18,27 +18,27 @@ export interface LocalStep {
   readonly tracked: boolean;
 }
 
-export function writeLocalSteps(writer: BinaryWriter, turns: readonly LocalStep[]): void {
-  writer.varint(turns.length);
-  for (const { after, principal, tracked } of turns) {
+export function writeLocalSteps(writer: BinaryWriter, steps: readonly LocalStep[]): void {
+  writer.varint(steps.length);
+  for (const { after, principal, tracked } of steps) {
     writer.varint(after).varint(principal);
     writer.u8(tracked ? 1 : 0);
   }
 }
 
 export function readLocalSteps(reader: BinaryReader): LocalStep[] {
-  const turns: LocalStep[] = [];
+  const steps: LocalStep[] = [];
   for (let left = reader.varint(); left > 0; left--) {
-    turns.push({ after: reader.varint(), principal: reader.varint(), tracked: reader.u8() === 1 });
+    steps.push({ after: reader.varint(), principal: reader.varint(), tracked: reader.u8() === 1 });
   }
-  return turns;
+  return steps;
 }
 
 /** Runs the commands of an EXEC. An error becomes that command's result, and the rest still run. */
 export function runQueued(
   first: Omit<ExecutionOptions, 'db'>,
   commands: readonly QueuedCommand[],
-  turns: readonly LocalStep[] = [],
+  steps: readonly LocalStep[] = [],
 ): Reply[] {
   const results: Reply[] = [];
   let options = first;
@@ -47,7 +47,7 @@ export function runQueued(
       results.push(runCommand(loggedExecution({ ...options, db }), argv, permissionLost));
     }
   };
-  for (const { after, principal, tracked } of turns) {
+  for (const { after, principal, tracked } of steps) {
     runUpTo(after);
     const { tx, client } = first;
     if (client === undefined) continue;

@@ -16,7 +16,7 @@ import {
 import { invariant } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { BudgetExceeded } from '@lockstep/state-machine';
-import type { Refusal } from '../state/command.ts';
+import type { Denial } from '../state/command.ts';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { raisesFence } from '../state/fence.ts';
 import { type DeniedEvent, REDIS_PROTOCOL, type ScriptLogEvent } from '../state/notification.ts';
@@ -239,7 +239,7 @@ function itemsOf(reply: Reply): number {
   return reply.reduce<number>((count, item) => count + itemsOf(item), reply.length);
 }
 
-const REFUSED: Readonly<Record<Refusal['reason'], ByteString>> = {
+const REFUSED: Readonly<Record<Denial['reason'], ByteString>> = {
   auth: "can't run this command or subcommand",
   command: "can't run this command or subcommand",
   key: "can't access at least one of the keys mentioned in the command arguments",
@@ -250,7 +250,7 @@ const REFUSED: Readonly<Record<Refusal['reason'], ByteString>> = {
 const REFUSED_STEPS = 100;
 
 /** Emits the denial, so that the origin member records it in ACL LOG. */
-function refused(execution: Execution, refusal: Refusal): ErrorReply {
+function refused(execution: Execution, refusal: Denial): ErrorReply {
   execution.spend(REFUSED_STEPS);
   const event: DeniedEvent = { kind: 'denied', refusal };
   execution.tx?.emit(REDIS_PROTOCOL, event);

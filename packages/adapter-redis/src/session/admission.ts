@@ -6,7 +6,7 @@ import { permissionsOf } from '../acl/user-table.ts';
 import { commandTable, resolveCommand } from '../commands/command-table.ts';
 import { NOT_GUARDED } from '../commands/guard.ts';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
-import type { Refusal } from '../state/command.ts';
+import type { Denial } from '../state/command.ts';
 import { arityFits, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';
 import { DATABASES } from '../state/keyspace-numbers.ts';
@@ -87,7 +87,7 @@ export function forbids(
   { server, principal, db }: Pick<ClientSession, 'server' | 'principal' | 'db'>,
   spec: SessionCommand,
   request: Pick<Request, 'argv'>,
-): Refusal | undefined {
+): Denial | undefined {
   const { state } = server.replica;
   const access = permissionsOf(state, principal, db);
   return access?.refuses(spec, request.argv(), (argv) => resolveCommand(argv, state.featureLevel));

@@ -363,8 +363,8 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     const slot = new LoggedSlot(this, this.#base(spec, size), session.db, undefined, run);
     // Later requests must wait for the changes that EXEC makes to the connection.
     if (run.hasOwn) this.blocking = slot;
-    const { client, commands, turns } = run;
-    const args = { client, watched, posted, commands, turns };
+    const { client, commands, steps } = run;
+    const args = { client, watched, posted, commands, turns: steps };
     this.#enter(slot, encodeTransaction(this.#core.encoder, session.principal, args));
   }
 

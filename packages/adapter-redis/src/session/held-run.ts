@@ -44,7 +44,7 @@ interface Step extends HeldCommand {
  */
 export class HeldRun {
   readonly commands: QueuedCommand[] = [];
-  readonly turns: LocalStep[] = [];
+  readonly steps: LocalStep[] = [];
   readonly client: ClientIdentity | undefined;
   readonly #session: ClientSession;
   readonly #steps: Step[] = [];
@@ -62,7 +62,7 @@ export class HeldRun {
     for (const one of held) this.#plan(trial, one);
     const hasScript = held.some(({ spec }) => mayRunScript(spec));
     const identity = hasScript ? withAdminRight(session, session.identity) : session.identity;
-    const isNamed = this.turns.length > 0 || held.some(({ spec }) => spec.identified === true);
+    const isNamed = this.steps.length > 0 || held.some(({ spec }) => spec.identified === true);
     if (this.#isReported && remembersReads(session)) this.client = { ...identity, tracked: true };
     else this.client = isNamed ? identity : undefined;
   }
@@ -78,7 +78,7 @@ export class HeldRun {
     if (spec.local === undefined) {
       this.commands.push({ db, argv: guardedWords(lockInterest, spec, argv) });
     } else if (this.#isReported)
-      this.turns.push({ after: this.commands.length, principal, tracked });
+      this.steps.push({ after: this.commands.length, principal, tracked });
   }
 
   /** Whether the transaction has a connection command. */

@@ -11,7 +11,7 @@ import { type LockInterest, NO_INTEREST } from '../local/locks/news.ts';
 import type { SubscriptionKind } from '../local/pubsub.ts';
 import type { TrackingMode } from '../local/tracking.ts';
 import { monitorsOfProcess } from '../scripting/monitored.ts';
-import type { ClientIdentity, Refusal } from '../state/command.ts';
+import type { ClientIdentity, Denial } from '../state/command.ts';
 import { REDIS_NAMES } from '../state/tenant-names.ts';
 import { RequestParser } from '../wire/codec.ts';
 import { isError, type Reply } from '../wire/reply.ts';
@@ -222,7 +222,7 @@ export class Session implements ClientSession, Consumer {
     return this.#auth.logIn(name, password);
   }
 
-  denied({ reason, object }: Refusal, context: DeniedContext, user = this.user): void {
+  denied({ reason, object }: Denial, context: DeniedContext, user = this.user): void {
     const { denied, clock, gate } = this.server;
     const { tenant } = this;
     // Redisson tries `test1` at connect and does not need it, so `doctor` must not suggest it.

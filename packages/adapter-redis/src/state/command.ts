@@ -79,7 +79,7 @@ export interface CommandSpec {
 export type DataCommand = (execution: Execution, argv: readonly ByteString[]) => Reply;
 
 /** Why a command is denied, and for which command, key or channel. `auth`: not authenticated. */
-export interface Refusal {
+export interface Denial {
   readonly reason: 'auth' | 'command' | 'key' | 'channel';
   readonly object: ByteString;
   /** The check ran out of budget before it reached a result. */
@@ -126,7 +126,7 @@ export interface Execution {
   /** The command that `argv` names, or the error of an unknown name or wrong arity. */
   resolve(argv: readonly ByteString[]): CommandSpec | ErrorReply;
   /** Why the user may not run the command, or undefined if it is allowed. */
-  refuses(spec: CommandSpec, argv: readonly ByteString[]): Refusal | undefined;
+  refuses(spec: CommandSpec, argv: readonly ByteString[]): Denial | undefined;
   /** Whether the user may run the command and read every key. */
   mayReadAll(argv: readonly ByteString[]): boolean;
   /** Runs a command inside another one (EVAL, GUARD); errors are replies. */

@@ -2,7 +2,7 @@ import type { ByteString, Token } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption, StateReader, Transaction } from '@lockstep/state-machine';
 import type { Reply } from '../wire/reply.ts';
-import type { Refusal } from './command.ts';
+import type { Denial } from './command.ts';
 import { type CommandSpec, hasFlag } from './command.ts';
 
 /** This adapter's name in events and gossip. */
@@ -53,7 +53,7 @@ export interface CalledEvent {
 /** The ACL denied a script's call. The origin member records it in ACL LOG. */
 export interface DeniedEvent {
   readonly kind: 'denied';
-  readonly refusal: Refusal;
+  readonly refusal: Denial;
 }
 
 /** LOCK FORCE removed a lock. LOCK HISTORY uses this to distinguish it from a release. */

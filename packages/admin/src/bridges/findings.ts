@@ -93,8 +93,9 @@ function* storedFindings(
     yield;
   }
   const { state } = replica;
-  const foreseen = state.featureLevel < SINCE.strictBridges ? (state.foreseenClaims?.() ?? []) : [];
-  for (const claim of foreseen.filter(({ lastAt }) => state.time - lastAt < REFUSAL_FINDING_MS)) {
+  const tolerated =
+    state.featureLevel < SINCE.strictBridges ? (state.foreseenClaims?.() ?? []) : [];
+  for (const claim of tolerated.filter(({ lastAt }) => state.time - lastAt < REFUSAL_FINDING_MS)) {
     const alarm = unservedAlarm(state, claim);
     if (!unserved.some(({ reason }) => reason === alarm.reason)) unserved.push(alarm);
   }

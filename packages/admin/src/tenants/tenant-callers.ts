@@ -8,9 +8,9 @@ import { bearerOf } from '../admin-token.ts';
 import { clientOf } from '../clients/admin-client.ts';
 import {
   distrust,
+  type HttpFailure,
   isSensitive,
   isTrustedUnnamed,
-  type Refusal,
   setTenant,
   tenantOfRequest,
   tokenOf,
@@ -23,7 +23,7 @@ export const WRONG_SECRET = { error: 'the tenant secret is wrong or revoked' };
 /** Their answers are the same for every caller. */
 const HEALTH = /^\/(health|livez|readyz)$/;
 
-type Done = (refusal?: Refusal) => void;
+type Done = (refusal?: HttpFailure) => void;
 
 export class TenantCallers {
   readonly logins: TenantLogins;
@@ -118,7 +118,7 @@ export class TenantCallers {
   }
 
   /** The gate closes the connection, and so its streams, when the tenant loses rights. */
-  admit(request: IncomingMessage, principal: Principal | undefined): Refusal | undefined {
+  admit(request: IncomingMessage, principal: Principal | undefined): HttpFailure | undefined {
     const client = clientOf(request.socket);
     if (principal === undefined) {
       setTenant(request, undefined);

@@ -254,7 +254,7 @@ export class Checks {
     }
     const older = [...snapshots, ...logs].filter(({ last }) => last < snapshot!.last);
 
-    // A piece's turn comes twice in the retention time, at moments that follow from its name.
+    // A piece is due twice in the retention time, at moments that follow from its name.
     // So no restart sends the read-back to the beginning.
     const roundMs = retentionMs / 2;
     const pauseMsMax = Math.min(HOUR_MS, roundMs / 4);
@@ -264,8 +264,8 @@ export class Checks {
     await forEachSlice(older, (slice) => {
       this.#compareSizes(slice);
       for (const piece of slice) {
-        const sinceTurnMs = (now + (crc32(piece.name) / 2 ** 32) * roundMs) % roundMs;
-        if (sinceTurnMs < now - from) this.#sweep.left.set(piece.name, piece);
+        const sinceDueMs = (now + (crc32(piece.name) / 2 ** 32) * roundMs) % roundMs;
+        if (sinceDueMs < now - from) this.#sweep.left.set(piece.name, piece);
       }
     });
     const pauseMs = Math.max(LIST_MS, SWEEP_MS_PER_PIECE * logs.length);

@@ -69,14 +69,14 @@ export async function decryptWith(keyFile: string): Promise<Cipher> {
 }
 
 async function* paced(bytes: Bytes): AsyncGenerator<Uint8Array> {
-  let sinceTurn = 0;
+  let sinceYield = 0;
   for await (const chunk of bytes) {
     for (let at = 0; at < chunk.length; at += CHUNK_BYTES) {
       const slice = chunk.subarray(at, at + CHUNK_BYTES);
       yield slice;
-      sinceTurn += slice.length;
-      if (sinceTurn < CHUNK_BYTES) continue;
-      sinceTurn = 0;
+      sinceYield += slice.length;
+      if (sinceYield < CHUNK_BYTES) continue;
+      sinceYield = 0;
       await setImmediate();
     }
   }

@@ -13,7 +13,7 @@ type GenericFor = Extract<Statement, { kind: 'generic-for' }>;
 // Cost of setting up a for loop, however few iterations it has.
 const FOR_STEPS = 40;
 // Cost per iteration of passing an iterator's arguments and results.
-const TURN_STEPS = 6;
+const ITERATION_STEPS = 6;
 
 /** Every iteration is charged the weight of the loop's body. */
 export function compileLoop(c: Compiler, tree: Loop): Execute {
@@ -117,7 +117,7 @@ function compileGenericFor(c: Compiler, tree: GenericFor): Execute {
     frame.site = site;
     for (;;) {
       state.charge(weight);
-      state.surcharge(TURN_STEPS + STORE_STEPS * stores.length);
+      state.surcharge(ITERATION_STEPS + STORE_STEPS * stores.length);
       const results = iterate(frame, iterator, subject, control);
       control = results[0];
       if (control === undefined) return undefined;

@@ -4,8 +4,8 @@ import type { Contradiction, RaftConfig } from '@lockstep/raft';
 import type { Data } from '../host.ts';
 import type { LeaderHealth } from '../leader/leader-health.ts';
 import { priorityOf } from '../leader/leader-preference.ts';
+import { type TermStartHost, termStartEntry } from '../leader/leadership.ts';
 import type { IdleMembers } from '../requests/idle-members.ts';
-import { termStartEntry, type TermStartHost } from '../leader/leadership.ts';
 
 interface EngineHost extends TermStartHost, Data {
   readonly leaderHealth: Pick<LeaderHealth, 'longWithoutLeader'>;

@@ -231,7 +231,7 @@ export class MembershipKeeper {
     if (next.votersOutgoing.length > 0) probe('joint configuration proposed');
   }
 
-  /** Applies a Configuration entry to the engine and the network, and returns the new configuration. */
+  /** Applies a Configuration entry to the engine and the network, and returns the result. */
   configured(change: Uint8Array): Configuration {
     const { engine, compaction, machine, options } = this.#host;
     const configuration = engine.applyConfiguration({

@@ -17,14 +17,14 @@ import type { Consensus, Data, Host, Peers, Requests } from '../host.ts';
 import {
   DIVERGED,
   type EntryId,
+  encodeLastSeen,
   encodePosition,
-  encodeRemembered,
+  LAST_SEEN,
+  type LastSeen,
   POSITION,
   type Position,
-  REMEMBERED,
-  type Remembered,
+  readLastSeen,
   readPosition,
-  readRemembered,
 } from './position-message.ts';
 
 /** State of the current connection to one peer. */
@@ -102,7 +102,7 @@ export class PositionChecks {
     const reader = new BinaryReader(payload);
     try {
       if (name === POSITION) this.#remember(from, readPosition(reader));
-      else if (name === REMEMBERED) this.#check(from, readRemembered(reader));
+      else if (name === LAST_SEEN) this.#check(from, readLastSeen(reader));
       else if (name === DIVERGED) this.#peerDiffers(from, reader.varint());
       else return false;
     } catch (error) {
@@ -143,7 +143,7 @@ export class PositionChecks {
       if (nowMs < connection.remindAtMs) continue;
       connection.remindAtMs = nowMs + settings.electionMs;
       const remembered = { recorded: this.recorded(peer), position: this.#remembered.get(peer) };
-      outbox.addFirst(peer, gossip(REMEMBERED, encodeRemembered(remembered)));
+      outbox.addFirst(peer, gossip(LAST_SEEN, encodeLastSeen(remembered)));
     }
   }
 
@@ -214,7 +214,7 @@ export class PositionChecks {
     connection.comparedTerm = applied.term;
   }
 
-  #check(peer: MemberId, { recorded, position }: Remembered): void {
+  #check(peer: MemberId, { recorded, position }: LastSeen): void {
     this.checkIncarnation(recorded);
     const forgotten = position && this.#forgotten(position);
     if (forgotten !== undefined) throw outdated(`member ${peer} saw this member ${forgotten}`);

@@ -9,7 +9,7 @@ import {
 
 /** Gossip of `PositionChecks`. Releases up to 0.2.0 ignore these names. */
 export const POSITION = ':position';
-export const REMEMBERED = ':remembered';
+export const LAST_SEEN = ':remembered';
 export const DIVERGED = ':diverged';
 
 /** A committed entry. Its timestamps distinguish it from another of the same index and term. */
@@ -31,7 +31,7 @@ export interface Position {
 }
 
 /** What a member knows about the peer that it sends this to. */
-export interface Remembered {
+export interface LastSeen {
   /** Incarnation in the peer's replicated member record; 0 when there is none. */
   readonly recorded: Incarnation;
   readonly position: Position | undefined;
@@ -62,12 +62,12 @@ export function readPosition(reader: BinaryReader): Position {
   };
 }
 
-export function encodeRemembered({ recorded, position }: Remembered): Uint8Array {
+export function encodeLastSeen({ recorded, position }: LastSeen): Uint8Array {
   const writer = new BinaryWriter(80).varint(recorded).u8(position === undefined ? 0 : 1);
   return (position === undefined ? writer : writePosition(writer, position)).take();
 }
 
-export function readRemembered(reader: BinaryReader): Remembered {
+export function readLastSeen(reader: BinaryReader): LastSeen {
   const recorded = reader.varint();
   return { recorded, position: reader.u8() === 0 ? undefined : readPosition(reader) };
 }

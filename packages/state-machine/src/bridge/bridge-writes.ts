@@ -24,7 +24,7 @@ import { closeHead, type Delay, delayByRule, isClosedAt } from './delays.ts';
 import {
   type BridgeContender,
   belongsTo,
-  type Claim,
+  type ContenderId,
   contenderOf,
   headOf,
   lockPlaceAt,
@@ -39,8 +39,8 @@ import {
   enqueue,
   kindOf,
   mirroredOwner,
+  mirrorHead,
   shortened,
-  showHead,
   takeOver,
 } from './queue-writes.ts';
 import { BridgeRefusal, Cause, type RefusalLog, unservedClaim } from './refusals.ts';
@@ -73,7 +73,7 @@ interface Touched extends LockPlace {
  */
 export class BridgeWrites implements BridgePart {
   /** Claims that pass now but are refused from `SINCE.strictBridges` on. `doctor` lists them. */
-  readonly #foreseen: RefusalLog;
+  readonly #tolerated: RefusalLog;
   readonly #tx: MachineTransaction;
   readonly #bindings: KeyspaceTable;
   /** Events below this index have been processed, or were caused by the bridge itself. */
@@ -81,29 +81,29 @@ export class BridgeWrites implements BridgePart {
   /** False for expiries and system commands, which cannot be undone. */
   #mayRefuse = true;
   /** Work that is deferred to the end of the transaction, in order. */
-  #requests: (() => void)[] = [];
+  #deferred: (() => void)[] = [];
   /** Locks whose head may have changed. */
-  #moved = new NameMap<BridgedLock>();
+  #dirty = new NameMap<BridgedLock>();
 
   /** Tickets that this transaction gave to clients' records. */
-  #given: NameMap<true> | undefined;
+  #issuedTickets: NameMap<true> | undefined;
   /** The claimant of this transaction's attempt, by lock name. */
   #claimants: NameMap<ByteString> | undefined;
   /** The keys that their holders renew in this transaction. */
   #renewed: NameMap<true> | undefined;
 
-  constructor(tx: MachineTransaction, foreseen: RefusalLog) {
+  constructor(tx: MachineTransaction, tolerated: RefusalLog) {
     this.#tx = tx;
-    this.#foreseen = foreseen;
+    this.#tolerated = tolerated;
     this.#bindings = tx.store.table(BINDINGS);
   }
 
   begin(): void {
     this.#seen = 0;
-    this.#given = undefined;
+    this.#issuedTickets = undefined;
     this.#claimants = undefined;
     this.#renewed = undefined;
-    if (this.#requests.length > 0) this.#requests = [];
+    if (this.#deferred.length > 0) this.#deferred = [];
   }
 
   get isActive(): boolean {
@@ -125,11 +125,11 @@ export class BridgeWrites implements BridgePart {
     if (turn === undefined || kind.form !== 'key') return;
     if (tx.events.slice(this.#seen).some((event) => !('isOptional' in event))) return;
     // The turn is reserved for another client. A script reads the key before it writes, so the key
-    // must look taken. `showHead` deletes this mirror at the end of the transaction.
+    // must look taken. `mirrorHead` deletes this mirror at the end of the transaction.
     probe('bridged turn kept for its claimant');
     kind.putMirror(tx, key, mirroredOwner(tx, lock, turn), turn.deadline);
     this.acceptChanges();
-    this.#requests.push(() => this.#moved.set(lock.name, lock));
+    this.#deferred.push(() => this.#dirty.set(lock.name, lock));
   }
 
   /**
@@ -150,13 +150,13 @@ export class BridgeWrites implements BridgePart {
     const tx = this.#tx;
     const lockPlace = this.#requestedPlace(keyspace, key);
     if (lockPlace === undefined) return;
-    this.#requests.push(() => queueTurn(tx, lockPlace, this.#claimantAt(lockPlace), mayBeRelease));
+    this.#deferred.push(() => queueTurn(tx, lockPlace, this.#claimantAt(lockPlace), mayBeRelease));
     this.watched(keyspace, key);
   }
 
   watched(keyspace: AnyKeyspace, key: ByteString): void {
     const lockPlace = this.isStrict ? this.#requestedPlace(keyspace, key) : undefined;
-    if (lockPlace !== undefined) this.#requests.push(() => noteUse(this.#tx, lockPlace));
+    if (lockPlace !== undefined) this.#deferred.push(() => noteUse(this.#tx, lockPlace));
   }
 
   renews(keyspace: AnyKeyspace, key: ByteString): void {
@@ -175,7 +175,7 @@ export class BridgeWrites implements BridgePart {
     const ticket = headOf(this.#tx, lockPlace.lock.name)?.ticket;
     const delay =
       delayMs > 0 && this.isStrict ? { place: lockPlace.place, ms: delayMs } : undefined;
-    this.#requests.push(() => this.#evict(lockPlace.lock, ticket, delay));
+    this.#deferred.push(() => this.#evict(lockPlace.lock, ticket, delay));
   }
 
   reject(claim: UnservedClaim): never {
@@ -185,21 +185,21 @@ export class BridgeWrites implements BridgePart {
 
   rejectIfStrict(claim: UnservedClaim): void {
     if (this.isStrict) this.reject(claim);
-    this.#foreseen.add(claim, this.#tx.time);
+    this.#tolerated.add(claim, this.#tx.time);
   }
 
   /** False unless that ticket is at the head of the lock's queue. */
   evictHead(name: ByteString, ticket: Token): boolean {
     const lock = bridgedLock(this.#tx, name);
     if (lock === undefined || headOf(this.#tx, name)?.ticket !== ticket) return false;
-    this.#requests.push(() => this.#evict(lock, ticket));
+    this.#deferred.push(() => this.#evict(lock, ticket));
     return true;
   }
 
   waiterChanged(waiter: Waiter): void {
     if (waiter.kind !== LOCK_WAITER_KIND) return;
     const lockPlace = lockPlaceAt(this.#tx, waiter.keyspace, waiter.keys[0]!);
-    if (lockPlace !== undefined) this.#requests.push(() => this.#followWaiter(lockPlace, waiter));
+    if (lockPlace !== undefined) this.#deferred.push(() => this.#followWaiter(lockPlace, waiter));
   }
 
   ticketFor(keyspace: AnyKeyspace, key: ByteString): Token | undefined {
@@ -208,14 +208,14 @@ export class BridgeWrites implements BridgePart {
     const head = lockPlace && headOf(this.#tx, lockPlace.lock.name);
     if (head === undefined || !belongsTo(head, lockPlace!.place)) return head?.ticket;
     const id = `${keyspace.id}:${head.ticket}:${key}`;
-    if (head.role === Role.Record || this.#given?.has(id)) return undefined;
-    this.#given = (this.#given ?? new NameMap<true>()).set(id, true);
+    if (head.role === Role.Record || this.#issuedTickets?.has(id)) return undefined;
+    this.#issuedTickets = (this.#issuedTickets ?? new NameMap<true>()).set(id, true);
     return head.ticket;
   }
 
   /** A restore ends all turns, because the old cluster may have granted their tickets. */
   revisionJumped(): void {
-    if (this.isActive) this.#requests.push(() => this.#dropTurns());
+    if (this.isActive) this.#deferred.push(() => this.#dropTurns());
   }
 
   /** Marks the changes so far as the bridge's own, so that they are not checked as claims. */
@@ -229,12 +229,12 @@ export class BridgeWrites implements BridgePart {
     do {
       this.#settle();
       tx.waiterWrites.serve();
-    } while (this.#seen < tx.events.length || this.#requests.length > 0);
+    } while (this.#seen < tx.events.length || this.#deferred.length > 0);
   }
 
   #settle(): void {
     const tx = this.#tx;
-    if (this.#moved.size > 0) this.#moved = new NameMap();
+    if (this.#dirty.size > 0) this.#dirty = new NameMap();
     const touched = new NameMap<Touched>();
     const cleared = new Set<AnyKeyspace>();
     for (const event of tx.events.slice(this.#seen)) {
@@ -247,8 +247,8 @@ export class BridgeWrites implements BridgePart {
     if (this.#mayRefuse) for (const change of changes) this.#checkRecord(change);
     for (const change of changes) this.#leave(change);
     for (const change of changes) this.#join(change);
-    for (const request of this.#requests.splice(0)) request();
-    for (const lock of this.#moved.values()) showHead(tx, lock);
+    for (const request of this.#deferred.splice(0)) request();
+    for (const lock of this.#dirty.values()) mirrorHead(tx, lock);
     this.acceptChanges();
   }
 
@@ -268,8 +268,7 @@ export class BridgeWrites implements BridgePart {
     const isMirror =
       kind.form === 'queue'
         ? located.isMirror
-        : before !== undefined &&
-          !contenderOf(tx, lockPlace.lock.name, recordClaim(lockPlace, key));
+        : before !== undefined && !contenderOf(tx, lockPlace.lock.name, recordId(lockPlace, key));
     const wasClosed =
       kind.form === 'key' &&
       before !== undefined &&
@@ -288,7 +287,7 @@ export class BridgeWrites implements BridgePart {
       dequeue(this.#tx, lock, turn);
       dropSilentTurns(this.#tx, { lock, place: turn.place });
     }
-    this.#moved.set(name, lock);
+    this.#dirty.set(name, lock);
   }
 
   /** After a keyspace is cleared, its holders leave their queues and its mirrors are rewritten. */
@@ -301,14 +300,14 @@ export class BridgeWrites implements BridgePart {
       if (this.#mayRefuse) tx.spend(CLEARED_LOCK_STEPS);
       const isGone = head.role === Role.Record && lock.places[head.place]!.keyspace === keyspace.id;
       if (isGone) dequeue(tx, lock, head);
-      this.#moved.set(name, lock);
+      this.#dirty.set(name, lock);
     }
   }
 
   #checkMirror(change: Touched): void {
     if (!change.isMirror) return;
     this.#refuse(change, change.key, Cause.Mirror);
-    this.#moved.set(change.lock.name, change.lock);
+    this.#dirty.set(change.lock.name, change.lock);
   }
 
   #checkRecord(change: Touched): void {
@@ -322,7 +321,7 @@ export class BridgeWrites implements BridgePart {
   #leave(change: Touched): void {
     const tx = this.#tx;
     const { lock, kind, key, before } = change;
-    const contender = contenderOf(tx, lock.name, recordClaim(change, key));
+    const contender = contenderOf(tx, lock.name, recordId(change, key));
     if (contender === undefined) return;
     const record = tx.get(kind.keyspace, key);
     const delay = this.#delayAfterLoss(change, contender, record);
@@ -339,7 +338,7 @@ export class BridgeWrites implements BridgePart {
       return;
     }
     dequeue(tx, lock, contender);
-    this.#moved.set(lock.name, lock);
+    this.#dirty.set(lock.name, lock);
   }
 
   /** A delay follows only a holder that an expiry or a system command removed, not a release. */
@@ -371,7 +370,7 @@ export class BridgeWrites implements BridgePart {
   #join(change: Touched): void {
     const tx = this.#tx;
     const { lock, kind, key, place } = change;
-    const claim = recordClaim(change, key);
+    const claim = recordId(change, key);
     if (change.isMirror || contenderOf(tx, lock.name, claim) !== undefined) return;
     const record = tx.get(kind.keyspace, key);
     const head = headOf(tx, lock.name);
@@ -379,7 +378,7 @@ export class BridgeWrites implements BridgePart {
     // The head is a turn or a waiter that leaves this key free, and this client may take it.
     const isItsTurn =
       head !== undefined && belongsTo(head, place) && head.role !== Role.Record && !isReserved;
-    this.#moved.set(lock.name, lock);
+    this.#dirty.set(lock.name, lock);
     if (record === undefined) {
       if (isReserved && change.before === undefined) this.#refuse(change, key, Cause.OutOfTurn);
       // The client took and released the key within this transaction. That uses up the turn, so
@@ -413,10 +412,10 @@ export class BridgeWrites implements BridgePart {
   #followWaiter({ lock, place }: LockPlace, waiter: Waiter): void {
     const tx = this.#tx;
     const asked = decodeClaim(waiter.args);
-    const claim: Claim = { place, role: Role.Waiter, key: claimantOf(asked) };
+    const claim: ContenderId = { place, role: Role.Waiter, key: claimantOf(asked) };
     const isWaiting = tx.lockWaiter(waiter.keyspace, waiter.keys[0]!, claim.key) !== undefined;
     const contender = contenderOf(tx, lock.name, claim);
-    this.#moved.set(lock.name, lock);
+    this.#dirty.set(lock.name, lock);
     if (contender !== undefined && !isWaiting) dequeue(tx, lock, contender);
     if (contender !== undefined || !isWaiting) return;
     if (!asked.shared && enqueue(tx, lock, claim, tx.takeRevision(), asked.owner)) return;
@@ -428,7 +427,7 @@ export class BridgeWrites implements BridgePart {
     for (const name of [...queuedNames(tx)]) {
       const lock = bridgedLock(tx, name)!;
       dropTurns(tx, lock);
-      this.#moved.set(name, lock);
+      this.#dirty.set(name, lock);
     }
   }
 
@@ -441,7 +440,7 @@ export class BridgeWrites implements BridgePart {
     if (!isRemoved) this.#refuse({ lock, place: head.place }, head.key, Cause.HasChildren);
     else if (delay === undefined) dequeue(tx, lock, head);
     else closeHead(tx, lock, head, delay);
-    this.#moved.set(lock.name, lock);
+    this.#dirty.set(lock.name, lock);
   }
 
   /** Throws BridgeRefusal, unless the transaction cannot be undone. */
@@ -452,7 +451,7 @@ export class BridgeWrites implements BridgePart {
   }
 }
 
-const recordClaim = ({ place }: LockPlace, key: ByteString): Claim => ({
+const recordId = ({ place }: LockPlace, key: ByteString): ContenderId => ({
   place,
   role: Role.Record,
   key,

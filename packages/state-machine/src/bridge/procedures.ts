@@ -35,7 +35,7 @@ import {
   Role,
   TICKETS,
 } from './queue.ts';
-import { dequeue, enqueue, kindOf, showHead, TURN_MS_OPTION } from './queue-writes.ts';
+import { dequeue, enqueue, kindOf, mirrorHead, TURN_MS_OPTION } from './queue-writes.ts';
 import { BridgeRefusal, Cause, unservedClaim } from './refusals.ts';
 import { placesInUse } from './users.ts';
 
@@ -70,7 +70,7 @@ export function bindingsOf(reader: StateReader): Binding[] {
 }
 
 /** Whether two names or locations, each exact or a prefix, have a lock in common. */
-function meet(a: ByteString, isPrefixA: boolean, b: ByteString, isPrefixB: boolean): boolean {
+function intersect(a: ByteString, isPrefixA: boolean, b: ByteString, isPrefixB: boolean): boolean {
   return a === b || (isPrefixA && b.startsWith(a)) || (isPrefixB && a.startsWith(b));
 }
 
@@ -78,9 +78,11 @@ const stemOf = (name: ByteString): ByteString => (isPattern(name) ? name.slice(0
 
 function overlap(a: Binding, b: Binding): boolean {
   const [wideA, wideB] = [isPattern(a.name), isPattern(b.name)];
-  if (meet(stemOf(a.name), wideA, stemOf(b.name), wideB)) return true;
+  if (intersect(stemOf(a.name), wideA, stemOf(b.name), wideB)) return true;
   return a.places.some((x) =>
-    b.places.some((y) => x.keyspace === y.keyspace && meet(x.location, wideA, y.location, wideB)),
+    b.places.some(
+      (y) => x.keyspace === y.keyspace && intersect(x.location, wideA, y.location, wideB),
+    ),
   );
 }
 
@@ -117,7 +119,7 @@ export function checkBinding(
       return invalid(`'${location}' is not a possible place for ${kind.name}`);
     }
     const isTwice = (other: BoundPlace) =>
-      other.keyspace === keyspace && meet(other.location, isWide, location, isWide);
+      other.keyspace === keyspace && intersect(other.location, isWide, location, isWide);
     if (places.slice(0, at).some(isTwice)) return invalid(`two places for ${kind.name} overlap`);
   }
   const tenant = reader.tenants?.directory.partOwnerOf(locationsOf(reader, binding));
@@ -160,7 +162,7 @@ function presentAt(tx: MachineTransaction, { name, places }: Binding): Present[]
     const kind = tx.registry.placeKind(keyspace)!;
     const look = (key: ByteString): undefined => {
       const at = kind.form === 'queue' ? kind.locate(key, tx) : { location: key, isMirror: false };
-      if (at === undefined || !meet(bound, isPattern(name), at.location, false)) return;
+      if (at === undefined || !intersect(bound, isPattern(name), at.location, false)) return;
       const record = tx.get(kind.keyspace, key);
       if (record === undefined || !kind.isLocation(at.location)) return;
       const hasWaiters = tx.waiters(kind.keyspace, key).some((w) => w.kind === LOCK_WAITER_KIND);
@@ -224,7 +226,7 @@ const bind: Procedure<Binding, BindOutcome> = {
       if (!enqueue(tx, lock, { place, role: Role.Record, key }, token, kind.ownerOf(tx, key))) {
         throw new BridgeRefusal(unservedClaim(name, kind, key, Cause.NoMirror));
       }
-      showHead(tx, lock);
+      mirrorHead(tx, lock);
     }
     (tx.bridge as BridgeWrites).acceptChanges();
     return { kind: 'done' };
@@ -242,7 +244,7 @@ export const unbind: Procedure<ByteString, BindOutcome> = {
     const tx = transaction as MachineTransaction;
     if (tx.get(BINDINGS, name) === undefined) return { kind: 'unknown' };
     const names = [...queuedNames(tx)].filter((one) =>
-      meet(stemOf(name), isPattern(name), one, false),
+      intersect(stemOf(name), isPattern(name), one, false),
     );
     for (const lock of tx.bridge.isStrict ? names : []) {
       const used = placesInUse(tx, bridgedLock(tx, lock)!);
@@ -257,7 +259,7 @@ export const unbind: Procedure<ByteString, BindOutcome> = {
       return inPerson.length > 1 && inPerson.some(needsBridge);
     });
     if (busy !== undefined) return { kind: 'busy', lock: busy };
-    for (const one of names) dissolve(tx, bridgedLock(tx, one)!);
+    for (const one of names) deleteQueue(tx, bridgedLock(tx, one)!);
     tx.delete(BINDINGS, name);
     if (allowancesOf(tx, name) !== 0) tx.delete(ALLOWANCES, name);
     (tx.bridge as BridgeWrites).acceptChanges();
@@ -266,7 +268,7 @@ export const unbind: Procedure<ByteString, BindOutcome> = {
 };
 
 /** Deletes a lock's queue and its mirrors. The clients' own records stay. */
-function dissolve(tx: MachineTransaction, lock: BridgedLock): void {
+function deleteQueue(tx: MachineTransaction, lock: BridgedLock): void {
   const contenders = contendersOf(tx, lock.name);
   tx.spend(CONTENDER_STEPS * contenders.length);
   for (const [place, { location }] of lock.places.entries()) {

@@ -6,7 +6,7 @@ import type { BridgedLock } from './bindings.ts';
 import {
   type BridgeContender,
   belongsTo,
-  type Claim,
+  type ContenderId,
   contendersOf,
   headOf,
   QUEUE,
@@ -48,7 +48,7 @@ export function mirroredOwner(
 export function enqueue(
   tx: MachineTransaction,
   lock: BridgedLock,
-  claim: Claim,
+  claim: ContenderId,
   ticket: Token,
   owner: ByteString,
 ): boolean {
@@ -100,7 +100,7 @@ export function takeOver(
   tx: MachineTransaction,
   { name }: BridgedLock,
   head: BridgeContender,
-  record: Claim,
+  record: ContenderId,
   owner: ByteString,
 ): void {
   invariant(record.role === Role.Record, 'only a record takes over the head of a queue');
@@ -112,7 +112,7 @@ export function takeOver(
 }
 
 /** Updates each single-key place to show the head of the queue. */
-export function showHead(tx: MachineTransaction, lock: BridgedLock): void {
+export function mirrorHead(tx: MachineTransaction, lock: BridgedLock): void {
   const head = headOf(tx, lock.name);
   for (const [place, { location: key }] of lock.places.entries()) {
     const kind = kindOf(tx, lock, place);

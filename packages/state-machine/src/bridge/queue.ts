@@ -20,14 +20,14 @@ export const Role = {
 export type Role = (typeof Role)[keyof typeof Role];
 
 /** Identifies a contender within its lock. */
-export interface Claim {
+export interface ContenderId {
   readonly place: number;
   readonly role: Role;
   /** The key of the record, or the claimant of a waiter or a turn; empty for a shared turn. */
   readonly key: ByteString;
 }
 
-export interface QueueEntry extends Claim {
+export interface QueueEntry extends ContenderId {
   readonly owner: ByteString;
   readonly since: ClusterTimeMs;
   /** The key of its mirror at each place. Empty if it has none, and at single-key places. */
@@ -75,7 +75,7 @@ export const QUEUE: KeyspaceDefinition<QueueEntry> = {
   },
 };
 
-/** The ticket of each contender, by its claim. */
+/** The ticket of each contender, by its id. */
 export const TICKETS: KeyspaceDefinition<Token> = {
   id: 13,
   name: 'bridge/tickets',
@@ -112,7 +112,7 @@ const lockKey = (name: ByteString): ByteString => u32Key(name.length) + name;
 export const queueKey = (name: ByteString, ticket: Token): ByteString =>
   lockKey(name) + u32Key(Math.floor(ticket / HALF)) + u32Key(ticket % HALF);
 
-export const ticketKey = (name: ByteString, { place, role, key }: Claim): ByteString =>
+export const ticketKey = (name: ByteString, { place, role, key }: ContenderId): ByteString =>
   lockKey(name) + String.fromCharCode(place, role) + key;
 
 export function parseQueueKey(key: ByteString): { name: ByteString; ticket: Token } {
@@ -142,7 +142,7 @@ export const headOf = (reader: StateReader, name: ByteString): BridgeContender |
 export function contenderOf(
   reader: StateReader,
   name: ByteString,
-  claim: Claim,
+  claim: ContenderId,
 ): BridgeContender | undefined {
   const ticket = reader.get(TICKETS, ticketKey(name, claim))?.value;
   return ticket === undefined ? undefined : contendersOf(reader, name, 1, ticket)[0];

@@ -6,7 +6,7 @@ import type { MachineTransaction } from '../transaction/transaction.ts';
 import type { BridgedLock, LockPlace } from './bindings.ts';
 import {
   type BridgeContender,
-  type Claim,
+  type ContenderId,
   contenderOf,
   contendersOf,
   headOf,
@@ -28,17 +28,21 @@ export const ANYONE = '';
 /** For this fraction of its turn, a sleeping claimant keeps its reservation without polling. */
 const WAKE_UP_PART = 1 / 4;
 
-const claimOf = ({ place }: LockPlace, key: ByteString): Claim => ({ place, role: Role.Turn, key });
+const turnId = ({ place }: LockPlace, key: ByteString): ContenderId => ({
+  place,
+  role: Role.Turn,
+  key,
+});
 
 const keyOf = (lockPlace: LockPlace, claimant: ByteString): ByteString =>
-  ticketKey(lockPlace.lock.name, claimOf(lockPlace, claimant));
+  ticketKey(lockPlace.lock.name, turnId(lockPlace, claimant));
 
 const turnOf = (
   reader: StateReader,
   lockPlace: LockPlace,
   claimant: ByteString,
 ): BridgeContender | undefined =>
-  contenderOf(reader, lockPlace.lock.name, claimOf(lockPlace, claimant));
+  contenderOf(reader, lockPlace.lock.name, turnId(lockPlace, claimant));
 
 const hasOwnTurn = (reader: StateReader, lockPlace: LockPlace, claimant: ByteString): boolean =>
   claimant !== ANYONE && reader.get(TICKETS, keyOf(lockPlace, claimant)) !== undefined;
@@ -62,7 +66,7 @@ function claimantsIn(
 const hasRoom = (reader: StateReader, keyspace: AnyKeyspace, lockPlace: LockPlace): boolean =>
   claimantsIn(reader, keyspace, lockPlace).filter((one) => one !== ANYONE).length < POLLERS_MAX;
 
-function remember(tx: MachineTransaction, lockPlace: LockPlace, claimant: ByteString): void {
+function notePoll(tx: MachineTransaction, lockPlace: LockPlace, claimant: ByteString): void {
   const deadline = tx.time + tx.option(TURN_MS_OPTION);
   tx.put(POLLERS, keyOf(lockPlace, claimant), true, { deadline });
 }
@@ -79,23 +83,23 @@ export function queueTurn(
   if (claimant !== ANYONE) {
     const hasTurn = hasOwnTurn(tx, lockPlace, claimant);
     const isRepeat = isPolling(tx, lockPlace, claimant);
-    if (hasTurn || isRepeat || hasRoom(tx, POLLERS, lockPlace)) remember(tx, lockPlace, claimant);
+    if (hasTurn || isRepeat || hasRoom(tx, POLLERS, lockPlace)) notePoll(tx, lockPlace, claimant);
     if (hasTurn) return;
     if (isRepeat && !mayBeRelease && hasRoom(tx, TICKETS, lockPlace)) {
       queueOwnTurn(tx, lockPlace, claimant);
       return;
     }
   }
-  remember(tx, lockPlace, ANYONE);
+  notePoll(tx, lockPlace, ANYONE);
   if (turnOf(tx, lockPlace, ANYONE) !== undefined) return;
-  enqueue(tx, lockPlace.lock, claimOf(lockPlace, ANYONE), tx.takeRevision(), claimant);
+  enqueue(tx, lockPlace.lock, turnId(lockPlace, ANYONE), tx.takeRevision(), claimant);
 }
 
 /** The claimant whose first attempt queued the shared turn keeps that ticket. */
 function queueOwnTurn(tx: MachineTransaction, lockPlace: LockPlace, claimant: ByteString): void {
   const shared = turnOf(tx, lockPlace, ANYONE);
   if (shared?.owner !== claimant) {
-    enqueue(tx, lockPlace.lock, claimOf(lockPlace, claimant), tx.takeRevision(), claimant);
+    enqueue(tx, lockPlace.lock, turnId(lockPlace, claimant), tx.takeRevision(), claimant);
     return;
   }
   const { ticket, deadline, ...entry } = shared;

@@ -18,7 +18,7 @@ const isInstalled = existsSync(join(TOOLS, 'kafka', 'lib'));
 const PROGRAM = fileURLToPath(new URL('./KafkaProgram.java', import.meta.url));
 const MESSAGES = 20_000;
 
-/** A Kafka broker that keeps its metadata in the members' ZooKeeper doors. */
+/** A Kafka broker that keeps its metadata in the members' ZooKeeper ports. */
 class Broker {
   readonly id: number;
   readonly port: number;

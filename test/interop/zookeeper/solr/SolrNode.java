@@ -5,7 +5,7 @@ import org.apache.solr.embedded.JettySolrRunner;
 
 /**
  * A node of a Solr cloud: HOME PORT MEMBERS. HOME is made when it is not there; its collections
- * are found in the members' ZooKeeper doors.
+ * are found in the members' ZooKeeper ports.
  */
 public final class SolrNode {
   private static final String SETTINGS =

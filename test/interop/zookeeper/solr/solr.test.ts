@@ -29,7 +29,7 @@ interface ClusterStatus {
   };
 }
 
-/** A node of a Solr cloud that knows the others by the members' ZooKeeper doors. */
+/** A node of a Solr cloud that knows the others by the members' ZooKeeper ports. */
 class SolrNode {
   readonly url: string;
   readonly #command: readonly string[];

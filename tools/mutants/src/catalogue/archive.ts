@@ -64,7 +64,7 @@ export const ARCHIVE: readonly Mutant[] = [
   ]),
   mutant('older-unread', 'pieces before the newest snapshot are never read', [
     'checks',
-    'sinceTurnMs < now - from',
+    'sinceDueMs < now - from',
     'false',
   ]),
   mutant('check-never-overdue', 'points count as safe while the target cannot be listed', [

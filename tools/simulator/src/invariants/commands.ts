@@ -9,7 +9,7 @@ import type { CanonicalResult, History } from './history.ts';
 import { UNDONE } from './history.ts';
 import { WatchedReplica } from './watched-replica.ts';
 
-type Haste = Pick<Settings, 'isAlwaysIdle' | 'setsFirstLevel' | 'unhurriedShare'>;
+type CommandSettings = Pick<Settings, 'isAlwaysIdle' | 'setsFirstLevel' | 'unhurriedShare'>;
 
 interface Submission {
   readonly key: string;
@@ -33,7 +33,7 @@ interface OriginProgress {
  */
 export class Commands {
   readonly #world: World;
-  readonly #settings: Haste;
+  readonly #settings: CommandSettings;
   readonly #stream: Stream;
   readonly #history: History;
   readonly #progress = new Map<MemberId, OriginProgress>();
@@ -49,7 +49,7 @@ export class Commands {
   unknown = 0;
   readIndexes = 0;
 
-  constructor(world: World, history: History, settings: Haste = {}) {
+  constructor(world: World, history: History, settings: CommandSettings = {}) {
     this.#settings = settings;
     this.#stream = world.stream('unhurried commands');
     this.#world = world;
@@ -82,10 +82,10 @@ export class Commands {
   watched(node: SimNode, replica: MemberReplica): Replica {
     // The member's scheduler submits its flows' commands to the member itself.
     const submit = replica.submit.bind(replica);
-    replica.submit = (command, waiter, unhurried) =>
+    replica.submit = (command, waiter, deferred) =>
       waiter !== undefined && 'flow' in waiter
-        ? this.#submit(node, replica, command, waiter, unhurried)
-        : submit(command, waiter, unhurried);
+        ? this.#submit(node, replica, command, waiter, deferred)
+        : submit(command, waiter, deferred);
     return new WatchedReplica(replica, {
       reportsJoining: this.#settings.setsFirstLevel === true,
       isAlwaysIdle: this.#settings.isAlwaysIdle === true,
@@ -99,7 +99,7 @@ export class Commands {
     replica: MemberReplica,
     command: Uint8Array,
     waiter: CommandWaiter,
-    unhurried = false,
+    deferred = false,
   ): Sequence {
     const { life } = node;
     const { incarnation } = replica;
@@ -123,7 +123,7 @@ export class Commands {
         waiter.failed(error);
       },
     };
-    const waits = unhurried || this.#stream.chance(this.#settings.unhurriedShare ?? 0);
+    const waits = deferred || this.#stream.chance(this.#settings.unhurriedShare ?? 0);
     const sequence = replica.submit(command, watched, waits);
     if (!life.alive) this.#open.delete(submission);
     if (sequence !== 0) submission.key = `${node.id}/${incarnation}/${sequence}`;

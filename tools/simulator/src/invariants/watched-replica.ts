@@ -17,7 +17,7 @@ export interface Watch {
   /** The member always reports that it is idle. That may delay clients, but nothing worse. */
   readonly isAlwaysIdle: boolean;
   readonly reportsJoining: boolean;
-  submit(command: Uint8Array, waiter: CommandWaiter, unhurried: boolean): Sequence;
+  submit(command: Uint8Array, waiter: CommandWaiter, deferred: boolean): Sequence;
   readIndex(waiter: ReadIndexWaiter): void;
 }
 
@@ -55,9 +55,9 @@ export class WatchedReplica implements Replica {
   get joined(): boolean | undefined {
     return this.#watch.reportsJoining ? this.#replica.joined : undefined;
   }
-  submit(command: Uint8Array, waiter?: CommandWaiter, unhurried = false): Sequence {
+  submit(command: Uint8Array, waiter?: CommandWaiter, deferred = false): Sequence {
     if (waiter === undefined) return this.#replica.submit(command);
-    return this.#watch.submit(command, waiter, unhurried);
+    return this.#watch.submit(command, waiter, deferred);
   }
   hurry(): void {
     this.#replica.hurry?.();

@@ -7,7 +7,7 @@ const LOCKS = 2;
 const MODES = ['PX', 'PX SHARED', 'SESSION', 'PX SESSION'] as const;
 type Mode = (typeof MODES)[number];
 
-interface Claim {
+interface Attempt {
   readonly name: string;
   readonly owner: string;
   readonly mode: Mode;
@@ -28,7 +28,7 @@ type Answered = (value: RespValue | undefined, sentUs: number, connection: numbe
  * names its token, and each share has its own owner.
  */
 export class RedisRepeatingClient extends RedisProtocolClient {
-  #hold: (Claim & Holding) | undefined;
+  #hold: (Attempt & Holding) | undefined;
   /** The id of the connection whose end releases the current SESSION lock. */
   #session: number | undefined;
   /** Kept from one exclusive lock to the next, so that late requests meet later grants. */
@@ -51,7 +51,7 @@ export class RedisRepeatingClient extends RedisProtocolClient {
     else this.#release(hold);
   }
 
-  #newClaim(): Claim {
+  #newClaim(): Attempt {
     const { stream } = this.context;
     const mode = stream.pick(MODES);
     this.#owner ??= this.unique();
@@ -63,7 +63,7 @@ export class RedisRepeatingClient extends RedisProtocolClient {
     return this.context.stream.pick([20, 200, 1000, 3000]);
   }
 
-  #acquire({ name, owner, mode }: Claim): void {
+  #acquire({ name, owner, mode }: Attempt): void {
     const { stream, oracle } = this.context;
     const ttlMs = mode === 'SESSION' ? Number.POSITIVE_INFINITY : this.#ttlMs();
     const words = ['LOCK', 'ACQUIRE', name, owner, ...mode.replace('PX', `PX ${ttlMs}`).split(' ')];

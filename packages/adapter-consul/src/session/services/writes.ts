@@ -6,10 +6,10 @@ import {
   encodeDeregister,
   encodeRegister,
   encodeReport,
-  type Refusal,
   type Registration,
   type Removal,
   type Report,
+  type ServiceFault,
 } from '../../procedures/services.ts';
 import { find } from '../../state/services/catalog.ts';
 import { type Check, MAINTENANCE, STATUSES, type Status } from '../../state/services/records.ts';
@@ -26,7 +26,7 @@ const DONE: Reply = { status: 200, headers: [], body: '' };
 const OUTPUT_BYTES_MAX = 4096;
 const LOGGED_BYTES_MAX = 500;
 
-function refusalReply({ fault, kind, id, holder }: Refusal): Reply {
+function refusalReply({ fault, kind, id, holder }: ServiceFault): Reply {
   const name = quoted(id);
   if (fault === 'too-many-checks') {
     return textReply(400, `A service has at most ${CHECKS_MAX} checks. Deregister one of ${name}.`);
@@ -68,7 +68,7 @@ function register(context: Context, call: Call, read: () => Registration): void 
     const asked = read();
     const tenant = tenantFor(context, call);
     if (tenant !== undefined) checkRegistration(context, tenant, asked);
-    submit<Refusal | undefined>(context, call, {
+    submit<ServiceFault | undefined>(context, call, {
       kind: 'consul.register',
       encode: (principal) => encodeRegister(asked, principal),
       applied: (refusal) => (refusal ? refused(refusalReply(refusal)) : call.reply(DONE)),
@@ -140,7 +140,7 @@ export function reportCheck(context: Context, call: Call, given: Report): void {
     return tenantFor(context, call)?.owns(lease) === false ? undefined : lease?.handle;
   };
   const write = (): void =>
-    submit<Refusal | undefined>(context, call, {
+    submit<ServiceFault | undefined>(context, call, {
       kind: 'consul.report',
       encode: (principal) => encodeReport(asked, principal),
       applied: (refusal) => call.reply(refusal ? refusalReply(refusal) : DONE),

@@ -18,7 +18,7 @@ export interface QueuedKey {
   readonly owner?: ByteString;
 }
 
-export interface Claim {
+export interface Intent {
   readonly name: ByteString;
   readonly owner: ByteString;
   readonly wants: Wants;
@@ -44,7 +44,7 @@ export function wantsOf(record: EtcdRecord): Wants {
 export const identifierIn = (record: EtcdRecord): ByteString | undefined =>
   valueStart(record, IDENTIFIER_BYTES_MAX).replace(ROLE, '') || undefined;
 
-export function claimOf(key: ByteString, record: EtcdRecord): Claim | undefined {
+export function claimOf(key: ByteString, record: EtcdRecord): Intent | undefined {
   const slash = record.lease === 0 ? -1 : key.lastIndexOf('/');
   if (slash < 0) return undefined;
   const lease = recordLeaseId(record);

@@ -6,7 +6,7 @@ import type { DeleteOperation, Operation, PutOperation, TxnOperation } from '../
 import { COST, type Work } from '../work.ts';
 import type { Access } from './access.ts';
 
-type Refusal = EtcdErrorName | undefined;
+type AccessError = EtcdErrorName | undefined;
 
 /** Attaching a key to a lease needs write permission for all of the lease's keys. */
 export function refusePut(
@@ -14,7 +14,7 @@ export function refusePut(
   reader: StateReader,
   put: PutOperation,
   work: Work,
-): Refusal {
+): AccessError {
   if (access.unlimited) return undefined;
   const range = keyRange(put.key, '');
   return (
@@ -24,7 +24,7 @@ export function refusePut(
   );
 }
 
-export function refuseDelete(access: Access, operation: DeleteOperation): Refusal {
+export function refuseDelete(access: Access, operation: DeleteOperation): AccessError {
   if (access.unlimited) return undefined;
   const range = keyRange(operation.key, operation.rangeEnd);
   return access.write(range) ?? (operation.previous ? access.read(range) : undefined);
@@ -36,7 +36,7 @@ export function refuseTxn(
   reader: StateReader,
   txn: TxnOperation,
   work: Work,
-): Refusal {
+): AccessError {
   if (access.unlimited) return undefined;
   for (const { key, rangeEnd } of txn.comparisons) {
     work.spend(COST.lookUp);
@@ -56,7 +56,7 @@ function refuseOperation(
   reader: StateReader,
   operation: Operation,
   work: Work,
-): Refusal {
+): AccessError {
   switch (operation.kind) {
     case 'range':
       return access.read(keyRange(operation.key, operation.rangeEnd));
@@ -82,7 +82,7 @@ export function refuseLeaseKeys(
   reader: StateReader,
   leaseId: bigint,
   work: Work,
-): Refusal {
+): AccessError {
   const refusal = access.any();
   if (refusal !== undefined || access.unlimited || leaseId === 0n) return refusal;
   if (access.tenant !== undefined) return undefined;

@@ -30,9 +30,9 @@ import {
 } from '@lockstep/state-machine';
 import { forcedRelease } from '../../procedures/forced-release.ts';
 import {
-  type Claim,
   CURATOR_GATE,
   claimOf,
+  type Intent,
   KAZOO_GATE,
   semaphoreBehind,
 } from '../../state/locks/recognize.ts';
@@ -175,7 +175,7 @@ function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockIn
     }
   }
 
-  function join(key: ByteString, record: LiveRecord, askedAt: number | undefined, claim: Claim) {
+  function join(key: ByteString, record: LiveRecord, askedAt: number | undefined, claim: Intent) {
     const isPermit = claim.wants === 'permit';
     if (isPermit && parentPath(key.slice(1)) !== claim.lock) adoptGate(claim.lock);
     const semaphore = isPermit ? undefined : semaphoreGuardedBy(claim.lock);
@@ -210,7 +210,7 @@ function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockIn
     queues.leave(semaphoreBehind(parent) ?? parentPath(parent), key, czxid, ending);
   }
 
-  function claimAt(key: ByteString): Claim | undefined {
+  function claimAt(key: ByteString): Intent | undefined {
     const path = pathOfNodeKey(key);
     return path === undefined ? undefined : claimOf(state, path);
   }

@@ -4,7 +4,7 @@ import { baseName, parentPath } from '../../wire/paths.ts';
 import { findNode } from '../tree.ts';
 
 /** What a recipe's node asks for. */
-export interface Claim {
+export interface Intent {
   /** The path of the lock as its users name it. */
   readonly lock: ByteString;
   readonly wants: 'alone' | 'shared' | 'permit';
@@ -27,7 +27,7 @@ export function semaphoreBehind(lock: ByteString): ByteString | undefined {
 
 export const isSequential = (path: ByteString): boolean => SEQUENTIAL.test(path);
 
-export function claimOf(state: StateView, path: ByteString): Claim | undefined {
+export function claimOf(state: StateView, path: ByteString): Intent | undefined {
   const [lock, node] = [parentPath(path), baseName(path)];
   if (CURATOR_PERMIT.test(path)) return { lock: parentPath(lock), wants: 'permit' };
   if (KAZOO_PERMIT.test(node) && findNode(state, lock + KAZOO_GATE) !== undefined) {

@@ -1,8 +1,8 @@
 import type { Clock, Timer } from '@lockstep/model';
 import type { Client } from '@lockstep/replica';
-import type { Slot } from '../wire/call.ts';
+import type { Permit } from '../wire/call.ts';
 
-interface Claim {
+interface Transfer {
   readonly weight: number;
   sinceMs: number;
   granted(): void;
@@ -11,15 +11,15 @@ interface Claim {
 /**
  * Limits how many large transfers are under way, so that the others wait instead of being refused
  * for lack of memory. Tenants and addresses are served in rotation. After `holdMs` a transfer
- * goes on without its slot, so that slow clients cannot block the rest.
+ * goes on without its permit, so that slow clients cannot block the rest.
  */
-export class Slots {
+export class Permits {
   readonly #clock: Clock;
   readonly #weightMax: number;
   readonly #holdMs: number;
   /** Oldest first. */
-  readonly #held = new Set<Claim>();
-  readonly #waiting = new Map<Client['group'], Set<Claim>>();
+  readonly #held = new Set<Transfer>();
+  readonly #waiting = new Map<Client['group'], Set<Transfer>>();
   #weight = 0;
   #timer: Timer | undefined;
 
@@ -29,40 +29,40 @@ export class Slots {
     this.#holdMs = holdMs;
   }
 
-  slotFor(client: Client, weight = 1): Slot {
+  permitFor(client: Client, weight = 1): Permit {
     let leave: (() => void) | undefined;
     return {
       take: (granted) => {
         const { group } = client;
-        const claim = { weight, sinceMs: 0, granted };
+        const transfer = { weight, sinceMs: 0, granted };
         leave = () => {
           const queue = this.#waiting.get(group);
-          if (queue?.delete(claim) && queue.size === 0) this.#waiting.delete(group);
-          this.#free(claim);
+          if (queue?.delete(transfer) && queue.size === 0) this.#waiting.delete(group);
+          this.#free(transfer);
           this.#grant();
         };
-        this.#waiting.set(group, (this.#waiting.get(group) ?? new Set<Claim>()).add(claim));
+        this.#waiting.set(group, (this.#waiting.get(group) ?? new Set<Transfer>()).add(transfer));
         this.#grant();
       },
       leave: () => leave?.(),
     };
   }
 
-  #free(claim: Claim): void {
-    if (this.#held.delete(claim)) this.#weight -= claim.weight;
+  #free(transfer: Transfer): void {
+    if (this.#held.delete(transfer)) this.#weight -= transfer.weight;
   }
 
   #grant(): void {
     while (this.#waiting.size > 0 && this.#weight < this.#weightMax) {
       const [group, queue] = this.#waiting.entries().next().value!;
-      const claim = queue.values().next().value!;
-      queue.delete(claim);
+      const transfer = queue.values().next().value!;
+      queue.delete(transfer);
       this.#waiting.delete(group);
       if (queue.size > 0) this.#waiting.set(group, queue);
-      claim.sinceMs = this.#clock.monotonicMs();
-      this.#held.add(claim);
-      this.#weight += claim.weight;
-      claim.granted();
+      transfer.sinceMs = this.#clock.monotonicMs();
+      this.#held.add(transfer);
+      this.#weight += transfer.weight;
+      transfer.granted();
     }
     if (this.#waiting.size > 0)
       this.#timer ??= this.#clock.setTimer(this.#holdMs / 4, this.#expire);
@@ -75,7 +75,7 @@ export class Slots {
   readonly #expire = (): void => {
     const limitMs = this.#clock.monotonicMs() - this.#holdMs;
     this.#timer = undefined;
-    for (const claim of this.#held) if (claim.sinceMs <= limitMs) this.#free(claim);
+    for (const transfer of this.#held) if (transfer.sinceMs <= limitMs) this.#free(transfer);
     this.#grant();
   };
 }

@@ -29,7 +29,7 @@ const SEEN_BYTES_MAX = 8 * 1024 * 1024;
 const STORING_BYTES = { min: 16 * 1024, max: 4 * 1024 * 1024 } as const;
 
 /** One member's part in forwarding: it follows the record, and owns the relays and the driver. */
-export class Forwarder implements RelayHost {
+export class RedisProxy implements RelayHost {
   readonly replica: Replica;
   readonly login: SharedLogin;
   readonly usage: Usage;
