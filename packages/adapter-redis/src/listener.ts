@@ -23,7 +23,13 @@ import {
   toByteString,
   utf8Bytes,
 } from '@lockstep/model';
-import type { ClientCounts, LockJournal, Replica, RequestMeter, UnqueuedWaiter } from '@lockstep/replica';
+import type {
+  ClientCounts,
+  LockJournal,
+  Replica,
+  RequestMeter,
+  UnqueuedWaiter,
+} from '@lockstep/replica';
 import type { RedisProxy } from './forward/proxy.ts';
 import type { OwnPassword } from './local/client-session.ts';
 import { RedisServer } from './session/server.ts';
