@@ -1,7 +1,9 @@
 // `lockstep history` at one member.
+
 import type { Hold } from '@lockstep/admin/api';
 import { addTenant, removeTenant } from '@lockstep/tenants/testing';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { connect as connectClient } from '../../../packages/client/src/index.ts';
 import { SHORT } from '../../../test/support/bridged-member.ts';
 import { operatedMember } from './operated-member.ts';
 
@@ -16,8 +18,8 @@ async function open() {
   /** Moves the records so far into a finished segment. */
   async function bury(): Promise<void> {
     const busy =
-      "for i = 1, 70 do redis.call('SET', 'b', ARGV[1], 'NX', 'PX', 9) redis.call('DEL', 'b') end";
-    await member.redis('EVAL', busy, 0, 'x'.repeat(1000));
+      "for i = 1, 70 do redis.call('SET', ARGV[1], 'b', 'NX', 'PX', 9) redis.call('DEL', ARGV[1]) end";
+    await member.redis('EVAL', busy, 0, 'x'.repeat(1000), 'b');
   }
   return { ...member, say, history, now, bury };
 }
@@ -96,12 +98,146 @@ it.each(['etcd', 'zookeeper'] as const)(
         token: second.token,
         queuedAt: start + 1000,
         client: { protocol },
-        end: { kind: 'session-closed' },
+        end: { kind: protocol === 'etcd' ? 'released' : 'session-closed' },
       },
     ]);
     expect((await get(`history?after=${revision}`)).holds).toMatchObject([{ token: second.token }]);
   },
 );
+
+it('finds a hold after the clock has been ahead', async () => {
+  const { say, history, now, pass, clock, bury } = await open();
+  const ahead = vi.spyOn(clock, 'wallMs').mockReturnValue(Date.UTC(2050));
+  await bury();
+  await bury();
+  ahead.mockRestore();
+  await say('SET n ann NX PX 900');
+  const during = now();
+  pass(1000);
+  expect(await history(`n --at ${during}`)).toBe('ann expired');
+});
+
+it("takes our client's revoked lease as a release", async () => {
+  const { ports, get } = await open();
+  const client = await connectClient({ endpoints: `127.0.0.1:${ports.etcd}` });
+  await (await client.lock('one')).release();
+  await (await client.semaphore('two', 2)).release();
+  await client.close();
+  expect((await get('history')).holds.map(({ end }) => end.kind)).toEqual(['released', 'released']);
+});
+
+it('stores a digest of a long value, and finds the holder by it', async () => {
+  const { say, history } = await open();
+  const value = `${'a'.repeat(100)}secret`;
+  await say(`SET n ${value} NX PX 9000`);
+  expect(await history(`--holder ${value}`)).toMatch(/^a{16}\.{3}\w{16} held$/);
+});
+
+it('ends a hold when a bridge takes it over or gives it back', async () => {
+  const { contenders, add, remove, get } = await open();
+  await remove();
+  await contenders.redis();
+  await add();
+  await remove();
+  const { holds } = await get('history');
+  expect(holds.map(({ protocol, end }) => `${protocol} ${end?.revision > 0}`).sort()).toEqual([
+    'bridge true',
+    'redis false',
+    'redis true',
+  ]);
+});
+
+it.each([1, 2])('pages through the same holds as a plain filter: seed %i', async (seed) => {
+  const { say, pass, bury, clock, get } = await open();
+  let state = seed;
+  const pick = (count: number): number => {
+    state = (state * 48271) % 2147483647;
+    return state % count;
+  };
+  const all: {
+    name: string;
+    holder: string;
+    token: number;
+    from: number;
+    to: number;
+    end: string;
+  }[] = [];
+  const start = clock.wallMs();
+  for (let step = 0; step < 120; step++) {
+    pass(100);
+    if (step % 25 === 24) await bury();
+    const name = ['a', 'b', 'c', 'shared', 'shared'][pick(5)]!;
+    const held = all.filter((one) => one.name === name && one.end === 'held');
+    const finish = (holds: typeof all, end: string): void => {
+      for (const one of holds) Object.assign(one, { end, to: clock.wallMs() });
+    };
+    const [holder, choice] = [`w${pick(3)}-${step}`, pick(4)];
+    if (pick(40) === 0) {
+      await say('FLUSHDB');
+      finish(
+        all.filter(({ end }) => end === 'held'),
+        'forced',
+      );
+    } else if (held.length === 0 || (name === 'shared' && choice > 1)) {
+      const token = await say(
+        name === 'shared'
+          ? `LOCK ACQUIRE shared ${holder} PX 90000 SHARED`
+          : `SET ${name} ${holder} NX PX 90000 FENCE`,
+      );
+      all.push({
+        name,
+        holder,
+        token: token as number,
+        from: clock.wallMs(),
+        to: Infinity,
+        end: 'held',
+      });
+    } else if (choice > 1) {
+      if (choice === 3) await say(`PERSIST ${name}`);
+      await say(`DEL ${name}`);
+      finish(held, choice === 3 ? 'unknown' : 'forced');
+    } else {
+      const one = held[pick(held.length)]!;
+      await say(`LOCK RELEASE ${name} ${one.holder}`);
+      finish([one], 'released');
+    }
+  }
+  for (let round = 0; round < 40; round++) {
+    const since = pick(4) ? start + 50 * pick(240) : 0;
+    const until = (since || start) + 50 * pick(2) * pick(240);
+    const some = all[pick(all.length)]!;
+    const [name, token, lost] = [
+      pick(2) ? some.name : '',
+      pick(6) ? '' : some.token,
+      pick(4) ? 0 : 1,
+    ];
+    // The holds that `bury` makes have another holder.
+    const holder = pick(4) ? (name ? '' : 'w') : some.holder.slice(0, 2);
+    const query = new URLSearchParams({
+      since,
+      until,
+      name,
+      token,
+      lost,
+      holder,
+      limit: 2 + pick(9),
+    });
+    const found: string[] = [];
+    for (let before = ''; before !== undefined; ) {
+      const { holds, gaps, next } = await get(`history?${query}&before=${before}`);
+      expect(gaps).toEqual([]);
+      found.push(...holds.map((one) => `${one.holder} ${one.end?.kind ?? 'held'}`));
+      before = next;
+    }
+    const expected = all
+      .filter((one) => one.from <= until && one.to >= since && one.holder.includes(holder))
+      .filter((one) => (name || one.name) === one.name && (token || one.token) === one.token)
+      .filter((one) => !lost || one.end === 'forced');
+    expect(found.sort(), `${query}`).toEqual(
+      expected.map((one) => `${one.holder} ${one.end}`).sort(),
+    );
+  }
+});
 
 it('has one record for a bridged lock', async () => {
   const { contenders, get } = await open();
@@ -164,6 +300,7 @@ it.each([
   ['since=2&until=1', 'later than'],
   ['at=03:12', 'whole number'],
   ['limit=0', '1 to 1000'],
+  ['before=7', 'not a cursor'],
   ['lost=yes', '0 or 1'],
   ['owner=me', 'unknown parameter'],
   ['protocol=x', 'unknown protocol'],

@@ -90,7 +90,7 @@ describe.each([
   it('answers inside MULTI, with old events and those of the transaction', async () => {
     await say('SELECT 5; SET quiet me NX PX 9000; SELECT 0');
     const busy =
-      "for i = 1, 100 do redis.call('SET', 'b', ARGV[1], 'NX', 'PX', 9) redis.call('DEL', 'b') end";
+      "for i = 1, 100 do redis.call('SET', ARGV[1], 'b', 'NX', 'PX', 9) redis.call('DEL', ARGV[1]) end";
     for (let i = 0; i < 4; i++) await client.call('EVAL', busy, '0', 'x'.repeat(1000));
     const reply = await say('MULTI; SELECT 5; DEL quiet; LOCK HISTORY quiet; SELECT 0; EXEC');
     expect(namesIn(reply)).toBe('acquire delete');

@@ -46,8 +46,13 @@ export function directoryFiles(directory: string): JournalFiles {
     },
     write,
     async writeWhole(name, bytes) {
-      await write('rewrite', 0, bytes, true);
-      await rename(path('rewrite'), path(name));
+      try {
+        await write('rewrite', 0, bytes, true);
+        await rename(path('rewrite'), path(name));
+      } catch (error) {
+        await rm(path('rewrite'), { force: true });
+        throw error;
+      }
     },
     remove: (name) => rm(path(name), { force: true }),
     async space() {

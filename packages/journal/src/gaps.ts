@@ -9,14 +9,12 @@ export interface Point {
 export interface Span {
   readonly from: Point;
   readonly until: Point;
-  /** For a gap, its cause. For a covered span, the cause of a gap before it, if that is known. */
+  /** One word: a gap's cause. For a covered span, the cause of a gap before it, if known. */
   readonly reason: string;
 }
 
 /** An empty store has revision 1. */
 export const BEGINNING: Point = { revision: 1, at: 0 };
-const NOT_KEPT = 'The history begins here. Earlier records were not kept.';
-const LOST = 'A history file is missing or damaged, or could not be written.';
 
 /** The gaps before and between covered spans, which are oldest first. */
 export function gapsBetween(covered: readonly Span[]): Span[] {
@@ -25,7 +23,11 @@ export function gapsBetween(covered: readonly Span[]): Span[] {
     if (until.revision === from.revision) return [];
     // After a restore, the revision may be lower than before.
     const revision = Math.min(from.revision, until.revision - 1);
-    return { from: { ...from, revision }, until, reason: at === 0 ? NOT_KEPT : reason || LOST };
+    return {
+      from: { ...from, revision },
+      until,
+      reason: at === 0 ? 'beginning' : reason || 'lost',
+    };
   });
 }
 

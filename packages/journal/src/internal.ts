@@ -8,10 +8,13 @@ export {
   type Cursor,
   hashOf,
   holdIdOf,
+  isContent,
   isEnd,
   isLoss,
   type JournalRecord,
   Kind,
+  NAME_LENGTH_MAX,
   storedName,
+  storedValue,
 } from './record.ts';
 export { type SegmentIndex, Topic } from './segment-index.ts';

@@ -5,7 +5,7 @@ import { memoryFiles } from './files.ts';
 import { BEGINNING, gapsBetween, joined, type Point, type Span } from './gaps.ts';
 import { paced, within } from './pace.ts';
 import { Cursor, type JournalRecord, Kind } from './record.ts';
-import { encodeSummary, OpenSegment, summaryOf } from './segment.ts';
+import { encodeSummary, OpenSegment, recoverSummary, summaryOf } from './segment.ts';
 import type { SegmentIndex } from './segment-index.ts';
 import {
   FILE_BYTES_MAX,
@@ -19,17 +19,18 @@ import {
 const UNWRITTEN_BYTES_MAX = 16 * 1024 * 1024;
 const FLUSH_WAIT_MS = 1000;
 const READ_WAIT_MS = 3000;
+const OPEN_WAIT_MS = 30_000;
 const PRUNE_MS = 10_000;
 const WARN_MS = 600_000;
 /** A segment is finished after this share of the retention: an hour of seven days. */
 const SEGMENT_AGE = 1 / 168;
-const THINNED = 'Records of the busiest locks were removed to keep the history within its size.';
-const UNSEARCHED = 'The search ran out of time here. Narrow it by name, token or time.';
 
 /** A search from the newest record to the oldest. */
 export interface Scan {
   /** Leaves out what a cluster recorded before it was restored. */
   readonly isOwnOnly?: boolean;
+  /** Visits only flushes, and the records of locks with these hashes. */
+  readonly hashes?: ReadonlySet<number> | undefined;
   /** As `performance.now()`. */
   readonly deadlineMs: number;
   /** Whether to read a finished segment. */
@@ -47,9 +48,12 @@ export interface GapScope {
 
 const IN_MEMORY = { bytesMax: 8 * 1024 * 1024, retentionMs: Infinity, origin: '' };
 
-function* visitAll(records: Buffer, visit: Scan['visit']): Sliced<boolean> {
+function* visitAll(
+  records: Buffer,
+  { visit, hashes }: Pick<Scan, 'visit' | 'hashes'>,
+): Sliced<boolean> {
   const cursor = new Cursor(records);
-  const offsets = cursor.offsets();
+  const offsets = cursor.offsets(hashes);
   const visitStep = (from: number): boolean => {
     for (let i = from; i >= 0 && i > from - 256; i--) {
       cursor.offset = offsets[i]!;
@@ -83,7 +87,11 @@ export class Journal {
   #unwrittenBytes = 0;
   #reads: Promise<unknown> = Promise.resolve();
   #readBuffer: Buffer | undefined;
+  /** A read that hangs occupies a thread, which the log needs too. So no other is started. */
+  #isReading = false;
+  /** Ages are measured by this time. It follows the wall clock, but never jumps. */
   #nowMs = 0;
+  #tickedMs: number | undefined;
   #openedMs = 0;
   #prunedMs = 0;
   #warnedMs = -Infinity;
@@ -97,7 +105,11 @@ export class Journal {
   static async open(options: JournalOptions): Promise<Journal> {
     const journal = new Journal(options);
     try {
-      await journal.#store.load();
+      const isLoaded = await within(
+        OPEN_WAIT_MS,
+        journal.#store.load().then(() => true),
+      );
+      if (!isLoaded) throw new Error('its directory does not answer');
       return journal;
     } catch (error) {
       options.warn?.(
@@ -153,7 +165,13 @@ export class Journal {
   }
 
   /** Call it about once a second, with the wall time. */
-  async tick(nowMs: number): Promise<void> {
+  async tick(wallMs: number, monotonicMs = performance.now()): Promise<void> {
+    const last =
+      this.#nowMs ||
+      Math.min(wallMs, this.#store.segments.at(-1)?.covered.at(-1)?.until.at || wallMs);
+    const passed = monotonicMs - (this.#tickedMs ?? monotonicMs);
+    const nowMs = Math.max(last + passed / 2, Math.min(wallMs, last + 2 * passed));
+    this.#tickedMs = monotonicMs;
     this.#nowMs = nowMs;
     this.#openedMs ||= nowMs;
     const ageMax = Math.max(PRUNE_MS, this.#options.retentionMs * SEGMENT_AGE);
@@ -165,7 +183,7 @@ export class Journal {
   /** Returns the gap that remains if the search runs out of time. */
   async scan(scan: Scan): Promise<Span[]> {
     const { number, records } = this.#open;
-    if (!(await this.#inTurn(() => paced(visitAll(records, scan.visit))))) return [];
+    if (!(await this.#inTurn(() => paced(visitAll(records, scan))))) return [];
     for (let below = number; ; ) {
       const segment = await paced(this.#nextWanted(scan, below));
       if (segment === undefined) return [];
@@ -173,20 +191,25 @@ export class Journal {
       const outcome = isLate ? 'late' : await this.#inTurn(() => this.#visit(segment, scan));
       if (outcome === 'done') return [];
       if (outcome === 'late') {
-        return [{ from: BEGINNING, until: segment.covered.at(-1)!.until, reason: UNSEARCHED }];
+        return [{ from: BEGINNING, until: segment.covered.at(-1)!.until, reason: 'late' }];
       }
       below = outcome === 'merged' ? segment.last + 1 : segment.first;
     }
   }
 
   /** Searches the two newest segments, which are in memory. */
-  scanNewest(visit: Scan['visit']): void {
-    if (runWhole(visitAll(this.#open.records, visit))) runWhole(visitAll(this.#previous, visit));
+  scanNewest(scan: Pick<Scan, 'visit' | 'hashes'>): void {
+    if (runWhole(visitAll(this.#open.records, scan))) runWhole(visitAll(this.#previous, scan));
   }
 
   /** The indexes of the finished segments, oldest first. */
   indexes(): SegmentIndex[] {
     return this.#store.segments.map(({ index }) => index);
+  }
+
+  /** The number of files that could not be read. */
+  get unreadable(): number {
+    return this.#store.segments.filter((one) => one.isUnreadable).length;
   }
 
   get reached(): Point {
@@ -208,7 +231,7 @@ export class Journal {
         from,
         // A segment may end with the first records of the next transaction.
         until: { ...until, revision: until.revision + 1 },
-        reason: THINNED,
+        reason: 'thinned',
       })),
     ];
   }
@@ -229,16 +252,18 @@ export class Journal {
   }
 
   async #visit(segment: Segment, scan: Scan): Promise<'next' | 'done' | 'late' | 'merged'> {
+    if (this.#isReading) return 'late';
+    this.#isReading = true;
     this.#readBuffer ??= Buffer.allocUnsafeSlow(FILE_BYTES_MAX);
-    const reading = this.#store.read(segment, this.#readBuffer).then((records) => ({ records }));
+    const reading = this.#store.read(segment, this.#readBuffer).then((records) => {
+      this.#isReading = false;
+      return { records };
+    });
     const read = await within(READ_WAIT_MS, reading);
-    if (read === undefined) {
-      this.#readBuffer = undefined;
-      return 'late';
-    }
+    if (read === undefined) return 'late';
     if (read.records === undefined)
       return this.#store.segments.includes(segment) ? 'next' : 'merged';
-    return (await paced(visitAll(read.records, scan.visit))) ? 'next' : 'done';
+    return (await paced(visitAll(read.records, scan))) ? 'next' : 'done';
   }
 
   /** Searches take turns by segment, so together they need one buffer and one slice at a time. */
@@ -286,7 +311,9 @@ export class Journal {
       try {
         await this.#write(open, encodeSummary(summary));
       } catch (error) {
-        await store.remove([segment]);
+        const written = recoverSummary(records.subarray(0, open.written));
+        if (written === undefined) await store.remove([segment]);
+        else Object.assign(segment, written);
         throw error;
       } finally {
         segment.records = undefined;

@@ -1,4 +1,5 @@
 // One record: a fixed head, which searches read without decoding, and then its texts.
+import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 
 export const Kind = {
@@ -18,11 +19,15 @@ export const Kind = {
   SessionClosed: 9,
   Expired: 10,
   Forced: 11,
+  /** The key stopped being this lock, although its holder kept it. */
+  Dissolved: 12,
 } as const;
 export type Kind = (typeof Kind)[keyof typeof Kind];
 
-export const isEnd = (kind: Kind): boolean => kind >= Kind.Released;
-export const isLoss = (kind: Kind): boolean => kind > Kind.Released;
+/** False for the records that frame a file, and for the kinds of later releases. */
+export const isContent = (kind: Kind): boolean => kind > Kind.Commit && kind <= Kind.Dissolved;
+export const isEnd = (kind: Kind): boolean => kind >= Kind.Released && kind <= Kind.Dissolved;
+export const isLoss = (kind: Kind): boolean => kind > Kind.Released && kind <= Kind.Forced;
 
 export interface JournalRecord {
   readonly kind: Kind;
@@ -65,15 +70,23 @@ export const HASH_OFFSET = 36;
 export const RECORD_BYTES_MAX = 65_535;
 /** Eight texts of this length fit into a record, even if every character is escaped. */
 const TEXT_LENGTH_MAX = 2000;
-const NAME_LENGTH_MAX = 1100;
+export const NAME_LENGTH_MAX = 1100;
+const VALUE_LENGTH_MAX = 100;
 const NO_MS = 0xffff_ffff;
 const SEPARATOR = 0xfe;
 const ESCAPE = 0xff;
 
-/** A key or owner as it is stored. A long one ends with a checksum in place of its rest. */
+/** A key as it is stored. A long one ends with a checksum in place of its rest. */
 export function storedName(name: string): string {
   if (name.length <= NAME_LENGTH_MAX) return name;
   return `${name.slice(0, NAME_LENGTH_MAX - 11)}...${crc32(name).toString(16).padStart(8, '0')}`;
+}
+
+/** An owner or identifier as it is stored. A long one is more likely data than a name. */
+export function storedValue(value: string): string {
+  if (value.length <= VALUE_LENGTH_MAX) return value;
+  const digest = createHash('sha256').update(value, 'latin1').digest('hex');
+  return `${value.slice(0, 16)}...${digest.slice(0, 16)}`;
 }
 
 /** FNV-1a, cut to 30 bits so that V8 does not box it. */
@@ -125,7 +138,7 @@ export class Cursor {
   }
 
   get isBridged(): boolean {
-    return this.bytes[this.offset + 3] === 1;
+    return (this.bytes[this.offset + 3]! & 1) === 1;
   }
 
   get tenant(): number {
@@ -146,6 +159,20 @@ export class Cursor {
 
   get hash(): number {
     return this.#view.getUint32(this.offset + HASH_OFFSET, true);
+  }
+
+  /** `hashOf` the owner. */
+  get ownerHash(): number {
+    const { bytes } = this;
+    const end = this.offset + this.size;
+    let hash = 0x811c9dc5 | 0;
+    for (let at = this.offset + HEAD_BYTES, text = 0; at < end && text <= 2; at++) {
+      const byte = bytes[at]!;
+      if (byte === SEPARATOR) text++;
+      else if (text === 2 && byte === ESCAPE) return hashOf(this.read().owner);
+      else if (text === 2) hash = Math.imul(hash ^ byte, 0x01000193);
+    }
+    return hash >>> 2;
   }
 
   /** Equal for the records of one lock and token, and almost never for others. */
@@ -194,7 +221,7 @@ export class Cursor {
     const key = storedName(record.key);
     let end = writeText(bytes, offset + HEAD_BYTES, record.protocol);
     end = writeText(bytes, end, key);
-    end = writeText(bytes, end, storedName(record.owner));
+    end = writeText(bytes, end, storedValue(record.owner));
     end = writeText(bytes, end, record.tenantName);
     for (let i = 0; i < details.length; i++) end = writeText(bytes, end, details[i]!);
     while (end > offset + HEAD_BYTES && bytes[end - 1] === SEPARATOR) end--;
@@ -211,13 +238,15 @@ export class Cursor {
   }
 
   /** Where the records begin, without those that frame the file. The bytes must be verified. */
-  offsets(): Uint32Array {
-    const offsets = new Uint32Array(Math.ceil(this.bytes.length / HEAD_BYTES));
-    let count = 0;
-    for (this.offset = 0; this.offset < this.bytes.length; this.offset += this.size) {
-      if (this.kind > Kind.Commit) offsets[count++] = this.offset;
+  offsets(hashes?: ReadonlySet<number>): number[] {
+    const offsets: number[] = [];
+    const { length } = this.bytes;
+    for (this.offset = 0; this.offset < length; this.offset += this.size) {
+      const { kind } = this;
+      if (!isContent(kind)) continue;
+      if (kind === Kind.Cleared || (hashes?.has(this.hash) ?? true)) offsets.push(this.offset);
     }
-    return offsets.subarray(0, count);
+    return offsets;
   }
 }
 

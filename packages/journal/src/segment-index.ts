@@ -1,5 +1,5 @@
 // What stays in memory of a segment, so that a search reads only the files that may match.
-import { Cursor, isLoss, Kind } from './record.ts';
+import { Cursor, isContent, isLoss, Kind } from './record.ts';
 
 /** What a value in the Bloom filter stands for. Renewals are apart, as most searches skip them. */
 export const Topic = { Lock: 1, Renewal: 2, Token: 3, Kind: 4 } as const;
@@ -72,7 +72,7 @@ export function indexOf(records: Buffer): SegmentIndex {
   const cursor = new Cursor(records);
   for (; cursor.offset < records.length; cursor.offset += cursor.size) {
     const { kind, at, position, token } = cursor;
-    if (kind <= Kind.Commit) continue;
+    if (!isContent(kind)) continue;
     if (at < bounds.firstAt) bounds.firstAt = at;
     if (at > bounds.lastAt) bounds.lastAt = at;
     if (kind <= Kind.Cleared) add(Topic.Kind, kind);

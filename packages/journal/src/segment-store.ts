@@ -6,6 +6,7 @@ import { paced } from './pace.ts';
 import {
   decodeSummary,
   encodeSummary,
+  OpenSegment,
   recoverSummary,
   type Summary,
   summaryOf,
@@ -44,6 +45,8 @@ export interface Segment extends Summary, Numbers {
   records?: Buffer | undefined;
   /** The last attempt to read it failed. */
   isUnreadable?: boolean;
+  /** Why, unless the file is missing or damaged. */
+  readError?: Error | undefined;
 }
 
 export const fileOf = ({ first, last }: Numbers): string =>
@@ -101,6 +104,9 @@ export class SegmentStore {
       } else if (bytes === 0) await files.remove(name).catch(() => {});
       else this.#unused.push({ name, bytes });
     }
+    const others = new Set(this.segments.map((one) => one.origin).filter((one) => one !== origin));
+    for (const other of others)
+      warn?.(`The lock history includes files from before a restore, of cluster ${other}.`);
     if (this.#unused.length === 0) return;
     warn?.(
       `Ignoring ${this.#unused.length} of the lock history's files, such as ` +
@@ -123,7 +129,13 @@ export class SegmentStore {
     if (segment.records !== undefined) return segment.records;
     const { files, warn } = this.#options;
     const into = buffer.subarray(0, segment.recordBytes);
-    const records = await files.read(fileOf(segment), 0, into).catch(() => undefined);
+    segment.readError = undefined;
+    const records = await files
+      .read(fileOf(segment), 0, into)
+      .catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ENOENT' && error.code !== 'EIO') segment.readError = error;
+        return undefined;
+      });
     const isIntact = records !== undefined && crc32(records) === segment.checksum;
     if (!isIntact && !segment.isUnreadable && this.segments.includes(segment)) {
       warn?.(`The lock history's file ${fileOf(segment)} is missing or damaged.`);
@@ -200,10 +212,16 @@ export class SegmentStore {
     const all = Buffer.allocUnsafeSlow(run.reduce((sum, one) => sum + one.recordBytes, 0));
     let end = 0;
     for (const one of run) {
-      if (!(await this.read(one, all.subarray(end)))) return this.remove([one]);
+      if (!(await this.read(one, all.subarray(end))))
+        return one.readError ? Promise.reject(one.readError) : this.remove([one]);
       end += one.recordBytes;
     }
-    const [records, removed] = await paced(thin(all, this.segmentBytes / 2));
+    const [kept, removed] = await paced(thin(all, this.segmentBytes / 2));
+    const { from, reason } = run[0]!.covered[0]!;
+    const records = Buffer.concat([
+      new OpenSegment(0, 0, run[0]!.origin, from, reason).records,
+      kept,
+    ]);
     const summary = summaryOf(records, {
       origin: run[0]!.origin,
       covered: joined(run.flatMap(({ covered }) => covered)).slice(-SPANS_MAX),
@@ -214,9 +232,12 @@ export class SegmentStore {
     try {
       await this.#options.files.writeWhole(fileOf(merged), file);
       this.segments.splice(this.segments.indexOf(run[0]!), 0, merged);
-    } finally {
+    } catch (error) {
       // On a full disk, this makes room for the next merge.
-      await this.remove(run);
+      if (/^(ENOSPC|EDQUOT)$/.test((error as NodeJS.ErrnoException).code ?? ''))
+        await this.remove(run.slice(0, 1));
+      throw error;
     }
+    await this.remove(run);
   }
 }

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import {
   BLANK,
@@ -128,14 +129,15 @@ it.each(['flip', 'cut', 'delete'])('turns damage anywhere into a gap: %s', async
 });
 
 it('continues after a full disk, and warns once', async () => {
-  const { files, fill, expectAccounted, warnings } = await open();
+  const { files, fill, expectAccounted, warnings, read } = await open();
   await fill(500);
   const full = vi.spyOn(files, 'write').mockRejectedValue(new Error('ENOSPC'));
   await fill(1000);
   full.mockRestore();
   await fill(500);
   const count = await expectAccounted();
-  expect(count).toBeGreaterThan(800);
+  expect(count).toBeGreaterThanOrEqual(1000);
+  expect(await read('lock-499')).toContainEqual(expect.objectContaining({ position: 501 }));
   expect(warnings).toEqual([expect.stringContaining('ENOSPC')]);
   expect(await (await open(files, 2001)).expectAccounted()).toBe(count);
 });
@@ -157,6 +159,28 @@ it("reads another cluster's files only after a restore", async () => {
   restored.add('own');
   expect(await restored.read()).toHaveLength(11);
   expect(restored.journal.gaps()).toHaveLength(1);
+});
+
+it('reads stored files that are merged, finished and unfinished, and skips a later kind', async () => {
+  const [folder, files] = [new URL('LSHIST01/', import.meta.url), memoryFiles()];
+  for (const name of readdirSync(folder))
+    await files.writeWhole(name, readFileSync(new URL(name, folder)));
+  const { read, journal, warnings } = await open(files, 1);
+  const same = {
+    kind: Kind.Expired,
+    protocol: 'redis',
+    tenant: 3,
+    tenantName: 'pay',
+    ms: 5,
+    token: 1,
+    details: ['', 'é\u0100'],
+  };
+  expect(await read('quiet')).toMatchObject(
+    [0, 1, 2, 3, 4, 5].map((i) => ({ ...same, owner: `w${i}`, at: DAY + i })),
+  );
+  expect(journal.indexes().map((index) => index.mayHaveToken(1))).toEqual([true, true, true]);
+  expect(journal.gaps().map(({ reason }) => reason)).toEqual(['thinned']);
+  expect(warnings).toEqual([]);
 });
 
 describe('its bounds', () => {
@@ -198,9 +222,10 @@ describe('its bounds', () => {
     for (let day = 0; day < 10; day++) {
       now.at += DAY;
       add(`${day}`);
-      await journal.tick(now.at);
+      await journal.tick(now.at, now.at);
     }
-    await journal.tick(now.at + 60_000);
+    // A jump of the wall clock ages nothing.
+    await journal.tick(now.at + 100 * DAY, now.at + 60_000);
     expect((await read()).map(({ key }) => key).join('')).toBe('3456789');
     await expectAccounted();
   });
@@ -211,7 +236,7 @@ describe('its bounds', () => {
       space: async () => ({ freeBytes: 50 * MIB, totalBytes: 100 * MIB }),
     };
     const { journal, fill, add, now } = await open(files, 1, { bytesMax: 1024 * MIB });
-    await fill(4000, () => add('busy', { owner: 'x'.repeat(1000) }));
+    await fill(4000, () => add('busy', { details: ['x'.repeat(1000)] }));
     await journal.tick(now.at);
     await expect.poll(() => bytesOf(files)).toBeLessThan(MIB);
   });

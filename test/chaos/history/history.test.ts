@@ -166,7 +166,9 @@ it('has every hold that clients saw, after faults and a kill of all members', as
   expect(events.filter(({ kind }) => kind === 'leader').length).toBeGreaterThanOrEqual(
     isLong ? 2 : 3,
   );
-  expect(n1.output).toMatch(/Lock .*job-\d+-left.* expired\. Its holder was .*worker-\d/);
+  const logs = cluster.members.map(({ output }) => output).join();
+  expect(logs).not.toContain('worker-');
+  expect(logs).toMatch(/Lock .*job-\d+-left.* expired\. Its holder was 127\.0\.0\.1:/);
 }, 600_000);
 
 it('fills a gap from a peer, follows, names what remains, and shows what a restore undid', async () => {

@@ -36,8 +36,11 @@ export const HOLDERS: Record<string, (attempt: Attempt) => Promise<Held>> = {
     await client.put(key).value(who).lease(ID);
     return {
       token: Number((await client.get(key).exec()).kvs[0]!.create_revision),
-      release: () => client.delete().key(key).exec(),
-      closeSession: () => client.leaseClient.leaseRevoke({ ID }),
+      release: () => client.leaseClient.leaseRevoke({ ID }),
+      async closeSession() {
+        await client.put(`presence-${who}`).value('up').lease(ID);
+        await client.leaseClient.leaseRevoke({ ID });
+      },
     };
   },
 

@@ -38,9 +38,18 @@ export function declareHistory(program: Command): void {
     )
     .option('--lost', 'Only holds that ended without a release.')
     .addOption(protocolOption('Only this protocol.'))
+    .option(
+      '--before <cursor>',
+      'Show the next page. The previous one prints its cursor.',
+      someText,
+    )
     .option('--limit <n>', 'Show the newest n holds.', wholeNumber(1, 1000), 100)
     .addOption(
-      new Flag('-f, --follow', 'Print new records until Ctrl-C.').conflicts(['at', 'until']),
+      new Flag('-f, --follow', 'Print new records until Ctrl-C.').conflicts([
+        'at',
+        'until',
+        'before',
+      ]),
     )
     .addOption(outputOption())
     .action(async (name: string | undefined, flags: HistoryFlags) => {

@@ -20,6 +20,7 @@ export interface HistoryFlags {
   readonly until?: number;
   readonly token?: number;
   readonly holder?: string;
+  readonly before?: string;
   readonly lost?: true;
   readonly limit: number;
   readonly follow?: true;
@@ -28,8 +29,8 @@ export interface HistoryFlags {
 type Ask = (more?: Record<string, number>) => Promise<History>;
 
 export async function showHistory(name: string | undefined, flags: HistoryFlags): Promise<void> {
-  const { admin, json, protocol, at, since, until, token, holder, lost, limit } = flags;
-  const query = { name, protocol, at, since, until, token, holder, lost: lost && 1, limit };
+  const { admin, json, protocol, at, since, until, token, holder, lost, limit, before } = flags;
+  const query = { name, protocol, at, since, until, token, holder, lost: lost && 1, limit, before };
   const ask: Ask = (more) =>
     askAny<History>(admin, pathWith('/api/history', { ...query, ...more }));
   if (flags.follow) exitWhenOutputCloses();
@@ -38,7 +39,7 @@ export async function showHistory(name: string | undefined, flags: HistoryFlags)
   else {
     printTimeline(first);
     if (first.more)
-      console.error('lockstep: older holds match too; use --until or a higher --limit');
+      console.error(printable(`lockstep: for older holds, add --before ${first.next}`));
     else if (first.holds.length === 0 && !flags.follow) console.log('No recorded hold matches.');
   }
   if (flags.follow) await follow(ask, first, flags);
@@ -154,7 +155,7 @@ function endLine(
   const isRecorded = kind !== 'unknown' && kind !== 'undone';
   const details = [
     isRecorded && hold.grantedAt && `held ${formatMs(Math.max(0, at - hold.grantedAt))}`,
-    kind === 'unknown' && 'its end is not on record',
+    kind === 'unknown' && !reason && 'its end is not on record',
     kind === 'undone' && 'a restore undid its grant',
     lastRenewedAt && `last renewed ${timeText(lastRenewedAt)}`,
     by && `by ${by}`,

@@ -1,6 +1,6 @@
 import type { ClientIdentity, ClusterEvent, LockId, MissingMember } from '../api.ts';
 
-/** How a hold ended. `unknown`: it ended during a gap. */
+/** How a hold ended. `unknown`: it ended during a gap, or its key stopped being this lock. */
 export interface HoldEnd {
   readonly kind: 'released' | 'expired' | 'session-closed' | 'forced' | 'undone' | 'unknown';
   readonly at: number;
@@ -57,5 +57,7 @@ export interface History {
   readonly gaps: readonly HistoryGap[];
   /** Older holds match too. */
   readonly more: boolean;
+  /** With `more`: pass it as `before` for the holds with the next lower tokens. */
+  readonly next?: string;
   readonly missing: readonly MissingMember[];
 }

@@ -1,6 +1,13 @@
 // Names the holders of expired locks in the log. Keys that serve as rate limits expire by the
 // thousand, so most of a flood is only counted.
-import { hashOf, type JournalRecord, Kind, storedName, Topic } from '@lockstep/journal/internal';
+import {
+  hashOf,
+  type JournalRecord,
+  Kind,
+  storedName,
+  storedValue,
+  Topic,
+} from '@lockstep/journal/internal';
 import { printable } from '@lockstep/model';
 import { keyText } from '@lockstep/replica';
 import { addressOf } from '../clients/identity.ts';
@@ -10,12 +17,10 @@ import { clientOf, GRANT } from './records.ts';
 const INTERVAL_TICKS = 60;
 const LINES_PER_TENANT = 10;
 const LINES_MAX = 50;
-/** A longer Redis value or a Consul session id may be all that protects its owner's other locks. */
-const OWNER_SHOWN = 18;
 const NAME_SHOWN = 200;
 
-const quoted = (text: string, most: number): string =>
-  JSON.stringify(text.length > most ? `${text.slice(0, most)}…` : text);
+const quoted = (text: string): string =>
+  JSON.stringify(text.length > NAME_SHOWN ? `${text.slice(0, NAME_SHOWN)}…` : text);
 
 export class ExpiryLog {
   readonly #monitor: LockMonitor;
@@ -62,18 +67,19 @@ export class ExpiryLog {
         if (cursor.hash !== hash || cursor.token !== token || cursor.kind !== Kind.Granted)
           return true;
         const record = cursor.read();
-        if (record.owner === storedName(owner) && !record.isBridged) grant = record;
+        if (record.owner === storedValue(owner) && !record.isBridged) grant = record;
         return grant === undefined;
       },
     });
-    const [identifier, client] = [grant?.details[GRANT.identifier], grant && clientOf(grant)];
-    const name = quoted(this.#monitor.sourceOf(protocol)!.nameOf(key), NAME_SHOWN);
-    const who = identifier
-      ? quoted(keyText(identifier), 4 * OWNER_SHOWN)
-      : quoted(keyText(owner), OWNER_SHOWN);
-    const where = client ? ` at ${addressOf(client)}` : '';
-    return printable(
-      `Lock ${name} (${protocol}, token ${token}) expired. Its holder was ${who}${where}.`,
+    const client = grant && clientOf(grant);
+    // Only LOCK ACQUIRE stores an address. Any other owner may be a secret value or session id.
+    const address = grant?.details[GRANT.address];
+    const names = [address && keyText(grant!.owner), client?.name].flatMap((one) =>
+      one ? quoted(one) : [],
     );
+    const who = [...names, client ? addressOf(client) : address].filter(Boolean).join(', ');
+    const name = quoted(this.#monitor.sourceOf(protocol)!.nameOf(key));
+    const holder = who ? `Its holder was ${who}.` : 'The lock history has its holder.';
+    return printable(`Lock ${name} (${protocol}, token ${token}) expired. ${holder}`);
   }
 }

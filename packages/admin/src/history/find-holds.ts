@@ -1,4 +1,5 @@
 // The first step of an answer: which holds in this member's journal may match.
+
 import { performance } from 'node:perf_hooks';
 import {
   type Cursor,
@@ -12,6 +13,7 @@ import {
 import { keyBytes } from '@lockstep/replica';
 import { undoneUntil } from '@lockstep/state-machine/internal';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
+import { type Candidate, candidateAt, idOf, isBefore, newestFirst } from './candidates.ts';
 import {
   FOREVER,
   hashesOf,
@@ -30,11 +32,6 @@ export const SEARCH_MS = 4000;
 const LOOK_BACK_SEGMENTS = 64;
 /** Bounds the memory for ends whose grant has not been reached. */
 const UNPAIRED_MAX = 100_000;
-export const UNFINISHED =
-  'Holds from this time without a recorded end were not searched. Ask by name or token.';
-
-/** The holds of one lock with one token. The newest ranks highest. */
-export type Candidate = readonly [hash: number, token: number, rank: number];
 
 export interface Found {
   readonly candidates: readonly Candidate[];
@@ -44,14 +41,22 @@ export interface Found {
 }
 
 export async function findHolds(monitor: LockMonitor, question: Question): Promise<Found> {
-  const scan = new HoldScan(monitor, question);
-  return scan.result(await monitor.journal.scan(scan));
+  const { journal } = monitor;
+  const search = async (): Promise<Found> => {
+    const scan = new HoldScan(monitor, question);
+    return scan.result(await journal.scan(scan));
+  };
+  const known = journal.unreadable;
+  const found = await search();
+  // A file that turned out to be damaged may have had the ends of earlier grants.
+  return journal.unreadable > known ? search() : found;
 }
 
 /** It reads backwards, so it meets a hold's end before its grant. */
 class HoldScan {
   readonly deadlineMs = performance.now() + SEARCH_MS;
   readonly isOwnOnly: boolean;
+  readonly hashes: ReadonlySet<number> | undefined;
   readonly #monitor: LockMonitor;
   readonly #question: Question;
   readonly #hashes: readonly number[] | undefined;
@@ -62,7 +67,13 @@ class HoldScan {
   /** Ends that rule their hold out. */
   readonly #excluded = new Set<number>();
   readonly #flushed = new Set<number>();
-  #tokenMax: number;
+  /** From this position on, the finished segments have only records that are too late. */
+  readonly #tooLate: number;
+  #tokenMax = FOREVER;
+  /** The newest position that is not too late. A leader's clock may have been ahead before it. */
+  #newestInTime = 0;
+  /** Enough holds with at least this token have been found. */
+  #tokenMin = 0;
   #lookBack = 0;
   /** Whether every end has been seen since grants without one became possible. */
   #seeksUnended = false;
@@ -75,21 +86,26 @@ class HoldScan {
     this.#monitor = monitor;
     this.#question = question;
     this.#hashes = hashesOf(question);
+    this.hashes = this.#hashes && new Set(this.#hashes);
     this.#holderBytes = keyBytes(holder ?? '').split(/[\xfe\xff]/)[0]!;
-    const later = journal
-      .indexes()
-      .find(({ bounds }) => bounds.lastPosition > 0 && bounds.firstAt > until);
-    this.#tokenMax = later?.bounds.firstPosition ?? FOREVER;
-    const hasGap = journal.gaps({ hashes: [], tenants: [] }).some((gap) => gap.until.at >= since);
+    const indexes = journal.indexes().filter(({ bounds }) => bounds.lastPosition > 0);
+    const later = indexes[indexes.findLastIndex(({ bounds }) => bounds.firstAt <= until) + 1];
+    this.#tooLate = later?.bounds.firstPosition ?? FOREVER;
+    const hasGap = journal
+      .gaps({ hashes: this.#hashes, tenants: tenant?.owners })
+      .some((gap) => gap.until.at >= since);
     if (!lost && after === 0 && (hasGap || holder !== undefined)) this.#seekUnended();
   }
 
   readonly wants = (index: SegmentIndex): boolean => {
     const { since, after, token, lost } = this.#question;
     const { lastAt, lastPosition, lowestToken, hasLosses } = index.bounds;
+    if (this.#newestInTime === 0) this.#tokenMax = Math.min(this.#tokenMax, this.#tooLate);
     const isEarlier = lastAt < since || lastPosition <= after;
+    if (lastPosition < this.#tokenMin) return false;
     const needsFlushes = lost || (!this.#seeksUnended && since + after > 0);
     if (!isEarlier && needsFlushes && index.mayHave(Topic.Kind, Kind.Cleared)) return true;
+    if (lowestToken > (this.#question.before?.[0] ?? FOREVER)) return false;
     if (lowestToken > this.#tokenMax || (token !== undefined && !index.mayHaveToken(token)))
       return false;
     if (this.#hashes?.some((hash) => index.mayHave(Topic.Lock, hash)) === false) return false;
@@ -100,13 +116,12 @@ class HoldScan {
         { revision: 0, at: 0 },
         { revision: lastPosition, at: lastAt },
       ];
-      this.#unfinished ??= { from, until, reason: UNFINISHED };
+      this.#unfinished ??= { from, until, reason: 'unended' };
       this.#seeksUnended = false;
       this.#flushed.clear();
     }
     if (!isEarlier && hasLosses) return true;
-    for (const one of this.#pending.values())
-      if (!one.candidate && index.mayHaveToken(one.token)) return true;
+    for (const one of this.#pending.values()) if (index.mayHaveToken(one.token)) return true;
     return false;
   };
 
@@ -119,45 +134,49 @@ class HoldScan {
     }
     if (kind < Kind.Granted) return true;
     if (cursor.at > question.until) this.#tokenMax = Math.min(this.#tokenMax, cursor.position);
-    if (this.#hashes?.includes(cursor.hash) === false || (question.token ?? token) !== token)
-      return true;
+    else this.#newestInTime ||= cursor.position;
+    this.#tokenMax = Math.max(this.#tokenMax, this.#newestInTime);
+    if ((question.token ?? token) !== token) return true;
     if (cursor.isBridged || !isInScope(question, cursor)) return true;
-    if (isEnd(kind)) this.#end(cursor);
-    else this.#grant(cursor);
-    return this.#found.size <= question.limit;
+    // A token is never above the revision of its record.
+    if (token < this.#tokenMin) return cursor.position >= this.#tokenMin;
+    const candidate = candidateAt(cursor);
+    if (!isBefore(candidate, question.before)) return true;
+    if (isEnd(kind)) this.#end(cursor, candidate);
+    else this.#grant(cursor, candidate);
+    return true;
   };
 
   result(unsearched: readonly Span[]): Found {
-    const candidates = [...this.#found.values()];
     for (const { candidate } of this.#pending.values()) {
-      if (candidates.length > this.#question.limit) break;
-      if (candidate && candidate[1] <= this.#tokenMax) candidates.push(candidate);
+      if (candidate && candidate[0] <= this.#tokenMax) this.#add(candidate);
     }
+    const candidates = [...this.#found.values()];
     const unfinished = this.#unfinished ? [this.#unfinished] : [];
     return { candidates, tokenMax: this.#tokenMax, unsearched: [...unsearched, ...unfinished] };
   }
 
-  #end(cursor: Cursor): void {
+  #end(cursor: Cursor, candidate: Candidate): void {
     const { until, lost, holder } = this.#question;
-    const { holdId, hash, token } = cursor;
+    const { token } = cursor;
     if (token > this.#tokenMax) return;
     if (this.#isEarlier(cursor) || (lost && !isLoss(cursor.kind))) {
-      if (this.#excluded.size < UNPAIRED_MAX) this.#excluded.add(holdId);
+      if (this.#excluded.size < UNPAIRED_MAX) this.#excluded.add(idOf(candidate));
       return;
     }
     const matches = this.#matches(cursor);
-    if (matches && cursor.at <= until) this.#add(cursor);
-    else if ((matches || holder !== undefined) && this.#pending.size < UNPAIRED_MAX) {
-      this.#pending.set(holdId, { token, candidate: matches ? [hash, token, token] : undefined });
-    }
+    if (matches && cursor.at <= until) this.#add(candidate);
+    else if (!matches && holder === undefined) return;
+    else if (this.#pending.size >= UNPAIRED_MAX) this.#add(candidate);
+    else this.#pending.set(idOf(candidate), { token, candidate: matches ? candidate : undefined });
   }
 
-  #grant(cursor: Cursor): void {
-    const { holdId } = cursor;
-    const [isPending, isExcluded] = [this.#pending.delete(holdId), this.#excluded.delete(holdId)];
+  #grant(cursor: Cursor, candidate: Candidate): void {
+    const id = idOf(candidate);
+    const [isPending, isExcluded] = [this.#pending.delete(id), this.#excluded.delete(id)];
     if (cursor.at > this.#question.until) return;
     const isInTime = isPending || (!isExcluded && this.#matchesWithoutEnd(cursor));
-    if (isInTime && this.#matches(cursor)) this.#add(cursor);
+    if (isInTime && this.#matches(cursor)) this.#add(candidate);
   }
 
   #matchesWithoutEnd(cursor: Cursor): boolean {
@@ -184,8 +203,14 @@ class HoldScan {
     );
   }
 
-  #add({ holdId, hash, token, position }: Cursor): void {
-    if (!this.#found.has(holdId)) this.#found.set(holdId, [hash, token, position]);
+  /** Keeps the highest tokens: one more than the limit, to show that there are more. */
+  #add(candidate: Candidate): void {
+    const { limit } = this.#question;
+    if (candidate[0] < this.#tokenMin) return;
+    if (this.#found.set(idOf(candidate), candidate).size <= 1.1 * limit + 1) return;
+    const sorted = [...this.#found.values()].sort(newestFirst);
+    for (const one of sorted.slice(limit + 1)) this.#found.delete(idOf(one));
+    this.#tokenMin = sorted[limit]![0];
   }
 
   #isEarlier({ at, position }: Cursor): boolean {

@@ -1,11 +1,13 @@
 // Joins the members' records, and the present holders, into holds.
 import {
   BLANK,
+  isContent,
   isEnd,
   type JournalRecord,
   Kind,
   type Span,
   storedName,
+  storedValue,
 } from '@lockstep/journal/internal';
 import type { Sliced } from '@lockstep/model';
 import { undoneUntil } from '@lockstep/state-machine/internal';
@@ -19,6 +21,7 @@ import {
   endingOf,
   GRANT,
   hasGapBetween,
+  lockIdOf,
   partyIdOf,
   recordIdOf,
   withFlushedEnds,
@@ -29,7 +32,7 @@ export interface Parts {
   /** Any of its records, or one that describes a present holder. */
   readonly party: JournalRecord;
   grant?: JournalRecord;
-  renewal?: JournalRecord;
+  renewal?: JournalRecord | undefined;
   end?: JournalRecord;
   isHeld?: boolean;
 }
@@ -42,6 +45,7 @@ export function* pairRecords(
 ): Sliced<Parts[]> {
   const distinct = new Map<string, JournalRecord>();
   for (const record of lists.flat()) {
+    if (!isContent(record.kind)) continue;
     const id = recordIdOf(record);
     const hasClient = record.kind === Kind.Granted && record.details[GRANT.client];
     if (hasClient || !distinct.has(id)) distinct.set(id, record);
@@ -49,18 +53,20 @@ export function* pairRecords(
   }
   const sorted = [...distinct.values()].sort((a, b) => a.position - b.position);
   const holds: Parts[] = [];
+  const renewals = new Map<string, JournalRecord>();
   const open = new Map<string, Parts>();
   for (const record of withFlushedEnds(sorted, (one) => monitor.keyspaceOf(one), gaps)) {
     const id = partyIdOf(record);
     const known = open.get(id);
     const parts = known ?? { party: record };
     if (record.kind === Kind.Extended) {
-      if (known) known.renewal = record;
+      renewals.set(`${lockIdOf(record)} ${record.token}`, record);
       continue;
     }
     if (known === undefined) holds.push(parts);
     if (isEnd(record.kind)) {
       parts.end = record;
+      parts.renewal = renewals.get(`${lockIdOf(record)} ${record.token}`);
       open.delete(id);
     } else {
       parts.grant ??= record;
@@ -88,9 +94,9 @@ export function presentHolders(
     position: revision + 0.5,
     protocol: source.protocol,
     key: storedName(key),
-    owner: storedName(owner),
+    owner: storedValue(owner),
     token,
-    details: [identifier],
+    details: [storedValue(identifier)],
   }));
 }
 
@@ -99,6 +105,7 @@ const END_KINDS: Partial<Record<Kind, HoldEnd['kind']>> = {
   [Kind.SessionClosed]: 'session-closed',
   [Kind.Expired]: 'expired',
   [Kind.Forced]: 'forced',
+  [Kind.Dissolved]: 'unknown',
 };
 
 function recordedEnd(
@@ -107,11 +114,13 @@ function recordedEnd(
   gaps: readonly Span[],
 ): HoldEnd {
   const last = renewal ?? grant;
-  const isLast = last !== undefined && !hasGapBetween(gaps, last.position, end.position);
+  // The renewal of a shared lock does not say which holder sent it.
+  const isLast = last?.owner === end.owner && !hasGapBetween(gaps, last.position, end.position);
   const lastRenewedAt = Number(end.details[END.renewedAt]) || (isLast ? last.at : undefined);
   return {
     ...endingOf(end),
     kind: END_KINDS[end.kind]!,
+    ...(end.kind === Kind.Dissolved && { reason: 'the key lost its TTL, or its bridge changed' }),
     at: end.at,
     revision: Math.floor(end.position),
     ...(end.kind === Kind.Expired && lastRenewedAt !== undefined && { lastRenewedAt }),
@@ -131,7 +140,10 @@ function unrecordedEnd(
   }
   return {
     kind: 'unknown',
-    at: Math.max(grant.at, Math.min(state.wall, ...later.map(({ until }) => until.at))),
+    at: Math.max(
+      grant.at,
+      Math.min(later.length > 0 ? state.wall : 0, ...later.map(({ until }) => until.at)),
+    ),
   };
 }
 

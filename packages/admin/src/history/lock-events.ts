@@ -30,13 +30,14 @@ const EVENTS_MAX = 100;
 const SEARCH_MS = 2000;
 
 type Filter = (
-  record: Pick<JournalRecord, 'kind' | 'tenant' | 'position' | 'isBridged'>,
+  record: Pick<JournalRecord, 'kind' | 'token' | 'tenant' | 'position' | 'isBridged'>,
 ) => boolean;
 
 /** Collects records, newest first. Of renewals in a row it keeps the last. */
 class EventScan {
-  readonly deadlineMs = performance.now() + SEARCH_MS;
+  deadlineMs = 0;
   readonly isOwnOnly = true;
+  readonly hashes: ReadonlySet<number>;
   readonly records: JournalRecord[] = [];
   readonly #monitor: LockMonitor;
   readonly #protocol: string;
@@ -61,6 +62,7 @@ class EventScan {
     this.#key = storedName(key);
     this.#keyspace = source.inspector.placeOf?.(key).keyspace;
     this.#hashes = [hashOf(this.#key), clearedHash(this.#keyspace)];
+    this.hashes = new Set(this.#hashes);
     this.#accepts = accepts;
     this.#limit = limit;
     this.#withRenewals = withRenewals;
@@ -75,6 +77,14 @@ class EventScan {
     if (hash !== this.#hashes[kind === Kind.Cleared ? 1 : 0] || !this.#wantsKind(kind)) return true;
     return kind === Kind.Cleared || this.#accepts(cursor) ? this.add(cursor.read()) : true;
   };
+
+  /** Waits in the line of `tenant`. Its time limit begins with its turn. */
+  run(tenant: number | undefined, isCancelled: () => boolean): Promise<unknown> {
+    return this.#monitor.searches.runAs(tenant, async () => {
+      this.deadlineMs = performance.now() + SEARCH_MS;
+      return isCancelled() || this.#monitor.journal.scan(this);
+    });
+  }
 
   /** Returns whether there is room for more. */
   add(record: JournalRecord): boolean {
@@ -91,7 +101,9 @@ class EventScan {
   /** Oldest first. */
   events(): JournalRecord[] {
     const gaps = this.#monitor.journal.gaps({ hashes: this.#hashes });
-    return withFlushedEnds(this.records.toReversed(), () => this.#keyspace, gaps);
+    return withFlushedEnds(this.records.toReversed(), () => this.#keyspace, gaps).filter(
+      ({ kind }) => kind !== Kind.Dissolved,
+    );
   }
 
   #wantsKind(kind: Kind): boolean {
@@ -101,19 +113,27 @@ class EventScan {
   }
 }
 
+/** The records of the name's present owner, and the holds that it found when it was added. */
+function ownedBy(monitor: LockMonitor, source: LockSource, key: ByteString): Filter {
+  const owner = monitor.tenantOf(source, key)?.id ?? 0;
+  const holders = owner === 0 ? [] : source.inspector.holders(key, monitor.replica.state.time);
+  const held = new Set(holders.map(({ token }) => token));
+  return ({ tenant, token }) => tenant === owner || (tenant === 0 && held.has(token));
+}
+
 /** The `history` of `/api/lock`, newest first. */
 export async function lockEvents(
   monitor: LockMonitor,
   source: LockSource,
   key: ByteString,
   caller: TenantCaller | undefined,
+  isCancelled: () => boolean,
 ): Promise<LockEvent[]> {
   const start = historyStart(monitor.replica.state, caller);
-  const owner = monitor.tenantOf(source, key)?.id ?? 0;
-  const accepts: Filter = ({ isBridged, tenant, position }) =>
-    !isBridged && position > start && (caller === undefined || tenant === 0 || tenant === owner);
+  const isOwn = caller && ownedBy(monitor, source, key);
+  const accepts: Filter = (one) => !one.isBridged && one.position > start && (isOwn?.(one) ?? true);
   const scan = new EventScan(monitor, source, key, EVENTS_MAX, false, accepts);
-  await monitor.searches.runAs(caller?.rights().id, () => monitor.journal.scan(scan));
+  await scan.run(caller?.rights().id, isCancelled);
   return scan
     .events()
     .slice(-EVENTS_MAX)
@@ -144,9 +164,8 @@ export function adapterJournal(monitor: LockMonitor, source: LockSource): LockJo
   const { journal, replica } = monitor;
   source.recordsBridged = true;
   function scanOf(key: ByteString, limit: number): [EventScan, number] {
-    const { id: owner = 0, database } = monitor.tenantOf(source, key) ?? {};
-    const accepts: Filter = ({ kind, tenant }) =>
-      kind !== Kind.Queued && (tenant === owner || (tenant === 0 && database === undefined));
+    const [owner, isOwn] = [monitor.tenantOf(source, key)?.id ?? 0, ownedBy(monitor, source, key)];
+    const accepts: Filter = (one) => one.kind !== Kind.Queued && isOwn(one);
     // The oldest events need their grant, for its address.
     return [new EventScan(monitor, source, key, 2 * limit, true, accepts), owner];
   }
@@ -157,9 +176,11 @@ export function adapterJournal(monitor: LockMonitor, source: LockSource): LockJo
     until: number,
   ): RecordedLockEvent[] {
     const [scan] = scanOf(key, limit);
-    journal.scanNewest(
-      (cursor) => cursor.kind === Kind.Event || (cursor.position > until && scan.visit(cursor)),
-    );
+    if (replica.state.revision > until)
+      journal.scanNewest({
+        hashes: scan.hashes,
+        visit: (cursor) => cursor.position > until && scan.visit(cursor),
+      });
     for (const record of older) if (record.position <= until) scan.add(record);
     const addresses = new Map<string, string | undefined>();
     const all = scan.events().map((record) => {
@@ -180,11 +201,11 @@ export function adapterJournal(monitor: LockMonitor, source: LockSource): LockJo
   return {
     counts: source.recorded,
     newest: (key, limit) => events(key, limit, [], 0),
-    read(key, limit, done) {
+    read(key, limit, isCancelled, done) {
       const [scan, owner] = scanOf(key, limit);
       const { revision } = replica.state;
       const finish = (): void => done(() => events(key, limit, scan.records, revision));
-      monitor.searches.runAs(owner, () => journal.scan(scan)).then(finish, finish);
+      scan.run(owner, isCancelled).then(finish, finish);
     },
   };
 }

@@ -1,6 +1,6 @@
-import { hashOf, type JournalRecord, storedName } from '@lockstep/journal/internal';
+import { hashOf, type JournalRecord, storedName, storedValue } from '@lockstep/journal/internal';
 import type { ByteString } from '@lockstep/model';
-import { keyText } from '@lockstep/replica';
+import { keyBytes, keyText } from '@lockstep/replica';
 import { TENANTS } from '@lockstep/tenants/internal';
 import { addressOf } from '../clients/identity.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
@@ -8,11 +8,12 @@ import { requireSource } from '../locks/lock-query.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { Hold } from './api.ts';
+import type { Candidate } from './candidates.ts';
 
 export const FOREVER = Number.MAX_SAFE_INTEGER;
 const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 1000;
-const PARAMETERS = 'name protocol at since until after token holder lost limit'.split(' ');
+const PARAMETERS = 'name protocol at since until after before token holder lost limit'.split(' ');
 
 /** A request for history, as members pass it to each other. */
 export interface Question {
@@ -23,6 +24,7 @@ export interface Question {
   readonly until: number;
   /** Only holds that began or ended after this revision. */
   readonly after: number;
+  readonly before: Candidate | undefined;
   readonly token: number | undefined;
   readonly holder: string | undefined;
   readonly lost: boolean;
@@ -55,6 +57,9 @@ export function questionOf(monitor: LockMonitor, { query, tenant }: ApiCall): Qu
   if (since > until) throw new ApiError(400, 'since is later than until', 'swap the two times');
   if (limit < 1 || limit > LIMIT_MAX) throw new ApiError(400, `limit must be 1 to ${LIMIT_MAX}`);
   if (!['0', '1', 'false', 'true'].includes(lost)) throw new ApiError(400, 'lost must be 0 or 1');
+  const [before, holder] = [text('before'), text('holder')];
+  if (before !== undefined && !/^\d{1,16}(-\d{1,10}){2}$/.test(before))
+    throw new ApiError(400, 'before is not a cursor', 'pass the one from the previous answer');
   const sources = protocol === undefined ? monitor.sources : [requireSource(monitor, protocol)];
   const locks =
     name === undefined
@@ -70,7 +75,8 @@ export function questionOf(monitor: LockMonitor, { query, tenant }: ApiCall): Qu
     until,
     after: number('after') ?? 0,
     token: number('token'),
-    holder: text('holder'),
+    before: before?.split('-').map(Number) as Candidate | undefined,
+    holder: holder && keyText(storedValue(keyBytes(holder))),
     lost: lost === '1' || lost === 'true',
     limit,
     tenant: rights && {

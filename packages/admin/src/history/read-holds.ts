@@ -1,4 +1,5 @@
 // The second step of an answer: all that this member's journal has about some holds.
+
 import { performance } from 'node:perf_hooks';
 import {
   type Cursor,
@@ -11,15 +12,14 @@ import {
   Topic,
 } from '@lockstep/journal/internal';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
-import { type Candidate, SEARCH_MS } from './find-holds.ts';
+import { type Candidate, candidateAt, idOf } from './candidates.ts';
+import { SEARCH_MS } from './find-holds.ts';
 import { FOREVER, hashesOf, isAskedLock, isInScope, type Question } from './question.ts';
 import { addOlder, END } from './records.ts';
 
-/** The holders of a shared lock have one token, so a candidate may have any number of records. */
+/** An owner may rejoin a shared lock, so a candidate may have any number of records. */
 const BYTES_MAX = 1024 * 1024;
 const RECORDS_MAX = 5000;
-const CUT = 'The answer is too large. Narrow the search, or lower its limit.';
-const BEHIND = 'This member could not confirm with a quorum that it has the newest changes.';
 
 export interface Wanted {
   readonly question: Question;
@@ -39,9 +39,10 @@ export async function readHolds(
   { journal }: LockMonitor,
   { question, candidates, withFlushes }: Wanted,
 ): Promise<Read> {
-  const ids = new Set(candidates.map(([hash, token]) => holdIdOf(hash, token)));
-  const hashes = new Set(candidates.map(([hash]) => hash));
-  const lowest = Math.min(...candidates.map(([, token]) => token));
+  const ids = new Set(candidates.map(([token, hash]) => holdIdOf(hash, token)));
+  const parties = new Set(candidates.map(idOf));
+  const hashes = new Set(candidates.map(([, hash]) => hash));
+  const lowest = Math.min(...candidates.map(([token]) => token));
   /** Expired holds whose last renewal is still to be found, with their lock's hash. */
   const expired = new Map<number, number>();
   const records: JournalRecord[] = [];
@@ -53,17 +54,19 @@ export async function readHolds(
     if (withFlushes && index.mayHave(Topic.Kind, Kind.Cleared)) return true;
     for (const hash of expired.values()) if (index.mayHave(Topic.Renewal, hash)) return true;
     return candidates.some(
-      ([hash, token]) => index.mayHaveToken(token) && index.mayHave(Topic.Lock, hash),
+      ([token, hash]) => index.mayHaveToken(token) && index.mayHave(Topic.Lock, hash),
     );
   }
 
   function visit(cursor: Cursor): boolean {
     const { kind, hash } = cursor;
     if (kind === Kind.Cleared && withFlushes) addOlder(records, cursor.read());
-    if (kind <= Kind.Queued || !hashes.has(hash) || cursor.isBridged) return true;
+    if (kind <= Kind.Queued || cursor.isBridged) return true;
     const { holdId } = cursor;
     if (!ids.has(holdId) || !isInScope(question, cursor) || kind === Kind.Shortened) return true;
-    if (kind === Kind.Extended && !expired.delete(holdId)) return true;
+    const isWanted =
+      kind === Kind.Extended ? expired.delete(holdId) : parties.has(idOf(candidateAt(cursor)));
+    if (!isWanted) return true;
     const record = cursor.read();
     if (!isAskedLock(question, record)) return true;
     if (kind === Kind.Expired && !record.details[END.renewedAt]) expired.set(holdId, hash);
@@ -71,7 +74,7 @@ export async function readHolds(
     bytes += cursor.size;
     if (records.push(record) < RECORDS_MAX && bytes < BYTES_MAX) return true;
     const until = { revision: record.position, at: record.at };
-    cut.push({ from: { revision: 0, at: 0 }, until, reason: CUT });
+    cut.push({ from: { revision: 0, at: 0 }, until, reason: 'large' });
     return false;
   }
 
@@ -79,11 +82,11 @@ export async function readHolds(
   const behind = {
     from: journal.reached,
     until: { revision: FOREVER, at: FOREVER },
-    reason: BEHIND,
+    reason: 'behind',
   };
   const deadlineMs = performance.now() + SEARCH_MS;
   const unsearched =
-    ids.size === 0 ? [] : await journal.scan({ isOwnOnly, deadlineMs, wants, visit });
+    ids.size === 0 ? [] : await journal.scan({ isOwnOnly, hashes, deadlineMs, wants, visit });
   const gaps = journal.gaps({
     isOwnOnly,
     hashes: hashesOf(question),

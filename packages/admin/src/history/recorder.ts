@@ -1,5 +1,11 @@
-import { BLANK, type Journal, type JournalRecord, Kind } from '@lockstep/journal/internal';
-import type { ByteString, Token } from '@lockstep/model';
+import {
+  BLANK,
+  type Journal,
+  type JournalRecord,
+  Kind,
+  storedValue,
+} from '@lockstep/journal/internal';
+import { type ByteString, LeaseKind, type Token } from '@lockstep/model';
 import type { LockEnding, Replica } from '@lockstep/replica';
 import type { AppliedTransaction, LeaseEndedEvent } from '@lockstep/state-machine';
 import { lastRenewalOf } from '@lockstep/state-machine/internal';
@@ -11,6 +17,7 @@ import { WallTimes } from './wall-times.ts';
 
 /** A connection may change its name or log in again, so its description is not kept for longer. */
 const DESCRIPTION_MS = 1000;
+const OWN_KEYS_MAX = 16;
 
 /** The adapter whose lock changed. */
 interface Source {
@@ -60,7 +67,7 @@ export class Recorder {
     const tenant = this.#tenantOf(source.number, key);
     const record: JournalRecord = {
       kind,
-      isBridged: source.isHidden(key),
+      isBridged: kind !== Kind.Dissolved && source.isHidden(key),
       tenant: tenant?.id ?? 0,
       position: this.#position,
       at: this.#wall,
@@ -77,7 +84,8 @@ export class Recorder {
   }
 
   /** The `details` of a grant. */
-  describe(author: Author | undefined, identifier = '', address = ''): readonly string[] {
+  describe(author: Author | undefined, given = '', address = ''): readonly string[] {
+    const identifier = storedValue(given);
     if (author === undefined) return identifier || address ? [identifier, address] : NO_DETAILS;
     const { client, closed, described } = author;
     const at = this.#wall;
@@ -108,7 +116,7 @@ export class Recorder {
     else if (leaseEnd?.cause === 'expired') {
       renewedAt = String(this.wallTimes.of(lastRenewalOf(leaseEnd.lease)));
     } else if (leaseEnd && (reported === 'released' || cause === 'disconnect'))
-      kind = Kind.SessionClosed;
+      kind = this.#isOwnLease(leaseEnd, key) ? Kind.Released : Kind.SessionClosed;
     const details =
       cause || by || reason || renewedAt ? [cause, by, reason, renewedAt] : NO_DETAILS;
     this.append(kind, source, key, owner, token, heldMs, details);
@@ -124,6 +132,17 @@ export class Recorder {
       key: clearedKey(keyspace),
       details,
     });
+  }
+
+  /** Many etcd clients give each hold its own lease, and release the lock by revoking that. */
+  #isOwnLease({ lease }: LeaseEndedEvent, key: ByteString): boolean {
+    if (lease.kind !== LeaseKind.Etcd) return false;
+    const keys: ByteString[] = [];
+    for (const event of this.#transaction!.events) {
+      if (event.kind !== 'change' || event.previous?.lease !== lease.handle) continue;
+      if (keys.push(event.key) > OWN_KEYS_MAX) return false;
+    }
+    return keys.length === 1 || keys.every((one) => one.startsWith(`${key}/`));
   }
 
   get #position(): number {

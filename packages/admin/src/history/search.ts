@@ -1,23 +1,26 @@
 // Answers a question from the journals of all members. Each may have a gap, and only the member
 // that served a client knows its address. So all are asked which holds match, and then all are
 // asked for their records of those holds.
+
 import {
   commonGaps,
-  hashOf,
-  holdIdOf,
   type JournalRecord,
+  NAME_LENGTH_MAX,
   paced,
   type Span,
   storedName,
 } from '@lockstep/journal/internal';
 import { mapSliced, type Sliced } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
+import { memberName } from '@lockstep/replica';
 import type { MissingMember } from '../api.ts';
 import type { Answers, MemberCalls } from '../clients/member-calls.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import type { TenantCaller } from '../tenants/tenant-scope.ts';
 import type { History, HistoryGap, Hold } from './api.ts';
-import { type Candidate, type Found, findHolds, SEARCH_MS, UNFINISHED } from './find-holds.ts';
+import { candidateOf, idOf, isBefore, newestFirst } from './candidates.ts';
+import { type Found, findHolds, SEARCH_MS } from './find-holds.ts';
+import { reasonText } from './gap-reasons.ts';
 import { holdOf, type Parts, pairRecords, presentHolders } from './holds.ts';
 import { FOREVER, isAskedHolder, isInScope, type Question } from './question.ts';
 import { type Read, readHolds, type Wanted } from './read-holds.ts';
@@ -29,8 +32,6 @@ const CONTEXT_MS = 60_000;
 
 type Ask<Q, A> = (question: Q) => Promise<Answers<A & { readonly member: number }>>;
 
-const candidateOf = ({ key, token }: JournalRecord): Candidate => [hashOf(key), token, token];
-const idOf = ([hash, token]: Candidate): number => holdIdOf(hash, token);
 const startOf = ({ grantedAt, end }: Hold): number => grantedAt ?? end?.at ?? 0;
 
 export class HistorySearch {
@@ -56,24 +57,30 @@ export class HistorySearch {
     this.#find = declare('find holds', (question: Question) => findHolds(monitor, question));
     this.#read = declare('read holds', (wanted: Wanted) => readHolds(monitor, wanted));
     this.#timeline = declare('read timeline', (period: Period) =>
-      readTimeline(monitor.journal, period),
+      readTimeline(
+        monitor.journal,
+        memberName(monitor.replica.state, monitor.replica.member),
+        period,
+      ),
     );
   }
 
   /** `isCurrent`: a read index has confirmed that this member is not behind. */
   async answer(
-    question: Question,
+    asked: Question,
     tenant: TenantCaller | undefined,
     isCurrent: boolean,
     at: number,
   ): Promise<History> {
     const monitor = this.#monitor;
+    // Holds have the leader's time, so a poll selects them by revision alone.
+    const question = asked.after > 0 ? { ...asked, since: 0 } : asked;
     const { limit } = question;
     const { revision } = monitor.replica.state;
     const found = await this.#find(question);
     const recorded = found.answers.flatMap(({ candidates }) => candidates);
     const present = await paced(this.#present(question, found.answers));
-    const ranked = [...recorded, ...present.map(candidateOf)].sort((a, b) => b[2] - a[2]);
+    const ranked = [...recorded, ...present.map(candidateOf)].sort(newestFirst);
     const distinct = [...new Map(ranked.map((one) => [idOf(one), one])).values()];
     const candidates = distinct.slice(0, limit);
     const read = await this.#read({ question, candidates });
@@ -95,12 +102,10 @@ export class HistorySearch {
         this.#shows(tenant, one.party) ? holdOf(monitor, question, one, gaps) : undefined,
       ),
     );
-    const holds = matching
-      .sort((a, b) => startOf(a) - startOf(b) || a.token - b.token)
-      .slice(-limit);
-    const more = distinct.length > limit || matching.length > limit;
+    const holds = matching.sort((a, b) => startOf(a) - startOf(b) || a.token - b.token);
+    const more = distinct.length > limit;
 
-    const period = tenant === undefined ? eventPeriod(question, holds, more) : undefined;
+    const period = tenant === undefined ? eventPeriod(asked, holds, more) : undefined;
     const timelines = period && (await this.#timeline(period));
     const timeline = mergeTimelines(timelines?.answers ?? []);
     const remaining = gapsBy(({ unsearched }) => unsearched).filter(
@@ -114,6 +119,7 @@ export class HistorySearch {
       events: timeline.events,
       gaps: [...namedGaps(question, holds, more, remaining, at), ...timeline.gaps],
       more,
+      ...(more && { next: candidates.at(-1)!.join('-') }),
       missing: [
         ...new Map<string, MissingMember>(missing.map((one) => [one.member, one])).values(),
       ],
@@ -132,7 +138,8 @@ export class HistorySearch {
     const monitor = this.#monitor;
     const { locks, protocol, token, limit, lost, after } = question;
     const enough = token === undefined ? limit + 1 : 1;
-    if (lost || after > 0 || found.some(({ candidates }) => candidates.length >= enough)) return [];
+    const isFull = found.some(({ candidates }) => candidates.length >= enough);
+    if (lost || after > 0 || (isFull && locks === undefined && question.since === 0)) return [];
     const tokenMax = Math.min(...found.map((one) => one.tokenMax));
     let holders: JournalRecord[] = [];
     for (const source of monitor.sources) {
@@ -144,6 +151,7 @@ export class HistorySearch {
         for (const one of presentHolders(monitor, source, key)) {
           if (
             one.token > tokenMax ||
+            !isBefore(candidateOf(one), question.before) ||
             (token ?? one.token) !== one.token ||
             !isInScope(question, one)
           )
@@ -151,7 +159,9 @@ export class HistorySearch {
           if (isAskedHolder(question, one.owner, one.details[GRANT.identifier])) holders.push(one);
         }
         if (holders.length > 2 * limit)
-          holders = holders.sort((a, b) => b.token - a.token).slice(0, limit + 1);
+          holders = holders
+            .sort((a, b) => b.token - a.token || newestFirst(candidateOf(a), candidateOf(b)))
+            .slice(0, limit + 1);
       }
     }
     return holders;
@@ -184,7 +194,10 @@ export class HistorySearch {
         ...(await paced(pairRecords(monitor, again, gaps))),
       ];
     }
-    for (const one of holds) one.isHeld = isHeld(one);
+    // A key that is stored in part cannot be looked up.
+    const isCut = ({ party }: Parts): boolean =>
+      !question.locks && party.key.length === NAME_LENGTH_MAX;
+    for (const one of holds) one.isHeld = isHeld(one) || isCut(one);
     const last = new Map(holds.map((one) => [partyIdOf(one.party), one.end?.position ?? FOREVER]));
     const unrecorded = present.filter((one) => (last.get(partyIdOf(one)) ?? 0) < one.position);
     return [...holds, ...unrecorded.map((party) => ({ party, isHeld: true }))];
@@ -233,20 +246,24 @@ function namedGaps(
 ): HistoryGap[] {
   const { token, after, tenant } = question;
   const isPartial = ({ grantedAt, end }: Hold): boolean =>
-    grantedAt === undefined || end?.kind === 'unknown';
+    grantedAt === undefined || (end?.kind === 'unknown' && end.revision === undefined);
   const partial = holds.filter(isPartial);
   const oldest =
     more && holds.length > 0 ? Math.min(...holds.map((one) => one.end?.at ?? startOf(one))) : 0;
   const isAnswered = token !== undefined && holds.length > 0 && holds.every(({ end }) => end);
   const lowest = Math.max(token ?? 0, after + 1, (tenant?.start ?? 0) + 1);
+  // A later gap may hide that a hold was lost, or the end of one that began in an earlier gap.
+  const needsLater =
+    question.lost ||
+    gaps.some(({ from, until }) => from.at <= question.until && until.revision >= lowest);
   const named: HistoryGap[] = [];
   for (const gap of gaps.toSorted((a, b) => a.from.at - b.from.at)) {
     const from = Math.min(gap.from.at, gap.until.at);
     const until =
       gap.until.at === FOREVER ? Math.max(now, from) : Math.max(gap.from.at, gap.until.at);
     const isInTime =
-      from <= question.until &&
-      (gap.reason === UNFINISHED ? !more : until >= Math.max(question.since, oldest));
+      (from <= question.until || needsLater) &&
+      (gap.reason === 'unended' ? !more : until >= Math.max(question.since, oldest));
     const mayHide = isInTime && !isAnswered && gap.until.revision >= lowest;
     const explains = partial.some(
       (one) => gap.until.revision >= one.token && from <= (one.end?.at ?? now),
@@ -257,5 +274,5 @@ function namedGaps(
       named.push({ from, until, reason: gap.reason });
     else named[named.length - 1] = { ...last, until: Math.max(until, last.until) };
   }
-  return named;
+  return named.map((gap) => ({ ...gap, reason: reasonText(gap.reason) }));
 }

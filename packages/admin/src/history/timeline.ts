@@ -1,11 +1,14 @@
 // Each member records the cluster's events as it sees them. An answer merges all members' events.
+
 import { performance } from 'node:perf_hooks';
-import { BLANK, type Journal, Kind, Topic } from '@lockstep/journal/internal';
+import { BLANK, hashOf, type Journal, Kind, Topic } from '@lockstep/journal/internal';
 import type { ClusterEvent, HistoryGap } from '../api.ts';
 import type { TimelineEvent } from './api.ts';
 import { SEARCH_MS } from './find-holds.ts';
+import { reasonText } from './gap-reasons.ts';
 
 const EVENTS_MAX = 200;
+const KINDS = 'election leader quorum membership snapshot alarm audit'.split(' ');
 const SAME_MS = 10_000;
 
 export interface Period {
@@ -33,7 +36,11 @@ export function recordEvent(
   });
 }
 
-export async function readTimeline(journal: Journal, { since, until }: Period): Promise<Timeline> {
+export async function readTimeline(
+  journal: Journal,
+  self: string,
+  { since, until }: Period,
+): Promise<Timeline> {
   const events: TimelineEvent[] = [];
   const [unsearched] = await journal.scan({
     deadlineMs: performance.now() + SEARCH_MS,
@@ -53,11 +60,19 @@ export async function readTimeline(journal: Journal, { since, until }: Period): 
     },
   });
   const cutAt = events.length > EVENTS_MAX ? events.pop()!.at : unsearched?.until.at;
-  const reason = 'Older events of the cluster are left out. Ask for a shorter time to see them.';
-  return {
-    events: events.reverse(),
-    gaps: cutAt === undefined ? [] : [{ from: since, until: cutAt, reason }],
-  };
+  const reason = `Older events of ${self} are left out. Ask for a shorter time to see them.`;
+  // No other member has this one's events.
+  const gaps = journal
+    .gaps({ hashes: KINDS.map(hashOf), tenants: [0] })
+    .filter((gap) => gap.reason !== 'beginning' && gap.reason !== 'snapshot')
+    .filter((gap) => gap.from.at <= until && gap.until.at >= since)
+    .map((gap) => ({
+      from: gap.from.at,
+      until: Math.max(gap.from.at, gap.until.at),
+      reason: `Events of ${self} may be missing. ${reasonText(gap.reason)}`,
+    }));
+  if (cutAt !== undefined) gaps.push({ from: since, until: cutAt, reason });
+  return { events: events.reverse(), gaps };
 }
 
 /** Oldest first. All members report a new leader, and only the first report is kept. */
@@ -71,6 +86,5 @@ export function mergeTimelines(timelines: readonly Timeline[]): Timeline {
       reported.set(text, at);
       return !isRepeated;
     });
-  const gaps = timelines.flatMap((one) => one.gaps).sort((a, b) => b.until - a.until);
-  return { events, gaps: gaps.slice(0, 1) };
+  return { events, gaps: timelines.flatMap((one) => one.gaps) };
 }

@@ -198,7 +198,7 @@ export class BridgeInspector implements LockInspector {
       const heldMs = former.at === undefined ? undefined : time - former.at;
       const ending = commonEnding(transaction) ?? RELEASED;
       this.#observer.ended(name, former.owner, former.ticket, heldMs, ending);
-    }
+    } else if (former !== undefined) this.#observer.dissolved?.(name, former.owner, former.ticket);
     if (holder === undefined) return;
     const owner = this.#owner(name, holder);
     this.#grants.set(name, { owner, ticket: holder.ticket, at: time });

@@ -19,6 +19,7 @@ import {
 import {
   type AppliedTransaction,
   type BoundPlace,
+  BRIDGE_BINDINGS,
   bridgedLock,
   contendersOf,
   FENCED_WRITE,
@@ -45,10 +46,6 @@ import { listedLocks } from './listed-locks.ts';
 import { LockLog } from './lock-log.ts';
 import { type LockCounts, lockMetrics } from './lock-metrics.ts';
 import { LockSource } from './lock-source.ts';
-
-const NOT_RUNNING =
-  'The member recorded nothing: it was restored, lost power or files, or ran without a history.';
-const SKIPPED = 'The member caught up from a snapshot.';
 
 export interface FoundLock {
   readonly source: LockSource;
@@ -122,7 +119,7 @@ export class LockMonitor {
         this.#load();
       },
     });
-    this.#resumeJournal(NOT_RUNNING);
+    this.#resumeJournal('stopped');
     this.#load(journal !== undefined);
   }
 
@@ -346,7 +343,12 @@ export class LockMonitor {
     this.log.wall = transaction.wall;
     this.#authors?.follow(transaction);
     this.recorder.follow(transaction);
+    const {
+      interruptions,
+      recent: { end },
+    } = this.log;
     for (const { inspector } of this.sources) inspector.applied(transaction);
+    if (this.log.interruptions !== interruptions) this.#dissolveAdopted(transaction, end);
     this.#authors?.follow(undefined);
     this.recorder.follow(undefined);
     if (this.#waiting === undefined) this.journal.advance(transaction.revision, transaction.wall);
@@ -354,6 +356,19 @@ export class LockMonitor {
       if (event.kind !== 'door' || event.door !== FENCED_WRITE) continue;
       const source = this.sourceOf(event.payload as string);
       if (source !== undefined) source.statistics.fencedWrites++;
+    }
+  }
+
+  /** A new bridge takes over the present holds. `from` is the transaction's first change. */
+  #dissolveAdopted({ events, time }: AppliedTransaction, from: number): void {
+    if (!events.some((one) => one.kind === 'change' && one.keyspace === BRIDGE_BINDINGS)) return;
+    const { recent } = this.log;
+    for (let at = Math.max(from, recent.first); at < recent.end; at++) {
+      const change = recent.entry(at);
+      if (change.source !== this.#bridge.number || change.kind !== 'granted') continue;
+      const [source, key] = this.unbridged(this.#bridge, change.key);
+      for (const { owner, token = 0 } of source.inspector.holders(key, time))
+        source.dissolved(key, owner, token);
     }
   }
 
@@ -369,7 +384,8 @@ export class LockMonitor {
       for (const inspector of inspectors) yield* inspector.load?.() ?? [];
     }
     const done = (): void => {
-      if (this.journal.reached.revision < this.replica.state.revision) this.#resumeJournal(SKIPPED);
+      if (this.journal.reached.revision < this.replica.state.revision)
+        this.#resumeJournal('snapshot');
       this.log.interrupt();
       for (const resolve of this.#waiting ?? []) resolve();
       this.#waiting = undefined;

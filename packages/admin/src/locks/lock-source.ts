@@ -96,6 +96,10 @@ export class LockSource implements LockObserver {
     this.recorded.renewals++;
   }
 
+  dissolved(key: ByteString, owner: ByteString, token: Token): void {
+    this.#recorder.append(Kind.Dissolved, this, key, owner, token);
+  }
+
   queued(key: ByteString, owner: ByteString, token: Token | undefined): void {
     if (this.isHidden(key)) return;
     this.authors?.queued(key, owner);

@@ -96,6 +96,8 @@ export interface LockObserver {
     heldMs: number | undefined,
     ending: LockEnding,
   ): void;
+  /** The holder keeps its record, but that is no longer this lock. */
+  dissolved?(key: ByteString, owner: ByteString, token: Token): void;
   /** The summary changed in something other than its time left. */
   changed(key: ByteString): void;
   /**

@@ -19,7 +19,12 @@ export interface LockJournal {
     number
   >;
   /** Reads the disk. When `events` is called, it adds what has been recorded since. */
-  read(key: ByteString, limit: number, done: (events: () => RecordedLockEvent[]) => void): void;
+  read(
+    key: ByteString,
+    limit: number,
+    isCancelled: () => boolean,
+    done: (events: () => RecordedLockEvent[]) => void,
+  ): void;
   /** Only the events that are still in memory. */
   newest(key: ByteString, limit: number): RecordedLockEvent[];
 }

@@ -31,12 +31,16 @@ export const lockHistory: SessionCommand = {
   summary: 'Who had a lock, and how each lost it.',
   local: history,
   exclusive: true,
-  prefetch({ server, db: selected, multi }, argv, done) {
+  prefetch(session, argv, done) {
+    const { server, db: selected, multi } = session;
     const select = multi.open?.held.findLast(({ spec }) => spec.name === 'select');
     const asked = Number(select?.argv[1]);
     const db = redisKeyspaces[asked] === undefined ? selected : asked;
-    server.lockHistory.read(db, argv[2]!, (recorded) =>
-      done((session) => history(session, argv, session.db === db ? recorded : undefined)),
+    server.lockHistory.read(
+      db,
+      argv[2]!,
+      () => session.closed,
+      (recorded) => done(() => history(session, argv, session.db === db ? recorded : undefined)),
     );
   },
 };

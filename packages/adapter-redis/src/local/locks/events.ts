@@ -135,6 +135,8 @@ export class LockEvents {
       record.value.elements.length === 1;
     if (note === undefined && !isClientLock(record) && !isEmptied) {
       this.#renewed(key, event, transaction);
+      for (const owner of ownersOf(previous, note))
+        this.#observer.dissolved?.(key, owner, previous.token);
       this.#observer.changed(key);
       return;
     }

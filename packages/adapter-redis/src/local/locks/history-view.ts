@@ -1,7 +1,9 @@
 // LOCK HISTORY. Locks are read from the member's journal. The command also shows keys that merely
 // have a TTL, whose values must not reach the journal: their latest changes are kept here. In a
 // program that has no journal, so are those of locks.
+
 import type { ByteString, Revision, Token, WallTimeMs } from '@lockstep/model';
+import { countWork } from '@lockstep/model/internal';
 import type { LockJournal, RecordedLockEvent } from '@lockstep/replica';
 import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';
@@ -146,10 +148,11 @@ export class LockHistory {
   read(
     db: number,
     key: ByteString,
+    isCancelled: () => boolean,
     done: (recorded?: () => readonly RecordedLockEvent[]) => void,
   ): void {
     if (this.#journal === undefined) done();
-    else this.#journal.read(lockKey(db, key), EVENTS_MAX, done);
+    else this.#journal.read(lockKey(db, key), EVENTS_MAX, isCancelled, done);
   }
 
   /** Newest first. */
@@ -160,13 +163,7 @@ export class LockHistory {
     recorded = (): readonly RecordedLockEvent[] =>
       this.#journal?.newest(lockKey(db, key), EVENTS_MAX) ?? [],
   ): readonly LockEvent[] {
-    const tenant = tenantOf(state, db);
-    const all = recorded().map(eventOf).reverse();
-    for (let number = this.#first; number < this.#end; number++) {
-      const one = this.#changes[number % CHANGES_MAX]!;
-      if (one.db === db && (one.name === 'flush' || (one.key === key && one.tenant === tenant)))
-        all.push(one);
-    }
+    const all = [...this.#changesOf(state, db, key), ...recorded().map(eventOf)].reverse();
     const events: LockEvent[] = [];
     for (const event of all.sort((a, b) => a.revision - b.revision)) {
       const last = events.at(-1);
@@ -182,6 +179,22 @@ export class LockHistory {
       events.push(inherits ? { ...event, client: last.client } : event);
     }
     return events.slice(-EVENTS_MAX).reverse();
+  }
+
+  /** Newest first, and no more than a reply needs. */
+  #changesOf(state: StateReader, db: number, key: ByteString): LockEvent[] {
+    const tenant = tenantOf(state, db);
+    countWork((this.#end - this.#first) / 4);
+    const found: LockEvent[] = [];
+    for (let at = this.#end - 1; at >= this.#first && found.length < 2 * EVENTS_MAX; at--) {
+      const one = this.#changes[at % CHANGES_MAX]!;
+      if (one.db !== db || (one.name !== 'flush' && (one.key !== key || one.tenant !== tenant)))
+        continue;
+      const isRepeated = one.name === found.at(-1)?.name;
+      if (isRepeated && one.name === 'flush') found.pop();
+      if (!isRepeated || one.name !== 'extend') found.push(one);
+    }
+    return found;
   }
 
   #add(
