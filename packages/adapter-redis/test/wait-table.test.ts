@@ -3,7 +3,7 @@ import type { Replica } from '@lockstep/replica';
 import type { Waiter } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { commandTable } from '../src/commands/command-table.ts';
-import { LoggedSlot } from '../src/session/slot.ts';
+import { LoggedCall } from '../src/session/call.ts';
 import { type BlockedSession, WaitTable } from '../src/session/wait-table.ts';
 
 describe('the table of waiting commands', () => {
@@ -16,19 +16,19 @@ describe('the table of waiting commands', () => {
     } as unknown as Replica;
     const waits = new WaitTable(replica, new BinaryWriter());
     const session = { closed: false } as BlockedSession;
-    const slotOf = (sequence: number, key: string): LoggedSlot =>
-      Object.assign(Object.create(LoggedSlot.prototype), {
+    const callOf = (sequence: number, key: string): LoggedCall =>
+      Object.assign(Object.create(LoggedCall.prototype), {
         sequence,
         db: 0,
         spec: commandTable.get('lock')!.subcommands!.get('acquire'),
         argv: ['LOCK', 'ACQUIRE', key, 'me'],
         owner: { isGone: false },
       });
-    waits.add(slotOf(7, 'gone'), session);
-    waits.add(slotOf(8, 'kept'), session);
+    waits.add(callOf(7, 'gone'), session);
+    waits.add(callOf(8, 'kept'), session);
     waits.skipped();
     expect(waits.size).toBe(1);
-    waits.add(slotOf(9, 'kept'), session);
+    waits.add(callOf(9, 'kept'), session);
     waits.skipped();
     expect(waits.size).toBe(1);
   });

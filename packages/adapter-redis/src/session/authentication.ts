@@ -18,7 +18,7 @@ import { CommandError } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import type { Reply } from '../wire/reply.ts';
 import type { Wire } from '../wire/wire.ts';
-import type { LoggedSlot } from './slot.ts';
+import type { LoggedCall } from './call.ts';
 
 const TOO_MANY = 'ERR max number of clients reached for this tenant';
 const NO_REDLOCK =
@@ -171,7 +171,7 @@ export class Authentication {
   }
 
   /** False if the user is deleted, or may no longer run its MONITOR, subscriptions or wait. */
-  stillAllows(waiting: LoggedSlot | undefined): boolean {
+  stillAllows(waiting: LoggedCall | undefined): boolean {
     // The gate closes a tenant's connections.
     if (isTenantPrincipal(this.principal)) return true;
     const session = this.#session;

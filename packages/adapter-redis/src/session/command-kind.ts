@@ -6,7 +6,7 @@ import { mayRunScript } from './administration.ts';
 
 /** Commands with more arguments get a kind for each power of two. */
 const FEW_WORDS = 16;
-/** A script is told from others by its length and about this many of its bytes. */
+/** A script is identified by its length and about this many of its bytes. */
 const SAMPLES = 32;
 const COUNT_DIGITS_MAX = 7;
 const SCRIPT_KINDS_MAX = 1024;
@@ -19,7 +19,7 @@ const scriptKinds = new Map<number, string>();
 export const sized = (kind: string, words: number): string =>
   words <= FEW_WORDS ? kind : `${kind} ${32 - Math.clz32(words)}`;
 
-/** The digits of the short numbers among the next arguments. They may count a loop's turns. */
+/** The digits of the short numbers among the next arguments. They may be loop counts. */
 function digitsAfter({ buffer, ranges, count }: Request, at: number): number {
   let digits = 0;
   for (let word = at + 1; word < Math.min(count, FEW_WORDS); word++) {

@@ -23,6 +23,7 @@ import { error, isQueued, NULL_ARRAY, type Reply, replyBytes } from '../wire/rep
 import { mayRunScript, withAdminRight } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
 import { type Authentication, recordDeniedLogin } from './authentication.ts';
+import { Call, type CallOwner, LoggedCall, NO_COMMAND, ReadBatch, ReadCall } from './call.ts';
 import { kindOf, kindOfTransaction } from './command-kind.ts';
 import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
@@ -35,7 +36,6 @@ import type { ReplyQueue } from './reply-queue.ts';
 import type { RedisServer } from './server.ts';
 import type { Session } from './session.ts';
 import type { SessionLease } from './session-lease.ts';
-import { LoggedSlot, NO_COMMAND, ReadBatch, ReadSlot, Slot, type SlotOwner } from './slot.ts';
 import { listKeysInSlices, needsSlicedKeys } from './tenant-keys.ts';
 
 /** The parts of a session that its commands use. */
@@ -49,9 +49,9 @@ interface Parts {
   readonly lease: SessionLease;
 }
 
-type Wait = Pick<LoggedSlot, 'spec' | 'argv' | 'submittedMs'>;
+type Wait = Pick<LoggedCall, 'spec' | 'argv' | 'submittedMs'>;
 
-const mayOpenLease = ({ spec, held }: LoggedSlot): boolean =>
+const mayOpenLease = ({ spec, held }: LoggedCall): boolean =>
   spec.identified === true || held !== undefined;
 
 /**
@@ -59,7 +59,7 @@ const mayOpenLease = ({ spec, held }: LoggedSlot): boolean =>
  * or goes through the log if it follows a pending write. Later requests wait for a command that may
  * block, and an `exclusive` connection command waits for all earlier replies.
  */
-export class Dispatcher implements SlotOwner, ReadQueueOwner {
+export class Dispatcher implements CallOwner, ReadQueueOwner {
   /** The current command changed subscriptions or killed a subscriber on another member. */
   hasAnnounced = false;
   /** Number of replies that wait until the other members can see such a change. */
@@ -69,7 +69,7 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
   #reading = 0;
   #watching = 0;
   /** No later request starts until this one is answered. */
-  blocking: Slot | undefined;
+  blocking: Call | undefined;
   /** A blocking command for which the log has no room yet. Its time limit already runs. */
   #heldWait: Wait | undefined;
   /** MONITOR has shown the waiting request. */
@@ -97,8 +97,8 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
   }
 
   /** The blocking command, if it went through the log. */
-  get queued(): LoggedSlot | undefined {
-    return this.blocking instanceof LoggedSlot ? this.blocking : undefined;
+  get queued(): LoggedCall | undefined {
+    return this.blocking instanceof LoggedCall ? this.blocking : undefined;
   }
 
   /** A half-closed client may be gone, so it must not wait in a queue or in CLIENT PAUSE. */
@@ -114,30 +114,30 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
 
   /** The log cannot end a wait now. So it ends here: at its time limit, or if `isCutOff`. */
   endWait(isCutOff: boolean): void {
-    const slot = this.queued;
-    const wait = slot ?? this.#heldWait;
-    if (wait?.spec.waitMs === undefined || slot?.reply !== undefined) return;
+    const call = this.queued;
+    const wait = call ?? this.#heldWait;
+    if (wait?.spec.waitMs === undefined || call?.reply !== undefined) return;
     const isDue = this.#waitLeftMs(wait) <= 0;
     if (!isDue && !isCutOff) return;
     const reply = isDue ? (wait.spec.unserved ?? null) : NO_LEADER;
     this.#heldWait = undefined;
-    this.#core.waits.abandon(slot);
+    this.#core.waits.abandon(call);
     // The scheduler would hold the connection's next requests too.
-    if (slot === undefined) this.endWith(reply, 0);
-    else this.settle(slot, reply);
+    if (call === undefined) this.endWith(reply, 0);
+    else this.settle(call, reply);
   }
 
   /** The leader could not reach this member at the waiter's turn. */
-  requeue(slot: LoggedSlot): void {
-    if (this.#waitLeftMs(slot) <= 0) {
-      this.settle(slot, slot.spec.unserved ?? null);
+  requeue(call: LoggedCall): void {
+    if (this.#waitLeftMs(call) <= 0) {
+      this.settle(call, call.spec.unserved ?? null);
       return;
     }
     this.#core.outage.watchWait(this.#session);
     this.#logged++;
-    slot.arrival = undefined;
-    slot.hasWaited = false;
-    slot.sequence = this.#session.flow.submit(slot.command!, slot);
+    call.arrival = undefined;
+    call.hasWaited = false;
+    call.sequence = this.#session.flow.submit(call.command!, call);
   }
 
   #waitLeftMs({ spec, argv = [], submittedMs }: Wait): number {
@@ -228,12 +228,12 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     return true;
   }
 
-  /** No later request starts until the returned slot is settled. */
-  #block(spec: SessionCommand, size: number): Slot {
-    const slot = new Slot(this.#base(spec, size));
-    this.#replies.push(slot);
-    this.blocking = slot;
-    return slot;
+  /** No later request starts until the returned call is settled. */
+  #block(spec: SessionCommand, size: number): Call {
+    const call = new Call(this.#base(spec, size));
+    this.#replies.push(call);
+    this.blocking = call;
+    return call;
   }
 
   /** EXEC cannot wait for the disk, so inside MULTI the reply QUEUED does. */
@@ -243,8 +243,8 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     session.lastCommand = spec.name;
     const [argv, fetched] = [request.argv(), { ...spec }];
     const queued = session.multi.open && session.multi.hold(fetched, request);
-    const slot = this.#block(spec, size);
-    const answer = (): void => this.settle(slot, queued ?? runLocal(session, fetched, argv));
+    const call = this.#block(spec, size);
+    const answer = (): void => this.settle(call, queued ?? runLocal(session, fetched, argv));
     spec.prefetch!(session, argv, (local) => {
       fetched.local = local;
       this.#core.scheduler.post(() => session.flow.run(answer));
@@ -254,25 +254,25 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
 
   #logInAgain(spec: SessionCommand, argv: readonly ByteString[], size: number): void {
     const session = this.#session;
-    const slot = this.#block(spec, size);
+    const call = this.#block(spec, size);
     const retry = (): void => {
       const reply = runLocal(session, spec, argv);
       if (reply === WRONG_PASSWORD) recordDeniedLogin(session, argv);
       this.#parser.limited = !session.authenticated;
-      this.settle(slot, reply);
+      this.settle(call, reply);
     };
     this.#auth.beforeRetry({
       reached: () => session.flow.run(retry),
       // Without a read index, the password is not known to be wrong.
-      failed: () => this.settle(slot, LOGIN_LATER),
+      failed: () => this.settle(call, LOGIN_LATER),
     });
   }
 
   #listKeys(spec: SessionCommand, request: Request, size: number): boolean {
     if (this.#logged > 0 || this.#reading > 0) return false;
     this.#session.lastCommand = spec.name;
-    const slot = this.#block(spec, size);
-    listKeysInSlices(this.#session, request.argument(1), (reply) => this.settle(slot, reply));
+    const call = this.#block(spec, size);
+    listKeysInSlices(this.#session, request.argument(1), (reply) => this.settle(call, reply));
     return true;
   }
 
@@ -286,10 +286,10 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     }
     session.lastCommand = spec.name;
     this.#gathered ??= new ReadBatch(this);
-    const slot = new ReadSlot(this.#base(spec, size), request.argv(), session.db);
-    this.#gathered.slots.push(slot);
+    const call = new ReadCall(this.#base(spec, size), request.argv(), session.db);
+    this.#gathered.calls.push(call);
     this.#reading++;
-    this.#replies.push(slot);
+    this.#replies.push(call);
     return true;
   }
 
@@ -301,33 +301,33 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
       }
       return false;
     }
-    const slot = this.#submit(spec, request, size, false);
-    if (this.#heldWait !== undefined) slot.submittedMs = this.#heldWait.submittedMs;
-    if (spec.blocks?.(slot.argv ?? []) === true) this.blocking = slot;
+    const call = this.#submit(spec, request, size, false);
+    if (this.#heldWait !== undefined) call.submittedMs = this.#heldWait.submittedMs;
+    if (spec.blocks?.(call.argv ?? []) === true) this.blocking = call;
     return true;
   }
 
-  #submit(spec: SessionCommand, request: Request, size: number, readOnly: boolean): LoggedSlot {
+  #submit(spec: SessionCommand, request: Request, size: number, readOnly: boolean): LoggedCall {
     const session = this.#session;
     session.lastCommand = spec.name;
     const base = this.#base(spec, size);
     const again = spec.completed !== undefined || spec.blocks !== undefined || base.tracked;
     const argv = again ? request.argv() : undefined;
-    const slot = new LoggedSlot(this, base, session.db, argv);
+    const call = new LoggedCall(this, base, session.db, argv);
     const identity = base.tracked ? this.#tracking.identity : session.identity;
     const sender = mayRunScript(spec) ? withAdminRight(session, identity) : identity;
-    this.#enter(slot, encodeCommand(session, sender, this.#core.encoder, readOnly, spec, request));
-    return slot;
+    this.#enter(call, encodeCommand(session, sender, this.#core.encoder, readOnly, spec, request));
+    return call;
   }
 
-  #enter(slot: LoggedSlot, command: Uint8Array): void {
+  #enter(call: LoggedCall, command: Uint8Array): void {
     this.#logged++;
-    this.#replies.push(slot);
-    slot.command = command;
-    slot.arrival = this.#session.flow.client.input.before(this.#parser.buffered);
-    if (slot.argv !== undefined || mayOpenLease(slot))
-      slot.submittedMs = this.#session.server.clock.monotonicMs();
-    slot.sequence = this.#session.flow.submit(command, slot);
+    this.#replies.push(call);
+    call.command = command;
+    call.arrival = this.#session.flow.client.input.before(this.#parser.buffered);
+    if (call.argv !== undefined || mayOpenLease(call))
+      call.submittedMs = this.#session.server.clock.monotonicMs();
+    call.sequence = this.#session.flow.submit(command, call);
   }
 
   #exec(spec: SessionCommand, size: number): boolean {
@@ -360,12 +360,12 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
   ): void {
     const session = this.#session;
     const run = new HeldRun(session, held);
-    const slot = new LoggedSlot(this, this.#base(spec, size), session.db, undefined, run);
+    const call = new LoggedCall(this, this.#base(spec, size), session.db, undefined, run);
     // Later requests must wait for the changes that EXEC makes to the connection.
-    if (run.hasOwn) this.blocking = slot;
+    if (run.hasOwn) this.blocking = call;
     const { client, commands, steps } = run;
     const args = { client, watched, posted, commands, turns: steps };
-    this.#enter(slot, encodeTransaction(this.#core.encoder, session.principal, args));
+    this.#enter(call, encodeTransaction(this.#core.encoder, session.principal, args));
   }
 
   #base(spec: SessionCommand, sizeBytes: number) {
@@ -379,100 +379,100 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
 
   /** Answers a request whose reply is already known. */
   #answer(spec: SessionCommand, reply: Reply, size: number): void {
-    const slot = new Slot(this.#base(spec, size));
-    this.#replies.push(slot);
-    this.#complete(slot, reply);
+    const call = new Call(this.#base(spec, size));
+    this.#replies.push(call);
+    this.#complete(call, reply);
   }
 
   /** A reply waits until its SESSION lease is confirmed, or all members see its subscription. */
-  #complete(slot: Slot, reply: Reply): void {
+  #complete(call: Call, reply: Reply): void {
     const session = this.#session;
     const { announcer } = this.#core;
-    if (this.#lease.isUnconfirmed && slot instanceof LoggedSlot && !this.hasAnnounced) {
-      slot.isWithheld = true;
-      this.#replies.complete(slot, reply);
+    if (this.#lease.isUnconfirmed && call instanceof LoggedCall && !this.hasAnnounced) {
+      call.isWithheld = true;
+      this.#replies.complete(call, reply);
       this.#lease.whenConfirmed(() => {
-        slot.isWithheld = false;
+        call.isWithheld = false;
         session.drained();
       });
       return;
     }
     // A Sentinel has to work without a quorum.
-    slot.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';
+    call.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';
     this.hasAnnounced = false;
-    this.#replies.complete(slot, reply);
-    if (!slot.isWithheld) return;
+    this.#replies.complete(call, reply);
+    if (!call.isWithheld) return;
     this.#withheld++;
     announcer.whenKnown((isKnown) => {
       this.#withheld--;
-      slot.isWithheld = !isKnown;
+      call.isWithheld = !isKnown;
       if (isKnown) session.drained();
       else session.destroy();
     });
   }
 
-  applied(slot: LoggedSlot, outcome: CommandOutcome): void {
+  applied(call: LoggedCall, outcome: CommandOutcome): void {
     const session = this.#session;
     this.#logged--;
-    this.#core.audits.applied(slot.sequence, session);
+    this.#core.audits.applied(call.sequence, session);
     this.#auth.ranCommand();
-    if (slot.spec.watches) this.#watching--;
-    if (slot.reply !== undefined) {
-      this.appliedLate(slot, outcome);
+    if (call.spec.watches) this.#watching--;
+    if (call.reply !== undefined) {
+      this.appliedLate(call, outcome);
       session.proceed();
       return;
     }
-    if (mayOpenLease(slot)) this.#lease.adopt(slot.submittedMs);
-    if (slot.tracked) this.#tracking.applied(slot);
+    if (mayOpenLease(call)) this.#lease.adopt(call.submittedMs);
+    if (call.tracked) this.#tracking.applied(call);
     if (outcome.kind === 'void') {
-      if (outcome.reason === 'budget') this.settle(slot, error(OVER_BUDGET));
+      if (outcome.reason === 'budget') this.settle(call, error(OVER_BUDGET));
       else if (outcome.reason === 'bridged')
-        this.settle(slot, error(bridgedBecause(outcome.cause)));
-      else if (outcome.reason === 'no-space') this.settle(slot, error(outOfMemory(outcome.cause)));
-      else if (outcome.reason === 'denied') this.settle(slot, TENANT_DENIED);
+        this.settle(call, error(bridgedBecause(outcome.cause)));
+      else if (outcome.reason === 'no-space') this.settle(call, error(outOfMemory(outcome.cause)));
+      else if (outcome.reason === 'denied') this.settle(call, TENANT_DENIED);
       else session.destroy();
       return;
     }
     const reply = outcome.result as Reply;
     if (outcome.revision === 0 && (reply === null || typeof reply === 'number'))
-      noteRefusedAttempt(this.#core.awaited, session, slot, reply);
-    slot.hasWaited = isQueued(reply);
-    if (isQueued(reply)) this.#core.waits.add(slot, session);
+      noteRefusedAttempt(this.#core.awaited, session, call, reply);
+    call.hasWaited = isQueued(reply);
+    if (isQueued(reply)) this.#core.waits.add(call, session);
     else if (
-      this.#hasGivenUp(slot) &&
-      this.#core.waits.giveBack(slot, session, reply, outcome.revision)
+      this.#hasGivenUp(call) &&
+      this.#core.waits.giveBack(call, session, reply, outcome.revision)
     )
-      this.settle(slot, replyOf(new LockstepError('HELD_UP'))!);
-    else this.settle(slot, session.closed ? reply : completedReply(session, slot, reply));
+      this.settle(call, replyOf(new LockstepError('HELD_UP'))!);
+    else this.settle(call, session.closed ? reply : completedReply(session, call, reply));
     if (session.hasSentAll) this.stopWaiting();
   }
 
   /** A half-closed client may still read. One that closes after a plain write needs no reply. */
-  #hasGivenUp(slot: LoggedSlot): boolean {
+  #hasGivenUp(call: LoggedCall): boolean {
     const { closed, server } = this.#session;
-    if (closed && this.blocking === slot) return true;
-    return this.isGone && server.clock.monotonicMs() - slot.submittedMs > LATE_MS;
+    if (closed && this.blocking === call) return true;
+    return this.isGone && server.clock.monotonicMs() - call.submittedMs > LATE_MS;
   }
 
   /** The client already has an error or a timeout for this command. */
-  appliedLate(slot: LoggedSlot, outcome: CommandOutcome): void {
+  appliedLate(call: LoggedCall, outcome: CommandOutcome): void {
     if (outcome.kind === 'void') return;
-    if (mayOpenLease(slot)) this.#lease.adopt(slot.submittedMs);
-    if (isQueued(outcome.result as Reply)) this.#core.waits.add(slot, this.#session);
-    else this.#core.waits.giveBack(slot, this.#session, outcome.result, outcome.revision);
+    if (mayOpenLease(call)) this.#lease.adopt(call.submittedMs);
+    if (isQueued(outcome.result as Reply)) this.#core.waits.add(call, this.#session);
+    else this.#core.waits.giveBack(call, this.#session, outcome.result, outcome.revision);
   }
 
   /** The command may have joined a queue. If it has not, `WaitTable.skipped` forgets it next. */
-  skipped(slot: LoggedSlot): void {
-    if (slot.spec.waitMs !== undefined) this.#core.waits.add(slot, this.#session);
+  skipped(call: LoggedCall): void {
+    if (call.spec.waitMs !== undefined) this.#core.waits.add(call, this.#session);
   }
 
-  settle(slot: Slot, reply: Reply): void {
+  settle(call: Call, reply: Reply): void {
     if (this.#session.closed) return;
-    if (this.blocking === slot) this.blocking = undefined;
+    if (this.blocking === call) this.blocking = undefined;
     // The requests behind a wait were not held up: their client meant them to start now.
-    if (slot.hasWaited) this.#session.flow.client.input.received(0, true);
-    this.#complete(slot, reply);
+    if (call.hasWaited) this.#session.flow.client.input.received(0, true);
+    this.#complete(call, reply);
     this.#session.proceed();
   }
 
@@ -484,31 +484,31 @@ export class Dispatcher implements SlotOwner, ReadQueueOwner {
     this.#session.proceed();
   }
 
-  answerRead(slot: ReadSlot, times: ReadTimes): void {
-    const { spec, argv, db } = slot;
+  answerRead(call: ReadCall, times: ReadTimes): void {
+    const { spec, argv, db } = call;
     this.#reading--;
     this.#auth.ranCommand();
     const options = this.#core.readOptions(this.#session, db, times);
-    const execution = slot.tracked
+    const execution = call.tracked
       ? this.#tracking.execution(options)
       : new CommandExecution(options);
     const reply = performRead(execution, spec, argv);
     if (spec.watches) this.#watching--;
-    this.#complete(slot, completedReply(this.#session, slot, reply));
+    this.#complete(call, completedReply(this.#session, call, reply));
   }
 
-  failed(slots: readonly Slot[], failure: LockstepError): void {
+  failed(calls: readonly Call[], failure: LockstepError): void {
     const session = this.#session;
     const reply = replyOf(failure);
-    for (const slot of slots) {
-      if (slot instanceof LoggedSlot) this.#logged--;
+    for (const call of calls) {
+      if (call instanceof LoggedCall) this.#logged--;
       else this.#reading--;
-      if (slot.spec.watches) this.#watching--;
-      if (this.blocking === slot && reply !== undefined) this.blocking = undefined;
+      if (call.spec.watches) this.#watching--;
+      if (this.blocking === call && reply !== undefined) this.blocking = undefined;
       // A command that was never sent may be sent again, so the hang-up is its only answer.
-      if (reply === undefined && slot instanceof LoggedSlot) slot.sequence = 0;
-      if (reply !== undefined && !session.closed && slot.reply === undefined)
-        this.#replies.complete(slot, reply);
+      if (reply === undefined && call instanceof LoggedCall) call.sequence = 0;
+      if (reply !== undefined && !session.closed && call.reply === undefined)
+        this.#replies.complete(call, reply);
     }
     if (reply === undefined) session.destroy();
     session.proceed();

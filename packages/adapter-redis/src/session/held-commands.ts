@@ -6,8 +6,8 @@ import type { ClientIdentity } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { CommandError } from '../wire/errors.ts';
 import { isError, type Reply } from '../wire/reply.ts';
+import { LoggedCall, type ReadCall } from './call.ts';
 import { countLookups } from './lookups.ts';
-import { LoggedSlot, type ReadSlot } from './slot.ts';
 
 /** Runs a connection command, and turns a CommandError into its reply. */
 export function runLocal<S>(
@@ -26,16 +26,16 @@ export function runLocal<S>(
 /** Turns the result of a data command into the client's reply. */
 export function completedReply(
   session: ClientSession,
-  slot: LoggedSlot | ReadSlot,
+  call: LoggedCall | ReadCall,
   reply: Reply,
 ): Reply {
-  countLookups(session, slot, reply);
+  countLookups(session, call, reply);
   if (isError(reply)) return reply;
-  if (slot instanceof LoggedSlot && slot.held !== undefined && Array.isArray(reply)) {
-    return slot.held.finish(reply);
+  if (call instanceof LoggedCall && call.held !== undefined && Array.isArray(reply)) {
+    return call.held.finish(reply);
   }
-  if (slot.spec.completed === undefined) return reply;
-  return slot.spec.completed(session, slot.argv ?? [], reply, slot.db);
+  if (call.spec.completed === undefined) return reply;
+  return call.spec.completed(session, call.argv ?? [], reply, call.db);
 }
 
 /** Encodes a command for the log. Copies the request's bytes, unless arguments must change. */

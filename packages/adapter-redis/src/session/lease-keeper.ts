@@ -43,7 +43,7 @@ export class LeaseKeeper {
     this.#timer?.cancel();
   }
 
-  /** It does not wait for the last renewal: one that an election has delayed proves little. */
+  /** Sends a renewal even if one is in flight, because a delayed renewal extends little. */
   #renew(): void {
     const { replica, clock, find, changed, renewalsPerTtl } = this.#options;
     const lease = find();

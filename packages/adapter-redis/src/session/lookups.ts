@@ -7,15 +7,15 @@ import { keyspaceOf } from '../state/keyspaces.ts';
 import { reportsMisses } from '../state/notification.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { isError, type Reply } from '../wire/reply.ts';
-import type { LoggedSlot, ReadSlot } from './slot.ts';
+import type { LoggedCall, ReadCall } from './call.ts';
 
 /** Counts a read's hits and misses. Call it while the state is still the one that was read. */
 export function countLookups(
   { server, principal }: ClientSession,
-  slot: LoggedSlot | ReadSlot,
+  call: LoggedCall | ReadCall,
   reply: Reply,
 ): void {
-  const { spec } = slot;
+  const { spec } = call;
   // WATCH and scripts name keys that they need not read.
   if (!hasFlag(spec, 'readonly') || hasFlag(spec, 'noscript')) return;
   if (isError(reply) && !reply.text.startsWith('WRONGTYPE')) return;
@@ -25,7 +25,7 @@ export function countLookups(
     return;
   }
   const { state } = server.replica;
-  const { sent, db } = slot;
+  const { sent, db } = call;
   const argv = sent instanceof Uint8Array ? commandWords(sent) : sent;
   const keys = keysOf(spec, argv, (words) => resolveCommand(words, state.featureLevel));
   const isReported = reportsMisses(state, spec);

@@ -1,6 +1,6 @@
 import type { Flow } from '@lockstep/replica';
+import type { ReadBatch, ReadCall } from './call.ts';
 import { kindOfRead } from './command-kind.ts';
-import type { ReadBatch, ReadSlot } from './slot.ts';
 
 /** The leader's times that came with a read index. */
 export interface ReadTimes {
@@ -9,7 +9,7 @@ export interface ReadTimes {
 }
 
 export interface ReadQueueOwner {
-  answerRead(slot: ReadSlot, times: ReadTimes): void;
+  answerRead(call: ReadCall, times: ReadTimes): void;
   /** Called when every read that has its read index is answered. */
   proceed(): void;
 }
@@ -32,11 +32,11 @@ export class ReadQueue {
 
   readonly #step = (): boolean => {
     const due = this.#due[0]!;
-    const { slots } = due.batch;
-    const { spec, argv, sizeBytes } = slots[due.done]!;
+    const { calls } = due.batch;
+    const { spec, argv, sizeBytes } = calls[due.done]!;
     if (!this.#flow.mayRun(kindOfRead(spec, argv), sizeBytes)) return true;
-    this.#owner.answerRead(slots[due.done++]!, due.times);
-    if (due.done === slots.length) this.#due.shift();
+    this.#owner.answerRead(calls[due.done++]!, due.times);
+    if (due.done === calls.length) this.#due.shift();
     if (this.#due.length > 0) return true;
     this.#owner.proceed();
     return false;

@@ -5,7 +5,7 @@ import { remembersReads, type TrackingMode } from '../local/tracking.ts';
 import type { ExecutionOptions } from '../procedures/execution.ts';
 import { declaredReads, TrackedExecution } from '../procedures/tracked-execution.ts';
 import type { ClientIdentity } from '../state/command.ts';
-import type { LoggedSlot } from './slot.ts';
+import type { LoggedCall } from './call.ts';
 
 /** CLIENT TRACKING of one connection: decides which reads enter the member's tracking table. */
 export class ReadTracking {
@@ -51,7 +51,7 @@ export class ReadTracking {
   }
 
   /** Tracks the keys that a logged command declares, unless apply reports its actual reads. */
-  applied({ spec, argv }: LoggedSlot): void {
+  applied({ spec, argv }: LoggedCall): void {
     if (argv === undefined || (this.#getsReadEvents && spec.identified === true)) return;
     this.#remember(declaredReads(this.#session.server.replica.state, spec, argv));
   }

@@ -6,7 +6,7 @@ import { commandWords } from '../procedures/encoding.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { isClientLock, lockKey, REDISSON_HOLDER } from '../state/locks/recognize.ts';
 import type { RedisRecord } from '../state/value.ts';
-import type { LoggedSlot } from './slot.ts';
+import type { LoggedCall } from './call.ts';
 
 /** The index of the lock's key among a command's words. */
 const KEY_AT: ReadonlyMap<string, number> = new Map([
@@ -21,7 +21,7 @@ const KEY_AT: ReadonlyMap<string, number> = new Map([
 export function noteRefusedAttempt(
   awaited: AwaitedLocks,
   { server, flow }: ClientSession,
-  { spec: { name }, command, db }: LoggedSlot,
+  { spec: { name }, command, db }: LoggedCall,
   reply: null | number,
 ): void {
   const at = KEY_AT.get(name);

@@ -6,8 +6,8 @@ import { OUTCOME_UNKNOWN } from '../wire/errors.ts';
 import { isError, type Reply, replyBytes } from '../wire/reply.ts';
 import { type Protocol, ReplyWriter } from '../wire/reply-writer.ts';
 import type { Wire } from '../wire/wire.ts';
+import { type Call, CallQueue, LoggedCall } from './call.ts';
 import { type Message, MessageQueue } from './message-queue.ts';
-import { LoggedSlot, type Slot, SlotQueue } from './slot.ts';
 
 export interface ReplyQueueOwner {
   readonly protocol: Protocol;
@@ -15,7 +15,7 @@ export interface ReplyQueueOwner {
   /** The reply to the command that is being applied is still to come. */
   readonly isAuthor: boolean;
   /** Called when a reply is written, or suppressed by CLIENT REPLY. */
-  answered(slot: Slot, reply: Reply): void;
+  answered(call: Call, reply: Reply): void;
   /** Called when the output has room again. */
   drained(): void;
   /** Called after the flow has written replies, so later requests may start. */
@@ -34,7 +34,7 @@ function isMessage(reply: Reply): boolean {
 /** Writes a connection's replies in request order, and batches them into few socket writes. */
 export class ReplyQueue {
   readonly #output = new ReplyWriter();
-  readonly #slots = new SlotQueue();
+  readonly #calls = new CallQueue();
   readonly #owner: ReplyQueueOwner;
   readonly #wire: Wire;
   readonly #scheduler: Scheduler;
@@ -68,16 +68,16 @@ export class ReplyQueue {
   }
 
   get length(): number {
-    return this.#slots.length;
+    return this.#calls.length;
   }
 
-  get unanswered(): Slot | undefined {
-    return this.#slots.unanswered;
+  get unanswered(): Call | undefined {
+    return this.#calls.unanswered;
   }
 
   /** True if a finished reply is unwritten: the client is not reading, or it is withheld. */
   get isBehind(): boolean {
-    return this.#slots.head?.reply !== undefined;
+    return this.#calls.head?.reply !== undefined;
   }
 
   get ending(): boolean {
@@ -87,7 +87,7 @@ export class ReplyQueue {
   /** True while requests in flight and unsent replies are within their limits. */
   get hasRoom(): boolean {
     return (
-      this.#slots.length < LIMITS.connectionRequestsInFlightMax &&
+      this.#calls.length < LIMITS.connectionRequestsInFlightMax &&
       this.#bytesInFlight < LIMITS.connectionBytesInFlightMax &&
       !this.#isFull()
     );
@@ -100,20 +100,20 @@ export class ReplyQueue {
       rbs: chunk.size,
       rbp: chunk.filled,
       obl: length,
-      oll: this.#slots.countAnswered(),
+      oll: this.#calls.countAnswered(),
       omem: this.#wire.unsentBytes(),
     };
   }
 
-  push(slot: Slot): void {
+  push(call: Call): void {
     this.#statistics.commands++;
     this.#flow.client.requests++;
-    this.#bytesInFlight += slot.sizeBytes;
-    this.#slots.push(slot);
+    this.#bytesInFlight += call.sizeBytes;
+    this.#calls.push(call);
   }
 
-  complete(slot: Slot, reply: Reply): void {
-    slot.reply = reply;
+  complete(call: Call, reply: Reply): void {
+    call.reply = reply;
     this.pump();
   }
 
@@ -135,16 +135,16 @@ export class ReplyQueue {
     if (this.#output.length > 0 || this.#ending) this.#postFlush();
   }
 
-  /** The slot whose reply can be written now. */
-  get #writable(): Slot | undefined {
-    const { head } = this.#slots;
+  /** The call whose reply can be written now. */
+  get #writable(): Call | undefined {
+    const { head } = this.#calls;
     if (head?.reply === undefined || head.isWithheld) return undefined;
     return this.#due.isEmpty && !this.#isFull() ? head : undefined;
   }
 
-  #write(head: Slot): void {
+  #write(head: Call): void {
     const reply = head.reply as Reply;
-    this.#slots.shift();
+    this.#calls.shift();
     this.#bytesInFlight -= head.sizeBytes;
     if (isError(reply)) this.#statistics.errors++;
     this.#owner.answered(head, reply);
@@ -226,14 +226,14 @@ export class ReplyQueue {
    * whatever has no reply, so each command that may be in the log gets one.
    */
   destroy(): void {
-    const slots = this.#slots.toArray();
-    const last = slots.findLastIndex(
-      (slot) =>
-        slot instanceof LoggedSlot &&
-        slot.sequence !== 0 &&
-        (!slot.hasWaited || slot.reply !== undefined),
+    const calls = this.#calls.toArray();
+    const last = calls.findLastIndex(
+      (call) =>
+        call instanceof LoggedCall &&
+        call.sequence !== 0 &&
+        (!call.hasWaited || call.reply !== undefined),
     );
-    for (const { reply, silent, isWithheld } of slots.slice(0, last + 1)) {
+    for (const { reply, silent, isWithheld } of calls.slice(0, last + 1)) {
       const isKnown = reply !== undefined && !isWithheld && !this.#isFull();
       if (!silent) this.#output.write(isKnown ? reply : OUTCOME_UNKNOWN, this.#owner.protocol);
     }
@@ -267,7 +267,7 @@ export class ReplyQueue {
     this.#isFlushDue = false;
     this.#hasMessages = false;
     this.#send();
-    if (this.#ending && this.#slots.length === 0 && this.#due.isEmpty) {
+    if (this.#ending && this.#calls.length === 0 && this.#due.isEmpty) {
       this.#wire.end();
       return;
     }

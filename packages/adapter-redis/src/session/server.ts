@@ -51,13 +51,13 @@ import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
 import type { Wire } from '../wire/wire.ts';
 import { AuditQueue } from './audit-queue.ts';
+import type { Call } from './call.ts';
 import { clientAt } from './connection.ts';
 import { KeyMisses } from './key-miss.ts';
 import { Outage } from './outage.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { Session } from './session.ts';
 import { MemberLease } from './session-lease.ts';
-import type { Slot } from './slot.ts';
 import { SubscriptionAnnouncer } from './subscription-announcer.ts';
 import { WaitTable } from './wait-table.ts';
 
@@ -243,7 +243,7 @@ export class RedisServer implements EventSink {
     };
   }
 
-  forget(session: Session, blocking: Slot | undefined): void {
+  forget(session: Session, blocking: Call | undefined): void {
     this.#sessions.delete(session.id);
     this.backlogs.forget(session);
     this.waits.abandon(blocking);

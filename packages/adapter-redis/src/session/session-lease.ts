@@ -19,7 +19,7 @@ interface Connection {
 export class MemberLease {
   readonly #server: ServerContext;
   readonly #users = new Set<SessionLease>();
-  /** Those that wait for a renewal. */
+  /** The sessions that wait for a renewal. */
   readonly unconfirmed = new Set<SessionLease>();
   #keeper: LeaseKeeper | undefined;
 

@@ -18,6 +18,7 @@ import { isError, type Reply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
 import type { PortMode, Wire } from '../wire/wire.ts';
 import { Authentication } from './authentication.ts';
+import { type Call, LoggedCall } from './call.ts';
 import { clientAt, connectionOf } from './connection.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Input } from './input.ts';
@@ -29,7 +30,6 @@ import { ReadTracking } from './read-tracking.ts';
 import { ReplyQueue } from './reply-queue.ts';
 import type { RedisServer } from './server.ts';
 import { SessionLease } from './session-lease.ts';
-import { LoggedSlot, type Slot } from './slot.ts';
 import { recordAnswer } from './slow-commands.ts';
 import { Subscriptions } from './subscriptions.ts';
 
@@ -246,8 +246,8 @@ export class Session implements ClientSession, Consumer {
     return this.#auth.stillAllows(this.#dispatcher.queued);
   }
 
-  answered(slot: Slot, reply: Reply): void {
-    recordAnswer(this.server, this, slot, isError(reply) ? reply.text : undefined);
+  answered(call: Call, reply: Reply): void {
+    recordAnswer(this.server, this, call, isError(reply) ? reply.text : undefined);
     const limit = isError(reply) && limitOf(reply.text, this.server.replica.state);
     if (limit) countRefusal(limit, clientAt(this.address));
   }
@@ -337,12 +337,12 @@ export class Session implements ClientSession, Consumer {
     return this.#core.waits.leave(this.#dispatcher.blocking, withError);
   }
 
-  unblock(slot: LoggedSlot, reply: Reply): void {
-    this.#dispatcher.settle(slot, reply);
+  unblock(call: LoggedCall, reply: Reply): void {
+    this.#dispatcher.settle(call, reply);
   }
 
-  requeue(slot: LoggedSlot): void {
-    this.#dispatcher.requeue(slot);
+  requeue(call: LoggedCall): void {
+    this.#dispatcher.requeue(call);
   }
 
   endWait(isCutOff: boolean): void {
@@ -352,8 +352,8 @@ export class Session implements ClientSession, Consumer {
   // ---- out-of-band messages and closing ---------------------------------------------------
 
   get isAuthor(): boolean {
-    const slot = this.#replies.unanswered;
-    return slot instanceof LoggedSlot && this.#core.isApplying(slot.sequence);
+    const call = this.#replies.unanswered;
+    return call instanceof LoggedCall && this.#core.isApplying(call.sequence);
   }
 
   deliver(message: Message, ahead = false): void {

@@ -3,7 +3,7 @@ import type { ServerContext } from '../local/client-session.ts';
 import { excerpts } from '../local/command-log.ts';
 import { commandWords } from '../procedures/encoding.ts';
 import { hasFlag } from '../state/command.ts';
-import type { Sent, Slot } from './slot.ts';
+import type { Call, Sent } from './call.ts';
 
 /** A larger command is not kept whole. */
 const KEPT_BYTES_MAX = 1024;
@@ -14,7 +14,7 @@ const shown = (sent: Sent): readonly ByteString[] =>
 const given = (words: readonly ByteString[]) => () => words;
 const decoded = (command: ByteString) => () => shown(fromByteString(command));
 
-function wordsLater({ sent }: Slot): () => readonly ByteString[] {
+function wordsLater({ sent }: Call): () => readonly ByteString[] {
   const isSmall = sent instanceof Uint8Array && sent.length <= KEPT_BYTES_MAX;
   // Copy the command: it is a slice that would keep its whole buffer alive.
   return isSmall ? decoded(toByteString(sent)) : given(shown(sent));
@@ -24,19 +24,19 @@ function wordsLater({ sent }: Slot): () => readonly ByteString[] {
 export function recordAnswer(
   server: ServerContext,
   client: { readonly address: ByteString; readonly name: ByteString },
-  slot: Slot,
+  call: Call,
   error: ByteString | undefined,
 ): void {
-  const tookMs = Math.max(0, server.clock.monotonicMs() - slot.startedMs);
-  server.log.answered(slot.spec, tookMs, error);
-  if (slot.hasWaited) server.meter?.count();
+  const tookMs = Math.max(0, server.clock.monotonicMs() - call.startedMs);
+  server.log.answered(call.spec, tookMs, error);
+  if (call.hasWaited) server.meter?.count();
   else server.meter?.observe(tookMs);
   // Time spent blocked does not make a command slow.
-  if (hasFlag(slot.spec, 'blocking')) return;
+  if (hasFlag(call.spec, 'blocking')) return;
   const { log, clock } = server;
   if (tookMs >= log.slowMs) {
     const { address, name: clientName } = client;
-    log.addSlow({ wallMs: clock.wallMs(), tookMs, argv: wordsLater(slot), address, clientName });
+    log.addSlow({ wallMs: clock.wallMs(), tookMs, argv: wordsLater(call), address, clientName });
   }
   if (tookMs >= log.spikeMs) log.addSpike(clock.wallMs(), tookMs);
 }

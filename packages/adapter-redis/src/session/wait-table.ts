@@ -8,16 +8,16 @@ import { CommandExecution, performRead } from '../procedures/execution.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { error, type Reply } from '../wire/reply.ts';
-import { LoggedSlot, type Slot } from './slot.ts';
+import { type Call, LoggedCall } from './call.ts';
 
 /** A connection whose command waits in a replicated queue. */
 export interface BlockedSession extends ClientSession {
-  unblock(slot: LoggedSlot, reply: Reply): void;
-  requeue(slot: LoggedSlot): void;
+  unblock(call: LoggedCall, reply: Reply): void;
+  requeue(call: LoggedCall): void;
 }
 
 interface Wait {
-  readonly slot: LoggedSlot;
+  readonly call: LoggedCall;
   readonly incarnation: Incarnation;
   readonly session: BlockedSession;
   /** The reply if the waiter leaves the queue without being served. */
@@ -47,36 +47,36 @@ export class WaitTable {
     this.#encoder = encoder;
   }
 
-  add(slot: LoggedSlot, session: BlockedSession): void {
+  add(call: LoggedCall, session: BlockedSession): void {
     const { incarnation } = this.#replica;
-    this.#waits.set(slot.sequence, {
-      slot,
+    this.#waits.set(call.sequence, {
+      call,
       incarnation,
       session,
-      unserved: slot.spec.unserved ?? null,
+      unserved: call.spec.unserved ?? null,
     });
-    if (slot.isGone) this.#replica.submit(encodeReleaseWaiter(slot.sequence));
+    if (call.isGone) this.#replica.submit(encodeReleaseWaiter(call.sequence));
   }
 
-  has(slot: Slot | undefined): slot is LoggedSlot {
-    return slot instanceof LoggedSlot && this.#waits.get(slot.sequence)?.slot === slot;
+  has(call: Call | undefined): call is LoggedCall {
+    return call instanceof LoggedCall && this.#waits.get(call.sequence)?.call === call;
   }
 
   /** The connection of a blocked command closed, or the command got its reply without the log. */
-  abandon(slot: Slot | undefined): void {
-    if (this.has(slot)) this.#replica.submit(encodeReleaseWaiter(slot.sequence));
+  abandon(call: Call | undefined): void {
+    if (this.has(call)) this.#replica.submit(encodeReleaseWaiter(call.sequence));
   }
 
   /**
    * CLIENT UNBLOCK. The reply is sent once the log removes the waiter, unless it is served first.
-   * Returns false if the slot is not waiting.
+   * Returns false if the call is not waiting.
    */
-  leave(slot: Slot | undefined, withError: boolean): boolean {
-    const wait = slot instanceof LoggedSlot ? this.#waits.get(slot.sequence) : undefined;
+  leave(call: Call | undefined, withError: boolean): boolean {
+    const wait = call instanceof LoggedCall ? this.#waits.get(call.sequence) : undefined;
     if (wait === undefined) return false;
     wait.isLeaving = true;
     if (withError) wait.unserved = UNBLOCKED;
-    this.#replica.submit(encodeReleaseWaiter(wait.slot.sequence));
+    this.#replica.submit(encodeReleaseWaiter(wait.call.sequence));
     return true;
   }
 
@@ -86,9 +86,9 @@ export class WaitTable {
    */
   skipped(): void {
     const { member, state } = this.#replica;
-    for (const [request, { slot, incarnation }] of this.#waits) {
-      const [key = ''] = keysOf(slot.spec, slot.argv ?? [], NO_WRAPPERS) ?? [];
-      const waiters = state.waiters(keyspaceOf(slot.db), key);
+    for (const [request, { call, incarnation }] of this.#waits) {
+      const [key = ''] = keysOf(call.spec, call.argv ?? [], NO_WRAPPERS) ?? [];
+      const waiters = state.waiters(keyspaceOf(call.db), key);
       const isQueued = waiters.some(
         (waiter) =>
           waiter.request === request &&
@@ -108,19 +108,19 @@ export class WaitTable {
     const wait = this.#waits.get(waiter.request);
     if (wait === undefined || wait.incarnation !== waiter.incarnation) return;
     this.#waits.delete(waiter.request);
-    const { slot, session, unserved } = wait;
-    const argv = slot.argv ?? [];
-    if (slot.isGone) {
-      if (outcome === 'served') this.giveBack(slot, session, result);
-    } else if (isPassedOver && !wait.isLeaving) session.requeue(slot);
+    const { call, session, unserved } = wait;
+    const argv = call.argv ?? [];
+    if (call.isGone) {
+      if (outcome === 'served') this.giveBack(call, session, result);
+    } else if (isPassedOver && !wait.isLeaving) session.requeue(call);
     else if (outcome !== 'served')
-      session.unblock(slot, outcome === 'replaced' ? REPLACED : unserved);
-    else session.unblock(slot, this.#reply(session, slot, argv, result));
+      session.unblock(call, outcome === 'replaced' ? REPLACED : unserved);
+    else session.unblock(call, this.#reply(session, call, argv, result));
   }
 
   #reply(
     session: BlockedSession,
-    { spec, db }: LoggedSlot,
+    { spec, db }: LoggedCall,
     argv: readonly ByteString[],
     result: unknown,
   ): Reply {
@@ -138,10 +138,10 @@ export class WaitTable {
   }
 
   /** False if the command got nothing that can be given back. */
-  giveBack(slot: LoggedSlot, session: BlockedSession, result: unknown, revision?: number): boolean {
-    const words = slot.spec.giveBack?.(slot.argv ?? [], result, revision);
+  giveBack(call: LoggedCall, session: BlockedSession, result: unknown, revision?: number): boolean {
+    const words = call.spec.giveBack?.(call.argv ?? [], result, revision);
     if (words === undefined) return false;
-    const origin = { principal: MEMBER, db: slot.db, client: undefined };
+    const origin = { principal: MEMBER, db: call.db, client: undefined };
     session.flow.cleanUp(encodeWords(this.#encoder, origin, words));
     return true;
   }

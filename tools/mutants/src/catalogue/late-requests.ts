@@ -239,7 +239,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     title: 'a wait that the scheduler holds back during an outage does not end',
     firstSeed,
     killedBy: ['WaitEnds'],
-    edits: [{ file: `${REDIS}/dispatcher.ts`, find: 'slot ?? this.#heldWait', replace: 'slot' }],
+    edits: [{ file: `${REDIS}/dispatcher.ts`, find: 'call ?? this.#heldWait', replace: 'call' }],
   },
   {
     name: 'wait-outlasts-limit',

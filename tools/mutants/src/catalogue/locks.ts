@@ -163,7 +163,7 @@ export const LOCKS: readonly Mutant[] = [
     edits: [
       {
         file: DISPATCHER,
-        find: "slot.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';",
+        find: "call.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';",
         replace: '',
       },
     ],

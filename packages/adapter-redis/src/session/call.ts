@@ -7,7 +7,7 @@ import type { HeldRun } from './held-run.ts';
 
 export type Sent = readonly ByteString[] | Uint8Array;
 
-export interface SlotBase {
+export interface CallBase {
   readonly spec: SessionCommand;
   readonly sizeBytes: number;
   /** CLIENT REPLY OFF or SKIP suppresses the reply. */
@@ -28,7 +28,7 @@ export const NO_COMMAND: SessionCommand = {
 };
 
 /** One request in its connection's reply order. */
-export class Slot implements SlotBase {
+export class Call implements CallBase {
   readonly spec: SessionCommand;
   readonly sizeBytes: number;
   readonly silent: boolean;
@@ -41,7 +41,7 @@ export class Slot implements SlotBase {
   /** The command waited in a queue, so its duration says nothing about the member's speed. */
   hasWaited = false;
 
-  constructor({ spec, sizeBytes, silent, tracked, startedMs }: SlotBase) {
+  constructor({ spec, sizeBytes, silent, tracked, startedMs }: CallBase) {
     this.spec = spec;
     this.sizeBytes = sizeBytes;
     this.silent = silent;
@@ -55,19 +55,19 @@ export class Slot implements SlotBase {
   }
 }
 
-export interface SlotOwner {
+export interface CallOwner {
   /** The client has closed at least its side of the connection. */
   readonly isGone: boolean;
-  appliedLate(slot: LoggedSlot, outcome: CommandOutcome): void;
-  skipped(slot: LoggedSlot): void;
-  applied(slot: LoggedSlot, outcome: CommandOutcome): void;
+  appliedLate(call: LoggedCall, outcome: CommandOutcome): void;
+  skipped(call: LoggedCall): void;
+  applied(call: LoggedCall, outcome: CommandOutcome): void;
   read(batch: ReadBatch, times: { readonly clusterMs: number; readonly wallMs: number }): void;
-  failed(slots: readonly Slot[], error: LockstepError): void;
+  failed(calls: readonly Call[], error: LockstepError): void;
 }
 
 /** A command that goes through the log. */
-export class LoggedSlot extends Slot implements Caller, CommandWaiter {
-  readonly owner: SlotOwner;
+export class LoggedCall extends Call implements Caller, CommandWaiter {
+  readonly owner: CallOwner;
   /** Kept only if the server needs the arguments again after apply. */
   readonly argv: readonly ByteString[] | undefined;
   readonly db: number;
@@ -81,8 +81,8 @@ export class LoggedSlot extends Slot implements Caller, CommandWaiter {
   submittedMs = 0;
 
   constructor(
-    owner: SlotOwner,
-    base: SlotBase,
+    owner: CallOwner,
+    base: CallBase,
     db: number,
     argv?: readonly ByteString[],
     held?: HeldRun,
@@ -129,11 +129,11 @@ export class LoggedSlot extends Slot implements Caller, CommandWaiter {
 }
 
 /** A read that waits for a read index. */
-export class ReadSlot extends Slot {
+export class ReadCall extends Call {
   readonly argv: readonly ByteString[];
   readonly db: number;
 
-  constructor(base: SlotBase, argv: readonly ByteString[], db: number) {
+  constructor(base: CallBase, argv: readonly ByteString[], db: number) {
     super(base);
     this.argv = argv;
     this.db = db;
@@ -146,10 +146,10 @@ export class ReadSlot extends Slot {
 
 /** Pipelined reads of one connection that share a read index. */
 export class ReadBatch implements ReadIndexWaiter {
-  readonly owner: SlotOwner;
-  readonly slots: ReadSlot[] = [];
+  readonly owner: CallOwner;
+  readonly calls: ReadCall[] = [];
 
-  constructor(owner: SlotOwner) {
+  constructor(owner: CallOwner) {
     this.owner = owner;
   }
 
@@ -158,48 +158,48 @@ export class ReadBatch implements ReadIndexWaiter {
   }
 
   failed(error: LockstepError): void {
-    this.owner.failed(this.slots, error);
+    this.owner.failed(this.calls, error);
   }
 }
 
-export class SlotQueue {
-  #slots: (Slot | undefined)[] = [];
+export class CallQueue {
+  #calls: (Call | undefined)[] = [];
   #head = 0;
 
   get length(): number {
-    return this.#slots.length - this.#head;
+    return this.#calls.length - this.#head;
   }
 
-  get head(): Slot | undefined {
-    return this.#slots[this.#head];
+  get head(): Call | undefined {
+    return this.#calls[this.#head];
   }
 
-  /** The oldest slot without a reply. Earlier slots are finished but not written yet. */
-  get unanswered(): Slot | undefined {
+  /** The oldest call without a reply. Earlier calls are finished but not written yet. */
+  get unanswered(): Call | undefined {
     let at = this.#head;
-    while (this.#slots[at]?.reply !== undefined) at++;
-    return this.#slots[at];
+    while (this.#calls[at]?.reply !== undefined) at++;
+    return this.#calls[at];
   }
 
-  toArray(): Slot[] {
-    return this.#slots.slice(this.#head) as Slot[];
+  toArray(): Call[] {
+    return this.#calls.slice(this.#head) as Call[];
   }
 
   countAnswered(): number {
-    return this.#slots.filter((slot) => slot?.reply !== undefined).length;
+    return this.#calls.filter((call) => call?.reply !== undefined).length;
   }
 
-  push(slot: Slot): void {
-    this.#slots.push(slot);
+  push(call: Call): void {
+    this.#calls.push(call);
   }
 
   shift(): void {
-    this.#slots[this.#head++] = undefined;
-    if (this.#head === this.#slots.length) {
-      this.#slots = [];
+    this.#calls[this.#head++] = undefined;
+    if (this.#head === this.#calls.length) {
+      this.#calls = [];
       this.#head = 0;
     } else if (this.#head > 1024) {
-      this.#slots.splice(0, this.#head);
+      this.#calls.splice(0, this.#head);
       this.#head = 0;
     }
   }
