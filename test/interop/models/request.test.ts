@@ -1,28 +1,17 @@
-import { execFile } from 'node:child_process';
-import { copyFile, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { testsWith } from '../../support/tools.ts';
+import { type Search, Verifier } from './spin.ts';
 
-async function verify(...defines: string[]) {
-  const cwd = await mkdtemp(join(tmpdir(), 'lockstep-spin-'));
-  onTestFinished(() => rm(cwd, { recursive: true }));
-  const run = (program: string, ...args: string[]) => promisify(execFile)(program, args, { cwd });
-  await copyFile(new URL('request.pml', import.meta.url), join(cwd, 'request.pml'));
-  await run('spin', ...defines.map((name) => `-D${name}`), '-a', 'request.pml');
-  await run('gcc', '-DSAFETY', '-w', '-o', 'pan', 'pan.c');
-  return (await run('./pan', '-w22')).stdout;
+async function verify(...defines: string[]): Promise<Search> {
+  const verifier = await Verifier.compile('request.pml', defines, '-O0');
+  return verifier.search().finally(() => verifier.remove());
 }
 
 const RELEASE_0_5_0 = 'NO_OVERTAKING NO_CONFIRMATION NO_BACKDATING NO_REWRITE NO_CONDITION';
 
 describe.runIf(testsWith('spin'))("the model of a request's life", () => {
   it.each(['MUTEX', 'VALUE', 'QUEUE'])('keeps the belief of the program %s', async (program) => {
-    const report = await verify(program);
-    expect(report).toContain('errors: 0');
-    expect(report).not.toMatch(/not completed|too small|out of memory/);
+    expect((await verify(program)).violated).toBe(undefined);
   });
 
   it.each([
@@ -34,6 +23,6 @@ describe.runIf(testsWith('spin'))("the model of a request's life", () => {
     ['QUEUE', 'NO_REWRITE'],
     ['QUEUE', 'NO_CONDITION'],
   ])('misleads the program %s with %s', async (program, removed) => {
-    expect(await verify(program, ...removed.split(' '))).toContain('assertion violated');
+    expect((await verify(program, ...removed.split(' '))).violated).toContain('belief');
   });
 });

@@ -37,12 +37,16 @@ function editing(mutant: Mutant, edited: Set<string>): Plugin {
 /**
  * Bundles the simulator and hunt.ts into one file, from the current sources and the mutant's edits.
  * It needs no prior build. Throws if an edit does not apply, or targets a file that the simulator
- * does not use.
+ * does not use. `entry` replaces hunt.ts.
  */
-export async function bundle(outfile: string, mutant: Mutant | undefined): Promise<void> {
+export async function bundle(
+  outfile: string,
+  mutant: Mutant | undefined,
+  entry: URL = new URL('../src/hunt.ts', import.meta.url),
+): Promise<void> {
   const edited = new Set<string>();
   await build({
-    entryPoints: [fileURLToPath(new URL('../src/hunt.ts', import.meta.url))],
+    entryPoints: [fileURLToPath(entry)],
     outfile,
     bundle: true,
     platform: 'node',
