@@ -343,7 +343,8 @@ describe('locks at the admin port', () => {
 
   it('lists a client that polls at any member', async () => {
     const clients = await Promise.all(cluster.members.map(({ ports }) => Redis.open(ports.redis)));
-    const attempt = (at: number, owner: string) => clients[at].call('SET', 'polled', owner, 'NX', 'EX', 3600);
+    const attempt = (at: number, owner: string) =>
+      clients[at].call('SET', 'polled', owner, 'NX', 'EX', 3600);
     await attempt(0, 'holder');
     async function members(): Promise<string[]> {
       await Promise.all(clients.map((_, at) => attempt(at, `poller-${at}`)));

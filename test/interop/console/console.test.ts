@@ -157,6 +157,59 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     await button('Close').click();
   });
 
+  it('draws holds and waits along a time axis, also once the lock is free', async () => {
+    const name = '<i>nightly</i>';
+    const lock = (verb: string, ...words: (string | number)[]) =>
+      callRedis(member, 'LOCK', verb, name, ...words);
+    const lane = (text: string) =>
+      details().getByLabel('Holds and waits').getByRole('listitem').filter({ hasText: text });
+    await lock('ACQUIRE', '<u>first</u>', 'EX', 3600);
+    const second = lock('ACQUIRE', 'second', 'EX', 3600, 'BLOCK', 0);
+    await expectText(row(name).locator('.held'), /\ds$/);
+    await row(name).click();
+    await expectText(lane('second'), 'waits');
+    await callRedis(member, 'PEXPIRE', name, 1, 'IFEQ', '<u>first</u>');
+    await second;
+    await lock('RELEASE', 'second');
+    await button('Close').click();
+
+    await page.getByLabel('Name, holder or token').fill(name);
+    await button('Past holders').click();
+    await expectText(lane('<u>first</u>'), /expired.*×/s);
+    await expectText(lane('second'), /released[^×]*waited/);
+    const [lost, wait, next] = await Promise.all(
+      [
+        lane('first').locator('.hold'),
+        lane('second').locator('.wait'),
+        lane('second').locator('.hold'),
+      ].map((bar) => bar.boundingBox()),
+    );
+    expect(wait.x).toBeGreaterThanOrEqual(lost.x);
+    for (const bar of [lost, wait]) expect(bar.x + bar.width).toBeCloseTo(next.x, 0);
+    expect(await page.locator('main :is(i, u)').count()).toBe(0);
+    await details().getByLabel('Only losses').check();
+    await expectText(details().locator('.lane-heading b'), /^<u>first<\/u>$/);
+    await details().getByLabel('Up to').fill('2020-01-01T03:12');
+    await page.keyboard.press('Enter');
+    await expectText(details(), 'no such hold');
+    await button('Now').click();
+    await lane('first').getByRole('link').click();
+    await expectText(details(), /Free\..*released.*expired/s);
+    await button('Close').click();
+  });
+
+  it('pages back through the holds of a busy lock', async () => {
+    for (let turn = 10; turn < 24; turn++) {
+      await callRedis(member, 'LOCK', 'ACQUIRE', 'busy', `turn-${turn}`, 'EX', 3600);
+      await callRedis(member, 'LOCK', 'RELEASE', 'busy', `turn-${turn}`);
+    }
+    await visit('locks?past=busy');
+    await expectText(details().locator('.lane-heading b'), /^turn-23.*turn-12$/s);
+    await button('Earlier').click();
+    await expectText(details().locator('.lane-heading b'), /^turn-11\nturn-10$/);
+    await button('Close').click();
+  });
+
   it('works by keyboard, and returns the focus', async () => {
     await page.keyboard.press('/');
     await page.keyboard.type('JOBS');
@@ -189,6 +242,8 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     await visit('locks?q=/who');
     await expectText(row('/who'), 'worker-7 · 127.0.0.1');
     await row('/who').click();
+    await expectText(details().locator('.holder-card'), /^worker-7\s+0x/);
+    await expectText(details().locator('.lane-heading'), /^worker-7\s+0x/);
     await expectText(
       details().locator('.client-facts'),
       new RegExp(`127.0.0.1:\\d+ via ${other.name}`),
@@ -289,6 +344,12 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     member.start();
     await row('meanwhile').waitFor();
     await row('jobs:export').waitFor({ state: 'detached' });
+    await visit('locks?protocol=redis&name=jobs:export');
+    await expectText(
+      details().getByLabel('Cluster events and gaps'),
+      `${leader.name} is the leader`,
+    );
+    expect(await details().locator('.track .moment').count()).toBeGreaterThan(0);
     await page.getByRole('link', { name: /^Cluster/ }).click();
     await expectText(page.locator('.tiles'), '3 of 3');
     await expectText(page.locator('.tiles dd').first(), (await cluster.leader()).name);

@@ -87,7 +87,12 @@ function merge(
   return merged;
 }
 
-const whoOf = ({ identifier, client }: Lock): Pick<Lock, 'identifier' | 'client'> => ({
+const whoOf = ({
+  identifier,
+  client,
+  heldMs,
+}: Lock): Pick<Lock, 'identifier' | 'client' | 'heldMs'> => ({
+  ...(heldMs !== undefined && { heldMs }),
   ...(identifier !== undefined && { identifier }),
   ...(client !== undefined && { client }),
 });

@@ -15,6 +15,10 @@ interface Who {
   readonly client?: ClientIdentity | undefined;
 }
 
+/** What a holder calls itself, if anything. */
+export const nameOf = ({ identifier, client }: Who): string | undefined =>
+  identifier ?? client?.name;
+
 /** One line, with the most telling part first. Empty if nothing is known. */
 export function whoText({ identifier, client }: Who): string {
   const parts = client === undefined ? [] : [client.host, ...namesOf(client)];

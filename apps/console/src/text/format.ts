@@ -1,6 +1,7 @@
 const COUNT = new Intl.NumberFormat('en');
 const MEASURE = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 const TIME = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
+const DAY = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' });
 
 export const formatCount = (count: number): string => COUNT.format(count);
 
@@ -11,6 +12,8 @@ export const plural = (count: number, noun: string): string =>
 
 /** The time of day in the browser's time zone. */
 export const formatTime = (at: number): string => TIME.format(at);
+
+export const formatDayAndTime = (at: number): string => `${DAY.format(at)} ${TIME.format(at)}`;
 
 /** The two largest units, rounded down. */
 export function formatDuration(ms: number): string {

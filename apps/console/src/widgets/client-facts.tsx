@@ -4,13 +4,12 @@ import { addressOf } from '../text/client.ts';
 import { Text } from './text.tsx';
 
 interface Props {
-  readonly identifier?: string | undefined;
   readonly client: ClientIdentity | undefined;
 }
 
 /** Who is behind a lock or a connection. */
-export function ClientFacts({ identifier, client }: Props): VNode | null {
-  if (identifier === undefined && client === undefined) return null;
+export function ClientFacts({ client }: Props): VNode | null {
+  if (client === undefined) return null;
   const fact = (title: string, text: string | undefined): VNode | false =>
     text !== undefined && (
       <>
@@ -22,25 +21,20 @@ export function ClientFacts({ identifier, client }: Props): VNode | null {
     );
   return (
     <dl class="pairs client-facts">
-      {fact('Identifier', identifier)}
-      {client && (
-        <>
-          <dt>Address</dt>
-          <dd>
-            <span class="mono">
-              <Text value={addressOf(client)} />
-            </span>{' '}
-            <span class="muted">
-              via <Text value={client.member} />
-              {client.id === undefined && ', disconnected'}
-            </span>
-          </dd>
-        </>
-      )}
-      {fact('Tenant', client?.tenant)}
-      {fact('User', client?.user)}
-      {fact('Name', client?.name)}
-      {fact('Library', client?.library)}
+      <dt>Address</dt>
+      <dd>
+        <span class="mono">
+          <Text value={addressOf(client)} />
+        </span>{' '}
+        <span class="muted">
+          via <Text value={client.member} />
+          {client.id === undefined && ', disconnected'}
+        </span>
+      </dd>
+      {fact('Tenant', client.tenant)}
+      {fact('User', client.user)}
+      {fact('Name', client.name)}
+      {fact('Library', client.library)}
     </dl>
   );
 }

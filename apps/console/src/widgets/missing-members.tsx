@@ -5,15 +5,19 @@ import { Text } from './text.tsx';
 
 interface Props {
   readonly missing: readonly MissingMember[] | undefined;
+  readonly title?: string;
 }
 
-export function MissingMembers({ missing = [] }: Props): VNode | null {
+export function MissingMembers({
+  missing = [],
+  title = 'Some clients are not shown',
+}: Props): VNode | null {
   if (missing.length === 0) return null;
   return (
     <div class="notice warning">
       <Icon name="warning" />
       <p>
-        <strong>Some clients are not shown:</strong>{' '}
+        <strong>{title}:</strong>{' '}
         <Text value={missing.map(({ member, reason }) => `${member} ${reason}`).join(', ')} />.
       </p>
     </div>

@@ -42,7 +42,8 @@ export async function checkListing(
     return;
   }
   const isReader = READER.test(recipe);
-  if (isReader || TWO_PERMITS.test(recipe)) holds.push(await orFail(acquire(given), 'does not share'));
+  if (isReader || TWO_PERMITS.test(recipe))
+    holds.push(await orFail(acquire(given), 'does not share'));
   const capacity = holds.length;
 
   let next: Hold | undefined;

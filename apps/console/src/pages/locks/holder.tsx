@@ -1,6 +1,7 @@
 import type { HolderOrWaiter } from '@lockstep/admin/api';
 import type { ComponentChildren, VNode } from 'preact';
 import { linkTo } from '../../state/route.ts';
+import { nameOf } from '../../text/client.ts';
 import { formatDuration } from '../../text/format.ts';
 import { ClientFacts } from '../../widgets/client-facts.tsx';
 import { CopyButton } from '../../widgets/copy-button.tsx';
@@ -15,13 +16,30 @@ interface Props {
 }
 
 export function Holder({ protocol, holder, receivedAt, children }: Props): VNode {
-  const { owner, token, ageMs, lease, leaseMsLeft } = holder;
+  const { owner, token, ageMs, lease, leaseMsLeft, uncertain, waitsFor = [] } = holder;
+  const name = nameOf(holder);
   return (
     <div class="holder-card">
+      {name !== undefined && (
+        <p class="holder-name">
+          <Text value={name} />
+        </p>
+      )}
       <p class="mono owner">
         <Text value={owner} />
       </p>
-      <ClientFacts identifier={holder.identifier} client={holder.client} />
+      {uncertain && (
+        <p class="muted small">The stored data does not show whether it holds or waits.</p>
+      )}
+      {waitsFor.map((lock) => (
+        <p key={`${lock.protocol} ${lock.name}`} class="waits-for">
+          Waits for the {lock.protocol} lock{' '}
+          <a class="mono" href={linkTo('locks', { ...lock })}>
+            <Text value={lock.name} />
+          </a>
+        </p>
+      ))}
+      <ClientFacts client={holder.client} />
       <dl class="facts">
         {token !== undefined && (
           <div>

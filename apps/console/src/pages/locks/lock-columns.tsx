@@ -1,7 +1,7 @@
 import type { LockOrder, LockRow } from '../../state/lock-table.ts';
 import { setParams } from '../../state/route.ts';
 import { whoText } from '../../text/client.ts';
-import { formatCount } from '../../text/format.ts';
+import { formatCount, formatDuration } from '../../text/format.ts';
 import { Badge } from '../../widgets/badge.tsx';
 import { ClippedText } from '../../widgets/clipped-text.tsx';
 import { Countdown } from '../../widgets/countdown.tsx';
@@ -28,6 +28,8 @@ export function lockColumns(order: LockOrder): Column<LockRow>[] {
       cell: ({ lock }) =>
         lock.closed ? (
           <Badge tone="warning">lock delay</Badge>
+        ) : lock.token === 0 ? (
+          <Badge tone="warning">no holder</Badge>
         ) : (
           <span class="two-lines">
             {whoText(lock) !== '' && <ClippedText value={whoText(lock)} />}
@@ -35,13 +37,19 @@ export function lockColumns(order: LockOrder): Column<LockRow>[] {
           </span>
         ),
     },
-    { name: 'token', title: 'Token', sort: sortBy('token'), cell: ({ lock }) => lock.token },
+    { name: 'token', title: 'Token', sort: sortBy('token'), cell: ({ lock }) => lock.token || '' },
+    {
+      name: 'held',
+      title: 'Held for',
+      cell: ({ lock }) =>
+        lock.heldMs === undefined ? <span class="muted none">–</span> : formatDuration(lock.heldMs),
+    },
     {
       name: 'lease',
       title: 'Lease',
       cell: ({ lock, receivedAt, longestLeaseMs }) =>
         lock.leaseMsLeft === undefined ? (
-          <span class="muted">no expiry</span>
+          <span class="muted">{lock.token !== 0 && 'no expiry'}</span>
         ) : (
           <Countdown msLeft={lock.leaseMsLeft} receivedAt={receivedAt} fullMs={longestLeaseMs} />
         ),

@@ -8,6 +8,7 @@ import { formatCountdown } from '../../text/format.ts';
 import type { Tone } from '../../widgets/badge.tsx';
 import { Countdown } from '../../widgets/countdown.tsx';
 import { Icon, type IconName } from '../../widgets/icon.tsx';
+import { Text } from '../../widgets/text.tsx';
 
 interface Props {
   readonly detail: LockDetail;
@@ -31,6 +32,10 @@ export function LockOutlook({ detail, receivedAt, row }: Props): VNode | null {
   if (row?.lock.closed) {
     const left = <Countdown msLeft={row.lock.leaseMsLeft ?? 0} receivedAt={row.receivedAt} />;
     return notice('warning', 'clock', 'Lock delay.', <>No client gets this lock for {left}.</>);
+  }
+  if (detail.blockedBy !== undefined) {
+    const text = `The waiters wait for ${detail.blockedBy}, which is not part of this lock.`;
+    return notice('warning', 'warning', 'Blocked by other data.', <Text value={text} />);
   }
   if (detail.holders.length === 0) return notice('good', 'unlock', 'Free.', 'No client holds it.');
   const leases = detail.holders.map(({ leaseMsLeft }) => leaseMsLeft ?? Number.POSITIVE_INFINITY);

@@ -14,10 +14,12 @@ import { LockHistory } from './lock-history.tsx';
 import { LockOutlook } from './lock-outlook.tsx';
 import { Queue } from './queue.tsx';
 import { type Release, ReleaseDialog } from './release-dialog.tsx';
+import { NO_TIMELINE, Timeline } from './timeline.tsx';
 
 const REFRESH_MS = 1000;
 
-const close = (): void => setParams({ protocol: undefined, name: undefined }, 'push');
+const close = (): void =>
+  setParams({ ...NO_TIMELINE, protocol: undefined, name: undefined }, 'push');
 
 export function LockPanel({ protocol, name }: LockId): VNode {
   const row = useStore(live).locks.get({ protocol, name });
@@ -27,10 +29,11 @@ export function LockPanel({ protocol, name }: LockId): VNode {
   const path = withQuery('lock', { protocol, name });
   const refresh = { everyMs: REFRESH_MS, version: releases };
   const { data: detail, error, receivedAt } = useResource<LockDetail>(path, refresh);
+  const waiters = [...(detail?.queue ?? []), ...(detail?.unqueued ?? [])];
   return (
     <Panel kind="Lock" protocol={protocol} name={name} onClose={close}>
       {error && <Failure error={error} />}
-      {!detail && row && (
+      {!detail && row && row.lock.token !== 0 && (
         // The details need a quorum, but the table still has the last known holder.
         <Holders
           protocol={protocol}
@@ -49,10 +52,11 @@ export function LockPanel({ protocol, name }: LockId): VNode {
             receivedAt={receivedAt}
             onRelease={(token) => setRelease({ detail, token })}
           />
-          {detail.waiters > 0 && <Queue detail={detail} />}
-          <LockHistory events={detail.history} />
+          {waiters.length > 0 && <Queue detail={detail} />}
         </>
       )}
+      <Timeline protocol={protocol} name={name} waiters={waiters} />
+      {detail && <LockHistory events={detail.history} />}
       {release && (
         <ReleaseDialog
           {...release}

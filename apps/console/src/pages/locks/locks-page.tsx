@@ -5,31 +5,15 @@ import { idOf, type LockOrder, type LockRow } from '../../state/lock-table.ts';
 import { setParams, useRoute } from '../../state/route.ts';
 import { useStore } from '../../state/store.ts';
 import { formatCount } from '../../text/format.ts';
+import { Flag } from '../../widgets/flag.tsx';
+import { Panel } from '../../widgets/panel.tsx';
 import { ProtocolFilter } from '../../widgets/protocol-filter.tsx';
 import { RowList } from '../../widgets/row-list.tsx';
 import { SearchBox } from '../../widgets/search-box.tsx';
 import { lockColumns } from './lock-columns.tsx';
 import { LockPanel } from './lock-panel.tsx';
 import { NoLocks } from './no-locks.tsx';
-
-interface FlagProps {
-  readonly param: string;
-  readonly label: string;
-  readonly title: string;
-}
-
-const Flag = ({ param, label, title }: FlagProps): VNode => (
-  <label class="flag" title={title}>
-    <input
-      type="checkbox"
-      checked={useRoute().params[param] === '1'}
-      onChange={({ currentTarget }) =>
-        setParams({ [param]: currentTarget.checked ? 1 : undefined })
-      }
-    />
-    {label}
-  </label>
-);
+import { NO_TIMELINE, Timeline } from './timeline.tsx';
 
 /** Unsubscribes from the data that only this page needs. */
 function leave(): void {
@@ -38,7 +22,7 @@ function leave(): void {
 }
 
 export function LocksPage(): VNode {
-  const { q = '', only, contended, all, sort, protocol, name } = useRoute().params;
+  const { q = '', only, contended, all, sort, protocol, name, past } = useRoute().params;
   const { locks, hasLocks } = useStore(live);
   const [visible, setVisible] = useState<readonly LockRow[]>([]);
   const order: LockOrder = sort === 'name' || sort === 'token' ? sort : 'waiters';
@@ -54,7 +38,7 @@ export function LocksPage(): VNode {
 
   const rows = locks.view(order, filter);
   return (
-    <div class={selected ? 'page split has-panel' : 'page split'}>
+    <div class={selected || past !== undefined ? 'page split has-panel' : 'page split'}>
       <div class="list">
         <header class="page-header">
           <h1>Locks</h1>
@@ -83,6 +67,16 @@ export function LocksPage(): VNode {
           <div class="flags">
             <Flag param="contended" label="Contended" title="Only locks with waiters" />
             <Flag param="all" label="TTL keys" title="Also plain keys that merely have a TTL" />
+            <button
+              type="button"
+              class="button"
+              title="Past holders of the name in the search box, or of all locks"
+              onClick={() =>
+                setParams({ past: q.trim(), protocol: undefined, name: undefined }, 'push')
+              }
+            >
+              Past holders
+            </button>
           </div>
         </div>
         <RowList
@@ -92,11 +86,22 @@ export function LocksPage(): VNode {
           selectedId={selectedId}
           filterKey={JSON.stringify([order, filter])}
           placeholder={<NoLocks includesPlainKeys={all === '1'} />}
-          onOpen={({ lock }) => setParams({ protocol: lock.protocol, name: lock.name }, 'push')}
+          onOpen={({ lock }) =>
+            setParams({ ...NO_TIMELINE, protocol: lock.protocol, name: lock.name }, 'push')
+          }
           onVisible={setVisible}
         />
       </div>
       {selected && <LockPanel key={selectedId} {...selected} />}
+      {!selected && past !== undefined && (
+        <Panel
+          kind="Past holders"
+          name={past || 'All locks'}
+          onClose={() => setParams(NO_TIMELINE, 'push')}
+        >
+          <Timeline name={past || undefined} />
+        </Panel>
+      )}
     </div>
   );
 }

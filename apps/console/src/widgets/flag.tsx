@@ -1,0 +1,22 @@
+import type { VNode } from 'preact';
+import { setParams, useRoute } from '../state/route.ts';
+
+interface Props {
+  readonly param: string;
+  readonly label: string;
+  readonly title: string;
+}
+
+/** A checkbox for a parameter of the route. */
+export const Flag = ({ param, label, title }: Props): VNode => (
+  <label class="flag" title={title}>
+    <input
+      type="checkbox"
+      checked={useRoute().params[param] === '1'}
+      onChange={({ currentTarget }) =>
+        setParams({ [param]: currentTarget.checked ? 1 : undefined })
+      }
+    />
+    {label}
+  </label>
+);
