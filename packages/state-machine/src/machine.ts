@@ -193,11 +193,11 @@ class Machine extends StoreReader implements StateMachine {
   }
 
   get backgroundPending(): boolean {
-    const { garbage, tables } = this.store;
+    const { garbage, usedTables } = this.store;
     const ledger = this.#ledger;
     if (ledger?.isCounting) return true;
     if (ledger?.directory.size && overgrownHistories(this.store).length > 0) return true;
-    return garbage.length > 0 || tables.some(({ history }) => history?.scanned === false);
+    return garbage.length > 0 || usedTables.some(({ history }) => history?.scanned === false);
   }
 
   stateHash(): string {

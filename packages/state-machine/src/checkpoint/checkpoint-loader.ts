@@ -155,7 +155,7 @@ export class CheckpointLoader {
   #space(id: number): KeyspaceTable {
     const space = this.#store.tableById(id);
     invariant(space !== undefined, () => `keyspace ${id} of the checkpoint is unknown here`);
-    return space;
+    return this.#store.use(space);
   }
 
   #keyspaceRow(table: number, keyBytes: Uint8Array, value: Uint8Array): void {
@@ -309,7 +309,7 @@ function decodeKeyspaceRow(store: Store, key: ByteString, reader: BinaryReader):
   const id = numberOf(key, 2);
   const table = store.tableById(id);
   invariant(table !== undefined, () => `keyspace ${id} of the checkpoint is unknown here`);
-  table.generation = new Generation(table, reader.varint());
+  store.use(table).generation = new Generation(table, reader.varint());
   table.lastRevision = reader.f64();
   table.history?.decodeProgress(reader);
   table.row.seen = table.lastRevision;

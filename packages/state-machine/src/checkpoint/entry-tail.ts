@@ -1,4 +1,5 @@
-import type { Index, Term } from '@lockstep/model';
+import { type Index, invariant, type Term } from '@lockstep/model';
+import { costlyInvariants } from '@lockstep/model/internal';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
 import type { CompactionSink, HistoryTable } from '../records/history.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';
@@ -28,8 +29,9 @@ export class EntryTail {
   }
 
   finish(index: Index, term: Term): void {
-    const { checkpoint, meta, tables } = this.#store;
-    for (const table of tables) this.#finishKeyspace(table);
+    const { checkpoint, meta, tables, usedTables } = this.#store;
+    if (costlyInvariants.areOn) invariant(tables.every(isTracked), 'an unused table has changed');
+    for (const table of usedTables) this.#finishKeyspace(table);
     this.#free();
     for (const row of this.#rows) checkpoint.flush(row);
     this.#rows.length = 0;
@@ -100,6 +102,9 @@ export class EntryTail {
     }
   }
 }
+
+const isTracked = ({ isUsed, lastRevision, generation }: KeyspaceTable): boolean =>
+  isUsed || (lastRevision === 0 && generation.number === 1 && generation.slots.size === 0);
 
 /** The number of table 0, with an empty key. */
 const META_KEY = '\0\0';

@@ -46,6 +46,8 @@ export class KeyspaceTable implements Keyspace {
   generation: Generation;
   index: KeyspaceIndex | undefined = undefined;
   lastRevision: Revision = 0;
+  /** It is among `Store.usedTables`. */
+  isUsed = false;
   /** Waiters by key, oldest first. */
   readonly queues = new NameMap<KeyQueue>();
   readonly notes = new NameMap<LockNoteRow>();

@@ -93,6 +93,8 @@ export class Store {
   readonly featureLevelMax: number;
   meta = new MetaRow();
   readonly tables: readonly KeyspaceTable[];
+  /** Those with history, or that were ever changed. Work for each entry skips the others. */
+  usedTables: readonly KeyspaceTable[] = [];
   leases = new LeaseTable();
   deadlines = new DeadlineIndex<Deadline>();
   queues = new WaitQueues();
@@ -140,7 +142,10 @@ export class Store {
       }
     }
     this.tables = tables.sort((x, y) => x.definition.id - y.definition.id);
-    for (const table of this.tables) table.open();
+    for (const table of this.tables) {
+      table.open();
+      if (table.history !== undefined) this.use(table);
+    }
     this.#bootstrap(options);
   }
 
@@ -187,6 +192,14 @@ export class Store {
     );
   }
 
+  /** Call it before a table is first changed. */
+  use(table: KeyspaceTable): KeyspaceTable {
+    if (table.isUsed) return table;
+    table.isUsed = true;
+    this.usedTables = this.tables.filter(({ isUsed }) => isUsed);
+    return table;
+  }
+
   tableById(id: number): KeyspaceTable | undefined {
     return this.#byId[id];
   }
@@ -194,7 +207,7 @@ export class Store {
   /** Sum over all rows but meta. */
   sums(): { a: number; b: number } {
     let { a, b } = this.checkpoint.systemSum;
-    for (const { generation } of this.tables) {
+    for (const { generation } of this.usedTables) {
       a = (a + generation.sum.a) | 0;
       b = (b + generation.sum.b) | 0;
     }
@@ -203,7 +216,7 @@ export class Store {
 
   get liveBytes(): number {
     let bytes = this.fences.liveBytes + this.queues.liveBytes + this.noteBytes;
-    for (const { generation } of this.tables) bytes += generation.liveBytes;
+    for (const { generation } of this.usedTables) bytes += generation.liveBytes;
     return bytes;
   }
 
@@ -212,7 +225,7 @@ export class Store {
     let bytes = fences.liveBytes + queues.liveBytes + this.noteBytes;
     bytes += leases.size * MEMORY_COST.lease + fences.size * MEMORY_COST.fence;
     bytes += queues.byId.size * MEMORY_COST.waiter + queues.entries * MEMORY_COST.waitedKey;
-    for (const { generation, history, notes } of this.tables) {
+    for (const { generation, history, notes } of this.usedTables) {
       bytes += generation.memoryBytes + (history?.memoryBytes ?? 0);
       bytes += notes.size * MEMORY_COST.lockNote;
     }

@@ -31,7 +31,7 @@ export class RecordWrites {
     const table = store.table(keyspace);
     const present = table.generation.slots.get(key);
     const before = present?.record;
-    const slot = present ?? table.addSlot(key);
+    const slot = present ?? store.use(table).addSlot(key);
     let revision = tx.revisionFor(keyspace);
     let record: LiveRecord;
     if (before === undefined) {
@@ -59,7 +59,7 @@ export class RecordWrites {
   restore(table: KeyspaceTable, key: ByteString, record: LiveRecord, sub: number): void {
     invariant(!table.generation.slots.has(key), 'a record is imported where there is one');
     this.#tx.atRevision(record.modRevision, sub);
-    const slot = table.addSlot(key);
+    const slot = this.#tx.store.use(table).addSlot(key);
     this.#replace(table, slot, undefined, record, record.modRevision);
   }
 

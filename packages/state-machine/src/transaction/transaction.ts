@@ -188,7 +188,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.atCommit(() => {
       // Older members know no row for a newer keyspace.
       const known = tables.filter(({ definition }) => (definition.since ?? 0) <= meta.featureLevel);
-      for (const table of known) table.lastRevision = to;
+      for (const table of known) this.store.use(table).lastRevision = to;
       meta.sessionRevisions.fill(to);
     });
   }
