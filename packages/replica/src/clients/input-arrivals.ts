@@ -26,10 +26,12 @@ export class InputArrivals {
     if (now.earliestMs - this.#resumedMs > RESUMING_MS) this.#paused = undefined;
     const arrival = this.#paused ?? now;
     const chunks = this.#chunks;
-    if (chunks.at(-1)?.arrival !== arrival && (isDrained || chunks.length < CHUNKS_MAX)) {
+    if (isDrained && chunks.length > 0) {
+      if (chunks.length > 1) chunks.length = 1;
+      chunks[0]!.arrival = arrival;
+    } else if (chunks.at(-1)?.arrival !== arrival && chunks.length < CHUNKS_MAX) {
       chunks.push({ start: this.#bytes, arrival });
     }
-    if (isDrained && chunks.length > 1) chunks.splice(0, chunks.length - 1);
     this.#bytes += bytes;
   }
 
