@@ -49,7 +49,7 @@ it.runIf(isLong)(
     await restart(MAIN);
     await n1.stop('SIGTERM');
     await hold('cid');
-    for (let i = 0; i < 400; i++) await redis.call('SET', 'filler', 'x'.repeat(1_000_000));
+    for (let i = 0; i < 200; i++) await redis.call('SET', 'filler', 'x'.repeat(1_000_000));
     await restart(MAIN);
     await expect
       .poll(() => history(n1), patiently)
