@@ -1,4 +1,14 @@
-import { mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises';
+import {
+  type FileHandle,
+  mkdir,
+  open,
+  readdir,
+  rename,
+  rm,
+  stat,
+  statfs,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 /** Where a journal keeps its segments. Any call may fail. */
@@ -7,7 +17,7 @@ export interface JournalFiles {
   sizeOf(name: string): Promise<number>;
   /** Returns the part of `into` that was filled. */
   read(name: string, offset: number, into: Buffer): Promise<Buffer>;
-  /** Offset 0 creates the file. It does not sync. */
+  /** Offset 0 creates the file. It does not sync. Calls must not overlap. */
   write(name: string, offset: number, bytes: Buffer): Promise<void>;
   /** The file appears whole or not at all. */
   writeWhole(name: string, bytes: Buffer): Promise<void>;
@@ -17,17 +27,22 @@ export interface JournalFiles {
 
 export function directoryFiles(directory: string): JournalFiles {
   const path = (name: string): string => join(directory, name);
-  async function write(name: string, offset: number, bytes: Buffer, sync = false): Promise<void> {
-    // If the directory cannot be made, `open` reports it.
-    if (offset === 0) await mkdir(directory, 0o700).catch(() => {});
-    const file = await open(path(name), offset === 0 ? 'w' : 'r+', 0o600);
-    try {
-      for (let at = 0; at < bytes.length; ) {
-        at += (await file.write(bytes, at, bytes.length - at, offset + at)).bytesWritten;
-      }
-      if (sync) await file.datasync();
-    } finally {
-      await file.close();
+  /** The file of the last write stays open, because the next one usually continues it. */
+  let last: { readonly name: string; readonly file: FileHandle } | undefined;
+  function closeLast(): void {
+    last?.file.close().catch(() => {});
+    last = undefined;
+  }
+  async function write(name: string, offset: number, bytes: Buffer): Promise<void> {
+    if (offset === 0 || last?.name !== name) {
+      closeLast();
+      // If the directory cannot be made, `open` reports it.
+      if (offset === 0) await mkdir(directory, 0o700).catch(() => {});
+      last = { name, file: await open(path(name), offset === 0 ? 'w' : 'r+', 0o600) };
+    }
+    const { file } = last;
+    for (let at = 0; at < bytes.length; ) {
+      at += (await file.write(bytes, at, bytes.length - at, offset + at)).bytesWritten;
     }
   }
   return {
@@ -47,14 +62,17 @@ export function directoryFiles(directory: string): JournalFiles {
     write,
     async writeWhole(name, bytes) {
       try {
-        await write('rewrite', 0, bytes, true);
+        await writeFile(path('rewrite'), bytes, { mode: 0o600, flush: true });
         await rename(path('rewrite'), path(name));
       } catch (error) {
         await rm(path('rewrite'), { force: true });
         throw error;
       }
     },
-    remove: (name) => rm(path(name), { force: true }),
+    remove(name) {
+      if (last?.name === name) closeLast();
+      return rm(path(name), { force: true });
+    },
     async space() {
       const { bavail, blocks, bsize } = await statfs(dirname(directory));
       return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };

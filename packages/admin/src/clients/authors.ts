@@ -20,6 +20,9 @@ export interface Author {
     readonly text: ByteString;
     readonly at: number;
     readonly tenant: string | undefined;
+    readonly user: ByteString | undefined;
+    readonly name: ByteString | undefined;
+    readonly library: ByteString | undefined;
   };
 }
 

@@ -15,7 +15,7 @@ import { identityOf } from '../clients/identity.ts';
 import { clearedKey, encodeClient, NO_DETAILS } from './records.ts';
 import { WallTimes } from './wall-times.ts';
 
-/** A connection may change its name or log in again, so its description is not kept for longer. */
+/** A connection may change its name or log in again, so its description is checked this often. */
 const DESCRIPTION_MS = 1000;
 const OWN_KEYS_MAX = 16;
 
@@ -94,8 +94,18 @@ export class Recorder {
       Math.abs(at - described.at) > DESCRIPTION_MS ||
       described.tenant !== client?.tenant
     ) {
-      const text = encodeClient(client ? identityOf(this.#replica, client) : closed!.identity);
-      author.described = { text, at, tenant: client?.tenant };
+      const { user, name, library } = client?.connection.describe() ?? {};
+      const tenant = client?.tenant;
+      const isSame =
+        described &&
+        described.tenant === tenant &&
+        described.user === user &&
+        described.name === name &&
+        described.library === library;
+      const text = isSame
+        ? described.text
+        : encodeClient(client ? identityOf(this.#replica, client) : closed!.identity);
+      author.described = { text, at, tenant, user, name, library };
     }
     return [identifier, address, author.described!.text];
   }
