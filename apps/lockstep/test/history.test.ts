@@ -105,6 +105,19 @@ it.each(['etcd', 'zookeeper'] as const)(
   },
 );
 
+it('explains a time that misses a hold, or is in the future', async () => {
+  const { say, history, now, pass, run } = await open();
+  const early = now();
+  pass(1000);
+  await say('SET n ann NX PX 9000');
+  const { out, err } = await run('history', 'n', '--at', early);
+  expect(err).toBe('');
+  expect(await history(`n ${/--since .*/.exec(out)![0]}`)).toBe('ann held');
+  for (const flag of ['--at', '--since'])
+    expect((await run('history', flag, '2099-01-01 03:12Z')).err).toContain('is in the future');
+  expect((await run('inspect', 'other')).out).toMatch(/at this member\n`lockstep history`/);
+});
+
 it('finds a hold after the clock has been ahead', async () => {
   const { say, history, now, pass, clock, bury } = await open();
   const ahead = vi.spyOn(clock, 'wallMs').mockReturnValue(Date.UTC(2050));

@@ -10,6 +10,8 @@ const FOLLOW_LIMIT = 1000;
 /** Each poll asks again for this much time, because the members' clocks differ. */
 const OVERLAP_MS = 60_000;
 const FAILING_MS_MAX = 60_000;
+/** The user's clock may be this far ahead of the member's. */
+const SKEW_MS = 5000;
 
 export interface HistoryFlags {
   readonly admin: readonly string[];
@@ -35,14 +37,28 @@ export async function showHistory(name: string | undefined, flags: HistoryFlags)
     askAny<History>(admin, pathWith('/api/history', { ...query, ...more }));
   if (flags.follow) exitWhenOutputCloses();
   const first = await ask();
+  const start = at ?? since ?? 0;
+  if (start > first.at + SKEW_MS) {
+    const now = `The member's time is ${timeText(first.at)}.`;
+    console.error(`lockstep: ${timeText(start)} is in the future. ${now} Check the date and zone.`);
+  }
   if (json) printJson(first);
   else {
     printTimeline(first);
     if (first.more)
       console.error(printable(`lockstep: for older holds, add --before ${first.next}`));
-    else if (first.holds.length === 0 && !flags.follow) console.log('No recorded hold matches.');
+    else if (first.holds.length === 0 && !flags.follow) printNoMatch(first, at);
   }
   if (flags.follow) await follow(ask, first, flags);
+}
+
+/** An empty answer must not read as proof that the lock was free. */
+function printNoMatch({ gaps }: History, at: number | undefined): void {
+  console.log('No recorded hold matches.');
+  if (gaps.length > 0) console.log('The history is incomplete: see the gap lines above.');
+  if (at === undefined) return;
+  const range = `--since ${timeText(Math.max(0, at - 60_000))} --until ${timeText(at + 60_000)}`;
+  console.log(`--at means exactly ${timeText(at)}. For a minute either side, use ${range}`);
 }
 
 const holdId = ({ protocol, name, holder, token, grantedAt }: Hold): string =>

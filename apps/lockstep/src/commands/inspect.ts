@@ -35,7 +35,8 @@ const NAMES_SHOWN = 3;
 
 /** A recipe may lock a key below the name that its user gave. */
 async function printUnknown(addresses: readonly string[], name: string): Promise<void> {
-  console.log(printable(`'${name}' is not held and has no recent history`));
+  console.log(printable(`'${name}' is not held and has no recent history at this member`));
+  console.log('`lockstep history` searches all members');
   const path = pathWith('/api/locks', { prefix: `${name}/` });
   const { locks } = await askAny<LockList>(addresses, path);
   if (locks.length === 0) return;
