@@ -93,10 +93,13 @@ async function hold(protocol: string, name: string, turn: number): Promise<void>
   });
 }
 
-async function expectAllHolds(member: Member): Promise<void> {
+async function expectAllHolds(member: Member, reasons: unknown[] = []): Promise<void> {
   for (const protocol of Object.keys(HOLDERS)) {
     const { holds, gaps, more } = await ofAll(member, `protocol=${protocol}`);
-    expect({ gaps, more }).toEqual({ gaps: [], more: false });
+    expect({ gaps: gaps.map(({ reason }) => reason), more }).toEqual({
+      gaps: reasons,
+      more: false,
+    });
     for (const { name, who, token, end } of seen.filter((one) => one.protocol === protocol)) {
       const found = holds
         .filter((one) => one.token === token)
@@ -180,7 +183,7 @@ it('fills a gap from a peer, follows, names what remains, and shows what a resto
   rmSync(folderOf('n1'), { recursive: true });
   n1.start();
   await cluster.allHealthy();
-  await expectAllHolds(n1);
+  await expectAllHolds(n1, [expect.stringMatching(/^Events of n1 may be missing/)]);
 
   const redis = await Redis.open(n2.ports.redis);
   onTestFinished(() => redis.close());

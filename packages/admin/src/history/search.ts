@@ -111,13 +111,16 @@ export class HistorySearch {
     const remaining = gapsBy(({ unsearched }) => unsearched).filter(
       ({ from }) => !isCurrent || from.revision < revision,
     );
+    const named = namedGaps(question, holds, more, remaining, at);
+    const isUnnamed = (gap: HistoryGap): boolean =>
+      !named.some(({ from, until }) => from <= gap.from && gap.until <= until);
     const missing = [...found.missing, ...read.missing, ...(timelines?.missing ?? [])];
     return {
       at,
       revision,
       holds,
       events: timeline.events,
-      gaps: [...namedGaps(question, holds, more, remaining, at), ...timeline.gaps],
+      gaps: [...named, ...timeline.gaps.filter(isUnnamed)],
       more,
       ...(more && { next: candidates.at(-1)!.join('-') }),
       missing: [

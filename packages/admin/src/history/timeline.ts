@@ -64,7 +64,7 @@ export async function readTimeline(
   // No other member has this one's events.
   const gaps = journal
     .gaps({ hashes: KINDS.map(hashOf), tenants: [0] })
-    .filter((gap) => gap.reason !== 'beginning' && gap.reason !== 'snapshot')
+    .filter((gap) => gap.reason !== 'snapshot')
     .filter((gap) => gap.from.at <= until && gap.until.at >= since)
     .map((gap) => ({
       from: gap.from.at,
