@@ -103,7 +103,11 @@ export class Connection {
 
   /** Takes ownership of `frame`. */
   send(frame: Uint8Array): void {
+    // The frame and its ping share one system call.
+    const hasPing = this.#pacer.pingsAfter(frame.length);
+    if (hasPing) this.tcp.cork();
     this.#pacer.send(frame);
+    if (hasPing) this.tcp.uncork();
   }
 
   #write(bytes: Uint8Array, isFirst: boolean, isLast: boolean): void {

@@ -54,6 +54,11 @@ export class Pacer {
     this.#flush();
   }
 
+  /** Whether a ping follows so many more bytes. */
+  pingsAfter(bytes: number): boolean {
+    return this.#sentBytes + bytes - this.#pingedBytes >= this.#windowBytes / PIECES_PER_WINDOW;
+  }
+
   ping(): void {
     this.#pingedBytes = this.#sentBytes;
     this.#pings.push({
@@ -94,7 +99,7 @@ export class Pacer {
   #flush(): void {
     const pieceBytes = this.#windowBytes / PIECES_PER_WINDOW;
     for (;;) {
-      if (this.#sentBytes - this.#pingedBytes >= pieceBytes) this.ping();
+      if (this.pingsAfter(0)) this.ping();
       const frame = this.#frames[0];
       if (frame === undefined || this.#sentBytes - this.#ackedBytes >= this.#windowBytes) return;
       const start = this.#offset;
