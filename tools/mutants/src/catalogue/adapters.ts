@@ -1,4 +1,5 @@
 import type { Mutant } from '../mutant.ts';
+import { CUT_OFF_SEEDS_FROM } from './late-requests.ts';
 
 const INSTALL = 'packages/replica/src/snapshot/snapshot-install.ts';
 
@@ -133,6 +134,7 @@ export const ADAPTERS: readonly Mutant[] = [
   {
     name: 'sequence-number-reused',
     title: 'the number of a sequential node is that of its living siblings',
+    firstSeed: CUT_OFF_SEEDS_FROM,
     edits: [
       {
         file: 'packages/adapter-zookeeper/src/state/tree-change.ts',

@@ -13,6 +13,7 @@ import { Contest } from './contest.ts';
 import { appendAndClose, waitAndIdle, writeBehindRead } from './cut-off.ts';
 import { Jobs } from './jobs.ts';
 import { RECIPES } from './recipes.ts';
+import { createInSequence, writeAfterExpiry } from './rising-numbers.ts';
 import { Stage } from './stage.ts';
 import type { Task } from './task.ts';
 import { increment, keepWaiting, overwrite, pipeline, sendAndClose } from './values.ts';
@@ -86,7 +87,14 @@ function drawStage(world: World, stream: Stream): Stage {
 function cutOffStage(world: World, settings: Settings): Stage {
   const addresses = { 'redis-sentinel': '127.0.0.1:26379' };
   const stage = new Stage(world, { ...settings, addresses }, CURRENT, ['cut and reset']);
-  for (const [name, program] of Object.entries({ writeBehindRead, appendAndClose, waitAndIdle })) {
+  const programs = {
+    writeBehindRead,
+    appendAndClose,
+    waitAndIdle,
+    writeAfterExpiry,
+    createInSequence,
+  };
+  for (const [name, program] of Object.entries(programs)) {
     stage.run(name, program(new Caller(stage, name)));
   }
   return stage;
