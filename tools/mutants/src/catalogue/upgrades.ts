@@ -1,5 +1,6 @@
 import type { Mutant } from '../mutant.ts';
 
+const FINALIZE_SEEDS_FROM = 40_800_000;
 const LEADER = 'packages/replica/src/leader';
 const MACHINE = 'packages/state-machine/src';
 
@@ -75,14 +76,14 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'finalize-trusts-records',
     title: 'finalize counts a member that was rolled back by its stale record',
-    firstSeed,
+    firstSeed: FINALIZE_SEEDS_FROM,
     killedBy: ['LevelHeld'],
     edits: [{ file: `${LEADER}/finalize.ts`, find: 'absent.size > 0', replace: 'false' }],
   },
   {
     name: 'finalize-trusts-connections',
     title: 'finalize counts a connection whose process has ended',
-    firstSeed,
+    firstSeed: FINALIZE_SEEDS_FROM,
     killedBy: ['LevelHeld'],
     edits: [
       {

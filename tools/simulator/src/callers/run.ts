@@ -11,6 +11,7 @@ import { AIMED_KINDS } from './aimed-faults.ts';
 import { Caller } from './caller.ts';
 import { Contest } from './contest.ts';
 import { appendAndClose, waitAndIdle, writeBehindRead } from './cut-off.ts';
+import { finalizeAfterSilentDeath } from './finalizer.ts';
 import { Jobs } from './jobs.ts';
 import { RECIPES } from './recipes.ts';
 import { createInSequence, writeAfterExpiry } from './rising-numbers.ts';
@@ -19,6 +20,7 @@ import type { Task } from './task.ts';
 import { increment, keepWaiting, overwrite, pipeline, sendAndClose } from './values.ts';
 
 export const CALLER_SEEDS_FROM = 40_000_000;
+const FINALIZE_SEEDS_FROM = 40_800_000;
 export const CUT_OFF_SEEDS_FROM = 40_900_000;
 const END_MS = 150_000;
 
@@ -59,6 +61,11 @@ export function runCallers({ seed, trace }: RunOptions): RunResult {
 function drawStage(world: World, stream: Stream): Stage {
   const settings = healthySettings(world, stream);
   if (isCutOffSeed(world.seed)) return cutOffStage(world, settings);
+  if (world.seed >= FINALIZE_SEEDS_FROM && world.seed < CUT_OFF_SEEDS_FROM) {
+    const stage = new Stage(world, settings, holding(5), []);
+    stage.run('finalizer', finalizeAfterSilentDeath(stage));
+    return stage;
+  }
   if (stream.chance(0.1)) {
     const usual = { ...settings, electionMs: 1000, requestTimeoutMs: 7000 };
     const stage = new Stage(world, usual, CURRENT, ['failover']);

@@ -16,6 +16,7 @@ export class Stage {
   readonly world: World;
   readonly settings: Settings;
   readonly oracle: Oracle;
+  readonly wires: Wires;
   readonly nodes: SimNode[];
   readonly faults: AimedFaults;
   readonly isLevelHeld: boolean;
@@ -31,6 +32,7 @@ export class Stage {
     this.world = world;
     this.settings = settings;
     this.oracle = oracle;
+    this.wires = wires;
     this.isLevelHeld = software.heldLevel !== undefined;
     const opened: Observer['opened'] = (node, replica) => {
       const member = new MemberAdapters(world, settings, node, replica);
