@@ -26,6 +26,7 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   `redis-cli -p ${port(PLAIN.redis)} SET jobs/report me NX PX 5000 FENCE`,
   `redis-cli -p ${port(PLAIN.redis)} SET order:7 me NX PX 30000 FENCE`,
   `redis-cli -p ${port(PLAIN.redis)} LOCK INFO order:7`,
+  'lockstep history',
   `zkCli.sh -server ${at(PLAIN.zookeeper)} create -e -s /lock- me`,
   `consul lock -http-addr ${at(PLAIN.consul)} backup echo holding backup`,
   `${ADMIN} etcdctl put greeting hello`,
