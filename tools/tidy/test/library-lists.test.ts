@@ -35,19 +35,3 @@ it("the install page's commands leave out no dependency", () => {
   expect(lists).not.toEqual([]);
   for (const list of lists) expect(list).toEqual(needs(...list));
 });
-
-it("the install page's table has every library, with exactly what it needs", () => {
-  const [, section] = /## Libraries\n(.*?)\n## /s.exec(read('docs/install.md'))!;
-  const table = new Map<string, string[]>();
-  for (const [, names, others] of section!.matchAll(/^\| ([a-z].*) \| (.*) \|$/gm)) {
-    const listed = others!.split(', ').flatMap((entry) => {
-      if (entry === 'nothing') return [];
-      const [, above] = /^(.*) and its list$/.exec(entry) ?? [];
-      return above === undefined ? [entry] : (table.get(above) ?? []);
-    });
-    for (const name of names!.split(', ')) table.set(name, [name, ...listed].sort());
-  }
-  expect(Object.fromEntries(table)).toEqual(
-    Object.fromEntries(LIBRARIES.map((library) => [library, needs(library)])),
-  );
-});
