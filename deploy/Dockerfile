@@ -2,8 +2,8 @@
 FROM node:24-bookworm-slim AS build
 WORKDIR /src
 COPY . .
-RUN npm ci --ignore-scripts --no-audit --no-fund
-RUN npm pack --silent
+# A release supplies its tarball instead of the source.
+RUN [ -f lockstep-server-packed.tgz ] || { npm ci --ignore-scripts --no-audit --no-fund && npm pack --silent; }
 RUN npm install --global --offline --prefix /opt/lockstep ./lockstep-server-*.tgz
 
 FROM node:24-bookworm-slim

@@ -3,6 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { buildahIn, importBase } from '../../scripts/image.js';
 import { Redis, RedisError } from '../support/redis.ts';
 import { blockOf } from '../support/service.ts';
 import { ROOT, run } from '../support/tarballs.ts';
@@ -21,16 +22,11 @@ let guest: Guest;
 /** Pulls nothing, and takes the packages from the cache that `npm ci` has filled. */
 async function buildImage(archive: string): Promise<void> {
   const { directory } = workspace;
-  const storage = ['--root', join(directory, 'images'), '--runroot', join(directory, 'run')];
-  const buildah = async (...args: string[]): Promise<string> =>
-    (await run(ROOT, 'buildah', ...storage, ...args)).trim();
+  const buildah = buildahIn(directory);
   const npmSetting = async (name: string): Promise<string> =>
     (await run(ROOT, 'npm', 'config', 'get', name)).trim();
 
-  const base = await buildah('from', 'scratch');
-  await buildah('add', base, join(MACHINE, 'base.tar'), '/');
-  await buildah('config', '--env', 'PATH=/usr/local/bin:/usr/sbin:/usr/bin', base);
-  await buildah('commit', '--rm', base, 'docker.io/library/node:24-bookworm-slim');
+  await importBase(buildah, join(MACHINE, 'base.tar'));
 
   const npmrc = join(directory, 'npmrc');
   writeFileSync(npmrc, `offline=true\nregistry=${await npmSetting('registry')}\n`);
