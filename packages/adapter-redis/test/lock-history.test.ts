@@ -2,6 +2,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { adapterJournal } from '../../admin/src/history/lock-events.ts';
 import { LockMonitor } from '../../admin/src/index.ts';
 import { redisAdapter } from '../src/index.ts';
+import { LockHistory } from '../src/local/locks/history-view.ts';
 import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -34,6 +35,19 @@ describe('LOCK HISTORY when its room is used up', () => {
       expect(await history(`${long}${i}`)).toBe(`acquire by-${i}`);
       expect(await history(`${long}${i + 1}`)).toBe(`delete by-${i + 1} acquire by-${i + 1}`);
     }
+  });
+
+  it('takes a flush with the arguments of 0.5.0', async () => {
+    const [own, { state }] = [new LockHistory(undefined), server.replica];
+    server.replica.subscribe({
+      skipped() {},
+      transaction(one) {
+        for (const event of one.events) if (event.key === 'lock') own.changed(0, event, one, state);
+      },
+    });
+    await client.call('SET', 'lock', 'me', 'PX', '600000');
+    own.cleared(0, 7);
+    expect(own.of(state, 0, 'lock').map(({ name }) => name)).toEqual(['flush', 'acquire']);
   });
 
   it('keeps the last 32 events of one lock', async () => {

@@ -105,6 +105,17 @@ export class ChangeRing {
     return bisect(this.first, this.end, (at) => this.positionOf(at) <= revision);
   }
 
+  /** The newest events of one lock, newest first. */
+  eventsOf(source: number, key: ByteString, limit: number): LockChange[] {
+    const found: LockChange[] = [];
+    for (let number = this.end - 1; number >= this.first && found.length < limit; number--) {
+      const slot = this.#slotOf(number);
+      if (this.#keys[slot] !== key || this.#kinds[slot] === 'changed') continue;
+      if (this.#numbers[slot * NUMBERS] === source) found.push(this.entry(number));
+    }
+    return found;
+  }
+
   #slotOf(number: number): number {
     return number & (this.#capacity - 1);
   }

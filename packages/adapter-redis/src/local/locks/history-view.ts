@@ -140,7 +140,7 @@ export class LockHistory {
       takerOf(state, event)?.address ?? null;
   }
 
-  cleared(db: number, wallMs: WallTimeMs, state: StateReader): void {
+  cleared(db: number, wallMs: WallTimeMs, state?: StateReader): void {
     this.#add(state, db, '', 'flush', 0, '', wallMs);
   }
 
@@ -198,7 +198,7 @@ export class LockHistory {
   }
 
   #add(
-    state: StateReader,
+    state: StateReader | undefined,
     db: number,
     key: ByteString,
     name: EventName,
@@ -219,6 +219,7 @@ export class LockHistory {
       oldest.key = '';
       oldest.owner = '';
     }
+    const revision = (state ?? this.#changes[(this.#end - 1) % CHANGES_MAX])?.revision ?? 0;
     const slot = this.#end++ % CHANGES_MAX;
     const change = this.#changes[slot] ?? ({} as Change);
     this.#changes[slot] = change;
@@ -226,11 +227,11 @@ export class LockHistory {
     change.token = token;
     change.owner = owner;
     change.wallMs = wallMs;
-    change.revision = state.revision;
+    change.revision = revision;
     change.client = null;
     change.key = key;
     change.db = db;
-    change.tenant = tenantOf(state, db);
+    change.tenant = state && tenantOf(state, db);
     return change;
   }
 }
