@@ -320,3 +320,15 @@ it.each([
 ])('refuses %s', async (query, error) => {
   expect((await (await open()).get(`history?${query}`)).error).toContain(error);
 });
+
+it.each([
+  ['LOCK ACQUIRE n secret PX 100', 'worker-7', '"worker-7", '],
+  ['SET n secret NX PX 100', 'secret', ''],
+])('logs an expiry with the client, and without the owner: %s', async (take, name, shown) => {
+  const { say, pass, logged } = await open();
+  await say(`CLIENT SETNAME ${name}`);
+  await say(take);
+  pass(500);
+  await expect.poll(() => logged.join()).toContain(`expired. Its holder was ${shown}127.0.0.1:`);
+  expect(logged.join()).not.toContain('secret');
+});

@@ -72,12 +72,10 @@ export class ExpiryLog {
       },
     });
     const client = grant && clientOf(grant);
-    // Only LOCK ACQUIRE stores an address. Any other owner may be a secret value or session id.
-    const address = grant?.details[GRANT.address];
-    const names = [address && keyText(grant!.owner), client?.name].flatMap((one) =>
-      one ? quoted(one) : [],
-    );
-    const who = [...names, client ? addressOf(client) : address].filter(Boolean).join(', ');
+    // An owner releases its later holds too, and the log's readers may have no right to the key.
+    const label = client?.name && client.name !== keyText(owner) && quoted(client.name);
+    const address = client ? addressOf(client) : grant?.details[GRANT.address];
+    const who = [label, address].filter(Boolean).join(', ');
     const name = quoted(this.#monitor.sourceOf(protocol)!.nameOf(key));
     const holder = who ? `Its holder was ${who}.` : 'The lock history has its holder.';
     return printable(`Lock ${name} (${protocol}, token ${token}) expired. ${holder}`);
