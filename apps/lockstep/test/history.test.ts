@@ -332,3 +332,31 @@ it.each([
   await expect.poll(() => logged.join()).toContain(`expired. Its holder was ${shown}127.0.0.1:`);
   expect(logged.join()).not.toContain('secret');
 });
+
+it('reports a damaged file in `inspect` and `doctor`', async () => {
+  const { say, bury, journal, files, run, pass } = await open();
+  await say('SET n ann NX PX 9000');
+  await say('DEL n');
+  await bury();
+  await journal.flush();
+  expect((await run('inspect', 'n')).err).toBe('');
+  await files.writeWhole((await files.list())[0]!, Buffer.alloc(99));
+  expect((await run('inspect', 'n')).err).toMatch(/incomplete.*missing or damaged/);
+  pass(1000);
+  expect((await run('doctor')).out).toMatch(/history of n1 has .*\.seg\. \[history-damage]/);
+});
+
+it('says when the search of one member runs out of time', async () => {
+  const { say, bury, journal, run, json } = await open();
+  await say('SET n ann NX PX 9000');
+  await bury();
+  await say('DEL n');
+  const names = async (more = '') => (await say(`LOCK HISTORY n${more}`)).map(([, name]) => name);
+  expect(await names()).toEqual(['delete', 'acquire']);
+  const scan = journal.scan.bind(journal);
+  journal.scan = (one) => scan({ ...one, deadlineMs: 0 });
+  expect(await names()).toEqual(['delete', 'gap']);
+  expect(await names(' COUNT 1')).toEqual(['delete']);
+  expect((await run('inspect', 'n')).err).toMatch(/incomplete.*ran out of time/);
+  expect((await json('inspect', 'n')).locks[0].historyGap).toContain('ran out of time');
+});

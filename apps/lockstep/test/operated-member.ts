@@ -1,5 +1,6 @@
 // One in-process member with all four protocols and an admin port. Time passes only on request.
 import { ClusterMonitor, LockHistory, LockMonitor, Metrics, startAdmin } from '@lockstep/admin';
+import { Journal, memoryFiles } from '@lockstep/journal/internal';
 import { onTestFinished } from 'vitest';
 import { bridgedMember } from '../../../test/support/bridged-member.ts';
 import { adminContents } from '../src/adapters/admin.ts';
@@ -18,6 +19,8 @@ export async function operatedMember(awaited: readonly string[] = [], more = {},
     clock,
     bridges: { extensions, access: () => ({}) },
   });
+  const files = memoryFiles();
+  const journal = new Journal({ files, bytesMax: 2 ** 23, retentionMs: Infinity, origin: '' });
   const logged: string[] = [];
   const context = {
     replica,
@@ -27,6 +30,7 @@ export async function operatedMember(awaited: readonly string[] = [], more = {},
       new LockMonitor(
         replica,
         ADAPTERS.map(({ adapter }) => adapter),
+        journal,
       ),
       cluster,
       (text) => logged.push(text),
@@ -51,7 +55,8 @@ export async function operatedMember(awaited: readonly string[] = [], more = {},
     ...member,
     cluster,
     logged,
-    journal: context.history.locks.journal,
+    journal,
+    files,
     routes: contents.routes,
     address,
     get: async (path: string) => (await fetch(`http://${address}/api/${path}`)).json(),

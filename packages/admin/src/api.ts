@@ -158,6 +158,8 @@ export interface LockDetail extends LockId {
   readonly blockedBy?: string;
   /** The recent events that this member remembers, newest first. */
   readonly history: readonly LockEvent[];
+  /** Why `history` may lack events, as a sentence. */
+  readonly historyGap?: string;
   readonly missing?: readonly MissingMember[];
 }
 

@@ -94,6 +94,10 @@ export class Journal {
   #tickedMs: number | undefined;
   #openedMs = 0;
   #prunedMs = 0;
+  #checkedMs = 0;
+  #openError: Error | undefined;
+  /** Undefined if the last write succeeded. */
+  #writeError: Error | undefined;
   #warnedMs = -Infinity;
 
   /** Without options, it keeps 8 MiB in memory. Call `resume` before anything else. */
@@ -115,7 +119,9 @@ export class Journal {
       options.warn?.(
         `Keeping the lock history in memory until a restart: ${(error as Error).message}`,
       );
-      return new Journal();
+      const inMemory = new Journal();
+      inMemory.#openError = error as Error;
+      return inMemory;
     }
   }
 
@@ -176,6 +182,7 @@ export class Journal {
     this.#openedMs ||= nowMs;
     const ageMax = Math.max(PRUNE_MS, this.#options.retentionMs * SEGMENT_AGE);
     if (nowMs - this.#openedMs > ageMax) this.#rotate();
+    if (nowMs - this.#checkedMs >= PRUNE_MS) this.#checkFiles();
     await this.flush();
     if (Math.abs(nowMs - this.#prunedMs) >= PRUNE_MS) await this.#prune();
   }
@@ -212,21 +219,33 @@ export class Journal {
     return this.#store.segments.filter((one) => one.isUnreadable).length;
   }
 
+  /** What is known to be wrong with the files. It completes "The lock history …". */
+  get problem(): string | undefined {
+    if (this.#openError) return `is kept only in memory: ${this.#openError.message}`;
+    if (this.#writeError) return `cannot be written: ${this.#writeError.message}`;
+    const [first, ...others] = this.#store.unreadableFiles;
+    const more = others.length > 0 ? `, and ${others.length} more` : '';
+    return first && `has the missing or damaged file ${first}${more}`;
+  }
+
   get reached(): Point {
     return { ...this.#reached };
   }
 
   /** The gaps before `reached`. Call it after a search, which may find a damaged file. */
   gaps({ isOwnOnly, hashes, tenants }: GapScope = {}): Span[] {
-    const segments = this.#segments(isOwnOnly).filter((one) => !one.isUnreadable);
+    const all = this.#segments(isOwnOnly);
+    const segments = all.filter((one) => !one.isUnreadable);
     const thinned = segments
       .filter(
         ({ removed }) =>
           removed && overlap(hashes, removed.hashes) && overlap(tenants, removed.tenants),
       )
       .flatMap(({ covered }) => covered);
+    // An empty span at the start keeps the loss of the oldest files apart from their pruning.
+    const start = all[0]?.covered.slice(0, 1).map((one) => ({ ...one, until: one.from })) ?? [];
     return [
-      ...gapsBetween([...segments.flatMap(({ covered }) => covered), this.#open.span]),
+      ...gapsBetween([...start, ...segments.flatMap(({ covered }) => covered), this.#open.span]),
       ...joined(thinned).map(({ from, until }) => ({
         from,
         // A segment may end with the first records of the next transaction.
@@ -335,10 +354,22 @@ export class Journal {
         return files.write(name, 0, records);
       });
       if (summary !== undefined) await files.write(name, records.length, summary);
+      this.#writeError = undefined;
     } catch (error) {
+      this.#writeError = error as Error;
       open.written = Math.min(open.written, written);
       throw error;
     }
+  }
+
+  /** Writes to an open file succeed after it is deleted. The next flush creates it again. */
+  #checkFiles(): void {
+    this.#checkedMs = this.#nowMs;
+    void this.#enqueue(async () => {
+      const open = this.#open;
+      const names = await this.#store.checkFiles();
+      if (!names.has(fileOf({ first: open.number, last: open.number }))) open.written = 0;
+    });
   }
 
   #enqueue(write: () => Promise<void>): Promise<void> {

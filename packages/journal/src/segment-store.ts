@@ -49,6 +49,13 @@ export interface Segment extends Summary, Numbers {
   readError?: Error | undefined;
 }
 
+interface UnusedFile {
+  readonly name: string;
+  readonly bytes: number;
+  readonly isUnreadable: boolean;
+  sinceMs?: number;
+}
+
 export const fileOf = ({ first, last }: Numbers): string =>
   `${String(first).padStart(10, '0')}-${String(last).padStart(10, '0')}.seg`;
 
@@ -61,7 +68,7 @@ export class SegmentStore {
   lastNumber = 0;
   readonly #options: JournalOptions;
   /** Files that are damaged, of a later format or of another cluster. They are deleted first. */
-  readonly #unused: { readonly name: string; readonly bytes: number; sinceMs?: number }[] = [];
+  #unused: UnusedFile[] = [];
   #budget: number;
   #pruning: Promise<void> | undefined;
   #bytesBeforePruning = 0;
@@ -79,6 +86,22 @@ export class SegmentStore {
   get isOverrun(): boolean {
     if (this.#pruning === undefined) return false;
     return this.#bytes() > Math.max(this.#budget, this.#bytesBeforePruning) + 32 * MIB;
+  }
+
+  get unreadableFiles(): string[] {
+    return [
+      ...this.#unused.filter((one) => one.isUnreadable).map(({ name }) => name),
+      ...this.segments.filter((one) => one.isUnreadable).map(fileOf),
+    ];
+  }
+
+  /** Notes the files that something else has deleted. Returns the names that exist. */
+  async checkFiles(): Promise<ReadonlySet<string>> {
+    const written = this.segments.filter((one) => !one.records);
+    const names = new Set(await this.#options.files.list());
+    for (const one of written) one.isUnreadable ||= !names.has(fileOf(one));
+    this.#unused = this.#unused.filter(({ name }) => names.has(name));
+    return names;
   }
 
   /** Reads only the summary of each finished file. */
@@ -102,7 +125,7 @@ export class SegmentStore {
       if (summary && (inherits || summary.origin === origin)) {
         this.segments.push({ ...summary, ...numbers });
       } else if (bytes === 0) await files.remove(name).catch(() => {});
-      else this.#unused.push({ name, bytes });
+      else this.#unused.push({ name, bytes, isUnreadable: summary === undefined });
     }
     const others = new Set(this.segments.map((one) => one.origin).filter((one) => one !== origin));
     for (const other of others)

@@ -1,9 +1,12 @@
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
-import { describe, expect, it, vi } from 'vitest';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   BLANK,
   commonGaps,
+  directoryFiles,
   hashOf,
   Journal,
   type JournalFiles,
@@ -129,17 +132,47 @@ it.each(['flip', 'cut', 'delete'])('turns damage anywhere into a gap: %s', async
 });
 
 it('continues after a full disk, and warns once', async () => {
-  const { files, fill, expectAccounted, warnings, read } = await open();
+  const { files, fill, expectAccounted, warnings, read, journal } = await open();
   await fill(500);
   const full = vi.spyOn(files, 'write').mockRejectedValue(new Error('ENOSPC'));
   await fill(1000);
+  expect(journal.problem).toBe('cannot be written: ENOSPC');
   full.mockRestore();
   await fill(500);
+  expect(journal.problem).toBeUndefined();
   const count = await expectAccounted();
   expect(count).toBeGreaterThanOrEqual(1000);
   expect(await read('lock-499')).toContainEqual(expect.objectContaining({ position: 501 }));
   expect(warnings).toEqual([expect.stringContaining('ENOSPC')]);
   expect(await (await open(files, 2001)).expectAccounted()).toBe(count);
+});
+
+it('names the gap and writes its open file again when its folder is deleted', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'lockstep-history-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const { journal, files, fill, add, now, expectAccounted } = await open(directoryFiles(folder));
+  await fill(900);
+  rmSync(folder, { recursive: true });
+  add('later');
+  await journal.tick(now.at);
+  await expect.poll(() => bytesOf(files)).toBeGreaterThan(0);
+  expect(journal.gaps()).toMatchObject([{ from: { revision: 1 }, reason: 'lost' }]);
+  expect(journal.problem).toMatch(/missing or damaged file 0+1-0+1.seg, and 1 more/);
+  const restarted = await open(files, now.revision);
+  expect(await restarted.read('later')).toHaveLength(1);
+  expect(await restarted.expectAccounted()).toBe(await expectAccounted());
+});
+
+it('reports a file or folder that it cannot read at the start', async () => {
+  const [files, name] = [memoryFiles(), '0000000001-0000000001.seg'];
+  await files.writeWhole(name, Buffer.alloc(99));
+  const { journal } = await open(files);
+  expect(journal.problem).toContain(name);
+  await files.remove(name);
+  await journal.tick(DAY);
+  expect(journal.problem).toBeUndefined();
+  files.list = () => Promise.reject(new Error('EACCES'));
+  expect((await open(files)).journal.problem).toBe('is kept only in memory: EACCES');
 });
 
 it('does not wait for a disk that hangs', async () => {

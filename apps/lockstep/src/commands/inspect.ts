@@ -29,6 +29,10 @@ export async function inspectLock(
     locks.forEach(printDetail);
     warnOfMissing(locks.find(({ missing }) => missing)?.missing);
   }
+  const gap = details.find(({ historyGap }) => historyGap)?.historyGap;
+  if (gap === undefined) return;
+  console.error(printable(`lockstep: this member's history may be incomplete. ${gap}`));
+  console.error('lockstep: `lockstep history` searches all members');
 }
 
 const NAMES_SHOWN = 3;

@@ -7,15 +7,17 @@ import {
   type JournalRecord,
   Kind,
   type SegmentIndex,
+  type Span,
   storedName,
   Topic,
 } from '@lockstep/journal/internal';
 import type { ByteString } from '@lockstep/model';
 import type { LockJournal, RecordedLockEvent } from '@lockstep/replica';
-import type { LockEvent } from '../api.ts';
+import type { LockDetail } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import type { LockSource } from '../locks/lock-source.ts';
 import { historyStart, type TenantCaller } from '../tenants/tenant-scope.ts';
+import { reasonText } from './gap-reasons.ts';
 import {
   addOlder,
   clearedHash,
@@ -39,6 +41,8 @@ class EventScan {
   readonly isOwnOnly = true;
   readonly hashes: ReadonlySet<number>;
   readonly records: JournalRecord[] = [];
+  /** What the search did not reach in its time. */
+  unsearched: Span[] = [];
   readonly #monitor: LockMonitor;
   readonly #protocol: string;
   readonly #key: ByteString;
@@ -82,7 +86,7 @@ class EventScan {
   run(tenant: number | undefined, isCancelled: () => boolean): Promise<unknown> {
     return this.#monitor.searches.runAs(tenant, async () => {
       this.deadlineMs = performance.now() + SEARCH_MS;
-      return isCancelled() || this.#monitor.journal.scan(this);
+      if (!isCancelled()) this.unsearched = await this.#monitor.journal.scan(this);
     });
   }
 
@@ -103,6 +107,15 @@ class EventScan {
     const gaps = this.#monitor.journal.gaps({ hashes: this.#hashes });
     return withFlushedEnds(this.records.toReversed(), () => this.#keyspace, gaps).filter(
       ({ kind }) => kind !== Kind.Dissolved,
+    );
+  }
+
+  /** A gap that may hide events after a revision. The history's beginning is not one. */
+  gapAfter(revision: number): Span | undefined {
+    const oldest = this.#seen.size < this.#limit ? 0 : (this.records.at(-1)?.position ?? 0);
+    const gaps = this.#monitor.journal.gaps({ isOwnOnly: true, hashes: this.#hashes });
+    return [...this.unsearched, ...gaps].find(
+      ({ until, reason }) => reason !== 'beginning' && until.revision > Math.max(revision, oldest),
     );
   }
 
@@ -128,13 +141,13 @@ export async function lockEvents(
   key: ByteString,
   caller: TenantCaller | undefined,
   isCancelled: () => boolean,
-): Promise<LockEvent[]> {
+): Promise<Pick<LockDetail, 'history' | 'historyGap'>> {
   const start = historyStart(monitor.replica.state, caller);
   const isOwn = caller && ownedBy(monitor, source, key);
   const accepts: Filter = (one) => !one.isBridged && one.position > start && (isOwn?.(one) ?? true);
   const scan = new EventScan(monitor, source, key, EVENTS_MAX, false, accepts);
   await scan.run(caller?.rights().id, isCancelled);
-  return scan
+  const history = scan
     .events()
     .slice(-EVENTS_MAX)
     .reverse()
@@ -151,6 +164,8 @@ export async function lockEvents(
         }) ?? []
       );
     });
+  const gap = scan.gapAfter(start);
+  return { history, ...(gap && { historyGap: reasonText(gap.reason) }) };
 }
 
 const NAMES: Partial<Record<Kind, RecordedLockEvent['kind']>> = {
@@ -158,6 +173,14 @@ const NAMES: Partial<Record<Kind, RecordedLockEvent['kind']>> = {
   [Kind.Extended]: 'extended',
   [Kind.Shortened]: 'shortened',
 };
+
+const gapEvent = ({ until }: Span): RecordedLockEvent => ({
+  kind: 'gap',
+  owner: '',
+  token: 0,
+  address: undefined,
+  ...until,
+});
 
 /** The journal as one adapter reads it. It leaves out the former owners of a name. */
 export function adapterJournal(monitor: LockMonitor, source: LockSource): LockJournal {
@@ -204,7 +227,11 @@ export function adapterJournal(monitor: LockMonitor, source: LockSource): LockJo
     read(key, limit, isCancelled, done) {
       const [scan, owner] = scanOf(key, limit);
       const { revision } = replica.state;
-      const finish = (): void => done(() => events(key, limit, scan.records, revision));
+      const finish = (): void =>
+        done(() => [
+          ...events(key, limit, scan.records, revision),
+          ...scan.unsearched.map(gapEvent),
+        ]);
       scan.run(owner, isCancelled).then(finish, finish);
     },
   };

@@ -1,5 +1,6 @@
 import { within } from '@lockstep/journal/internal';
 import { caughtUp, type LockJournal } from '@lockstep/replica';
+import type { Alarm } from '../api.ts';
 import type { ClusterMonitor } from '../cluster-monitor.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
@@ -12,6 +13,17 @@ import { HistorySearch } from './search.ts';
 import { recordEvent } from './timeline.ts';
 
 const READ_INDEX_MS = 2000;
+
+const alarmOf = (member: string, problem: string): Alarm => ({
+  id: 'history-damage',
+  level: 'warning',
+  member,
+  reason: `The lock history of ${member} ${problem}.`,
+  remedy:
+    'Locks are not affected. Check the disk and the folder "history" in the data directory. ' +
+    'To clear this warning, delete any damaged file there and restart the member.',
+  command: 'lockstep history',
+});
 
 /** `GET /api/history`. It also records the cluster's events, and answers the other members. */
 export class LockHistory implements ApiRoute {
@@ -36,7 +48,8 @@ export class LockHistory implements ApiRoute {
       expiries.tick();
       locks.advance();
       void journal.tick(cluster.wallMs);
-      return [];
+      const { problem } = journal;
+      return problem === undefined ? [] : [alarmOf(cluster.nameOf(replica.member), problem)];
     });
   }
 

@@ -81,7 +81,7 @@ async function detail(
   const [holders, queue] = monitor.parties(source, key, clusterMs, WAITERS_SHOWN);
   const parties = [...holders, ...queue];
   const { waiters = 0, blockedBy } = source.lock(key, clusterMs, true) ?? {};
-  const history = await lockEvents(monitor, source, key, tenant, () => response.destroyed);
+  const past = await lockEvents(monitor, source, key, tenant, () => response.destroyed);
   const [identified, outside = []] = await Promise.all([
     monitor.identify(parties.map((one) => wantedOf(source.protocol, key, one))),
     holders.length > 0 ? waits?.unqueued({ protocol: source.protocol, key }) : undefined,
@@ -108,7 +108,7 @@ async function detail(
     waiters,
     ...(unqueued.length > 0 && { unqueued }),
     ...(blockedBy && { blockedBy }),
-    history,
+    ...past,
     ...missingOf(found),
   };
 }

@@ -2,7 +2,8 @@ import type { ByteString, Revision, Token, WallTimeMs } from '@lockstep/model';
 import type { LockEnding } from './inspector.ts';
 
 export interface RecordedLockEvent {
-  readonly kind: 'granted' | 'extended' | 'shortened' | LockEnding;
+  /** `gap`: the search ran out of time before it reached older events. */
+  readonly kind: 'granted' | 'extended' | 'shortened' | 'gap' | LockEnding;
   readonly owner: ByteString;
   readonly token: Token;
   readonly at: WallTimeMs;

@@ -1,4 +1,4 @@
-import type { LockEvent } from '@lockstep/admin/api';
+import type { LockDetail } from '@lockstep/admin/api';
 import type { VNode } from 'preact';
 import { lockEventFacts } from '../../text/lock-event.ts';
 import { ClippedText } from '../../widgets/clipped-text.tsx';
@@ -6,12 +6,15 @@ import { LockEventBadge } from '../../widgets/lock-event-badge.tsx';
 import { Text } from '../../widgets/text.tsx';
 import { Time } from '../../widgets/time.tsx';
 
-export const LockHistory = ({ events }: { readonly events: readonly LockEvent[] }): VNode => (
+export const LockHistory = ({ detail }: { readonly detail: LockDetail }): VNode => (
   <section>
     <h3>History</h3>
-    {events.length === 0 && <p class="muted">This member remembers no event of this lock.</p>}
+    {detail.historyGap && <p class="muted">This list may be incomplete. {detail.historyGap}</p>}
+    {detail.history.length === 0 && (
+      <p class="muted">This member remembers no event of this lock.</p>
+    )}
     <ol class="history" aria-label="History">
-      {events.map((event, index) => (
+      {detail.history.map((event, index) => (
         <li key={index}>
           <LockEventBadge kind={event.kind} />
           <span class="mono">

@@ -56,7 +56,7 @@ export function LockPanel({ protocol, name }: LockId): VNode {
         </>
       )}
       <Timeline protocol={protocol} name={name} waiters={waiters} />
-      {detail && <LockHistory events={detail.history} />}
+      {detail && <LockHistory detail={detail} />}
       {release && (
         <ReleaseDialog
           {...release}

@@ -13,7 +13,7 @@ import { isShortened, keepsToken, newOwnerOf, takerOf, wasLock } from './change.
 import { lossOf, type Removal } from './removal.ts';
 
 type Counted = 'acquire' | 'extend' | 'release' | 'expire' | 'disconnect' | 'force';
-type EventName = Counted | Removal | 'shorten' | 'flush';
+type EventName = Counted | Removal | 'shorten' | 'flush' | 'gap';
 
 export interface LockEvent {
   name: EventName;
