@@ -292,6 +292,7 @@ it.each([{}, { database: { number: 3, adoptsKeys: false } }])(
       gaps: [],
     });
     expect(brief(await pay.get('name=pay:l'))).toBe('present released');
+    expect((await pay.get()).holds[0].ownName).toBe(options.database && 'pay:l');
     const { holds } = await get('history');
     expect(holds.map(({ tenant }) => tenant)).toEqual([undefined, 'shop', 'pay', 'pay']);
     for (const query of ['name=shop:l', 'name=open', 'holder=former', `token=${holds[1].token}`]) {
@@ -359,4 +360,17 @@ it('says when the search of one member runs out of time', async () => {
   expect(await names(' COUNT 1')).toEqual(['delete']);
   expect((await run('inspect', 'n')).err).toMatch(/incomplete.*ran out of time/);
   expect((await json('inspect', 'n')).locks[0].historyGap).toContain('ran out of time');
+});
+
+it("prints only the events around a named lock's losses", async () => {
+  const { say, pass, cluster, run } = await open();
+  await say('SET n ann NX PX 60000');
+  cluster.record('audit', 'info', 'unrelated');
+  pass(11_000);
+  cluster.record('quorum', 'error', 'the cause');
+  await say('DEL n');
+  const { out } = await run('history', 'n');
+  expect(out).toMatch(/granted.*\n.*the cause\n.*forced.*\nLeft out \d+ of/);
+  expect(out).not.toContain('unrelated');
+  expect((await run('history')).out).toContain('unrelated');
 });

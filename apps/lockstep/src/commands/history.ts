@@ -12,6 +12,7 @@ const OVERLAP_MS = 60_000;
 const FAILING_MS_MAX = 60_000;
 /** The user's clock may be this far ahead of the member's. */
 const SKEW_MS = 5000;
+const NEAR_MS = 10_000;
 
 export interface HistoryFlags {
   readonly admin: readonly string[];
@@ -44,12 +45,27 @@ export async function showHistory(name: string | undefined, flags: HistoryFlags)
   }
   if (json) printJson(first);
   else {
-    printTimeline(first);
+    const events = (name ?? token ?? holder) === undefined ? first.events : eventsNear(first, at);
+    printTimeline({ ...first, events });
+    const hidden = first.events.length - events.length;
+    if (hidden > 0)
+      console.log(`Left out ${hidden} of the cluster's events. \`lockstep history\` shows all.`);
     if (first.more)
       console.error(printable(`lockstep: for older holds, add --before ${first.next}`));
     else if (first.holds.length === 0 && !flags.follow) printNoMatch(first, at);
   }
   if (flags.follow) await follow(ask, first, flags);
+}
+
+/** The events that may explain a lost hold, or the time that was asked for. */
+function eventsNear({ events, holds }: History, asked: number | undefined): History['events'] {
+  const periods = holds.flatMap(({ end }) =>
+    end && end.kind !== 'released' ? { from: end.lastRenewedAt ?? end.at, until: end.at } : [],
+  );
+  if (asked !== undefined) periods.push({ from: asked, until: asked });
+  return events.filter(({ at }) =>
+    periods.some(({ from, until }) => from - NEAR_MS <= at && at <= until + NEAR_MS),
+  );
 }
 
 /** An empty answer must not read as proof that the lock was free. */
@@ -145,11 +161,13 @@ function printTimeline(
 }
 
 function holdText(
-  { name, protocol, identifier, holder, token }: Hold,
+  { name, ownName = name, protocol, identifier, holder, token }: Hold,
   details: readonly unknown[],
 ): string {
   const who = identifier === undefined ? holder : `${identifier} (${holder})`;
-  return [`${name} (${protocol}): ${who}`, `token ${token}`, ...details].filter(Boolean).join(', ');
+  return [`${ownName} (${protocol}): ${who}`, `token ${token}`, ...details]
+    .filter(Boolean)
+    .join(', ');
 }
 
 function grantLine(hold: Hold): Line {

@@ -15,6 +15,8 @@ export interface HoldEnd {
 
 /** One hold of a lock. Times are milliseconds since 1970. */
 export interface Hold extends LockId {
+  /** For a tenant: the name without its database or chroot. */
+  readonly ownName?: string;
   readonly tenant?: string;
   readonly holder: string;
   /** What the recipe stored to name its holder. */

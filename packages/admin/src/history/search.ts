@@ -118,7 +118,7 @@ export class HistorySearch {
     return {
       at,
       revision,
-      holds,
+      holds: holds.map((hold) => this.#withOwnName(tenant, hold)),
       events: timeline.events,
       gaps: [...named, ...timeline.gaps.filter(isUnnamed)],
       more,
@@ -127,6 +127,12 @@ export class HistorySearch {
         ...new Map<string, MissingMember>(missing.map((one) => [one.member, one])).values(),
       ],
     };
+  }
+
+  #withOwnName(tenant: TenantCaller | undefined, hold: Hold): Hold {
+    const source = this.#monitor.sourceOf(hold.protocol);
+    const ownName = source && this.#monitor.ownName(tenant, source, hold.name);
+    return ownName ? { ...hold, ownName } : hold;
   }
 
   #shows(tenant: TenantCaller | undefined, record: JournalRecord): boolean {

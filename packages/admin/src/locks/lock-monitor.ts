@@ -174,10 +174,11 @@ export class LockMonitor {
     name: string,
     prefix: string,
   ): boolean {
-    return name.startsWith(prefix) || !!this.#ownName(tenant, source, name)?.startsWith(prefix);
+    return name.startsWith(prefix) || !!this.ownName(tenant, source, name)?.startsWith(prefix);
   }
 
-  #ownName(tenant: TenantCaller | undefined, source: LockSource, name: string): string | undefined {
+  /** A listed name as the tenant's clients spell it, if that differs. */
+  ownName(tenant: TenantCaller | undefined, source: LockSource, name: string): string | undefined {
     const home = this.#homeOf(tenant, source);
     return home !== undefined && name.startsWith(home) ? name.slice(home.length) : undefined;
   }
@@ -299,7 +300,7 @@ export class LockMonitor {
     return yield* mapSliced(yield* this.find('', true, clusterMs, tenant), ({ source, key }) => {
       if (source.isHidden(key)) return undefined;
       const row = lockRowOf(source.protocol, source.inspector, key, clusterMs);
-      const ownName = row && this.#ownName(tenant, source, row.name);
+      const ownName = row && this.ownName(tenant, source, row.name);
       return row && ownName !== undefined ? { ...row, ownName } : row;
     });
   }
