@@ -1,7 +1,7 @@
+import { settled } from '@lockstep/listener/internal';
 import type { Sliced } from '@lockstep/model';
 import { runFor } from './clients/admin-client.ts';
 import { type ApiCall, ApiError } from './route.ts';
-import { settled } from './slicer.ts';
 
 /** Runs long work in slices, and abandons it when the caller disconnects. */
 export function inSlices<T>({ response }: Pick<ApiCall, 'response'>, work: Sliced<T>): Promise<T> {

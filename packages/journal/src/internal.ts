@@ -2,7 +2,6 @@
 export { directoryFiles, type JournalFiles, memoryFiles } from './files.ts';
 export { BEGINNING, commonGaps, type Point, type Span } from './gaps.ts';
 export { type GapScope, Journal } from './journal.ts';
-export { paced, within } from './pace.ts';
 export {
   BLANK,
   type Cursor,
@@ -18,3 +17,4 @@ export {
   storedValue,
 } from './record.ts';
 export { type SegmentIndex, Topic } from './segment-index.ts';
+export { within } from './within.ts';

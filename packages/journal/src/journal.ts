@@ -1,9 +1,9 @@
 import { performance } from 'node:perf_hooks';
 import { setImmediate as nextIteration } from 'node:timers/promises';
+import { paced } from '@lockstep/listener/internal';
 import { runWhole, type Sliced } from '@lockstep/model';
 import { memoryFiles } from './files.ts';
 import { BEGINNING, gapsBetween, joined, type Point, type Span } from './gaps.ts';
-import { paced, within } from './pace.ts';
 import { Cursor, type JournalRecord, Kind } from './record.ts';
 import { encodeSummary, OpenSegment, recoverSummary, summaryOf } from './segment.ts';
 import type { SegmentIndex } from './segment-index.ts';
@@ -14,6 +14,7 @@ import {
   type Segment,
   SegmentStore,
 } from './segment-store.ts';
+import { within } from './within.ts';
 
 /** Further segments are dropped while the disk does not take these. */
 const UNWRITTEN_BYTES_MAX = 16 * 1024 * 1024;

@@ -1,8 +1,8 @@
 // The finished segments: finding them at the start, reading them, and keeping them within bounds.
 import { crc32 } from 'node:zlib';
+import { paced } from '@lockstep/listener/internal';
 import type { JournalFiles } from './files.ts';
 import { joined } from './gaps.ts';
-import { paced } from './pace.ts';
 import {
   decodeSummary,
   encodeSummary,

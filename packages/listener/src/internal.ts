@@ -9,4 +9,5 @@ export {
   observeLimitRefusals,
 } from './limit-refusals.ts';
 export { holdBody, holdRequest, httpBytesOf } from './open-requests.ts';
+export { createSlicer, paced, settled } from './slicer.ts';
 export { limitBodyStall } from './slow-body.ts';

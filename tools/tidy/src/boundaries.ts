@@ -11,7 +11,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   fencing: [],
   client: [],
   listener: ['model'],
-  journal: ['model'],
+  journal: ['model', 'listener'],
   raft: ['model'],
   'state-machine': ['model'],
   storage: ['model', 'raft'],

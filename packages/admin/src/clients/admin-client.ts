@@ -3,11 +3,10 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { certificateNameOf } from '@lockstep/listener';
-import { httpBytesOf } from '@lockstep/listener/internal';
+import { createSlicer, httpBytesOf } from '@lockstep/listener/internal';
 import type { Sliced } from '@lockstep/model';
 import { countWork, WORK } from '@lockstep/model/internal';
 import type { Client, Clients } from '@lockstep/replica';
-import { createSlicer } from '../slicer.ts';
 
 export const ADMIN = 'admin';
 

@@ -1,10 +1,10 @@
+import { createSlicer, settled } from '@lockstep/listener/internal';
 import type { Clock, Sliced } from '@lockstep/model';
 import type { Clients, Replica } from '@lockstep/replica';
 import type { Metric } from 'prom-client';
 import type { Alarm, ClientList } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { scrapedNumbers } from '../scraped.ts';
-import { createSlicer, settled } from '../slicer.ts';
 import { declareUnqueued, type FindUnqueued, type OwnWaiters } from '../waits/unqueued.ts';
 import { Activity } from './activity.ts';
 import { Authors } from './authors.ts';

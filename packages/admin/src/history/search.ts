@@ -6,10 +6,10 @@ import {
   commonGaps,
   type JournalRecord,
   NAME_LENGTH_MAX,
-  paced,
   type Span,
   storedName,
 } from '@lockstep/journal/internal';
+import { paced } from '@lockstep/listener/internal';
 import { mapSliced, type Sliced } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { memberName } from '@lockstep/replica';

@@ -1,4 +1,5 @@
 import { Journal } from '@lockstep/journal/internal';
+import { createSlicer } from '@lockstep/listener/internal';
 import {
   ascending,
   type ByteString,
@@ -33,7 +34,6 @@ import { type Authors, LockAuthors } from '../clients/authors.ts';
 import { type Identify, identifyNone } from '../clients/identify.ts';
 import { Recorder } from '../history/recorder.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
-import { createSlicer } from '../slicer.ts';
 import { chrootOf, type TenantCaller } from '../tenants/tenant-scope.ts';
 import {
   BRIDGE,

@@ -1,12 +1,13 @@
 // Samples the locks that have waiters, so that taking and releasing a lock costs nothing more.
 // A wait lasts for as long as both its waiter and the lock's holders stay the same.
+
+import { createSlicer, settled } from '@lockstep/listener/internal';
 import { type ByteString, mapSliced, type Sliced } from '@lockstep/model';
 import type { LockParty } from '@lockstep/replica';
 import type { Alarm, ClientIdentity } from '../api.ts';
 import { AUTHORED_BYTES_MAX, wantedOf } from '../clients/identify.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import type { LockSource } from '../locks/lock-source.ts';
-import { createSlicer, settled } from '../slicer.ts';
 import { deadlockAlarm } from './deadlock-alarm.ts';
 import type { FindUnqueued, Unqueued } from './unqueued.ts';
 import { type AwaitedLock, type Wait, WaitGraph } from './wait-graph.ts';

@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks';
-import { TimeSlicer } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
+import { TimeSlicer } from './time-slicer.ts';
 
 /** A slicer runs its jobs one after the other, so work that must not wait gets its own. */
 export const createSlicer = (): TimeSlicer =>
@@ -25,3 +25,7 @@ export function settled<T>(
     run(guarded(), () => {});
   });
 }
+
+/** Runs `work` in a slicer of its own. */
+export const paced = <T>(work: Sliced<T>): Promise<T> =>
+  settled(work, (guarded, done) => createSlicer().run(guarded, done));
