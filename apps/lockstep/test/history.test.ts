@@ -352,12 +352,8 @@ it('says when the search of one member runs out of time', async () => {
   await say('SET n ann NX PX 9000');
   await bury();
   await say('DEL n');
-  const names = async (more = '') => (await say(`LOCK HISTORY n${more}`)).map(([, name]) => name);
-  expect(await names()).toEqual(['delete', 'acquire']);
   const scan = journal.scan.bind(journal);
   journal.scan = (one) => scan({ ...one, deadlineMs: 0 });
-  expect(await names()).toEqual(['delete', 'gap']);
-  expect(await names(' COUNT 1')).toEqual(['delete']);
   expect((await run('inspect', 'n')).err).toMatch(/incomplete.*ran out of time/);
   expect((await json('inspect', 'n')).locks[0].historyGap).toContain('ran out of time');
 });

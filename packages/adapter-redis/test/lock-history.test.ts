@@ -57,8 +57,9 @@ describe('LOCK HISTORY when its room is used up', () => {
   });
 });
 
+let monitor: LockMonitor;
 function journalOf(replica: OpenServer['replica']) {
-  const monitor = new LockMonitor(replica, [redisAdapter]);
+  monitor = new LockMonitor(replica, [redisAdapter]);
   return adapterJournal(monitor, monitor.sourceOf('redis')!);
 }
 
@@ -67,6 +68,22 @@ const namesIn = (reply: string): string =>
     .map(([, name]) => name)
     .reverse()
     .join(' ');
+
+it('ends with a gap if the search runs out of time', async ({ onTestFinished }) => {
+  const server = await openServer({ journalOf });
+  const client = await RawClient.open(server.port);
+  onTestFinished(() => server.close());
+  onTestFinished(() => client.close());
+  await client.call('SET', 'n', 'me', 'NX', 'PX', '600000');
+  const { journal } = monitor;
+  journal.resume(journal.reached, '');
+  await client.call('DEL', 'n');
+  expect(namesIn(await client.call('LOCK', 'HISTORY', 'n'))).toBe('acquire delete');
+  const scan = journal.scan.bind(journal);
+  journal.scan = (one) => scan({ ...one, deadlineMs: 0 });
+  expect(namesIn(await client.call('LOCK', 'HISTORY', 'n'))).toBe('gap delete');
+  expect(namesIn(await client.call('LOCK', 'HISTORY', 'n', 'COUNT', '1'))).toBe('delete');
+});
 
 describe.each([
   ['a journal', { journalOf }],
