@@ -1,0 +1,140 @@
+// Runs one row: starts the counted process, and steps it while the clients take their locks.
+import assert from 'node:assert';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { etcdApi } from '@lockstep/adapter-etcd';
+import { buildSync } from 'esbuild';
+import { CONTROL_FD, Order, type Plan, Report } from './control.ts';
+import { GrpcClient } from './grpc-client.ts';
+import { type Lock, type Protocol, RECIPES } from './recipes.ts';
+
+export interface Row {
+  readonly protocol: Protocol;
+  readonly clients: number;
+  readonly isShared: boolean;
+  readonly stepMs: number;
+  /** As many again come first, and are not counted. */
+  readonly cycles: number;
+}
+
+export interface Setting {
+  readonly main: string;
+  readonly directory: string;
+  readonly port: number;
+  /** The command that starts Node.js. */
+  readonly node: readonly string[];
+}
+
+export interface Counted {
+  readonly cycles: number;
+  readonly steps: number;
+  readonly allocatedBytes: number;
+}
+
+const PORTS = ['peer', 'etcd', 'zookeeper', 'redis', 'consul', 'admin'];
+const MEMBERS = [0, 1, 2];
+/** Long enough for an election, and for the feature level to rise. */
+const SETTLE_STEPS = 500;
+const STEPS_WITHOUT_CYCLE_MAX = 20_000;
+
+const portOf = ({ port }: Setting, member: number, name: string): number =>
+  port + 10 * member + PORTS.indexOf(name);
+
+function flagsOf(setting: Setting, member: number): string[] {
+  const address = (m: number, name: string): string => `127.0.0.1:${portOf(setting, m, name)}`;
+  return [
+    ...['--name', `n${member}`, '--data-dir', join(setting.directory, `n${member}`)],
+    ...['--initial-cluster', MEMBERS.map((m) => `n${m}=${address(m, 'peer')}`).join()],
+    ...PORTS.flatMap((name) => [`--listen-${name}`, address(member, name)]),
+    ...['--log-level', 'error'],
+  ];
+}
+
+/** One client stays at the leader. More are spread over the members. */
+async function openLocks(
+  row: Row,
+  open: (member: number, port: string) => Socket,
+): Promise<Lock[]> {
+  const statuses = await Promise.all(
+    MEMBERS.map((m) => new GrpcClient(open(m, 'etcd')).call(etcdApi.MAINTENANCE.status, {})),
+  );
+  const leader = statuses.findIndex((status) => status.leader === status.header?.memberId);
+  assert(leader >= 0, 'no leader was elected');
+  return Promise.all(
+    Array.from({ length: row.clients }, (_, i) => {
+      const socket = open((leader + i) % MEMBERS.length, row.protocol);
+      const owner = `bench-client-${i}`;
+      return RECIPES[row.protocol](socket, row.isShared ? 'bench-shared' : owner, owner);
+    }),
+  );
+}
+
+export async function runRow(row: Row, setting: Setting): Promise<Counted> {
+  const outfile = join(setting.directory, 'members.cjs');
+  const entryPoints = [join(import.meta.dirname, 'members.ts')];
+  buildSync({ entryPoints, outfile, bundle: true, platform: 'node' });
+  const members = MEMBERS.map((member) => flagsOf(setting, member));
+  const plan: Plan = { main: setting.main, members, stepMs: row.stepMs };
+  const child = spawn(setting.node[0]!, [...setting.node.slice(1), outfile, JSON.stringify(plan)], {
+    cwd: setting.directory,
+    env: { PATH: process.env.PATH, UV_THREADPOOL_SIZE: '1', UV_USE_IO_URING: '0' },
+    stdio: ['ignore', 'pipe', 'inherit', 'pipe'],
+  });
+  const fail = (error: Error): void => void child.emit('error', error);
+  const sockets: Socket[] = [];
+  const open = (member: number, name: string): Socket => {
+    const port = portOf(setting, member, name);
+    sockets.push(connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => {}));
+    return sockets.at(-1)!.on('close', () => last ?? fail(new Error('a connection closed')));
+  };
+  const now = { cycles: 0, steps: 0 };
+  let first: typeof now | undefined;
+  let last: typeof now | undefined;
+  let sinceCycle = 0;
+
+  const cycle = async (lock: Lock): Promise<void> => {
+    while (last === undefined) {
+      await lock.acquire();
+      await lock.release();
+      now.cycles += 1;
+      sinceCycle = 0;
+    }
+  };
+  const nextOrder = (): number => {
+    if (first === undefined && now.cycles >= row.cycles) {
+      first = { ...now };
+      return Order.begin;
+    }
+    if (first !== undefined && now.cycles >= first.cycles + row.cycles) {
+      last = { ...now };
+      return Order.end;
+    }
+    return now.steps < SETTLE_STEPS ? Order.idle : Order.work;
+  };
+  const control = child.stdio[CONTROL_FD] as Socket;
+  control.on('error', fail).on('data', ([report]: Buffer) => {
+    if (++sinceCycle > STEPS_WITHOUT_CYCLE_MAX) fail(new Error('the clients make no progress'));
+    if (report === Report.serving && ++now.steps === SETTLE_STEPS) {
+      openLocks(row, open)
+        .then((locks) => Promise.all(locks.map(cycle)))
+        .catch(fail);
+    }
+    // By then the clients have read every reply, and have answered it.
+    setImmediate(() =>
+      setImmediate(() => setImmediate(() => control.write(Buffer.of(nextOrder())))),
+    );
+  });
+
+  try {
+    const [output] = await Promise.all([text(child.stdout!), once(child, 'close')]);
+    const allocatedBytes = Number(/^allocated (\d+)$/m.exec(output)?.[1]);
+    assert(first && last && allocatedBytes > 0, `the members ended early\n${output}`);
+    return { cycles: last.cycles - first.cycles, steps: last.steps - first.steps, allocatedBytes };
+  } finally {
+    child.on('error', () => {}).kill('SIGKILL');
+    for (const socket of sockets) socket.destroy();
+  }
+}
