@@ -5,11 +5,14 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { SourceMap } from 'node:module';
 import { join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { withConstants } from './constants.js';
 
 /** These load files of their own by path. */
 const UNBUNDLED = ['classic-level', '@grpc/grpc-js', 'msgpackr-extract'];
 /** Few members load these. They are loaded with `require`, so none may be an ES module. */
 const LOADED_LATER = ['@aws-sdk/client-s3', '@smithy/core', 'agent-base', 'https-proxy-agent'];
+
+const OPENING = "(function (module, require, __createRequire, __mainUrl) {'use strict';";
 
 const CACHE_MS_MAX = 600_000;
 
@@ -40,12 +43,15 @@ function urlAtRunTime(root, path) {
 const inPlace = (root, edit) => ({
   name: 'in place',
   async setup(bundler) {
-    const { withOrdinaryNames } = await import('./private-names.js');
+    const { ASSIGNED_FIELDS, rewrite } = await import('./rewrites.js');
+    bundler.initialOptions.tsconfigRaw = ASSIGNED_FIELDS;
     bundler.onLoad({ filter: /\.js$/, namespace: 'file' }, ({ path }) => {
       const edited = edit(path, readFileSync(path, 'utf8'));
       const name = inClone(root, path);
-      const source = name.includes('node_modules/') ? edited : withOrdinaryNames(edited, name);
-      return { contents: source.replaceAll('import.meta.url', `${urlAtRunTime(root, path)}.href`) };
+      const isOurs = !name.includes('node_modules/');
+      const source = isOurs ? rewrite(edited, name) : edited;
+      const contents = source.replaceAll('import.meta.url', `${urlAtRunTime(root, path)}.href`);
+      return { contents, loader: isOurs ? 'ts' : 'js' };
     });
     const outside = new RegExp(`^(${[...UNBUNDLED, ...LOADED_LATER].join('|')})(/|$)`);
     bundler.onResolve({ filter: outside }, ({ path, importer }) => ({
@@ -59,15 +65,15 @@ const inPlace = (root, edit) => ({
 });
 
 /**
- * @param {string} script
+ * @param {readonly import('./constants.js').Line[]} lines
  * @param {import('node:module').SourceMapPayload} payload
  * @param {(source: string) => string} nameOf
  */
-function originsOf(script, payload, nameOf) {
+function originsOf(lines, payload, nameOf) {
   const map = new SourceMap(payload);
   const indexes = new Map(payload.sources.map((source, index) => [source, index]));
-  const entries = script.split('\n').map((text, line) => {
-    const entry = map.findEntry(line, text.length - text.trimStart().length);
+  const entries = lines.map(({ text, from }) => {
+    const entry = map.findEntry(from, text.length - text.trimStart().length);
     return 'originalSource' in entry ? entry : undefined;
   });
   return {
@@ -94,7 +100,12 @@ export async function bundle(entry, directory, edit = (_, source) => source) {
   // Most builds find the bundle current, and need not load the bundler.
   const { build } = await import('esbuild');
   const { outputFiles } = await build({
-    entryPoints: [entry],
+    stdin: {
+      contents: `for (const name of ['run', 'preload']) {
+        module.exports[name] = () => require(${JSON.stringify(entry)})[name]();
+      }`,
+      resolveDir: root,
+    },
     absWorkingDir: root,
     outfile: join(draft, 'lockstep.js'),
     write: false,
@@ -105,12 +116,12 @@ export async function bundle(entry, directory, edit = (_, source) => source) {
     sourcesContent: false,
     // A script has no `import()`.
     supported: { 'dynamic-import': false },
-    banner: { js: "(function (module, require, __createRequire, __mainUrl) {'use strict';" },
-    footer: { js: '})' },
     plugins: [inPlace(root, edit)],
   });
-  const [map = '', script = ''] = outputFiles.map(({ text }) => text);
-  const origins = originsOf(script, JSON.parse(map), (path) => inClone(root, resolve(draft, path)));
+  const [map = '', output = ''] = outputFiles.map(({ text }) => text);
+  const lines = withConstants(output);
+  const script = `${OPENING}${lines.map(({ text }) => text).join('\n')}})`;
+  const origins = originsOf(lines, JSON.parse(map), (path) => inClone(root, resolve(draft, path)));
   mkdirSync(draft, { recursive: true });
   // Node reads ASCII fastest. esbuild escapes everything but regular expressions and comments.
   writeFileSync(join(draft, 'lockstep.js'), script.replace(/[\x80-\uffff]/g, escaped));

@@ -2,9 +2,9 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { build } from 'esbuild';
+import { build, transformSync } from 'esbuild';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { withOrdinaryNames } from '../../scripts/private-names.js';
+import { ASSIGNED_FIELDS, rewrite } from '../../scripts/rewrites.js';
 import { runSeed } from '../../tools/simulator/src/index.ts';
 import { expectSourceInStack, stackInside } from '../support/stack.ts';
 
@@ -80,8 +80,8 @@ it('encrypts where `require` cannot load ES modules, as on Node.js 22.11', () =>
 
 describe('private members with ordinary names', () => {
   it('stay apart in subclasses and nested classes, and text stays as it is', () => {
-    const base = withOrdinaryNames('class A { #x = 1; a() { return this.#x; } }', 'a.js');
-    const derived = withOrdinaryNames(
+    const base = rewrite('class A { #x = 1; a() { return this.#x; } }', 'a.js');
+    const derived = rewrite(
       `class B extends A { #x = 2; #y = 3;
         b() {
           const outer = this;
@@ -98,8 +98,33 @@ describe('private members with ordinary names', () => {
 
   it('cannot be tested with `in`', () => {
     const source = 'class A { #x; static is(one) { return #x in one; } }';
-    expect(() => withOrdinaryNames(source, 'a.js')).toThrow('`#x in` cannot be bundled');
+    expect(() => rewrite(source, 'a.js')).toThrow('`#x in` cannot be bundled');
   });
+
+});
+
+describe('rewritten modules', () => {
+  const run = (source: string) => {
+    const options = { loader: 'ts', tsconfigRaw: ASSIGNED_FIELDS } as const;
+    return new Function(`${transformSync(rewrite(source, 'a.js'), options).code} return result;`)();
+  };
+
+  it('keep the fields that a constructor does not always assign', () => {
+    const source = `class A { always; never; rarely; preset = 2;
+      constructor(x) { this.always = this.preset + 1; if (x) this.rarely = x; } }
+      const result = { ...new A() };`;
+    expect(run(source)).toStrictEqual({ always: 3, never: undefined, rarely: undefined, preset: 2 });
+  });
+
+  it.each(["'is ' + x", "() => 'is ' + x", "() => ('is ' + x)", "() => { return 'is ' + x; }"])(
+    'check an invariant once, with the message %s',
+    (message) => {
+      const source = `const result = [];
+        const invariant = (holds, text) => holds || result.push(text.call?.() ?? text);
+        for (let x = 0; x < 3; ) invariant(++x === 2 ? null : x, ${message});`;
+      expect(run(source)).toEqual(['is 2']);
+    },
+  );
 
   it('give a simulated cluster the same history', async () => {
     const outfile = join(besideBuild(), 'simulator.js');
@@ -112,15 +137,17 @@ describe('private members with ordinary names', () => {
       bundle: true,
       platform: 'node',
       format: 'esm',
+      tsconfigRaw: ASSIGNED_FIELDS,
       plugins: [
         {
-          name: 'ordinary names',
+          name: 'rewrite',
           setup({ onLoad, onResolve }) {
             onResolve({ filter: /^[^./]/ }, ({ path }) =>
               path.startsWith('@lockstep/') ? undefined : { external: true },
             );
             onLoad({ filter: /\.js$/ }, ({ path }) => ({
-              contents: withOrdinaryNames(readFileSync(path, 'utf8'), path),
+              contents: rewrite(readFileSync(path, 'utf8'), path),
+              loader: 'ts',
             }));
           },
         },

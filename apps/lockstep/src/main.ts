@@ -29,7 +29,7 @@ const SCRIPT_NAME = 'lockstep-bundle';
 const FRAME = /^ {4}at .*/gm;
 const POSITION = new RegExp(`${SCRIPT_NAME}:(\\d+):\\d+`, 'g');
 
-/** See scripts/private-names.js. */
+/** See scripts/rewrites.js. */
 const RENAMED = /(\w+)\$[0-9a-f]{9,}\b/g;
 
 const inBundle = (name: string): URL => new URL(`bundle/${name}`, import.meta.url);
