@@ -1,3 +1,4 @@
+import { asBuffer, BufferView } from './buffer-view.ts';
 import { type ByteString, readByteString, writeByteString } from './bytes.ts';
 
 /** Up to this size, a loop copies faster than creating a view. */
@@ -9,14 +10,23 @@ const LOOP_BYTES_MAX = 64;
  */
 export class BinaryWriter {
   readonly #sizeBytes: number;
-  #buffer: Buffer;
+  /** Three views of the same bytes. */
+  #buffer: Buffer = NO_BUFFER;
+  #memory: ArrayBufferLike = NO_MEMORY;
+  #numbers: DataView = NO_NUMBERS;
   /** Bytes before this offset were given away by `cut`. */
   #start = 0;
   #end = 0;
 
   constructor(sizeBytes = 256) {
     this.#sizeBytes = sizeBytes;
-    this.#buffer = Buffer.allocUnsafeSlow(sizeBytes);
+    this.#use(Buffer.allocUnsafeSlow(sizeBytes));
+  }
+
+  #use(buffer: Buffer): void {
+    this.#buffer = buffer;
+    this.#memory = buffer.buffer;
+    this.#numbers = new DataView(this.#memory);
   }
 
   get length(): number {
@@ -36,7 +46,7 @@ export class BinaryWriter {
     // Leave room for a few fields after a large value.
     const next = Buffer.allocUnsafeSlow(Math.max(2 * length + count + 256, this.#sizeBytes));
     this.#buffer.copy(next, 0, this.#start, this.#end);
-    this.#buffer = next;
+    this.#use(next);
     this.#start = 0;
     this.#end = length;
   }
@@ -61,13 +71,13 @@ export class BinaryWriter {
 
   f64(value: number): this {
     const at = this.#reserve(8);
-    this.#buffer.writeDoubleLE(value, at);
+    this.#numbers.setFloat64(at, value, true);
     return this;
   }
 
   i64(value: bigint): this {
     const at = this.#reserve(8);
-    this.#buffer.writeBigInt64LE(BigInt.asIntN(64, value), at);
+    this.#numbers.setBigInt64(at, value, true);
     return this;
   }
 
@@ -81,6 +91,10 @@ export class BinaryWriter {
 
   /** A non-negative safe integer in 1–8 bytes, 7 bits each, least significant first. */
   varint(value: number): this {
+    return value < 128 ? this.u8(value) : this.#longVarint(value);
+  }
+
+  #longVarint(value: number): this {
     let rest = value;
     while (rest >= 128) {
       // `|` gives the right low bits even above 2^32, where `%` would be a slow call.
@@ -125,6 +139,8 @@ export class BinaryWriter {
     const taken = this.view();
     // Allocate the next buffer lazily: most writers are used once.
     this.#buffer = NO_BUFFER;
+    this.#memory = NO_MEMORY;
+    this.#numbers = NO_NUMBERS;
     this.#start = 0;
     this.#end = 0;
     return taken;
@@ -132,7 +148,7 @@ export class BinaryWriter {
 
   /** Returns the bytes written so far, valid until the next write, and empties the writer. */
   view(): Uint8Array {
-    const written = this.#buffer.subarray(this.#start, this.#end);
+    const written = new BufferView(this.#memory, this.#start, this.length);
     this.#end = this.#start;
     return written;
   }
@@ -150,13 +166,15 @@ export class BinaryWriter {
    */
   cut(): Uint8Array {
     if (this.#buffer.length > this.#sizeBytes) return this.take();
-    const written = this.#buffer.subarray(this.#start, this.#end);
+    const written = new BufferView(this.#memory, this.#start, this.length);
     this.#start = this.#end;
     return written;
   }
 }
 
 const NO_BUFFER = Buffer.alloc(0);
+const NO_MEMORY = NO_BUFFER.buffer;
+const NO_NUMBERS = new DataView(NO_MEMORY);
 
 /** Malformed input met by a BinaryReader: truncated or out of range. */
 export class BinaryFormatError extends Error {
@@ -176,13 +194,12 @@ export class BinaryReader {
   readonly #buffer: Buffer;
   #at: number;
   readonly #end: number;
+  #memory: ArrayBufferLike | undefined = undefined;
 
   constructor(bytes: Uint8Array, start = 0, end = bytes.length) {
-    this.#buffer = Buffer.isBuffer(bytes)
-      ? bytes
-      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#buffer = asBuffer(bytes);
     this.#at = start;
-    this.#end = end;
+    this.#end = Math.min(end, bytes.length);
   }
 
   get position(): number {
@@ -195,11 +212,13 @@ export class BinaryReader {
 
   #advance(count: number): number {
     const at = this.#at;
-    if (at + count > this.#end) {
-      throw new BinaryFormatError(`needs ${count} bytes at ${at}, has ${this.#end - at}`);
-    }
+    if (at + count > this.#end) throw this.#cutShort(count);
     this.#at = at + count;
     return at;
+  }
+
+  #cutShort(count: number): Error {
+    return new BinaryFormatError(`needs ${count} bytes at ${this.#at}, has ${this.remaining}`);
   }
 
   u8(): number {
@@ -230,8 +249,13 @@ export class BinaryReader {
   }
 
   varint(): number {
-    let value = 0;
-    let scale = 1;
+    const byte = this.u8();
+    return byte < 128 ? byte : this.#longVarint(byte & 127);
+  }
+
+  #longVarint(low: number): number {
+    let value = low;
+    let scale = 128;
     for (;;) {
       const byte = this.u8();
       value += (byte & 127) * scale;
@@ -255,7 +279,8 @@ export class BinaryReader {
   /** A view of the next bytes: valid as long as the input is. Copy what is kept. */
   raw(count: number): Uint8Array {
     const at = this.#advance(count);
-    return this.#buffer.subarray(at, at + count);
+    this.#memory ??= this.#buffer.buffer;
+    return new BufferView(this.#memory, this.#buffer.byteOffset + at, count);
   }
 
   /** Length-prefixed bytes as a view. */

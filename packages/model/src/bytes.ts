@@ -1,11 +1,10 @@
+import { asBuffer, BufferView } from './buffer-view.ts';
+
 /**
  * Bytes have two shapes. `Uint8Array` for values and frames; `ByteString` for keys: a string with
  * one char (0–255) per byte, so that `===` and `<` compare as bytes do and a Map can hash it.
  */
 export type ByteString = string;
-
-const asBuffer = (bytes: Uint8Array): Buffer =>
-  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 export function toByteString(bytes: Uint8Array): ByteString {
   return asBuffer(bytes).toString('latin1');
@@ -28,7 +27,8 @@ const recent: ByteString[] = Array.from({ length: 256 }, () => '');
 /** The bytes from `start` up to `end`, all within the buffer, as a byte string. Copies. */
 export function readByteString(buffer: Buffer, start: number, end: number): ByteString {
   const count = end - start;
-  if (count === 0 || count > SHORT_BYTES) return buffer.toString('latin1', start, end);
+  if (count === 0) return '';
+  if (count > SHORT_BYTES) return buffer.toString('latin1', start, end);
   const slot = (count * 37 + buffer[start]! * 11 + buffer[end - 1]!) & 255;
   const known = recent[slot]!;
   let left = count;
@@ -76,8 +76,9 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && Buffer.compare(a, b) === 0;
 }
 
+const EMPTY_BUFFER = Buffer.alloc(0);
 const SLAB_BYTES = 2048;
-let slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
+let slab = new ArrayBuffer(SLAB_BYTES);
 let slabUsed = 0;
 
 /**
@@ -87,14 +88,15 @@ let slabUsed = 0;
  */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   const { length } = bytes;
+  if (length === 0) return EMPTY_BUFFER;
   let copy: Buffer;
   if (length > SLAB_BYTES / 4) copy = Buffer.allocUnsafeSlow(length);
   else {
     if (slabUsed + length > SLAB_BYTES) {
-      slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
+      slab = new ArrayBuffer(SLAB_BYTES);
       slabUsed = 0;
     }
-    copy = slab.subarray(slabUsed, slabUsed + length);
+    copy = new BufferView(slab, slabUsed, length);
     // Aligned, so that copies of words are cheap.
     slabUsed += (length + 7) & ~7;
   }

@@ -70,9 +70,16 @@ export interface LogEntry {
   readonly newer?: NewerChanges | undefined;
 }
 
+/** Small entries share buffers. The log lets go of them in order, so little is kept in vain. */
+const SHARED_BYTES = 32 * 1024;
+const shared = new BinaryWriter(SHARED_BYTES);
+
 /** Command bytes are copied unchanged. The caller owns the result. */
 export function encodeEntry(entry: LogEntry): Uint8Array {
-  const writer = new BinaryWriter(estimateBytes(entry));
+  const sizeBytes = estimateBytes(entry);
+  // An entry that failed to encode has left its first bytes behind.
+  if (shared.length > 0) shared.view();
+  const writer = sizeBytes < SHARED_BYTES / 4 ? shared : new BinaryWriter(sizeBytes);
   const isAnnotated = entry.unreachable !== undefined || entry.newer !== undefined;
   writer.u8(isAnnotated ? ANNOTATED_FORMAT : ENTRY_FORMAT);
   writer.u8(entry.kind).f64(entry.time).f64(entry.wall);
@@ -86,7 +93,7 @@ export function encodeEntry(entry: LogEntry): Uint8Array {
   for (const run of entry.runs) encodeRun(writer, run);
   if (isAnnotated) encodeAnnotations(writer, entry);
   if (entry.configuration !== undefined) writer.bytes(entry.configuration);
-  return writer.take();
+  return writer.cut();
 }
 
 /** A run's count is stored as its position here, or else as the number plus 2. */
@@ -136,8 +143,8 @@ export function decodeRun(reader: BinaryReader): Run {
   const first = reader.varint();
   const count = reader.varint();
   if (count > reader.remaining) throw new BinaryFormatError(`run of ${count} commands is cut`);
-  const commands: Uint8Array[] = [];
-  for (let i = 0; i < count; i++) commands.push(reader.bytes());
+  const commands = new Array<Uint8Array>(count);
+  for (let i = 0; i < count; i++) commands[i] = reader.bytes();
   return { origin, incarnation, first, commands };
 }
 

@@ -89,6 +89,7 @@ export class NameMap<T> {
 
 /** Removes duplicates, keeping each name's first occurrence. */
 export function distinctNames(names: readonly ByteString[]): ByteString[] {
+  if (names.length < 2) return names.slice();
   const seen = new NameMap<true>();
   for (const name of names) seen.set(name, true);
   return seen.map((name) => name);

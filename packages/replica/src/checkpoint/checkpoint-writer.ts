@@ -133,8 +133,8 @@ export class CheckpointWriter implements CheckpointSink {
     return this.#gathered.bytes + this.#writing.bytes;
   }
 
-  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
-    this.#gathered.set(prefix, key, value);
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined, isNew?: boolean): void {
+    this.#gathered.set(prefix, key, value, isNew);
   }
 
   /** A history row's value in an unwritten batch. Null if no such batch has the row. */

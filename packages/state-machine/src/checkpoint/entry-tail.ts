@@ -33,8 +33,7 @@ export class EntryTail {
     if (costlyInvariants.areOn) invariant(tables.every(isTracked), 'an unused table has changed');
     for (const table of usedTables) this.#finishKeyspace(table);
     this.#free();
-    for (const row of this.#rows) checkpoint.flush(row);
-    this.#rows.length = 0;
+    while (this.#rows.length > 0) checkpoint.flush(this.#rows.pop()!);
     meta.appliedIndex = index;
     meta.appliedTerm = term;
     checkpoint.set(META_KEY, this.sealMeta());
@@ -65,7 +64,7 @@ export class EntryTail {
     if (compacting || row.seen !== table.lastRevision || row.number !== table.generation.number) {
       row.seen = table.lastRevision;
       row.number = table.generation.number;
-      this.touch(row);
+      this.#store.checkpoint.flush(row);
     }
   }
 

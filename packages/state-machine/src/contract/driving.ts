@@ -62,8 +62,9 @@ export interface CheckpointSink {
   /**
    * The row's key is `prefix + key`, always split at the same offset. The parts stay separate
    * because V8 has already hashed `key`, and joining them would double the cost of a small write.
+   * `isNew` promises that the row does not exist.
    */
-  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void;
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined, isNew?: boolean): void;
 }
 
 export interface StateMachineOptions {

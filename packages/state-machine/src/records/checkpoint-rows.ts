@@ -37,6 +37,8 @@ export function u16Key(value: number): ByteString {
   return String.fromCharCode((value >>> 8) & 255, value & 255);
 }
 
+const SYSTEM_PREFIXES = Array.from({ length: Table.FirstKeyspace }, (_, table) => u16Key(table));
+
 export function u32Key(value: number): ByteString {
   return String.fromCharCode(value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255);
 }
@@ -116,26 +118,26 @@ export class RowWriter {
     this.#sink.set('', key, value);
   }
 
-  setRecord(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
-    this.#sink.set(prefix, key, value);
+  setRecord(prefix: ByteString, key: ByteString, value: Uint8Array | undefined, isNew = false): void {
+    this.#sink.set(prefix, key, value, isNew);
   }
 
   /** Writes or deletes a system row, and updates the hash sum. */
   flush(row: SystemRow): void {
     const key = row.checkpointKey();
-    const full = u16Key(row.table) + key;
+    const { table } = row;
     row.dirty = false;
     this.systemSum.subtract(row.a, row.b);
-    row.a = 0;
-    row.b = 0;
     if (row.removed) {
-      this.set(full, undefined);
+      row.a = 0;
+      row.b = 0;
+      this.#sink.set(SYSTEM_PREFIXES[table]!, key, undefined);
       return;
     }
     row.encode(this.begin());
-    const bytes = this.seal(row.table, key);
+    const bytes = this.seal(table, key);
     this.loadHash(row);
-    this.set(full, bytes);
+    this.#sink.set(SYSTEM_PREFIXES[table]!, key, bytes);
   }
 
   /** Stores the hash in `hasher` as this row's, and adds it to the sum. */

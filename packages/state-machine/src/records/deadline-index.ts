@@ -100,9 +100,8 @@ export class DeadlineIndex<T extends Timed> {
 
   /** The first entry, in order, whose deadline is at or before `now`; it stays in the index. */
   due(now: ClusterTimeMs): T | undefined {
-    const next = this.next;
-    if (next === 0 || next > now) return undefined;
-    const bucket = this.#first()!;
+    const bucket = this.#first();
+    if (bucket === undefined || this.#heap[0]! > bucketOf(now) || this.next > now) return undefined;
     if (!bucket.sorted) {
       const { entries } = bucket;
       entries.sort(compareLatestFirst);

@@ -32,7 +32,10 @@ export interface CompactionSink {
 export class HistoryTable {
   readonly #definition: AnyKeyspace;
   readonly #table: KeyspaceTable;
-  /** Deleted keys that still have versions. Ranges of live keys must not have to skip them. */
+  /**
+   * Deleted keys that still have versions. Ranges of live keys must not have to skip them. A key
+   * stays here when it is created again, because a lock's key is soon deleted again.
+   */
   readonly #deleted = new OrderedMap<VersionedSlot>();
   readonly #index = new RevisionIndex();
   compacted: Revision = 0;
@@ -62,11 +65,9 @@ export class HistoryTable {
     this.#deleted.load(keys, slots);
   }
 
-  /** Takes a key out of the deleted ones, and returns its slot if it was there. */
-  revive(key: ByteString): VersionedSlot | undefined {
-    const slot = this.#deleted.get(key);
-    if (slot !== undefined) this.#deleted.delete(key);
-    return slot;
+  /** The slot of a key that has versions, but no record. */
+  deletedSlot(key: ByteString): VersionedSlot | undefined {
+    return this.#deleted.get(key);
   }
 
   /** Drops a deleted key that has no version. */

@@ -70,7 +70,7 @@ export class KeyspaceTable implements Keyspace {
     const slot =
       history === undefined
         ? new Slot(key, generation)
-        : (history.revive(key) ?? new VersionedSlot(key, generation));
+        : (history.deletedSlot(key) ?? new VersionedSlot(key, generation));
     generation.slots.add(slot);
     generation.ordered?.set(slot.key, slot);
     return slot;
@@ -78,7 +78,6 @@ export class KeyspaceTable implements Keyspace {
 
   /** Puts a slot back that an undone delete took out. */
   restoreSlot(slot: Slot): void {
-    this.history?.revive(slot.key);
     slot.generation.slots.add(slot);
     slot.generation.ordered?.set(slot.key, slot);
   }
@@ -93,6 +92,7 @@ export class KeyspaceTable implements Keyspace {
 /** A keyspace's checkpoint row: its generation, last revision and compaction progress. */
 class KeyspaceRow extends SystemRow {
   readonly #keyspace: KeyspaceTable;
+  readonly #key: ByteString;
   /** The last revision and the generation as last written, to detect changes. */
   seen: Revision = 0;
   number = 1;
@@ -100,6 +100,7 @@ class KeyspaceRow extends SystemRow {
   constructor(keyspace: KeyspaceTable) {
     super();
     this.#keyspace = keyspace;
+    this.#key = u16Key(keyspace.definition.id);
   }
 
   get table(): number {
@@ -107,7 +108,7 @@ class KeyspaceRow extends SystemRow {
   }
 
   checkpointKey(): ByteString {
-    return u16Key(this.#keyspace.definition.id);
+    return this.#key;
   }
 
   encode(writer: BinaryWriter): void {

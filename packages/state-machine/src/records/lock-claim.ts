@@ -23,12 +23,13 @@ export interface LockClaim {
   readonly sender?: Sender | undefined;
 }
 
+const writer = new BinaryWriter(4096);
+
 export function encodeClaim(claim: LockClaim): Uint8Array {
-  const writer = new BinaryWriter(64);
   writer.byteString(claim.owner).f64(claim.ttlMs).varint(claim.lease).bytes(claim.meta);
   // Feature level 2: shared locks.
   if (claim.shared === true) writer.u8(1);
-  return writer.take();
+  return writer.cut();
 }
 
 export function decodeClaim(args: Uint8Array): LockClaim {

@@ -9,7 +9,7 @@ type BTreeClass = typeof sortedBTree.default;
 const BTree: BTreeClass =
   typeof sortedBTree === 'function' ? (sortedBTree as BTreeClass) : sortedBTree.default;
 
-const compare = (a: ByteString, b: ByteString): number => (a < b ? -1 : a > b ? 1 : 0);
+const compare = (a: ByteString, b: ByteString): number => (a < b ? -1 : a === b ? 0 : 1);
 
 const STOP = { break: true } as const;
 
@@ -49,7 +49,7 @@ export class OrderedMap<T> {
     });
   }
 
-  /** Like `scan`, over two maps that share no key. */
+  /** Like `scan`, over two maps. A key that is in both must have the same item, and comes once. */
   scanWith(
     other: OrderedMap<T>,
     from: ByteString,
@@ -64,8 +64,9 @@ export class OrderedMap<T> {
       if (pair === undefined || (to !== undefined && pair[0] >= to)) return;
       countWork(WORK.visit);
       if (visit(pair[1]) === false) return;
-      if (pair === x) x = ours.next().value;
-      else y = theirs.next().value;
+      const key = pair[0];
+      if (key === x?.[0]) x = ours.next().value;
+      if (key === y?.[0]) y = theirs.next().value;
     }
   }
 }

@@ -107,9 +107,10 @@ export class RevisionIndex {
   ): void {
     for (let c = this.#chunkOf(first); c < this.#chunks.length; c++) {
       const chunk = this.#chunks[c]!;
-      for (let i = c === this.#firstChunk ? this.#head : 0; i < chunk.count; i++) {
+      const head = c === this.#firstChunk ? this.#head : 0;
+      const from = bisect(head, chunk.count, (at) => chunk.revisions[at]! < first);
+      for (let i = from; i < chunk.count; i++) {
         const revision = chunk.revisions[i]!;
-        if (revision < first) continue;
         if (revision > last) return;
         const mark = chunk.marks[i]!;
         if (visit(chunk.keys[i]!, revision, mark >>> 1, (mark & 1) === 1) === false) return;

@@ -150,7 +150,7 @@ export function decodeWaiter(
 export class WaitQueues {
   readonly byId = new Map<number, WaiterRow>();
   /** By the sequence of the command that queued them. Different members can use the same one. */
-  readonly #byRequest = new Map<Sequence, Set<WaiterRow>>();
+  readonly #byRequest = new Map<Sequence, WaiterRow[]>();
   liveBytes = 0;
   /** Queue entries in total. A waiter has one for each of its keys. */
   entries = 0;
@@ -160,8 +160,8 @@ export class WaitQueues {
     this.liveBytes += waiter.sizeBytes;
     this.entries += waiter.keys.length;
     const same = this.#byRequest.get(waiter.request);
-    if (same === undefined) this.#byRequest.set(waiter.request, new Set([waiter]));
-    else same.add(waiter);
+    if (same === undefined) this.#byRequest.set(waiter.request, [waiter]);
+    else same.push(waiter);
   }
 
   add(waiter: WaiterRow): void {
@@ -180,9 +180,9 @@ export class WaitQueues {
     this.byId.delete(waiter.id);
     this.liveBytes -= waiter.sizeBytes;
     this.entries -= waiter.keys.length;
-    const same = this.#byRequest.get(waiter.request);
-    same?.delete(waiter);
-    if (same?.size === 0) this.#byRequest.delete(waiter.request);
+    const others = this.#byRequest.get(waiter.request)!.filter((other) => other !== waiter);
+    if (others.length === 0) this.#byRequest.delete(waiter.request);
+    else this.#byRequest.set(waiter.request, others);
   }
 
   /** Replaces a waiter by one with the same id, kind, keys and claimant. */
@@ -215,7 +215,7 @@ export class WaitQueues {
 
   /** Waiters that one command queued, oldest first. */
   ofRequest(origin: MemberId, incarnation: Incarnation, request: Sequence): WaiterRow[] {
-    const found = [...(this.#byRequest.get(request) ?? [])].filter(
+    const found = (this.#byRequest.get(request) ?? []).filter(
       (waiter) => waiter.origin === origin && waiter.incarnation === incarnation,
     );
     return found.sort((x, y) => x.id - y.id);

@@ -12,6 +12,7 @@ import { SystemRow, Table, u64Key } from '../records/checkpoint-rows.ts';
 
 class DuplicateRow extends SystemRow {
   readonly member: MemberId;
+  readonly #key: ByteString;
   incarnation: Incarnation = 0;
   lastSequence: Sequence = 0;
   /** False once the incarnation's lease has expired: its later commands are void. */
@@ -20,6 +21,7 @@ class DuplicateRow extends SystemRow {
   constructor(member: MemberId) {
     super();
     this.member = member;
+    this.#key = u64Key(member);
   }
 
   get table(): number {
@@ -27,7 +29,7 @@ class DuplicateRow extends SystemRow {
   }
 
   checkpointKey(): ByteString {
-    return u64Key(this.member);
+    return this.#key;
   }
 
   encode(writer: BinaryWriter): void {

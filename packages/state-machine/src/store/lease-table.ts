@@ -30,8 +30,8 @@ export class LeaseRow extends SystemRow implements Lease {
   tenant: TenantId = 0;
   /** The memory of shared records that end with it, for which its tenant pays. */
   extraBytes = 0;
-  /** Allocated on the first attach, because most sessions have no records. */
-  #slots: Set<Slot> | undefined = undefined;
+  /** Most sessions have at most one record, and need no set. */
+  #slots: Slot | Set<Slot> | undefined = undefined;
   readonly timer: DeadlineEntry<LeaseRow>;
   readonly deadlineRow: LeaseDeadlineRow;
 
@@ -63,20 +63,23 @@ export class LeaseRow extends SystemRow implements Lease {
   }
 
   get keyCount(): number {
-    return this.#slots?.size ?? 0;
+    return this.#slots instanceof Set ? this.#slots.size : Number(this.#slots !== undefined);
   }
 
   get slots(): Iterable<Slot> {
-    return this.#slots ?? [];
+    if (this.#slots === undefined) return [];
+    return this.#slots instanceof Set ? this.#slots : [this.#slots];
   }
 
   attach(slot: Slot): void {
-    this.#slots ??= new Set();
-    this.#slots.add(slot);
+    if (this.#slots === undefined) this.#slots = slot;
+    else if (this.#slots instanceof Set) this.#slots.add(slot);
+    else this.#slots = new Set([this.#slots, slot]);
   }
 
   detach(slot: Slot): void {
-    this.#slots?.delete(slot);
+    if (this.#slots === slot) this.#slots = undefined;
+    else if (this.#slots instanceof Set) this.#slots.delete(slot);
   }
 
   get table(): number {
@@ -96,7 +99,7 @@ export class LeaseRow extends SystemRow implements Lease {
 
   /** The attached records in (keyspace, key) order. */
   sortedSlots(): Slot[] {
-    return this.#slots === undefined ? [] : [...this.#slots].sort(compareSlots);
+    return [...this.slots].sort(compareSlots);
   }
 }
 

@@ -86,18 +86,18 @@ export class MachineRegistry {
 
   /** Whether a command has a known header and may enter the log. An empty command may. */
   knows(command: Uint8Array): boolean {
-    const [low, high, version, flags] = command;
-    if (low === undefined) return true;
-    if (high === undefined || version === undefined || flags === undefined) return false;
-    const procedure = this.#procedures.get((low + high * 256) * 256 + version);
-    return flags <= 1 && procedure !== undefined && procedure.offline !== true;
+    if (command.length < 4) return command.length === 0;
+    const procedure = this.#named(command);
+    return command[3]! <= 1 && procedure !== undefined && procedure.offline !== true;
   }
 
   /** Feature level from which that command may be written; 0 when unknown. */
   since(command: Uint8Array): number {
-    const [low, high, version] = command;
-    if (low === undefined || high === undefined || version === undefined) return 0;
-    return this.#procedures.get((low + high * 256) * 256 + version)?.since ?? 0;
+    return command.length < 3 ? 0 : (this.#named(command)?.since ?? 0);
+  }
+
+  #named(command: Uint8Array): AnyProcedure | undefined {
+    return this.#procedures.get((command[0]! + command[1]! * 256) * 256 + command[2]!);
   }
 
   #newest(id: number): AnyProcedure | undefined {

@@ -44,7 +44,8 @@ export function commitChange(store: Store, change: RecordChange): void {
   const { slot, record, previous } = change;
   const { generation } = slot;
   const { table } = generation;
-  if (record === slot.record) countWork(WORK.change);
+  const isLast = record === slot.record;
+  if (isLast) countWork(WORK.change);
   table.lastRevision = change.revision;
   generation.memoryBytes -= recordMemory(change.keyspace, slot.key, previous);
   const memory = recordMemory(change.keyspace, slot.key, record);
@@ -57,7 +58,7 @@ export function commitChange(store: Store, change: RecordChange): void {
   }
   if (previous !== undefined) generation.liveBytes -= recordBytes(slot, previous);
   if (record !== undefined) generation.liveBytes += recordBytes(slot, record);
-  if (record === slot.record) commitSlot(store, slot);
+  if (isLast) commitSlot(store, slot, previous === undefined);
 }
 
 /** What a record counts against the quota, in a keyspace without history. */
@@ -65,7 +66,7 @@ export function recordBytes({ generation, key }: Slot, { value }: LiveRecord): n
   return RECORD_OVERHEAD_BYTES + key.length + generation.table.definition.codec.sizeBytes(value);
 }
 
-function commitSlot(store: Store, slot: Slot): void {
+function commitSlot(store: Store, slot: Slot, isNew: boolean): void {
   const { generation, record, key } = slot;
   const { codec } = generation.table.definition;
   const { checkpoint } = store;
@@ -80,7 +81,7 @@ function commitSlot(store: Store, slot: Slot): void {
   const bytes = checkpoint.seal(slot.table, key);
   setSlotHash(slot, checkpoint.hasher.a, checkpoint.hasher.b);
   countWork(bytes.length * WORK.byte);
-  checkpoint.setRecord(generation.prefix, key, bytes);
+  checkpoint.setRecord(generation.prefix, key, bytes, isNew);
 }
 
 /** Sets a slot's hash and adds it to the sum. The old hash must already be subtracted. */

@@ -244,8 +244,8 @@ export class MachineTransaction extends StoreReader implements Transaction {
   commit(): Revision {
     const { store } = this;
     for (let i = 0; i < this.#stepCount; i++) {
-      const step = this.#steps[i];
-      if (step instanceof RecordChange) commitChange(store, step);
+      const step = this.#steps[i]!;
+      if (typeof step !== 'function') commitChange(store, step);
     }
     for (const row of this.#rows) store.checkpoint.flush(row);
     for (const step of this.#atCommit) step();

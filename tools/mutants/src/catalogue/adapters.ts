@@ -33,8 +33,8 @@ export const ADAPTERS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/state-machine/src/store/lease-table.ts',
-        find: '[...this.#slots].sort(compareSlots);',
-        replace: '[...this.#slots];',
+        find: '[...this.slots].sort(compareSlots);',
+        replace: '[...this.slots];',
       },
     ],
   },
