@@ -11,8 +11,8 @@ const USAGE = `npm run bench -- [options]
   --rows A,B            rows whose id starts with A or B (default: all)
   --clients N           instead of each row's own number
   --value N             bytes of a value (default 256)
-  --turns N             turns of each side in a row (default 7)
-  --seconds N           of each turn (default 1)
+  --turns N             turns of each side in a row (default 3)
+  --seconds N           of each turn (default 5)
   --warm-up N           seconds for each new cluster (default 20)
   --keys N              keys or znodes of the restart rows (default 1000000)
   --restarts N          measured restarts of each side, and starts for the first seconds (default 3)
@@ -38,8 +38,8 @@ const OPTIONS = {
   rows: text(''),
   clients: { type: 'string' },
   value: text('256'),
-  turns: text('7'),
-  seconds: text('1'),
+  turns: text('3'),
+  seconds: text('5'),
   'warm-up': text('20'),
   keys: text('1000000'),
   restarts: text('3'),

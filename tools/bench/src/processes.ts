@@ -11,14 +11,16 @@ export interface Servers {
   readonly ports: readonly number[];
   /** Processor time that its processes have taken so far. */
   cpuMs(): number;
+  /** The same for each process's main thread. Only Lockstep does its work there. */
+  mainThreadsMs?(): number[];
   stop(): Promise<void>;
 }
 
-/** A process's CPU time, from /proc. NaN on systems other than Linux. */
-function cpuMsOf(pid: number | undefined): number {
+/** The CPU time of a process or thread, by its folder in /proc. NaN on systems other than Linux. */
+function cpuMsOf(folder: string): number {
   try {
     // Skip the name, which may contain anything. User and system time are in 1/100 s.
-    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
+    const fields = readFileSync(`/proc/${folder}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
     return (Number(fields[11]) + Number(fields[12])) * 10;
   } catch {
     return Number.NaN;
@@ -86,7 +88,11 @@ export class ServerGroup {
   }
 
   cpuMs(): number {
-    return this.#children.reduce((sum, { pid }) => sum + cpuMsOf(pid), 0);
+    return this.#children.reduce((sum, { pid }) => sum + cpuMsOf(`${pid}`), 0);
+  }
+
+  mainThreadsMs(): number[] {
+    return this.#children.map(({ pid }) => cpuMsOf(`${pid}/task/${pid}`));
   }
 
   /** Ends the processes and keeps their files. */
@@ -183,6 +189,7 @@ export async function startLockstep(
     redis: portsOf(3),
     admin: portsOf(4),
     consul: portsOf(5),
+    mainThreadsMs: () => group.mainThreadsMs(),
     cpuMs: () => group.cpuMs(),
     stop: () => group.stop(),
   };

@@ -7,6 +7,7 @@ const END_STREAM = 1;
 const ACK = 1;
 const END_HEADERS = 4;
 const CANCEL = 8;
+const BANDWIDTH_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
 const NOTHING: Buffer = Buffer.alloc(0);
 /** `:method: POST` and `:scheme: http`, from HPACK's static table. */
 const POST = Buffer.of(0x83, 0x86);
@@ -122,7 +123,7 @@ export class GrpcClient {
     this.#receivedBytes += payload.length;
     if (!this.#isPinging && payload.length > 0) {
       this.#send(frame(Type.windowUpdate, 0, 0, u32(this.#receivedBytes)));
-      this.#send(frame(Type.ping, 0, 0, Buffer.alloc(8)));
+      this.#send(frame(Type.ping, 0, 0, BANDWIDTH_PING));
       this.#receivedBytes = 0;
       this.#isPinging = true;
     }

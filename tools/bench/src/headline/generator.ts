@@ -16,6 +16,8 @@ export interface Turn {
   readonly p99Ms: number;
   /** Processor time of all servers of the side, per operation. */
   readonly cpuMicros: number;
+  /** The same for the busiest member's main thread. NaN for a baseline. */
+  readonly threadMicros: number;
 }
 
 /** The Go clients of one side. They stay connected between turns. */
@@ -43,13 +45,16 @@ export async function startGenerator(side: Omit<Side, 'stop'>, load: Load): Prom
     if (done) throw new Error(`the ${load.workload} clients of ${side.name} failed`);
     return value;
   };
+  const threadsMs = (): number[] => side.mainThreadsMs?.() ?? [Number.NaN];
   await read();
   return {
     async turn(ms) {
-      const before = side.cpuMs();
+      const [before, threadsBefore] = [side.cpuMs(), threadsMs()];
       child.stdin.write(`${SETTLE_MS} ${Math.ceil(ms)}\n`);
-      const result = JSON.parse(await read()) as Omit<Turn, 'cpuMicros'> & { operations: number };
-      return { ...result, cpuMicros: ((side.cpuMs() - before) * 1000) / result.operations };
+      const result = JSON.parse(await read()) as Turn & { operations: number };
+      const micros = (usedMs: number): number => (usedMs * 1000) / result.operations;
+      const busiestMs = Math.max(...threadsMs().map((now, i) => now - threadsBefore[i]!));
+      return { ...result, cpuMicros: micros(side.cpuMs() - before), threadMicros: micros(busiestMs) };
     },
     async close() {
       child.stdin.end();

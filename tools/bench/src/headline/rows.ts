@@ -117,6 +117,7 @@ export const ROWS: readonly Row[] = [
   single('etcd-keep-alive', 'etcd keep-alive', 'etcd-keep-alive', 'leader'),
   single('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock', 'leader'),
   single('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock', 'follower'),
+  many('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-own-lock', 100),
   contended('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock'),
   acquire('zookeeper-lock', 'ZooKeeper lock'),
   many('zookeeper-set', 'ZooKeeper set', 'zookeeper-set', 100),

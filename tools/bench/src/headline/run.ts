@@ -64,11 +64,12 @@ async function warmUp(sides: Both<Side>, rows: readonly Row[], options: Headline
   }
 }
 
-/** Runs the generators of one side at once. They share its servers, and so the CPU figure. */
+/** Runs the generators of one side at once. They share its servers, and so the CPU figures. */
 async function turnOf(generators: readonly Generator[], ms: number): Promise<Turn[]> {
   const turns = await Promise.all(generators.map((generator) => generator.turn(ms)));
-  const cpuMicros = 1 / turns.reduce((sum, turn) => sum + 1 / turn.cpuMicros, 0);
-  return turns.map((turn) => ({ ...turn, cpuMicros }));
+  const shared = (figure: keyof Turn): number => 1 / turns.reduce((sum, turn) => sum + 1 / turn[figure], 0);
+  const cpu = { cpuMicros: shared('cpuMicros'), threadMicros: shared('threadMicros') };
+  return turns.map((turn) => ({ ...turn, ...cpu }));
 }
 
 async function measure(sides: Both<Side>, row: Row, options: HeadlineOptions): Promise<Result[]> {

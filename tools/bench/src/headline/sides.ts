@@ -19,7 +19,7 @@ import {
 } from '../processes.ts';
 import type { Baseline, Protocol } from './rows.ts';
 
-export interface Side extends Pick<Servers, 'name' | 'cpuMs' | 'stop'> {
+export interface Side extends Pick<Servers, 'name' | 'cpuMs' | 'mainThreadsMs' | 'stop'> {
   /** The secret of the tenant `bench`, as which the clients log in. */
   readonly secret?: string;
   /** The file of the CA that etcd clients trust, if they use TLS. */

@@ -52,6 +52,8 @@ export const HEADER: string = header('Workload', [
   'p99 ms',
   'CPU µs',
   'CPU ratio',
+  'Thread µs',
+  'Ceiling',
 ]);
 export const COST_HEADER: string = header('One member', ['Median']);
 
@@ -82,11 +84,13 @@ export function formatResult(result: Result): string {
       .map((side) => format(median(result.pairs.map((pair) => pair[side][figure])), digits))
       .join(' / ');
   const cpuRatios = result.pairs.map(([ours, baseline]) => ours.cpuMicros / baseline.cpuMicros);
+  const threadMicros = median(result.pairs.map(([ours]) => ours.threadMicros));
   return line([
     result.title,
     ...ratioCells(ratioOf(result)),
     ...[both('perSecond', 0), both('p50Ms', 1), both('p99Ms', 1), both('cpuMicros', 0)],
     `${format(median(cpuRatios), 2)} ×`,
+    ...[format(threadMicros, 0), format(1e6 / threadMicros, 0)],
   ]);
 }
 
