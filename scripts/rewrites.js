@@ -36,7 +36,8 @@ export function rewrite(source, path) {
     if (type === 'PrivateIdentifier') {
       replacements.push({ start, end, text: `${outer.get(node.name)}` });
     }
-    if (type === 'ExpressionStatement') replacements.push(...inlineInvariant(node.expression, source));
+    if (type === 'ExpressionStatement')
+      replacements.push(...inlineInvariant(node.expression, source));
     if (type === 'ClassBody') replacements.push(...keepUnassignedFields(node));
     const names = type === 'ClassBody' ? ordinaryNames(node, outer, module + classes++) : outer;
     for (const key in node) {

@@ -100,7 +100,6 @@ describe('private members with ordinary names', () => {
     const source = 'class A { #x; static is(one) { return #x in one; } }';
     expect(() => rewrite(source, 'a.js')).toThrow('`#x in` cannot be bundled');
   });
-
 });
 
 describe('rewritten modules', () => {
@@ -113,7 +112,12 @@ describe('rewritten modules', () => {
     const source = `class A { always; never; rarely; preset = 2;
       constructor(x) { this.always = this.preset + 1; if (x) this.rarely = x; } }
       const result = { ...new A() };`;
-    expect(run(source)).toStrictEqual({ always: 3, never: undefined, rarely: undefined, preset: 2 });
+    expect(run(source)).toStrictEqual({
+      always: 3,
+      never: undefined,
+      rarely: undefined,
+      preset: 2,
+    });
   });
 
   it.each(["'is ' + x", "() => 'is ' + x", "() => ('is ' + x)", "() => { return 'is ' + x; }"])(

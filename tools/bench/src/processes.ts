@@ -20,7 +20,8 @@ export interface Servers {
 function cpuMsOf(folder: string): number {
   try {
     // Skip the name, which may contain anything. User and system time are in 1/100 s.
-    const fields = readFileSync(`/proc/${folder}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
+    const fields =
+      readFileSync(`/proc/${folder}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
     return (Number(fields[11]) + Number(fields[12])) * 10;
   } catch {
     return Number.NaN;

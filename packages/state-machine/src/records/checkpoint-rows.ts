@@ -118,7 +118,12 @@ export class RowWriter {
     this.#sink.set('', key, value);
   }
 
-  setRecord(prefix: ByteString, key: ByteString, value: Uint8Array | undefined, isNew = false): void {
+  setRecord(
+    prefix: ByteString,
+    key: ByteString,
+    value: Uint8Array | undefined,
+    isNew = false,
+  ): void {
     this.#sink.set(prefix, key, value, isNew);
   }
 

@@ -54,7 +54,11 @@ export async function startGenerator(side: Omit<Side, 'stop'>, load: Load): Prom
       const result = JSON.parse(await read()) as Turn & { operations: number };
       const micros = (usedMs: number): number => (usedMs * 1000) / result.operations;
       const busiestMs = Math.max(...threadsMs().map((now, i) => now - threadsBefore[i]!));
-      return { ...result, cpuMicros: micros(side.cpuMs() - before), threadMicros: micros(busiestMs) };
+      return {
+        ...result,
+        cpuMicros: micros(side.cpuMs() - before),
+        threadMicros: micros(busiestMs),
+      };
     },
     async close() {
       child.stdin.end();

@@ -67,7 +67,8 @@ async function warmUp(sides: Both<Side>, rows: readonly Row[], options: Headline
 /** Runs the generators of one side at once. They share its servers, and so the CPU figures. */
 async function turnOf(generators: readonly Generator[], ms: number): Promise<Turn[]> {
   const turns = await Promise.all(generators.map((generator) => generator.turn(ms)));
-  const shared = (figure: keyof Turn): number => 1 / turns.reduce((sum, turn) => sum + 1 / turn[figure], 0);
+  const shared = (figure: keyof Turn): number =>
+    1 / turns.reduce((sum, turn) => sum + 1 / turn[figure], 0);
   const cpu = { cpuMicros: shared('cpuMicros'), threadMicros: shared('threadMicros') };
   return turns.map((turn) => ({ ...turn, ...cpu }));
 }
