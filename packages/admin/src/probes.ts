@@ -11,7 +11,10 @@ export function sendLiveness(response: ServerResponse): void {
   send(response, 200, { live: true });
 }
 
-/** `/readyz`: this member has a quorum, has caught up with it, and is not shutting down. */
+/**
+ * `/readyz`: this member votes, has a quorum, has caught up with it, and is not shutting down.
+ * As in etcd, `?exclude=non_learner` asks only whether it can serve clients.
+ */
 export function sendReadiness(
   replica: Replica,
   isStopping: () => boolean,
@@ -26,13 +29,26 @@ export function sendReadiness(
     readIndex(replica, {
       reached: () => {
         const { stalledMs = 0, health } = replica.status();
+        const query = new URLSearchParams(response.req.url?.split('?')[1]);
+        const noVote = !query.getAll('exclude').includes('non_learner') && whyNoVote(replica);
         if (isStopping()) refuse(STOPPING);
         else if (stalledMs > 0) refuse(health);
+        else if (noVote) refuse(noVote);
         else send(response, 200, { ready: true });
       },
       failed: (error) => refuse(error.message),
     });
   }
+}
+
+/** A ZooKeeper observer never votes and exists to serve clients, so load balancers must keep it. */
+function whyNoVote(replica: Replica): string | undefined {
+  const { member, configuration, health } = replica.status();
+  if (replica.state.members().some(({ id, observer }) => id === member && observer)) {
+    return undefined;
+  }
+  if (!configuration.voters.includes(member)) return 'the member is a learner, and does not vote';
+  return health === 'damaged log' ? 'the member cannot vote until its log is repaired' : undefined;
 }
 
 const STOPPING = 'the member is shutting down';

@@ -1,5 +1,5 @@
 import { get } from 'node:http';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { openAdmin } from './open-admin.ts';
 
 it('answers probes for any Host header, and is live but not ready while it shuts down', async () => {
@@ -15,4 +15,21 @@ it('answers probes for any Host header, and is live but not ready while it shuts
   admin.markStopping?.();
   expect([await probe('/livez'), await probe('/readyz')]).toEqual([200, 503]);
   await close();
+});
+
+it.for([
+  ['a learner', [2], 'ok', false, 503],
+  ['a voter with a damaged log', [1], 'damaged log', false, 503],
+  ['a ZooKeeper observer', [2], 'ok', true, 200],
+] as const)('the readiness of %s', async ([, voters, health, observer, expected]) => {
+  const { admin, replica, close } = await openAdmin();
+  onTestFinished(close);
+  const [status, [record]] = [replica.status(), replica.state.members()];
+  const configuration = { ...status.configuration, voters };
+  vi.spyOn(replica, 'status').mockReturnValue({ ...status, configuration, health });
+  vi.spyOn(replica.state, 'members').mockReturnValue([{ ...record!, observer }]);
+  const probe = async (path: string) =>
+    (await fetch(`http://127.0.0.1:${admin.port}${path}`)).status;
+  const paths = ['/readyz', '/readyz?exclude=non_learner', '/livez', '/health'];
+  expect(await Promise.all(paths.map(probe))).toEqual([expected, 200, 200, 200]);
 });
