@@ -3,7 +3,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Point } from '@lockstep/backup';
-import type { Revision } from '@lockstep/model';
+import type { LockstepError, Revision } from '@lockstep/model';
 import { revisionFloor } from '@lockstep/state-machine';
 import { BUMP_MAX } from '../settings/options.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -18,6 +18,9 @@ const ARCHIVE_PATIENCE_MS = 5000;
 export const RESTORE_OR_BOOTSTRAP: string =
   "mount the member's volume, or stop the member and use `lockstep snapshot restore`; for an " +
   'empty cluster, with higher fencing tokens than any earlier one, run `lockstep bootstrap`';
+
+const ONLY_JOINS =
+  'this member only joins a cluster; to form one, start it with --initial-cluster-state new';
 
 interface Archived {
   readonly highest?: Point | undefined;
@@ -52,13 +55,26 @@ export class BootstrapGate {
     if (this.floor !== undefined) return true;
     const objection = await this.#objection();
     if (objection === undefined || this.floor !== undefined) return true;
-    const { name, 'data-dir': path } = this.#settings;
-    const cause = `${name} has no data in ${path}, and forms no cluster: ${objection}`;
-    this.refusal = `${cause}. Next: ${RESTORE_OR_BOOTSTRAP}`;
-    if (nodeClock.monotonicMs() > this.#deadlineMs) throw new Error(this.refusal);
-    if (!this.#warned.has(objection)) this.#warn(this.refusal);
-    this.#warned.add(objection);
+    this.#wait(`forms no cluster: ${objection}`, RESTORE_OR_BOOTSTRAP);
     return false;
+  }
+
+  /** For a member that may only join, and cannot yet. Throws when it has waited too long. */
+  waitToJoin({ message, hint }: LockstepError): void {
+    this.#wait(`waits to join: ${message}`, hint);
+  }
+
+  /** The chart's scripts read these reasons. */
+  #wait(reason: string, next: string): void {
+    const { name, 'data-dir': path } = this.#settings;
+    this.refusal = `${name} has no data in ${path}, and ${reason}. Next: ${next}`;
+    if (nodeClock.monotonicMs() > this.#deadlineMs) throw new Error(this.refusal);
+    this.warnOnce(this.refusal);
+  }
+
+  warnOnce(text: string): void {
+    if (!this.#warned.has(text)) this.#warn(text);
+    this.#warned.add(text);
   }
 
   readonly route: ApiRoute = {
@@ -67,6 +83,9 @@ export class BootstrapGate {
     answer: async ({ body: { bumpRevision: bump = 0 }, caller }) => {
       if (typeof bump !== 'number' || !Number.isInteger(bump) || bump < 0 || bump > BUMP_MAX) {
         throw new ApiError(400, `bumpRevision accepts a whole number up to ${BUMP_MAX}`);
+      }
+      if (this.#settings['initial-cluster-state'] === 'existing') {
+        throw new ApiError(409, ONLY_JOINS);
       }
       const { highest } = await this.#readArchive();
       if (this.refusal === undefined) throw new ApiError(503, 'the member is starting');

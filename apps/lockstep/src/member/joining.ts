@@ -47,6 +47,19 @@ export async function bootstrapOrJoin(
     const peer = descriptions.find((one) => one.members.some(({ id }) => id === self.id));
     return peer === undefined ? asFirst() : { ...initial, floor: gate.floor ?? peer.floor };
   }
+  const noAnswer = new LockstepError('NO_PEER_ANSWERS', others.join(', ') || "'--initial-cluster'");
+  if (settings['manual-bootstrap'] === 'true') {
+    const [description] = newestFirst(await askPeers(others, credentials));
+    if (description?.refusal !== undefined) gate.warnOnce(refusedText(self, description.refusal));
+    try {
+      if (description === undefined) throw noAnswer;
+      return joiningFrom(settings, initial, description);
+    } catch (error) {
+      if (!(error instanceof LockstepError) || error.code === 'INVALID_OPTION') throw error;
+      gate.waitToJoin(error);
+      return undefined;
+    }
+  }
   for (let asked = 0; asked < ASKS_MAX; asked++) {
     const [description] = newestFirst(await askPeers(others, credentials));
     if (description?.refusal !== undefined) say(refusedText(self, description.refusal));
@@ -54,7 +67,7 @@ export async function bootstrapOrJoin(
     if (asked === 0) say(`${self.name} is joining a cluster: waiting for ${others.join(' or ')}`);
     await new Promise((resolve) => setTimeout(resolve, 1000));
   }
-  throw new LockstepError('NO_PEER_ANSWERS', others.join(', ') || "'--initial-cluster'");
+  throw noAnswer;
 }
 
 const refusedText = ({ name }: InitialMember, refusal: string): string =>
