@@ -11,7 +11,6 @@ import { KubeApi } from '../interop/etcd/kube-api.ts';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN, Member } from '../support/cluster.ts';
 import { isLong } from '../support/rounds.ts';
-import { blockOf } from '../support/service.ts';
 import { ROOT } from '../support/tarballs.ts';
 import { which } from '../support/tools.ts';
 import { until } from '../support/until.ts';
@@ -34,8 +33,9 @@ it.skipIf(which('systemd-analyze') === undefined)('systemd accepts the unit', ()
 function expandFor(pod: string): { env: Record<string, string>; args: string[] } {
   const env: Record<string, string> = {};
   const expand = (text: string) => text.replace(/\$\((\w+)\)/g, (all, name) => env[name] ?? all);
+  const fields = { 'metadata.name': pod, 'metadata.namespace': 'default' };
   for (const { name, value, valueFrom } of container.env) {
-    env[name] = valueFrom ? { 'metadata.name': pod }[valueFrom.fieldRef.fieldPath] : expand(value);
+    env[name] = valueFrom ? fields[valueFrom.fieldRef.fieldPath] : expand(value);
   }
   return { env, args: container.args.map(expand) };
 }
@@ -88,15 +88,16 @@ it.runIf(process.platform === 'linux')(
       rmSync(directory, { recursive: true, force: true });
     });
 
-    const [ns, peers, init] = blockOf('install.md', 'create secret')
-      .replace('\\\n', '')
-      .split('\n');
-    const script = `lockstep() { "${process.execPath}" "${MAIN}" "$@"; }\n${ns}\n${peers}\n${init}`;
-    execFileSync('sh', ['-c', script], { cwd: directory });
+    // What the setup job provides: one certificate for all members, and their list.
+    const names = ['lockstep-0', 'lockstep-1', 'lockstep-2'];
+    const hostOf = (name: string) => `${name}.${statefulSet.spec.serviceName}.default.svc`;
+    const init = ['init', 'lockstep-member=lockstep', `--host=${names.map(hostOf)}`];
+    execFileSync(process.execPath, [MAIN, ...init], { cwd: directory });
+    const state = { LOCKSTEP_INITIAL_CLUSTER: names.map((n) => `${n}=${hostOf(n)}:2380`).join() };
 
     const startPod = (ordinal: number) => {
       const name = `${statefulSet.metadata.name}-${ordinal}`;
-      const host = `${name}.${statefulSet.spec.serviceName}.default.svc`;
+      const host = hostOf(name);
       const ip = `127.${1 + (process.pid % 250)}.${(process.pid >> 8) % 250}.${started.length + 1}`;
       const root = join(directory, ip);
       for (const { name: volume, secret } of statefulSet.spec.template.spec.volumes) {
@@ -109,17 +110,16 @@ it.runIf(process.platform === 'linux')(
         text
           .replace('/etc/', `${root}/etc/`)
           .replace(container.volumeMounts[0].mountPath, join(directory, name))
-          .replace('127.0.0.1', 'localhost');
+          .replace('127.0.0.1', 'localhost')
+          .replace('0.0.0.0', ip);
       const expanded = expandFor(name);
       const [command, ...flags] = expanded.args.map(inPod);
       expect(command).toBe('serve');
-      const config = flags[0].replace('--config=', '');
-      const settings = readFileSync(config, 'utf8');
       const ports = Object.fromEntries(container.ports.map((p) => [p.name, p.containerPort]));
-      expect(settings.match(/(?<=0\.0\.0\.0:)\d+/g)!.map(Number)).toEqual(Object.values(ports));
-      writeFileSync(config, settings.replaceAll('0.0.0.0', ip));
+      const listening = expanded.args.join().match(/(?<=0\.0\.0\.0:)\d+/g)!;
+      expect(listening.map(Number).sort()).toEqual(Object.values(ports).sort());
       const variables = Object.entries(expanded.env).map(([key, value]) => [key, inPod(value)]);
-      const env = { ...Object.fromEntries(variables), ...resolving, POD_IP: ip };
+      const env = { ...Object.fromEntries(variables), ...state, ...resolving, POD_IP: ip };
       const member = new Member(name, ports, flags, env);
       member.main = join(ROOT, 'apps/lockstep/bin/lockstep.js');
       started.push(member);
@@ -157,8 +157,8 @@ it.runIf(process.platform === 'linux')(
         );
       }),
     );
-    const probes = [container.startupProbe, container.livenessProbe, container.readinessProbe];
-    expect(await Promise.all(probes.map(pods[0].probe))).toEqual([200, 200, 503]);
+    const probes = [container.livenessProbe, container.readinessProbe];
+    expect(await Promise.all(probes.map(pods[0].probe))).toEqual([200, 503]);
     const bootstrap = pods[0].exec(['lockstep', 'bootstrap']);
     await until(() => pods[0].member.output.includes('started'), 90_000);
     expect(await pods[0].probe(container.readinessProbe)).toBe(503);
@@ -174,8 +174,32 @@ it.runIf(process.platform === 'linux')(
 
     // `status` asks each member by its advertised name, which the admin port has to accept.
     const status = await pods[1].exec(['lockstep', 'status', '--json']);
-    const names = JSON.parse(status.stdout).members.map((member) => member.status?.name);
-    expect(names).toEqual(['lockstep-0', 'lockstep-1', 'lockstep-2']);
+    const answering = JSON.parse(status.stdout).members.map((member) => member.status?.name);
+    expect(answering).toEqual(names);
+
+    // A pod that has lost its volume waits, and is not ready until it votes again.
+    await pods[2].member.stop('SIGTERM');
+    rmSync(join(directory, 'lockstep-2'), { recursive: true });
+    Object.assign(state, { LOCKSTEP_INITIAL_CLUSTER_STATE: 'existing' });
+    pods[2] = startPod(2);
+    publish(pods);
+    const { member, exec, host } = pods[2];
+    const prints = (text: RegExp) =>
+      until(
+        () => text.test(member.output),
+        90_000,
+        () => member.output,
+      );
+    await prints(/has no data in .* waits to join/);
+    await expect(exec(['lockstep', 'bootstrap'])).rejects.toThrow('only joins');
+    const change = (...words: string[]) => pods[1].exec(['lockstep', 'member', ...words]);
+    await change('remove', 'lockstep-2');
+    await change('add', 'lockstep-2', '--peer', `${host}:2380`);
+    await prints(/is ready/);
+    const readiness = () => exec(container.readinessProbe.exec.command).catch(String);
+    await expect.poll(readiness, { timeout: 90_000 }).toContain('is a learner');
+    await change('promote', 'lockstep-2', '--wait');
+    await passes(pods[2], container.readinessProbe);
   },
 );
 

@@ -1,0 +1,6 @@
+apiVersion: v2
+name: lockstep
+description: Locks, leader election and configuration for etcd, ZooKeeper, Redis and Consul clients
+type: application
+version: 0.5.0
+appVersion: 0.5.0

@@ -1,0 +1,65 @@
+// The jobs' requests to the API server. The image has no kubectl.
+import { readFileSync } from 'node:fs';
+import { isIPv6 } from 'node:net';
+import { NAMESPACE } from './members.mjs';
+import { fail, waitFor } from './steps.mjs';
+
+const { KUBERNETES_SERVICE_HOST: HOST = '', KUBERNETES_SERVICE_PORT: PORT } = process.env;
+const SERVER = `https://${isIPv6(HOST) ? `[${HOST}]` : HOST}:${PORT}`;
+const TOKEN = '/var/run/secrets/kubernetes.io/serviceaccount/token';
+const ANSWER_MS_MAX = 30_000;
+
+/**
+ * Waits while the server or a disruption budget asks for that. Undefined if the object is missing,
+ * or is no longer the one that a precondition names.
+ * @type {(method: string, path: string, body?: object) => Promise<any>}
+ */
+export async function request(method, path, body) {
+  const group = path.startsWith('statefulsets/') ? 'apis/apps/v1' : 'api/v1';
+  const { status, answer } = await waitFor(`${method} ${path}`, async () => {
+    const response = await fetch(`${SERVER}/${group}/namespaces/${NAMESPACE}/${path}`, {
+      method,
+      headers: {
+        authorization: `Bearer ${readFileSync(TOKEN, 'utf8')}`,
+        'content-type': method === 'PATCH' ? 'application/apply-patch+yaml' : 'application/json',
+      },
+      body: body ? JSON.stringify(body) : null,
+      signal: AbortSignal.timeout(ANSWER_MS_MAX),
+    });
+    const answer = JSON.parse(await response.text());
+    if (response.status === 429 || response.status >= 500) throw new Error(answer.message);
+    return { status: response.status, answer };
+  });
+  if (status < 300) return answer;
+  if (method !== 'PATCH' && (status === 404 || status === 409)) return undefined;
+  fail(`${method} ${path} failed: ${answer.message}`);
+}
+
+/**
+ * Helm does not own these objects, so no upgrade, rollback or uninstall touches them.
+ * @type {(kind: 'Secret' | 'ConfigMap', name: string, fields: object) => Promise<void>}
+ */
+export async function store(kind, name, fields) {
+  const path = `${kind.toLowerCase()}s/${name}?fieldManager=lockstep-setup&force=true`;
+  await request('PATCH', path, { apiVersion: 'v1', kind, metadata: { name }, ...fields });
+  console.log(`Wrote the ${kind} ${name}`);
+}
+
+/** @type {(pod: any) => boolean} */
+export const isReady = (pod) =>
+  pod?.metadata.deletionTimestamp === undefined &&
+  pod?.status.conditions?.some(
+    (/** @type {any} */ { type, status }) => type === 'Ready' && status === 'True',
+  );
+
+/** @type {(names: string[]) => Promise<any[]>} */
+export const getPods = (names) => Promise.all(names.map((name) => request('GET', `pods/${name}`)));
+
+/** @type {(names: string[]) => Promise<any[]>} */
+export const readyPods = (names) =>
+  waitFor('ready pods', async () => {
+    const pods = await getPods(names);
+    const missing = names.filter((_, i) => !isReady(pods[i]));
+    if (missing.length > 0) throw new Error(missing.join(', '));
+    return pods;
+  });

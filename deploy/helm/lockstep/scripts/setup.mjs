@@ -1,0 +1,126 @@
+// Runs once after each install, upgrade and rollback.
+import { issueCertificates, logIn, readSecret } from './certificates.mjs';
+import { getPods, isReady, readyPods, request, store } from './kubernetes.mjs';
+import {
+  addVoters,
+  adminOf,
+  clusterOf,
+  INITIAL,
+  lockstep,
+  NAME,
+  PODS,
+  POSSIBLE,
+  removeMembers,
+  SURPLUS,
+  whyEmpty,
+} from './members.mjs';
+import { fail, waitFor } from './steps.mjs';
+
+/**
+ * A member that starts with `existing` can only join a cluster, whatever its volume holds.
+ * @type {(state: 'new' | 'existing') => Promise<void>}
+ */
+const recordState = (state) =>
+  store('ConfigMap', `${NAME}-state`, {
+    data: {
+      LOCKSTEP_INITIAL_CLUSTER_STATE: state,
+      LOCKSTEP_INITIAL_CLUSTER: clusterOf(state === 'new' ? INITIAL : POSSIBLE),
+    },
+  });
+
+async function mayForm() {
+  if (process.env.BOOTSTRAP !== 'true') return false;
+  const state = await request('GET', `configmaps/${NAME}-state`);
+  // That Secret belongs to a cluster from the manifest of 0.5.0.
+  return state ? state.data.LOCKSTEP_INITIAL_CLUSTER_STATE === 'new' : !(await readSecret('0'));
+}
+
+async function form() {
+  await waitFor(`${INITIAL.join(', ')} to start and form the cluster`, async () => {
+    const pods = await getPods(INITIAL);
+    if (pods.every(isReady)) return true;
+    if (!pods.every(hasStarted)) return false;
+    const reasons = INITIAL.map(whyEmpty);
+    if (reasons.some((reason) => reason?.includes('holds an earlier cluster'))) {
+      fail('The backup holds a cluster. Set bootstrap=false and restore it, or change backup.to.');
+    }
+    if (reasons.includes(undefined)) return false;
+    const objection = reasons.find((reason) => !reason?.includes('manual-bootstrap is set'));
+    if (objection) throw new Error(objection);
+    console.log(lockstep('bootstrap', adminOf(INITIAL)).trim());
+    return false;
+  });
+  await recordState('existing');
+}
+
+/** @type {() => Promise<unknown>} */
+const requireData = () =>
+  waitFor('a ready member', async () => {
+    const pods = await getPods(PODS);
+    if (pods.some(isReady)) return true;
+    if (!pods.every(hasStarted) || !PODS.every(whyEmpty)) return false;
+    console.log(
+      `No member has data. Restore a backup: kubectl -n ${pods[0].metadata.namespace} exec ` +
+        `${NAME}-0 -- node /scripts/restore.mjs SOURCE\nFor an empty cluster, uninstall, ` +
+        `delete the ConfigMap ${NAME}-state and any Secret ${NAME}-0, and install again.`,
+    );
+    process.exit(process.env.BOOTSTRAP === 'true' ? 1 : 0);
+  });
+
+/** @type {(pod: any) => boolean} */
+const hasStarted = (pod) =>
+  pod?.status.containerStatuses?.[0].started && !pod.metadata.deletionTimestamp;
+
+/** @type {(pods: any[]) => Promise<any[]>} */
+async function outdated(pods) {
+  const revision = await waitFor('the StatefulSet controller', async () => {
+    const { metadata, status } = await request('GET', `statefulsets/${NAME}`);
+    return status.observedGeneration === metadata.generation && status.updateRevision;
+  });
+  return pods.filter((pod) => pod && pod.metadata.labels['controller-revision-hash'] !== revision);
+}
+
+/** The change may be their repair, and without a quorum the budget allows no eviction. */
+async function restartUnready() {
+  for (const pod of await outdated(await getPods(PODS))) {
+    if (isReady(pod)) continue;
+    const { name, uid } = pod.metadata;
+    console.log(`Restarting ${name}, which is not ready`);
+    await request('DELETE', `pods/${name}`, { preconditions: { uid } });
+  }
+}
+
+async function restartInTurn() {
+  for (const { metadata } of (await outdated(await readyPods(PODS))).reverse()) {
+    const { name, uid } = metadata;
+    console.log(`Evicting ${name}`);
+    await request('POST', `pods/${name}/eviction`, {
+      apiVersion: 'policy/v1',
+      kind: 'Eviction',
+      metadata: { name },
+      deleteOptions: { preconditions: { uid } },
+    });
+    await readyPods(PODS);
+  }
+}
+
+/** A removed member's data can never rejoin, so its volume would stop the next growth. */
+async function deleteSurplusVolumes() {
+  for (const pod of SURPLUS) {
+    const claim = `persistentvolumeclaims/data-${pod}`;
+    if (!(await request('DELETE', claim))) continue;
+    await waitFor(`the deletion of ${claim}`, async () => !(await request('GET', claim)));
+  }
+}
+
+await issueCertificates();
+await logIn();
+const isNew = await mayForm();
+await recordState(isNew ? 'new' : 'existing');
+await restartUnready();
+await (isNew ? form() : requireData());
+await removeMembers(SURPLUS);
+await addVoters(PODS);
+await restartInTurn();
+await deleteSurplusVolumes();
+console.log(`All ${PODS.length} members are ready and up to date`);
