@@ -1,0 +1,121 @@
+// Three Redis clients take turns with one lock, and write while they hold it. They also keep trying
+// a second lock that is never released, so that a hold spans every fault.
+import type { ConnectionOptions } from 'node:tls';
+import { Redis } from 'ioredis';
+import { pass, until } from '../support/until.ts';
+import { type Hold, violations, type Write } from './history.ts';
+
+const [TURNS, KEPT, WRITES] = ['shop:turns', 'shop:kept', 'shop:writes'];
+const TURN_TTL_MS = 15_000;
+const HOLD_MS = 250;
+const ANSWER_MS_MAX = 3000;
+const RUN_MS_MAX = 5_400_000;
+
+export class Contenders {
+  readonly holds: Hold[] = [];
+  readonly writes: Write[] = [];
+  /** The writes that a restore was allowed to lose. */
+  readonly excused = new Set<Write>();
+  readonly #host: string;
+  readonly #tls: ConnectionOptions;
+  readonly #connections = new Map<string, Redis>();
+  readonly #running: Promise<unknown>;
+  #endMs = performance.now() + RUN_MS_MAX;
+  #lastError = '';
+
+  constructor(host: string, tls: ConnectionOptions) {
+    this.#host = host;
+    this.#tls = tls;
+    this.#running = Promise.all(['a', 'b', 'c'].map((client) => this.#contend(client)));
+  }
+
+  async stop(): Promise<void> {
+    this.#endMs = 0;
+    await this.#running;
+    for (const connection of this.#connections.values()) connection.disconnect();
+  }
+
+  /** Waits until every client has had another turn. */
+  progress(): Promise<void> {
+    const { length } = this.writes;
+    const clients = () => new Set(this.writes.slice(length).map(({ value }) => value[0]));
+    return until(
+      () => clients().size === 3,
+      180_000,
+      () => this.#lastError,
+    );
+  }
+
+  async violations(): Promise<string[]> {
+    const writes = this.writes.filter((write) => !this.excused.has(write));
+    return violations([...this.holds], writes, await this.stored());
+  }
+
+  async stored(): Promise<Set<string>> {
+    return new Set((await this.#call('reader', 'SMEMBERS', WRITES)) as string[]);
+  }
+
+  /** Does what a faulty cluster would. */
+  async sabotage(): Promise<void> {
+    const owner = (await this.#call('reader', 'GET', KEPT)) as string;
+    await this.#call('reader', 'LOCK', 'RELEASE', KEPT, owner);
+    await this.#call('reader', 'SREM', WRITES, this.writes[0]!.value);
+  }
+
+  /** Repeats the command on a new connection until it succeeds. Undefined after `stop`. */
+  async #call(client: string, name: string, ...args: (string | number)[]): Promise<unknown> {
+    while (performance.now() < this.#endMs) {
+      const connection = this.#connections.get(client) ?? this.#connect();
+      this.#connections.set(client, connection);
+      try {
+        return await connection.call(name, ...args);
+      } catch (error) {
+        this.#lastError = String(error);
+        connection.disconnect();
+        this.#connections.delete(client);
+        await pass(200);
+      }
+    }
+    return undefined;
+  }
+
+  #connect(): Redis {
+    return new Redis(6380, this.#host, {
+      tls: this.#tls,
+      commandTimeout: ANSWER_MS_MAX,
+      enableReadyCheck: false,
+      retryStrategy: null,
+    }).on('error', () => {});
+  }
+
+  async #contend(client: string): Promise<void> {
+    for (let turn = 0; performance.now() < this.#endMs; turn++) {
+      const owner = `${client}${turn}`;
+      const acquire = async (lock: string, ttlMs: number, ...more: string[]) => {
+        const untilMs = performance.now() + ttlMs;
+        const token = await this.#call(
+          client,
+          'LOCK',
+          'ACQUIRE',
+          lock,
+          owner,
+          'PX',
+          ttlMs,
+          ...more,
+        );
+        if (typeof token !== 'number' || performance.now() > untilMs) return undefined;
+        this.holds.push({ lock, token, fromMs: performance.now(), untilMs });
+        return this.holds.at(-1);
+      };
+      await acquire(KEPT, RUN_MS_MAX);
+      const hold = await acquire(TURNS, TURN_TTL_MS, 'BLOCK', '1000');
+      if (hold !== undefined) {
+        if ((await this.#call(client, 'SADD', WRITES, owner)) === undefined) return;
+        this.writes.push({ value: owner, atMs: performance.now() });
+        await pass(HOLD_MS);
+        hold.untilMs = Math.min(hold.untilMs, performance.now());
+      }
+      await this.#call(client, 'LOCK', 'RELEASE', TURNS, owner);
+    }
+  }
+}
