@@ -221,6 +221,16 @@ data:
     export const listMembers = () =>
       waitFor('a quorum', () => JSON.parse(member('list', '--json')).members);
   
+    /** @type {(pod: string) => boolean} */
+    export function answersReady(pod) {
+      try {
+        lockstep('probe', 'readyz', adminOf([pod]));
+        return true;
+      } catch {
+        return false;
+      }
+    }
+  
     /**
      * Why this pod's member waits without data. Undefined if it has data or does not answer.
      * @type {(pod: string) => string | undefined}
@@ -316,6 +326,7 @@ data:
     import {
       addVoters,
       adminOf,
+      answersReady,
       clusterOf,
       INITIAL,
       lockstep,
@@ -392,11 +403,20 @@ data:
       return pods.filter((pod) => pod && pod.metadata.labels['controller-revision-hash'] !== revision);
     }
   
-    /** The change may be their repair, and without a quorum the budget allows no eviction. */
-    async function restartUnready() {
-      for (const pod of await outdated(await getPods(PODS))) {
-        if (isReady(pod)) continue;
+    /**
+     * The change may be their repair, and without a quorum the budget allows no eviction. It may also
+     * be a mistake, so a running member is stopped only while all of `expected` run.
+     * @type {(expected: string[]) => Promise<void>}
+     */
+    async function restartUnready(expected) {
+      const unready = (await outdated(await getPods(PODS))).filter((pod) => !isReady(pod));
+      for (const pod of [...unready.filter((one) => !hasStarted(one)), ...unready.filter(hasStarted)]) {
         const { name, uid } = pod.metadata;
+        if (hasStarted(pod)) {
+          await waitFor('all pods to start', async () => (await getPods(expected)).every(hasStarted));
+          // The kubelet's verdict may be old, or due to a slow probe.
+          if (answersReady(name)) continue;
+        }
         console.log(`Restarting ${name}, which is not ready`);
         await request('DELETE', `pods/${name}`, { preconditions: { uid } });
       }
@@ -429,7 +449,7 @@ data:
     await logIn();
     const isNew = await mayForm();
     await recordState(isNew ? 'new' : 'existing');
-    await restartUnready();
+    await restartUnready(isNew ? INITIAL : PODS);
     await (isNew ? form() : requireData());
     await removeMembers(SURPLUS);
     await addVoters(PODS);
@@ -685,7 +705,7 @@ spec:
           readinessProbe:
             exec: { command: [lockstep, probe, readyz] }
             periodSeconds: 10
-            timeoutSeconds: 10
+            timeoutSeconds: 20
             failureThreshold: 2
           resources:
             limits:

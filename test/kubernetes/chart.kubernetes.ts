@@ -87,7 +87,7 @@ beforeAll(async () => {
 afterEach(async ({ task }) => {
   if (task.result?.state !== 'fail') return;
   const state = await sh(`kubectl get pods,pvc; kubectl events | tail -n 15
-    for pod in $(kubectl get pods -o name); do echo $pod; kubectl logs --tail 15 $pod || :; done`);
+    for pod in $(kubectl get pods -o name); do echo $pod; kubectl logs --tail 6 $pod || :; done`);
   console.log(state);
 });
 
@@ -96,6 +96,13 @@ describe('the chart', () => {
   const discardAll = async (): Promise<void> => {
     await sh('kubectl delete pvc/data-lockstep-{0,1,2} pod/lockstep-{0,1,2}');
     for (const ordinal of [0, 1, 2]) await logs(ordinal, 'waits to join');
+  };
+
+  /** The job continues after Helm has given up. */
+  const breakSettings = async (): Promise<void> => {
+    const upgrade = sh(`helm upgrade lockstep deploy/helm/lockstep --timeout 15s \\
+      --reuse-values --set settings.no-such-flag=1`);
+    await expect(upgrade).rejects.toThrow('UPGRADE FAILED');
   };
 
   it('install', async () => {
@@ -176,15 +183,15 @@ describe('the chart', () => {
   step('a bad setting stops one pod, and its repair needs no quorum', async () => {
     const survivor = () => get('pod lockstep-0', '{.status.containerStatuses[0].containerID}');
     const before = await survivor();
-    const upgrade = sh(`helm upgrade lockstep deploy/helm/lockstep --timeout 40s \\
-      --reuse-values --set settings.no-such-flag=1`);
-    await expect(upgrade).rejects.toThrow('UPGRADE FAILED');
+    await breakSettings();
     await logs(2, 'no-such-flag');
     await clients.progress();
     await sh('kubectl delete pod lockstep-1');
     await ready(0);
     await sh(`kubectl exec lockstep-0 -- ${await get('pod lockstep-0', LIVENESS)}`);
-    await follow('helm rollback');
+    await breakSettings();
+    await eventually("kubectl logs job/lockstep-setup | grep 'all pods to start'");
+    await sh('change settings.no-such-flag=null');
     expect(await survivor()).toBe(before);
   });
 

@@ -36,6 +36,16 @@ const member = (...words) => lockstep('member', ...words, adminOf(PODS));
 export const listMembers = () =>
   waitFor('a quorum', () => JSON.parse(member('list', '--json')).members);
 
+/** @type {(pod: string) => boolean} */
+export function answersReady(pod) {
+  try {
+    lockstep('probe', 'readyz', adminOf([pod]));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /**
  * Why this pod's member waits without data. Undefined if it has data or does not answer.
  * @type {(pod: string) => string | undefined}

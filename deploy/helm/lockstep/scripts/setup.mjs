@@ -4,6 +4,7 @@ import { getPods, isReady, readyPods, request, store } from './kubernetes.mjs';
 import {
   addVoters,
   adminOf,
+  answersReady,
   clusterOf,
   INITIAL,
   lockstep,
@@ -80,11 +81,20 @@ async function outdated(pods) {
   return pods.filter((pod) => pod && pod.metadata.labels['controller-revision-hash'] !== revision);
 }
 
-/** The change may be their repair, and without a quorum the budget allows no eviction. */
-async function restartUnready() {
-  for (const pod of await outdated(await getPods(PODS))) {
-    if (isReady(pod)) continue;
+/**
+ * The change may be their repair, and without a quorum the budget allows no eviction. It may also
+ * be a mistake, so a running member is stopped only while all of `expected` run.
+ * @type {(expected: string[]) => Promise<void>}
+ */
+async function restartUnready(expected) {
+  const unready = (await outdated(await getPods(PODS))).filter((pod) => !isReady(pod));
+  for (const pod of [...unready.filter((one) => !hasStarted(one)), ...unready.filter(hasStarted)]) {
     const { name, uid } = pod.metadata;
+    if (hasStarted(pod)) {
+      await waitFor('all pods to start', async () => (await getPods(expected)).every(hasStarted));
+      // The kubelet's verdict may be old, or due to a slow probe.
+      if (answersReady(name)) continue;
+    }
     console.log(`Restarting ${name}, which is not ready`);
     await request('DELETE', `pods/${name}`, { preconditions: { uid } });
   }
@@ -117,7 +127,7 @@ await issueCertificates();
 await logIn();
 const isNew = await mayForm();
 await recordState(isNew ? 'new' : 'existing');
-await restartUnready();
+await restartUnready(isNew ? INITIAL : PODS);
 await (isNew ? form() : requireData());
 await removeMembers(SURPLUS);
 await addVoters(PODS);

@@ -115,7 +115,7 @@ spec:
           readinessProbe:
             exec: { command: [lockstep, probe, readyz] }
             periodSeconds: 10
-            timeoutSeconds: 10
+            timeoutSeconds: 20
             failureThreshold: 2
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
