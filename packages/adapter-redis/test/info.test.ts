@@ -28,3 +28,23 @@ it('reports the version of Redis that it is told to', async () => {
   client.close();
   await server.close();
 });
+
+it('keeps the newest slow commands while the length of SLOWLOG changes', async () => {
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
+  let written = 0;
+  const shownAfter = async (length: number, writes: number) => {
+    await client.call('CONFIG', 'SET', 'slowlog-max-len', String(length));
+    await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '0');
+    for (let i = 0; i < writes; i++) await client.call('SET', `k${++written}`, 'x');
+    await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '-1');
+    return (await client.call('SLOWLOG', 'GET', '-1')).match(/k\d+/g)?.join(' ');
+  };
+  expect(await shownAfter(3, 7)).toBe('k7 k6 k5');
+  expect(await shownAfter(200, 2)).toBe('k9 k8 k7 k6 k5');
+  // The command that turns SLOWLOG on is an entry too.
+  expect(await shownAfter(3, 1)).toBe('k10 k9');
+  expect(await shownAfter(0, 2)).toBeUndefined();
+  client.close();
+  await server.close();
+});

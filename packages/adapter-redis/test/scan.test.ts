@@ -39,6 +39,27 @@ describe('the scan index', () => {
     );
   });
 
+  it('is in hash order after any mix of changes and reads', () => {
+    const steps = fc.array(fc.nat(300), { maxLength: 600, size: 'max' });
+    fc.assert(
+      fc.property(steps, (numbers) => {
+        const index = new ScanIndex();
+        const present = new Set<string>();
+        for (const number of numbers) {
+          const key = String(number);
+          if (number % 30 === 0) index.choose(scanHash(key));
+          else if (present.delete(key)) remove(index, key);
+          else {
+            present.add(key);
+            add(index, key);
+          }
+        }
+        expect(walk(index, 7)).toEqual([...present].sort((a, b) => scanHash(a) - scanHash(b)));
+      }),
+      { numRuns: 50 },
+    );
+  });
+
   it('misses no key that stays while others come and go between pages', () => {
     const index = new ScanIndex();
     const stays = Array.from({ length: 2000 }, (_, i) => `stays-${i}`);

@@ -72,6 +72,8 @@ const groups: readonly (readonly SessionCommand[])[] = [
   guardCommands,
 ];
 
+const TRIMS = 'lrem ltrim xtrim zremrangebylex zremrangebyrank zremrangebyscore'.split(' ');
+
 /** Every command by lower-case name. */
 export const commandTable: ReadonlyMap<string, SessionCommand> = buildTable();
 
@@ -81,14 +83,57 @@ export const commandsAsTyped: ReadonlyMap<string, SessionCommand> = new Map([
   ...[...commandTable].map(([name, spec]) => [name.toUpperCase(), spec] as const),
 ]);
 
+/** The names of all subcommands, by their upper case. */
+const subcommandNames: ReadonlyMap<string, string> = new Map(
+  [...commandTable.values()]
+    .flatMap(({ subcommands }) => [...(subcommands?.keys() ?? [])])
+    .map((name) => [name.toUpperCase(), name]),
+);
+
 const firstTable = ofFirstRelease(commandTable);
 
 function buildTable(): ReadonlyMap<string, SessionCommand> {
   const table = new Map<string, SessionCommand>();
-  for (const spec of groups.flat()) table.set(spec.name, spec);
-  for (const spec of introspectionCommands(table, resolveIn)) table.set(spec.name, spec);
-  for (const spec of aclCommands(table)) table.set(spec.name, spec);
+  const add = (spec: SessionCommand): unknown => table.set(spec.name, withAllFields(spec));
+  groups.flat().forEach(add);
+  introspectionCommands(table, resolveIn).forEach(add);
+  aclCommands(table).forEach(add);
   return table;
+}
+
+/** Gives all commands one V8 shape, because each request reads dozens of their fields. */
+function withAllFields(spec: SessionCommand): SessionCommand {
+  const subcommands =
+    spec.subcommands &&
+    new Map([...spec.subcommands].map(([word, one]) => [word, withAllFields(one)]));
+  return {
+    name: spec.name,
+    arity: spec.arity,
+    flags: spec.flags,
+    keys: spec.keys,
+    summary: spec.summary,
+    run: spec.run,
+    exclusive: spec.exclusive,
+    blocks: spec.blocks,
+    waitMs: spec.waitMs,
+    keeps: spec.keeps,
+    reread: spec.reread,
+    unserved: spec.unserved,
+    giveBack: spec.giveBack,
+    watches: spec.watches,
+    identified: spec.identified,
+    keysOf: spec.keysOf,
+    level: spec.level,
+    sealed: spec.sealed,
+    wraps: spec.wraps,
+    local: spec.local,
+    prefetch: spec.prefetch,
+    completed: spec.completed,
+    served: spec.served,
+    seesSubscribers: spec.seesSubscribers,
+    trims: TRIMS.includes(spec.name),
+    subcommands,
+  } satisfies Record<Exclude<keyof SessionCommand, 'door'>, unknown> as SessionCommand;
 }
 
 /**
@@ -122,11 +167,19 @@ function resolveIn(
   // Most clients send names in one case, so try the name as typed first.
   const spec = table.get(argv[0]!) ?? table.get(argv[0]!.toLowerCase());
   if (spec === undefined || (spec.level ?? 0) > featureLevel) return unknownCommand(argv);
-  const { subcommands } = spec;
-  if (subcommands === undefined || argv.length < 2) return withArity(spec, argv.length);
-  const typed = argv[1]!.toLowerCase();
-  const isHelp = typed === 'help' && table !== firstTable;
-  const subcommand = subcommands.get(typed) ?? (isHelp ? helpOf(spec) : undefined);
+  if (spec.subcommands === undefined || argv.length < 2) return withArity(spec, argv.length);
+  return resolveSubcommand(spec, argv, featureLevel, table !== firstTable);
+}
+
+function resolveSubcommand(
+  spec: SessionCommand,
+  argv: readonly ByteString[],
+  featureLevel: number,
+  hasHelp: boolean,
+): SessionCommand | ErrorReply {
+  const typed = subcommandNames.get(argv[1]!) ?? argv[1]!.toLowerCase();
+  const isHelp = typed === 'help' && hasHelp;
+  const subcommand = spec.subcommands!.get(typed) ?? (isHelp ? helpOf(spec) : undefined);
   if (subcommand === undefined) return unknownSubcommand(spec.name, argv[1]!);
   if ((subcommand.level ?? 0) > featureLevel) {
     // A script can store the error, so it is worded as by the members that lack the subcommand.

@@ -13,19 +13,14 @@ import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 import { sha1 } from '../wire/sha1.ts';
 
-interface ScriptCall {
-  readonly keys: readonly ByteString[];
-  readonly args: readonly ByteString[];
-}
-
 /** `… numkeys key… arg…`; throws Redis' errors. */
-function parseCall(argv: readonly ByteString[]): ScriptCall {
+function parseKeyCount(argv: readonly ByteString[]): number {
   const count = clampInteger(requireInteger(argv[2]!));
   if (count > argv.length - 3) {
     throw new CommandError("ERR Number of keys can't be greater than number of args");
   }
   if (count < 0) throw new CommandError("ERR Number of keys can't be negative");
-  return { keys: argv.slice(3, 3 + count), args: argv.slice(3 + count) };
+  return count;
 }
 
 function keysOfCall(argv: readonly ByteString[]): readonly ByteString[] | undefined {
@@ -90,25 +85,25 @@ function bringsScript(reader: StateReader, [, body = '']: readonly ByteString[])
 
 function evaluate(readOnly: boolean) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
-    const { keys, args } = parseCall(argv);
+    const keyCount = parseKeyCount(argv);
     const script = scripts.get(execution, argv[1]!);
     if (!('sha' in script)) return script;
     const isKept = !readOnly || execution.reader.featureLevel >= SINCE.scriptRecency;
     if (isKept) remember(execution, script.sha, argv[1]!, false);
-    return runScript(execution, script, keys, args, readOnly);
+    return runScript(execution, script, argv, keyCount, readOnly);
   };
 }
 
 function evaluateSha(readOnly: boolean) {
   return (execution: Execution, argv: readonly ByteString[]): Reply => {
-    const { keys, args } = parseCall(argv);
+    const keyCount = parseKeyCount(argv);
     const { reader } = execution;
     const sha = argv[1]!;
     const record = reader.get(scriptKeyspace, sha) ?? reader.get(scriptKeyspace, sha.toLowerCase());
     if (record === undefined) return error(NO_SCRIPT);
     const script = scripts.get(execution, record.value.body);
     if (!('sha' in script)) return script;
-    return runScript(execution, script, keys, args, readOnly);
+    return runScript(execution, script, argv, keyCount, readOnly);
   };
 }
 

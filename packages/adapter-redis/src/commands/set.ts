@@ -9,6 +9,7 @@ import {
   deleteKey,
   getText,
   isFree,
+  mayTakeAbsent,
   replaceText,
   setExpiry,
   textOf,
@@ -19,28 +20,34 @@ import { type Comparison, countedDigest, holdsFor, isComparison } from '../value
 import { type Expiry, type ExpiryUnit, isExpiryUnit, positiveExpiry } from '../values/expiry.ts';
 import { CommandError, SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
+import { keyword } from '../wire/keyword.ts';
 import { OK, type Reply } from '../wire/reply.ts';
 
 type Condition = { readonly kind: 'NX' | 'XX' } | Comparison;
 
 interface SetOptions {
-  condition?: Condition;
+  condition: Condition | undefined;
   get: boolean;
   keepTtl: boolean;
   fence: boolean;
-  unit?: ExpiryUnit;
-  amount?: ByteString;
-  token?: number;
+  unit: ExpiryUnit | undefined;
+  amount: ByteString | undefined;
+  token: number | undefined;
 }
-
-/** These skip `toUpperCase`, which costs more than the rest of parsing an option. */
-const LOCK_WORDS = ['NX', 'PX', 'EX', 'FENCE'];
 
 /** Options may come in any order and case. A repeated unit takes the last value, as in Redis. */
 function parseOptions(execution: Execution, argv: readonly ByteString[]): SetOptions {
-  const options: SetOptions = { get: false, keepTtl: false, fence: false };
+  const options: SetOptions = {
+    condition: undefined,
+    get: false,
+    keepTtl: false,
+    fence: false,
+    unit: undefined,
+    amount: undefined,
+    token: undefined,
+  };
   for (let i = 3; i < argv.length; i++) {
-    const word = LOCK_WORDS.includes(argv[i]!) ? argv[i]! : argv[i]!.toUpperCase();
+    const word = keyword(argv[i]!);
     if (word === 'NX' || word === 'XX') setCondition(options, { kind: word });
     else if (word === 'GET') options.get = true;
     else if (word === 'FENCE') options.fence = true;
@@ -82,7 +89,7 @@ function holds(
   if (condition === undefined) return true;
   switch (condition.kind) {
     case 'NX':
-      return isFree(execution, key);
+      return record === undefined && mayTakeAbsent(execution, key);
     case 'XX':
       return record !== undefined;
     default:

@@ -3,13 +3,13 @@ import type { CommandSpec } from '../state/command.ts';
 
 /** One line of SLOWLOG GET. */
 export interface SlowCommand {
-  readonly id: number;
-  readonly wallMs: number;
-  readonly tookMs: number;
+  id: number;
+  wallMs: number;
+  tookMs: number;
   /** Lazy, because almost none of a busy member's slow commands is ever looked at. */
-  readonly argv: () => readonly ByteString[];
-  readonly address: ByteString;
-  readonly clientName: ByteString;
+  argv: () => readonly ByteString[];
+  address: ByteString;
+  clientName: ByteString;
 }
 
 export interface CommandCount {
@@ -22,9 +22,10 @@ export interface CommandCount {
 }
 
 const TIMES = 32;
+const MICROS_MAX = 2 ** (TIMES - 1);
 
 function timeIndex(tookMs: number): number {
-  const micros = Math.min(Math.ceil(tookMs * 1000), 2 ** (TIMES - 1));
+  const micros = Math.min(Math.ceil(tookMs * 1000), MICROS_MAX);
   return micros <= 1 ? 0 : 32 - Math.clz32(micros - 1);
 }
 
@@ -79,11 +80,13 @@ export class CommandLog {
   spikes: Spike[] = [];
   /** Threshold of SLOWLOG. Infinity turns it off. */
   slowMs = 0;
+  /** Length of SLOWLOG. */
+  slowMax = 0;
   /** Threshold of LATENCY. */
   spikeMs = 0;
-  /** Oldest first. Trimmed only at twice the limit, as on a busy member every command is slow. */
+  /** A ring whose entries are overwritten, as on a busy member every command is slow. */
   #slow: SlowCommand[] = [];
-  #slowMax = 0;
+  #slowEnd = 0;
   #lastId = 0;
 
   constructor(settings: ReadonlyMap<string, string>) {
@@ -95,17 +98,19 @@ export class CommandLog {
     const slowerThanUs = Number(settings.get('slowlog-log-slower-than'));
     this.slowMs = slowerThanUs < 0 ? Number.POSITIVE_INFINITY : slowerThanUs / 1000;
     this.spikeMs = Number(settings.get('latency-monitor-threshold')) || Number.POSITIVE_INFINITY;
-    this.#slowMax = Math.max(0, Number(settings.get('slowlog-max-len')));
-    this.#slow = this.slow.reverse();
+    this.slowMax = Math.max(0, Number(settings.get('slowlog-max-len')));
+    this.#slow = this.slow.slice(0, this.slowMax).reverse();
+    this.#slowEnd = this.#slow.length;
   }
 
-  /** Newest first. */
+  /** Newest first. Valid until the next `addSlow`. */
   get slow(): SlowCommand[] {
-    return this.#slow.slice(Math.max(0, this.#slow.length - this.#slowMax)).reverse();
+    return this.#slow.slice(this.#slowEnd).concat(this.#slow.slice(0, this.#slowEnd)).reverse();
   }
 
   forgetSlow(): void {
     this.#slow = [];
+    this.#slowEnd = 0;
   }
 
   /** Counts a call. For a request without a command, counts only the error. */
@@ -130,8 +135,20 @@ export class CommandLog {
   }
 
   addSlow({ wallMs, tookMs, argv, address, clientName }: Omit<SlowCommand, 'id'>): void {
-    if (this.#slow.length >= 2 * this.#slowMax) this.#slow = this.slow.reverse();
-    this.#slow.push({ id: this.#lastId++, wallMs, tookMs, argv, address, clientName });
+    const id = this.#lastId++;
+    if (this.slowMax === 0) return;
+    if (this.#slowEnd >= this.slowMax) this.#slowEnd = 0;
+    const entry = this.#slow[this.#slowEnd++];
+    if (entry === undefined) {
+      this.#slow.push({ id, wallMs, tookMs, argv, address, clientName });
+      return;
+    }
+    entry.id = id;
+    entry.wallMs = wallMs;
+    entry.tookMs = tookMs;
+    entry.argv = argv;
+    entry.address = address;
+    entry.clientName = clientName;
   }
 
   addSpike(wallMs: number, tookMs: number): void {

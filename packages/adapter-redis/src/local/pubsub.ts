@@ -61,7 +61,7 @@ export class PubSub {
   readonly #local = noSubscriptions();
   readonly #remote = new Map<MemberId, RemoteCounts>();
   readonly #database: number;
-  readonly #ofOwners = new Map<number, PubSub>();
+  readonly #ofOwners: PubSub[] = [];
   readonly matching = new ListenerMatching();
   readonly #patterns = new PatternTable<Subscriber>(this.matching);
   /** The subscriptions to lock channels, which every lock change looks up. */
@@ -87,25 +87,29 @@ export class PubSub {
 
   /** The channels of a database's owner, or with 0 the shared ones. */
   of(database = 0): PubSub {
-    let channels = database === 0 ? this : this.#ofOwners.get(database);
+    let channels = database === 0 ? this : this.#ofOwner(database);
     if (channels === undefined) {
       channels = new PubSub(this.#member, this.#announced, database);
       channels.changed = this.changed;
-      this.#ofOwners.set(database, channels);
+      this.#ofOwners.push(channels);
     }
     return channels;
   }
 
+  #ofOwner(database: number): PubSub | undefined {
+    return this.#ofOwners.find((channels) => channels.#database === database);
+  }
+
   /** The shared channels, and those of each owner. */
   all(): PubSub[] {
-    return [this, ...this.#ofOwners.values()];
+    return [this, ...this.#ofOwners];
   }
 
   /** Calls `tell` for the channels that get news of a database, with its number there. */
   about(db: number, tell: (channels: PubSub, number: number, accepts: Accepts) => void): void {
     const accepts = ({ tenant }: Subscriber): boolean => tenant?.uses(db) !== false;
     tell(this, db, accepts);
-    const own = this.#ofOwners.get(db);
+    const own = this.#ofOwner(db);
     if (own !== undefined) tell(own, 0, accepts);
   }
 
@@ -140,7 +144,7 @@ export class PubSub {
   renew(): void {
     this.matching.renew();
     this.#counting = undefined;
-    for (const channels of this.#ofOwners.values()) channels.renew();
+    for (const channels of this.#ofOwners) channels.renew();
   }
 
   subscribe(kind: SubscriptionKind, name: ByteString, subscriber: Subscriber): void {
@@ -306,7 +310,7 @@ export class PubSub {
   }
 
   get hearsOfLocks(): boolean {
-    for (const channels of this.#ofOwners.values()) if (channels.hearsOfLocks) return true;
+    for (const channels of this.#ofOwners) if (channels.hearsOfLocks) return true;
     return this.#lockChannels.size > 0 || !this.#lockPatterns.isEmpty;
   }
 
@@ -316,7 +320,7 @@ export class PubSub {
 
   get subscriptionsHere(): number {
     let count = this.#subscriptionsHere;
-    for (const channels of this.#ofOwners.values()) count += channels.#subscriptionsHere;
+    for (const channels of this.#ofOwners) count += channels.#subscriptionsHere;
     return count;
   }
 

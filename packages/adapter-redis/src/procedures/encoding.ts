@@ -93,13 +93,16 @@ function readTracked(reader: BinaryReader, kind: number): ClientIdentity {
 }
 
 function readIdentity(reader: BinaryReader, kind: number): ClientIdentity {
-  const client = { id: reader.f64(), address: reader.byteString() };
-  return kind === HAS_LIBRARY ? { ...client, library: reader.byteString() } : client;
+  const id = reader.f64();
+  const address = reader.byteString();
+  return kind === HAS_LIBRARY ? { id, address, library: reader.byteString() } : { id, address };
 }
 
 function readArgv(reader: BinaryReader): ByteString[] {
-  const argv: ByteString[] = [];
-  for (let left = reader.varint(); left > 0; left--) argv.push(reader.byteString());
+  const count = reader.varint();
+  // Each argument takes a byte or more, so a damaged count allocates little before it fails.
+  const argv = new Array<ByteString>(Math.min(count, reader.remaining));
+  for (let i = 0; i < count; i++) argv[i] = reader.byteString();
   return argv;
 }
 

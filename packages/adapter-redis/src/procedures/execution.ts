@@ -14,11 +14,17 @@ import {
   type Transaction,
 } from '@lockstep/state-machine';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
-import { noPermission } from '../acl/access.ts';
+import { noPermission, type Permissions } from '../acl/access.ts';
 import { isProbeWrite } from '../acl/tenant-access.ts';
 import { permissionsOf } from '../acl/user-table.ts';
 import { resolveInLog } from '../commands/command-table.ts';
-import type { ClientIdentity, CommandSpec, Denial, Execution } from '../state/command.ts';
+import {
+  type ClientIdentity,
+  type CommandSpec,
+  type Denial,
+  type Execution,
+  hasFlag,
+} from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import {
@@ -35,7 +41,7 @@ import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { type ErrorReply, error, OK, type Reply, replyBytes } from '../wire/reply.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
-import { StepCredit, TRIMS } from './step-credit.ts';
+import { StepCredit } from './step-credit.ts';
 
 /** Bytes of arguments, values and replies that cost one step of the budget. */
 const BYTES_PER_STEP = 64;
@@ -140,7 +146,14 @@ export class CommandExecution implements Execution {
 
   refuses(spec: CommandSpec, argv: readonly ByteString[]): Denial | undefined {
     const access = permissionsOf(this.reader, this.#principal, this.db);
-    if (access === undefined) return undefined;
+    return access === undefined ? undefined : this.#refusal(access, spec, argv);
+  }
+
+  #refusal(
+    access: Permissions,
+    spec: CommandSpec,
+    argv: readonly ByteString[],
+  ): Denial | undefined {
     const matcher = new Matcher();
     const refusal = access.refuses(spec, argv, (words) => this.resolve(words), matcher);
     this.spend(matcher.budgetSteps);
@@ -161,15 +174,15 @@ export class CommandExecution implements Execution {
     if (this.tx?.outOfSpace === true && this.#lacksSpace(spec, argv)) return error(OUT_OF_MEMORY);
     const shown = writtenVirtualKey(this, spec, argv);
     if (shown !== undefined) return error(`ERR '${shown}' shows a fencing token: it is read only`);
-    if ((this.inScript || TRIMS.has(spec.name)) && this.reader.featureLevel >= SINCE.scriptCredit) {
+    const { featureLevel } = this.reader;
+    if ((this.inScript || spec.trims === true) && featureLevel >= SINCE.scriptCredit) {
       this.#credit ??= new StepCredit(this.stepsLeft);
     }
     const steps = cost(argv);
     this.spend(steps);
     this.#credit?.spendOnBytes(steps - argv.length);
-    if (this.reader.featureLevel >= SINCE.redisCosts) {
-      this.spend(WRITTEN_KEY_STEPS * writtenKeys(spec, argv));
-    }
+    const written = featureLevel >= SINCE.redisCosts ? writtenKeys(spec, argv) : 0;
+    if (written !== 0) this.spend(WRITTEN_KEY_STEPS * written);
     this.#watcher?.before(this, spec, argv);
     return this.#run(spec, argv);
   }
@@ -188,13 +201,13 @@ export class CommandExecution implements Execution {
       }
       return failure.reply;
     } finally {
-      if (--this.#depth === 0) this.#endCredit();
+      if (--this.#depth === 0 && this.#credit !== undefined) this.#endCredit(this.#credit);
     }
   }
 
   /** The later commands of an EXEC do not inherit unused credit. */
-  #endCredit(): void {
-    const unused = this.#credit === undefined ? 0 : this.stepsLeft - this.#credit.ownSteps;
+  #endCredit({ ownSteps }: StepCredit): void {
+    const unused = this.stepsLeft - ownSteps;
     this.#credit = undefined;
     if (unused > 0) this.#extendBudget(-unused);
   }
@@ -266,11 +279,13 @@ export class CommandExecution implements Execution {
     if (lock !== undefined) return virtualRecord(this.reader, this.db, lock);
     const record = this.reader.get(keyspaceOf(this.db), key);
     if (record === undefined) this.#hasMissed = true;
-    const budgets = this.#credit?.budgetsFor(key, record?.value) ?? 0;
-    if (budgets > 0) {
-      this.#extendBudget(Math.floor(budgets * this.reader.option(TRANSACTION_STEPS_OPTION)));
-    }
+    if (this.#credit !== undefined) this.#earn(this.#credit.budgetsFor(key, record?.value));
     return record;
+  }
+
+  #earn(budgets: number): void {
+    if (budgets === 0) return;
+    this.#extendBudget(Math.floor(budgets * this.reader.option(TRANSACTION_STEPS_OPTION)));
   }
 
   notify(letter: string, event: ByteString, key: ByteString): void {
@@ -306,11 +321,10 @@ export function runCommand(
 }
 
 /** Also counts the keys of blocking commands. Scripts are charged per call instead. */
-function writtenKeys({ flags, keys, keysOf }: CommandSpec, argv: readonly ByteString[]): number {
-  const isCounted = flags.includes('write') || flags.includes('blocking');
-  if (!isCounted || flags.includes('noscript')) return 0;
-  if (keysOf !== undefined) return keysOf(argv)?.length ?? 0;
-  const [first, last, step] = keys;
+function writtenKeys(spec: CommandSpec, argv: readonly ByteString[]): number {
+  if (hasFlag(spec, 'noscript') || !(hasFlag(spec, 'write') || hasFlag(spec, 'blocking'))) return 0;
+  if (spec.keysOf !== undefined) return spec.keysOf(argv)?.length ?? 0;
+  const { 0: first, 1: last, 2: step } = spec.keys;
   if (first === 0) return 0;
   const end = last < 0 ? argv.length + last : last;
   return Math.floor((end - first) / step) + 1;
@@ -318,6 +332,6 @@ function writtenKeys({ flags, keys, keysOf }: CommandSpec, argv: readonly ByteSt
 
 function cost(argv: readonly ByteString[]): number {
   let bytes = 0;
-  for (const argument of argv) bytes += argument.length;
+  for (let i = 0; i < argv.length; i++) bytes += argv[i]!.length;
   return argv.length + Math.floor(Math.min(bytes, LIMITS.commandBytesMaxRedis) / BYTES_PER_STEP);
 }

@@ -8,11 +8,6 @@ import { type RedisValue, sizeOf } from '../state/value.ts';
 /** So many elements add one `transaction-steps`. */
 const ELEMENTS_PER_BUDGET = 250;
 
-/** Outside a script, only the commands that trim a collection get credit. */
-export const TRIMS: ReadonlySet<string> = new Set(
-  'lrem ltrim xtrim zremrangebylex zremrangebyrank zremrangebyscore'.split(' '),
-);
-
 /** The credit of one script or trimming command. */
 export class StepCredit {
   /** What the transaction has left afterwards, at most. */

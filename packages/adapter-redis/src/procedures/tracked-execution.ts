@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
 import { resolveCommand } from '../commands/command-table.ts';
-import { type CommandSpec, hasFlag } from '../state/command.ts';
+import { type CommandSpec, hasFlag, readsItsKeys } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { REDIS_PROTOCOL, type ReadEvent } from '../state/notification.ts';
 import type { Reply } from '../wire/reply.ts';
@@ -18,8 +18,7 @@ export class TrackedExecution extends CommandExecution {
 
   override perform(spec: CommandSpec, argv: readonly ByteString[]): Reply {
     const reply = super.perform(spec, argv);
-    // WATCH and scripts name keys that they need not read.
-    if (hasFlag(spec, 'readonly') && !hasFlag(spec, 'noscript')) {
+    if (readsItsKeys(spec)) {
       this.#notify(keysOf(spec, argv, (words) => this.resolve(words)) ?? []);
     }
     return reply;

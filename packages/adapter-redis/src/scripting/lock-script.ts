@@ -63,8 +63,9 @@ const TIME = /^[1-9]\d{0,10}$/;
 export function runLockScript(
   execution: Execution,
   { read, write, takesTime, whenFree }: LockScript,
-  [key]: readonly ByteString[],
-  [owner, time = '']: readonly ByteString[],
+  key: ByteString | undefined,
+  owner: ByteString | undefined,
+  time: ByteString = '',
 ): Reply | undefined {
   const { reader, nested } = execution;
   if (key === undefined || owner === undefined || reader.featureLevel < SINCE.lockScripts)

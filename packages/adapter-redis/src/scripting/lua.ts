@@ -94,25 +94,32 @@ function readShebang(text: ByteString): { readOnly: boolean; body: ByteString } 
   return { readOnly, body: text.slice(end) };
 }
 
+/** `argv` is the whole command: `EVAL script numkeys key… arg…`. */
 export function runScript(
   execution: Execution,
   script: Script,
-  keys: readonly ByteString[],
-  args: readonly ByteString[],
+  argv: readonly ByteString[],
+  keyCount: number,
   readOnly: boolean,
 ): Reply {
+  const argsAt = 3 + keyCount;
+  const key = keyCount > 0 ? argv[3] : undefined;
+  const owner = argv[argsAt];
   const lock = readOnly ? undefined : script.lock;
   const reply =
-    (lock && runLockScript(execution, lock, keys, args)) ??
+    (lock && runLockScript(execution, lock, key, owner, argv[argsAt + 1])) ??
     runProgram(execution, {
       name: script.sha,
       chunk: script.chunk,
       environment,
-      variables: { KEYS: LuaTable.fromArray([...keys]), ARGV: LuaTable.fromArray([...args]) },
+      variables: {
+        KEYS: LuaTable.fromArray(argv.slice(3, argsAt)),
+        ARGV: LuaTable.fromArray(argv.slice(argsAt)),
+      },
       readOnly: readOnly || script.readOnly,
     });
   // Lock scripts that do not use SET NX return 0 to refuse.
-  if (reply === 0) reportRefusedOwner(execution, keys[0], args[0]);
+  if (reply === 0) reportRefusedOwner(execution, key, owner);
   return reply;
 }
 

@@ -47,7 +47,7 @@ export class Sources<T extends object> {
 
   get(execution: Execution, text: ByteString): T | ErrorReply {
     if (execution.reader.featureLevel < SINCE.scriptLimits) {
-      return this.#compiled(text, Number.MAX_SAFE_INTEGER).result;
+      return (this.#kept.get(text) ?? this.#compiled(text, Number.MAX_SAFE_INTEGER)).result;
     }
     if (!execution.nested) return this.#payFor(execution, text);
     const paid = this.#paid.get(execution.allowance) ?? new Map<ByteString, T | ErrorReply>();
@@ -61,10 +61,9 @@ export class Sources<T extends object> {
 
   #payFor(execution: Execution, text: ByteString): T | ErrorReply {
     const limit = Math.floor(SHARE_MAX * execution.reader.option(TRANSACTION_STEPS_OPTION));
-    const { result, steps } = this.#compiled(
-      text,
-      SCRIPT_STEPS * Math.min(limit, execution.stepsLeft),
-    );
+    const { result, steps } =
+      this.#kept.get(text) ??
+      this.#compiled(text, SCRIPT_STEPS * Math.min(limit, execution.stepsLeft));
     const cost = Math.ceil(steps / SCRIPT_STEPS);
     // Charge at most the limit: the full cost of a text whose compilation stopped is unknown.
     execution.spend(Math.min(cost, limit));
@@ -73,8 +72,6 @@ export class Sources<T extends object> {
 
   /** Stops as soon as the text has cost more than `stepsMax`. */
   #compiled(text: ByteString, stepsMax: number): Compiled<T> {
-    const known = this.#kept.get(text);
-    if (known !== undefined) return known;
     const head = text.startsWith('#!') ? Math.max(0, text.indexOf('\n')) : 0;
     const meter = { steps: stepsMax - TEXT_STEPS - HEAD_STEPS * head };
     try {

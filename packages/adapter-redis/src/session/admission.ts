@@ -60,10 +60,9 @@ export function admit(
   if (known !== undefined && arityFits(known, request.count) && (known.level ?? 0) <= level) {
     return asGuest(session, known) ?? refusal(session, known, request) ?? known;
   }
-  // Cross-protocol attack: a web page can make a browser send an HTTP request to this port.
-  if (/^(post|host:)$/i.test(name)) return 'close';
   const resolved = resolveWords(request.argv(), level);
-  if (isErrorReply(resolved)) return resolved;
+  // Cross-protocol attack: a web page can make a browser send an HTTP request to this port.
+  if (isErrorReply(resolved)) return /^(post|host:)$/i.test(name) ? 'close' : resolved;
   return asGuest(session, resolved) ?? refusal(session, resolved, request) ?? resolved;
 }
 

@@ -40,6 +40,8 @@ export class Call implements CallBase {
   isWithheld = false;
   /** The command waited in a queue, so its duration says nothing about the member's speed. */
   hasWaited = false;
+  /** The call after it in its `CallQueue`. */
+  next: Call | undefined;
 
   constructor({ spec, sizeBytes, silent, tracked, startedMs }: CallBase) {
     this.spec = spec;
@@ -163,44 +165,38 @@ export class ReadBatch implements ReadIndexWaiter {
 }
 
 export class CallQueue {
-  #calls: (Call | undefined)[] = [];
-  #head = 0;
-
-  get length(): number {
-    return this.#calls.length - this.#head;
-  }
-
-  get head(): Call | undefined {
-    return this.#calls[this.#head];
-  }
+  length = 0;
+  head: Call | undefined;
+  #last: Call | undefined;
 
   /** The oldest call without a reply. Earlier calls are finished but not written yet. */
   get unanswered(): Call | undefined {
-    let at = this.#head;
-    while (this.#calls[at]?.reply !== undefined) at++;
-    return this.#calls[at];
+    let call = this.head;
+    while (call?.reply !== undefined) call = call.next;
+    return call;
   }
 
   toArray(): Call[] {
-    return this.#calls.slice(this.#head) as Call[];
+    const calls: Call[] = [];
+    for (let call = this.head; call !== undefined; call = call.next) calls.push(call);
+    return calls;
   }
 
   countAnswered(): number {
-    return this.#calls.filter((call) => call?.reply !== undefined).length;
+    return this.toArray().filter((call) => call.reply !== undefined).length;
   }
 
   push(call: Call): void {
-    this.#calls.push(call);
+    if (this.#last === undefined) this.head = call;
+    else this.#last.next = call;
+    this.#last = call;
+    this.length++;
   }
 
   shift(): void {
-    this.#calls[this.#head++] = undefined;
-    if (this.#head === this.#calls.length) {
-      this.#calls = [];
-      this.#head = 0;
-    } else if (this.#head > 1024) {
-      this.#calls.splice(0, this.#head);
-      this.#head = 0;
-    }
+    const call = this.head!;
+    this.head = call.next;
+    call.next = undefined;
+    if (--this.length === 0) this.#last = undefined;
   }
 }

@@ -181,7 +181,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     }
     if (this.#parser.limited && session.tenant !== undefined) this.#parser.limited = false;
     const spec = admit(session, request, size, this.#core.simple);
-    if (spec === 'close') {
+    if (typeof spec === 'string') {
       session.destroy();
       return false;
     }
@@ -387,23 +387,30 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
   /** A reply waits until its SESSION lease is confirmed, or all members see its subscription. */
   #complete(call: Call, reply: Reply): void {
     const session = this.#session;
-    const { announcer } = this.#core;
     if (this.#lease.isUnconfirmed && call instanceof LoggedCall && !this.hasAnnounced) {
       call.isWithheld = true;
       this.#replies.complete(call, reply);
-      this.#lease.whenConfirmed(() => {
-        call.isWithheld = false;
-        session.drained();
-      });
+      this.#awaitLease(call);
       return;
     }
     // A Sentinel has to work without a quorum.
     call.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';
     this.hasAnnounced = false;
     this.#replies.complete(call, reply);
-    if (!call.isWithheld) return;
+    if (call.isWithheld) this.#awaitAnnouncement(call);
+  }
+
+  #awaitLease(call: Call): void {
+    this.#lease.whenConfirmed(() => {
+      call.isWithheld = false;
+      this.#session.drained();
+    });
+  }
+
+  #awaitAnnouncement(call: Call): void {
+    const session = this.#session;
     this.#withheld++;
-    announcer.whenKnown((isKnown) => {
+    this.#core.announcer.whenKnown((isKnown) => {
       this.#withheld--;
       call.isWithheld = !isKnown;
       if (isKnown) session.drained();
@@ -437,7 +444,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     if (outcome.revision === 0 && (reply === null || typeof reply === 'number'))
       noteRefusedAttempt(this.#core.awaited, session, call, reply);
     call.hasWaited = isQueued(reply);
-    if (isQueued(reply)) this.#core.waits.add(call, session);
+    if (call.hasWaited) this.#core.waits.add(call, session);
     else if (
       this.#hasGivenUp(call) &&
       this.#core.waits.giveBack(call, session, reply, outcome.revision)

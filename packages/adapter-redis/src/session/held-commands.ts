@@ -2,7 +2,7 @@ import type { BinaryWriter, ByteString } from '@lockstep/model';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import { guardedWords } from '../local/locks/news.ts';
 import { encodeRequest, encodeWords } from '../procedures/encoding.ts';
-import type { ClientIdentity } from '../state/command.ts';
+import { type ClientIdentity, readsItsKeys } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { CommandError } from '../wire/errors.ts';
 import { isError, type Reply } from '../wire/reply.ts';
@@ -29,7 +29,7 @@ export function completedReply(
   call: LoggedCall | ReadCall,
   reply: Reply,
 ): Reply {
-  countLookups(session, call, reply);
+  if (readsItsKeys(call.spec)) countLookups(session, call, reply);
   if (isError(reply)) return reply;
   if (call instanceof LoggedCall && call.held !== undefined && Array.isArray(reply)) {
     return call.held.finish(reply);

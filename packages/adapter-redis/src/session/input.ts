@@ -133,8 +133,9 @@ export class Input {
   }
 
   #isFull(): boolean {
-    const readsAhead = !this.#parser.limited && this.#replies.isFull;
-    const bytesMax = readsAhead ? READ_AHEAD_BYTES_MAX : LIMITS.connectionBytesInFlightMax;
-    return this.#parser.buffered > bytesMax && !this.#dispatcher.mayStart();
+    const { buffered, limited } = this.#parser;
+    if (buffered <= LIMITS.connectionBytesInFlightMax) return false;
+    const readsAhead = !limited && this.#replies.isFull && buffered <= READ_AHEAD_BYTES_MAX;
+    return !readsAhead && !this.#dispatcher.mayStart();
   }
 }

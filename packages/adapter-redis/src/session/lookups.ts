@@ -1,7 +1,6 @@
 import { resolveCommand } from '../commands/command-table.ts';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { commandWords } from '../procedures/encoding.ts';
-import { hasFlag } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { reportsMisses } from '../state/notification.ts';
@@ -16,8 +15,6 @@ export function countLookups(
   reply: Reply,
 ): void {
   const { spec } = call;
-  // WATCH and scripts name keys that they need not read.
-  if (!hasFlag(spec, 'readonly') || hasFlag(spec, 'noscript')) return;
   if (isError(reply) && !reply.text.startsWith('WRONGTYPE')) return;
   // Fast path: the reply of GET shows whether the key exists.
   if (spec.name === 'get' && (reply !== null || !reportsMisses(server.replica.state, spec))) {

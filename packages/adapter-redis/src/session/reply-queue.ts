@@ -271,8 +271,7 @@ export class ReplyQueue {
       this.#wire.end();
       return;
     }
-    const unsent = this.#wire.unsentBytes();
-    if (this.#wantsRoom && unsent < LIMITS.connectionBytesUnsentMax) {
+    if (this.#wantsRoom && this.#wire.unsentBytes() < LIMITS.connectionBytesUnsentMax) {
       // A socket that accepts everything at once never emits 'drain'.
       this.#wantsRoom = false;
       this.#owner.drained();

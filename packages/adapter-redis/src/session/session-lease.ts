@@ -1,7 +1,7 @@
 import { LeaseKind, type Timer } from '@lockstep/model';
-import { ELECTION_TIMEOUT_OPTION } from '@lockstep/state-machine';
+import { ELECTION_TIMEOUT_OPTION, type Lease } from '@lockstep/state-machine';
 import type { ServerContext } from '../local/client-session.ts';
-import { connectionLease, sessionLockTtl } from '../state/lock-session.ts';
+import { sessionLockTtl } from '../state/lock-session.ts';
 import { LeaseKeeper } from './lease-keeper.ts';
 
 const RENEWALS_PER_TTL = 3;
@@ -68,6 +68,7 @@ export class SessionLease {
   readonly #server: ServerContext;
   readonly #member: MemberLease;
   readonly #connection: Connection;
+  readonly #id: bigint;
   #keeper: LeaseKeeper | undefined;
   #timer: Timer | undefined;
   /** Set if the lease was opened by a command so old that the lease may have ended since. */
@@ -77,6 +78,7 @@ export class SessionLease {
     this.#server = server;
     this.#member = member;
     this.#connection = connection;
+    this.#id = BigInt(connection.id);
   }
 
   get isUnconfirmed(): boolean {
@@ -89,10 +91,16 @@ export class SessionLease {
 
   /** Starts renewing if the command that was submitted at `sentMs` has opened a lease. */
   adopt(sentMs: number): void {
-    if (this.#keeper !== undefined) return;
+    if (this.#keeper === undefined && this.#find() !== undefined) this.#keep(sentMs);
+  }
+
+  #find(): Lease | undefined {
+    return this.#server.replica.state.leaseById(LeaseKind.RedisConnection, this.#id);
+  }
+
+  #keep(sentMs: number): void {
     const { replica, clock } = this.#server;
     const connection = this.#connection;
-    if (connectionLease(replica.state, connection.id) === undefined) return;
     if (connection.closed) {
       this.#server.endConnection(connection.id);
       return;
@@ -101,7 +109,7 @@ export class SessionLease {
       replica,
       clock,
       renewalsPerTtl: RENEWALS_PER_TTL,
-      find: () => connectionLease(replica.state, connection.id),
+      find: () => this.#find(),
       changed: (isAlive) => (isAlive ? this.check() : connection.destroy()),
     });
     this.#keeper.confirm(sentMs);

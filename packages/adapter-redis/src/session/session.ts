@@ -247,8 +247,9 @@ export class Session implements ClientSession, Consumer {
   }
 
   answered(call: Call, reply: Reply): void {
-    recordAnswer(this.server, this, call, isError(reply) ? reply.text : undefined);
-    const limit = isError(reply) && limitOf(reply.text, this.server.replica.state);
+    const error = isError(reply) ? reply.text : undefined;
+    recordAnswer(this.server, this, call, error);
+    const limit = error !== undefined && limitOf(error, this.server.replica.state);
     if (limit) countRefusal(limit, clientAt(this.address));
   }
 

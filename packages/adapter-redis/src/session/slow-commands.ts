@@ -7,17 +7,19 @@ import type { Call, Sent } from './call.ts';
 
 /** A larger command is not kept whole. */
 const KEPT_BYTES_MAX = 1024;
+/** An encoded command keeps its buffer of 16 KiB alive, so a longer SLOWLOG gets copies. */
+const UNCOPIED_MAX = 128;
 
 const shown = (sent: Sent): readonly ByteString[] =>
   excerpts(sent instanceof Uint8Array ? commandWords(sent) : sent);
 // Separate factories, so that each closure retains only its own argument.
 const given = (words: readonly ByteString[]) => () => words;
+const kept = (command: Uint8Array) => () => shown(command);
 const decoded = (command: ByteString) => () => shown(fromByteString(command));
 
-function wordsLater({ sent }: Call): () => readonly ByteString[] {
-  const isSmall = sent instanceof Uint8Array && sent.length <= KEPT_BYTES_MAX;
-  // Copy the command: it is a slice that would keep its whole buffer alive.
-  return isSmall ? decoded(toByteString(sent)) : given(shown(sent));
+function wordsLater({ sent }: Call, slowMax: number): () => readonly ByteString[] {
+  if (!(sent instanceof Uint8Array) || sent.length > KEPT_BYTES_MAX) return given(shown(sent));
+  return slowMax <= UNCOPIED_MAX ? kept(sent) : decoded(toByteString(sent));
 }
 
 /** Records a command's duration in the statistics, and in SLOWLOG and LATENCY if it was slow. */
@@ -36,7 +38,8 @@ export function recordAnswer(
   const { log, clock } = server;
   if (tookMs >= log.slowMs) {
     const { address, name: clientName } = client;
-    log.addSlow({ wallMs: clock.wallMs(), tookMs, argv: wordsLater(call), address, clientName });
+    const argv = wordsLater(call, log.slowMax);
+    log.addSlow({ wallMs: clock.wallMs(), tookMs, argv, address, clientName });
   }
   if (tookMs >= log.spikeMs) log.addSpike(clock.wallMs(), tookMs);
 }

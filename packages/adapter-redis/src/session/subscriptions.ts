@@ -8,6 +8,7 @@ const DROPPED_MAX = 256;
 
 /** The channels and patterns of one connection, kept in step with the member's table. */
 export class Subscriptions {
+  size = 0;
   readonly #pubsub: PubSub;
   readonly #gate: TenantGate;
   /** Kept, because a removed tenant has no id and no database. */
@@ -25,11 +26,6 @@ export class Subscriptions {
     this.#subscriber = subscriber;
   }
 
-  get size(): number {
-    const { channel, pattern, shard } = this.#names;
-    return channel.size + pattern.size + shard.size;
-  }
-
   get counts(): Record<SubscriptionKind, number> {
     const { channel, pattern, shard } = this.#names;
     return { channel: channel.size, pattern: pattern.size, shard: shard.size };
@@ -37,13 +33,19 @@ export class Subscriptions {
 
   add(kind: SubscriptionKind, name: ByteString): void {
     if (this.size === 0) this.#tenant = this.#subscriber.tenant;
-    if (!this.#names[kind].has(name)) this.#charge(1, kind, name);
+    if (!this.#names[kind].has(name)) {
+      this.#charge(1, kind, name);
+      this.size++;
+    }
     this.#names[kind].add(name);
     this.#pubsub.of(this.#tenant?.database).subscribe(kind, name, this.#subscriber);
   }
 
   delete(kind: SubscriptionKind, name: ByteString): void {
-    if (this.#names[kind].delete(name)) this.#charge(-1, kind, name);
+    if (this.#names[kind].delete(name)) {
+      this.size--;
+      this.#charge(-1, kind, name);
+    }
     this.#pubsub.of(this.#tenant?.database).unsubscribe(kind, name, this.#subscriber);
   }
 

@@ -212,14 +212,13 @@ function noteDropped(tx: Transaction, key: ByteString, db: number): void {
 export function freeDropped(tx: Transaction): void {
   // Another client may have dropped it, so the scheduler must not charge this command.
   const ownWork = takeWork();
-  freeOldest(tx);
+  // One record is LAST_NUMBER, which is not a dropped collection.
+  if (tx.size(collectionKeyspace) > 1) freeOldest(tx);
   takeWork();
   countWork(ownWork);
 }
 
 function freeOldest(tx: Transaction): void {
-  // One record is LAST_NUMBER, which is not a dropped collection.
-  if (tx.size(collectionKeyspace) < 2) return;
   let dropped: { readonly key: ByteString; readonly db: number } | undefined;
   tx.range(collectionKeyspace, '\0', undefined, (key, { value }) => {
     dropped = { key, db: value };

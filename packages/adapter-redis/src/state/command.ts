@@ -60,6 +60,8 @@ export interface CommandSpec {
     result: unknown,
     revision?: number,
   ) => ByteString[] | undefined;
+  /** It trims a collection, and so gets step credit even outside a script. */
+  readonly trims?: boolean;
   /** EXEC depends on this command's result (WATCH). */
   readonly watches?: boolean;
   /** The log entry includes the client's identity, which LOCK shows to others. */
@@ -144,9 +146,15 @@ export interface Execution {
   notify(letter: string, event: ByteString, key: ByteString): void;
 }
 
-export function hasFlag(spec: CommandSpec, flag: CommandFlag): boolean {
-  return spec.flags.includes(flag);
+/** The loop compares pointers, while `includes` would be a call that compares texts. */
+export function hasFlag({ flags }: CommandSpec, flag: CommandFlag): boolean {
+  for (let i = 0; i < flags.length; i++) if (flags[i] === flag) return true;
+  return false;
 }
+
+/** WATCH and scripts name keys that they need not read. */
+export const readsItsKeys = (spec: CommandSpec): boolean =>
+  hasFlag(spec, 'readonly') && !hasFlag(spec, 'noscript');
 
 export function arityFits(spec: CommandSpec, count: number): boolean {
   return spec.arity < 0 ? count >= -spec.arity : count === spec.arity;

@@ -36,11 +36,22 @@ export interface LockDetails {
   readonly client: ClientIdentity | undefined;
 }
 
+const writer = new BinaryWriter(4096);
+
+/** The bytes share a buffer. The lock table copies those that it keeps. */
 export function encodeLockDetails({ meta, client }: LockDetails): Uint8Array {
-  const writer = new BinaryWriter(32).byteString(meta);
+  writer.byteString(meta);
   if (client !== undefined) writer.f64(client.id).byteString(client.address);
   if (client?.library !== undefined) writer.byteString(client.library);
-  return writer.copy();
+  return writer.cut();
+}
+
+/** The id of the client in encoded details. */
+export function lockClientId(bytes: Uint8Array): number | undefined {
+  if (bytes.length === 0) return undefined;
+  const reader = new BinaryReader(bytes);
+  reader.skip(reader.varint());
+  return reader.remaining === 0 ? undefined : reader.f64();
 }
 
 /** A lock taken by a plain SET has empty bytes. */

@@ -3,7 +3,7 @@ import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption, StateReader, Transaction } from '@lockstep/state-machine';
 import type { Reply } from '../wire/reply.ts';
 import type { Denial } from './command.ts';
-import { type CommandSpec, hasFlag } from './command.ts';
+import { type CommandSpec, readsItsKeys } from './command.ts';
 
 /** This adapter's name in events and gossip. */
 export const REDIS_PROTOCOL = 'redis';
@@ -153,6 +153,11 @@ export function normalizeNotifyFlags(text: string): string | undefined {
   return classes + rest;
 }
 
+export function hasNotifyFlag(reader: StateReader, letter: 'm' | 'n'): boolean {
+  const flags = reader.option(notifyKeyspaceEvents);
+  return flags !== '' && flags.includes(letter);
+}
+
 /** Emits a keyspace notification of class `letter` if that class is on. */
 export function notifyKeyspace(
   tx: Transaction,
@@ -181,7 +186,7 @@ export function notifyKeyspace(
 
 /** Whether this command emits `keymiss` for a key that it does not find. */
 export function reportsMisses(reader: StateReader, spec: CommandSpec): boolean {
-  if (!reader.option(notifyKeyspaceEvents).includes('m')) return false;
-  const reads = hasFlag(spec, 'readonly') && !hasFlag(spec, 'noscript');
+  if (!hasNotifyFlag(reader, 'm')) return false;
+  const reads = readsItsKeys(spec);
   return reads && reader.featureLevel >= SINCE.redisEvents && !/^(object|memory)\|/.test(spec.name);
 }

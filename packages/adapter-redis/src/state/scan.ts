@@ -34,16 +34,20 @@ function avalanche(value: number): number {
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/** Keys sorted by hash, then by key. */
 interface Bucket {
   /** Number of leading hash bits that the keys share. */
   readonly depth: number;
   readonly keys: ByteString[];
   /** Cached, so that paging does not have to hash long keys again. */
   readonly hashes: number[];
+  /**
+   * So many leading keys are sorted by hash, then by key. Newer keys are sorted when the bucket is
+   * read or full, because most locks are gone by then.
+   */
+  sorted: number;
 }
 
-const emptyBucket = (depth: number): Bucket => ({ depth, keys: [], hashes: [] });
+const emptyBucket = (depth: number): Bucket => ({ depth, keys: [], hashes: [], sorted: 0 });
 
 /** One page of SCAN: `next` is 0 at the end. */
 export interface ScanPage {
@@ -95,6 +99,7 @@ export class ScanIndex implements KeyspaceIndex {
     let at = this.#slot(from);
     while (at < this.#directory.length) {
       const bucket = this.#directory[at]!;
+      sort(bucket);
       for (let i = firstFrom(bucket, from); i < bucket.keys.length; i++) {
         const hash = bucket.hashes[i]!;
         if (keys.length >= count && hash !== last) return { keys, next: hash };
@@ -137,10 +142,11 @@ export class ScanIndex implements KeyspaceIndex {
     const hash = scanHash(key);
     for (;;) {
       const bucket = this.#directory[this.#slot(hash)]!;
-      if (bucket.keys.length < BUCKET_KEYS_MAX || bucket.depth >= DEPTH_MAX) {
-        const at = positionOf(bucket, hash, key);
-        bucket.keys.splice(at, 0, key);
-        bucket.hashes.splice(at, 0, hash);
+      const isFull = bucket.keys.length >= BUCKET_KEYS_MAX;
+      if (isFull) sort(bucket);
+      if (!isFull || bucket.depth >= DEPTH_MAX) {
+        bucket.keys.push(key);
+        bucket.hashes.push(hash);
         return;
       }
       this.#split(hash, bucket);
@@ -172,9 +178,31 @@ export class ScanIndex implements KeyspaceIndex {
     this.#size--;
     const hash = scanHash(key);
     const bucket = this.#directory[this.#slot(hash)]!;
+    const { keys, hashes, sorted } = bucket;
+    const last = keys.length - 1;
+    for (let at = sorted; at <= last; at++) {
+      if (hashes[at] !== hash || keys[at] !== key) continue;
+      keys[at] = keys[last]!;
+      hashes[at] = hashes[last]!;
+      keys.pop();
+      hashes.pop();
+      return;
+    }
     const at = positionOf(bucket, hash, key);
-    bucket.keys.splice(at, 1);
-    bucket.hashes.splice(at, 1);
+    keys.splice(at, 1);
+    hashes.splice(at, 1);
+    bucket.sorted--;
+  }
+}
+
+function sort(bucket: Bucket): void {
+  const { keys, hashes } = bucket;
+  for (; bucket.sorted < keys.length; bucket.sorted++) {
+    const key = keys.pop()!;
+    const hash = hashes.pop()!;
+    const at = positionOf(bucket, hash, key);
+    keys.splice(at, 0, key);
+    hashes.splice(at, 0, hash);
   }
 }
 
@@ -189,18 +217,18 @@ export function* everyKey(index: ScanIndex | undefined): Generator<ByteString> {
 }
 
 function part({ keys, hashes }: Bucket, depth: number, from: number, to: number): Bucket {
-  return { depth, keys: keys.slice(from, to), hashes: hashes.slice(from, to) };
+  return { depth, keys: keys.slice(from, to), hashes: hashes.slice(from, to), sorted: to - from };
 }
 
-/** Index of the first key whose hash is at least `hash`. */
-function firstFrom({ hashes }: Bucket, hash: number): number {
-  return bisect(0, hashes.length, (at) => hashes[at]! < hash);
+/** Index of the first sorted key whose hash is at least `hash`. */
+function firstFrom({ hashes, sorted }: Bucket, hash: number): number {
+  return bisect(0, sorted, (at) => hashes[at]! < hash);
 }
 
-/** Index at which the key is, or would be inserted. */
+/** Index among the sorted keys at which the key is, or would be inserted. */
 function positionOf(bucket: Bucket, hash: number, key: ByteString): number {
   const { keys, hashes } = bucket;
   let at = firstFrom(bucket, hash);
-  while (at < keys.length && hashes[at] === hash && keys[at]! < key) at++;
+  while (at < bucket.sorted && hashes[at] === hash && keys[at]! < key) at++;
   return at;
 }

@@ -40,9 +40,18 @@ export function writtenVirtualKey(
   spec: CommandSpec,
   argv: readonly ByteString[],
 ): ByteString | undefined {
+  if (spec.wraps !== undefined || hasFlag(spec, 'noscript') || !hasFlag(spec, 'write'))
+    return undefined;
+  const isOn = execution.reader.option(fenceKeySuffix) !== '';
+  return isOn ? firstVirtualKey(execution, spec, argv) : undefined;
+}
+
+function firstVirtualKey(
+  execution: Execution,
+  spec: CommandSpec,
+  argv: readonly ByteString[],
+): ByteString | undefined {
   const { reader } = execution;
-  if (reader.option(fenceKeySuffix) === '' || !hasFlag(spec, 'write')) return undefined;
-  if (spec.wraps !== undefined || hasFlag(spec, 'noscript')) return undefined;
   const keys = keysOf(spec, argv, (words) => execution.resolve(words)) ?? [];
   return keys.find((key) => lockOfVirtualKey(reader, key) !== undefined);
 }

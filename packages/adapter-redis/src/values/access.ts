@@ -5,7 +5,7 @@ import { confirmKey } from '@lockstep/state-machine/internal';
 import { dropElements, spendOnName } from '../state/collections.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
-import { notifyKeyspace, notifyKeyspaceEvents } from '../state/notification.ts';
+import { hasNotifyFlag, notifyKeyspace } from '../state/notification.ts';
 import type { RedisRecord } from '../state/value.ts';
 import {
   type Collection,
@@ -35,7 +35,7 @@ export function putRecord(
   const tx = writing(execution);
   const keyspace = keyspaceOf(db);
   spendOnName(tx, key);
-  if (tx.option(notifyKeyspaceEvents).includes('n') && tx.get(keyspace, key) === undefined) {
+  if (hasNotifyFlag(tx, 'n') && tx.get(keyspace, key) === undefined) {
     notifyKeyspace(tx, db, 'n', 'new', key);
   }
   return tx.put(keyspace, key, value, options);
@@ -43,10 +43,13 @@ export function putRecord(
 
 /** For NX: the key is absent, and no waiter has priority (see the option lock-barging). */
 export function isFree(execution: Execution, key: ByteString): boolean {
-  const { reader, db } = execution;
-  if (execution.get(key) !== undefined) return false;
+  return execution.get(key) === undefined && mayTakeAbsent(execution, key);
+}
+
+/** `isFree` for a key that is known to be absent. */
+export function mayTakeAbsent(execution: Execution, key: ByteString): boolean {
   spendOnQueue(execution, key, 1);
-  return mayTake(reader, keyspaceOf(db), key);
+  return mayTake(execution.reader, keyspaceOf(execution.db), key);
 }
 
 /** One scan of a queue is bounded by its length, but a script or EXEC may do thousands. */

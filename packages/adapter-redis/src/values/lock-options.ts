@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import { CommandError, invalidExpire, NOT_POSITIVE, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
+import { keyword } from '../wire/keyword.ts';
 
 export interface AcquireOptions {
   /** 0 means no expiry: the lock lasts as long as its session. */
@@ -20,46 +21,36 @@ const ACQUIRE = 'lock|acquire';
 /** Half of the safe range leaves room for the cluster time it is added to. */
 const TIME_MS_MAX = Number.MAX_SAFE_INTEGER / 2;
 
-interface Parsed {
-  ttlMs?: number;
-  blockMs?: number;
-  queueMax?: number;
-  meta?: ByteString;
-}
+type Parsed = { -readonly [Name in keyof AcquireOptions]: AcquireOptions[Name] };
 
 /** Throws `syntax error`, `not an integer` or `invalid expire time`. */
 export function parseAcquire(argv: readonly ByteString[]): AcquireOptions {
-  const parsed: Parsed = {};
-  const words = new Set<string>();
+  const parsed: Parsed = {
+    ttlMs: 0,
+    blockMs: undefined,
+    queueMax: Number.POSITIVE_INFINITY,
+    meta: '',
+    session: false,
+    shared: false,
+    reentrant: false,
+    unfair: false,
+    withInfo: false,
+  };
   for (let i = 4; i < argv.length; i++) {
-    const word = argv[i]!.toUpperCase();
-    if (isBareWord(word)) words.add(word);
+    const word = keyword(argv[i]!);
+    if (word === 'SESSION') parsed.session = true;
+    else if (word === 'SHARED') parsed.shared = true;
+    else if (word === 'REENTRANT') parsed.reentrant = true;
+    else if (word === 'UNFAIR') parsed.unfair = true;
+    else if (word === 'WITHINFO') parsed.withInfo = true;
     else parseValue(parsed, word, argv[++i]);
   }
-  const session = words.has('SESSION');
   // A lock with neither a TTL nor a session would outlive its holder forever.
-  if (parsed.ttlMs === undefined && !session) throw new CommandError(SYNTAX_ERROR);
-  const shared = words.has('SHARED');
-  if (shared && (session || words.has('REENTRANT'))) {
+  if (parsed.ttlMs === 0 && !parsed.session) throw new CommandError(SYNTAX_ERROR);
+  if (parsed.shared && (parsed.session || parsed.reentrant)) {
     throw new CommandError('ERR SHARED goes neither with SESSION nor with REENTRANT');
   }
-  return {
-    ttlMs: parsed.ttlMs ?? 0,
-    blockMs: parsed.blockMs,
-    queueMax: parsed.queueMax ?? Number.POSITIVE_INFINITY,
-    meta: parsed.meta ?? '',
-    session,
-    shared,
-    reentrant: words.has('REENTRANT'),
-    unfair: words.has('UNFAIR'),
-    withInfo: words.has('WITHINFO'),
-  };
-}
-
-const BARE_WORDS = new Set(['SESSION', 'SHARED', 'REENTRANT', 'UNFAIR', 'WITHINFO']);
-
-function isBareWord(word: string): boolean {
-  return BARE_WORDS.has(word);
+  return parsed;
 }
 
 function parseValue(parsed: Parsed, word: string, value: ByteString | undefined): void {
@@ -67,7 +58,7 @@ function parseValue(parsed: Parsed, word: string, value: ByteString | undefined)
   switch (word) {
     case 'PX':
     case 'EX':
-      if (parsed.ttlMs !== undefined) throw new CommandError(SYNTAX_ERROR);
+      if (parsed.ttlMs !== 0) throw new CommandError(SYNTAX_ERROR);
       parsed.ttlMs = parseTtl(word, value, ACQUIRE);
       return;
     case 'BLOCK':

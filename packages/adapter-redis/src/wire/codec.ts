@@ -1,12 +1,30 @@
 import { type BinaryWriter, type ByteString, LIMITS, readByteString } from '@lockstep/model';
 import { isSpace, splitInline } from './inline.ts';
 
+/** The ranges of a longer request are not kept for the next one. */
+const REUSED_ARGUMENTS_MAX = 32;
+
 /** A parsed request, as ranges of its input buffer. Valid until the parser's next request. */
 export class Request {
   buffer: Buffer = Buffer.alloc(0);
   count = 0;
-  /** Start and end of argument i at 2i and 2i + 1. */
+  /** Bytes of all arguments. */
+  sizeBytes = 0;
+  /** Start and end of argument i at 2i and 2i + 1. Those from `count` on are stale. */
   ranges: number[] = [];
+
+  clear(): void {
+    if (this.count > REUSED_ARGUMENTS_MAX) this.ranges = [];
+    this.count = 0;
+    this.sizeBytes = 0;
+  }
+
+  add(start: number, end: number): void {
+    const at = 2 * this.count++;
+    this.ranges[at] = start;
+    this.ranges[at + 1] = end;
+    this.sizeBytes += end - start;
+  }
 
   /** Copies argument `i`. */
   argument(i: number): ByteString {
@@ -21,16 +39,9 @@ export class Request {
   }
 
   argv(): ByteString[] {
-    const argv: ByteString[] = [];
-    for (let i = 0; i < this.count; i++) argv.push(this.argument(i));
+    const argv = new Array<ByteString>(this.count);
+    for (let i = 0; i < argv.length; i++) argv[i] = this.argument(i);
     return argv;
-  }
-
-  /** Bytes of all arguments. */
-  get sizeBytes(): number {
-    let size = 0;
-    for (let i = 0; i < this.count; i++) size += this.ranges[2 * i + 1]! - this.ranges[2 * i]!;
-    return size;
   }
 }
 
@@ -110,8 +121,10 @@ export class RequestParser {
 
   #adopt(buffer: Buffer, end: number, owned: boolean): void {
     // A complete request keeps its old buffer. Only an incomplete one needs its ranges moved.
-    const ranges = this.#argumentsLeft > 0 ? this.request.ranges : [];
-    for (let i = 0; i < ranges.length; i++) ranges[i]! -= this.#start;
+    if (this.#argumentsLeft > 0) {
+      const { ranges, count } = this.request;
+      for (let i = 0; i < 2 * count; i++) ranges[i]! -= this.#start;
+    }
     this.#at -= this.#start;
     this.#start = 0;
     this.#buffer = buffer;
@@ -123,8 +136,7 @@ export class RequestParser {
   next(): Request | ProtocolError | undefined {
     for (;;) {
       if (this.#argumentsLeft === 0) {
-        this.request.ranges = [];
-        this.request.count = 0;
+        this.request.clear();
         this.#start = this.#at;
         if (this.#at >= this.#end) return undefined;
         if (this.#buffer[this.#at] !== STAR) {
@@ -176,10 +188,9 @@ export class RequestParser {
     request.buffer = Buffer.from(words.join(''), 'latin1');
     let at = 0;
     for (const word of words) {
-      request.ranges.push(at, at + word.length);
+      request.add(at, at + word.length);
       at += word.length;
     }
-    request.count = words.length;
   }
 
   /** Reads `*n`; undefined when arguments follow. */
@@ -212,14 +223,13 @@ export class RequestParser {
       }
       const end = this.#at + this.#bulkLength;
       if (end + 2 > this.#end) return this.#tooLarge(end);
-      request.ranges.push(this.#at, end);
+      request.add(this.#at, end);
       this.#at = end + 2;
       this.#bulkLength = -1;
       this.#argumentsLeft--;
       if (this.#at - this.#start > REQUEST_BYTES_MAX) return this.#tooLarge(this.#at);
     }
     request.buffer = this.#buffer;
-    request.count = request.ranges.length / 2;
     this.#start = this.#at;
     return request;
   }

@@ -16,11 +16,13 @@ export function parseInteger(text: ByteString): Integer | undefined {
   if (digits < 1 || digits > 19) return undefined;
   const lead = text.charCodeAt(start);
   if (lead === 0x30) return text === '0' ? 0 : undefined;
+  let value = 0;
   for (let i = start; i < text.length; i++) {
-    const char = text.charCodeAt(i);
-    if (char < 0x30 || char > 0x39) return undefined;
+    const digit = text.charCodeAt(i) - 0x30;
+    if (digit < 0 || digit > 9) return undefined;
+    value = value * 10 + digit;
   }
-  if (digits <= DIGITS_SAFE) return Number(text);
+  if (digits <= DIGITS_SAFE) return negative ? -value : value;
   return narrow(BigInt(text));
 }
 

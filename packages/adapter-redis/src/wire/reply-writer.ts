@@ -7,7 +7,6 @@ export type Protocol = 2 | 3;
 const CHUNK_BYTES_MIN = 512;
 const CHUNK_BYTES_MAX = 16 * 1024;
 const ROOM_BYTES_MIN = 64;
-const CRLF = 0x0a0d;
 const CR = 0x0d;
 const LF = 0x0a;
 const SPACE = 0x20;
@@ -44,7 +43,7 @@ export class ReplyWriter {
 
   write(reply: Reply, protocol: Protocol): void {
     if (typeof reply === 'string') this.#bulk('$', reply);
-    else if (typeof reply === 'number') this.#line(':', String(reply));
+    else if (typeof reply === 'number') this.#line(':', `${reply}`);
     else if (reply === null) this.#text(protocol === 3 ? '_\r\n' : '$-1\r\n');
     else if (typeof reply === 'bigint') this.#line(':', reply.toString());
     else if (isArray(reply)) this.#items('*', reply.length, reply, protocol);
@@ -139,22 +138,28 @@ export class ReplyWriter {
   }
 
   #items(mark: string, count: number, items: readonly Reply[], protocol: Protocol): void {
-    this.#line(mark, String(count));
+    this.#line(mark, `${count}`);
     for (const item of items) this.write(item, protocol);
   }
 
   #bulk(mark: string, text: ByteString): void {
-    this.#line(mark, String(text.length));
+    this.#line(mark, `${text.length}`);
     this.#reserve(text.length + 2);
-    this.#at = writeByteString(this.#buffer, this.#at, text);
-    this.#at = this.#buffer.writeUInt16LE(CRLF, this.#at);
+    this.#endLine(text);
   }
 
   #line(mark: string, text: ByteString): void {
     this.#reserve(text.length + 3);
     this.#buffer[this.#at++] = mark.charCodeAt(0);
-    this.#at = writeByteString(this.#buffer, this.#at, text);
-    this.#at = this.#buffer.writeUInt16LE(CRLF, this.#at);
+    this.#endLine(text);
+  }
+
+  #endLine(text: ByteString): void {
+    const buffer = this.#buffer;
+    const end = writeByteString(buffer, this.#at, text);
+    buffer[end] = CR;
+    buffer[end + 1] = LF;
+    this.#at = end + 2;
   }
 
   /** A line break inside a one-line reply would let its text forge the next reply. */

@@ -145,7 +145,10 @@ const ITEM_BYTES = 16;
 /** Estimates a reply's size on the wire. Apply charges by it, so a change needs a feature level. */
 export function replyBytes(reply: Reply): number {
   if (typeof reply === 'string') return reply.length;
-  if (typeof reply !== 'object' || reply === null) return 0;
+  return typeof reply !== 'object' || reply === null ? 0 : objectBytes(reply);
+}
+
+function objectBytes(reply: Extract<Reply, object>): number {
   if ('kind' in reply) {
     if ('items' in reply) return replyBytes(reply.items);
     return 'text' in reply ? reply.text.length : 0;

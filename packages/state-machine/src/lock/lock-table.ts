@@ -36,18 +36,20 @@ export const REQUESTS_PER_OWNER_MAX = 16;
 export interface AcquireRequest extends LockClaim {
   /** Opens a lease to use instead of `lease`. Called only once it is certain that the request is
    * granted, extends the lock or is queued. */
-  readonly openLease?: () => LeaseHandle;
+  readonly openLease?: (() => LeaseHandle) | undefined;
   /** The current holder acquires the lock again, and must release it as many times. */
   readonly reentrant?: boolean;
   /** Takes a free lock ahead of its queue, if the option lock-barging allows it. */
   readonly unfair?: boolean;
   /** How to queue if the lock is held. If omitted, the request is refused. */
-  readonly wait?: {
-    /** Cluster time at which waiting ends; 0 never. */
-    readonly deadline: ClusterTimeMs;
-    /** The request is refused if the queue is this long. Infinity means no limit. */
-    readonly queueMax: number;
-  };
+  readonly wait?:
+    | {
+        /** Cluster time at which waiting ends; 0 never. */
+        readonly deadline: ClusterTimeMs;
+        /** The request is refused if the queue is this long. Infinity means no limit. */
+        readonly queueMax: number;
+      }
+    | undefined;
 }
 
 export type AcquireOutcome =

@@ -23,6 +23,7 @@ import { keyspaceOf, lockQueueMax } from '../../state/keyspaces.ts';
 import {
   decodeLockDetails,
   encodeLockDetails,
+  lockClientId,
   openConnectionLease,
 } from '../../state/lock-session.ts';
 import {
@@ -39,6 +40,7 @@ import { type AcquireOptions, parseAcquire, parseTtl } from '../../values/lock-o
 import { memberValue } from '../../values/members.ts';
 import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, WRONG_TYPE } from '../../wire/errors.ts';
 import { requireInteger } from '../../wire/integer.ts';
+import { keyword } from '../../wire/keyword.ts';
 import type { Reply } from '../../wire/reply.ts';
 import { forcedDelay, setDelay } from './delay.ts';
 import { lockFences } from './fences.ts';
@@ -64,7 +66,7 @@ function senderOf(execution: Execution, key: ByteString): Sender | undefined {
   if (note === undefined || client === undefined) return 'other';
   execution.spend(LIFETIME_STEPS * (note.lifetimes?.length ?? 0));
   execution.spendBytes(note.meta.length);
-  return decodeLockDetails(note.meta).client?.id === client.id ? 'grantee' : 'other';
+  return lockClientId(note.meta) === client.id ? 'grantee' : 'other';
 }
 
 /** The token, or a map with WITHINFO. */
@@ -98,7 +100,8 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
   }
   const tx = writing(execution);
   const keyspace = keyspaceOf(execution.db);
-  const [, , key, owner] = argv as readonly [ByteString, ByteString, ByteString, ByteString];
+  const key = argv[2]!;
+  const owner = argv[3]!;
   const { ttlMs, blockMs, shared, reentrant, unfair } = options;
   if (shared && tx.featureLevel < SINCE.sharedLocks) {
     throw new CommandError('ERR SHARED locks are not supported yet');
@@ -112,15 +115,13 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
     owner,
     ttlMs,
     lease: NO_LEASE,
-    ...(options.session && client !== undefined
-      ? { openLease: () => openConnectionLease(tx, client.id) }
-      : {}),
+    openLease: options.session ? () => openConnectionLease(tx, client!.id) : undefined,
     meta: encodeLockDetails({ meta: options.meta, client }),
-    ...(shared && { shared }),
+    shared,
     reentrant,
     unfair,
     sender: senderOf(execution, key),
-    ...(waits ? { wait: { deadline, queueMax: limit } } : {}),
+    wait: waits ? { deadline, queueMax: limit } : undefined,
   });
   switch (outcome.kind) {
     case 'wrong-type':
@@ -179,7 +180,7 @@ function served(
 /** Parses an optional trailing `TOKEN n`. Throws for any other arguments. */
 function tokenOption(argv: readonly ByteString[], at: number): Token | undefined {
   if (argv.length === at) return undefined;
-  if (argv.length !== at + 2 || argv[at]!.toUpperCase() !== 'TOKEN') {
+  if (argv.length !== at + 2 || keyword(argv[at]!) !== 'TOKEN') {
     throw new CommandError(SYNTAX_ERROR);
   }
   return parseToken(argv[at + 1]!);
@@ -192,8 +193,8 @@ function takeOption(
   at: number,
   word: string,
 ): [value: ByteString | undefined, rest: readonly ByteString[]] {
-  if (reader.featureLevel < SINCE.lockLifetimes) return [undefined, argv];
-  const found = [at, at + 2].find((i) => i + 1 < argv.length && argv[i]!.toUpperCase() === word);
+  if (argv.length <= at || reader.featureLevel < SINCE.lockLifetimes) return [undefined, argv];
+  const found = [at, at + 2].find((i) => i + 1 < argv.length && keyword(argv[i]!) === word);
   if (found === undefined) return [undefined, argv];
   return [argv[found + 1], argv.toSpliced(found, 2)];
 }
@@ -226,7 +227,7 @@ function release(execution: Execution, argv: readonly ByteString[]): Reply {
 }
 
 function extend(execution: Execution, argv: readonly ByteString[]): Reply {
-  const unit = argv[4]!.toUpperCase();
+  const unit = keyword(argv[4]!);
   if (unit !== 'PX' && unit !== 'EX') throw new CommandError(SYNTAX_ERROR);
   const ttlMs = parseTtl(unit, argv[5]!, 'lock|extend');
   const token = tokenOption(argv, 6);
