@@ -111,17 +111,7 @@ export const userKeyspace: KeyspaceDefinition<UserRecord> = {
   index: () => new UserIndex(),
 };
 
-let recentReader: StateReader | undefined;
-let recentIndex: UserIndex | undefined;
-
-/** Caches the last index, because every command asks for it. */
-export function usersOf(reader: StateReader): UserIndex {
-  if (reader !== recentReader || recentIndex === undefined) {
-    recentReader = reader;
-    recentIndex = reader.index<UserIndex>(userKeyspace);
-  }
-  return recentIndex;
-}
+export const usersOf = (reader: StateReader): UserIndex => reader.index<UserIndex>(userKeyspace);
 
 /** Returns undefined if the principal is unrestricted. */
 export function permissionsOf(

@@ -1,4 +1,5 @@
 import { type ByteString, InvariantError, writeByteString } from '@lockstep/model';
+import { BufferView } from '@lockstep/model/internal';
 import { pairsOf, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
@@ -17,6 +18,7 @@ const SPACE = 0x20;
  */
 export class ReplyWriter {
   #buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES_MIN);
+  #memory: ArrayBufferLike = this.#buffer.buffer;
   #taken = 0;
   #at = 0;
 
@@ -31,10 +33,11 @@ export class ReplyWriter {
 
   /** The bytes since the last take; the caller owns them. */
   take(): Buffer {
-    const bytes = this.#buffer.subarray(this.#taken, this.#at);
+    const bytes = new BufferView(this.#memory, this.#buffer.byteOffset + this.#taken, this.length);
     if (this.#buffer.length - this.#at < ROOM_BYTES_MIN) {
       const size = Math.max(CHUNK_BYTES_MIN, Math.min(CHUNK_BYTES_MAX, 2 * bytes.length));
       this.#buffer = Buffer.allocUnsafe(size);
+      this.#memory = this.#buffer.buffer;
       this.#at = 0;
     }
     this.#taken = this.#at;
@@ -184,6 +187,7 @@ export class ReplyWriter {
     const buffer = Buffer.allocUnsafe(Math.max(CHUNK_BYTES_MIN, 2 * (kept + count)));
     this.#buffer.copy(buffer, 0, this.#taken, this.#at);
     this.#buffer = buffer;
+    this.#memory = buffer.buffer;
     this.#taken = 0;
     this.#at = kept;
   }
