@@ -1,10 +1,15 @@
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import { defineConfig, type TestUserConfig } from 'vitest/config';
 import { fromBuild } from './test/support/from-build.ts';
 import { NOT_QUICK_UNIT, QUICK_SIMULATION, QUICK_SYSTEM } from './test/support/quick.ts';
 import { SpreadingSequencer } from './test/support/sequencer.ts';
+import { COLLECT_LESS, OPTIMIZE_LATER } from './test/support/v8-flags.ts';
+
+// Worker threads take V8's flags from their process.
+for (const flag of [...OPTIMIZE_LATER, ...COLLECT_LESS]) setFlagsFromString(flag);
 
 const isOneProject = process.argv.filter((word) => word.startsWith('--project')).length === 1;
 /** Long runs measure times, so their projects do not run side by side. */
@@ -49,7 +54,7 @@ const computing: TestUserConfig = {
 const processes = (alone: number): TestUserConfig => ({
   pool: 'forks',
   // Otherwise every file's process optimizes the WebAssembly of `fetch` again.
-  execArgv: ['--liftoff-only'],
+  execArgv: ['--liftoff-only', ...OPTIMIZE_LATER],
   maxWorkers: isPooled ? Math.min(2 * availableParallelism(), 8) : alone,
   sequence: { groupOrder: isPooled ? 1 : alone },
   globalSetup: ['test/support/command-setup.ts'],
@@ -84,6 +89,12 @@ for (const file of [...COMMAND, ...NOT_QUICK_UNIT, ...QUICK_SIMULATION, ...QUICK
   }
 }
 
+/** The packages whose tests nx does not ask for; see scripts/nx/executors.js. */
+const UNAFFECTED = (process.env.LOCKSTEP_TEST_EXCEPT?.match(/[^,]+/g) ?? []).map(
+  (root) => `${root}/**`,
+);
+delete process.env.LOCKSTEP_TEST_EXCEPT;
+
 /**
  * A project's files in this mode. `quick` is `npm test` and `rest` is its complement, so a project
  * lists only one of the two. Any other mode runs all files.
@@ -94,7 +105,7 @@ function files(
   except: readonly string[],
   listed: { quick?: readonly string[]; rest?: readonly string[] },
 ): TestUserConfig {
-  const exclude = ['**/dist/**', '**/node_modules/**', '.*/**', ...except];
+  const exclude = ['**/dist/**', '**/node_modules/**', '.*/**', ...UNAFFECTED, ...except];
   if (mode !== 'quick' && mode !== 'rest') return { include: [...include], exclude };
   const others = listed[mode === 'quick' ? 'rest' : 'quick'] ?? [];
   return { include: [...(listed[mode] ?? include)], exclude: [...exclude, ...others] };

@@ -3,14 +3,15 @@
 // after the command, because flags invalidate its code cache. Long runs keep the defaults.
 import { setFlagsFromString } from 'node:v8';
 
-const optimize = (ticks, bytes) =>
-  setFlagsFromString(
-    `--ticks-before-optimization=${ticks} --max-bytecode-size-for-early-opt=${bytes}`,
-  );
+function optimize(budget, ticks, bytes) {
+  setFlagsFromString(`--interrupt-budget=${budget} --ticks-before-optimization=${ticks}`);
+  setFlagsFromString(`--max-bytecode-size-for-early-opt=${bytes}`);
+}
 
-optimize(20, 0);
+optimize(135_168, 6, 0);
 const untilBusy = setInterval(() => {
   if (process.cpuUsage().user < 8e6) return;
   clearInterval(untilBusy);
-  optimize(3, 81);
+  // A member's own values: see apps/lockstep/src/member/compile-early.ts.
+  optimize(8000, 3, 81);
 }, 1000).unref();
