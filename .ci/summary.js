@@ -36,12 +36,14 @@ for (const { fullName } of skipped.filter(({ part }) => part === 'quick')) {
 }
 
 // The simulation tests attach the digest of each run to their result.
-const digests = new Map();
-for (const { fullName, meta } of tests.filter(({ meta }) => meta?.digest !== undefined)) {
-  digests.set(fullName, [...(digests.get(fullName) ?? []), meta.digest]);
-}
-if (digests.size === 0) failures.push('no simulation test reported a digest');
-for (const [name, [on20, on24]] of digests) {
+// The first part ran on Node.js 20, and another must have repeated its runs on 24.
+const runs = tests.filter(({ meta }) => meta?.digest !== undefined);
+const compared = runs.filter(({ part }) => part === parts[0]);
+if (compared.length === 0) failures.push('no simulation test reported a digest');
+for (const { fullName: name, meta } of compared) {
+  const on20 = meta.digest;
+  const on24 = runs.find(({ part, fullName }) => part !== parts[0] && fullName === name)?.meta
+    .digest;
   if (on20 !== on24) failures.push(`digests ${on20} and ${on24} on Node.js 20 and 24: ${name}`);
 }
 
@@ -54,7 +56,7 @@ const count = (kind) => starts.filter((name) => name.startsWith(`${kind}-`)).len
 console.log(
   `Started ${count('cluster')} clusters, ${count('member')} member processes and ${count('jvm')} JVMs.`,
 );
-console.log(`Compared the digests of ${digests.size} simulator runs between Node.js 20 and 24.`);
+console.log(`Compared the digests of ${compared.length} simulator runs between Node.js 20 and 24.`);
 for (const failure of failures) console.log(`FAILED ${failure}`);
 console.log(`${skipped.length} skipped`);
 console.log(`${passed.length} passed, ${failures.length} failed`);
