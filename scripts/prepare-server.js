@@ -131,7 +131,9 @@ if (isPacking()) {
   const app = readManifest(APP);
   const { version } = readManifest(ROOT);
   if (version !== app.version) {
-    throw new Error(`the root is at ${version} and the app at ${app.version}; run npm run release`);
+    throw new Error(
+      `the root is at ${version} and the app at ${app.version}; run npm run release:version`,
+    );
   }
   build(APP);
   runNode(join(ROOT, 'scripts', 'build-bundle.js'), []);

@@ -1,28 +1,73 @@
-// Turns the pending changesets into the next version. `changeset version` knows only the workspaces,
-// so this script also updates the root package, the one changelog and the lock file.
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { APP, ROOT, readManifest, runNode, runNpm, writeManifest } from './workspace.js';
+// npm run release [-- --base TAR]: sets the next version, builds all that is published, and installs
+// each file for a smoke test. The folder release/VERSION appears only if every step has passed.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import * as fs from 'node:fs';
+import { homedir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { buildImage } from './image.js';
+import { sbomOf } from './sbom.js';
+import { CHART, ROOT, readManifest } from './workspace.js';
 
-const changesets = join(ROOT, '.changeset');
-const entries = readdirSync(changesets)
-  .filter((file) => file.endsWith('.md'))
-  .map((file) => readFileSync(join(changesets, file), 'utf8'))
-  .map((text) => text.replace(/^\s*---.*?---/s, '').trim())
-  .map((summary) => `- ${summary.replace(/\s*\n\s*/g, ' ')}\n`);
+const STEP_MS_MAX = 3_600_000;
+const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
+const DRAFT = join(ROOT, 'release', 'draft');
 
-if (entries.length > 0) {
-  runNode(join(ROOT, 'node_modules', '@changesets', 'cli', 'bin.js'), ['version']);
-  const section = `## ${readManifest(APP).version}\n\n${entries.join('')}\n`;
-  const changelog = join(ROOT, 'CHANGELOG.md');
-  const before = readFileSync(changelog, 'utf8');
-  writeFileSync(
-    changelog,
-    before.replace(/^(?=## )/m, () => section),
-  );
+/** @type {(program: string, ...args: string[]) => void} */
+function run(program, ...args) {
+  console.log(`\n== ${program} ${args.join(' ')}`);
+  execFileSync(program, args, { cwd: ROOT, stdio: 'inherit', timeout: STEP_MS_MAX });
 }
 
-const { version } = readManifest(APP);
-writeManifest(ROOT, { ...readManifest(ROOT), version });
-runNpm(['install', '--package-lock-only']);
-console.log(`The version is ${version}. Edit CHANGELOG.md for users, commit, and tag v${version}.`);
+/** @param {string | undefined} base */
+function checkPrerequisites(base) {
+  for (const program of ['buildah', 'helm', join(TOOLS, 'kubernetes', 'bin', 'kube-apiserver')]) {
+    if (spawnSync(program, ['--help'], { timeout: STEP_MS_MAX }).status !== 0) {
+      throw new Error(`${program} does not run; see "Make a release" in CONTRIBUTING.md`);
+    }
+  }
+  if (base !== undefined && !fs.existsSync(base)) {
+    throw new Error(`${base} does not exist; \`.ci/install-machine base\` makes a base image`);
+  }
+}
+
+function writeChecksums() {
+  const lines = fs.readdirSync(DRAFT).map((name) => {
+    const bytes = fs.readFileSync(join(DRAFT, name));
+    return `${createHash('sha256').update(bytes).digest('hex')}  ${name}\n`;
+  });
+  fs.writeFileSync(join(DRAFT, 'SHA256SUMS'), lines.join(''));
+}
+
+async function release() {
+  const { base } = parseArgs({ options: { base: { type: 'string' } } }).values;
+  process.env.PATH = [join(TOOLS, 'helm', 'bin'), process.env.PATH].join(delimiter);
+  checkPrerequisites(base);
+
+  run('npm', 'run', 'release:version');
+  const { name, version } = readManifest(ROOT);
+  const finished = join(ROOT, 'release', version);
+  for (const folder of [DRAFT, finished]) fs.rmSync(folder, { recursive: true, force: true });
+  fs.mkdirSync(DRAFT, { recursive: true });
+
+  const pack = ['pack', '--loglevel=warn', '--pack-destination', DRAFT];
+  run('npm', ...pack);
+  run('npm', ...pack, '--workspace=packages');
+  run('helm', 'package', CHART, '--destination', DRAFT);
+  const server = join(DRAFT, `${name}-${version}`);
+  const tarball = `${server}.tgz`;
+  console.log('\n== the SBOM, the image and the checksums');
+  fs.writeFileSync(`${server}.cdx.json`, `${JSON.stringify(sbomOf(tarball), null, 2)}\n`);
+  await buildImage({ tarball, tag: `${name}:${version}`, archive: `${server}.image.tar`, base });
+  writeChecksums();
+
+  run('npx', '--no-install', 'vitest', 'run', '--config', 'test/release/vitest.config.ts');
+  fs.renameSync(DRAFT, finished);
+  console.log(`Release ${version} is in release/${version}. Nothing was published.`);
+}
+
+await release().catch((error) => {
+  console.error(`The release failed: ${error.message}`);
+  process.exitCode = 1;
+});

@@ -18,6 +18,7 @@ import { fileURLToPath } from 'node:url';
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 export const APP = join(ROOT, 'apps', 'lockstep');
 export const CONSOLE = join(ROOT, 'apps', 'console');
+export const CHART = join(ROOT, 'deploy', 'helm', 'lockstep');
 
 /** @type {(path: string) => number} */
 export const changedAt = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;

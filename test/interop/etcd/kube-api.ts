@@ -96,6 +96,10 @@ export class KubeApi {
     return api;
   }
 
+  get helmFlags(): string[] {
+    return [`--kube-apiserver=https://127.0.0.1:${this.#port}`, `--kube-token=${TOKEN}`];
+  }
+
   async stop(): Promise<void> {
     this.#agent.destroy();
     const gone = new Promise((resolve) => this.#child.once('close', resolve));
