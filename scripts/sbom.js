@@ -33,7 +33,9 @@ export function sbomOf(tarball) {
     const component = all.components.find((each) => each['bom-ref'] === ref);
     if (component === undefined) throw new Error(`${ref} is not in the lock file; run npm ci`);
     // npm names a workspace after its folder, and its properties describe the clone.
-    return { ...component, name: ref.slice(0, ref.lastIndexOf('@')), properties: undefined };
+    const named = { ...component, name: ref.slice(0, ref.lastIndexOf('@')), properties: undefined };
+    // The registry's `lockstep` is someone else's package.
+    return apps.includes(ref) ? { ...named, purl: undefined } : named;
   });
   const dependencies = all.dependencies
     .filter(({ ref }) => held.has(ref))
