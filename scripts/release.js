@@ -32,11 +32,25 @@ function checkPrerequisites(base) {
   }
 }
 
+/** @type {(...args: string[]) => string} */
+const git = (...args) => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).trim();
+
+/** @type {(file: string) => string} */
+const sha256 = (file) => createHash('sha256').update(fs.readFileSync(file)).digest('hex');
+
+/** @param {string} version */
+function checkIsNew(version) {
+  if (fs.existsSync(join(ROOT, 'release', version))) {
+    throw new Error(`release/${version} exists; add a changeset, or delete it to build it again`);
+  }
+  const tag = `v${version}`;
+  if (git('tag', '--list', tag) !== '' && git('diff', '--name-only', tag) !== '') {
+    throw new Error(`the files differ from the tag ${tag}; add a changeset, or check out the tag`);
+  }
+}
+
 function writeChecksums() {
-  const lines = fs.readdirSync(DRAFT).map((name) => {
-    const bytes = fs.readFileSync(join(DRAFT, name));
-    return `${createHash('sha256').update(bytes).digest('hex')}  ${name}\n`;
-  });
+  const lines = fs.readdirSync(DRAFT).map((name) => `${sha256(join(DRAFT, name))}  ${name}\n`);
   fs.writeFileSync(join(DRAFT, 'SHA256SUMS'), lines.join(''));
 }
 
@@ -44,12 +58,15 @@ async function release() {
   const { base } = parseArgs({ options: { base: { type: 'string' } } }).values;
   process.env.PATH = [join(TOOLS, 'helm', 'bin'), process.env.PATH].join(delimiter);
   checkPrerequisites(base);
+  const commit = git('describe', '--always', '--dirty', '--long');
 
   run('npm', 'run', 'release:version');
   const { name, version } = readManifest(ROOT);
-  const finished = join(ROOT, 'release', version);
-  for (const folder of [DRAFT, finished]) fs.rmSync(folder, { recursive: true, force: true });
+  checkIsNew(version);
+  fs.rmSync(DRAFT, { recursive: true, force: true });
   fs.mkdirSync(DRAFT, { recursive: true });
+  const from = base === undefined ? 'as in the Dockerfile' : `a local file, sha256 ${sha256(base)}`;
+  fs.writeFileSync(join(DRAFT, 'SOURCE.txt'), `commit: ${commit}\nbase image: ${from}\n`);
 
   const pack = ['pack', '--loglevel=warn', '--pack-destination', DRAFT];
   run('npm', ...pack);
@@ -63,7 +80,7 @@ async function release() {
   writeChecksums();
 
   run('npx', '--no-install', 'vitest', 'run', '--config', 'test/release/vitest.config.ts');
-  fs.renameSync(DRAFT, finished);
+  fs.renameSync(DRAFT, join(ROOT, 'release', version));
   console.log(`Release ${version} is in release/${version}. Nothing was published.`);
 }
 
