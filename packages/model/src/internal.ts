@@ -7,4 +7,6 @@ export { costlyInvariants } from './costly-invariants.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, FEATURES, SINCE } from './features.ts';
 export { formatBytes } from './format-bytes.ts';
 export { millisecondsOf, parseGoDuration } from './go-duration.ts';
+export { NONE, withItem, withoutFirst } from './lists.ts';
+export { Queue } from './queue.ts';
 export { countWork, takeWork, WORK, watchWork, withoutCounting } from './work-meter.ts';

@@ -1,4 +1,5 @@
 import { invariant, type MemberId, NO_MEMBER, probe } from '@lockstep/model';
+import { NONE, withItem } from '@lockstep/model/internal';
 import { dataBytes } from './config.ts';
 import type { Entry, Message, ProposeResult, ReadContext } from './contract.ts';
 import { EntryType } from './contract.ts';
@@ -64,10 +65,10 @@ export function propose(core: Core, data: readonly Uint8Array[]): ProposeResult 
   for (let i = 0; i < data.length; i++) bytes += dataBytes(data[i]!);
   const refused = refusal(leadership, bytes);
   if (refused !== undefined) return refused;
-  const entries: Entry[] = [];
+  let entries: readonly Entry[] = NONE;
   for (let i = 0; i < data.length; i++) {
     const index = log.lastIndex + 1 + i;
-    entries.push({ index, term, type: EntryType.Normal, data: data[i]! });
+    entries = withItem(entries, { index, term, type: EntryType.Normal, data: data[i]! });
     leadership.appended(dataBytes(data[i]!));
   }
   log.append(entries);

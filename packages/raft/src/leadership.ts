@@ -1,4 +1,5 @@
 import { type Index, invariant, type MemberId } from '@lockstep/model';
+import { Queue } from '@lockstep/model/internal';
 import type { RaftConfig } from './contract.ts';
 import type { Membership } from './membership.ts';
 import { Progress } from './progress.ts';
@@ -33,7 +34,7 @@ export class Leadership {
   readonly #config: RaftConfig;
   readonly #membership: Membership;
   // Sizes of this term's uncommitted entries, so that a commit subtracts exactly what was added.
-  #sizes: number[] = [];
+  readonly #sizes = new Queue<number>();
   #uncommittedFirst: Index;
   #uncommittedBytes = 0;
   // Made once, so that the hot path allocates no closures.
@@ -122,9 +123,7 @@ export class Leadership {
     const count = commit + 1 - this.#uncommittedFirst;
     if (count <= 0) return;
     invariant(count <= this.#sizes.length, () => `commit ${commit} beyond what was appended`);
-    for (let i = 0; i < count; i++) this.#uncommittedBytes -= this.#sizes[i]!;
-    if (count === this.#sizes.length) this.#sizes = [];
-    else this.#sizes.splice(0, count);
+    for (let i = 0; i < count; i++) this.#uncommittedBytes -= this.#sizes.shift()!;
     this.#uncommittedFirst = commit + 1;
     invariant(
       this.#sizes.length > 0 || this.#uncommittedBytes === 0,

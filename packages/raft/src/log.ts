@@ -1,4 +1,5 @@
 import { type Index, invariant, probe, type Term } from '@lockstep/model';
+import { NONE } from '@lockstep/model/internal';
 import { entryBytes } from './config.ts';
 import type { Entry, LogReader, SnapshotMeta } from './contract.ts';
 import { EntryType } from './contract.ts';
@@ -163,10 +164,10 @@ export class RaftLog {
     const end = Math.min(hi, lo + countMax);
     if (lo === this.#sliceLow && end === this.#sliceHigh) return this.#slice;
     const { entries, first } = this.#tail;
-    let bytes = entryBytes(entries[lo - first]!);
+    let bytes = entryBytes(entries.get(lo - first)!);
     let stop = lo + 1;
     while (stop < end) {
-      bytes += entryBytes(entries[stop - first]!);
+      bytes += entryBytes(entries.get(stop - first)!);
       if (bytes > bytesMax) break;
       stop++;
     }
@@ -191,13 +192,13 @@ export class RaftLog {
 
   /** Hands the entries that no task carries yet to the append task `sequence`. */
   hand(sequence: number): readonly Entry[] {
+    if (!this.hasUnhanded) return NONE;
     const { first, handed, last } = this.#tail;
-    if (handed === last) return [];
     const from = Math.max(handed + 1, first);
     const entries =
       from === this.#sliceLow && last + 1 === this.#sliceHigh
         ? this.#slice
-        : this.#tail.entries.slice(from - first);
+        : this.#tail.entries.slice(from - first, last + 1 - first);
     this.#tail.hand(sequence);
     return entries;
   }

@@ -1,40 +1,39 @@
 import type { MemberId } from '@lockstep/model';
+import { NONE, withItem } from '@lockstep/model/internal';
 import type { Message, ReadContext, ReadState } from './contract.ts';
 import type { Tracer } from './trace.ts';
 
-const NOTHING: readonly never[] = [];
-
 /** Output gathered for the next `Ready`. Each list belongs to the driver once it is taken. */
 export class Outbox {
-  #messages: Message[] = [];
-  #promises: Message[] = [];
-  #readStates: ReadState[] = [];
-  #readsDropped: ReadContext[] = [];
-  #snapshotsNeeded: MemberId[] = [];
+  #messages: readonly Message[] = NONE;
+  #promises: readonly Message[] = NONE;
+  #readStates: readonly ReadState[] = NONE;
+  #readsDropped: readonly ReadContext[] = NONE;
+  #snapshotsNeeded: readonly MemberId[] = NONE;
   tracer: Tracer | undefined;
 
   /** For messages that promise nothing: may leave at once. */
   send(message: Message): void {
     this.tracer?.event('Send', message);
-    this.#messages.push(message);
+    this.#messages = withItem(this.#messages, message);
   }
 
   /** For messages that must hold after a crash: sent once all earlier writes are durable. */
   promise(message: Message): void {
     this.tracer?.event('Send', message);
-    this.#promises.push(message);
+    this.#promises = withItem(this.#promises, message);
   }
 
   readState(state: ReadState): void {
-    this.#readStates.push(state);
+    this.#readStates = withItem(this.#readStates, state);
   }
 
   dropRead(context: ReadContext): void {
-    this.#readsDropped.push(context);
+    this.#readsDropped = withItem(this.#readsDropped, context);
   }
 
   needSnapshot(id: MemberId): void {
-    this.#snapshotsNeeded.push(id);
+    this.#snapshotsNeeded = withItem(this.#snapshotsNeeded, id);
   }
 
   get hasPromises(): boolean {
@@ -53,41 +52,36 @@ export class Outbox {
 
   /** With no write in flight, promises can be sent at once. */
   releasePromises(): void {
-    for (const message of this.takePromises()) this.#messages.push(message);
+    for (const message of this.takePromises()) this.#messages = withItem(this.#messages, message);
   }
 
   takePromises(): readonly Message[] {
-    if (this.#promises.length === 0) return NOTHING;
     const taken = this.#promises;
-    this.#promises = [];
+    this.#promises = NONE;
     return taken;
   }
 
   takeMessages(): readonly Message[] {
-    if (this.#messages.length === 0) return NOTHING;
     const taken = this.#messages;
-    this.#messages = [];
+    this.#messages = NONE;
     return taken;
   }
 
   takeReadStates(): readonly ReadState[] {
-    if (this.#readStates.length === 0) return NOTHING;
     const taken = this.#readStates;
-    this.#readStates = [];
+    this.#readStates = NONE;
     return taken;
   }
 
   takeReadsDropped(): readonly ReadContext[] {
-    if (this.#readsDropped.length === 0) return NOTHING;
     const taken = this.#readsDropped;
-    this.#readsDropped = [];
+    this.#readsDropped = NONE;
     return taken;
   }
 
   takeSnapshotsNeeded(): readonly MemberId[] {
-    if (this.#snapshotsNeeded.length === 0) return NOTHING;
     const taken = this.#snapshotsNeeded;
-    this.#snapshotsNeeded = [];
+    this.#snapshotsNeeded = NONE;
     return taken;
   }
 }

@@ -8,8 +8,11 @@ export interface VoterSets {
 
 export type VoteResult = 'won' | 'lost' | 'pending';
 
-/** Sorted in place on each call; the core is single-threaded, so one buffer serves all. */
-let scratch = new Float64Array(16);
+/**
+ * Sorted in place on each call; the core is single-threaded, so one array serves all. Values from
+ * a Float64Array would make V8 box every index that is derived from the commit index.
+ */
+const scratch: Index[] = [];
 
 /**
  * The largest index that a majority of `voters` has acknowledged. An empty majority agrees to
@@ -21,7 +24,6 @@ export function majorityIndex(
 ): Index {
   const count = voters.length;
   if (count === 0) return Number.POSITIVE_INFINITY;
-  if (count > scratch.length) scratch = new Float64Array(count * 2);
   for (let filled = 0; filled < count; filled++) {
     const value = acknowledged(voters[filled]!);
     let at = filled;

@@ -1,4 +1,5 @@
 import { type Index, invariant, type MemberId, probe } from '@lockstep/model';
+import { NONE, withItem, withoutFirst } from '@lockstep/model/internal';
 import type { ReadContext } from './contract.ts';
 
 export interface PendingRead {
@@ -20,7 +21,7 @@ export class LeaderReads {
   round = 0;
   /** The newest round accepts reads until the next `Ready`. */
   open = false;
-  #waiting: PendingRead[] = [];
+  #waiting: readonly PendingRead[] = NONE;
   /** Reads that came before the first commit of the term: held, not dropped. */
   #held: { context: ReadContext; from: MemberId }[] = [];
 
@@ -39,7 +40,7 @@ export class LeaderReads {
       this.open = true;
       this.round++;
     }
-    this.#waiting.push({ context, from, index, round: this.round });
+    this.#waiting = withItem(this.#waiting, { context, from, index, round: this.round });
   }
 
   /** The term has its first commit: held reads join the present round. */
@@ -52,13 +53,16 @@ export class LeaderReads {
   confirmed(round: number): readonly PendingRead[] {
     let count = 0;
     while (count < this.#waiting.length && this.#waiting[count]!.round <= round) count++;
-    return count === 0 ? [] : this.#waiting.splice(0, count);
+    if (count === 0) return NONE;
+    const confirmed = this.#waiting.slice(0, count);
+    this.#waiting = withoutFirst(this.#waiting, count);
+    return confirmed;
   }
 
   /** Leadership ended: gives back everything that was not answered. */
   takeAll(): readonly { readonly context: ReadContext; readonly from: MemberId }[] {
     const all = [...this.#waiting, ...this.#held];
-    this.#waiting = [];
+    this.#waiting = NONE;
     this.#held = [];
     return all;
   }

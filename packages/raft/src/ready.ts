@@ -1,10 +1,9 @@
 import { type Index, invariant, type MemberId, NO_MEMBER, type Term } from '@lockstep/model';
+import { NONE, Queue } from '@lockstep/model/internal';
 import { entryBytes } from './config.ts';
 import type { AppendTask, Entry, HardState, RaftConfig, Ready, Role } from './contract.ts';
 import type { Core } from './core.ts';
 import { flushLeader } from './leader.ts';
-
-const NOTHING: readonly never[] = [];
 
 /**
  * Turns the changes since the last call into work for the driver, and remembers what was handed
@@ -26,7 +25,7 @@ export class Readiness {
   /** Newest committed entry handed out. */
   #delivered: Index;
   // Pages handed out and not applied: last index and bytes of each.
-  #pages: { last: Index; bytes: number }[] = [];
+  readonly #pages = new Queue<{ last: Index; bytes: number }>();
   #pageBytes = 0;
   /** The next page must first come from disk. */
   #awaitingLog = false;
@@ -176,14 +175,14 @@ export class Readiness {
   }
 
   #takeCommitted(): readonly Entry[] {
-    if (!this.#committedDue) return NOTHING;
+    if (!this.#committedDue) return NONE;
     const { committedBytesMax } = this.#config;
     const end = this.#deliverable + 1;
     const { log } = this.#core;
     const page = log.slice(this.#delivered + 1, end, committedBytesMax, Number.MAX_SAFE_INTEGER);
     if (page === 'pending') {
       this.#awaitingLog = true;
-      return NOTHING;
+      return NONE;
     }
     invariant(page !== 'compacted', () => `entry ${this.#delivered + 1} is gone, not applied`);
     let bytes = 0;
@@ -201,12 +200,8 @@ export class Readiness {
 
   /** Frees the pages that are applied, so that the next may be handed out. */
   applied(index: Index): void {
-    let count = 0;
-    while (count < this.#pages.length && this.#pages[count]!.last <= index) {
-      this.#pageBytes -= this.#pages[count]!.bytes;
-      count++;
-    }
-    if (count > 0) this.#pages.splice(0, count);
+    const pages = this.#pages;
+    while (pages.length > 0 && pages.first!.last <= index) this.#pageBytes -= pages.shift()!.bytes;
     if (index > this.#delivered) this.#delivered = index;
   }
 

@@ -1,4 +1,5 @@
 import { type Index, invariant, type MemberId, probe } from '@lockstep/model';
+import { NONE } from '@lockstep/model/internal';
 import { entryBytes } from './config.ts';
 import type { AppendResponse, Entry, HeartbeatResponse, ReadContext } from './contract.ts';
 import type { Core } from './core.ts';
@@ -7,7 +8,6 @@ import type { Leadership } from './leadership.ts';
 import { sendNotice } from './notice.ts';
 import type { Progress } from './progress.ts';
 
-const NO_ENTRIES: readonly Entry[] = [];
 /** A probe may be refused, and is repeated with each heartbeat. A larger one is sent empty. */
 const PROBE_BYTES_MAX = 512;
 
@@ -44,7 +44,7 @@ function sendAppend(core: Core, leadership: Leadership, peer: Progress): boolean
   const prevTerm = log.term(prevIndex);
   if (prevTerm === undefined) return needSnapshot(core, peer);
   const bytesMax = peer.state === 'probe' ? PROBE_BYTES_MAX : Number.POSITIVE_INFINITY;
-  let entries = NO_ENTRIES;
+  let entries: readonly Entry[] = NONE;
   if (peer.next <= log.lastIndex) {
     const { appendEntriesMax } = config;
     const appendBytesMax = Math.min(config.appendBytesMax, 2 * bytesMax);
@@ -59,7 +59,7 @@ function sendAppend(core: Core, leadership: Leadership, peer: Progress): boolean
   }
   let bytes = 0;
   for (let i = 0; i < entries.length; i++) bytes += entryBytes(entries[i]!);
-  if (bytes > bytesMax) entries = NO_ENTRIES;
+  if (bytes > bytesMax) entries = NONE;
   const commitSent = Math.min(log.commit, prevIndex + entries.length);
   // An earlier notice still counts, unless the member may have lost it.
   if (commitSent > peer.commitSent || peer.state === 'probe') peer.commitSent = commitSent;

@@ -1,4 +1,5 @@
 import { type Index, invariant } from '@lockstep/model';
+import { Queue } from '@lockstep/model/internal';
 import type { Entry } from './contract.ts';
 
 /**
@@ -9,12 +10,12 @@ import type { Entry } from './contract.ts';
 export class Tail {
   /** Index of the first entry held here; everything before is durable. */
   first: Index;
-  entries: Entry[] = [];
+  readonly entries = new Queue<Entry>();
   /** Newest index handed out in an append task. */
   #handed: Index;
-  // Carriers as runs in ascending order: task `#sequences[i]` carries up to `#lasts[i]`.
-  #sequences: number[] = [];
-  #lasts: Index[] = [];
+  // Carriers as runs in ascending order: each task's sequence, and the last index it carries.
+  readonly #sequences = new Queue<number>();
+  readonly #lasts = new Queue<Index>();
 
   constructor(first: Index) {
     this.first = first;
@@ -34,7 +35,7 @@ export class Tail {
   }
 
   at(index: Index): Entry | undefined {
-    return this.entries[index - this.first];
+    return this.entries.get(index - this.first);
   }
 
   /** Appends; everything held at or beyond the first entry's index is discarded. */
@@ -47,31 +48,22 @@ export class Tail {
   }
 
   #truncate(from: Index): void {
-    if (from < this.first) {
-      this.first = from;
-      this.entries = [];
-    } else {
-      this.entries.length = from - this.first;
-    }
+    this.first = Math.min(this.first, from);
+    while (this.last >= from) this.entries.pop();
     this.#handed = Math.min(this.#handed, from - 1);
-    let runs = this.#lasts.length;
-    while (runs > 0 && this.#lasts[runs - 1]! >= from) {
-      const before = runs > 1 ? this.#lasts[runs - 2]! : this.first - 1;
-      if (before >= from - 1) {
-        runs--;
-      } else {
-        this.#lasts[runs - 1] = from - 1;
-        break;
-      }
+    const lasts = this.#lasts;
+    while (lasts.length > 0 && lasts.last! >= from) {
+      lasts.pop();
+      const before = lasts.last ?? this.first - 1;
+      if (before >= from - 1) this.#sequences.pop();
+      else lasts.push(from - 1);
     }
-    this.#lasts.length = runs;
-    this.#sequences.length = runs;
   }
 
   /** Marks all entries as handed out in task `sequence`. */
   hand(sequence: number): void {
     if (!this.hasUnhanded) return;
-    invariant(sequence > (this.#sequences.at(-1) ?? 0), 'append tasks are handed out of order');
+    invariant(sequence > (this.#sequences.last ?? 0), 'append tasks are handed out of order');
     this.#handed = this.last;
     this.#sequences.push(sequence);
     this.#lasts.push(this.#handed);
@@ -80,23 +72,21 @@ export class Tail {
   /** All tasks up to `sequence` are durable: drops what they carry. */
   stabilise(sequence: number): void {
     let runs = 0;
-    while (runs < this.#sequences.length && this.#sequences[runs]! <= sequence) runs++;
+    while (runs < this.#sequences.length && this.#sequences.get(runs)! <= sequence) runs++;
     if (runs === 0) return;
-    const stable = this.#lasts[runs - 1]!;
-    this.#sequences.splice(0, runs);
-    this.#lasts.splice(0, runs);
+    const stable = this.#lasts.get(runs - 1)!;
+    this.#sequences.drop(runs);
+    this.#lasts.drop(runs);
     invariant(stable <= this.#handed, () => `stable ${stable} beyond handed ${this.#handed}`);
-    const count = stable + 1 - this.first;
-    if (count === this.entries.length) this.entries = [];
-    else this.entries.splice(0, count);
+    this.entries.drop(stable + 1 - this.first);
     this.first = stable + 1;
   }
 
   restart(index: Index): void {
     this.first = index + 1;
-    this.entries = [];
+    this.entries.clear();
     this.#handed = index;
-    this.#sequences = [];
-    this.#lasts = [];
+    this.#sequences.clear();
+    this.#lasts.clear();
   }
 }

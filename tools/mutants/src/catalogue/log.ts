@@ -93,7 +93,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/raft/src/tail.ts',
-        find: 'const stable = this.#lasts[runs - 1]!;',
+        find: 'const stable = this.#lasts.get(runs - 1)!;',
         replace: 'const stable = this.#handed;',
       },
     ],
