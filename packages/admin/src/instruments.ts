@@ -1,12 +1,11 @@
 import type { MemberId } from '@lockstep/model';
 import { RequestMeter } from '@lockstep/replica';
 import { Counter, Histogram, type Registry } from 'prom-client';
+import { scrapedDurations } from './scraped.ts';
 
 /** The same buckets as in etcd. */
 const DISK_BUCKETS = Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i);
 const NETWORK_BUCKETS = Array.from({ length: 16 }, (_, i) => 0.0001 * 2 ** i);
-
-const LOG_SYNCS_MAX = 128;
 
 /** A log write that takes longer is slow. */
 export const SLOW_SYNC_MS = 250;
@@ -46,15 +45,15 @@ export class Instruments {
   lastCertificateRefusal: CertificateRefusal | undefined;
   /** By protocol. */
   readonly meters = new Map<string, RequestMeter>();
-  readonly #logSync = new Histogram({
-    name: 'etcd_disk_wal_fsync_duration_seconds',
-    help: 'Time to write and sync a log record.',
-    buckets: DISK_BUCKETS,
-    registers: [],
-    collect: () => this.#observeLogSyncs(),
-  });
-  /** Observed in batches: one at a time costs a few percent of a commit. */
-  readonly #logSyncs: number[] = [];
+  /** Counted here, because `Histogram.observe` costs a few percent of a commit. */
+  readonly #logSyncs = { buckets: new Float64Array(DISK_BUCKETS.length + 1), sumMs: 0 };
+  readonly #logSync = scrapedDurations(
+    'etcd_disk_wal_fsync_duration_seconds',
+    'Time to write and sync a log record.',
+    undefined,
+    DISK_BUCKETS.map((seconds) => seconds * 1000),
+    () => [['', this.#logSyncs]],
+  );
   readonly #checkpointCommit = new Histogram({
     name: 'etcd_disk_backend_commit_duration_seconds',
     help: 'Time to write a batch to the checkpoint.',
@@ -104,12 +103,11 @@ export class Instruments {
 
   logSynced(seconds: number): void {
     this.slowSyncs = seconds * 1000 > SLOW_SYNC_MS ? this.slowSyncs + 1 : 0;
-    if (this.#logSyncs.push(seconds) >= LOG_SYNCS_MAX) this.#observeLogSyncs();
+    let bucket = 0;
+    while (bucket < DISK_BUCKETS.length && seconds > DISK_BUCKETS[bucket]!) bucket++;
+    this.#logSyncs.buckets[bucket]!++;
+    this.#logSyncs.sumMs += seconds * 1000;
     this.onLogSync(seconds);
-  }
-
-  #observeLogSyncs(): void {
-    for (const seconds of this.#logSyncs.splice(0)) this.#logSync.observe(seconds);
   }
 
   imageCommitted(seconds: number): void {

@@ -44,14 +44,14 @@ export function scrapedNumbers(
 export function scrapedDurations(
   name: string,
   help: string,
-  label: string,
+  label: string | undefined,
   boundsMs: readonly number[],
   read: Samples<{ readonly buckets: ArrayLike<number>; readonly sumMs: number }>,
 ): Metric {
   const bounds = [...boundsMs.map((ms) => ms / 1000), '+Inf'];
   const get = async () => {
     const values = [...read()].flatMap(([key, { buckets, sumMs }]) => {
-      const labels = { [label]: key };
+      const labels = label === undefined ? {} : { [label]: key };
       let count = 0;
       const cumulative = bounds.map((le, i) => {
         count += buckets[i]!;
@@ -66,6 +66,7 @@ export function scrapedDurations(
     return { name, help, type: 'histogram', aggregator: 'sum', values };
   };
   // A Histogram cannot be given bucket counts, so replace its two read methods.
-  const metric = new Histogram({ name, help, labelNames: [label], registers: [] });
+  const labelNames = label === undefined ? [] : [label];
+  const metric = new Histogram({ name, help, labelNames, registers: [] });
   return Object.assign(metric, { get, getForPromString: get });
 }

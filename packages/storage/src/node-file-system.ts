@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import type { Done, FileError, FileHandle, FileSystem } from '@lockstep/model';
 import { DiskPace } from './disk-pace.ts';
+import { FileQueue } from './file-queue.ts';
 import { runSteps } from './steps.ts';
 
 const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
@@ -32,13 +33,16 @@ const settle =
  */
 export class NodeFileSystem implements FileSystem {
   readonly root: string;
-  /** Operations that wait, by file; a file with an operation under way has an entry. */
-  readonly #queues = new Map<FileHandle, (() => void)[]>();
+  /** A queue outlives its file, because the system reuses descriptors. */
+  readonly #queues = new Map<FileHandle, FileQueue>();
   /** A second descriptor for each writable file, opened with O_DSYNC. */
   readonly #durable = new Map<FileHandle, number>();
   readonly #pace = new DiskPace();
+  readonly #onDurableWrite: ((ms: number) => void) | undefined;
 
-  constructor(root: string) {
+  /** `onDurableWrite` gets the time that each `writeDurably` took. */
+  constructor(root: string, onDurableWrite?: (ms: number) => void) {
+    this.#onDurableWrite = onDurableWrite;
     this.root = root;
   }
 
@@ -46,29 +50,13 @@ export class NodeFileSystem implements FileSystem {
     return join(this.root, path);
   }
 
-  #enqueue(file: FileHandle, start: () => void): void {
-    const queue = this.#queues.get(file);
-    if (queue !== undefined) {
-      queue.push(start);
-      return;
-    }
-    this.#queues.set(file, []);
-    start();
-  }
-
-  #next(file: FileHandle): void {
-    const start = this.#queues.get(file)?.shift();
-    if (start === undefined) this.#queues.delete(file);
-    else start();
-  }
-
   #run(file: FileHandle, start: (done: Done) => void, done: Done): void {
-    this.#enqueue(file, () =>
-      start((error) => {
-        this.#next(file);
-        done(error);
-      }),
-    );
+    let queue = this.#queues.get(file);
+    if (queue === undefined) {
+      queue = new FileQueue();
+      this.#queues.set(file, queue);
+    }
+    queue.run(start, done);
   }
 
   open(
@@ -119,9 +107,10 @@ export class NodeFileSystem implements FileSystem {
         this.#writeThrough(durable, buffers, offset, next);
         return;
       }
+      const ended = this.#timed(performance.now(), next);
       writeAll(file, buffers, offset, (error) => {
-        if (error !== undefined) next(error);
-        else fs.fdatasync(file, settle(next));
+        if (error !== undefined) ended(error);
+        else fs.fdatasync(file, settle(ended));
       });
     };
     this.#run(file, start, done);
@@ -130,26 +119,36 @@ export class NodeFileSystem implements FileSystem {
   /** Writes to a descriptor opened with O_DSYNC. `done` is never called before this returns. */
   #writeThrough(durable: number, buffers: readonly Uint8Array[], offset: number, done: Done): void {
     const startMs = performance.now();
-    const ended: Done = (error) => {
-      this.#pace.wrote(performance.now() - startMs);
-      done(error);
-    };
-    const [bytes] = buffers;
+    const bytes = buffers[0];
     if (bytes === undefined || buffers.length > 1 || !this.#pace.isInline(bytes.length)) {
-      writeAll(durable, buffers, offset, ended);
+      writeAll(durable, buffers, offset, this.#timed(startMs, done));
       return;
     }
     try {
       const written = fs.writeSync(durable, bytes, 0, bytes.length, offset);
       if (written < bytes.length) {
-        writeAll(durable, [bytes.subarray(written)], offset + written, ended);
+        writeAll(durable, [bytes.subarray(written)], offset + written, this.#timed(startMs, done));
         return;
       }
-      this.#pace.wrote(performance.now() - startMs);
-      process.nextTick(done, undefined);
     } catch (error) {
-      process.nextTick(ended, toFileError(error));
+      process.nextTick(this.#timed(startMs, done), toFileError(error));
+      return;
     }
+    this.#wroteSince(startMs);
+    process.nextTick(done);
+  }
+
+  #timed(startMs: number, done: Done): Done {
+    return (error) => {
+      this.#wroteSince(startMs);
+      done(error);
+    };
+  }
+
+  #wroteSince(startMs: number): void {
+    const ms = performance.now() - startMs;
+    this.#pace.wrote(ms);
+    this.#onDurableWrite?.(ms);
   }
 
   sync(file: FileHandle, done: Done): void {

@@ -1,29 +1,13 @@
 import type { Instruments } from '@lockstep/admin';
-import type { CheckpointStore, Done, FileError, FileHandle } from '@lockstep/model';
+import type { CheckpointStore, FileError } from '@lockstep/model';
 import { LevelCheckpointDirectory, NodeFileSystem } from '@lockstep/storage';
 
 const since = (ms: number): number => (performance.now() - ms) / 1000;
 
 /** Measures how long durable log writes take. */
 export class MeasuredFileSystem extends NodeFileSystem {
-  readonly #instruments: Instruments;
-
   constructor(root: string, instruments: Instruments) {
-    super(root);
-    this.#instruments = instruments;
-  }
-
-  override writeDurably(
-    file: FileHandle,
-    buffers: readonly Uint8Array[],
-    offset: number,
-    done: Done,
-  ): void {
-    const begun = performance.now();
-    super.writeDurably(file, buffers, offset, (error) => {
-      this.#instruments.logSynced(since(begun));
-      done(error);
-    });
+    super(root, (ms) => instruments.logSynced(ms / 1000));
   }
 }
 

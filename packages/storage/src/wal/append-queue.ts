@@ -1,4 +1,5 @@
 import { invariant } from '@lockstep/model';
+import { Queue } from '@lockstep/model/internal';
 import type { AppendTask } from '@lockstep/raft';
 
 export interface WaitingTask {
@@ -16,7 +17,7 @@ export function needsSync(task: AppendTask): boolean {
 
 /** Tasks that wait while a record is in flight. Together they form the next record. */
 export class AppendQueue {
-  #waiting: WaitingTask[] = [];
+  readonly #waiting = new Queue<WaitingTask>();
   #lastSequence = 0;
 
   get length(): number {
@@ -34,16 +35,18 @@ export class AppendQueue {
   }
 
   /** Takes the tasks from the head up to `bytesMax` of entries, at least one when any waits. */
-  takeGroup(bytesMax: number): WaitingTask[] {
+  takeGroup(bytesMax: number): readonly WaitingTask[] {
     let bytes = 0;
     let count = 0;
     while (count < this.#waiting.length) {
-      for (const entry of this.#waiting[count]!.task.entries) {
+      for (const entry of this.#waiting.get(count)!.task.entries) {
         bytes += entry.data.length + ENTRY_OVERHEAD_BYTES;
       }
       if (count > 0 && bytes > bytesMax) break;
       count += 1;
     }
-    return this.#waiting.splice(0, count);
+    const group = this.#waiting.slice(0, count);
+    this.#waiting.drop(count);
+    return group;
   }
 }

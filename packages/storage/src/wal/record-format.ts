@@ -58,7 +58,8 @@ export function recordBytesMax(record: LogRecord): number {
 /** Encodes records into one reusable buffer, so a result is valid only until the next call. */
 export class RecordEncoder {
   static readonly #retainedBytesMax = 4 * 1024 * 1024;
-  #buffer = Buffer.alloc(64 * 1024);
+  #memory: ArrayBufferLike = new ArrayBuffer(64 * 1024);
+  #words = new DataView(this.#memory);
 
   encode(record: LogRecord, position: RecordPosition): { bytes: Uint8Array; crc: number } {
     const prelude = encodePrelude(record);
@@ -72,18 +73,22 @@ export class RecordEncoder {
     const length = recordLength(position.offset, bodyBytes);
     const bytes = this.#take(length);
     this.#fill(bytes, record, prelude, RECORD_HEAD_BYTES + markCount(position.offset, length));
-    bytes.writeUInt32LE(TRAILER_LOW, length - 8);
-    bytes.writeUInt32LE(TRAILER_HIGH, length - 4);
+    const words = this.#words;
+    words.setUint32(length - 8, TRAILER_LOW, true);
+    words.setUint32(length - 4, TRAILER_HIGH, true);
     insertMarks(bytes, position.offset);
-    const crc = recordCrc(bytes, position.segment, position.previousCrc);
-    bytes.writeUInt32LE(length, 0);
-    bytes.writeUInt32LE(lengthCheck(length), 4);
-    bytes.writeUInt32LE(crc, 8);
-    bytes.writeUInt32LE(position.previousCrc, 12);
+    // The seed borrows the end of the head, so that one call computes what `recordCrc` does.
+    const seedAt = RECORD_HEAD_BYTES - SEED_BYTES;
+    putSeed(words, seedAt, position.segment, position.previousCrc, length);
+    const crc = crc32(new Uint8Array(this.#memory, seedAt, length - seedAt));
+    words.setUint32(0, length, true);
+    words.setUint32(4, lengthCheck(length), true);
+    words.setUint32(8, crc, true);
+    words.setUint32(12, position.previousCrc, true);
     return { bytes, crc };
   }
 
-  #fill(bytes: Buffer, record: LogRecord, prelude: Uint8Array, start: number): void {
+  #fill(bytes: Uint8Array, record: LogRecord, prelude: Uint8Array, start: number): void {
     let at = start;
     bytes.set(prelude, at);
     at += prelude.length;
@@ -96,15 +101,16 @@ export class RecordEncoder {
       at += entry.data.length;
       term = entry.term;
     }
-    bytes.fill(0, at, bytes.length - RECORD_TRAILER_BYTES);
+    while (at < bytes.length - RECORD_TRAILER_BYTES) bytes[at++] = 0;
   }
 
-  #take(length: number): Buffer {
-    const isOversized = this.#buffer.length > RecordEncoder.#retainedBytesMax;
-    if (this.#buffer.length < length || isOversized) {
-      this.#buffer = Buffer.allocUnsafeSlow(Math.max(length, 64 * 1024));
+  #take(length: number): Uint8Array {
+    const { byteLength } = this.#words;
+    if (byteLength < length || byteLength > RecordEncoder.#retainedBytesMax) {
+      this.#memory = Buffer.allocUnsafeSlow(Math.max(length, 64 * 1024)).buffer;
+      this.#words = new DataView(this.#memory);
     }
-    return this.#buffer.subarray(0, length);
+    return new Uint8Array(this.#memory, 0, length);
   }
 }
 
@@ -164,13 +170,18 @@ function lengthCheck(length: number): number {
   return (Math.imul(length, 0x9e3779b1) ^ LENGTH_CHECK_KEY) >>> 0;
 }
 
-const seed = Buffer.alloc(12);
+const SEED_BYTES = 12;
+const seed = new DataView(new ArrayBuffer(SEED_BYTES));
+
+function putSeed(words: DataView, at: number, segment: number, crc: number, length: number): void {
+  words.setUint32(at, segment, true);
+  words.setUint32(at + 4, crc, true);
+  words.setUint32(at + 8, length, true);
+}
 
 /** Covers the segment number, the previous checksum, the length and the bytes as stored. */
 function recordCrc(record: Uint8Array, segment: number, previousCrc: number): number {
-  seed.writeUInt32LE(segment, 0);
-  seed.writeUInt32LE(previousCrc, 4);
-  seed.writeUInt32LE(record.length, 8);
+  putSeed(seed, 0, segment, previousCrc, record.length);
   return crc32(record.subarray(RECORD_HEAD_BYTES), crc32(seed));
 }
 

@@ -73,12 +73,18 @@ export class SegmentWriter {
       }
       done(error, position);
     };
-    this.#files.fileSystem.writeDurably(open.file, [bytes], offset, (error) => {
-      const segment = this.#unnamed;
-      this.#unnamed = undefined;
-      if (error !== undefined || segment === undefined) written(error);
-      else this.#files.publish(SPARE_NAME, segment, written);
-    });
+    const segment = this.#unnamed;
+    this.#unnamed = undefined;
+    const next = segment === undefined ? written : this.#publishing(segment, written);
+    this.#files.fileSystem.writeDurably(open.file, [bytes], offset, next);
+  }
+
+  /** Returns a callback that gives the open segment its name after a successful write. */
+  #publishing(segment: number, done: Done): Done {
+    return (error) => {
+      if (error !== undefined) done(error);
+      else this.#files.publish(SPARE_NAME, segment, done);
+    };
   }
 
   /** Syncs the spare's header before the rename, so that a named segment always has one. */

@@ -8,6 +8,11 @@ export class TermRuns {
 
   /** Term of an index that is known to be in the log. */
   at(index: Index): Term | undefined {
+    const last = this.#runs.at(-1);
+    return last !== undefined && last.first <= index ? last.term : this.#search(index);
+  }
+
+  #search(index: Index): Term | undefined {
     const low = bisect(0, this.#runs.length, (at) => this.#runs[at]!.first <= index);
     return this.#runs[low - 1]?.term;
   }

@@ -46,6 +46,9 @@ export interface WalStart {
   ) => void;
 }
 
+const taskOf = ({ task }: WaitingTask): AppendTask => task;
+const waitsForSync = ({ task }: WaitingTask): boolean => needsSync(task);
+
 /** The write-ahead log at run time. See docs/internals/formats.md and `recovery.ts`. */
 export class Wal extends ViewedLog implements LogStore {
   readonly #settings: WalSettings;
@@ -167,7 +170,7 @@ export class Wal extends ViewedLog implements LogStore {
     if (this.#isBusy || this.#latched !== undefined) return;
     const group = this.#queue.takeGroup(this.#settings.groupBytesMax);
     const needsRecord =
-      group.some(({ task }) => needsSync(task)) ||
+      group.some(waitsForSync) ||
       this.#baseToWrite !== undefined ||
       this.#isRepaired ||
       (this.#closing !== undefined && this.#heldHardState !== undefined);
@@ -175,15 +178,19 @@ export class Wal extends ViewedLog implements LogStore {
       this.#writeGroup(group);
       return;
     }
-    // Only commit hints: nothing depends on them, they go with the next record.
-    for (const { task } of group) this.#heldHardState = task.hardState ?? this.#heldHardState;
-    if (group.length > 0) this.#settings.scheduler.post(() => this.#acknowledge(group));
+    if (group.length > 0) this.#holdHints(group);
     this.#settle();
+  }
+
+  /** Nothing depends on commit hints, so they go with the next record. */
+  #holdHints(group: readonly WaitingTask[]): void {
+    for (const { task } of group) this.#heldHardState = task.hardState ?? this.#heldHardState;
+    this.#settings.scheduler.post(() => this.#acknowledge(group));
   }
 
   #writeGroup(group: readonly WaitingTask[]): void {
     this.#isBusy = true;
-    const change = mergeTasks(group.map(({ task }) => task));
+    const change = mergeTasks(group.map(taskOf));
     const base = this.#baseToWrite;
     const record: LogRecord = {
       sequence: this.#nextSequence,
@@ -198,13 +205,16 @@ export class Wal extends ViewedLog implements LogStore {
     this.#heldHardState = undefined;
     this.#baseToWrite = undefined;
     this.#isRepaired = false;
-    this.#position(record, () => {
-      this.#writer.commit((error, position) => {
-        if (error !== undefined) return this.#fail(error);
-        if (this.#latched !== undefined) return;
-        if (this.#copies?.holds(record.hardState!) === false) this.#copy(record, position, group);
-        else this.#wrote(record, position, group);
-      });
+    this.#position(record, group);
+  }
+
+  /** Writes the record that the writer has prepared. */
+  #commit(record: LogRecord, group: readonly WaitingTask[]): void {
+    this.#writer.commit((error, position) => {
+      if (error !== undefined) return this.#fail(error);
+      if (this.#latched !== undefined) return;
+      if (this.#copies?.holds(record.hardState!) === false) this.#copy(record, position, group);
+      else this.#wrote(record, position, group);
     });
   }
 
@@ -216,29 +226,29 @@ export class Wal extends ViewedLog implements LogStore {
     });
   }
 
-  /** Finds room for the record, which must fit into one segment. */
-  #position(record: LogRecord, ready: () => void): void {
+  /** Finds room for the record, which must fit into one segment, and writes it. */
+  #position(record: LogRecord, group: readonly WaitingTask[]): void {
     if (this.#restartBehind !== undefined) {
-      this.#restart(record, ready);
+      this.#restart(record, group);
       return;
     }
     const bytes = this.#writer.prepare(record);
     if (bytes === 0) {
-      ready();
+      this.#commit(record, group);
       return;
     }
-    this.#beginSegment(record, bytes, ready);
+    this.#beginSegment(record, bytes, group);
   }
 
   /** The first write after damage begins a new segment, and leaves the old ones unchanged. */
-  #restart(record: LogRecord, ready: () => void): void {
+  #restart(record: LogRecord, group: readonly WaitingTask[]): void {
     this.#makeAnchor((error) => {
       if (error !== undefined) return this.#fail(error);
-      this.#beginSegment(record, recordBytesMax(record), ready);
+      this.#beginSegment(record, recordBytesMax(record), group);
     });
   }
 
-  #beginSegment(record: LogRecord, recordBytes: number, ready: () => void): void {
+  #beginSegment(record: LogRecord, recordBytes: number, group: readonly WaitingTask[]): void {
     const behind = this.#restartBehind;
     const previous = behind?.end ?? this.#writer.end;
     const segment = behind?.segment ?? previous.segment + 1;
@@ -268,7 +278,7 @@ export class Wal extends ViewedLog implements LogStore {
         if (!this.#isSpareDue) this.#spare.prepare();
         const rest = this.#writer.prepare(record);
         invariant(rest === 0, `record of ${rest} bytes does not fit its own segment`);
-        ready();
+        this.#commit(record, group);
       };
       if (behind === undefined) this.#writer.begin(spare, header, begun);
       else {
@@ -385,8 +395,10 @@ export class Wal extends ViewedLog implements LogStore {
 
   /** Finishes a close once nothing is under way. */
   #settle(): void {
-    const done = this.#closing;
-    if (done === undefined || this.#finished) return;
+    if (this.#closing !== undefined && !this.#finished) this.#finishClose(this.#closing);
+  }
+
+  #finishClose(done: Done): void {
     if (this.#latched !== undefined) {
       this.#finished = true;
       done(this.#latched);
