@@ -5,6 +5,7 @@ import {
   decodeRun,
   encodeRun,
 } from '@lockstep/model';
+import { NONE, withItem } from '@lockstep/model/internal';
 import { type AppendRequest, type Entry, EntryType, type ReadContext } from '@lockstep/raft';
 import type { PeerMessage } from './peer-message.ts';
 import { packPlain, unpackPlain } from './plain-message-pack.ts';
@@ -49,7 +50,7 @@ export function encodeFrame(messages: readonly PeerMessage[]): Uint8Array {
 }
 
 /** Small frames are cut from one buffer: cheaper than a buffer each. */
-const SMALL_FRAME_BYTES = 2048;
+const SMALL_FRAME_BYTES = 16 * 1024;
 const smallFrames = new BinaryWriter(4 * SMALL_FRAME_BYTES);
 
 /**
@@ -60,7 +61,8 @@ export function decodeFrame(frame: Uint8Array): PeerMessage[] {
   const reader = new BinaryReader(frame);
   const format = reader.u8();
   if (format !== FRAME_FORMAT) throw new BinaryFormatError(`frame format ${format} is unknown`);
-  const messages: PeerMessage[] = [];
+  if (reader.remaining === 0) return [];
+  const messages = [readMessage(reader)];
   while (reader.remaining > 0) messages.push(readMessage(reader));
   return messages;
 }
@@ -320,15 +322,19 @@ function readFinite(reader: BinaryReader): number {
 
 function readAppend(reader: BinaryReader): AppendRequest {
   const { from, to, term } = readAddress(reader);
-  const [prevIndex, prevTerm] = [reader.varint(), reader.varint()];
-  const [commit, readRound, count] = [reader.varint(), reader.varint(), reader.varint()];
+  const prevIndex = reader.varint();
+  const prevTerm = reader.varint();
+  const commit = reader.varint();
+  const readRound = reader.varint();
+  const count = reader.varint();
   if (count > reader.remaining) throw new BinaryFormatError(`${count} entries are cut`);
-  const entries: Entry[] = [];
+  let entries: readonly Entry[] = NONE;
   for (let i = 1; i <= count; i++) {
-    const [entryTerm, type] = [reader.varint(), reader.u8()];
+    const entryTerm = reader.varint();
+    const type = reader.u8() as EntryType;
     if (type > EntryType.Configuration) throw new BinaryFormatError(`entry type ${type}`);
     const data = reader.bytes();
-    entries.push({ index: prevIndex + i, term: entryTerm, type: type as EntryType, data });
+    entries = withItem(entries, { index: prevIndex + i, term: entryTerm, type, data });
   }
   return { kind: 'append', from, to, term, prevIndex, prevTerm, entries, commit, readRound };
 }

@@ -2,6 +2,8 @@
 // a snapshot would delay heartbeats for seconds. So a connection keeps only as many bytes in flight
 // as the link delivers in a short time.
 
+import { Queue } from '@lockstep/model/internal';
+
 /** The round trip that the window aims for, queues included. A long path gets a longer one. */
 const TARGET_MS = 500;
 const TARGET_ROUND_TRIPS = 1.6;
@@ -32,8 +34,8 @@ interface Ping {
 export class Pacer {
   queuedBytes = 0;
   readonly #wire: PacedWire;
-  readonly #frames: Uint8Array[] = [];
-  readonly #pings: Ping[] = [];
+  readonly #frames = new Queue<Uint8Array>();
+  readonly #pings = new Queue<Ping>();
   /** How much of the first queued frame is written. */
   #offset = 0;
   #windowBytes = WINDOW_BYTES_MIN;
@@ -100,7 +102,7 @@ export class Pacer {
     const pieceBytes = this.#windowBytes / PIECES_PER_WINDOW;
     for (;;) {
       if (this.pingsAfter(0)) this.ping();
-      const frame = this.#frames[0];
+      const frame = this.#frames.first;
       if (frame === undefined || this.#sentBytes - this.#ackedBytes >= this.#windowBytes) return;
       const start = this.#offset;
       const end = start + Math.ceil(Math.max(pieceBytes, frame.length / PIECES_PER_FRAME_MAX));

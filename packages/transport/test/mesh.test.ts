@@ -102,7 +102,9 @@ describe('a mesh', () => {
   it('delivers frames of every length encoding in order, in both directions', async () => {
     const { a, b, probes } = await pair({});
     await until(() => probes.every(({ links }) => links.length > 0));
-    const texts = [0, 1, 125, 126, 2049, 127, 2048, 70_000, 2].map((length) => 'x'.repeat(length));
+    // Long frames widen the pacer's window, so that those after them can be sent whole.
+    const lengths = [0, 1, 125, 126, 2049, 127, 2048, 70_000, 2, 500_000, 16_384, 16_385, 3];
+    const texts = lengths.map((length) => 'x'.repeat(length));
     for (const text of texts) {
       a.send(2, Buffer.from(text));
       b.send(1, Buffer.from(text));
