@@ -185,9 +185,13 @@ class Member implements MemberReplica {
   }
 
   get inContact(): boolean {
+    return this.#isInContact(this.#parts.nowMs);
+  }
+
+  #isInContact(nowMs: number): boolean {
     const parts = this.#parts;
     if (parts.stopped) return false;
-    return parts.contact.throughLeader(parts.engine.leader, parts.configuration, parts.nowMs);
+    return parts.contact.throughLeader(parts.engine.leader, parts.configuration, nowMs);
   }
 
   get serving(): boolean {
@@ -217,7 +221,7 @@ class Member implements MemberReplica {
     const { nowMs, settings } = parts;
     const arrival = caller
       ? parts.arrivals.counted(caller.arrival, nowMs)
-      : { ...NEVER_LATE, latestMs: nowMs };
+      : { earliestMs: NEVER_LATE.earliestMs, latestMs: nowMs, index: NEVER_LATE.index };
     return parts.forwarder.submit(
       command,
       waiter,
@@ -244,7 +248,7 @@ class Member implements MemberReplica {
   barrier(waiter: ReadIndexWaiter): void {
     const parts = this.#parts;
     const refusal = this.#refusal();
-    if (refusal !== undefined) this.#later(() => waiter.failed(refusal));
+    if (refusal !== undefined) this.#refuse(waiter, refusal);
     else if (parts.reader.add(waiter, this.#deadlineMs)) parts.wake();
     else this.#refuse(waiter, new LockstepError('OVERLOADED', parts.reader.count));
   }
@@ -252,7 +256,7 @@ class Member implements MemberReplica {
   renew(lease: LeaseHandle, waiter: RenewalWaiter): void {
     const parts = this.#parts;
     const refusal = this.#refusal();
-    if (refusal !== undefined) this.#later(() => waiter.failed(refusal));
+    if (refusal !== undefined) this.#refuse(waiter, refusal);
     else if (parts.renewals.add(lease, waiter, this.#deadlineMs)) parts.wake();
     else this.#refuse(waiter, new LockstepError('OVERLOADED', parts.renewals.count));
   }
@@ -408,7 +412,8 @@ class Member implements MemberReplica {
       this.#regainTrust();
     }
     this.#views.look();
-    parts.meter?.afterIteration();
+    const { nowMs } = parts;
+    parts.meter?.afterIteration(nowMs);
     const { featureLevel } = parts.machine;
     if (featureLevel !== this.#featureLevel) {
       if (this.#featureLevel !== 0) parts.options.log?.(`feature level raised to ${featureLevel}`);
@@ -417,10 +422,10 @@ class Member implements MemberReplica {
     if (!this.#serving && !parts.checkpointLost) {
       this.#serving = parts.machine.appliedIndex >= this.#servingFrom;
     }
-    const { inContact } = this;
+    const inContact = this.#isInContact(nowMs);
     const { leader } = parts.engine;
     const { serving } = this;
-    if (!inContact) parts.arrivals.disrupted(parts.nowMs);
+    if (!inContact) parts.arrivals.disrupted(nowMs);
     if (serving && inContact) this.#undone.check(this);
     const { configuration } = parts;
     const same = inContact === this.#inContact && leader === this.#leader;

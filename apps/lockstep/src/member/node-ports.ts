@@ -1,8 +1,9 @@
 import type { Scheduler } from '@lockstep/model';
+import { NONE, withItem } from '@lockstep/model/internal';
 
 export { nodeClock, nodeRandom, nodeScheduler } from '@lockstep/replica/node/ports';
 
-let soon: (() => void)[] = [];
+let soon: readonly (() => void)[] = NONE;
 let isRunning = false;
 
 /**
@@ -13,13 +14,16 @@ let isRunning = false;
 export const adapterScheduler: Scheduler = {
   post: (callback) => {
     if (isRunning) setImmediate(callback);
-    else if (soon.push(callback) === 1) process.nextTick(runSoon);
+    else {
+      if (soon.length === 0) process.nextTick(runSoon);
+      soon = withItem(soon, callback);
+    }
   },
 };
 
 function runSoon(): void {
   const callbacks = soon;
-  soon = [];
+  soon = NONE;
   isRunning = true;
   for (const callback of callbacks) callback();
   isRunning = false;

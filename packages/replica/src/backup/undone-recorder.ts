@@ -9,9 +9,10 @@ export class UndoneRecorder {
     const command = this.#isPending ? undefined : dueUndoneRecord(replica.state);
     if (command === undefined) return;
     this.#isPending = true;
-    const done = (): void => {
-      this.#isPending = false;
-    };
-    replica.submit(command, { applied: done, failed: done });
+    replica.submit(command, { applied: this.#done, failed: this.#done });
   }
+
+  readonly #done = (): void => {
+    this.#isPending = false;
+  };
 }

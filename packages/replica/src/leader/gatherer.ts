@@ -5,14 +5,13 @@ import {
   NO_MEMBER,
   probe,
   type RenewalGroup,
-  type Run,
   type Timer,
 } from '@lockstep/model';
-import { type Arrival, SINCE } from '@lockstep/model/internal';
+import { NONE, SINCE, withItem } from '@lockstep/model/internal';
 import type { Arrivals } from '../clients/arrivals.ts';
 import type { Consensus, Data, Host, Peers, Requests } from '../host.ts';
 import type { Contact } from '../membership/contact.ts';
-import type { Proposer } from '../requests/proposer.ts';
+import type { EntryTimes, Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { tickDue } from './leadership.ts';
 
@@ -44,6 +43,7 @@ interface GathererHost extends Host, Peers, Consensus, Requests, Pick<Data, 'mac
 export class Gatherer {
   readonly #host: GathererHost;
   readonly #proposer: Proposer;
+  readonly #times = (): EntryTimes => this.#host.leaderTimes;
   #renewalTimer: Timer | undefined;
   #entryTimer: Timer | undefined;
   #deferralTimer: Timer | undefined;
@@ -83,25 +83,34 @@ export class Gatherer {
     const delayMs = this.#host.renewals.delayMs(nowMs);
     // With a delay of 0 the renewals wait for a leader, whose messages wake the loop.
     if (delayMs === undefined || delayMs === 0 || this.#renewalTimer !== undefined) return;
-    this.#renewalTimer = this.#host.options.clock.setTimer(delayMs, () => {
-      this.#renewalTimer = undefined;
-      this.#host.wake();
-    });
+    this.#renewalTimer = this.#host.options.clock.setTimer(delayMs, this.#renewalsDue);
   }
 
+  readonly #renewalsDue = (): void => {
+    this.#renewalTimer = undefined;
+    this.#host.wake();
+  };
+
   /** The members whose waiters may be gone, although their incarnations have not ended yet. */
-  unreachable(): MemberId[] | undefined {
+  unreachable(nowMs: number): readonly MemberId[] | undefined {
     if (!this.#datesRuns) return undefined;
-    const { machine, settings, contact, arrivals, configuration, nowMs } = this.#host;
+    const { voters, votersOutgoing, learners } = this.#host.configuration;
+    const hasOthers = votersOutgoing.length + learners.length > 0;
+    let members: readonly MemberId[] = NONE;
+    for (const id of hasOthers ? voters.concat(votersOutgoing, learners) : voters) {
+      if (this.#isUnreachable(id, nowMs) && !members.includes(id)) members = withItem(members, id);
+    }
+    return members.length === 0 ? undefined : members;
+  }
+
+  #isUnreachable(id: MemberId, nowMs: number): boolean {
+    const { machine, settings, contact, arrivals } = this.#host;
+    if (id === settings.member) return false;
     const silenceMs = Math.max(settings.electionMs / 2, 3 * settings.heartbeatMs);
     const hasListened = this.#termStart === undefined && nowMs - arrivals.thawedMs > silenceMs;
-    const { voters, votersOutgoing, learners } = configuration;
-    const members = [...voters, ...votersOutgoing, ...learners].filter((id) => {
-      const isSilent = hasListened && !contact.heardWithin(id, silenceMs, nowMs);
-      if (id === settings.member || (this.#host.isLinked(id) && !isSilent)) return false;
-      return machine.leaseById(LeaseKind.Member, BigInt(id)) !== undefined;
-    });
-    return members.length === 0 ? undefined : [...new Set(members)];
+    const isSilent = hasListened && !contact.heardWithin(id, silenceMs, nowMs);
+    if (this.#host.isLinked(id) && !isSilent) return false;
+    return machine.leaseById(LeaseKind.Member, BigInt(id)) !== undefined;
   }
 
   /** Nothing can overtake the commands of a member that is alone. */
@@ -126,13 +135,17 @@ export class Gatherer {
       this.#deferralTimer = undefined;
       return;
     }
-    this.#deferralTimer ??= options.clock.setTimer(2 * (settings.deferralMs ?? 0), () => {
-      this.#deferralTimer = undefined;
-      probe('deferred command goes alone');
-      forwarder.flush();
-      this.#host.wake();
-    });
+    const delayMs = 2 * (settings.deferralMs ?? 0);
+    this.#deferralTimer ??= options.clock.setTimer(delayMs, this.#deferralOver);
   }
+
+  readonly #deferralOver = (): void => {
+    const { forwarder } = this.#host;
+    this.#deferralTimer = undefined;
+    probe('deferred command goes alone');
+    forwarder.flush();
+    this.#host.wake();
+  };
 
   #takeRenewals(nowMs: number): RenewalGroup | undefined {
     const { renewals } = this.#host;
@@ -153,9 +166,9 @@ export class Gatherer {
     const { queue } = this.#proposer;
     if (!waits) {
       if (queue.length > 0) this.#host.forwarder.flush();
-      this.#takeRuns(settings.member, nowMs, (run, arrival) => queue.push(run, arrival, nowMs));
+      this.#takeRuns(settings.member, nowMs);
     }
-    this.#proposer.propose(engine, () => this.#host.leaderTimes, waits, nowMs);
+    this.#proposer.propose(engine, this.#times, waits, nowMs);
     const isWaiting = this.#termStart !== undefined || queue.isCatchingUp(nowMs);
     if (isWaiting || (!waits && queue.length > 0)) this.#wakeIn(ENTRY_WAIT_MS_MAX);
   }
@@ -196,14 +209,17 @@ export class Gatherer {
   }
 
   /** Takes this member's commands for the leader, as many as fit into a frame. */
-  #takeRuns(leader: MemberId, nowMs: number, send: (run: Run, arrival?: Arrival) => void): void {
-    const { forwarder } = this.#host;
+  #takeRuns(leader: MemberId, nowMs: number): void {
+    const { forwarder, outbox, settings } = this.#host;
+    if (!forwarder.hasMore) return;
     let bytesLeft = FORWARD_RUN_BYTES_MAX;
     let commandsLeft = FORWARD_RUN_COMMANDS_MAX;
     while (bytesLeft > 0 && commandsLeft > 0) {
       const run = forwarder.peek(leader, bytesLeft, commandsLeft, nowMs);
       if (run === undefined) return;
-      send(run, this.#datesRuns ? forwarder.arrivalOf(run) : undefined);
+      const arrival = this.#datesRuns ? forwarder.arrivalOf(run) : undefined;
+      if (leader === settings.member) this.#proposer.queue.push(run, arrival, nowMs);
+      else outbox.add(leader, { kind: 'forward', run, arrival });
       forwarder.markSent(run, nowMs);
       for (const command of run.commands) bytesLeft -= command.length + 8;
       commandsLeft -= run.commands.length;
@@ -228,14 +244,13 @@ export class Gatherer {
   }
 
   #forward(nowMs: number): void {
-    const { engine, outbox, arrivals } = this.#host;
+    const { engine, outbox, arrivals, forwarder, renewals } = this.#host;
+    if (!forwarder.hasMore && renewals.count === 0) return;
     const { leader } = engine;
     if (leader === NO_MEMBER || !this.#host.isLinked(leader)) return;
     const group = this.#takeRenewals(nowMs);
     if (group !== undefined) outbox.add(leader, { kind: 'renew', group });
     if (arrivals.isSettling(nowMs)) return;
-    this.#takeRuns(leader, nowMs, (run, arrival) =>
-      outbox.add(leader, { kind: 'forward', run, arrival }),
-    );
+    this.#takeRuns(leader, nowMs);
   }
 }

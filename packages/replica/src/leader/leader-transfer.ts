@@ -111,7 +111,10 @@ export class LeaderTransfers {
 
   /** Answers the transfers that have succeeded or timed out. */
   settle(nowMs: number): void {
-    if (this.#waiting.length === 0) return;
+    if (this.#waiting.length > 0) this.#answerEnded(nowMs);
+  }
+
+  #answerEnded(nowMs: number): void {
     const ended = this.#waiting.filter(
       (transfer) => this.#succeeded(transfer) || nowMs >= transfer.deadlineMs,
     );

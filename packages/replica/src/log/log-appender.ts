@@ -1,4 +1,5 @@
 import { invariant } from '@lockstep/model';
+import { NONE, Queue, withItem } from '@lockstep/model/internal';
 import type { AppendTask } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
 
@@ -9,13 +10,13 @@ import type { LogStore } from '@lockstep/storage';
 export class LogAppender {
   readonly #log: LogStore;
   readonly #wake: () => void;
-  #tasks: AppendTask[] = [];
+  readonly #tasks = new Queue<AppendTask>();
   #hint: AppendTask | undefined;
   /** Tasks given to the log and not yet durable, oldest first. */
-  readonly #writing: { readonly task: AppendTask; readonly startTick: number }[] = [];
+  readonly #writing = new Queue<{ readonly task: AppendTask; readonly startTick: number }>();
   #ticks = 0;
   #lastDurable = 0;
-  #durable: AppendTask[] = [];
+  #durable: readonly AppendTask[] = NONE;
 
   constructor(log: LogStore, wake: () => void) {
     this.#log = log;
@@ -24,7 +25,7 @@ export class LogAppender {
 
   /** How long the oldest append has waited for the disk. A pause of the process is one tick. */
   get stuckTicks(): number {
-    const oldest = this.#writing[0];
+    const oldest = this.#writing.first;
     return oldest === undefined ? 0 : this.#ticks - oldest.startTick;
   }
 
@@ -33,8 +34,13 @@ export class LogAppender {
     const hint = this.#hint;
     this.#hint = task.mustSync ? undefined : task;
     if (!task.mustSync) return;
-    const hardState = task.hardState ?? hint?.hardState;
-    this.#tasks.push(hardState === task.hardState ? task : { ...task, hardState });
+    if (task.hardState !== undefined || hint === undefined) {
+      this.#tasks.push(task);
+      return;
+    }
+    // A spread would give the copy another shape than the engine's tasks have.
+    const { sequence, entries, snapshot, mustSync, after } = task;
+    this.#tasks.push({ sequence, entries, hardState: hint.hardState, snapshot, mustSync, after });
   }
 
   tick(): void {
@@ -45,10 +51,8 @@ export class LogAppender {
 
   /** Call after sending the iteration's frames: the followers' disks take longer to reach. */
   write(): void {
-    if (this.#tasks.length === 0) return;
-    const tasks = this.#tasks;
-    this.#tasks = [];
-    for (const task of tasks) {
+    while (this.#tasks.length > 0) {
+      const task = this.#tasks.shift()!;
       this.#writing.push({ task, startTick: this.#ticks });
       this.#log.append(task, this.#written);
     }
@@ -58,14 +62,14 @@ export class LogAppender {
     const { task } = this.#writing.shift()!;
     this.#lastDurable = Math.max(this.#lastDurable, sequence);
     invariant(task.sequence <= this.#lastDurable, 'an append counts as durable before it is');
-    this.#durable.push(task);
+    this.#durable = withItem(this.#durable, task);
     if (task.mustSync) this.#wake();
   };
 
   /** Tasks that became durable since the last call, in order. Their messages may now be sent. */
   take(): readonly AppendTask[] {
     const durable = this.#durable;
-    if (durable.length > 0) this.#durable = [];
+    this.#durable = NONE;
     return durable;
   }
 }

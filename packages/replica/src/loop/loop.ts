@@ -63,7 +63,7 @@ export class Loop implements LoopControl {
   wake(): void {
     if (this.#posted || this.stopped) return;
     this.#posted = true;
-    this.parts.options.scheduler.post(() => this.#drain());
+    this.parts.options.scheduler.post(this.#drain);
   }
 
   stop(): void {
@@ -100,7 +100,7 @@ export class Loop implements LoopControl {
     });
   }
 
-  #drain(): void {
+  readonly #drain = (): void => {
     this.#posted = false;
     if (this.stopped) return;
     try {
@@ -108,13 +108,13 @@ export class Loop implements LoopControl {
     } catch (error) {
       this.fatal(error as Error);
     }
-  }
+  };
 
   #iterate(): void {
     const { parts } = this;
     const { engine, nowMs } = parts;
     parts.arrivals.beat(nowMs, parts.machine.appliedIndex);
-    this.#stepAppended();
+    this.#stepAppended(nowMs);
     this.#input.step(nowMs);
     const { pausedFor } = parts;
     if (pausedFor !== undefined) {
@@ -129,7 +129,7 @@ export class Loop implements LoopControl {
       return;
     }
     parts.positions.compareHistories();
-    parts.clusterClock.advance(nowMs, parts.quorumLive);
+    parts.clusterClock.advance(nowMs, parts.quorumLive(nowMs));
     if (this.#tickDue) this.#tick(nowMs);
     parts.gatherer.followLeader(nowMs);
     parts.gatherer.gather(nowMs);
@@ -137,7 +137,6 @@ export class Loop implements LoopControl {
     this.#deferrals.release(nowMs);
     if (!parts.trust.mayVote) parts.repair.checkCampaign();
     while (engine.hasReady()) this.#work(engine.ready(), nowMs);
-    parts.gatherer.followLeader(nowMs);
     this.#flush(nowMs);
     this.#deferrals.arm(nowMs);
     parts.appender.write();
@@ -177,11 +176,11 @@ export class Loop implements LoopControl {
   }
 
   /** Reports durable appends to the engine, and releases the messages that waited for them. */
-  #stepAppended(): void {
+  #stepAppended(nowMs: number): void {
     const { parts } = this;
     for (const { sequence, after } of parts.appender.take()) {
       parts.engine.appendDone(sequence);
-      parts.meter?.logged(sequence);
+      parts.meter?.logged(sequence, nowMs);
       for (const message of after) {
         if (message.to === parts.settings.member) parts.engine.step(message);
         else parts.outbox.add(message.to, message);
@@ -241,22 +240,23 @@ export class Loop implements LoopControl {
       invariant(index <= parts.log.lastIndex(), 'the engine delivers an entry that is not durable');
       parts.applier.push(ready.committed);
     }
-    for (const state of ready.readStates) parts.reader.state(state, parts.leaderTimes);
-    for (const context of ready.readsDropped) parts.reader.drop(context);
+    if (ready.readStates.length + ready.readsDropped.length > 0) this.#answerReads(ready);
     for (const member of ready.snapshotsNeeded) parts.snapshots.needed(member);
-    if (ready.soft !== undefined && ready.soft.leader !== NO_MEMBER) {
-      parts.reader.leaderAppeared(parts.engine.commit);
-    }
+    if (ready.soft === undefined) return;
+    if (ready.soft.leader !== NO_MEMBER) parts.reader.leaderAppeared(parts.engine.commit);
+    parts.gatherer.followLeader(nowMs);
+  }
+
+  #answerReads({ readStates, readsDropped }: Ready): void {
+    const { parts } = this;
+    for (const state of readStates) parts.reader.state(state, parts.leaderTimes);
+    for (const context of readsDropped) parts.reader.drop(context);
   }
 
   #flush(nowMs: number): void {
-    const { parts } = this;
-    parts.positions.send(nowMs);
-    parts.outbox.addGossip(parts.links.keys());
-    const { contact, options } = parts;
-    parts.outbox.flush(
-      (to) => contact.sample(to, nowMs, () => [options.clock.wallMs(), parts.quorumLive]),
-      (to) => parts.engine.reportUnreachable?.(to),
-    );
+    const { positions, outbox, links } = this.parts;
+    positions.send(nowMs);
+    if (outbox.hasGossip) outbox.addGossip(links.keys());
+    outbox.flush(nowMs);
   }
 }

@@ -1,4 +1,5 @@
 import { entryStamps, type Index, type MemberId, NO_MEMBER } from '@lockstep/model';
+import { Queue } from '@lockstep/model/internal';
 import type { AppendTask, Ready } from '@lockstep/raft';
 import { type Replica, type ReplicaObserver, readIndex } from '../contract.ts';
 import type { Consensus, Data, Host, Peers } from '../host.ts';
@@ -20,20 +21,23 @@ export class Meter {
   readonly #host: MeterHost;
   readonly #replica: Replica;
   readonly #observer: ReplicaObserver;
-  readonly #proposed: Batch[] = [];
-  readonly #logging: Batch[] = [];
-  readonly #applying: (Batch & { readonly wallMs: number })[] = [];
+  readonly #proposed = new Queue<Batch>();
+  readonly #logging = new Queue<Batch>();
+  readonly #applying = new Queue<Batch & { readonly wallMs: number }>();
   /** The connection on which each follower last began to replicate in this term. */
   readonly #fed = new Map<MemberId, number>();
   #term = 0;
   #following: { readonly link: number; readonly sinceMs: number; asked: boolean } | undefined;
   #iterationMs = Number.POSITIVE_INFINITY;
   #lookMs = 0;
+  /** The wall clock minus the monotonic clock, as of the last look. */
+  #wallOffsetMs: number;
 
   constructor(host: MeterHost, replica: Replica, observer: ReplicaObserver) {
     this.#host = host;
     this.#replica = replica;
     this.#observer = observer;
+    this.#wallOffsetMs = host.options.clock.wallMs() - host.nowMs;
   }
 
   /** Measures a Ready of the iteration that began at `iterationMs`. */
@@ -49,19 +53,20 @@ export class Meter {
   }
 
   #appending({ entries: all, sequence }: AppendTask, iterationMs: number): void {
-    const { nowMs: atMs, leads } = this.#host;
+    const { leads } = this.#host;
+    const atMs = leads ? this.#host.nowMs : iterationMs;
     const entries = all.length;
     this.#logging.push({ end: sequence, entries, atMs });
     if (leads) {
       this.#proposed.push({ end: all.at(-1)!.index, entries, atMs });
       this.#observer.proposed(entries, atMs - iterationMs);
-    } else this.#observer.received(entries, this.#ageOf(entryStamps(all[0]!.data).wall));
+    } else this.#observer.received(entries, this.#ageOf(entryStamps(all[0]!.data).wall, atMs));
   }
 
-  logged(sequence: number): void {
+  logged(sequence: number, nowMs: number): void {
     while (isDue(this.#logging, sequence)) {
       const { entries, atMs } = this.#logging.shift()!;
-      this.#observer.logged(entries, this.#host.nowMs - atMs);
+      this.#observer.logged(entries, nowMs - atMs);
     }
   }
 
@@ -70,8 +75,8 @@ export class Meter {
     this.#observer.fed('state');
   }
 
-  afterIteration(): void {
-    const { engine, machine, nowMs, settings } = this.#host;
+  afterIteration(nowMs: number): void {
+    const { engine, machine, settings } = this.#host;
     this.#enterTerm();
     while (isDue(this.#proposed, engine.commit)) {
       const { entries, atMs } = this.#proposed.shift()!;
@@ -79,7 +84,7 @@ export class Meter {
     }
     while (isDue(this.#applying, machine.appliedIndex)) {
       const { atMs, wallMs } = this.#applying.shift()!;
-      this.#observer.applied(nowMs - atMs, this.#ageOf(wallMs));
+      this.#observer.applied(nowMs - atMs, this.#ageOf(wallMs, nowMs));
     }
     const lateMs = nowMs - this.#iterationMs - settings.tickMs;
     if (lateMs >= LOOK_MS) this.#observer.paused(lateMs);
@@ -87,6 +92,7 @@ export class Meter {
     this.#follow(nowMs);
     if (nowMs < this.#lookMs) return;
     this.#lookMs = nowMs + LOOK_MS;
+    this.#wallOffsetMs = this.#host.options.clock.wallMs() - this.#host.nowMs;
     if (this.#host.leads) this.#lookAtFollowers();
     else this.#askLeader();
   }
@@ -95,7 +101,9 @@ export class Meter {
     const { term } = this.#host.engine;
     if (term === this.#term) return;
     this.#term = term;
-    for (const { entries } of this.#proposed.splice(0)) this.#observer.settled(entries, undefined);
+    while (this.#proposed.length > 0) {
+      this.#observer.settled(this.#proposed.shift()!.entries, undefined);
+    }
     this.#fed.clear();
     this.#following = undefined;
   }
@@ -135,10 +143,10 @@ export class Meter {
     });
   }
 
-  #ageOf(wallMs: number): number {
-    return Math.max(0, this.#host.options.clock.wallMs() - wallMs);
+  #ageOf(wallMs: number, nowMs: number): number {
+    return Math.max(0, nowMs + this.#wallOffsetMs - wallMs);
   }
 }
 
-const isDue = (batches: readonly Batch[], reached: number): boolean =>
-  batches.length > 0 && batches[0]!.end <= reached;
+const isDue = (batches: Queue<Batch>, reached: number): boolean =>
+  batches.length > 0 && batches.first!.end <= reached;

@@ -118,7 +118,11 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     this.forwarder = new Forwarder(member, options.incarnation, settings.forwardBytesMax);
     this.renewals = new Renewals(member, options.incarnation, settings.renewalIntervalMs);
     this.reader = new Reader(member, options.incarnation);
-    this.outbox = new PeerOutbox(options.network);
+    const look = (): [number, boolean] => [options.clock.wallMs(), this.quorumLive(this.nowMs)];
+    this.outbox = new PeerOutbox(options.network, {
+      sample: (to, nowMs) => this.contact.sample(to, nowMs, look),
+      dropped: (to) => this.engine.reportUnreachable?.(to),
+    });
     this.positions = new PositionChecks(this, recovered.logState, options.random);
     this.progress = new ProgressWatch(settings);
     this.rollCall = new RollCall(this);
@@ -131,7 +135,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
       clockOffsetMs: (id) => this.contact.clockOffsetMs(id),
     });
     queue.servedAt(this.nowMs);
-    this.proposer = new Proposer(member, queue, () => this.gatherer.unreachable());
+    this.proposer = new Proposer(member, queue, (nowMs) => this.gatherer.unreachable(nowMs));
     this.gatherer = new Gatherer(this);
     this.engine = createEngine(engineConfigOf(this));
     this.transfers = new LeaderTransfers(
@@ -199,8 +203,8 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     return { clusterMs: this.clusterClock.now, wallMs: this.wallMs(this.nowMs) };
   }
 
-  get quorumLive(): boolean {
-    return this.leads && this.contact.quorumLive(this.configuration, this.nowMs);
+  quorumLive(nowMs: number): boolean {
+    return this.leads && this.contact.quorumLive(this.configuration, nowMs);
   }
 
   nameOf(member: MemberId): string {

@@ -5,6 +5,7 @@ import {
   type NetworkHandler,
   probe,
 } from '@lockstep/model';
+import { Queue } from '@lockstep/model/internal';
 import type { Message } from '@lockstep/raft';
 import { decodeFrame, type PeerMessage, type SnapshotMessage } from '@lockstep/transport';
 import { LOG_REPAIR } from '../recovery/log-repair-message.ts';
@@ -24,7 +25,7 @@ interface Received {
 export class PeerInput implements NetworkHandler {
   readonly #parts: Parts;
   readonly #lag: ApplyLag;
-  #queue: Received[] = [];
+  readonly #queue = new Queue<Received>();
 
   constructor(parts: Parts, lag: ApplyLag) {
     this.#parts = parts;
@@ -75,11 +76,10 @@ export class PeerInput implements NetworkHandler {
   }
 
   step(nowMs: number): void {
-    if (this.#queue.length === 0) return;
-    const queue = this.#queue;
-    this.#queue = [];
     let closed: LinkInfo | undefined;
-    for (const { link, frame } of queue) {
+    // What is queued meanwhile waits for the next iteration.
+    for (let left = this.#queue.length; left > 0; left--) {
+      const { link, frame } = this.#queue.shift()!;
       if (frame === undefined) {
         this.#ended(link);
         continue;

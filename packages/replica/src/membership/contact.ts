@@ -33,6 +33,8 @@ export class Contact {
   readonly #electionMs: number;
   readonly #sampleMs: number;
   readonly #peers = new Map<MemberId, PeerContact>();
+  /** Room in which `medianWallMs` sorts. */
+  readonly #walls: number[] = [];
   /** A majority certainly heard this member, through `#confirmedBy`, after this moment. */
   #confirmedMs = NEVER;
   #confirmedBy: MemberId = NO_MEMBER;
@@ -107,7 +109,8 @@ export class Contact {
 
   /** Whether the member is heard, and still says that it leads. It may have restarted since. */
   isLeading(member: MemberId, nowMs: number): boolean {
-    return this.heardWithin(member, this.#electionMs, nowMs) && this.#peer(member).quorum;
+    const peer = this.#peers.get(member);
+    return peer?.quorum === true && nowMs - peer.heardMs <= this.#electionMs;
   }
 
   /** True when a majority of voters (of both halves) heard this member lately. */
@@ -164,13 +167,17 @@ export class Contact {
 
   /** Median of the wall clocks of the members heard lately, this one's included. */
   medianWallMs(nowMs: number, ownWallMs: number): number {
-    const walls = [ownWallMs];
+    const walls = this.#walls;
+    walls[0] = ownWallMs;
+    let count = 1;
     for (const peer of this.#peers.values()) {
-      const recent = nowMs - peer.heardMs < this.#electionMs;
-      if (recent && peer.hasWall) walls.push(Math.floor(peer.wallOffsetMs + nowMs));
+      if (!peer.hasWall || nowMs - peer.heardMs >= this.#electionMs) continue;
+      const wallMs = Math.floor(peer.wallOffsetMs + nowMs);
+      let at = count++;
+      for (; at > 0 && walls[at - 1]! > wallMs; at--) walls[at] = walls[at - 1]!;
+      walls[at] = wallMs;
     }
-    walls.sort((a, b) => a - b);
-    return walls[(walls.length - 1) >> 1]!;
+    return walls[(count - 1) >> 1]!;
   }
 
   #peer(member: MemberId): PeerContact {

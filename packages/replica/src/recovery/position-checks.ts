@@ -29,6 +29,7 @@ import {
 
 /** State of the current connection to one peer. */
 class Connection {
+  readonly peer: MemberId;
   /** When to send the peer its remembered position. Repeated until its own position arrives. */
   remindAtMs = Number.NEGATIVE_INFINITY;
   /** The peer's memory of this member was checked, so positions may replace it. */
@@ -41,6 +42,10 @@ class Connection {
   /** Index at which the peer's history differs; 0 when none is known. */
   divergedAt: Index = 0;
   isVerdictSent = false;
+
+  constructor(peer: MemberId) {
+    this.peer = peer;
+  }
 
   /** A new vote is sent at once, progress only when the last position was sent by `sentByMs`. */
   wants({ incarnation, term, vote, applied }: Position, sentByMs: number): boolean {
@@ -74,6 +79,8 @@ export class PositionChecks {
   readonly #wasDamaged: boolean;
   readonly #remembered = new Map<MemberId, Position>();
   readonly #connections = new Map<MemberId, Connection>();
+  /** The values of `#connections`, which each iteration walks. */
+  #all: readonly Connection[] = [];
   #applied = NO_ENTRY;
 
   constructor(host: PositionHost, logState: LogState, random: Random) {
@@ -90,11 +97,13 @@ export class PositionChecks {
   }
 
   linkUp(peer: MemberId): void {
-    this.#connections.set(peer, new Connection());
+    this.#connections.set(peer, new Connection(peer));
+    this.#all = [...this.#connections.values()];
   }
 
   linkDown(peer: MemberId): void {
     this.#connections.delete(peer);
+    this.#all = [...this.#connections.values()];
   }
 
   /** False when the gossip is for another part of the member. */
@@ -129,12 +138,13 @@ export class PositionChecks {
 
   /** Call before an iteration's frames are sent, so that a vote travels with its position. */
   send(nowMs: number): void {
-    if (this.#connections.size === 0) return;
+    if (this.#all.length === 0) return;
     const { settings, outbox, trust } = this.#host;
     const own = this.#position();
     // In term 0 nothing was promised yet.
     const hasPosition = trust.mayVote && own.term > 0;
-    for (const [peer, connection] of this.#connections) {
+    for (const connection of this.#all) {
+      const { peer } = connection;
       if (hasPosition && connection.wants(own, nowMs - settings.heartbeatMs)) {
         connection.sent = own;
         connection.sentMs = nowMs;
@@ -155,7 +165,9 @@ export class PositionChecks {
   /** Runs before each apply: a lost vote allows two leaders in a term, which Raft cannot see. */
   compareHistories(): void {
     const { engine, outbox } = this.#host;
-    for (const [peer, connection] of this.#connections) {
+    for (const connection of this.#all) {
+      if (connection.toCompare === undefined && connection.divergedAt === 0) continue;
+      const { peer } = connection;
       if (engine.role !== 'leader' && engine.leader !== peer) continue;
       this.#compare(connection);
       const index = connection.divergedAt;

@@ -1,11 +1,9 @@
 import { type Clock, decodeEntry, type Index, invariant, LIMITS } from '@lockstep/model';
-import { takeWork } from '@lockstep/model/internal';
+import { Queue, takeWork } from '@lockstep/model/internal';
 import { type Configuration, type Entry, EntryType } from '@lockstep/raft';
 import type { ApplySink, StateMachine } from '@lockstep/state-machine';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 
-/** Under steady load the queue never empties, so its consumed part is trimmed at this length. */
-const QUEUE_TRIM = 1024;
 const SLICE_MS_MAX = 25;
 
 export interface ApplierOptions {
@@ -28,8 +26,7 @@ export class Applier {
   readonly #options: ApplierOptions;
   #machine: StateMachine;
   #configuration: Configuration;
-  #queue: Entry[] = [];
-  #at = 0;
+  readonly #queue = new Queue<Entry>();
   #entry: Entry | undefined;
   #configurationBytes: Uint8Array | undefined;
   #hasCommands = false;
@@ -51,7 +48,7 @@ export class Applier {
   }
 
   get waiting(): number {
-    return this.#queue.length - this.#at + (this.#entry === undefined ? 0 : 1);
+    return this.#queue.length + (this.#entry === undefined ? 0 : 1);
   }
 
   /** How long the current transaction has taken so far. */
@@ -77,11 +74,14 @@ export class Applier {
    * slice is as long as clients' work since the last one, so that costly reads cannot starve apply.
    */
   run(): boolean {
+    const chargedAtPauseMs = this.#chargedAtPauseMs;
+    this.#chargedAtPauseMs = undefined;
+    if (this.waiting === 0) return false;
     const { clock, backlogBytesMax, chargedMs } = this.#options;
     this.#startedMs = clock.monotonicMs();
-    const clientsMs = Math.min(SLICE_MS_MAX, chargedMs() - (this.#chargedAtPauseMs ?? chargedMs()));
-    const endMs = this.#startedMs + Math.max(LIMITS.applySliceMs, clientsMs);
-    this.#chargedAtPauseMs = undefined;
+    const clientsMs = chargedAtPauseMs === undefined ? 0 : chargedMs() - chargedAtPauseMs;
+    const sliceMs = Math.max(LIMITS.applySliceMs, Math.min(SLICE_MS_MAX, clientsMs));
+    const endMs = this.#startedMs + sliceMs;
     for (;;) {
       if (this.#entry === undefined && !this.#beginNext(backlogBytesMax)) return false;
       this.#chargedMs = chargedMs();
@@ -97,15 +97,11 @@ export class Applier {
   }
 
   #beginNext(backlogBytesMax: number): boolean {
-    const entry = this.#queue[this.#at];
+    const entry = this.#queue.first;
     if (entry === undefined || this.#held) return false;
     const writer = this.#options.writer();
     if (writer.backlogBytes > backlogBytesMax) return false;
-    this.#queue[this.#at++] = undefined as never;
-    if (this.#at === this.#queue.length || this.#at >= QUEUE_TRIM) {
-      this.#queue = this.#queue.slice(this.#at);
-      this.#at = 0;
-    }
+    this.#queue.shift();
     invariant(
       entry.index === this.#machine.appliedIndex + 1,
       () => `entry ${entry.index} committed, applied is ${this.#machine.appliedIndex}`,
@@ -142,8 +138,7 @@ export class Applier {
     const index: Index = machine.appliedIndex;
     this.#machine = machine;
     this.#configuration = configuration;
-    this.#queue = this.#queue.slice(this.#at).filter((entry) => entry.index > index);
-    this.#at = 0;
+    while (this.#queue.length > 0 && this.#queue.first!.index <= index) this.#queue.shift();
     this.#entry = undefined;
     this.#held = false;
   }

@@ -10,7 +10,7 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
-import { type Arrival, LATE_MS } from '@lockstep/model/internal';
+import { type Arrival, LATE_MS, NONE, withItem } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { CommandWaiter } from '../contract.ts';
 import { type PendingCommand, PendingCommands } from './pending-commands.ts';
@@ -151,7 +151,7 @@ export class Forwarder {
     if (first >= pending.next || this.#target.leader !== leader || this.#refused) return undefined;
     if (this.#bytesSent >= this.#bytesMax || first >= this.#firstDeferred) return undefined;
     this.flush();
-    const commands: Uint8Array[] = [];
+    let commands: readonly Uint8Array[] = NONE;
     const end = Math.min(pending.next, first + countMax);
     const { arrival } = pending.get(first)!;
     let bytes = 0;
@@ -162,7 +162,7 @@ export class Forwarder {
       const { command } = next;
       bytes += command.length + 8;
       if (bytes > bytesMax && commands.length > 0) break;
-      commands.push(command);
+      commands = withItem(commands, command);
     }
     return { origin: this.#member, incarnation: this.#incarnation, first, commands };
   }

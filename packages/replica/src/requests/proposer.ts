@@ -13,7 +13,7 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
-import type { Arrival } from '@lockstep/model/internal';
+import { type Arrival, NONE, Queue, withItem } from '@lockstep/model/internal';
 import type { ProposeResult } from '@lockstep/raft';
 import type { Engine } from '../engine.ts';
 import type { Batch, RunQueue } from './run-queue.ts';
@@ -26,7 +26,7 @@ interface Origin {
   start: Sequence;
   expected: Sequence;
   /** Its runs that were not yet seen applied: their entries, and their last sequences. */
-  readonly proposed: { readonly index: Index; readonly last: Sequence }[];
+  readonly proposed: Queue<{ readonly index: Index; readonly last: Sequence }>;
 }
 
 /** How far the leader has applied its log, and an origin's incarnation. */
@@ -49,16 +49,20 @@ export interface EntryTimes {
 export class Proposer {
   readonly #member: MemberId;
   readonly queue: RunQueue;
-  readonly #unreachable: () => LogEntry['unreachable'];
+  readonly #unreachable: (nowMs: number) => LogEntry['unreachable'];
   readonly #origins = new Map<MemberId, Origin>();
-  #renewals: RenewalGroup[] = [];
-  #commands: Uint8Array[] = [];
+  #renewals: readonly RenewalGroup[] = NONE;
+  #commands: readonly Uint8Array[] = NONE;
   #tick = false;
   #term: Term = 0;
   /** Size and time of the last entry that held members' commands. */
-  lastEntry = { commands: 0, madeMs: 0 };
+  readonly lastEntry = { commands: 0, madeMs: 0 };
 
-  constructor(member: MemberId, queue: RunQueue, unreachable: () => LogEntry['unreachable']) {
+  constructor(
+    member: MemberId,
+    queue: RunQueue,
+    unreachable: (nowMs: number) => LogEntry['unreachable'],
+  ) {
     this.#member = member;
     this.queue = queue;
     this.#unreachable = unreachable;
@@ -75,8 +79,8 @@ export class Proposer {
   clear(): void {
     this.#origins.clear();
     this.queue.clear();
-    this.#renewals = [];
-    this.#commands = [];
+    this.#renewals = NONE;
+    this.#commands = NONE;
     this.#tick = false;
   }
 
@@ -96,7 +100,13 @@ export class Proposer {
     // The origin restarts after its last applied sequence: on each connection, and when its runs
     // were void. It may know that before the leader does. Apply voids repeats.
     if (known === undefined || first < known.start || hasVoidRun(known, applied)) {
-      known = { incarnation, link: link.link, start: first, expected: first, proposed: [] };
+      known = {
+        incarnation,
+        link: link.link,
+        start: first,
+        expected: first,
+        proposed: new Queue(),
+      };
       this.#origins.set(origin, known);
     }
     known.expected = Math.max(known.expected, applied.sequence + 1);
@@ -117,12 +127,12 @@ export class Proposer {
   }
 
   takeRenewals(group: RenewalGroup): void {
-    this.#renewals.push(group);
+    this.#renewals = withItem(this.#renewals, group);
   }
 
   /** A command that only a leader makes (hash check). */
   takeOwn(command: Uint8Array): void {
-    this.#commands.push(command);
+    this.#commands = withItem(this.#commands, command);
   }
 
   /** Requests an entry even if it is empty, so that due expiries run. */
@@ -137,8 +147,9 @@ export class Proposer {
   propose(engine: Engine, times: () => EntryTimes, held: boolean, nowMs: number): number {
     for (let count = 0; ; count++) {
       const batch = held ? undefined : this.queue.next(nowMs);
-      const entry = this.#build(times, batch);
-      if (entry === undefined) return count;
+      const hasOther = this.#renewals.length > 0 || this.#commands.length > 0 || this.#tick;
+      if (batch === undefined && !hasOther) return count;
+      const entry = this.#build(times(), batch, nowMs);
       if (this.proposeEntry(engine, entry) !== 'ok') return count;
       for (const { origin } of entry.runs) engine.awaitedBy?.(origin);
       for (const { origin } of entry.renewals) engine.awaitedBy?.(origin);
@@ -150,9 +161,9 @@ export class Proposer {
     return engine.propose([encodeEntry(entry)]);
   }
 
-  #build(times: () => EntryTimes, batch: Batch | undefined): LogEntry | undefined {
+  #build(times: EntryTimes, batch: Batch | undefined, nowMs: number): LogEntry {
     const renewals = this.#renewals;
-    let runs = batch?.runs ?? [];
+    let runs = batch?.runs ?? NONE;
     let newer = batch?.newer;
     if (this.#commands.length > 0) {
       runs = [
@@ -161,16 +172,15 @@ export class Proposer {
       ];
       newer &&= { ...newer, counts: ['not-late', ...newer.counts] };
     }
-    if (renewals.length === 0 && runs.length === 0 && !this.#tick) return undefined;
     invariant(!newer || newer.counts.length === runs.length, 'an entry judges only some runs');
-    const { clusterMs: time, wallMs: wall } = times();
-    const unreachable = this.#unreachable();
+    const { clusterMs: time, wallMs: wall } = times;
+    const unreachable = this.#unreachable(nowMs);
     return { kind: EntryKind.Commands, time, wall, renewals, runs, unreachable, newer };
   }
 
   #consume(batch: Batch | undefined, index: Index, nowMs: number): void {
-    this.#renewals = [];
-    this.#commands = [];
+    this.#renewals = NONE;
+    this.#commands = NONE;
     this.#tick = false;
     if (batch === undefined) return;
     this.queue.proposed(batch, index);
@@ -180,13 +190,14 @@ export class Proposer {
       const last = run.first + run.commands.length - 1;
       this.#origins.get(run.origin)?.proposed.push({ index, last });
     }
-    this.lastEntry = { commands, madeMs: nowMs };
+    this.lastEntry.commands = commands;
+    this.lastEntry.madeMs = nowMs;
   }
 }
 
 /** Forgets the runs whose entries are applied. A snapshot can hide a void one from its origin. */
 function hasVoidRun({ proposed }: Origin, { index, sequence }: Applied): boolean {
-  while (proposed.length > 0 && proposed[0]!.index <= index) {
+  while (proposed.length > 0 && proposed.first!.index <= index) {
     if (proposed.shift()!.last > sequence) return true;
   }
   return false;

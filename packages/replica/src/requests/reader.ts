@@ -6,6 +6,7 @@ import {
   type MemberId,
   probe,
 } from '@lockstep/model';
+import { NONE, withItem, withoutFirst } from '@lockstep/model/internal';
 import type { ReadContext, ReadState } from '@lockstep/raft';
 import type { ReadIndexWaiter } from '../contract.ts';
 import type { Engine } from '../engine.ts';
@@ -20,11 +21,17 @@ interface Times {
   readonly wallMs: number;
 }
 
+/** A read index request in flight. */
+interface Asked {
+  readonly counter: number;
+  reads: readonly Read[];
+}
+
 /** Reads whose index is known, waiting for apply to reach it. */
 interface Reached {
   readonly index: Index;
   readonly times: Times;
-  readonly reads: readonly Read[];
+  reads: readonly Read[];
 }
 
 const CONTEXTS_IN_FLIGHT_MAX = 8;
@@ -37,11 +44,11 @@ const CONTEXTS_IN_FLIGHT_MAX = 8;
 export class Reader {
   readonly #member: MemberId;
   readonly #incarnation: Incarnation;
-  #gathered: Read[] = [];
-  /** Read index requests in flight, by counter, oldest first. */
-  readonly #asked = new Map<number, readonly Read[]>();
+  #gathered: readonly Read[] = NONE;
+  /** Oldest first. */
+  #asked: readonly Asked[] = NONE;
   /** In the order of their indexes. */
-  #reached: Reached[] = [];
+  #reached: readonly Reached[] = NONE;
   /** The newest request was dropped, so the next waits for a tick or a leader. */
   #paused = false;
   #counter = 0;
@@ -56,7 +63,7 @@ export class Reader {
 
   get count(): number {
     let count = this.#gathered.length;
-    for (const reads of this.#asked.values()) count += reads.length;
+    for (const { reads } of this.#asked) count += reads.length;
     for (const { reads } of this.#reached) count += reads.length;
     return count;
   }
@@ -68,66 +75,69 @@ export class Reader {
 
   /** When the oldest read times out. */
   get firstDeadlineMs(): number {
-    const reads = this.#reached[0]?.reads ?? this.#asked.values().next().value ?? this.#gathered;
+    const reads = this.#reached[0]?.reads ?? this.#asked[0]?.reads ?? this.#gathered;
     return reads[0]?.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
 
   /** False when too many wait. */
   add(waiter: ReadIndexWaiter, deadlineMs: number): boolean {
     if (this.#gathered.length >= LIMITS.memberCommandsPendingMax) return false;
-    this.#gathered.push({ waiter, deadlineMs });
+    this.#gathered = withItem(this.#gathered, { waiter, deadlineMs });
     return true;
   }
 
   /** Requests one read index for the gathered reads, unless too many requests are open. */
   ask(engine: Engine): void {
     if (this.#paused || this.#gathered.length === 0) return;
-    if (this.#asked.size >= CONTEXTS_IN_FLIGHT_MAX) return;
+    if (this.#asked.length >= CONTEXTS_IN_FLIGHT_MAX) return;
     const reads = this.#gathered;
-    this.#gathered = [];
+    this.#gathered = NONE;
     const counter = ++this.#counter;
-    this.#asked.set(counter, reads);
+    this.#asked = withItem(this.#asked, { counter, reads });
     engine.readIndex({ member: this.#member, incarnation: this.#incarnation, counter });
   }
 
   /** The index is known; `times` are the leader's. */
   state({ context, index }: ReadState, times: Times): void {
-    if (!this.#isOpen(context)) return;
-    const last = this.#reached.at(-1)?.index ?? 0;
     // Earlier requests are served too: this index is at least as new as they need.
-    for (const [counter, reads] of this.#asked) {
-      if (counter > context.counter) return;
-      this.#asked.delete(counter);
-      this.#reached.push({ index: Math.max(index, last), times, reads });
+    const count = this.#positionOf(context) + 1;
+    const awaited = Math.max(index, this.awaitedIndex);
+    for (let at = 0; at < count; at++) {
+      const { reads } = this.#asked[at]!;
+      this.#reached = withItem(this.#reached, { index: awaited, times, reads });
     }
+    this.#asked = withoutFirst(this.#asked, count);
   }
 
   /** Called when Raft drops a request, because the leader was lost. */
   drop(context: ReadContext): void {
-    if (!this.#isOpen(context)) return;
-    const reads = this.#asked.get(context.counter)!;
-    this.#asked.delete(context.counter);
-    if (!this.#askAgain(reads, context.counter)) this.#paused = true;
+    const dropped = this.#asked[this.#positionOf(context)];
+    if (dropped === undefined) return;
+    this.#asked = this.#asked.filter((asked) => asked !== dropped);
+    if (!this.#askAgain(dropped.reads, context.counter)) this.#paused = true;
   }
 
   /** Adds the reads to the first open request after `counter`. False if they need a new one. */
   #askAgain(reads: readonly Read[], counter: number): boolean {
-    const next = [...this.#asked].find(([later]) => later > counter);
+    const next = this.#asked.find((asked) => asked.counter > counter);
     // Use concat, not spread: there may be more reads than a call takes arguments.
-    if (next !== undefined) this.#asked.set(next[0], reads.concat(next[1]));
+    if (next !== undefined) next.reads = reads.concat(next.reads);
     else this.#gathered = reads.concat(this.#gathered);
     return next !== undefined;
   }
 
-  #isOpen({ member, incarnation, counter }: ReadContext): boolean {
-    return member === this.#member && incarnation === this.#incarnation && this.#asked.has(counter);
+  /** The request's position in `#asked`, or −1 if it is not open. */
+  #positionOf({ member, incarnation, counter }: ReadContext): number {
+    if (member !== this.#member || incarnation !== this.#incarnation) return -1;
+    return this.#asked.findIndex((asked) => asked.counter === counter);
   }
 
   /** Completes the reads whose index is applied. */
   applied(index: Index): void {
-    for (let next = this.#reached[0]; next !== undefined; next = this.#reached[0]) {
+    while (this.#reached.length > 0) {
+      const next = this.#reached[0]!;
       if (next.index > index) return;
-      this.#reached.shift();
+      this.#reached = withoutFirst(this.#reached, 1);
       this.hasServed = true;
       for (const { waiter } of next.reads) waiter.reached(next.times);
     }
@@ -142,26 +152,22 @@ export class Reader {
     const first = this.#reached.findIndex(({ index }) => index > commit);
     if (first < 0) return;
     probe('read above the commit index is asked again');
-    const reads = this.#reached.splice(first).flatMap((reached) => reached.reads);
+    const reads = this.#reached.slice(first).flatMap((reached) => reached.reads);
+    this.#reached = this.#reached.slice(0, first);
     this.#askAgain(reads, 0);
   }
 
   tick(nowMs: number): void {
     this.#gathered = this.#expire(this.#gathered, nowMs);
-    for (const [counter, reads] of this.#asked) {
-      const left = this.#expire(reads, nowMs);
-      if (left.length === reads.length) continue;
-      if (left.length === 0) this.#asked.delete(counter);
-      else this.#asked.set(counter, left);
+    for (const asked of this.#asked) {
+      asked.reads = this.#expire(asked.reads, nowMs);
+      if (asked.reads.length === 0) this.#asked = this.#asked.filter((other) => other !== asked);
     }
-    this.#reached = this.#reached.map((reached) => ({
-      ...reached,
-      reads: this.#expire(reached.reads, nowMs),
-    }));
+    for (const reached of this.#reached) reached.reads = this.#expire(reached.reads, nowMs);
     this.#paused = false;
   }
 
-  #expire<T extends readonly Read[]>(reads: T, nowMs: number): T | Read[] {
+  #expire(reads: readonly Read[], nowMs: number): readonly Read[] {
     // Avoid a copy when no read has timed out.
     if (reads.every((read) => read.deadlineMs > nowMs)) return reads;
     // Share one error: there may be very many reads, and each stack trace is costly.
@@ -175,11 +181,11 @@ export class Reader {
   }
 
   abandon(): void {
-    const reached = this.#reached.map(({ reads }) => reads);
-    const all = [...reached, ...this.#asked.values(), this.#gathered];
-    this.#gathered = [];
-    this.#asked.clear();
-    this.#reached = [];
+    const requests = [...this.#reached, ...this.#asked];
+    const all = [...requests.map(({ reads }) => reads), this.#gathered];
+    this.#gathered = NONE;
+    this.#asked = NONE;
+    this.#reached = NONE;
     const error = new LockstepError('STOPPING');
     for (const reads of all) for (const { waiter } of reads) waiter.failed(error);
   }

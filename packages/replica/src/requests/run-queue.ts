@@ -7,7 +7,7 @@ import {
   probe,
   type Run,
 } from '@lockstep/model';
-import { type Arrival, LATE_MS } from '@lockstep/model/internal';
+import { type Arrival, LATE_MS, NONE, withItem } from '@lockstep/model/internal';
 import type { StateView } from '@lockstep/state-machine';
 import type { RecentChanges } from './recent-changes.ts';
 
@@ -46,7 +46,7 @@ export interface Batch {
  */
 export class RunQueue {
   readonly #options: RunQueueOptions;
-  #queue: Queued[] = [];
+  #queue: readonly Queued[] = NONE;
   /** No request in the log arrived after this. */
   #frontierMs = Number.NEGATIVE_INFINITY;
   /** The last entry that may hold commands. */
@@ -84,12 +84,11 @@ export class RunQueue {
       at--;
     const orderMs = at === 0 ? latestMs : Math.max(latestMs, queue[at - 1]!.orderMs);
     const queued = { run, earliestMs, latestMs, index: arrival?.index ?? 0, orderMs };
-    if (at === queue.length) queue.push(queued);
-    else queue.splice(at, 0, queued);
+    this.#queue = at === queue.length ? withItem(queue, queued) : queue.toSpliced(at, 0, queued);
   }
 
   clear(): void {
-    this.#queue = [];
+    this.#queue = NONE;
   }
 
   /** Another leader was serving requests at that time. */
@@ -132,7 +131,7 @@ export class RunQueue {
   proposed({ runs, frontierMs }: Batch, index: Index): void {
     invariant(runs.length <= this.#queue.length, 'a batch of runs is proposed twice');
     const taken = runs.length === this.#queue.length ? undefined : new Set(runs);
-    this.#queue = taken === undefined ? [] : this.#queue.filter(({ run }) => !taken.has(run));
+    this.#queue = taken === undefined ? NONE : this.#queue.filter(({ run }) => !taken.has(run));
     this.#frontierMs = frontierMs;
     this.#lastIndex = index;
     this.#nextStepMs = undefined;
@@ -141,9 +140,9 @@ export class RunQueue {
   /** Late runs must precede all runs of other origins, whose changes are not known yet. */
   #batch(origin: MemberId, untilMs: number, nowMs: number): Batch | undefined {
     const { changes, state } = this.#options;
-    const runs: Run[] = [];
+    let runs: readonly Run[] = NONE;
     const arrivals: (Index | undefined)[] = [];
-    const waiting: MemberId[] = [];
+    let waiting: readonly MemberId[] = NONE;
     let mayBeLate = this.isApplied;
     let frontierMs = this.#frontierMs;
     let bytesLeft: number = LIMITS.entryBytesMax;
@@ -154,7 +153,7 @@ export class RunQueue {
       if (waiting.includes(run.origin)) continue;
       if (isLate && !(mayBeLate && run.origin === origin)) {
         if (runs.length === 0) break;
-        waiting.push(run.origin);
+        waiting = withItem(waiting, run.origin);
         continue;
       }
       for (const command of run.commands) bytesLeft -= command.length + 8;
@@ -165,7 +164,7 @@ export class RunQueue {
         const surelyBeforeMs = earliestMs - DRIFT * (nowMs - earliestMs);
         arrivals[runs.length] = Math.max(index, changes.appliedBy(surelyBeforeMs));
       }
-      runs.push(run);
+      runs = withItem(runs, run);
       mayBeLate &&= run.origin === origin;
       frontierMs = Math.max(frontierMs, latestMs);
     }

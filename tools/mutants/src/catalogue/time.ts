@@ -91,7 +91,7 @@ export const TIME: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/loop/loop.ts',
-        find: 'parts.clusterClock.advance(nowMs, parts.quorumLive);',
+        find: 'parts.clusterClock.advance(nowMs, parts.quorumLive(nowMs));',
         replace: 'parts.clusterClock.advance(nowMs, nowMs > 0);',
       },
       {
