@@ -15,7 +15,7 @@ import {
   type UnservedClaim,
 } from '@lockstep/state-machine';
 import { tenantOf } from '@lockstep/tenants';
-import { Draft } from '../state/draft.ts';
+import { Draft, endsHold } from '../state/draft.ts';
 import { keyIndexes, pairsUnder } from '../state/indexes.ts';
 import { holdOf, holdPlaceOf, MIRROR_SESSION } from '../state/locks/recognize.ts';
 import { claimOn, Unserved, unservedOperation } from '../state/locks/unserved-claims.ts';
@@ -47,16 +47,14 @@ export type TxnResult = Evaluation | 'outdated';
 /** After this long, the client may have abandoned the command and retried it elsewhere. */
 const LATE_MS = 1000;
 
+const scratch = new BinaryWriter(16_384);
+
 export function encodeTxn({ seen, operations, insists }: Txn, principal?: Principal): Uint8Array {
-  let bytes = 32;
-  for (const { key, value, session } of operations) {
-    bytes += 32 + key.length + value.length + session.length;
-  }
   const { version } = insists ? insistentTxn : txnProcedure;
-  const writer = writeCommandHead(new BinaryWriter(bytes), ProcedureId.Txn, version, principal);
+  const writer = writeCommandHead(scratch, ProcedureId.Txn, version, principal);
   writer.varint(seen.revision).f64(seen.time).varint(seen.term).varint(operations.length);
   for (const one of operations) writeOperation(writer, one);
-  return writer.take();
+  return writer.cut();
 }
 
 /**
@@ -70,8 +68,9 @@ function isOutdated(tx: Transaction, { seen, insists }: Txn, draft: Draft): bool
   const isOld = tx.time - seen.time > LATE_MS || tx.entryTerm !== seen.term;
   const isLate = isOld && Number.isFinite(seen.time);
   if (insists && !isLate) return false;
-  for (const key of draft.changedKeys) {
-    if (draft.endsHold(key) && holdOf(tx, key)!.modRevision > seen.revision) return true;
+  for (const change of draft.changes) {
+    const { key } = change;
+    if (endsHold(change) && holdOf(tx, key)!.modRevision > seen.revision) return true;
     if (isLate && keyIndexes(tx, key).changedAt > seen.revision) return true;
   }
   return false;

@@ -77,6 +77,6 @@ export function tokenOf(request: IncomingMessage, query: Query): string {
   let header = headers['x-consul-token'] as string | undefined;
   // Node.js joins a repeated header, and Go takes the first.
   if (header?.includes(',')) header = request.headersDistinct['x-consul-token']![0];
-  const bearer = /^bearer +(.*)$/i.exec(headers.authorization ?? '')?.[1];
+  const bearer = headers.authorization && /^bearer +(.*)$/i.exec(headers.authorization)?.[1];
   return query.get('token') || header || bearer || '';
 }

@@ -26,8 +26,8 @@ export class HttpConnection implements Connection {
   readonly port: number | undefined;
   readonly client: Client;
   readonly flow: Flow;
-  /** Its calls, until their replies are sent. */
-  readonly calls = new Set<HttpCall>();
+  /** Its calls, oldest first, until their replies are sent. */
+  readonly calls: HttpCall[] = [];
   /** Calls start in the order of their arrival, although a later one may be complete first. */
   readonly unstarted: HttpCall[] = [];
   /** The common name of a verified client certificate. */

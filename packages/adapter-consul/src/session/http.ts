@@ -118,7 +118,7 @@ export class HttpFront implements CallHost {
       if (socket.readableEnded) socket.destroy();
       return;
     }
-    const last = [...(connection?.calls ?? [])].at(-1)?.response;
+    const last = connection?.calls.at(-1)?.response;
     const isIdle = last === undefined || last.writableFinished;
     const request = requestWithRawTarget(error);
     if (connection === undefined || request === undefined) {
@@ -141,14 +141,15 @@ export class HttpFront implements CallHost {
     const connection = this.#connections.get(socket);
     if (connection === undefined || socket.destroyed) return;
     const { calls, client } = connection;
-    for (const earlier of calls) if (earlier.response.writableFinished) calls.delete(earlier);
-    if (calls.size >= PIPELINED_MAX) {
+    // Replies are sent in order.
+    while (calls[0]?.response.writableFinished) calls.shift();
+    if (calls.length >= PIPELINED_MAX) {
       countRefusal('open-requests', clientOn('consul', connection.host));
       socket.destroy();
       return;
     }
     const call = new HttpCall(this, connection, response);
-    calls.add(call);
+    calls.push(call);
     client.requests++;
     client.bytesIn = socket.bytesRead;
     connection.userAgent = request.headers['user-agent'];
@@ -164,7 +165,7 @@ export class HttpFront implements CallHost {
     if (call.isAnswered) return;
     const refusal = failure ?? this.#admit(call);
     if (refusal !== undefined) this.#refuse(call, refusal);
-    else if (call.method === 'PUT') this.#receive(call);
+    else if (call.method === 'PUT' && hasBody(call.request)) this.#receive(call);
     else this.#received(call);
   };
 
@@ -197,9 +198,8 @@ export class HttpFront implements CallHost {
   }
 
   #received(call: HttpCall): void {
-    const { unstarted, client } = call.connection;
+    const { unstarted } = call.connection;
     call.isReceived = true;
-    client.bytesIn = call.connection.socket.bytesRead;
     while (unstarted[0]?.isReceived) {
       const next = unstarted.shift()!;
       if (!next.isAnswered && !next.isRefused) this.#api.handle(next);
@@ -273,6 +273,7 @@ export class HttpFront implements CallHost {
     request.on('end', () => {
       if (!call.isAnswered) call.body = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
       chunks.length = 0;
+      connection.client.bytesIn = connection.socket.bytesRead;
       this.#received(call);
     });
     const declared = Number(request.headers['content-length'] ?? 0);
@@ -282,5 +283,8 @@ export class HttpFront implements CallHost {
 
 const socketOf = (stream: Socket | Relay): Socket =>
   stream instanceof Relay ? stream.socket : stream;
+
+const hasBody = ({ headers }: IncomingMessage): boolean =>
+  (headers['content-length'] ?? '0') !== '0' || headers['transfer-encoding'] !== undefined;
 
 const isTxn = ({ path }: Call): boolean => path === '/v1/txn';

@@ -85,8 +85,11 @@ function answerKey(
 }
 
 function refuseTogether(query: Query, names: readonly string[]): void {
+  let count = 0;
+  for (const name of names) if (query.has(name)) count++;
+  if (count < 2) return;
   const given = names.filter((name) => query.has(name));
-  if (given.length > 1) throw new RequestError(400, `Conflicting flags: ${given.join(', ')}`);
+  throw new RequestError(400, `Conflicting flags: ${given.join(', ')}`);
 }
 
 /** Consul answers a malformed number with 500. */
@@ -102,10 +105,10 @@ export function putKv(context: Context, call: Call, key: ByteString): void {
   checkKey(key, false);
   refuseTogether(query, ['cas', 'acquire', 'release']);
   const flags = numberOf(query, 'flags');
-  const index = toIndex(numberOf(query, 'cas'));
-  const session = canonicalId(query.get('acquire') ?? query.get('release') ?? '');
   const lockVerb = query.has('acquire') ? 'lock' : query.has('release') ? 'unlock' : undefined;
   const verb = lockVerb ?? (query.has('cas') ? 'cas' : 'set');
+  const index = verb === 'cas' ? toIndex(numberOf(query, 'cas')) : 0;
+  const session = canonicalId(query.get('acquire') ?? query.get('release') ?? '');
   write(context, call, { verb, key, value, flags, index, session });
 }
 

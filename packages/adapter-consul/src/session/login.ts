@@ -78,9 +78,9 @@ export class Login {
     const { connection } = call;
     if (connection.identity !== identity) {
       // While a tenant's request is open, revoking its secret must still close the connection.
-      if (connection.calls.size === 1) this.#gate.leave(connection.client);
+      if (connection.calls.length === 1) this.#gate.leave(connection.client);
       if (identity === 'exempt') this.#gate.exempt(connection.client);
-      connection.identity = connection.calls.size === 1 ? identity : 'mixed';
+      connection.identity = connection.calls.length === 1 ? identity : 'mixed';
     }
     this.#done(call, undefined);
   }

@@ -18,29 +18,36 @@ const CHUNK_CHARACTERS = 64 * 1024;
 /** A step encodes no more pieces than this. */
 const STEP_PIECES = 256;
 
+type Head = Omit<Reply, 'body'>;
+
 /** Sends replies, and bounds the memory of those that clients have not read yet. */
 export class Sender {
   readonly #unread = new MemoryBudget(UNREAD_BYTES_MAX);
   readonly #holders = new WeakMap<Socket, BudgetHolder>();
 
+  send(call: HttpCall, reply: Reply, more: readonly string[]): void {
+    const { body } = reply;
+    const head = more.length === 0 ? reply : { ...reply, headers: [...reply.headers, ...more] };
+    if (typeof body !== 'string' && !(body instanceof Uint8Array))
+      this.#sendPieces(call, head, body);
+    else if (body.length <= SHORT_BYTES) this.#sendWhole(call, head, body);
+    else call.flow.read('consul reply', body.length, () => this.#sendWhole(call, head, body));
+  }
+
+  #sendWhole({ response, connection }: HttpCall, head: Head, body: string | Uint8Array): void {
+    const { socket, client } = connection;
+    const length = Buffer.byteLength(body);
+    if (length > SHORT_BYTES) this.#hold(socket, response, length);
+    countWork(2 * WORK.send);
+    response.writeHead(head.status, [...head.headers, 'Content-Length', `${length}`]).end(body);
+    client.bytesOut = socket.bytesWritten;
+  }
+
   /** A long reply is encoded and written in the client's flow, one chunk ahead of the client. */
-  send({ response, connection }: HttpCall, reply: Reply, more: readonly string[]): void {
-    const { status, body, items = 0 } = reply;
-    const headers = [...reply.headers, ...more];
-    const { socket, flow } = connection;
-    const sendWhole = (whole: string | Uint8Array): void => {
-      const length = Buffer.byteLength(whole);
-      if (length > SHORT_BYTES) this.#hold(socket, response, length);
-      countWork(2 * WORK.send);
-      headers.push('Content-Length', String(length));
-      response.writeHead(status, headers).end(whole);
-      flow.client.bytesOut = socket.bytesWritten;
-    };
-    if (typeof body === 'string' || body instanceof Uint8Array) {
-      if (body.length <= SHORT_BYTES) sendWhole(body);
-      else flow.read('consul reply', body.length, () => sendWhole(body));
-      return;
-    }
+  #sendPieces(call: HttpCall, head: Head, body: Iterable<string>): void {
+    const { status, headers, items = 0 } = head;
+    const { response } = call;
+    const { socket, flow } = call.connection;
     const pieces = body[Symbol.iterator]();
     let chunk = '';
     const step = (): boolean => {
@@ -52,14 +59,14 @@ export class Sender {
         if (piece.done !== true) chunk += piece.value;
         else {
           if (response.headersSent) response.end(chunk);
-          else sendWhole(chunk);
+          else this.#sendWhole(call, head, chunk);
           flow.client.bytesOut = socket.bytesWritten;
           return false;
         }
       }
       if (!response.headersSent) {
         this.#hold(socket, response, chunk.length + items * ITEM_BYTES);
-        response.writeHead(status, headers);
+        response.writeHead(status, [...headers]);
       }
       response.write(chunk, (error) => error || flow.run(step));
       flow.client.bytesOut = socket.bytesWritten;

@@ -1,6 +1,7 @@
-import type { Principal } from '@lockstep/model';
+import type { LockstepError, Principal } from '@lockstep/model';
 import { countWork, SINCE, WORK } from '@lockstep/model/internal';
-import type { Caller } from '@lockstep/replica';
+import type { Caller, CommandWaiter } from '@lockstep/replica';
+import type { CommandOutcome } from '@lockstep/state-machine';
 import { TENANT_FULL } from '@lockstep/tenants';
 import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
 import type { Operation } from '../state/operation.ts';
@@ -41,43 +42,52 @@ export interface Write<R> {
 const arrivalOf = (call: Call): Caller['arrival'] =>
   call.arrival ?? call.flow?.client.input.before(0);
 
-class CallOwner implements Caller {
+/** Each operation was parsed from JSON, and is decoded again at apply. */
+const workOf = ({ operations = 1 }: Write<never>): number => operations * WORK.step;
+
+class WriteWaiter<R> implements Caller, CommandWaiter {
   readonly #call: Call;
+  readonly #write: Write<R>;
   readonly arrival: Caller['arrival'];
   readonly appliedLate: Caller['appliedLate'];
 
-  constructor(call: Call, arrival: Caller['arrival'], appliedLate: Caller['appliedLate']) {
+  constructor(call: Call, write: Write<R>) {
     this.#call = call;
-    this.arrival = arrival;
-    this.appliedLate = appliedLate;
+    this.#write = write;
+    this.arrival = write.arrival ?? arrivalOf(call);
+    this.appliedLate = write.appliedLate;
+  }
+
+  get caller(): Caller {
+    return this;
   }
 
   get isGone(): boolean {
     return this.#call.isAbandoned;
   }
+
+  applied(outcome: CommandOutcome): void {
+    const write = this.#write;
+    countWork(workOf(write));
+    if (outcome.kind === 'done') write.applied(outcome.result as R);
+    else if (write.refused) write.refused(voidReply(outcome.reason, outcome.cause));
+    else this.#call.reply(voidReply(outcome.reason, outcome.cause));
+  }
+
+  failed(error: LockstepError): void {
+    this.#call.reply(failureReply(error));
+  }
 }
 
 /** Submits a command in the call's flow. An error fails the call. */
 export function submit<R>({ queries }: Context, call: Call, write: Write<R>): void {
-  const { refused = (reply: Reply) => call.reply(reply) } = write;
   const flow = queries.flowOf(call);
-  const bytes = call.path.length + call.body.length;
-  // Each operation was parsed from JSON, and is decoded again at apply.
-  const work = (write.operations ?? 1) * WORK.step;
-  countWork(work);
-  const caller = new CallOwner(call, write.arrival ?? arrivalOf(call), write.appliedLate);
-  flow.write(write.kind, bytes, () => {
+  countWork(workOf(write));
+  const waiter = new WriteWaiter(call, write);
+  flow.write(write.kind, call.path.length + call.body.length, () => {
     // A call's own flow closes soon after its client has left. The shared flow does not.
     if (call.isAbandoned && call.flow === undefined) return;
-    flow.submit(write.encode(call.principal), {
-      caller,
-      applied(outcome) {
-        countWork(work);
-        if (outcome.kind === 'done') write.applied(outcome.result as R);
-        else refused(voidReply(outcome.reason, outcome.cause));
-      },
-      failed: (error) => call.reply(failureReply(error)),
-    });
+    flow.submit(write.encode(call.principal), waiter);
   });
 }
 

@@ -31,6 +31,15 @@ function readBits(reader: BinaryReader, known: number): number {
   return bits;
 }
 
+const FLAG_BYTES = new DataView(new ArrayBuffer(8));
+
+/** An unsigned 64-bit integer. A DataView builds it without BigInt arithmetic, which is slow. */
+export function readFlags(reader: BinaryReader): bigint {
+  FLAG_BYTES.setUint32(0, reader.u32(), true);
+  FLAG_BYTES.setUint32(4, reader.u32(), true);
+  return FLAG_BYTES.getBigUint64(0, true);
+}
+
 export interface Entry {
   readonly value: Uint8Array;
   readonly flags: bigint;
@@ -58,12 +67,12 @@ export const ENTRIES: KeyspaceDefinition<Entry> = {
   tenants: BY_KEY,
   codec: {
     encode(writer, { flags, lockIndex, session, value }) {
-      writer.u8(0).i64(BigInt.asIntN(64, flags)).varint(lockIndex).byteString(session).raw(value);
+      writer.u8(0).i64(flags).varint(lockIndex).byteString(session).raw(value);
     },
     decode(reader) {
       readBits(reader, 0);
       return {
-        flags: BigInt.asUintN(64, reader.i64()),
+        flags: readFlags(reader),
         lockIndex: reader.varint(),
         session: reader.byteString(),
         value: copyBytes(reader.rest()),

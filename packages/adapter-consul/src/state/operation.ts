@@ -5,6 +5,7 @@ import {
   type ByteString,
   EMPTY_BYTES,
 } from '@lockstep/model';
+import { readFlags } from './keyspaces.ts';
 
 /** The log stores a verb's position. The verbs from `get` on write nothing. */
 export const VERBS = [
@@ -42,7 +43,7 @@ export function operation(verb: Verb, key: ByteString, rest?: Partial<Operation>
 
 export function writeOperation(writer: BinaryWriter, one: Operation): void {
   writer.u8(VERBS.indexOf(one.verb)).byteString(one.key).bytes(one.value);
-  writer.i64(BigInt.asIntN(64, one.flags)).varint(one.index).byteString(one.session);
+  writer.i64(one.flags).varint(one.index).byteString(one.session);
 }
 
 /** The value is a view into the log entry. */
@@ -53,7 +54,7 @@ export function readOperation(reader: BinaryReader): Operation {
     verb,
     key: reader.byteString(),
     value: reader.bytes(),
-    flags: BigInt.asUintN(64, reader.i64()),
+    flags: readFlags(reader),
     index: reader.varint(),
     session: reader.byteString(),
   };

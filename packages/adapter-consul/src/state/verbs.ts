@@ -41,7 +41,8 @@ export interface Evaluation {
 export function evaluate(draft: Draft, operations: readonly Operation[]): Evaluation {
   const results: (readonly Pair[])[] = [];
   const failures: Failure[] = [];
-  for (const [at, one] of operations.entries()) {
+  for (let at = 0; at < operations.length; at++) {
+    const one = operations[at]!;
     const found = draft.get(one.key);
     const result = run(draft, one, found);
     if (typeof result === 'string') failures.push({ at, fault: result, found });
@@ -96,7 +97,7 @@ function set(draft: Draft, one: Operation, found: EntryRecord | undefined): Resu
   const session = found?.value.session ?? '';
   if (session === MIRROR_SESSION) return 'mirror';
   if (draft.reader.outOfSpace && grows(one, found)) return 'no-space';
-  return [[key, draft.put(key, { value, flags, lockIndex: 0, session })]];
+  return [[key, draft.put(key, found, { value, flags, lockIndex: 0, session })]];
 }
 
 function lock(draft: Draft, one: Operation, found: EntryRecord | undefined): Result {
@@ -109,7 +110,7 @@ function lock(draft: Draft, one: Operation, found: EntryRecord | undefined): Res
   if (holder !== '' && holder !== session) return 'held';
   if (reader.outOfSpace && (holder === '' || grows(one, found))) return 'no-space';
   const entry: Entry = { value, flags, lockIndex: lockIndex + Number(holder === ''), session };
-  return [[key, draft.acquire(key, entry)]];
+  return [[key, draft.acquire(key, found, entry)]];
 }
 
 function unlock(draft: Draft, one: Operation, found: EntryRecord | undefined): Result {
@@ -117,7 +118,9 @@ function unlock(draft: Draft, one: Operation, found: EntryRecord | undefined): R
   if (session === '') return 'no-session';
   if (found?.value.session !== session || session === MIRROR_SESSION) return 'not-held';
   if (draft.tenant && !visibleSession(draft.reader, draft.tenant, session)) return 'not-held';
-  return [[key, draft.put(key, { value, flags, lockIndex: found.value.lockIndex, session: '' })]];
+  return [
+    [key, draft.put(key, found, { value, flags, lockIndex: found.value.lockIndex, session: '' })],
+  ];
 }
 
 function remove(draft: Draft, pairs: readonly Pair[]): Result {

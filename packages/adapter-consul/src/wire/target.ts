@@ -8,12 +8,14 @@ export const NO_QUERY: Query = new Map();
 /** `http://host/path`, as a client sends it to a proxy. */
 export const ABSOLUTE_FORM = /^[a-z][a-z\d+.-]*:\/\/(?:[^/?]*@)?([^/?]*)/i;
 
+const UNCLEAN_PATH = /\/(?:\/|\.\.?(?:\/|$))/;
+
 /** Splits and decodes a request's target. Throws RequestError, also to redirect to `origin`. */
 export function parseTarget(target: string, origin = ''): { path: ByteString; query: Query } {
   const mark = target.indexOf('?');
   const path = decode(mark < 0 ? target : target.slice(0, mark), 400);
   if (!path.startsWith('/')) throw new RequestError(400, 'The path must begin with /v1/.');
-  if (/\/(?:\/|\.\.?(?:\/|$))/.test(path)) {
+  if (UNCLEAN_PATH.test(path)) {
     const location = origin + encode(posix.normalize(path)) + (mark < 0 ? '' : target.slice(mark));
     throw new RequestError(301, '', ['Location', location]);
   }
@@ -26,11 +28,16 @@ export const valuesOf = (query: Query, name: string): readonly string[] =>
 
 function parseQuery(text: string): Query {
   // Older versions of Consul split at it, so what follows may be a condition or a datacenter.
-  if (/;\w/.test(text)) throw new RequestError(500, 'The query has a semicolon. Write & or %3B.');
+  if (text.includes(';') && /;\w/.test(text))
+    throw new RequestError(500, 'The query has a semicolon. Write & or %3B.');
   const query: Map<string, string> & { text?: string; repeated?: Map<string, string[]> } =
     new Map();
   query.text = text;
-  for (const pair of text.replaceAll('+', ' ').split('&')) {
+  const spaced = text.includes('+') ? text.replaceAll('+', ' ') : text;
+  for (let start = 0; start <= spaced.length; ) {
+    const end = spaced.indexOf('&', start);
+    const pair = spaced.slice(start, end < 0 ? spaced.length : end);
+    start += pair.length + 1;
     const equals = pair.indexOf('=');
     const name = decode(equals < 0 ? pair : pair.slice(0, equals), 500);
     const value = equals < 0 ? '' : decode(pair.slice(equals + 1), 500);

@@ -26,7 +26,7 @@ export const CONSUL: readonly Mutant[] = [
     edits: [
       {
         file: `${SOURCES}/procedures/txn.ts`,
-        find: 'if (draft.endsHold(key) &&',
+        find: 'if (endsHold(change) &&',
         replace: 'if (false &&',
       },
     ],

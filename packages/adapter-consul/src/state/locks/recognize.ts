@@ -16,14 +16,19 @@ export const MIRROR_SESSION = '00000000-0000-0000-0000-000000000000';
 
 export type HoldPlace = readonly [keyspace: KeyspaceDefinition<Hold>, location: ByteString];
 
-export const holdPlaceOf = (key: ByteString): HoldPlace =>
-  key.endsWith(LOCK_SUFFIX) ? [NAMED_HOLDS, key.slice(0, -LOCK_SUFFIX.length)] : [KEY_HOLDS, key];
+export const holdsOf = (key: ByteString): KeyspaceDefinition<Hold> =>
+  key.endsWith(LOCK_SUFFIX) ? NAMED_HOLDS : KEY_HOLDS;
+
+export const holdLocationOf = (key: ByteString): ByteString =>
+  key.endsWith(LOCK_SUFFIX) ? key.slice(0, -LOCK_SUFFIX.length) : key;
+
+export const holdPlaceOf = (key: ByteString): HoldPlace => [holdsOf(key), holdLocationOf(key)];
 
 export const heldKeyAt = (keyspace: AnyKeyspace, location: ByteString): ByteString =>
   keyspace === NAMED_HOLDS ? location + LOCK_SUFFIX : location;
 
 export const holdOf = (reader: StateReader, key: ByteString): LiveRecord<Hold> | undefined =>
-  reader.get(...holdPlaceOf(key));
+  reader.get(holdsOf(key), holdLocationOf(key));
 
 /** A key `NAME/.lock` that a bridge's pattern of plain keys matches, and that no bridge guards. */
 export function evadesBridge(reader: StateReader, key: ByteString): boolean {
