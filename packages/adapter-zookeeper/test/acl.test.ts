@@ -58,19 +58,23 @@ describe('ACLs of new nodes', () => {
 describe('permission checks', () => {
   test('an entry grants its own bits to its own identity', () => {
     const list = [acl('digest', bob.id, Permission.Read)];
-    expect(permits(list, Permission.Read, () => [ip, bob])).toBe(true);
-    expect(permits(list, Permission.Write, () => [ip, bob])).toBe(false);
-    expect(permits(list, Permission.Read, () => [ip])).toBe(false);
+    expect(permits(list, Permission.Read, { identities: [ip, bob] })).toBe(true);
+    expect(permits(list, Permission.Write, { identities: [ip, bob] })).toBe(false);
+    expect(permits(list, Permission.Read, { identities: [ip] })).toBe(false);
   });
 
   test('super passes everything', () => {
-    expect(permits([acl('digest', bob.id, 0)], 31, () => [{ scheme: 'super', id: '' }])).toBe(true);
+    expect(
+      permits([acl('digest', bob.id, 0)], 31, { identities: [{ scheme: 'super', id: '' }] }),
+    ).toBe(true);
   });
 
   test('the identities of an open ACL are never looked at', () => {
     expect(
-      permits(OPEN_ACL, Permission.Write, () => {
-        throw new Error('looked at');
+      permits(OPEN_ACL, Permission.Write, {
+        get identities(): never {
+          throw new Error('looked at');
+        },
       }),
     ).toBe(true);
   });

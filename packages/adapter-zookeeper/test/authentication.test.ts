@@ -73,9 +73,9 @@ describe('the SASL user super', () => {
 
   test('matches every sasl entry from feature level 4 on, and no other entry', () => {
     const reads = (level: number, scheme: string) =>
-      permits([row(1, scheme, 'bob')], 1, () =>
-        decodeIdentities(encodeIdentities(identitiesAt(level))),
-      );
+      permits([row(1, scheme, 'bob')], 1, {
+        identities: decodeIdentities(encodeIdentities(identitiesAt(level))),
+      });
     expect([reads(3, 'sasl'), reads(4, 'sasl'), reads(4, 'digest')]).toEqual([false, true, false]);
   });
 });

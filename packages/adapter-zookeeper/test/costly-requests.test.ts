@@ -14,11 +14,16 @@ test('a long ACL is gone through once for the same identities and permission', (
   const looked = vi.fn(() => Permission.Read);
   Object.defineProperty(acl[0], 'perms', { get: looked });
   const reader = [{ scheme: 'ip', id: '10.0.0.9' }];
-  expect(times(2, () => permits(acl, Permission.Read, () => reader))).toEqual([true, true]);
+  expect(times(2, () => permits(acl, Permission.Read, { identities: reader }))).toEqual([
+    true,
+    true,
+  ]);
   expect(looked).toHaveBeenCalledOnce();
-  expect(permits(acl, Permission.Write, () => reader)).toBe(false);
-  expect(permits(acl.slice(0, 9), Permission.Read, () => reader)).toBe(false);
-  expect(permits(acl, Permission.Read, () => [{ scheme: 'ip', id: '10.0.1.9' }])).toBe(false);
+  expect(permits(acl, Permission.Write, { identities: reader })).toBe(false);
+  expect(permits(acl.slice(0, 9), Permission.Read, { identities: reader })).toBe(false);
+  expect(permits(acl, Permission.Read, { identities: [{ scheme: 'ip', id: '10.0.1.9' }] })).toBe(
+    false,
+  );
 });
 
 test('`auth` does not make a huge command of a small request', () => {

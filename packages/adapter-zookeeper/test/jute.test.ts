@@ -14,6 +14,7 @@ type Field =
   | { kind: 'id'; value: bigint }
   | { kind: 'bool'; value: boolean }
   | { kind: 'string'; value: string | null }
+  | { kind: 'strings'; value: string[] }
   | { kind: 'buffer'; value: Uint8Array | null };
 
 const byteString = fc
@@ -25,6 +26,7 @@ const field: fc.Arbitrary<Field> = fc.oneof(
   fc.record({ kind: fc.constant('id' as const), value: fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n) }),
   fc.record({ kind: fc.constant('bool' as const), value: fc.boolean() }),
   fc.record({ kind: fc.constant('string' as const), value: fc.option(byteString) }),
+  fc.record({ kind: fc.constant('strings' as const), value: fc.array(byteString) }),
   fc.record({
     kind: fc.constant('buffer' as const),
     value: fc.option(fc.uint8Array({ maxLength: 5000 })),
@@ -37,6 +39,11 @@ function write(frames: FrameWriter, { kind, value }: Field): void {
   else if (kind === 'id') frames.id(value);
   else if (kind === 'bool') frames.bool(value);
   else if (kind === 'string') frames.string(value);
+  else if (kind === 'strings')
+    frames.strings(
+      value.map((name) => `n/${name}`),
+      2,
+    );
   else frames.buffer(value);
 }
 
@@ -90,6 +97,27 @@ describe('jute', () => {
   ] as const)('refuses %s', (_name, _tail, method, hex) => {
     const reader = new JuteReader(Buffer.from(hex.replaceAll(' ', ''), 'hex'));
     expect(() => reader[method]()).toThrow(JuteError);
+  });
+
+  test('gives each reply as one chunk, which later replies leave alone', () => {
+    const frames = new FrameWriter();
+    const lists = Array.from({ length: 120 }, (_, i) => Array(i >> 1).fill(`${i}`.padEnd(50)));
+    const replies = lists.map((names) => {
+      frames.begin().int(1).strings(names).long(2).end();
+      return frames.take();
+    });
+    for (const [at, chunks] of replies.entries()) {
+      const bytes = Buffer.concat(chunks);
+      const reader = new JuteReader(bytes);
+      const fields = [reader.int(), reader.int(), reader.strings(), reader.long()];
+      expect(fields).toEqual([bytes.length - 4, 1, lists[at], 2]);
+      expect(chunks).toHaveLength(1);
+    }
+  });
+
+  test('reads nothing of the frame that follows', () => {
+    const reader = new JuteReader(Buffer.from('0000000261626364', 'hex'), 0, 5);
+    expect(() => reader.string()).toThrow(JuteError);
   });
 
   test('keeps large values by reference and small ones as copies', () => {

@@ -91,7 +91,12 @@ describe('a quota', () => {
     expect(usage()).toBe('count=2,bytes=8');
   });
 
-  test('made in one transaction with nodes counts those too', () => {
+  test.each(['first', 'second'])('made in a multi, as the %s one, counts its nodes', (which) => {
+    if (which === 'first') {
+      for (const path of [`${PLACE}/zookeeper_limits`, `${PLACE}/zookeeper_stats`, PLACE]) {
+        expect(client.ask(OpCode.Delete, body.version(path)).error).toBe(ErrorCode.Ok);
+      }
+    }
     const operations = [
       ['/r', 'ab'],
       ['/zookeeper/quota/r', ''],

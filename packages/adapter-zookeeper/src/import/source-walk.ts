@@ -128,7 +128,7 @@ function sourceNodeOf(path: ByteString, body: Buffer): SourceNode {
 /** Without the ADMIN permission, a session sees `x` in place of each password hash. */
 export const hasMaskedDigest = (acl: Acl): boolean =>
   acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x')) &&
-  !permits(acl, Permission.Admin, () => []);
+  !permits(acl, Permission.Admin, { identities: [] });
 
 export function importedNodeOf(node: SourceNode, data: ByteString | null): ImportedNode {
   const { czxid, mzxid, pzxid, ctime, mtime, version, aversion, cversion, numChildren } = node.stat;

@@ -42,13 +42,10 @@ class WatchTable {
   }
 
   add(path: ByteString, watcher: Watcher): void {
-    const watchers = this.#byPath.get(path) ?? new Set();
+    const watchers = setAt(this.#byPath, path);
     if (watchers.has(watcher)) return;
     watchers.add(watcher);
-    this.#byPath.set(path, watchers);
-    const paths = this.#byWatcher.get(watcher) ?? new Set();
-    paths.add(path);
-    this.#byWatcher.set(watcher, paths);
+    setAt(this.#byWatcher, watcher).add(path);
     this.#size++;
     this.#weigh(watcher, path.length + WATCH_BYTES);
   }
@@ -58,7 +55,8 @@ class WatchTable {
   }
 
   at(path: ByteString): ReadonlySet<Watcher> | undefined {
-    return this.#byPath.get(path);
+    // Even an empty Map would hash the path.
+    return this.#size === 0 ? undefined : this.#byPath.get(path);
   }
 
   remove(path: ByteString, watcher: Watcher): boolean {
@@ -79,7 +77,7 @@ class WatchTable {
 
   /** Removes and returns all watchers of a path, because one-shot watches end when they fire. */
   takeAll(path: ByteString): ReadonlySet<Watcher> | undefined {
-    const watchers = this.#byPath.get(path);
+    const watchers = this.at(path);
     if (watchers === undefined) return undefined;
     this.#byPath.delete(path);
     for (const watcher of watchers) this.#forget(path, watcher);
@@ -175,8 +173,9 @@ export class Watches {
     const { type, path, zxid, parentAcl } = change;
     const watchers = this.#dataGroup(path);
     this.#fired(type, watchers);
-    for (const watcher of watchers ?? []) watcher.notify(change);
-    if (type === EventType.DataChanged) return;
+    if (watchers !== undefined) for (const watcher of watchers) watcher.notify(change);
+    const { child, persistent } = this.#tables;
+    if (type === EventType.DataChanged || child.size + persistent.size === 0) return;
     if (type === EventType.Deleted) {
       for (const watcher of this.#childGroup(path) ?? []) {
         if (watchers?.has(watcher) !== true) watcher.notify(change);
@@ -270,6 +269,15 @@ export class Watches {
     }
     return { connections, paths, watches };
   }
+}
+
+function setAt<K, V>(sets: Map<K, Set<V>>, key: K): Set<V> {
+  let set = sets.get(key);
+  if (set === undefined) {
+    set = new Set();
+    sets.set(key, set);
+  }
+  return set;
 }
 
 function union(

@@ -5,6 +5,7 @@ import {
   type ByteString,
   type CommandSession,
   invariant,
+  type LeaseHandle,
   type Principal,
   ProcedureFamily,
   probe,
@@ -37,18 +38,22 @@ interface MultiArguments {
   readonly operations: readonly TreeOperation[];
 }
 
-function requesterOf(tx: Transaction, encoded: Uint8Array): Requester {
-  const { session } = tx;
-  invariant(session !== undefined, 'a change of the tree came without a session');
-  let identities: readonly Identity[] | undefined;
-  return {
-    lease: session.lease,
-    sessionId: () => tx.lease(session.lease)?.id ?? 0n,
-    identities: () => {
-      identities ??= decodeIdentities(encoded);
-      return identities;
-    },
-  };
+/** Its identities are decoded only if an ACL needs them. */
+class SessionRequester implements Requester {
+  readonly lease: LeaseHandle;
+  readonly #encoded: Uint8Array;
+  #identities: readonly Identity[] | undefined;
+
+  constructor({ session }: Transaction, encoded: Uint8Array) {
+    invariant(session !== undefined, 'a change of the tree came without a session');
+    this.lease = session.lease;
+    this.#encoded = encoded;
+  }
+
+  get identities(): readonly Identity[] {
+    this.#identities ??= decodeIdentities(this.#encoded);
+    return this.#identities;
+  }
 }
 
 /** Whether the operation is refused when the store is out of space. */
@@ -68,7 +73,7 @@ function changeProcedure(number: number, name: string): Procedure<ChangeArgument
     decode: (reader) => ({ identities: reader.bytes(), operation: decodeOperation(reader) }),
     run(tx, { identities, operation }): OperationResult {
       if (tx.outOfSpace && adds(operation)) return { error: ErrorCode.QuotaExceeded };
-      const change = new TreeChange(tx, requesterOf(tx, identities));
+      const change = new TreeChange(tx, new SessionRequester(tx, identities));
       const admitted = admit(change, operation);
       if (admitted.kind === 'create') createBridgedParent(change, admitted);
       const result = change.apply(admitted);
@@ -100,7 +105,7 @@ export const multi: Procedure<MultiArguments, readonly OperationResult[]> = {
   run(tx, { identities, operations }) {
     const adding = tx.outOfSpace ? operations.findIndex(adds) : -1;
     if (adding !== -1) return failedResults(operations.length, adding, ErrorCode.QuotaExceeded);
-    const change = new TreeChange(tx, requesterOf(tx, identities));
+    const change = new TreeChange(tx, new SessionRequester(tx, identities));
     const results: OperationResult[] = [];
     for (const operation of operations) {
       const result = change.apply(admit(change, operation));
@@ -130,7 +135,7 @@ const reap: Procedure<ByteString, boolean> = {
     const emptied = node.mode === NodeMode.Container && node.creates !== 0;
     const outlived = node.mode === NodeMode.Ttl && tx.time - node.modifiedAt > node.ttlMs;
     if (!emptied && !outlived) return false;
-    const change = new TreeChange(tx, { identities: () => [], lease: 0, sessionId: () => 0n });
+    const change = new TreeChange(tx, { identities: [], lease: 0 });
     change.remove(path);
     change.commit();
     return true;

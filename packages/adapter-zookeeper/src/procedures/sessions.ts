@@ -85,7 +85,7 @@ export const closeSession: Procedure<undefined, undefined> = {
   },
 };
 
-const NOBODY: Requester = { identities: () => [], lease: 0, sessionId: () => 0n };
+const NOBODY: Requester = { identities: [], lease: 0 };
 
 /**
  * Deletes a session's ephemeral nodes in the transaction that ends it, updating their parents and

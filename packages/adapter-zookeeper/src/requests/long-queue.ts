@@ -5,13 +5,13 @@ import { parentPath } from '../wire/paths.ts';
 import type { Request } from './codec.ts';
 
 /** The node names of Curator's, go-zookeeper's and kazoo's exclusive locks, without the number. */
-const CONTENDER = /(lock-|__lock__)$/;
+const isContender = (path: string): boolean => path.endsWith('lock-') || path.endsWith('__lock__');
 
 /** Whether the request creates a lock recipe's node in a queue that is already long. */
 export function joinsLongQueue(state: StateReader, request: Request): boolean {
   if (request.kind !== 'change' || request.operation.kind !== 'create') return false;
   const { mode, sequential, nameable, path } = request.operation;
   if (mode !== NodeMode.Ephemeral || !sequential || !nameable) return false;
-  if (!CONTENDER.test(path)) return false;
+  if (!isContender(path)) return false;
   return (findNode(state, parentPath(path))?.children ?? 0) >= LONG_QUEUE_CONTENDERS;
 }

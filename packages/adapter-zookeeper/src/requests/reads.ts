@@ -56,18 +56,16 @@ export function evaluateRead(state: StateView, request: ReadRequest, reader: Rea
   if (request.shows === 'nothing') return { error: ErrorCode.NoAuth };
   if (request.type === OpCode.GetEphemerals) return readEphemerals(state, request.path, reader);
   const node = path === CONFIG_PATH ? configNode(state, reader) : findNode(state, path);
-  const allowed = (permission: number, target: NodeValue) =>
-    permits(target.acl, permission, () => reader.identities);
   if (request.type === OpCode.Exists && path.includes('\0')) {
     return { error: ErrorCode.BadArguments };
   }
   if (node === undefined) {
-    const watch = request.type === OpCode.Exists ? ({ watch: 'data' } as const) : {};
-    return { error: ErrorCode.NoNode, ...watch };
+    const error = ErrorCode.NoNode;
+    return request.type === OpCode.Exists ? { error, watch: 'data' } : { error };
   }
   if (request.shows === 'existence') return EXISTS;
-  if (request.type === OpCode.GetAcl) return readAcl(node, allowed);
-  if (!allowed(Permission.Read, node)) return { error: ErrorCode.NoAuth };
+  if (request.type === OpCode.GetAcl) return readAcl(node, reader);
+  if (!permits(node.acl, Permission.Read, reader)) return { error: ErrorCode.NoAuth };
   return readNode(state, request.type, path, node);
 }
 
@@ -106,12 +104,10 @@ function readNode(state: StateView, type: number, path: ByteString, node: NodeVa
   }
 }
 
-function readAcl(
-  node: NodeValue,
-  allowed: (permission: number, target: NodeValue) => boolean,
-): ReadResult {
-  if (!allowed(Permission.Read | Permission.Admin, node)) return { error: ErrorCode.NoAuth };
-  const acl = allowed(Permission.Admin, node) ? node.acl : maskDigests(node.acl);
+function readAcl(node: NodeValue, reader: Reader): ReadResult {
+  if (!permits(node.acl, Permission.Read | Permission.Admin, reader))
+    return { error: ErrorCode.NoAuth };
+  const acl = permits(node.acl, Permission.Admin, reader) ? node.acl : maskDigests(node.acl);
   const writeBody = (frames: FrameWriter) => {
     writeAclVector(frames, acl);
     writeStat(frames, statOf(node));

@@ -232,7 +232,8 @@ export class Dispatcher {
   }
 
   #watchesTooMuch(): boolean {
-    const session = this.#session;
-    return session.server.watches.bytesOf(session) > session.server.settings.watchBytesMax;
+    const { client, server } = this.#session;
+    if (client.watches === 0) return false;
+    return server.watches.bytesOf(this.#session) > server.settings.watchBytesMax;
   }
 }

@@ -3,7 +3,7 @@ import { type Request, readRequest } from '../requests/codec.ts';
 import { QUEUED_READS_MAX } from '../requests/costs.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { FrameAssembler } from '../wire/frame-assembler.ts';
-import { JuteError, JuteReader } from '../wire/jute.ts';
+import { JuteError, type JuteReader } from '../wire/jute.ts';
 import type { Session } from './session.ts';
 
 /** A session with ephemeral nodes is read this far ahead. */
@@ -35,7 +35,7 @@ export class Input {
     // A reply follows all earlier events.
     if (session.output.events.writeSome() || session.logins.admitEarly()) return true;
     if (!this.#mayParse()) return true;
-    const frame = this.unread.next();
+    const frame = this.unread.nextReader();
     if (frame === 'incomplete') return false;
     if (frame === 'oversized') {
       session.server.statistics.requestsTooLarge++;
@@ -46,8 +46,8 @@ export class Input {
     session.client.requests++;
     session.statistics.received++;
     session.server.statistics.received++;
-    session.server.statistics.bytesReceived += frame.length;
-    if (session.phase === 'handshake') session.beginHandshake(frame);
+    session.server.statistics.bytesReceived += frame.remaining;
+    if (session.phase === 'handshake') session.beginHandshake(frame.rest());
     else this.#accept(frame);
     return true;
   }
@@ -60,19 +60,19 @@ export class Input {
     return bytes <= SHORT_FRAME_BYTES || bytes > length || flow.mayRun('zookeeper input', bytes);
   }
 
-  #accept(frame: Buffer): void {
+  #accept(reader: JuteReader): void {
     const session = this.#session;
-    if (frame.length < 8) {
+    const bytes = reader.remaining;
+    if (bytes < 8) {
       session.close();
       return;
     }
-    const reader = new JuteReader(frame);
     const xid = reader.int();
     const type = reader.int();
     const arrivedMs = session.server.settings.clock.monotonicMs();
     const { heldMs, input } = session.client;
     const arrival = input.before(this.unread.length);
-    const head = { xid, type, bytes: frame.length, arrivedMs, heldMs, arrival };
+    const head = { xid, type, bytes, arrivedMs, heldMs, arrival };
     if (!session.credentials.allows(type)) {
       session.logins.reply(xid, ErrorCode.SessionClosedRequiresAuth);
       return;

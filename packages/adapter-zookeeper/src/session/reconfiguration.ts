@@ -66,7 +66,7 @@ function changesOf(session: Caller, request: ReconfigRequest): MembershipChange[
   const changes = planReconfig(request, present, ensemble, () => newEtcdId(random));
   if (changes === undefined) return ErrorCode.BadArguments;
   const acl = findNode(state, CONFIG_PATH)?.acl ?? [];
-  if (!permits(acl, Permission.Write, () => session.identities)) return ErrorCode.NoAuth;
+  if (!permits(acl, Permission.Write, session)) return ErrorCode.NoAuth;
   const client = { trusted: session.wire.trusted, authenticated: provedSecret(session, acl) };
   return mayAdminister(client, isProtected) ? changes : ErrorCode.NoAuth;
 }

@@ -88,7 +88,7 @@ export class Server implements EventSink {
   readonly #unsubscribe: () => void;
   readonly #answerWord: AnswerWord;
   #configVersion: number;
-  #dirty: Output[] = [];
+  #dirty: Output[] | undefined;
 
   constructor(settings: ServerSettings, answerWord: AnswerWord) {
     this.#answerWord = answerWord;
@@ -225,12 +225,16 @@ export class Server implements EventSink {
 
   /** Calls the output's `send` after the current callback. */
   markDirty(output: Output): void {
-    if (this.#dirty.push(output) === 1) this.settings.scheduler.post(this.#sendDirty);
+    if (this.#dirty !== undefined) this.#dirty.push(output);
+    else {
+      this.#dirty = [output];
+      this.settings.scheduler.post(this.#sendDirty);
+    }
   }
 
   readonly #sendDirty = (): void => {
-    const dirty = this.#dirty;
-    this.#dirty = [];
+    const dirty = this.#dirty!;
+    this.#dirty = undefined;
     for (const output of dirty) output.send();
   };
 

@@ -320,13 +320,11 @@ export class Session implements Watcher, AclAuthor {
 
   notify(event: WatchEvent): void {
     if (this.phase !== 'open' && this.phase !== 'closing') return;
-    if (this.output.isCutOff || !permits(event.acl, Permission.Read, this.#listIdentities)) return;
+    if (this.output.isCutOff || !permits(event.acl, Permission.Read, this)) return;
     if (!this.access.mayBeNotifiedOf(event.path)) return;
     this.countSent();
     this.output.addEvent(event);
   }
-
-  readonly #listIdentities = (): readonly Identity[] => this.credentials.list;
 
   countWatch(change: number): void {
     this.client.watches += change;

@@ -28,9 +28,13 @@ export const OPEN_ACL: Acl = [{ perms: Permission.All, scheme: 'world', id: 'any
 /** READ for world:anyone: the ACL of `/zookeeper/config`. */
 export const READ_ACL: Acl = [{ perms: Permission.Read, scheme: 'world', id: 'anyone' }];
 
-/** The identities of the client that writes an ACL, and the schemes that the ACL may name. */
-export interface AclAuthor {
+/** A client whose rights are checked. */
+export interface Identified {
   readonly identities: readonly Identity[];
+}
+
+/** The identities of the client that writes an ACL, and the schemes that the ACL may name. */
+export interface AclAuthor extends Identified {
   readonly schemes: ReadonlySet<string>;
 }
 
@@ -69,6 +73,7 @@ export function resolveAcl(
   { identities, schemes }: AclAuthor,
 ): Acl | undefined {
   if (acl === null || acl.length === 0 || acl.length > ENTRIES_MAX) return undefined;
+  if (internAcl(acl) === OPEN_ACL && schemes.has('world')) return OPEN_ACL;
   const resolved: AclEntry[] = [];
   let authBytes = 0;
   for (const entry of withoutDuplicates(acl)) {
@@ -111,26 +116,22 @@ const SHORT_ACL_ENTRIES = 4;
 const verdicts = new WeakMap<readonly Identity[], WeakMap<Acl, boolean[]>>();
 
 /** Whether one of the identities has the permission; `super` has all. */
-export function permits(
-  acl: Acl,
-  permission: number,
-  identities: () => readonly Identity[],
-): boolean {
+export function permits(acl: Acl, permission: number, client: Identified): boolean {
   if (acl === OPEN_ACL) return true;
-  if (acl.length <= SHORT_ACL_ENTRIES) return grants(acl, permission, identities);
-  const byAcl = verdicts.get(identities()) ?? new WeakMap<Acl, boolean[]>();
+  if (acl.length <= SHORT_ACL_ENTRIES) return grants(acl, permission, client);
+  const byAcl = verdicts.get(client.identities) ?? new WeakMap<Acl, boolean[]>();
   const known = byAcl.get(acl) ?? [];
   if (known[permission] === undefined) {
-    known[permission] = grants(acl, permission, identities);
-    verdicts.set(identities(), byAcl.set(acl, known));
+    known[permission] = grants(acl, permission, client);
+    verdicts.set(client.identities, byAcl.set(acl, known));
   }
   return known[permission];
 }
 
-function grants(acl: Acl, permission: number, identities: () => readonly Identity[]): boolean {
+function grants(acl: Acl, permission: number, client: Identified): boolean {
   const granting = acl.filter((entry) => (entry.perms & permission) !== 0);
   if (granting.some((entry) => entry.scheme === 'world' && entry.id === 'anyone')) return true;
-  const known = identities();
+  const known = client.identities;
   if (known.some((identity) => identity.scheme === 'super')) return true;
   return granting.some((entry) => known.some((identity) => matches(entry, identity)));
 }
@@ -165,11 +166,13 @@ export function writeAcl(writer: BinaryWriter, acl: Acl): void {
 }
 
 export function readAcl(reader: BinaryReader): Acl {
+  const count = reader.varint();
+  if (count === 0) return OPEN_ACL;
   const acl: AclEntry[] = [];
-  for (let left = reader.varint(); left > 0; left--) {
+  for (let left = count; left > 0; left--) {
     acl.push({ perms: reader.u32() | 0, scheme: reader.byteString(), id: reader.byteString() });
   }
-  return acl.length === 0 ? OPEN_ACL : acl;
+  return acl;
 }
 
 /** Encodes identities for commands. A connection does this only when its identities change. */

@@ -11,14 +11,14 @@ const SUPER = [{ scheme: 'super', id: '' }];
 
 /** A change that the cluster makes itself: it has no session and passes every ACL. */
 export const adminChange = (tx: Transaction): TreeChange =>
-  new TreeChange(tx, { identities: () => SUPER, lease: 0, sessionId: () => 0n });
+  new TreeChange(tx, { identities: SUPER, lease: 0 });
 
 /** A change through the admin port. A tenant has only the identity that all its logins share. */
 export function callerChange(tx: Transaction): TreeChange {
   const tenant = tenantOf(tx, tx.principal);
   if (tenant === undefined) return adminChange(tx);
   const identities = [{ scheme: 'sasl', id: tenant.name }];
-  return new TreeChange(tx, { identities: () => identities, lease: 0, sessionId: () => 0n });
+  return new TreeChange(tx, { identities, lease: 0 });
 }
 
 /**

@@ -1,11 +1,11 @@
 import type { ByteString } from '@lockstep/model';
 import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
-import { parentPath } from '../wire/paths.ts';
 import { SortedNames } from './sorted-names.ts';
 import type { TreeValue } from './tree.ts';
 
 const NONE: readonly ByteString[] = [];
 const NODE_LETTER = 110;
+const ROOT_KEY = 'n/';
 const CONTAINER = 2;
 const TTL = 3;
 
@@ -38,37 +38,27 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
     if (key.charCodeAt(0) !== NODE_LETTER) return;
     this.#dataBytes += dataBytes(after) - dataBytes(before);
     if (before !== undefined && after !== undefined) return;
-    if (after === undefined) {
-      this.#remove(key);
-      return;
-    }
-    this.#add(key);
-    const { value } = after;
-    if (value.kind !== 'node') return;
-    if (value.mode === CONTAINER || value.mode === TTL) this.#reapable.add(key.slice(1));
+    if (after === undefined) this.#remove(key);
+    else this.#add(key);
+    if (isReapable(before)) this.#reapable.delete(key.slice(1));
+    if (isReapable(after)) this.#reapable.add(key.slice(1));
   }
 
   /** Stores the record's key: separate name strings would cost 32 MB per million nodes. */
   #add(key: ByteString): void {
-    const path = key.slice(1);
-    if (path === '/') {
+    if (key === ROOT_KEY) {
       if (this.#nodes === 0) this.#nodes = 1;
       return;
     }
-    const parent = parentPath(path);
-    let family = this.#families.get(parent);
-    if (family === undefined) {
-      family = new SortedNames();
-      this.#families.set(parent, family);
-    }
-    if (family.add(key)) this.#nodes++;
+    const parent = parentOfKey(key);
+    const family = this.#families.get(parent);
+    if (family === undefined) this.#families.set(parent, new SortedNames([key]));
+    if (family === undefined || family.add(key)) this.#nodes++;
   }
 
   #remove(key: ByteString): void {
-    const path = key.slice(1);
-    const parent = parentPath(path);
+    const parent = parentOfKey(key);
     const family = this.#families.get(parent);
-    this.#reapable.delete(path);
     if (family?.delete(key) !== true) return;
     this.#nodes--;
     if (family.size === 0) this.#families.delete(parent);
@@ -115,4 +105,15 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
 
 function dataBytes(record: LiveRecord<TreeValue> | undefined): number {
   return record?.value.kind === 'node' ? record.value.dataBytes : 0;
+}
+
+function isReapable(record: LiveRecord<TreeValue> | undefined): boolean {
+  const value = record?.value;
+  return value?.kind === 'node' && (value.mode === CONTAINER || value.mode === TTL);
+}
+
+/** The path of the node's parent. */
+function parentOfKey(key: ByteString): ByteString {
+  const slash = key.lastIndexOf('/');
+  return slash <= 1 ? '/' : key.slice(1, slash);
 }

@@ -1,4 +1,9 @@
-import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
+import {
+  type BinaryReader,
+  type BinaryWriter,
+  type ByteString,
+  EMPTY_BYTES,
+} from '@lockstep/model';
 import { ErrorCode } from '../wire/errors.ts';
 import { type Acl, readAcl, writeAcl } from './acl.ts';
 import type { NodeMode, Stat } from './tree.ts';
@@ -108,7 +113,9 @@ function encodeData(writer: BinaryWriter, data: Uint8Array | null): void {
 }
 
 function decodeData(reader: BinaryReader): Uint8Array | null {
-  return reader.u8() === 0 ? null : reader.bytes();
+  if (reader.u8() === 0) return null;
+  const length = reader.varint();
+  return length === 0 ? EMPTY_BYTES : reader.raw(length);
 }
 
 /** The results of a multi whose first failure is at index `failed`. */

@@ -2,7 +2,7 @@ import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption, Transaction } from '@lockstep/state-machine';
 import { childPath, parentPath } from '../wire/paths.ts';
-import { childrenIndex, findNode, type NodeValue, nodeKey } from './tree.ts';
+import { childrenIndex, findNode, type NodeValue, nodeKey, QUOTA_KEY } from './tree.ts';
 
 /** Whether hard limits refuse what would exceed them; soft ones are for monitoring only. */
 export const enforceQuota: ClusterOption<boolean> = {
@@ -13,7 +13,6 @@ export const enforceQuota: ClusterOption<boolean> = {
 };
 
 const QUOTA_PATH = '/zookeeper/quota';
-const QUOTA_KEY = nodeKey(QUOTA_PATH);
 const LIMITS = 'zookeeper_limits';
 const STATS = 'zookeeper_stats';
 /**

@@ -11,8 +11,13 @@ const CONCAT_BLOCKS_MAX = 16_384;
  * block, and listing needs no sort.
  */
 export class SortedNames {
-  #blocks: ByteString[][] = [[]];
-  #size = 0;
+  readonly #blocks: ByteString[][];
+  #size: number;
+
+  constructor(first: [] | [ByteString] = []) {
+    this.#blocks = [first];
+    this.#size = first.length;
+  }
 
   get size(): number {
     return this.#size;
@@ -46,7 +51,8 @@ export class SortedNames {
     const block = blocks[at]!;
     const position = positionOf(block, name);
     if (block[position] !== name) return false;
-    block.splice(position, 1);
+    if (position === block.length - 1) block.pop();
+    else block.splice(position, 1);
     this.#size--;
     if (block.length === 0 && blocks.length > 1) blocks.splice(at, 1);
     return true;
@@ -54,6 +60,7 @@ export class SortedNames {
 
   list(): ByteString[] {
     const blocks = this.#blocks;
+    if (blocks.length === 1) return blocks[0]!.slice();
     if (blocks.length <= CONCAT_BLOCKS_MAX) return ([] as ByteString[]).concat(...blocks);
     return blocks.flat();
   }

@@ -9,7 +9,8 @@ import type { Transaction } from '@lockstep/state-machine';
 import { ErrorCode } from '../wire/errors.ts';
 import { EventType, Permission } from '../wire/opcodes.ts';
 import { parentPath, sequenceSuffix } from '../wire/paths.ts';
-import { type Acl, type Identity, OPEN_ACL, permits } from './acl.ts';
+import { type Acl, type Identified, OPEN_ACL, permits } from './acl.ts';
+import { type Draft, DraftList } from './draft-list.ts';
 import { type NodeChanged, ZOOKEEPER_PROTOCOL } from './events.ts';
 import { smallest } from './fresh-node.ts';
 import { withAcl, withChildren, withData, withFields } from './node-changes.ts';
@@ -27,33 +28,23 @@ import {
   type DataValue,
   dataKey,
   dataWithin,
-  findRecord,
   NodeMode,
   type NodeValue,
   nodeAt,
   nodeKey,
+  QUOTA_KEY,
   readData,
   statOf,
   ZOOKEEPER_KEYSPACE,
 } from './tree.ts';
 
-interface Draft {
-  /** Undefined when deleted. */
-  node: NodeValue | undefined;
-  /** The node was created or deleted, so any stored record must be deleted first. */
-  reborn: boolean;
-  /** The data record to write. Null deletes the record, and undefined leaves it unchanged. */
-  data: DataValue | null | undefined;
-}
-
 const OK: OperationResult = { error: ErrorCode.Ok };
 const fails = (error: number): OperationResult => ({ error });
 
-/** The client that requests a change. Its identities are decoded only if an ACL needs them. */
-export interface Requester {
-  readonly identities: () => readonly Identity[];
+/** The client that requests a change. */
+export interface Requester extends Identified {
+  /** Its session's lease, or 0. */
   readonly lease: LeaseHandle;
-  readonly sessionId: () => bigint;
 }
 
 /**
@@ -64,16 +55,16 @@ export class TreeChange implements Drafts {
   readonly tx: Transaction;
   readonly #requester: Requester;
   readonly #zxid: Revision;
-  /** By `nodeKey`. */
-  readonly #drafts = new Map<ByteString, Draft>();
-  readonly #events: NodeChanged[] = [];
-  readonly #quotas: Quotas;
+  readonly #drafts = new DraftList();
+  #events: NodeChanged[] | undefined;
+  /** Undefined while `/zookeeper/quota` has had no child. */
+  #quotas: Quotas | undefined;
 
   constructor(tx: Transaction, requester: Requester) {
     this.tx = tx;
     this.#requester = requester;
     this.#zxid = tx.nextRevision;
-    this.#quotas = new Quotas(this);
+    this.#quotas = nodeAt(tx, QUOTA_KEY)?.children === 0 ? undefined : new Quotas(this);
   }
 
   /** Drafts one operation on top of the earlier ones. After an error, do not call `commit`. */
@@ -104,12 +95,16 @@ export class TreeChange implements Drafts {
     const key = nodeKey(path);
     const node = this.find(key);
     invariant(node !== undefined && node.children === 0, () => `${path} cannot be removed`);
-    this.#dropNode(path, key, nodeKey(parentPath(path)), node);
+    const parentKey = nodeKey(parentPath(path));
+    const parent = this.find(parentKey);
+    invariant(parent !== undefined, () => `${path} has no parent`);
+    this.#dropNode(path, key, node, parentKey, parent);
   }
 
   /** Writes the drafts, then emits the watch events. */
   commit(): void {
-    for (const [key, draft] of this.#drafts) this.#write(key, draft);
+    for (let draft = this.#drafts.first; draft; draft = draft.next) this.#write(draft);
+    if (this.#events === undefined) return;
     for (const event of this.#events) this.tx.emit(ZOOKEEPER_PROTOCOL, event);
   }
 
@@ -137,21 +132,16 @@ export class TreeChange implements Drafts {
   }
 
   *all(): Iterable<readonly [ByteString, NodeValue | undefined]> {
-    for (const [key, { node }] of this.#drafts) yield [key.slice(1), node];
+    for (let at = this.#drafts.first; at; at = at.next) yield [at.key.slice(1), at.node];
   }
 
   #allowed(acl: Acl, permission: Permission): boolean {
-    return permits(acl, permission, this.#requester.identities);
+    return permits(acl, permission, this.#requester);
   }
 
   /** If `data` is omitted, the data record stays unchanged. */
   #change(key: ByteString, node: NodeValue, data?: DataValue | null): void {
-    const draft = this.#drafts.get(key);
-    if (draft === undefined) {
-      this.#drafts.set(key, { node, reborn: false, data });
-      return;
-    }
-    draft.node = node;
+    const draft = this.#drafts.set(key, node);
     if (data !== undefined) draft.data = data;
   }
 
@@ -163,7 +153,9 @@ export class TreeChange implements Drafts {
   }
 
   #event(type: NodeChanged['type'], path: ByteString, acl: Acl, parentAcl: Acl): void {
-    this.#events.push({ kind: 'node', type, path, zxid: this.#zxid, acl, parentAcl });
+    const event: NodeChanged = { kind: 'node', type, path, zxid: this.#zxid, acl, parentAcl };
+    if (this.#events === undefined) this.#events = [event];
+    else this.#events.push(event);
   }
 
   #create(operation: CreateOperation): OperationResult {
@@ -172,20 +164,23 @@ export class TreeChange implements Drafts {
     if (parent === undefined) return fails(ErrorCode.NoNode);
     if (!this.#allowed(parent.acl, Permission.Create)) return fails(ErrorCode.NoAuth);
     const suffix = operation.sequential ? sequenceSuffix(parent.creates) : '';
-    const path = operation.path + suffix;
     if (!operation.nameable) return fails(ErrorCode.BadArguments);
-    const key = nodeKey(path);
+    const key = nodeKey(operation.path + suffix);
     if (this.find(key) !== undefined) return fails(ErrorCode.NodeExists);
     if (parent.mode === NodeMode.Ephemeral) return fails(ErrorCode.NoChildrenForEphemerals);
+    // A slice shares the key's bytes, where a second concatenation would be copied again.
+    const path = key.slice(1);
     const more = { count: 1, bytes: operation.data?.length ?? 0 };
-    if (!this.#quotas.allows(path, more)) return fails(ErrorCode.QuotaExceeded);
+    if (this.#quotas?.allows(path, more) === false) return fails(ErrorCode.QuotaExceeded);
     const node = this.#newNode(operation);
-    const data = recordOf(operation.data, node.data);
-    this.#drafts.set(key, { node, reborn: true, data });
+    const draft = this.#drafts.set(key, node);
+    draft.created = true;
+    draft.data = recordOf(operation.data, node.data);
     this.#change(parentKey, withChildren(parent, this.#zxid, 1, parent.children + 1));
     this.#event(EventType.Created, path, node.acl, parent.acl);
-    this.#quotas.count(path, more);
-    this.#quotas.created(path);
+    if (parentKey === QUOTA_KEY) this.#quotas ??= new Quotas(this);
+    this.#quotas?.count(path, more);
+    this.#quotas?.created(path);
     return this.#result(node, path);
   }
 
@@ -204,7 +199,7 @@ export class TreeChange implements Drafts {
       creates: 0,
       children: 0,
       dataBytes: data?.length ?? 0,
-      owner: mode === NodeMode.Ephemeral ? this.#requester.sessionId() : 0n,
+      owner: mode === NodeMode.Ephemeral ? (tx.lease(this.#requester.lease)?.id ?? 0n) : 0n,
       acl,
       ttlMs,
       modifiedAt: mode === NodeMode.Ttl ? tx.time : 0,
@@ -222,17 +217,23 @@ export class TreeChange implements Drafts {
     if (node === undefined) return fails(ErrorCode.NoNode);
     if (version !== -1 && version !== node.version) return fails(ErrorCode.BadVersion);
     if (node.children > 0) return fails(ErrorCode.NotEmpty);
-    this.#dropNode(path, key, parentKey, node);
+    this.#dropNode(path, key, node, parentKey, parent);
     return OK;
   }
 
-  #dropNode(path: ByteString, key: ByteString, parentKey: ByteString, node: NodeValue): void {
-    const parent = this.find(parentKey);
-    invariant(parent !== undefined, () => `${path} has no parent`);
-    this.#drafts.set(key, { node: undefined, reborn: true, data: undefined });
+  #dropNode(
+    path: ByteString,
+    key: ByteString,
+    node: NodeValue,
+    parentKey: ByteString,
+    parent: NodeValue,
+  ): void {
+    const draft = this.#drafts.set(key, undefined);
+    draft.dropped = true;
+    draft.data = undefined;
     this.#change(parentKey, withChildren(parent, this.#zxid, 0, parent.children - 1));
     this.#event(EventType.Deleted, path, node.acl, parent.acl);
-    this.#quotas.count(path, { count: -1, bytes: -node.dataBytes });
+    this.#quotas?.count(path, { count: -1, bytes: -node.dataBytes });
   }
 
   #setData({ path, version, data }: SetDataOperation): OperationResult {
@@ -241,14 +242,14 @@ export class TreeChange implements Drafts {
     if (node === undefined) return fails(ErrorCode.NoNode);
     if (!this.#allowed(node.acl, Permission.Write)) return fails(ErrorCode.NoAuth);
     const more = { count: 0, bytes: (data?.length ?? 0) - node.dataBytes };
-    if (!this.#quotas.allows(path, more)) return fails(ErrorCode.QuotaExceeded);
+    if (this.#quotas?.allows(path, more) === false) return fails(ErrorCode.QuotaExceeded);
     if (version !== -1 && version !== node.version) return fails(ErrorCode.BadVersion);
     const { wall, time } = this.tx;
     const within = dataWithin(this.tx, data);
     const changed = withData(node, this.#zxid, within, data?.length ?? 0, wall, time);
     this.#change(key, changed, recordOf(data, within, node));
     this.#event(EventType.DataChanged, path, node.acl, OPEN_ACL);
-    this.#quotas.count(path, more);
+    this.#quotas?.count(path, more);
     return this.#result(changed);
   }
 
@@ -272,20 +273,18 @@ export class TreeChange implements Drafts {
     return OK;
   }
 
-  #write(key: ByteString, { node, reborn, data }: Draft): void {
+  #write({ key, node, dropped, created, data }: Draft): void {
     const tx = this.tx;
-    const path = key.slice(1);
-    const former = reborn ? findRecord(tx, key) : undefined;
-    if (former !== undefined) {
-      tx.delete(ZOOKEEPER_KEYSPACE, key);
-      if (former.data === undefined) tx.delete(ZOOKEEPER_KEYSPACE, dataKey(path));
+    const former = dropped ? tx.delete(ZOOKEEPER_KEYSPACE, key)?.value : undefined;
+    if (former?.kind === 'node' && former.data === undefined) {
+      tx.delete(ZOOKEEPER_KEYSPACE, dataKey(key.slice(1)));
     }
     if (node === undefined) return;
-    const hangs = reborn && node.mode === NodeMode.Ephemeral;
+    const hangs = created && node.mode === NodeMode.Ephemeral;
     const options = hangs ? { lease: this.#requester.lease } : undefined;
-    if (data === null) tx.delete(ZOOKEEPER_KEYSPACE, dataKey(path));
+    if (data === null) tx.delete(ZOOKEEPER_KEYSPACE, dataKey(key.slice(1)));
     tx.put(ZOOKEEPER_KEYSPACE, key, smallest(node), options);
-    if (data) tx.put(ZOOKEEPER_KEYSPACE, dataKey(path), data);
+    if (data) tx.put(ZOOKEEPER_KEYSPACE, dataKey(key.slice(1)), data);
   }
 }
 

@@ -94,6 +94,9 @@ export function pathOfNodeKey(key: ByteString): ByteString | undefined {
 
 const NODE_LETTER = 110;
 
+/** Every change looks it up, and a literal compares faster than a concatenation. */
+export const QUOTA_KEY: ByteString = 'n/zookeeper/quota';
+
 /** A record's first byte: `DATA`, or a node's mode plus a flag for inline data. */
 const DATA = 4;
 const DATA_WITHIN = 8;
@@ -109,6 +112,7 @@ export function dataWithin(
 ): ByteString | null | undefined {
   if (reader.featureLevel < SINCE.zookeeperInlineData) return undefined;
   if (data === null) return null;
+  if (data.length === 0) return '';
   return data.length > DATA_WITHIN_BYTES_MAX ? undefined : toByteString(data);
 }
 
@@ -244,17 +248,23 @@ const systemNode = (children: number, acl: Acl, aversion: number): NodeValue => 
  * The nodes of a fresh ZooKeeper. Their children were never counted as created, hence the cversions
  * of -1 and -2. A system node gets a record only when it changes, and cannot be deleted.
  */
-const SYSTEM_NODES: ReadonlyMap<ByteString, NodeValue> = new Map([
-  [nodeKey('/'), systemNode(1, OPEN_ACL, 0)],
-  [nodeKey('/zookeeper'), systemNode(2, OPEN_ACL, 0)],
-  [nodeKey('/zookeeper/config'), systemNode(0, READ_ACL, -1)],
-  [nodeKey('/zookeeper/quota'), systemNode(0, OPEN_ACL, 0)],
-]);
+const SYSTEM_NODES: readonly { readonly key: ByteString; readonly node: NodeValue }[] = [
+  { key: nodeKey('/'), node: systemNode(1, OPEN_ACL, 0) },
+  { key: nodeKey('/zookeeper'), node: systemNode(2, OPEN_ACL, 0) },
+  { key: nodeKey('/zookeeper/config'), node: systemNode(0, READ_ACL, -1) },
+  { key: QUOTA_KEY, node: systemNode(0, OPEN_ACL, 0) },
+];
 
-const SYSTEM_KEYS: readonly ByteString[] = [...SYSTEM_NODES.keys()];
+const SYSTEM_KEYS: readonly ByteString[] = SYSTEM_NODES.map(({ key }) => key);
+
+/** A Map would hash the key of every new node. */
+function systemNodeAt(key: ByteString): NodeValue | undefined {
+  for (const system of SYSTEM_NODES) if (system.key === key) return system.node;
+  return undefined;
+}
 
 export function isSystemPath(path: ByteString): boolean {
-  return SYSTEM_NODES.has(nodeKey(path));
+  return systemNodeAt(nodeKey(path)) !== undefined;
 }
 
 export function findNode(reader: StateReader, path: ByteString): NodeValue | undefined {
@@ -263,7 +273,7 @@ export function findNode(reader: StateReader, path: ByteString): NodeValue | und
 
 /** Like `findNode`, by key. Reusing a key avoids building and hashing the string again. */
 export function nodeAt(reader: StateReader, key: ByteString): NodeValue | undefined {
-  return findRecord(reader, key) ?? SYSTEM_NODES.get(key);
+  return findRecord(reader, key) ?? systemNodeAt(key);
 }
 
 /** The stored stat record. Undefined for a system node that has never changed. */

@@ -1,3 +1,5 @@
+import { JuteReader } from './jute.ts';
+
 const EMPTY = Buffer.alloc(0);
 /** A shorter chunk is copied at once, since keeping it would cost more than its bytes. */
 const PART_BYTES_MIN = 1024;
@@ -46,6 +48,12 @@ export class FrameAssembler {
 
   /** The payload of the next frame as a view that is valid until the next `push`. */
   next(): Frame {
+    const reader = this.nextReader();
+    return typeof reader === 'string' ? reader : reader.rest();
+  }
+
+  /** Like `next`, without the cost of a view. */
+  nextReader(): JuteReader | Exclude<Frame, Buffer> {
     if (this.length < 4) return 'incomplete';
     this.#join(4);
     const length = this.#buffer.readInt32BE(this.#start);
@@ -54,7 +62,7 @@ export class FrameAssembler {
     this.#join(4 + length);
     const at = this.#start + 4;
     this.#start = at + length;
-    const frame = this.#buffer.subarray(at, this.#start);
+    const frame = new JuteReader(this.#buffer, at, this.#start);
     if (this.#start === this.#end) this.#adopt(EMPTY, 0);
     return frame;
   }

@@ -23,7 +23,9 @@ export function sequenceSuffix(counter: number): string {
 }
 
 const SLASH = 47;
-const DOT = 46;
+/** Empty, `.` or `..`. */
+const FORBIDDEN_COMPONENT = /\/\.{0,2}(?:\/|$)/;
+const NOT_PRINTABLE_ASCII = /[^ -~]/;
 
 /**
  * Whether a path may name a node (PathUtils.validatePath): absolute, no empty component, no `.`
@@ -32,25 +34,8 @@ const DOT = 46;
 export function isValidPath(path: ByteString): boolean {
   if (path.charCodeAt(0) !== SLASH) return false;
   if (path.length === 1) return true;
-  if (path.charCodeAt(path.length - 1) === SLASH) return false;
-  let ascii = true;
-  let start = 1;
-  for (let at = 1; at <= path.length; at++) {
-    const char = at === path.length ? SLASH : path.charCodeAt(at);
-    if (char === SLASH) {
-      if (isForbiddenComponent(path, start, at)) return false;
-      start = at + 1;
-    } else if (char < 0x20 || char === 0x7f) return false;
-    else if (char > 0x7f) ascii = false;
-  }
-  return ascii || hasOnlyAllowedCharacters(path);
-}
-
-function isForbiddenComponent(path: ByteString, start: number, end: number): boolean {
-  const length = end - start;
-  if (length === 0) return true;
-  if (length > 2 || path.charCodeAt(start) !== DOT) return false;
-  return length === 1 || path.charCodeAt(start + 1) === DOT;
+  if (FORBIDDEN_COMPONENT.test(path)) return false;
+  return !NOT_PRINTABLE_ASCII.test(path) || hasOnlyAllowedCharacters(path);
 }
 
 /** Broken UTF-8 decodes to U+FFFD, which is in a forbidden range too. */
@@ -58,7 +43,7 @@ function hasOnlyAllowedCharacters(path: ByteString): boolean {
   const text = utf8Text(Buffer.from(path, 'latin1'));
   for (let at = 0; at < text.length; at++) {
     const unit = text.charCodeAt(at);
-    if (unit >= 0x7f && unit <= 0x9f) return false;
+    if (unit < 0x20 || (unit >= 0x7f && unit <= 0x9f)) return false;
     if (unit >= 0xd800 && unit <= 0xf8ff) return false;
     if (unit >= 0xfff0) return false;
   }

@@ -44,8 +44,8 @@ export const ADAPTERS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/adapter-zookeeper/src/state/tree-change.ts',
-        find: 'const hangs = reborn && node.mode === NodeMode.Ephemeral;',
-        replace: 'const hangs = reborn && node.mode === NodeMode.Ephemeral && data === null;',
+        find: 'const hangs = created && node.mode === NodeMode.Ephemeral;',
+        replace: 'const hangs = created && node.mode === NodeMode.Ephemeral && data === null;',
       },
     ],
   },

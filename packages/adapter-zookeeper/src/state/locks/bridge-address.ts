@@ -11,7 +11,7 @@ const NOBODY = [] as const;
 
 function keepsOut(reader: StateReader, path: ByteString, needed: readonly number[]): boolean {
   const acl = findNode(reader, path)?.acl;
-  return acl !== undefined && needed.some((one) => !permits(acl, one, () => NOBODY));
+  return acl !== undefined && needed.some((one) => !permits(acl, one, { identities: NOBODY }));
 }
 
 /** Yields the paths of locks and contenders, or undefined for a skipped node. May span writes. */
