@@ -19,7 +19,7 @@ import { newConnection } from './scheduled.ts';
 const echo: OpenStream = (stream, headers) => {
   const parts: Buffer[] = [];
   return {
-    data: (bytes) => void parts.push(Buffer.from(bytes)),
+    data: (bytes, from, to) => void parts.push(Buffer.from(bytes.subarray(from, to))),
     closed: () => undefined,
     ready: () => {
       if (!stream.hasEnded) {
@@ -108,15 +108,24 @@ class TestSocket extends Duplex {
   sent: Buffer = Buffer.alloc(0);
   /** Nobody reads what is written. */
   isStuck = false;
+  bytesRead = 0;
+  timeout = 0;
+  finishWrite = (): void => undefined;
 
   override _read(): void {}
 
   override _write(bytes: Buffer, _: string, done: () => void): void {
     this.sent = Buffer.concat([this.sent, bytes]);
-    if (!this.isStuck) done();
+    if (this.isStuck) this.finishWrite = done;
+    else done();
   }
 
-  setTimeout(): this {
+  get bytesWritten(): number {
+    return this.sent.length;
+  }
+
+  setTimeout(ms: number): this {
+    this.timeout = ms;
     return this;
   }
 
@@ -350,6 +359,43 @@ describe('against clients that mean harm', () => {
     await turn();
     expect(socket.frames(FrameType.data).map(({ body }) => body.length)).toEqual([4, 5, 1]);
     expect(socket.frames(FrameType.headers).length).toBe(2);
+  });
+
+  it('pings after two hours of silence, and waits 20 seconds', async ({ onTestFinished }) => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const socket = open();
+    const after = async (minutes: number): Promise<number[]> => {
+      vi.advanceTimersByTime(minutes * 60_000);
+      await turn();
+      return [socket.frames(FrameType.ping).length, socket.timeout];
+    };
+    await send(socket);
+    expect(await after(119)).toEqual([0, 0]);
+    socket.bytesRead += 1;
+    expect(await after(119)).toEqual([0, 0]);
+    expect(await after(2)).toEqual([1, 20_000]);
+    socket.emit('timeout');
+    await once(socket, 'close');
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
+  it('holds answers back while the client does not read, and drops cancelled ones', async () => {
+    const socket = open();
+    await send(socket);
+    socket.isStuck = true;
+    for (let id = 1; id <= 13; id += 2) {
+      socket.push(Buffer.concat([headers(id), data(id, 10, endStream)]));
+      await turn();
+    }
+    socket.push(
+      Buffer.concat([reset(9), reset(5), reset(13), headers(15), data(15, 1, endStream)]),
+    );
+    await turn();
+    socket.isStuck = false;
+    socket.finishWrite();
+    await turn();
+    expect(socket.frames(FrameType.data).map(({ id }) => id)).toEqual([1, 3, 7, 11, 15]);
   });
 
   it('looks at no more answers than a window is enough for, and forgets none', async () => {

@@ -1,11 +1,12 @@
+import { BinaryWriter as ProtobufWriter } from '@bufbuild/protobuf/wire';
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PutRequest, RangeRequest, RequestOp, TxnRequest } from '../src/gen/rpc.ts';
-import { TxnRequest as TxnMessage } from '../src/gen/rpc.ts';
+import { RangeRequest as RangeMessage, TxnRequest as TxnMessage } from '../src/gen/rpc.ts';
 import { type Operation, rangeOperation, readTxn, writeTxn } from '../src/state/operation.ts';
 import { prefixEnd } from '../src/wire/key-range.ts';
-import { encodeMessage } from '../src/wire/rpc.ts';
+import { decodeRequest, encodeMessage } from '../src/wire/rpc.ts';
 
 const bytes = fc.uint8Array({ maxLength: 6 }).map((array) => Buffer.from(array));
 const safe = fc.oneof(fc.constant(0), fc.maxSafeInteger());
@@ -107,7 +108,7 @@ describe('a transaction in a command', () => {
   it('reads back as what the request said, over the wire and into the log', () => {
     fc.assert(
       fc.property(txn, (request) => {
-        const received = TxnMessage.decode(encodeMessage(TxnMessage, request));
+        const received = decodeRequest(TxnMessage, encodeMessage(TxnMessage, request), 1e6);
         const writer = new BinaryWriter();
         writeTxn(writer, received);
         const reader = new BinaryReader(writer.take());
@@ -116,6 +117,24 @@ describe('a transaction in a command', () => {
         expect(plain(operation)).toEqual(plain(expectedTxn(request)));
       }),
     );
+  });
+});
+
+describe('a request', () => {
+  it('has the same numbers as with bigints, around every power of two', () => {
+    for (let power = 2; power < 2 ** 53; power *= 2) {
+      for (const limit of [power - 1, power, -power]) {
+        const sent = Buffer.from(new ProtobufWriter().uint32(24).int64(BigInt(limit)).finish());
+        const request = decodeRequest(RangeMessage, sent, 1);
+        expect(request.limit).toBe(limit);
+        expect(encodeMessage(RangeMessage, request)).toEqual(sent);
+      }
+    }
+  });
+
+  it.each(['0a026162', '188001'])('does not take the last byte of %s from beyond it', (hex) => {
+    const cut = Buffer.from(hex, 'hex').subarray(0, -1);
+    expect(() => decodeRequest(RangeMessage, cut, 1)).toThrow('premature EOF');
   });
 });
 

@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import * as scalars from "./scalars.ts";
 
 export const protobufPackage = "authpb";
 
@@ -81,7 +82,7 @@ export const UserAddOptions: MessageFns<UserAddOptions> = {
 };
 
 function createBasePermission(): Permission {
-  return { permType: 0, key: Buffer.alloc(0), rangeEnd: Buffer.alloc(0) };
+  return { permType: 0, key: scalars.NO_BYTES, rangeEnd: scalars.NO_BYTES };
 }
 
 export const Permission: MessageFns<Permission> = {

@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import * as scalars from "./scalars.ts";
 
 export const protobufPackage = "mvccpb";
 
@@ -43,7 +44,7 @@ export namespace Event_EventType {
 }
 
 function createBaseKeyValue(): KeyValue {
-  return { key: Buffer.alloc(0), createRevision: 0, modRevision: 0, version: 0, value: Buffer.alloc(0), lease: 0n };
+  return { key: scalars.NO_BYTES, createRevision: 0, modRevision: 0, version: 0, value: scalars.NO_BYTES, lease: 0n };
 }
 
 export const KeyValue: MessageFns<KeyValue> = {
@@ -52,30 +53,18 @@ export const KeyValue: MessageFns<KeyValue> = {
       writer.uint32(10).bytes(message.key);
     }
     if (message.createRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.createRevision)) !== BigInt(message.createRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.createRevision) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.createRevision));
+      scalars.writeNumber(writer.uint32(16), "int64", message.createRevision);
     }
     if (message.modRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.modRevision)) !== BigInt(message.modRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.modRevision) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.modRevision));
+      scalars.writeNumber(writer.uint32(24), "int64", message.modRevision);
     }
     if (message.version !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.version)) !== BigInt(message.version)) {
-        throw new globalThis.Error("value provided for field BigInt(message.version) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.version));
+      scalars.writeNumber(writer.uint32(32), "int64", message.version);
     }
     if (message.value.length !== 0) {
       writer.uint32(42).bytes(message.value);
     }
     if (message.lease !== 0n) {
-      if (BigInt.asIntN(64, message.lease) !== message.lease) {
-        throw new globalThis.Error("value provided for field message.lease of type int64 too large");
-      }
       writer.uint32(48).int64(message.lease);
     }
     return writer;
@@ -107,7 +96,7 @@ export const KeyValue: MessageFns<KeyValue> = {
               break;
             }
 
-            message.createRevision = longToNumber(reader.int64() as bigint);
+            message.createRevision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -115,7 +104,7 @@ export const KeyValue: MessageFns<KeyValue> = {
               break;
             }
 
-            message.modRevision = longToNumber(reader.int64() as bigint);
+            message.modRevision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -123,7 +112,7 @@ export const KeyValue: MessageFns<KeyValue> = {
               break;
             }
 
-            message.version = longToNumber(reader.int64() as bigint);
+            message.version = scalars.readNumber(reader, "int64");
             continue;
           }
           case 5: {
@@ -222,11 +211,6 @@ export const Event: MessageFns<Event> = {
     }
   },
 };
-
-function longToNumber(int64: bigint): number {
-  const num = Number(int64);
-  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, num));
-}
 
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;

@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import * as scalars from "./scalars.ts";
 import { Permission, UserAddOptions } from "./auth.ts";
 import { Event, KeyValue } from "./kv.ts";
 
@@ -615,28 +616,16 @@ function createBaseResponseHeader(): ResponseHeader {
 export const ResponseHeader: MessageFns<ResponseHeader> = {
   encode(message: ResponseHeader, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== 0n) {
-      if (BigInt.asUintN(64, message.clusterId) !== message.clusterId) {
-        throw new globalThis.Error("value provided for field message.clusterId of type uint64 too large");
-      }
       writer.uint32(8).uint64(message.clusterId);
     }
     if (message.memberId !== 0n) {
-      if (BigInt.asUintN(64, message.memberId) !== message.memberId) {
-        throw new globalThis.Error("value provided for field message.memberId of type uint64 too large");
-      }
       writer.uint32(16).uint64(message.memberId);
     }
     if (message.revision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.revision));
+      scalars.writeNumber(writer.uint32(24), "int64", message.revision);
     }
     if (message.raftTerm !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.raftTerm)) !== BigInt(message.raftTerm)) {
-        throw new globalThis.Error("value provided for field BigInt(message.raftTerm) of type uint64 too large");
-      }
-      writer.uint32(32).uint64(BigInt(message.raftTerm));
+      scalars.writeNumber(writer.uint32(32), "uint64", message.raftTerm);
     }
     return writer;
   },
@@ -675,7 +664,7 @@ export const ResponseHeader: MessageFns<ResponseHeader> = {
               break;
             }
 
-            message.revision = longToNumber(reader.int64() as bigint);
+            message.revision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -683,7 +672,7 @@ export const ResponseHeader: MessageFns<ResponseHeader> = {
               break;
             }
 
-            message.raftTerm = longToNumber(reader.uint64() as bigint);
+            message.raftTerm = scalars.readNumber(reader, "uint64");
             continue;
           }
         }
@@ -701,8 +690,8 @@ export const ResponseHeader: MessageFns<ResponseHeader> = {
 
 function createBaseRangeRequest(): RangeRequest {
   return {
-    key: Buffer.alloc(0),
-    rangeEnd: Buffer.alloc(0),
+    key: scalars.NO_BYTES,
+    rangeEnd: scalars.NO_BYTES,
     limit: 0,
     revision: 0,
     sortOrder: 0,
@@ -726,16 +715,10 @@ export const RangeRequest: MessageFns<RangeRequest> = {
       writer.uint32(18).bytes(message.rangeEnd);
     }
     if (message.limit !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.limit)) !== BigInt(message.limit)) {
-        throw new globalThis.Error("value provided for field BigInt(message.limit) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.limit));
+      scalars.writeNumber(writer.uint32(24), "int64", message.limit);
     }
     if (message.revision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.revision));
+      scalars.writeNumber(writer.uint32(32), "int64", message.revision);
     }
     if (message.sortOrder !== 0) {
       writer.uint32(40).int32(message.sortOrder);
@@ -753,32 +736,16 @@ export const RangeRequest: MessageFns<RangeRequest> = {
       writer.uint32(72).bool(message.countOnly);
     }
     if (message.minModRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.minModRevision)) !== BigInt(message.minModRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.minModRevision) of type int64 too large");
-      }
-      writer.uint32(80).int64(BigInt(message.minModRevision));
+      scalars.writeNumber(writer.uint32(80), "int64", message.minModRevision);
     }
     if (message.maxModRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.maxModRevision)) !== BigInt(message.maxModRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.maxModRevision) of type int64 too large");
-      }
-      writer.uint32(88).int64(BigInt(message.maxModRevision));
+      scalars.writeNumber(writer.uint32(88), "int64", message.maxModRevision);
     }
     if (message.minCreateRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.minCreateRevision)) !== BigInt(message.minCreateRevision)) {
-        throw new globalThis.Error(
-          "value provided for field BigInt(message.minCreateRevision) of type int64 too large",
-        );
-      }
-      writer.uint32(96).int64(BigInt(message.minCreateRevision));
+      scalars.writeNumber(writer.uint32(96), "int64", message.minCreateRevision);
     }
     if (message.maxCreateRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.maxCreateRevision)) !== BigInt(message.maxCreateRevision)) {
-        throw new globalThis.Error(
-          "value provided for field BigInt(message.maxCreateRevision) of type int64 too large",
-        );
-      }
-      writer.uint32(104).int64(BigInt(message.maxCreateRevision));
+      scalars.writeNumber(writer.uint32(104), "int64", message.maxCreateRevision);
     }
     return writer;
   },
@@ -817,7 +784,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.limit = longToNumber(reader.int64() as bigint);
+            message.limit = scalars.readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -825,7 +792,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.revision = longToNumber(reader.int64() as bigint);
+            message.revision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 5: {
@@ -873,7 +840,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.minModRevision = longToNumber(reader.int64() as bigint);
+            message.minModRevision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 11: {
@@ -881,7 +848,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.maxModRevision = longToNumber(reader.int64() as bigint);
+            message.maxModRevision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 12: {
@@ -889,7 +856,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.minCreateRevision = longToNumber(reader.int64() as bigint);
+            message.minCreateRevision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 13: {
@@ -897,7 +864,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
               break;
             }
 
-            message.maxCreateRevision = longToNumber(reader.int64() as bigint);
+            message.maxCreateRevision = scalars.readNumber(reader, "int64");
             continue;
           }
         }
@@ -929,10 +896,7 @@ export const RangeResponse: MessageFns<RangeResponse> = {
       writer.uint32(24).bool(message.more);
     }
     if (message.count !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.count)) !== BigInt(message.count)) {
-        throw new globalThis.Error("value provided for field BigInt(message.count) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.count));
+      scalars.writeNumber(writer.uint32(32), "int64", message.count);
     }
     return writer;
   },
@@ -979,7 +943,7 @@ export const RangeResponse: MessageFns<RangeResponse> = {
               break;
             }
 
-            message.count = longToNumber(reader.int64() as bigint);
+            message.count = scalars.readNumber(reader, "int64");
             continue;
           }
         }
@@ -1043,8 +1007,8 @@ export const RangeStreamResponse: MessageFns<RangeStreamResponse> = {
 
 function createBasePutRequest(): PutRequest {
   return {
-    key: Buffer.alloc(0),
-    value: Buffer.alloc(0),
+    key: scalars.NO_BYTES,
+    value: scalars.NO_BYTES,
     lease: 0n,
     prevKv: false,
     ignoreValue: false,
@@ -1061,9 +1025,6 @@ export const PutRequest: MessageFns<PutRequest> = {
       writer.uint32(18).bytes(message.value);
     }
     if (message.lease !== 0n) {
-      if (BigInt.asIntN(64, message.lease) !== message.lease) {
-        throw new globalThis.Error("value provided for field message.lease of type int64 too large");
-      }
       writer.uint32(24).int64(message.lease);
     }
     if (message.prevKv !== false) {
@@ -1210,7 +1171,7 @@ export const PutResponse: MessageFns<PutResponse> = {
 };
 
 function createBaseDeleteRangeRequest(): DeleteRangeRequest {
-  return { key: Buffer.alloc(0), rangeEnd: Buffer.alloc(0), prevKv: false };
+  return { key: scalars.NO_BYTES, rangeEnd: scalars.NO_BYTES, prevKv: false };
 }
 
 export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
@@ -1287,10 +1248,7 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
       ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
     }
     if (message.deleted !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.deleted)) !== BigInt(message.deleted)) {
-        throw new globalThis.Error("value provided for field BigInt(message.deleted) of type int64 too large");
-      }
-      writer.uint32(16).int64(BigInt(message.deleted));
+      scalars.writeNumber(writer.uint32(16), "int64", message.deleted);
     }
     for (const v of message.prevKvs) {
       KeyValue.encode(v!, writer.uint32(26).fork()).join();
@@ -1324,7 +1282,7 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
               break;
             }
 
-            message.deleted = longToNumber(reader.int64() as bigint);
+            message.deleted = scalars.readNumber(reader, "int64");
             continue;
           }
           case 3: {
@@ -1510,13 +1468,13 @@ function createBaseCompare(): Compare {
   return {
     result: 0,
     target: 0,
-    key: Buffer.alloc(0),
+    key: scalars.NO_BYTES,
     version: undefined,
     createRevision: undefined,
     modRevision: undefined,
     value: undefined,
     lease: undefined,
-    rangeEnd: Buffer.alloc(0),
+    rangeEnd: scalars.NO_BYTES,
   };
 }
 
@@ -1544,9 +1502,6 @@ export const Compare: MessageFns<Compare> = {
       writer.uint32(58).bytes(message.value);
     }
     if (message.lease !== undefined) {
-      if (BigInt.asIntN(64, message.lease) !== message.lease) {
-        throw new globalThis.Error("value provided for field message.lease of type int64 too large");
-      }
       writer.uint32(64).int64(message.lease);
     }
     if (message.rangeEnd.length !== 0) {
@@ -1597,7 +1552,7 @@ export const Compare: MessageFns<Compare> = {
               break;
             }
 
-            message.version = longToNumber(reader.int64() as bigint);
+            message.version = scalars.readNumber(reader, "int64");
             continue;
           }
           case 5: {
@@ -1605,7 +1560,7 @@ export const Compare: MessageFns<Compare> = {
               break;
             }
 
-            message.createRevision = longToNumber(reader.int64() as bigint);
+            message.createRevision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 6: {
@@ -1613,7 +1568,7 @@ export const Compare: MessageFns<Compare> = {
               break;
             }
 
-            message.modRevision = longToNumber(reader.int64() as bigint);
+            message.modRevision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 7: {
@@ -1796,10 +1751,7 @@ function createBaseCompactionRequest(): CompactionRequest {
 export const CompactionRequest: MessageFns<CompactionRequest> = {
   encode(message: CompactionRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.revision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type int64 too large");
-      }
-      writer.uint32(8).int64(BigInt(message.revision));
+      scalars.writeNumber(writer.uint32(8), "int64", message.revision);
     }
     if (message.physical !== false) {
       writer.uint32(16).bool(message.physical);
@@ -1825,7 +1777,7 @@ export const CompactionRequest: MessageFns<CompactionRequest> = {
               break;
             }
 
-            message.revision = longToNumber(reader.int64() as bigint);
+            message.revision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 2: {
@@ -1965,8 +1917,8 @@ export const WatchRequest: MessageFns<WatchRequest> = {
 
 function createBaseWatchCreateRequest(): WatchCreateRequest {
   return {
-    key: Buffer.alloc(0),
-    rangeEnd: Buffer.alloc(0),
+    key: scalars.NO_BYTES,
+    rangeEnd: scalars.NO_BYTES,
     startRevision: 0,
     progressNotify: false,
     filters: [],
@@ -1985,10 +1937,7 @@ export const WatchCreateRequest: MessageFns<WatchCreateRequest> = {
       writer.uint32(18).bytes(message.rangeEnd);
     }
     if (message.startRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.startRevision)) !== BigInt(message.startRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.startRevision) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.startRevision));
+      scalars.writeNumber(writer.uint32(24), "int64", message.startRevision);
     }
     if (message.progressNotify !== false) {
       writer.uint32(32).bool(message.progressNotify);
@@ -2004,9 +1953,6 @@ export const WatchCreateRequest: MessageFns<WatchCreateRequest> = {
       writer.uint32(48).bool(message.prevKv);
     }
     if (message.watchId !== 0n) {
-      if (BigInt.asIntN(64, message.watchId) !== message.watchId) {
-        throw new globalThis.Error("value provided for field message.watchId of type int64 too large");
-      }
       writer.uint32(56).int64(message.watchId);
     }
     if (message.fragment !== false) {
@@ -2049,7 +1995,7 @@ export const WatchCreateRequest: MessageFns<WatchCreateRequest> = {
               break;
             }
 
-            message.startRevision = longToNumber(reader.int64() as bigint);
+            message.startRevision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -2122,9 +2068,6 @@ function createBaseWatchCancelRequest(): WatchCancelRequest {
 export const WatchCancelRequest: MessageFns<WatchCancelRequest> = {
   encode(message: WatchCancelRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.watchId !== 0n) {
-      if (BigInt.asIntN(64, message.watchId) !== message.watchId) {
-        throw new globalThis.Error("value provided for field message.watchId of type int64 too large");
-      }
       writer.uint32(8).int64(message.watchId);
     }
     return writer;
@@ -2218,9 +2161,6 @@ export const WatchResponse: MessageFns<WatchResponse> = {
       ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
     }
     if (message.watchId !== 0n) {
-      if (BigInt.asIntN(64, message.watchId) !== message.watchId) {
-        throw new globalThis.Error("value provided for field message.watchId of type int64 too large");
-      }
       writer.uint32(16).int64(message.watchId);
     }
     if (message.created !== false) {
@@ -2230,10 +2170,7 @@ export const WatchResponse: MessageFns<WatchResponse> = {
       writer.uint32(32).bool(message.canceled);
     }
     if (message.compactRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.compactRevision)) !== BigInt(message.compactRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.compactRevision) of type int64 too large");
-      }
-      writer.uint32(40).int64(BigInt(message.compactRevision));
+      scalars.writeNumber(writer.uint32(40), "int64", message.compactRevision);
     }
     if (message.cancelReason !== "") {
       writer.uint32(50).string(message.cancelReason);
@@ -2297,7 +2234,7 @@ export const WatchResponse: MessageFns<WatchResponse> = {
               break;
             }
 
-            message.compactRevision = longToNumber(reader.int64() as bigint);
+            message.compactRevision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 6: {
@@ -2344,15 +2281,9 @@ function createBaseLeaseGrantRequest(): LeaseGrantRequest {
 export const LeaseGrantRequest: MessageFns<LeaseGrantRequest> = {
   encode(message: LeaseGrantRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.TTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.TTL)) !== BigInt(message.TTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.TTL) of type int64 too large");
-      }
-      writer.uint32(8).int64(BigInt(message.TTL));
+      scalars.writeNumber(writer.uint32(8), "int64", message.TTL);
     }
     if (message.ID !== 0n) {
-      if (BigInt.asIntN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type int64 too large");
-      }
       writer.uint32(16).int64(message.ID);
     }
     return writer;
@@ -2376,7 +2307,7 @@ export const LeaseGrantRequest: MessageFns<LeaseGrantRequest> = {
               break;
             }
 
-            message.TTL = longToNumber(reader.int64() as bigint);
+            message.TTL = scalars.readNumber(reader, "int64");
             continue;
           }
           case 2: {
@@ -2410,16 +2341,10 @@ export const LeaseGrantResponse: MessageFns<LeaseGrantResponse> = {
       ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
     }
     if (message.ID !== 0n) {
-      if (BigInt.asIntN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type int64 too large");
-      }
       writer.uint32(16).int64(message.ID);
     }
     if (message.TTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.TTL)) !== BigInt(message.TTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.TTL) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.TTL));
+      scalars.writeNumber(writer.uint32(24), "int64", message.TTL);
     }
     if (message.error !== "") {
       writer.uint32(34).string(message.error);
@@ -2461,7 +2386,7 @@ export const LeaseGrantResponse: MessageFns<LeaseGrantResponse> = {
               break;
             }
 
-            message.TTL = longToNumber(reader.int64() as bigint);
+            message.TTL = scalars.readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -2492,9 +2417,6 @@ function createBaseLeaseRevokeRequest(): LeaseRevokeRequest {
 export const LeaseRevokeRequest: MessageFns<LeaseRevokeRequest> = {
   encode(message: LeaseRevokeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ID !== 0n) {
-      if (BigInt.asIntN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type int64 too large");
-      }
       writer.uint32(8).int64(message.ID);
     }
     return writer;
@@ -2587,9 +2509,6 @@ function createBaseLeaseKeepAliveRequest(): LeaseKeepAliveRequest {
 export const LeaseKeepAliveRequest: MessageFns<LeaseKeepAliveRequest> = {
   encode(message: LeaseKeepAliveRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ID !== 0n) {
-      if (BigInt.asIntN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type int64 too large");
-      }
       writer.uint32(8).int64(message.ID);
     }
     return writer;
@@ -2639,16 +2558,10 @@ export const LeaseKeepAliveResponse: MessageFns<LeaseKeepAliveResponse> = {
       ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
     }
     if (message.ID !== 0n) {
-      if (BigInt.asIntN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type int64 too large");
-      }
       writer.uint32(16).int64(message.ID);
     }
     if (message.TTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.TTL)) !== BigInt(message.TTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.TTL) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.TTL));
+      scalars.writeNumber(writer.uint32(24), "int64", message.TTL);
     }
     return writer;
   },
@@ -2687,7 +2600,7 @@ export const LeaseKeepAliveResponse: MessageFns<LeaseKeepAliveResponse> = {
               break;
             }
 
-            message.TTL = longToNumber(reader.int64() as bigint);
+            message.TTL = scalars.readNumber(reader, "int64");
             continue;
           }
         }
@@ -2710,9 +2623,6 @@ function createBaseLeaseTimeToLiveRequest(): LeaseTimeToLiveRequest {
 export const LeaseTimeToLiveRequest: MessageFns<LeaseTimeToLiveRequest> = {
   encode(message: LeaseTimeToLiveRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ID !== 0n) {
-      if (BigInt.asIntN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type int64 too large");
-      }
       writer.uint32(8).int64(message.ID);
     }
     if (message.keys !== false) {
@@ -2773,22 +2683,13 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
       ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
     }
     if (message.ID !== 0n) {
-      if (BigInt.asIntN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type int64 too large");
-      }
       writer.uint32(16).int64(message.ID);
     }
     if (message.TTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.TTL)) !== BigInt(message.TTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.TTL) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.TTL));
+      scalars.writeNumber(writer.uint32(24), "int64", message.TTL);
     }
     if (message.grantedTTL !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.grantedTTL)) !== BigInt(message.grantedTTL)) {
-        throw new globalThis.Error("value provided for field BigInt(message.grantedTTL) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.grantedTTL));
+      scalars.writeNumber(writer.uint32(32), "int64", message.grantedTTL);
     }
     for (const v of message.keys) {
       writer.uint32(42).bytes(v!);
@@ -2830,7 +2731,7 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
               break;
             }
 
-            message.TTL = longToNumber(reader.int64() as bigint);
+            message.TTL = scalars.readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -2838,7 +2739,7 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
               break;
             }
 
-            message.grantedTTL = longToNumber(reader.int64() as bigint);
+            message.grantedTTL = scalars.readNumber(reader, "int64");
             continue;
           }
           case 5: {
@@ -2904,9 +2805,6 @@ function createBaseLeaseStatus(): LeaseStatus {
 export const LeaseStatus: MessageFns<LeaseStatus> = {
   encode(message: LeaseStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ID !== 0n) {
-      if (BigInt.asIntN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type int64 too large");
-      }
       writer.uint32(8).int64(message.ID);
     }
     return writer;
@@ -3010,9 +2908,6 @@ function createBaseMember(): Member {
 export const Member: MessageFns<Member> = {
   encode(message: Member, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ID !== 0n) {
-      if (BigInt.asUintN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type uint64 too large");
-      }
       writer.uint32(8).uint64(message.ID);
     }
     if (message.name !== "") {
@@ -3228,9 +3123,6 @@ function createBaseMemberRemoveRequest(): MemberRemoveRequest {
 export const MemberRemoveRequest: MessageFns<MemberRemoveRequest> = {
   encode(message: MemberRemoveRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ID !== 0n) {
-      if (BigInt.asUintN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type uint64 too large");
-      }
       writer.uint32(8).uint64(message.ID);
     }
     return writer;
@@ -3334,9 +3226,6 @@ function createBaseMemberUpdateRequest(): MemberUpdateRequest {
 export const MemberUpdateRequest: MessageFns<MemberUpdateRequest> = {
   encode(message: MemberUpdateRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ID !== 0n) {
-      if (BigInt.asUintN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type uint64 too large");
-      }
       writer.uint32(8).uint64(message.ID);
     }
     for (const v of message.peerURLs) {
@@ -3554,9 +3443,6 @@ function createBaseMemberPromoteRequest(): MemberPromoteRequest {
 export const MemberPromoteRequest: MessageFns<MemberPromoteRequest> = {
   encode(message: MemberPromoteRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ID !== 0n) {
-      if (BigInt.asUintN(64, message.ID) !== message.ID) {
-        throw new globalThis.Error("value provided for field message.ID of type uint64 too large");
-      }
       writer.uint32(8).uint64(message.ID);
     }
     return writer;
@@ -3741,9 +3627,6 @@ function createBaseMoveLeaderRequest(): MoveLeaderRequest {
 export const MoveLeaderRequest: MessageFns<MoveLeaderRequest> = {
   encode(message: MoveLeaderRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.targetID !== 0n) {
-      if (BigInt.asUintN(64, message.targetID) !== message.targetID) {
-        throw new globalThis.Error("value provided for field message.targetID of type uint64 too large");
-      }
       writer.uint32(8).uint64(message.targetID);
     }
     return writer;
@@ -3839,9 +3722,6 @@ export const AlarmRequest: MessageFns<AlarmRequest> = {
       writer.uint32(8).int32(message.action);
     }
     if (message.memberID !== 0n) {
-      if (BigInt.asUintN(64, message.memberID) !== message.memberID) {
-        throw new globalThis.Error("value provided for field message.memberID of type uint64 too large");
-      }
       writer.uint32(16).uint64(message.memberID);
     }
     if (message.alarm !== 0) {
@@ -3907,9 +3787,6 @@ function createBaseAlarmMember(): AlarmMember {
 export const AlarmMember: MessageFns<AlarmMember> = {
   encode(message: AlarmMember, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.memberID !== 0n) {
-      if (BigInt.asUintN(64, message.memberID) !== message.memberID) {
-        throw new globalThis.Error("value provided for field message.memberID of type uint64 too large");
-      }
       writer.uint32(8).uint64(message.memberID);
     }
     if (message.alarm !== 0) {
@@ -4230,10 +4107,7 @@ function createBaseHashKVRequest(): HashKVRequest {
 export const HashKVRequest: MessageFns<HashKVRequest> = {
   encode(message: HashKVRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.revision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.revision)) !== BigInt(message.revision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.revision) of type int64 too large");
-      }
-      writer.uint32(8).int64(BigInt(message.revision));
+      scalars.writeNumber(writer.uint32(8), "int64", message.revision);
     }
     return writer;
   },
@@ -4256,7 +4130,7 @@ export const HashKVRequest: MessageFns<HashKVRequest> = {
               break;
             }
 
-            message.revision = longToNumber(reader.int64() as bigint);
+            message.revision = scalars.readNumber(reader, "int64");
             continue;
           }
         }
@@ -4285,16 +4159,10 @@ export const HashKVResponse: MessageFns<HashKVResponse> = {
       writer.uint32(16).uint32(message.hash);
     }
     if (message.compactRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.compactRevision)) !== BigInt(message.compactRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.compactRevision) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.compactRevision));
+      scalars.writeNumber(writer.uint32(24), "int64", message.compactRevision);
     }
     if (message.hashRevision !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.hashRevision)) !== BigInt(message.hashRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.hashRevision) of type int64 too large");
-      }
-      writer.uint32(32).int64(BigInt(message.hashRevision));
+      scalars.writeNumber(writer.uint32(32), "int64", message.hashRevision);
     }
     return writer;
   },
@@ -4333,7 +4201,7 @@ export const HashKVResponse: MessageFns<HashKVResponse> = {
               break;
             }
 
-            message.compactRevision = longToNumber(reader.int64() as bigint);
+            message.compactRevision = scalars.readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -4341,7 +4209,7 @@ export const HashKVResponse: MessageFns<HashKVResponse> = {
               break;
             }
 
-            message.hashRevision = longToNumber(reader.int64() as bigint);
+            message.hashRevision = scalars.readNumber(reader, "int64");
             continue;
           }
         }
@@ -4393,7 +4261,7 @@ export const SnapshotRequest: MessageFns<SnapshotRequest> = {
 };
 
 function createBaseSnapshotResponse(): SnapshotResponse {
-  return { header: undefined, remainingBytes: 0, blob: Buffer.alloc(0), version: "" };
+  return { header: undefined, remainingBytes: 0, blob: scalars.NO_BYTES, version: "" };
 }
 
 export const SnapshotResponse: MessageFns<SnapshotResponse> = {
@@ -4402,10 +4270,7 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
       ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
     }
     if (message.remainingBytes !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.remainingBytes)) !== BigInt(message.remainingBytes)) {
-        throw new globalThis.Error("value provided for field BigInt(message.remainingBytes) of type uint64 too large");
-      }
-      writer.uint32(16).uint64(BigInt(message.remainingBytes));
+      scalars.writeNumber(writer.uint32(16), "uint64", message.remainingBytes);
     }
     if (message.blob.length !== 0) {
       writer.uint32(26).bytes(message.blob);
@@ -4442,7 +4307,7 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
               break;
             }
 
-            message.remainingBytes = longToNumber(reader.uint64() as bigint);
+            message.remainingBytes = scalars.readNumber(reader, "uint64");
             continue;
           }
           case 3: {
@@ -4593,45 +4458,25 @@ export const StatusResponse: MessageFns<StatusResponse> = {
       writer.uint32(18).string(message.version);
     }
     if (message.dbSize !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.dbSize)) !== BigInt(message.dbSize)) {
-        throw new globalThis.Error("value provided for field BigInt(message.dbSize) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.dbSize));
+      scalars.writeNumber(writer.uint32(24), "int64", message.dbSize);
     }
     if (message.leader !== 0n) {
-      if (BigInt.asUintN(64, message.leader) !== message.leader) {
-        throw new globalThis.Error("value provided for field message.leader of type uint64 too large");
-      }
       writer.uint32(32).uint64(message.leader);
     }
     if (message.raftIndex !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.raftIndex)) !== BigInt(message.raftIndex)) {
-        throw new globalThis.Error("value provided for field BigInt(message.raftIndex) of type uint64 too large");
-      }
-      writer.uint32(40).uint64(BigInt(message.raftIndex));
+      scalars.writeNumber(writer.uint32(40), "uint64", message.raftIndex);
     }
     if (message.raftTerm !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.raftTerm)) !== BigInt(message.raftTerm)) {
-        throw new globalThis.Error("value provided for field BigInt(message.raftTerm) of type uint64 too large");
-      }
-      writer.uint32(48).uint64(BigInt(message.raftTerm));
+      scalars.writeNumber(writer.uint32(48), "uint64", message.raftTerm);
     }
     if (message.raftAppliedIndex !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.raftAppliedIndex)) !== BigInt(message.raftAppliedIndex)) {
-        throw new globalThis.Error(
-          "value provided for field BigInt(message.raftAppliedIndex) of type uint64 too large",
-        );
-      }
-      writer.uint32(56).uint64(BigInt(message.raftAppliedIndex));
+      scalars.writeNumber(writer.uint32(56), "uint64", message.raftAppliedIndex);
     }
     for (const v of message.errors) {
       writer.uint32(66).string(v!);
     }
     if (message.dbSizeInUse !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.dbSizeInUse)) !== BigInt(message.dbSizeInUse)) {
-        throw new globalThis.Error("value provided for field BigInt(message.dbSizeInUse) of type int64 too large");
-      }
-      writer.uint32(72).int64(BigInt(message.dbSizeInUse));
+      scalars.writeNumber(writer.uint32(72), "int64", message.dbSizeInUse);
     }
     if (message.isLearner !== false) {
       writer.uint32(80).bool(message.isLearner);
@@ -4640,10 +4485,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
       writer.uint32(90).string(message.storageVersion);
     }
     if (message.dbSizeQuota !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.dbSizeQuota)) !== BigInt(message.dbSizeQuota)) {
-        throw new globalThis.Error("value provided for field BigInt(message.dbSizeQuota) of type int64 too large");
-      }
-      writer.uint32(96).int64(BigInt(message.dbSizeQuota));
+      scalars.writeNumber(writer.uint32(96), "int64", message.dbSizeQuota);
     }
     if (message.downgradeInfo !== undefined) {
       DowngradeInfo.encode(message.downgradeInfo, writer.uint32(106).fork()).join();
@@ -4685,7 +4527,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.dbSize = longToNumber(reader.int64() as bigint);
+            message.dbSize = scalars.readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -4701,7 +4543,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.raftIndex = longToNumber(reader.uint64() as bigint);
+            message.raftIndex = scalars.readNumber(reader, "uint64");
             continue;
           }
           case 6: {
@@ -4709,7 +4551,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.raftTerm = longToNumber(reader.uint64() as bigint);
+            message.raftTerm = scalars.readNumber(reader, "uint64");
             continue;
           }
           case 7: {
@@ -4717,7 +4559,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.raftAppliedIndex = longToNumber(reader.uint64() as bigint);
+            message.raftAppliedIndex = scalars.readNumber(reader, "uint64");
             continue;
           }
           case 8: {
@@ -4733,7 +4575,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.dbSizeInUse = longToNumber(reader.int64() as bigint);
+            message.dbSizeInUse = scalars.readNumber(reader, "int64");
             continue;
           }
           case 10: {
@@ -4757,7 +4599,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
               break;
             }
 
-            message.dbSizeQuota = longToNumber(reader.int64() as bigint);
+            message.dbSizeQuota = scalars.readNumber(reader, "int64");
             continue;
           }
           case 13: {
@@ -4991,10 +4833,7 @@ export const AuthStatusResponse: MessageFns<AuthStatusResponse> = {
       writer.uint32(16).bool(message.enabled);
     }
     if (message.authRevision !== 0) {
-      if (BigInt.asUintN(64, BigInt(message.authRevision)) !== BigInt(message.authRevision)) {
-        throw new globalThis.Error("value provided for field BigInt(message.authRevision) of type uint64 too large");
-      }
-      writer.uint32(24).uint64(BigInt(message.authRevision));
+      scalars.writeNumber(writer.uint32(24), "uint64", message.authRevision);
     }
     return writer;
   },
@@ -5033,7 +4872,7 @@ export const AuthStatusResponse: MessageFns<AuthStatusResponse> = {
               break;
             }
 
-            message.authRevision = longToNumber(reader.uint64() as bigint);
+            message.authRevision = scalars.readNumber(reader, "uint64");
             continue;
           }
         }
@@ -6378,7 +6217,7 @@ export const AuthRoleGrantPermissionResponse: MessageFns<AuthRoleGrantPermission
 };
 
 function createBaseAuthRoleRevokePermissionRequest(): AuthRoleRevokePermissionRequest {
-  return { role: "", key: Buffer.alloc(0), rangeEnd: Buffer.alloc(0) };
+  return { role: "", key: scalars.NO_BYTES, rangeEnd: scalars.NO_BYTES };
 }
 
 export const AuthRoleRevokePermissionRequest: MessageFns<AuthRoleRevokePermissionRequest> = {
@@ -6490,11 +6329,6 @@ export const AuthRoleRevokePermissionResponse: MessageFns<AuthRoleRevokePermissi
     }
   },
 };
-
-function longToNumber(int64: bigint): number {
-  const num = Number(int64);
-  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, num));
-}
 
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;

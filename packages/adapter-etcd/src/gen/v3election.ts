@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import * as scalars from "./scalars.ts";
 import { KeyValue } from "./kv.ts";
 import { ResponseHeader } from "./rpc.ts";
 
@@ -60,7 +61,7 @@ export interface ResignResponse {
 }
 
 function createBaseLeaderKey(): LeaderKey {
-  return { name: Buffer.alloc(0), key: Buffer.alloc(0), rev: 0, lease: 0n };
+  return { name: scalars.NO_BYTES, key: scalars.NO_BYTES, rev: 0, lease: 0n };
 }
 
 export const LeaderKey: MessageFns<LeaderKey> = {
@@ -72,15 +73,9 @@ export const LeaderKey: MessageFns<LeaderKey> = {
       writer.uint32(18).bytes(message.key);
     }
     if (message.rev !== 0) {
-      if (BigInt.asIntN(64, BigInt(message.rev)) !== BigInt(message.rev)) {
-        throw new globalThis.Error("value provided for field BigInt(message.rev) of type int64 too large");
-      }
-      writer.uint32(24).int64(BigInt(message.rev));
+      scalars.writeNumber(writer.uint32(24), "int64", message.rev);
     }
     if (message.lease !== 0n) {
-      if (BigInt.asIntN(64, message.lease) !== message.lease) {
-        throw new globalThis.Error("value provided for field message.lease of type int64 too large");
-      }
       writer.uint32(32).int64(message.lease);
     }
     return writer;
@@ -120,7 +115,7 @@ export const LeaderKey: MessageFns<LeaderKey> = {
               break;
             }
 
-            message.rev = longToNumber(reader.int64() as bigint);
+            message.rev = scalars.readNumber(reader, "int64");
             continue;
           }
           case 4: {
@@ -145,7 +140,7 @@ export const LeaderKey: MessageFns<LeaderKey> = {
 };
 
 function createBaseCampaignRequest(): CampaignRequest {
-  return { name: Buffer.alloc(0), lease: 0n, value: Buffer.alloc(0) };
+  return { name: scalars.NO_BYTES, lease: 0n, value: scalars.NO_BYTES };
 }
 
 export const CampaignRequest: MessageFns<CampaignRequest> = {
@@ -154,9 +149,6 @@ export const CampaignRequest: MessageFns<CampaignRequest> = {
       writer.uint32(10).bytes(message.name);
     }
     if (message.lease !== 0n) {
-      if (BigInt.asIntN(64, message.lease) !== message.lease) {
-        throw new globalThis.Error("value provided for field message.lease of type int64 too large");
-      }
       writer.uint32(16).int64(message.lease);
     }
     if (message.value.length !== 0) {
@@ -273,7 +265,7 @@ export const CampaignResponse: MessageFns<CampaignResponse> = {
 };
 
 function createBaseLeaderRequest(): LeaderRequest {
-  return { name: Buffer.alloc(0) };
+  return { name: scalars.NO_BYTES };
 }
 
 export const LeaderRequest: MessageFns<LeaderRequest> = {
@@ -376,7 +368,7 @@ export const LeaderResponse: MessageFns<LeaderResponse> = {
 };
 
 function createBaseProclaimRequest(): ProclaimRequest {
-  return { leader: undefined, value: Buffer.alloc(0) };
+  return { leader: undefined, value: scalars.NO_BYTES };
 }
 
 export const ProclaimRequest: MessageFns<ProclaimRequest> = {
@@ -569,11 +561,6 @@ export const ResignResponse: MessageFns<ResignResponse> = {
     }
   },
 };
-
-function longToNumber(int64: bigint): number {
-  const num = Number(int64);
-  return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, num));
-}
 
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;

@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import * as scalars from "./scalars.ts";
 import { ResponseHeader } from "./rpc.ts";
 
 export const protobufPackage = "v3lockpb";
@@ -33,7 +34,7 @@ export interface UnlockResponse {
 }
 
 function createBaseLockRequest(): LockRequest {
-  return { name: Buffer.alloc(0), lease: 0n };
+  return { name: scalars.NO_BYTES, lease: 0n };
 }
 
 export const LockRequest: MessageFns<LockRequest> = {
@@ -42,9 +43,6 @@ export const LockRequest: MessageFns<LockRequest> = {
       writer.uint32(10).bytes(message.name);
     }
     if (message.lease !== 0n) {
-      if (BigInt.asIntN(64, message.lease) !== message.lease) {
-        throw new globalThis.Error("value provided for field message.lease of type int64 too large");
-      }
       writer.uint32(16).int64(message.lease);
     }
     return writer;
@@ -93,7 +91,7 @@ export const LockRequest: MessageFns<LockRequest> = {
 };
 
 function createBaseLockResponse(): LockResponse {
-  return { header: undefined, key: Buffer.alloc(0) };
+  return { header: undefined, key: scalars.NO_BYTES };
 }
 
 export const LockResponse: MessageFns<LockResponse> = {
@@ -150,7 +148,7 @@ export const LockResponse: MessageFns<LockResponse> = {
 };
 
 function createBaseUnlockRequest(): UnlockRequest {
-  return { key: Buffer.alloc(0) };
+  return { key: scalars.NO_BYTES };
 }
 
 export const UnlockRequest: MessageFns<UnlockRequest> = {

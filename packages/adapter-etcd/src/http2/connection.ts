@@ -14,12 +14,15 @@ import {
   FrameType,
   frame,
   HEAD_BYTES,
+  hasText,
   PREFACE,
+  readUint32,
   Setting,
   uint32,
   WINDOW_BYTES_FIRST,
   WINDOW_BYTES_MAX,
 } from './protocol.ts';
+import { onSilence } from './silence.ts';
 import { type OpenStream, Streams } from './streams.ts';
 
 const { protocolError, frameSizeError, flowControlError, enhanceYourCalm } = ErrorCode;
@@ -31,10 +34,10 @@ const STEP_FRAMES = 24;
 /** The length of a stream's priority, which is ignored. */
 const PRIORITY_BYTES = 5;
 /** The ping between the two GOAWAY frames of a graceful shutdown. */
-const DRAINING = Buffer.from('draining');
+const DRAINING = 'draining';
 /** The ping with which grpc-go measures bandwidth, to size its windows. */
-const PROBE = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7]);
-const PROBE_ANSWER = frame(FrameType.ping, Flag.ack, 0, PROBE);
+const PROBE = String.fromCharCode(2, 4, 16, 16, 9, 14, 7, 7);
+const PROBE_ANSWER = frame(FrameType.ping, Flag.ack, 0, Buffer.from(PROBE));
 
 /** Frame types whose body has a fixed length. */
 const LENGTHS: Readonly<Record<number, number>> = {
@@ -75,7 +78,7 @@ export class Http2Connection implements BudgetHolder {
   #hasSettings = false;
   #receivedBytes = 0;
   #heldBytes = 0;
-  /** The short timeout applies: the client owes its first settings or the answer to a ping. */
+  /** The socket's timeout applies: the client owes its first settings or the answer to a ping. */
   #isAsked = true;
   #isOver = false;
 
@@ -95,8 +98,9 @@ export class Http2Connection implements BudgetHolder {
     socket.on('error', () => undefined);
     socket.on('end', () => socket.destroy());
     socket.on('close', () => this.#close());
-    socket.on('timeout', () => this.#askIfAlive());
+    socket.on('timeout', () => socket.destroy());
     socket.setTimeout(HTTP2_LIMITS.answerMsMax);
+    onSilence(socket, () => this.#askIfAlive());
     this.#greet();
   }
 
@@ -118,7 +122,7 @@ export class Http2Connection implements BudgetHolder {
   drain(): void {
     if (this.#isOver) return;
     this.#goAway(WINDOW_BYTES_MAX, ErrorCode.noError);
-    this.#output.control(frame(FrameType.ping, 0, 0, DRAINING));
+    this.#output.control(frame(FrameType.ping, 0, 0, Buffer.from(DRAINING)));
     setTimeout(() => this.#closeStreams(), HTTP2_LIMITS.farewellMsMax).unref();
   }
 
@@ -168,10 +172,6 @@ export class Http2Connection implements BudgetHolder {
 
   /** Pings a silent client, and disconnects it if it stays silent. */
   #askIfAlive(): void {
-    if (this.#isAsked) {
-      this.#socket.destroy();
-      return;
-    }
     this.#isAsked = true;
     this.#socket.setTimeout(HTTP2_LIMITS.answerMsMax);
     this.#output.control(frame(FrameType.ping, 0, 0, Buffer.alloc(PING_BYTES)));
@@ -216,7 +216,7 @@ export class Http2Connection implements BudgetHolder {
     if (this.#isOver) return;
     if (this.#isAsked && this.#hasSettings) {
       this.#isAsked = false;
-      this.#socket.setTimeout(HTTP2_LIMITS.silenceMsMax);
+      this.#socket.setTimeout(0);
     }
     this.#hold();
     this.#streams.settle();
@@ -236,7 +236,7 @@ export class Http2Connection implements BudgetHolder {
   /** Charges incomplete frames and header blocks to the memory budget. */
   #hold(): void {
     let bytes = this.#frames.restBytes;
-    for (const part of this.#block?.parts ?? []) bytes += part.length;
+    if (this.#block !== undefined) for (const part of this.#block.parts) bytes += part.length;
     if (bytes === this.#heldBytes) return;
     this.#heldBytes = bytes;
     this.#unfinished.hold(this, bytes);
@@ -246,47 +246,45 @@ export class Http2Connection implements BudgetHolder {
     if (this.#isOver) return;
     const type = bytes[at + 3]!;
     const flags = bytes[at + 4]!;
-    const id = bytes.readUInt32BE(at + 5) & WINDOW_BYTES_MAX;
-    const body = bytes.subarray(at + HEAD_BYTES, end);
+    const id = readUint32(bytes, at + 5) & WINDOW_BYTES_MAX;
+    const start = at + HEAD_BYTES;
+    const length = end - start;
     if (!this.#hasSettings && type !== FrameType.settings) {
       throw new ConnectionError(protocolError, 'the first frame must be SETTINGS');
     }
-    if (body.length !== (LENGTHS[type] ?? body.length)) {
-      throw new ConnectionError(
-        frameSizeError,
-        `invalid length ${body.length} for frame type ${type}`,
-      );
+    if (length !== (LENGTHS[type] ?? length)) {
+      throw new ConnectionError(frameSizeError, `invalid length ${length} for frame type ${type}`);
     }
     if (this.#block !== undefined || type === FrameType.continuation) {
-      this.#continue(type, flags, id, body);
-    } else if (type === FrameType.data) this.#data(flags, id, body);
-    else if (type === FrameType.headers) this.#begin(flags, id, body);
-    else if (type === FrameType.windowUpdate) this.#widen(id, body);
-    else if (type === FrameType.reset) this.#streams.reset(id);
-    else this.#control(type, flags, id, body);
+      this.#continue(type, flags, id, bytes.subarray(start, end));
+    } else if (type === FrameType.data) this.#data(flags, id, bytes, start, end);
+    else if (type === FrameType.headers) this.#begin(flags, id, bytes, start, end);
+    else if (type === FrameType.windowUpdate) {
+      this.#widen(id, readUint32(bytes, start) & WINDOW_BYTES_MAX);
+    } else if (type === FrameType.reset) this.#streams.reset(id);
+    else this.#control(type, flags, id, bytes, start, end);
   }
 
-  #data(flags: number, id: number, body: Buffer): void {
-    this.#receivedBytes += body.length;
+  #data(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
+    this.#receivedBytes += end - start;
     if (this.#receivedBytes > HTTP2_LIMITS.connectionWindowBytes / 2) {
       this.#output.control(frame(FrameType.windowUpdate, 0, 0, uint32(this.#receivedBytes)));
       this.#receivedBytes = 0;
     }
     const isLast = (flags & Flag.endStream) !== 0;
-    this.#streams.data(id, unpadded(flags, body), body.length, isLast);
+    const to = unpaddedEnd(flags, bytes, start, end);
+    this.#streams.data(id, bytes, unpaddedStart(flags, start), to, end - start, isLast);
   }
 
-  #begin(flags: number, id: number, body: Buffer): void {
+  #begin(flags: number, id: number, bytes: Buffer, start: number, end: number): void {
     if (id % 2 === 0) throw new ConnectionError(protocolError, `invalid client stream id ${id}`);
-    const fields = unpadded(flags, body);
-    const hasPriority = (flags & Flag.priority) !== 0;
-    if (hasPriority && fields.length < PRIORITY_BYTES) {
-      throw new ConnectionError(frameSizeError, 'truncated HEADERS frame');
-    }
-    const part = hasPriority ? fields.subarray(PRIORITY_BYTES) : fields;
+    const from = unpaddedStart(flags, start) + (flags & Flag.priority ? PRIORITY_BYTES : 0);
+    const to = unpaddedEnd(flags, bytes, start, end);
+    if (from > to) throw new ConnectionError(frameSizeError, 'truncated HEADERS frame');
     const isLast = (flags & Flag.endStream) !== 0;
-    if (flags & Flag.endHeaders) this.#streams.headers(id, this.#headers.read(part), isLast);
-    else this.#block = { streamId: id, isLast, parts: [Buffer.from(part)] };
+    if (flags & Flag.endHeaders) {
+      this.#streams.headers(id, this.#headers.read(bytes, from, to), isLast);
+    } else this.#block = { streamId: id, isLast, parts: [Buffer.from(bytes.subarray(from, to))] };
   }
 
   #continue(type: number, flags: number, id: number, part: Buffer): void {
@@ -302,8 +300,7 @@ export class Http2Connection implements BudgetHolder {
     this.#streams.headers(id, this.#headers.read(Buffer.concat(block.parts)), block.isLast);
   }
 
-  #widen(id: number, body: Buffer): void {
-    const bytes = body.readUInt32BE() & WINDOW_BYTES_MAX;
+  #widen(id: number, bytes: number): void {
     if (id !== 0) this.#streams.widen(id, bytes);
     else if (bytes === 0) throw new ConnectionError(protocolError, 'WINDOW_UPDATE of 0');
     else if (this.#output.widen(bytes) > WINDOW_BYTES_MAX) {
@@ -312,7 +309,7 @@ export class Http2Connection implements BudgetHolder {
   }
 
   /** Handles connection-level frames. Unknown types are ignored. */
-  #control(type: number, flags: number, id: number, body: Buffer): void {
+  #control(type: number, flags: number, id: number, bytes: Buffer, at: number, end: number): void {
     if (type === FrameType.pushPromise)
       throw new ConnectionError(protocolError, 'PUSH_PROMISE from a client');
     if (type > FrameType.continuation) return;
@@ -320,13 +317,13 @@ export class Http2Connection implements BudgetHolder {
       throw new ConnectionError(protocolError, `frame type ${type} is not allowed on stream ${id}`);
     }
     const isAck = (flags & Flag.ack) !== 0;
-    if (type === FrameType.settings) this.#settings(isAck, body);
+    if (type === FrameType.settings) this.#settings(isAck, bytes.subarray(at, end));
     else if (type === FrameType.goAway) this.#closeStreams();
     else if (type === FrameType.ping) {
       if (isAck) {
-        if (body.equals(DRAINING)) this.#closeStreams();
-      } else if (body.equals(PROBE)) this.#output.answerProbe(PROBE_ANSWER);
-      else this.#output.control(frame(FrameType.ping, Flag.ack, 0, body));
+        if (hasText(bytes, at, end, DRAINING)) this.#closeStreams();
+      } else if (hasText(bytes, at, end, PROBE)) this.#output.answerProbe(PROBE_ANSWER);
+      else this.#output.control(frame(FrameType.ping, Flag.ack, 0, bytes.subarray(at, end)));
     }
   }
 
@@ -358,9 +355,13 @@ export class Http2Connection implements BudgetHolder {
   }
 }
 
-function unpadded(flags: number, body: Buffer): Buffer {
-  if (!(flags & Flag.padded)) return body;
-  const end = body.length - (body[0] ?? 0);
-  if (end < 1) throw new ConnectionError(protocolError, 'padding exceeds the frame');
-  return body.subarray(1, end);
+/** The body of a padded frame starts with the length of its padding. */
+const unpaddedStart = (flags: number, start: number): number =>
+  flags & Flag.padded ? start + 1 : start;
+
+function unpaddedEnd(flags: number, bytes: Buffer, start: number, end: number): number {
+  if (!(flags & Flag.padded)) return end;
+  const to = end - (bytes[start] ?? 0);
+  if (to <= start) throw new ConnectionError(protocolError, 'padding exceeds the frame');
+  return to;
 }

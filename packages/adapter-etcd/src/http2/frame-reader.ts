@@ -1,5 +1,5 @@
 import { HTTP2_LIMITS } from './limits.ts';
-import { ConnectionError, ErrorCode, HEAD_BYTES } from './protocol.ts';
+import { ConnectionError, ErrorCode, HEAD_BYTES, readUint32 } from './protocol.ts';
 
 /** Receives a frame as a view, from its header at `at` to `end`. */
 export type TakeFrame = (bytes: Buffer, at: number, end: number) => void;
@@ -56,7 +56,7 @@ export class FrameReader {
 
 /** The frame's length with its header. An oversized frame is refused before its body arrives. */
 function frameBytes(bytes: Buffer, at: number): number {
-  const length = bytes.readUIntBE(at, 3);
+  const length = readUint32(bytes, at) >>> 8;
   if (length > HTTP2_LIMITS.frameBytesMax) {
     throw new ConnectionError(ErrorCode.frameSizeError, `frame of ${length} bytes is too large`);
   }

@@ -75,7 +75,7 @@ export class HeaderDecoder {
 
   /** An HPACK integer with a prefix of `bits` bits. */
   #integer(bits: number): number {
-    const most = 2 ** bits - 1;
+    const most = (1 << bits) - 1;
     let value = this.#byte() & most;
     if (value < most) return value;
     for (let position = 0; position < INTEGER_BYTES_MAX; position++) {

@@ -1,7 +1,7 @@
 import { HeaderDecoder } from './header-decoder.ts';
 import { FIELD_BYTES } from './header-table.ts';
 import { HTTP2_LIMITS } from './limits.ts';
-import { ErrorCode } from './protocol.ts';
+import { ErrorCode, hasText } from './protocol.ts';
 import type { Field } from './static-table.ts';
 
 /** Fields by lower-case name. If a name is repeated, the first value is kept. */
@@ -29,22 +29,25 @@ const KNOWN_BYTES_MAX = 256;
 export class HeaderReader {
   readonly #decoder = new HeaderDecoder();
   /** Decoded blocks. They are valid until the dynamic table changes. */
-  readonly #known = new Map<string, Headers>();
+  #known: { readonly block: string; readonly headers: Headers }[] = [];
   #version = 0;
 
-  read(block: Buffer): Headers | ErrorCode {
-    const isShort = block.length <= KNOWN_BYTES_MAX;
-    const known =
-      isShort && this.#known.size > 0 ? this.#known.get(block.toString('latin1')) : undefined;
-    if (known !== undefined) return known;
+  read(bytes: Buffer, start = 0, end = bytes.length): Headers | ErrorCode {
+    for (const known of this.#known) {
+      if (hasText(bytes, start, end, known.block)) return known.headers;
+    }
+    return this.#decode(bytes.subarray(start, end));
+  }
+
+  #decode(block: Buffer): Headers | ErrorCode {
     const fields = new Fields();
     this.#decoder.decode(block, (field) => fields.add(field));
     const { headers } = fields;
-    if (this.#version !== this.#decoder.version || this.#known.size === KNOWN_MAX) {
-      this.#known.clear();
+    if (this.#version !== this.#decoder.version || this.#known.length === KNOWN_MAX) {
+      this.#known = [];
       this.#version = this.#decoder.version;
-    } else if (isShort && typeof headers !== 'number') {
-      this.#known.set(block.toString('latin1'), headers);
+    } else if (block.length <= KNOWN_BYTES_MAX && typeof headers !== 'number') {
+      this.#known.push({ block: block.toString('latin1'), headers });
     }
     return headers;
   }

@@ -49,5 +49,5 @@ export function decodeHuffman(source: Buffer, from: number, to: number, target: 
     }
   }
   // The last byte is padded with a prefix of the EOS code, which is all ones.
-  return length < 8 && code === 2 ** length - 1 ? size : -1;
+  return length < 8 && code === (1 << length) - 1 ? size : -1;
 }

@@ -1,27 +1,38 @@
 import type { Socket } from 'node:net';
 import { clientOn, countRefusal } from '@lockstep/listener/internal';
+import { BufferView } from '@lockstep/model/internal';
 import { HTTP2_LIMITS } from './limits.ts';
 import { WINDOW_BYTES_FIRST } from './protocol.ts';
-
-/** A stream with frames to send. */
-export interface Sender {
-  /** Data is waiting for a flow-control window. */
-  readonly isWaiting: boolean;
-  /** The stream's send window, relative to the initial window. */
-  readonly window: number;
-  /** Writes frames into `out` at `at`. Returns the end offset. */
-  fill(out: Buffer, at: number, initialWindow: number, most: number): number;
-}
+import { type Sender, Senders } from './senders.ts';
 
 /** The most that a stream sends before the next one: headers, one data frame and trailers. */
 const SHARE_BYTES_MAX = 2 * HTTP2_LIMITS.frameBytesMax;
 const { controlBytesMax, writeBytesMax, probeDelayMsMax, probeBytesMax } = HTTP2_LIMITS;
 /** Frames are assembled here, and each write takes a copy of the used part. */
 const BUFFER = Buffer.allocUnsafeSlow(controlBytesMax + writeBytesMax + SHARE_BYTES_MAX);
+const MEMORY = BUFFER.buffer;
+const SMALL_WRITE_BYTES_MAX = 1024;
+
+/** One log entry answers many connections, so their writes share a tick. */
+let flushes: (() => void)[] | undefined;
+
+function flushSoon(flush: () => void): void {
+  if (flushes !== undefined) flushes.push(flush);
+  else {
+    flushes = [flush];
+    process.nextTick(flushAll);
+  }
+}
+
+function flushAll(): void {
+  const due = flushes!;
+  flushes = undefined;
+  for (const flush of due) flush();
+}
 
 /**
- * The sending half of a connection. It batches frames into one write, and has at most one write in
- * flight. Data that the client does not read stays queued in the streams.
+ * The sending half of a connection. It batches frames into one write, and has at most a small write
+ * and one other in flight. Data that the client does not read stays queued in the streams.
  */
 export class Output {
   /** Bytes queued in the streams of this connection. */
@@ -31,7 +42,7 @@ export class Output {
   /** The connection's send window. */
   #window = WINDOW_BYTES_FIRST;
   /** Served round-robin. */
-  readonly #senders = new Set<Sender>();
+  readonly #senders = new Senders();
   /** Waiting for their own stream's window. A WINDOW_UPDATE wakes one, and SETTINGS wake all. */
   readonly #starved = new Set<Sender>();
   /** Waiting for the connection's window. */
@@ -127,7 +138,7 @@ export class Output {
   /** Grows the connection's send window, and returns its new size. */
   widen(bytes: number): number {
     this.#window += bytes;
-    this.#schedule();
+    if (this.#blocked.size > 0) this.#schedule();
     return this.#window;
   }
 
@@ -136,12 +147,31 @@ export class Output {
     this.#isScheduled = true;
     // A client that reads quickly must not keep the event loop to itself.
     if (this.#wasFull) setImmediate(this.#flush);
-    else process.nextTick(this.#flush);
+    else flushSoon(this.#flush);
   }
 
   #write(): void {
     this.#isScheduled = false;
     if (this.#isWriting || this.#socket.destroyed) return;
+    const size = this.#fill(this.#controlBytes > 0 ? this.#fillControl() : 0);
+    this.#wasFull = size > writeBytesMax;
+    if (size > 0) this.#send(size);
+    if (this.#isFinishing) this.#socket.end();
+  }
+
+  #send(size: number): void {
+    const bytes = Buffer.allocUnsafe(size);
+    bytes.set(new BufferView(MEMORY, 0, size));
+    // A callback costs a tick. A small write leaves nothing to continue with, and if it stalls,
+    // the next write waits for both.
+    this.#isWriting =
+      size > SMALL_WRITE_BYTES_MAX || this.#sending.length > 0 || this.#socket.writableLength > 0;
+    this.#socket.write(bytes, this.#isWriting ? this.#written : undefined);
+    this.#bytesSinceProbe += size;
+    if (this.#bytesSinceProbe >= probeBytesMax) this.#releaseProbe();
+  }
+
+  #fillControl(): number {
     let at = 0;
     for (const frame of this.#control) {
       BUFFER.set(frame, at);
@@ -149,15 +179,7 @@ export class Output {
     }
     this.#control = [];
     this.#controlBytes = 0;
-    at = this.#fill(at);
-    this.#wasFull = at > writeBytesMax;
-    if (at > 0) {
-      this.#isWriting = true;
-      this.#socket.write(Buffer.from(BUFFER.subarray(0, at)), this.#written);
-      this.#bytesSinceProbe += at;
-      if (this.#bytesSinceProbe >= probeBytesMax) this.#releaseProbe();
-    }
-    if (this.#isFinishing) this.#socket.end();
+    return at;
   }
 
   #fill(from: number): number {
@@ -166,22 +188,27 @@ export class Output {
       for (const sender of this.#starved) this.#senders.add(sender);
       this.#starved.clear();
     }
+    const full = from + writeBytesMax;
+    let at = this.#blocked.size > 0 ? this.#fillBlocked(from, full) : from;
+    // A stream with more to send goes to the back of the queue.
+    while (this.#senders.first !== undefined && at <= full) {
+      at = this.#sendShare(this.#senders, this.#senders.first, at);
+    }
+    return at;
+  }
+
+  #fillBlocked(from: number, full: number): number {
     let at = from;
     // Stop when the window is used up: thousands may wait, and it may grow byte by byte.
     for (const sender of this.#blocked) {
-      if (this.#window <= 0 || at - from > writeBytesMax) break;
+      if (this.#window <= 0 || at > full) break;
       at = this.#sendShare(this.#blocked, sender, at);
-    }
-    // A stream with more to send goes to the back of the queue.
-    for (const sender of this.#senders) {
-      if (at - from > writeBytesMax) break;
-      at = this.#sendShare(this.#senders, sender, at);
     }
     return at;
   }
 
   /** Lets one stream send, and queues it again if it has more. Returns the end offset. */
-  #sendShare(queue: Set<Sender>, sender: Sender, from: number): number {
+  #sendShare(queue: Senders | Set<Sender>, sender: Sender, from: number): number {
     queue.delete(sender);
     const before = sender.window;
     const at = sender.fill(BUFFER, from, this.#initialWindow, this.#window);
@@ -196,7 +223,7 @@ export class Output {
     this.#isWriting = false;
     if (error) return;
     const isOpen = this.#window > 0 && this.#blocked.size > 0;
-    const hasMore = this.#controlBytes > 0 || this.#senders.size > 0 || isOpen;
+    const hasMore = this.#controlBytes > 0 || this.#senders.first !== undefined || isOpen;
     if (hasMore || this.#isFed || this.#isFinishing) this.#schedule();
     if (this.#sending.length === 0) return;
     const sent = this.#sending;

@@ -75,11 +75,26 @@ export function writeHead(
   bytes[at + 2] = length;
   bytes[at + 3] = type;
   bytes[at + 4] = flags;
-  bytes[at + 5] = streamId >>> 24;
-  bytes[at + 6] = streamId >>> 16;
-  bytes[at + 7] = streamId >>> 8;
-  bytes[at + 8] = streamId;
+  writeUint32(bytes, at + 5, streamId);
   return at + HEAD_BYTES;
+}
+
+/** Big-endian. Unlike a Buffer's methods, these two leave the bounds to the caller. */
+export function writeUint32(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24;
+  bytes[at + 1] = value >>> 16;
+  bytes[at + 2] = value >>> 8;
+  bytes[at + 3] = value;
+}
+
+export const readUint32 = (bytes: Buffer, at: number): number =>
+  ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
+
+/** Whether the bytes from `start` to `end` are those of the Latin-1 `text`. */
+export function hasText(bytes: Buffer, start: number, end: number, text: string): boolean {
+  if (end - start !== text.length) return false;
+  for (let at = start; at < end; at++) if (bytes[at] !== text.charCodeAt(at - start)) return false;
+  return true;
 }
 
 export function uint32(...values: number[]): Buffer {

@@ -11,10 +11,11 @@ import {
   WINDOW_BYTES_MAX,
   writeHead,
 } from './protocol.ts';
+import type { Sender } from './senders.ts';
 
 export interface StreamListener {
-  /** More of the body, as a view that is valid until `ready` returns. */
-  data(bytes: Buffer): void;
+  /** More of the body, in bytes that are valid until `ready` returns. */
+  data(bytes: Buffer, from: number, to: number): void;
   /** Called after a step's frames are delivered. A call reset in the same step costs nothing. */
   ready(): void;
   /** The stream has ended: everything was sent, it was reset, or the connection closed. */
@@ -27,12 +28,13 @@ export interface StreamCarrier {
 }
 
 interface Outgoing {
-  readonly bytes: Buffer;
+  readonly bytes: Uint8Array;
   readonly sent: (() => void) | undefined;
+  next: Outgoing | undefined;
 }
 
 /** One stream at the server: a request comes in, and headers, messages and trailers go out. */
-export class Http2Stream {
+export class Http2Stream implements Sender {
   readonly id: number;
   listener!: StreamListener;
   /** The client has ended its side of the stream. */
@@ -45,11 +47,15 @@ export class Http2Stream {
   hasSentHeaders = false;
   /** The send window, relative to the initial window. It may be negative. */
   window = 0;
+  previousSender: Sender | undefined;
+  nextSender: Sender | undefined;
   readonly #carrier: StreamCarrier;
   #receiveWindow = WINDOW_BYTES_FIRST;
   #head: Buffer | undefined;
   #trailers: Buffer | undefined;
-  readonly #queue: Outgoing[] = [];
+  /** The queue of messages. */
+  #first: Outgoing | undefined;
+  #last: Outgoing | undefined;
   /** Bytes already sent of the first queued message. */
   #sentBytes = 0;
 
@@ -83,9 +89,12 @@ export class Http2Stream {
   }
 
   /** Queues bytes of the body. `sent` runs when they have left this process. */
-  write(bytes: Buffer, sent?: () => void): void {
+  write(bytes: Uint8Array, sent?: () => void): void {
     if (this.isOver) return;
-    this.#queue.push({ bytes, sent });
+    const message: Outgoing = { bytes, sent, next: undefined };
+    if (this.#last === undefined) this.#first = message;
+    else this.#last.next = message;
+    this.#last = message;
     this.#carrier.output.unsentBytes += bytes.length;
     this.#wake();
   }
@@ -109,13 +118,19 @@ export class Http2Stream {
   close(): void {
     if (this.isOver) return;
     this.isOver = true;
-    for (const { bytes } of this.#queue) this.#carrier.output.unsentBytes -= bytes.length;
-    if (this.#queue.length > 0) this.#queue.length = 0;
+    while (this.#first !== undefined) this.#dequeue(this.#first);
     this.#carrier.forget(this);
   }
 
+  #dequeue({ bytes, next }: Outgoing): void {
+    this.#first = next;
+    if (next === undefined) this.#last = undefined;
+    this.#sentBytes = 0;
+    this.#carrier.output.unsentBytes -= bytes.length;
+  }
+
   get isWaiting(): boolean {
-    return !this.isOver && this.#queue.length > 0;
+    return !this.isOver && this.#first !== undefined;
   }
 
   /**
@@ -130,14 +145,14 @@ export class Http2Stream {
       this.hasSentHeaders = true;
     }
     const window = Math.min(most, this.window + initialWindow, HTTP2_LIMITS.frameBytesMax);
-    if (this.#queue.length > 0 && window > 0) {
+    if (this.#first !== undefined && window > 0) {
       const end = this.#fillData(out, at + HEAD_BYTES, window);
       const size = end - at - HEAD_BYTES;
       writeHead(out, at, size, FrameType.data, 0, this.id);
       this.window -= size;
       at = end;
     }
-    if (this.#queue.length > 0 || this.#trailers === undefined) return at;
+    if (this.#first !== undefined || this.#trailers === undefined) return at;
     at = writeBlock(out, at, this.id, this.#trailers, Flag.endStream);
     if (!this.hasEnded) {
       // As in etcd, tell the client to stop sending a request that is already answered.
@@ -151,17 +166,15 @@ export class Http2Stream {
   /** Packs queued messages into one frame. */
   #fillData(out: Buffer, from: number, window: number): number {
     let at = from;
-    while (this.#queue.length > 0 && at - from < window) {
-      const { bytes, sent } = this.#queue[0]!;
+    while (this.#first !== undefined && at - from < window) {
+      const { bytes, sent } = this.#first;
       const start = this.#sentBytes;
       const end = Math.min(bytes.length, start + window - (at - from));
-      bytes.copy(out, at, start, end);
+      out.set(end - start === bytes.length ? bytes : bytes.subarray(start, end), at);
       at += end - start;
       this.#sentBytes = end;
       if (end < bytes.length) break;
-      this.#queue.shift();
-      this.#sentBytes = 0;
-      this.#carrier.output.unsentBytes -= bytes.length;
+      this.#dequeue(this.#first);
       if (sent !== undefined) this.#carrier.output.sending(sent);
     }
     return at;

@@ -23,7 +23,7 @@ export class Streams implements StreamCarrier {
   readonly #left = new Set<number>();
   readonly #resets = new Allowance(HTTP2_LIMITS.resetsMax, HTTP2_LIMITS.resetsPerSecond);
   /** Streams that wait for a call of `ready`. */
-  #touched: Http2Stream[] = [];
+  #touched: Http2Stream[] | undefined;
   /** No new streams are accepted. */
   isClosed = false;
   lastId = 0;
@@ -42,8 +42,8 @@ export class Streams implements StreamCarrier {
   /** Calls `ready` on each stream that received input. */
   settle(): void {
     const touched = this.#touched;
-    if (touched.length === 0) return;
-    this.#touched = [];
+    if (touched === undefined) return;
+    this.#touched = undefined;
     for (const stream of touched) {
       stream.isTouched = false;
       if (!stream.isOver) stream.listener.ready();
@@ -64,14 +64,14 @@ export class Streams implements StreamCarrier {
   }
 
   /** `size` includes padding. */
-  data(id: number, body: Buffer, size: number, isLast: boolean): void {
+  data(id: number, bytes: Buffer, from: number, to: number, size: number, isLast: boolean): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) this.#late(id, isLast);
     else if (stream.hasEnded) this.#break(stream, streamClosed);
     else if (!stream.received(size)) this.#break(stream, flowControlError);
     else {
-      if (stream.announcedBytes !== undefined) stream.announcedBytes -= body.length;
-      if (body.length > 0) stream.listener.data(body);
+      if (stream.announcedBytes !== undefined) stream.announcedBytes -= to - from;
+      if (to > from) stream.listener.data(bytes, from, to);
       this.#touch(stream, isLast);
     }
   }
@@ -147,7 +147,8 @@ export class Streams implements StreamCarrier {
     }
     if (stream.isTouched) return;
     stream.isTouched = true;
-    this.#touched.push(stream);
+    if (this.#touched === undefined) this.#touched = [stream];
+    else this.#touched.push(stream);
   }
 
   #trailers(stream: Http2Stream, headers: Headers | ErrorCode, isLast: boolean): void {

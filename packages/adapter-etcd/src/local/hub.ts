@@ -26,7 +26,7 @@ export class WatchHub implements EventSink {
   readonly #exact = new Map<ByteString, Set<Subscriber>>();
   readonly #ranges = new IntervalTree<Subscriber>();
   readonly #parked = new Set<Subscriber>();
-  readonly #touched: Subscriber[] = [];
+  #touched: Subscriber[] = [];
   readonly #changedListeners = new Set<() => void>();
   readonly #replica: Replica;
   readonly #unsubscribe: () => void;
@@ -79,7 +79,7 @@ export class WatchHub implements EventSink {
     }
     const set = this.#exact.get(range.from);
     if (set?.has(subscriber) !== true) this.#exactCount += 1;
-    if (set === undefined) this.#exact.set(range.from, new Set([subscriber]));
+    if (set === undefined) this.#exact.set(range.from, new Set<Subscriber>().add(subscriber));
     else set.add(subscriber);
   }
 
@@ -110,23 +110,25 @@ export class WatchHub implements EventSink {
 
   transaction(transaction: AppliedTransaction): void {
     if (transaction.revision > this.#seen) this.#seen = transaction.revision;
-    const isWatched = this.#exact.size > 0 || this.#ranges.size > 0;
-    const touched = this.#touched;
     for (const event of transaction.events) {
       if (event.kind !== 'change' || event.keyspace !== ETCD) continue;
       if (event.record === undefined) this.deletes += 1;
       else this.puts += 1;
-      if (!isWatched) continue;
-      const offer = (subscriber: Subscriber): void => {
-        if (subscriber.offer(event)) touched.push(subscriber);
-      };
-      this.#exact.get(event.key)?.forEach(offer);
-      this.#ranges.find(event.key, offer);
+      if (this.#exactCount > 0 || this.#ranges.size > 0) this.#offer(event);
     }
+    const touched = this.#touched;
     if (touched.length === 0) return;
+    this.#touched = [];
     // Flushing may add or remove subscribers, which the searches above must not see.
     for (const subscriber of touched) subscriber.flush(transaction.revision);
-    touched.length = 0;
+  }
+
+  #offer(event: ChangeEvent): void {
+    const offer = (subscriber: Subscriber): void => {
+      if (subscriber.offer(event)) this.#touched.push(subscriber);
+    };
+    this.#exact.get(event.key)?.forEach(offer);
+    this.#ranges.find(event.key, offer);
   }
 
   skipped(_from: Revision, to: Revision): void {

@@ -5,12 +5,22 @@ import { CompareResult, CompareTarget, type Comparison } from '../state/operatio
 import { bytesCost, COST, type Work } from '../state/work.ts';
 import { isEmptyRange, keyRange } from '../wire/key-range.ts';
 
+export function allHold(reader: StateReader, all: readonly Comparison[], work: Work): boolean {
+  for (const comparison of all) {
+    work.beginScan?.();
+    const isTrue = holds(reader, comparison, work);
+    work.endScan?.();
+    if (!isTrue) return false;
+  }
+  return true;
+}
+
 /** True when every key of the comparison satisfies it; an empty range counts as one absent key. */
-export function holds(reader: StateReader, comparison: Comparison, work: Work): boolean {
+function holds(reader: StateReader, comparison: Comparison, work: Work): boolean {
   const range = keyRange(comparison.key, comparison.rangeEnd);
   const { operand } = comparison;
   // Comparing values takes as long as the operand at most.
-  const cost = COST.visit + (operand instanceof Uint8Array ? bytesCost(operand.length) : 0);
+  const cost = COST.visit + (typeof operand === 'object' ? bytesCost(operand.length) : 0);
   work.spend(COST.lookUp + cost);
   if (range.single) return satisfies(reader.get(ETCD, range.from), comparison);
   let seen = false;

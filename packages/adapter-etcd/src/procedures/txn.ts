@@ -19,15 +19,16 @@ import {
   CompareTarget,
   type DeleteOperation,
   type Operation,
+  type PutOperation,
   type RangeOperation,
   readTxn,
   type TxnOperation,
 } from '../state/operation.ts';
 import { type Selection, select } from '../state/selection.ts';
-import { bytesCost, COST, FreeScans, ReadWork, scan, type Work } from '../state/work.ts';
+import { bytesCost, COST, FreeScans, ReadWork, type Work } from '../state/work.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
 import { contains, type KeyRange, keyRange } from '../wire/key-range.ts';
-import { holds } from './compare.ts';
+import { allHold } from './compare.ts';
 import { applyDelete, type DeleteResult } from './delete-range.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 import { applyPut, checkKept, checkLease, type PutResult } from './put.ts';
@@ -52,18 +53,17 @@ export interface TxnResult {
 
 /** The branch to run at each level, chosen before anything is written. */
 interface Plan {
+  readonly kind: 'plan';
   readonly succeeded: boolean;
   readonly steps: readonly (Step | Plan)[];
 }
 
 /** All comparisons, including nested ones, see the state before the transaction. */
 function choose(reader: StateReader, txn: TxnOperation, work: Work): Plan {
-  const succeeded = txn.comparisons.every((comparison) =>
-    scan(work, () => holds(reader, comparison, work)),
-  );
+  const succeeded = allHold(reader, txn.comparisons, work);
   const branch = succeeded ? txn.success : txn.failure;
   const steps = branch.map((step) => (step.kind === 'txn' ? choose(reader, step, work) : step));
-  return { succeeded, steps };
+  return { kind: 'plan', succeeded, steps };
 }
 
 type Step = Exclude<Operation, TxnOperation>;
@@ -75,27 +75,42 @@ function check(
   plan: Plan,
   work: Work,
 ): EtcdErrorName | undefined {
-  const deleted: KeyRange[] = [];
-  return (
-    firstError(plan, (step) => checkPut(access, reader, step, deleted, work)) ??
-    firstError(plan, (step) => (step.kind === 'range' ? checkRevision(reader, step) : undefined))
-  );
+  return checkWrites(access, reader, plan, [], work) ?? checkReads(reader, plan);
 }
 
 /**
  * A put that keeps the value or lease needs a key that no earlier step has deleted. The cost of all
  * writes is charged here, before the first of them runs.
  */
-function checkPut(
+function checkWrites(
   access: Access,
   reader: StateReader,
-  step: Step,
+  plan: Plan,
   deleted: KeyRange[],
   work: Work,
 ): EtcdErrorName | undefined {
-  if (step.kind === 'delete') scan(work, () => spendDeletion(reader, step, work));
-  if (step.kind === 'delete') deleted.push(keyRange(step.key, step.rangeEnd));
-  if (step.kind !== 'put') return undefined;
+  let error: EtcdErrorName | undefined;
+  for (const step of plan.steps) {
+    if (step.kind === 'put') error = checkPut(access, reader, step, deleted, work);
+    else if (step.kind === 'plan') error = checkWrites(access, reader, step, deleted, work);
+    else if (step.kind === 'delete') {
+      work.beginScan?.();
+      spendDeletion(reader, step, work);
+      work.endScan?.();
+      deleted.push(keyRange(step.key, step.rangeEnd));
+    }
+    if (error !== undefined) break;
+  }
+  return error;
+}
+
+function checkPut(
+  access: Access,
+  reader: StateReader,
+  step: PutOperation,
+  deleted: readonly KeyRange[],
+  work: Work,
+): EtcdErrorName | undefined {
   work.spend(COST.put + (step.previous ? previousCost(reader, step.key) : 0));
   const keeps = step.ignoreValue || step.ignoreLease;
   if (keeps) work.spend(deleted.length);
@@ -122,15 +137,13 @@ function spendDeletion(reader: StateReader, step: DeleteOperation, work: Work): 
   });
 }
 
-function firstError(
-  plan: Plan,
-  test: (step: Step) => EtcdErrorName | undefined,
-): EtcdErrorName | undefined {
+function checkReads(reader: StateReader, plan: Plan): EtcdErrorName | undefined {
+  let error: EtcdErrorName | undefined;
   for (const step of plan.steps) {
-    const error = 'kind' in step ? test(step) : firstError(step, test);
-    if (error !== undefined) return error;
+    if (step.kind === 'range') error ??= checkRevision(reader, step);
+    else if (step.kind === 'plan') error ??= checkReads(reader, step);
   }
-  return undefined;
+  return error;
 }
 
 /** Inside a transaction, a negative revision is reported as compacted. */
@@ -163,7 +176,7 @@ class Execution {
   }
 
   #step(step: Step | Plan): OperationResult {
-    if (!('kind' in step)) return this.run(step);
+    if (step.kind === 'plan') return this.run(step);
     if (step.kind === 'range') return { kind: 'range', selection: this.#select(step) };
     const tx = this.#tx;
     invariant(tx !== undefined, 'a read-only transaction holds a write');
@@ -183,7 +196,10 @@ class Execution {
     const unwritten = this.#revision === this.#before;
     const now = range.revision === 0 || (unwritten && range.revision === this.#before);
     const mode = { now, work: this.#work, wanted: this.#tx?.wanted ?? true };
-    return scan(this.#work, () => select(this.#reader, range, this.#revision, mode));
+    this.#work.beginScan?.();
+    const selection = select(this.#reader, range, this.#revision, mode);
+    this.#work.endScan?.();
+    return selection;
   }
 }
 

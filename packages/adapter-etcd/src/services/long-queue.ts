@@ -1,3 +1,4 @@
+import { toByteString } from '@lockstep/model';
 import { LONG_QUEUE_CONTENDERS } from '@lockstep/replica';
 import type { StateReader } from '@lockstep/state-machine';
 import type { TxnRequest } from '../gen/rpc.ts';
@@ -11,11 +12,12 @@ import { contains, keyRange } from '../wire/key-range.ts';
  */
 export function joinsLongQueue(state: StateReader, { compare, success }: TxnRequest): boolean {
   if (compare.length !== 1 || compare[0]!.target !== CompareTarget.Create) return false;
-  const [put, oldest] = [success[0]?.requestPut, success[1]?.requestRange];
+  const put = success[0]?.requestPut;
+  const oldest = success[1]?.requestRange;
   if (success.length !== 2 || put === undefined || put.lease === 0n) return false;
   if (oldest?.sortTarget !== SortTarget.Create) return false;
-  const range = keyRange(oldest.key.toString('latin1'), oldest.rangeEnd.toString('latin1'));
-  const key = put.key.toString('latin1');
+  const range = keyRange(toByteString(oldest.key), toByteString(oldest.rangeEnd));
+  const key = toByteString(put.key);
   if (!contains(range, key) || state.get(ETCD, key) !== undefined) return false;
   let ahead = 0;
   state.range(ETCD, range.from, range.to, () => ++ahead < LONG_QUEUE_CONTENDERS);

@@ -106,11 +106,13 @@ export function responseOp(result: OperationResult): ResponseOp {
   }
 }
 
+const lacksValues = (selection: Selection): boolean => selection.missing.length > 0;
+
 /** The selections inside a transaction's results that still lack old values. */
 export function incomplete(result: TxnResult, found: Selection[] = []): Selection[] {
   for (const one of result.results) {
     if (one.kind === 'txn') incomplete(one, found);
-    else if (one.kind === 'range' && one.selection.missing.length > 0) found.push(one.selection);
+    else if (one.kind === 'range' && lacksValues(one.selection)) found.push(one.selection);
   }
   return found;
 }
@@ -123,11 +125,11 @@ export function withHistory<S>(
   done: Done<S>,
   next: () => void,
 ): void {
-  const lacking = selections.filter((selection) => selection.missing.length > 0);
-  if (lacking.length === 0) {
+  if (!selections.some(lacksValues)) {
     next();
     return;
   }
+  const lacking = selections.filter(lacksValues);
   const references = lacking.flatMap((selection) => selection.missing);
   server.replica.readHistory(references, (error, records) => {
     if (error !== undefined) return done(rpcError(etcdErrorOf(error)));

@@ -38,9 +38,21 @@ export function checkDelete(request: DeleteRangeRequest): EtcdErrorName | undefi
 export function checkTxn(request: TxnRequest, operationsMax: number): EtcdErrorName | undefined {
   const error = checkShape(request, operationsMax);
   if (error !== undefined) return error;
+  if (!mayConflict(request.success) && !mayConflict(request.failure)) return undefined;
   // etcd limits only each level, but nested levels multiply, so bound the total work too.
   const effort: Effort = { left: FOOTPRINT_EFFORT_MAX };
   return footprint(request.success, effort).error ?? footprint(request.failure, effort).error;
+}
+
+/** A duplicate key takes two writes. */
+function mayConflict(branch: readonly RequestOp[]): boolean {
+  let writes = 0;
+  for (const { requestPut, requestDeleteRange, requestTxn } of branch) {
+    if (requestTxn !== undefined) return true;
+    if (requestPut !== undefined) writes += 1;
+    if (requestDeleteRange !== undefined) writes += 1;
+  }
+  return writes > 1;
 }
 
 /** Keys and ranges that the duplicate-key check may visit, summed over all levels. */
@@ -54,13 +66,16 @@ function checkShape(request: TxnRequest, operationsMax: number): EtcdErrorName |
   const { compare, success, failure } = request;
   const longest = Math.max(compare.length, success.length, failure.length);
   if (longest > operationsMax) return 'TOO_MANY_OPERATIONS';
-  if (compare.some((one) => one.key.length === 0)) return 'KEY_NOT_PROVIDED';
-  for (const branch of [success, failure]) {
-    for (const operation of branch) {
-      // A nested transaction gets what its parent has left of the limit.
-      const error = checkOperation(operation, operationsMax - longest);
-      if (error !== undefined) return error;
-    }
+  for (const { key } of compare) if (key.length === 0) return 'KEY_NOT_PROVIDED';
+  // A nested transaction gets what its parent has left of the limit.
+  const left = operationsMax - longest;
+  return checkBranch(success, left) ?? checkBranch(failure, left);
+}
+
+function checkBranch(branch: RequestOp[], operationsMax: number): EtcdErrorName | undefined {
+  for (const operation of branch) {
+    const error = checkOperation(operation, operationsMax);
+    if (error !== undefined) return error;
   }
   return undefined;
 }

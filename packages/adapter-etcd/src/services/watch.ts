@@ -128,8 +128,11 @@ class WatchStream {
     if (options.startRevision > present) this.#early.add(watcher);
     this.#connection.client.watches++;
     this.#connection.callBytes += bytesOf(watcher);
-    this.#server.hub.add(watcher);
-    if (!watcher.live) this.#reader.add(watcher);
+    if (watcher.live) this.#server.hub.add(watcher);
+    else {
+      this.#server.replica.attend?.();
+      this.#reader.add(watcher);
+    }
     if (options.progressNotify) this.#startProgressTimer();
     // Last, because sending it can let the next request in, such as one for progress.
     this.#output.notice(id, { created: true });

@@ -1,3 +1,4 @@
+import { writeUint32 } from '../http2/protocol.ts';
 import type { LeaderMonitor } from '../local/leader-monitor.ts';
 import type { RpcCount } from '../local/rpc-counts.ts';
 import type { EtcdServer } from '../local/server.ts';
@@ -5,7 +6,7 @@ import { BackPressure, type RequestFlow } from '../wire/back-pressure.ts';
 import { type Call, type RpcError, rpcError, type StreamCall } from '../wire/call.ts';
 import type { ClientConnection } from '../wire/connection.ts';
 import { StatusCode } from '../wire/errors.ts';
-import { encodeMessage } from '../wire/rpc.ts';
+import { encodeBytes } from '../wire/rpc.ts';
 
 /** Precedes each message: one byte for the compression flag, and four for the length. */
 export const PREFIX = new Uint8Array(5);
@@ -17,13 +18,13 @@ export interface Carrier extends Call, RequestFlow {
   onRequest(listener: (request: unknown) => void): void;
   onHalfClose(listener: () => void): void;
   /** Queues a message with its prefix; `sent` runs when it left this process's buffers. */
-  write(frame: Buffer, sent: () => void): void;
+  write(frame: Uint8Array, sent: () => void): void;
   /** Ends the stream after what was queued. */
   end(error?: RpcError): void;
 }
 
 /** The last response and its frame, since all watchers of a key may get the same response. */
-let last: { response: unknown; frame: Buffer } | undefined;
+let last: { response: unknown; frame: Uint8Array } | undefined;
 /** Fits one event with its previous value. A larger frame would stay in memory too long. */
 const LAST_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -95,8 +96,8 @@ export class MessageStream<Q, S> implements StreamCall<Q, S> {
     if (this.#ended) return 0;
     let frame = last?.response === response ? last.frame : undefined;
     if (frame === undefined) {
-      frame = encodeMessage(this.#count.rpc.response, response, PREFIX);
-      frame.writeUInt32BE(frame.length - PREFIX_BYTES, 1);
+      frame = encodeBytes(this.#count.rpc.response, response, PREFIX);
+      writeUint32(frame, 1, frame.length - PREFIX_BYTES);
       last = frame.length > LAST_BYTES_MAX ? undefined : { response, frame };
     }
     const bytes = frame.length - PREFIX_BYTES;

@@ -1,4 +1,9 @@
-import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
+import {
+  type BinaryReader,
+  type BinaryWriter,
+  type ByteString,
+  toByteString,
+} from '@lockstep/model';
 import type {
   Compare,
   DeleteRangeRequest,
@@ -69,14 +74,12 @@ export interface TxnOperation {
 
 export type Operation = RangeOperation | PutOperation | DeleteOperation | TxnOperation;
 
-const byteString = (bytes: Buffer): ByteString => bytes.toString('latin1');
-
 /** A Range request as an operation, for reads that do not enter the log. */
 export function rangeOperation(request: RangeRequest): RangeOperation {
   return {
     kind: 'range',
-    key: byteString(request.key),
-    rangeEnd: byteString(request.rangeEnd),
+    key: toByteString(request.key),
+    rangeEnd: toByteString(request.rangeEnd),
     limit: Math.max(0, request.limit),
     revision: request.revision,
     minModRevision: request.minModRevision,
@@ -113,17 +116,17 @@ function readRange(reader: BinaryReader): RangeOperation {
   const flags = reader.u8();
   const sortOrder = reader.u8();
   const sortTarget = reader.u8();
-  const numbers = readNumbers(reader, 6);
+  const mask = reader.u8();
   return {
     kind: 'range',
     key,
     rangeEnd,
-    limit: numbers[0]!,
-    revision: numbers[1]!,
-    minModRevision: numbers[2]!,
-    maxModRevision: numbers[3]!,
-    minCreateRevision: numbers[4]!,
-    maxCreateRevision: numbers[5]!,
+    limit: readNumber(reader, mask, 0),
+    revision: readNumber(reader, mask, 1),
+    minModRevision: readNumber(reader, mask, 2),
+    maxModRevision: readNumber(reader, mask, 3),
+    minCreateRevision: readNumber(reader, mask, 4),
+    maxCreateRevision: readNumber(reader, mask, 5),
     sortOrder,
     sortTarget,
     keysOnly: (flags & KEYS_ONLY) !== 0,
@@ -134,19 +137,13 @@ function readRange(reader: BinaryReader): RangeOperation {
 /** Most of these are zero, so write a mask and then only the others. */
 function writeNumbers(writer: BinaryWriter, numbers: readonly number[]): void {
   let mask = 0;
-  numbers.forEach((value, at) => {
-    if (value !== 0) mask |= 1 << at;
-  });
+  for (let at = 0; at < numbers.length; at++) if (numbers[at] !== 0) mask |= 1 << at;
   writer.u8(mask);
   for (const value of numbers) if (value !== 0) writer.f64(value);
 }
 
-function readNumbers(reader: BinaryReader, count: number): number[] {
-  const mask = reader.u8();
-  const numbers: number[] = [];
-  for (let at = 0; at < count; at++) numbers.push((mask & (1 << at)) === 0 ? 0 : reader.f64());
-  return numbers;
-}
+const readNumber = (reader: BinaryReader, mask: number, at: number): number =>
+  (mask & (1 << at)) === 0 ? 0 : reader.f64();
 
 const PREVIOUS = 1;
 const IGNORE_VALUE = 2;
@@ -207,13 +204,11 @@ export function writeTxn(writer: BinaryWriter, request: TxnRequest): void {
 }
 
 export function readTxn(reader: BinaryReader): TxnOperation {
-  const comparisons: Comparison[] = [];
-  for (let left = reader.varint(); left > 0; left--) comparisons.push(readComparison(reader));
   return {
     kind: 'txn',
-    comparisons,
-    success: readOperations(reader),
-    failure: readOperations(reader),
+    comparisons: readList(reader, readComparison),
+    success: readList(reader, readOperation),
+    failure: readList(reader, readOperation),
   };
 }
 
@@ -232,10 +227,12 @@ function writeOperations(writer: BinaryWriter, operations: readonly RequestOp[])
   }
 }
 
-function readOperations(reader: BinaryReader): Operation[] {
-  const operations: Operation[] = [];
-  for (let left = reader.varint(); left > 0; left--) operations.push(readOperation(reader));
-  return operations;
+function readList<T>(reader: BinaryReader, read: (reader: BinaryReader) => T): T[] {
+  const count = reader.varint();
+  // Each item has a byte at least, so a wrong count reserves no more than the command's size.
+  const items = new Array<T>(Math.min(count, reader.remaining));
+  for (let at = 0; at < count; at++) items[at] = read(reader);
+  return items;
 }
 
 function readOperation(reader: BinaryReader): Operation {
@@ -255,7 +252,7 @@ const UNKNOWN = 255;
 
 /** A union member that does not fit the target counts as zero, as in etcd. */
 function writeComparison(writer: BinaryWriter, compare: Compare): void {
-  const target = compare.target in TARGET_NAMES ? compare.target : UNKNOWN;
+  const target = compare.target >= 0 && compare.target <= 4 ? compare.target : UNKNOWN;
   const result = compare.result >= 0 && compare.result <= 3 ? compare.result : UNKNOWN;
   writer.u8(target).u8(result).bytes(compare.key).bytes(compare.rangeEnd);
   if (target === CompareTarget.Value) writer.bytes(compare.value ?? new Uint8Array(0));
@@ -264,10 +261,6 @@ function writeComparison(writer: BinaryWriter, compare: Compare): void {
   else if (target === CompareTarget.Create) writer.f64(compare.createRevision ?? 0);
   else if (target === CompareTarget.Mod) writer.f64(compare.modRevision ?? 0);
 }
-
-const TARGET_NAMES: Readonly<Record<number, string>> = Object.fromEntries(
-  Object.entries(CompareTarget).map(([name, value]) => [value, name]),
-);
 
 function readComparison(reader: BinaryReader): Comparison {
   const target = reader.u8();

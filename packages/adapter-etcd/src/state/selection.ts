@@ -51,23 +51,15 @@ export function select(
   const { work = UNCOUNTED, wanted = true } = mode;
   const { now = operation.revision <= 0 || operation.revision === present } = mode;
   work.spend(COST.lookUp);
-  const draft: Draft = {
-    operation,
-    work,
-    wanted,
-    taken: 0,
-    rows: [],
-    missing: [],
-    count: 0,
-    more: false,
-  };
+  const draft: Draft = { operation, work, wanted, taken: 0, rows: [], missing: [], count: 0 };
   if (!isEmptyRange(range)) {
     if (now) selectLive(reader, range, draft);
     else selectHistory(reader, range, draft);
   }
-  const { rows, missing, count, more } = draft;
-  const selection = { operation, rows, missing, count, more, revision: present };
-  if (draft.missing.length === 0) finish(selection);
+  const { rows, missing, count } = draft;
+  const selection = { operation, rows, missing, count, more: false, revision: present };
+  if (now) sortAndLimit(selection);
+  else if (missing.length === 0) complete(selection, []);
   return selection;
 }
 
@@ -76,7 +68,8 @@ export function complete(selection: Selection, records: readonly LiveRecord[]): 
   let next = 0;
   for (const row of selection.rows) row.record ??= records[next++] as EtcdRecord;
   selection.missing.length = 0;
-  finish(selection);
+  selection.rows = selection.rows.filter((row) => passesCreate(selection.operation, row.record!));
+  sortAndLimit(selection);
 }
 
 interface Draft {
@@ -88,7 +81,6 @@ interface Draft {
   readonly rows: Row[];
   readonly missing: HistoryReference[];
   count: number;
-  more: boolean;
 }
 
 function selectLive(reader: StateReader, range: KeyRange, draft: Draft): void {
@@ -186,15 +178,18 @@ export function orderOf(operation: RangeOperation): ((a: Row, b: Row) => number)
   return operation.sortOrder === SortOrder.Descend ? (a, b) => -compare(a, b) : compare;
 }
 
-function finish(selection: Selection): void {
-  const { operation } = selection;
-  selection.rows = selection.rows.filter((row) => passesCreate(operation, row.record!));
+function sortAndLimit(selection: Selection): void {
+  const { operation, rows } = selection;
+  if (rows.length < 2) return;
+  const { limit } = operation;
   const order = orderOf(operation);
-  if (order !== undefined) selection.rows.sort(order);
-  if (operation.limit > 0 && selection.rows.length > operation.limit) {
-    selection.rows.length = operation.limit;
-    selection.more = true;
+  selection.more = limit > 0 && rows.length > limit;
+  if (order !== undefined && limit === 1) {
+    selection.rows = [rows.reduce((first, row) => (order(row, first) < 0 ? row : first))];
+    return;
   }
+  if (order !== undefined) rows.sort(order);
+  if (selection.more) rows.length = limit;
 }
 
 const COMPARERS: Readonly<Record<number, (a: Row, b: Row) => number>> = {

@@ -4,6 +4,9 @@ import { BudgetExceeded } from '@lockstep/state-machine';
 /** Counts a transaction's work. `spend` throws BudgetExceeded over the limit. */
 export interface Work {
   spend(steps: number): void;
+  /** These enclose one pass over a range of keys. */
+  beginScan?(): void;
+  endScan?(): void;
 }
 
 /**
@@ -63,13 +66,15 @@ export class FreeScans implements Work {
     this.#budget = budget;
   }
 
-  scan<T>(run: () => T): T {
+  beginScan(): void {
     this.#current = 0;
-    const result = run();
-    this.#second = Math.max(this.#second, Math.min(this.#largest, this.#current));
-    this.#largest = Math.max(this.#largest, this.#current);
+  }
+
+  endScan(): void {
+    const cost = this.#current!;
+    this.#second = Math.max(this.#second, Math.min(this.#largest, cost));
+    this.#largest = Math.max(this.#largest, cost);
     this.#current = undefined;
-    return result;
   }
 
   /** A scan pays up to the cost of the smallest free scan, and replaces it if it costs more. */
@@ -83,7 +88,3 @@ export class FreeScans implements Work {
     if (due > 0) this.#budget.spend(due);
   }
 }
-
-/** Runs one pass over a range of keys. */
-export const scan = <T>(work: Work, run: () => T): T =>
-  work instanceof FreeScans ? work.scan(run) : run();

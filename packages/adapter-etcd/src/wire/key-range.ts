@@ -18,10 +18,11 @@ export function keyRange(key: ByteString, rangeEnd: ByteString): KeyRange {
 }
 
 export function isEmptyRange(range: KeyRange): boolean {
-  return range.to !== undefined && range.to <= range.from;
+  return !range.single && range.to !== undefined && range.to <= range.from;
 }
 
 export function contains(range: KeyRange, key: ByteString): boolean {
+  if (range.single) return key === range.from;
   return range.from <= key && (range.to === undefined || key < range.to);
 }
 

@@ -1,4 +1,5 @@
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import { BufferView } from '@lockstep/model/internal';
 
 /** Encoder and decoder of one message, as ts-proto generates them. */
 export interface MessageCodec<T> {
@@ -41,6 +42,14 @@ export const wholeMessage = <T>(codec: MessageCodec<T>, message: T): T =>
 
 /** Encodes a message after `head`, into a fresh buffer. */
 export function encodeMessage<T>(codec: MessageCodec<T>, message: T, head = NOTHING): Buffer {
+  return bufferOf(encodeBytes(codec, message, head));
+}
+
+export const bufferOf = (bytes: Uint8Array): Buffer =>
+  new BufferView(bytes.buffer, bytes.byteOffset, bytes.length);
+
+/** Like `encodeMessage`. A short Uint8Array stays in the heap until a view of it is made. */
+export function encodeBytes<T>(codec: MessageCodec<T>, message: T, head: Uint8Array): Uint8Array {
   if (message instanceof SlicedMessage) return Buffer.concat([head, ...message.slices]);
   const writer = shared ?? new BinaryWriter();
   // If encoding throws, the half-written writer must not be reused.
@@ -48,7 +57,7 @@ export function encodeMessage<T>(codec: MessageCodec<T>, message: T, head = NOTH
   writer.raw(head);
   const bytes = codec.encode(message, writer).finish();
   if (bytes.length <= WRITER_BYTES_MAX) shared = writer;
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return bytes;
 }
 
 /**
@@ -62,10 +71,30 @@ const COUNTED_BYTES_MIN = 16_384;
 
 export class TooManyParts extends Error {}
 
+/** Makes the views of a request's keys and values without `subarray`, which calls native code. */
+class RequestReader extends BinaryReader {
+  readonly #memory: ArrayBufferLike;
+  readonly #offset: number;
+
+  constructor(bytes: Uint8Array) {
+    super(bytes);
+    this.#memory = bytes.buffer;
+    this.#offset = bytes.byteOffset;
+  }
+
+  override bytes(): Buffer {
+    const length = this.uint32();
+    const start = this.pos;
+    this.pos += length;
+    if (this.pos > this.len) throw new RangeError('premature EOF');
+    return new BufferView(this.#memory, this.#offset + start, length);
+  }
+}
+
 /** Throws on invalid bytes, and TooManyParts beyond `parts` fields. */
 export function decodeRequest<T>(codec: MessageCodec<T>, bytes: Uint8Array, parts: number): T {
-  if (bytes.length < COUNTED_BYTES_MIN) return codec.decode(bytes);
-  const reader = new BinaryReader(bytes);
+  const reader = new RequestReader(bytes);
+  if (bytes.length < COUNTED_BYTES_MIN) return codec.decode(reader);
   const read = reader.uint32;
   let left = 2 * parts;
   // The decoder reads one uint32 for each field's tag, and another for its length.

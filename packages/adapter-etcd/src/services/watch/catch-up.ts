@@ -61,7 +61,7 @@ export function readStretch(state: StateView, request: StretchRequest): Stretch 
     current = reference.revision;
     return undefined;
   });
-  return { changes, next, missing: changes.flatMap(missingOf) };
+  return { changes, next, missing: missingOf(changes) };
 }
 
 function changeOf(state: StateView, reference: HistoryReference, wantsPrevious: boolean): Change {
@@ -89,11 +89,11 @@ function liveRecord(state: StateView, reference: HistoryReference): EtcdRecord |
   return live?.modRevision === reference.revision ? live : undefined;
 }
 
-function missingOf(change: Change): HistoryReference[] {
+function missingOf(changes: readonly Change[]): HistoryReference[] {
   const missing: HistoryReference[] = [];
-  if (change.reference.live && change.record === undefined) missing.push(change.reference);
-  if (change.previousReference !== undefined && change.previous === undefined) {
-    missing.push(change.previousReference);
+  for (const { reference, record, previousReference, previous } of changes) {
+    if (reference.live && record === undefined) missing.push(reference);
+    if (previousReference !== undefined && previous === undefined) missing.push(previousReference);
   }
   return missing;
 }

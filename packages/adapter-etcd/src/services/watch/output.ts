@@ -143,15 +143,14 @@ export class WatchOutput {
 
   #response(watchId: bigint, fields: Partial<WatchResponse>): WatchResponse {
     return {
-      header: this.#server.header(),
+      header: fields.header ?? this.#server.header(),
       watchId,
-      created: false,
-      canceled: false,
-      compactRevision: 0,
-      cancelReason: '',
-      fragment: false,
-      events: [],
-      ...fields,
+      created: fields.created ?? false,
+      canceled: fields.canceled ?? false,
+      compactRevision: fields.compactRevision ?? 0,
+      cancelReason: fields.cancelReason ?? '',
+      fragment: fields.fragment ?? false,
+      events: fields.events ?? [],
     };
   }
 }

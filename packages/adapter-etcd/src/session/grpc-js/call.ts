@@ -7,6 +7,7 @@ import {
 } from '@grpc/grpc-js';
 import { type RpcError, rpcError } from '../../wire/call.ts';
 import type { ClientConnection } from '../../wire/connection.ts';
+import { bufferOf } from '../../wire/rpc.ts';
 import { stopIfWrong } from '../../wire/stop-if-wrong.ts';
 import type { Method, MethodCall } from '../grpc/methods.ts';
 import type { Peer } from '../grpc/peer.ts';
@@ -197,15 +198,15 @@ export class GrpcJsCall implements MethodCall {
     if (!this.cancelled) this.#stream?.sendMetadata(new Metadata());
   }
 
-  write(frame: Buffer, sent: () => void): void {
+  write(frame: Uint8Array, sent: () => void): void {
     if (this.cancelled) return;
     this.#context.memory.messageSent(frame.length);
-    this.#stream?.write(frame.subarray(PREFIX_BYTES), (error?: Error | null) => {
+    this.#stream?.write(bufferOf(frame).subarray(PREFIX_BYTES), (error?: Error | null) => {
       if (!error) sent();
     });
   }
 
-  answer(first: Buffer, rest?: readonly Buffer[]): void {
+  answer(first: Uint8Array, rest?: readonly Buffer[]): void {
     if (this.cancelled) return;
     const frame = rest === undefined ? first : Buffer.concat([first, ...rest]);
     const release = this.#context.memory.holdResponse(frame.length);
@@ -215,7 +216,7 @@ export class GrpcJsCall implements MethodCall {
     }
     this.#cancelListeners.push(release);
     this.#isEnded = true;
-    this.#respond?.(null, frame.subarray(PREFIX_BYTES));
+    this.#respond?.(null, bufferOf(frame).subarray(PREFIX_BYTES));
   }
 
   end(error?: RpcError): void {

@@ -33,7 +33,6 @@ export const refusing = (error: RpcError): Method => ({
 
 /** The objects of a call, its stream and its handler. */
 const CALL_BYTES = 2048;
-const NO_SLICES: readonly Buffer[] = [];
 const REFUSED = Symbol('refused');
 
 /** One gRPC call of any kind, from its headers to its status. */
@@ -134,21 +133,21 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     this.#stream.respond(HEAD);
   }
 
-  write(frame: Buffer, sent?: () => void): void {
+  write(frame: Uint8Array, sent?: () => void): void {
     if (!this.cancelled) this.#stream.write(frame, sent);
   }
 
-  answer(frame: Buffer, rest: readonly Buffer[] = NO_SLICES): void {
+  answer(frame: Uint8Array, rest?: readonly Buffer[]): void {
     if (this.cancelled) return;
     let bytes = frame.length;
-    for (const slice of rest) bytes += slice.length;
+    if (rest !== undefined) for (const slice of rest) bytes += slice.length;
     if (bytes > SMALL_RESPONSE_BYTES && !this.#stream.hasRoom) {
       this.end(rpcError('TOO_MANY_REQUESTS'));
       return;
     }
     this.open();
     this.#stream.write(frame);
-    for (const slice of rest) this.#stream.write(slice);
+    if (rest !== undefined) for (const slice of rest) this.#stream.write(slice);
     this.end();
     if (bytes <= SMALL_RESPONSE_BYTES) return;
     this.#isLarge = true;
@@ -164,8 +163,8 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     this.#stream.end(error === undefined ? OK : refusalBlock(error, !this.#hasHead));
   }
 
-  data(bytes: Buffer): void {
-    if (!this.#isAnswered) this.#reader.add(bytes);
+  data(bytes: Buffer, from?: number, to?: number): void {
+    if (!this.#isAnswered) this.#reader.add(bytes, from, to);
   }
 
   ready(): void {
@@ -181,13 +180,14 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   }
 
   closed(): void {
-    clearTimeout(this.#timer);
+    if (this.#timer !== undefined) clearTimeout(this.#timer);
     this.#keep(-this.#keptBytes);
     this.#leaveUploads?.();
     if (this.#isLarge) this.#peer.shared.unread.hold(this, 0);
     this.#reader.drop();
     this.#hold();
-    for (const listener of this.#cancelListeners ?? []) listener();
+    if (this.#cancelListeners === undefined) return;
+    for (const listener of this.#cancelListeners) listener();
   }
 
   giveUp(): void {
@@ -301,7 +301,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
       const encoding = this.#headers.get('grpc-encoding');
       message = unpack(message, encoding, this.#method.requestBytesMax);
     }
-    if (Buffer.isBuffer(message)) {
+    if (ArrayBuffer.isView(message)) {
       if (this.#method.takesOne) this.#keep(message.length);
       try {
         return this.#method.decode(message);

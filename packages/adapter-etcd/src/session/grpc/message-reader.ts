@@ -1,3 +1,5 @@
+import { BufferView } from '@lockstep/model/internal';
+import { readUint32 } from '../../http2/protocol.ts';
 import { PREFIX_BYTES } from '../message-stream.ts';
 
 const EMPTY = Buffer.alloc(0);
@@ -26,7 +28,7 @@ export class MessageReader {
 
   /** The declared length of the next message, or 0 until its prefix has arrived. */
   get messageBytes(): number {
-    return this.length < PREFIX_BYTES ? 0 : this.#bytes.readUInt32BE(this.#from + 1);
+    return this.length < PREFIX_BYTES ? 0 : readUint32(this.#bytes, this.#from + 1);
   }
 
   get missingBytes(): number {
@@ -39,30 +41,29 @@ export class MessageReader {
 
   /** The next message must be complete. */
   next(): Buffer {
-    const end = this.#from + this.#nextBytes;
-    const message = this.#bytes.subarray(this.#from + PREFIX_BYTES, end);
-    this.#from = end;
-    return message;
+    const start = this.#from + PREFIX_BYTES;
+    const { messageBytes } = this;
+    this.#from = start + messageBytes;
+    return new BufferView(this.#bytes.buffer, this.#bytes.byteOffset + start, messageBytes);
   }
 
-  /** `part` is kept as a view until `keep`. */
-  add(part: Buffer): void {
+  /** Adds a part of `chunk`, which is retained until `keep`. */
+  add(chunk: Buffer, from = 0, to = chunk.length): void {
     if (this.length === 0) {
-      this.#bytes = part;
-      this.#from = 0;
-      this.#to = part.length;
+      this.#bytes = chunk;
+      this.#from = from;
+      this.#to = to;
       this.#isOwn = false;
       return;
     }
-    const bytes = this.length + part.length;
-    if (!this.#isOwn || this.#to + part.length > this.#bytes.length) {
+    const bytes = this.length + to - from;
+    if (!this.#isOwn || this.#from + bytes > this.#bytes.length) {
       // Grow by doubling, so that a declared length reserves no memory before its bytes arrive, and
       // messages that arrive byte by byte are not copied each time.
       const isWhole = this.#nextBytes <= this.length;
       this.#copy(isWhole ? 2 * bytes : Math.max(bytes, Math.min(this.#nextBytes, 2 * bytes)));
     }
-    part.copy(this.#bytes, this.#to);
-    this.#to += part.length;
+    this.#to += chunk.copy(this.#bytes, this.#to, from, to);
   }
 
   /** Copies unread bytes out of the received chunk. Returns the memory that they take. */

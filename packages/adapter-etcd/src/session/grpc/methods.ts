@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { writeUint32 } from '../../http2/protocol.ts';
 import type { LeaderMonitor } from '../../local/leader-monitor.ts';
 import { RpcCount } from '../../local/rpc-counts.ts';
 import type { EtcdServer } from '../../local/server.ts';
@@ -7,7 +8,7 @@ import type { ClientConnection } from '../../wire/connection.ts';
 import type { Route } from '../../wire/route.ts';
 import {
   decodeRequest,
-  encodeMessage,
+  encodeBytes,
   partsMax,
   repeatsField,
   SlicedMessage,
@@ -28,7 +29,7 @@ export interface MethodCall extends Carrier {
   /** Sends the response headers of a stream. */
   open(): void;
   /** Sends the only response and ends the call. `frame` has the prefix, and `rest` follows it. */
-  answer(frame: Buffer, rest?: readonly Buffer[]): void;
+  answer(frame: Uint8Array, rest?: readonly Buffer[]): void;
 }
 
 /** The handler of one gRPC path. */
@@ -130,9 +131,9 @@ export class GrpcMethods {
 
 function answer(call: MethodCall, count: RpcCount, response: unknown): void {
   const rest = response instanceof SlicedMessage ? response.slices : undefined;
-  let frame: Buffer;
+  let frame: Uint8Array;
   try {
-    frame = rest ? Buffer.from(PREFIX) : encodeMessage(count.rpc.response, response, PREFIX);
+    frame = rest ? PREFIX.slice() : encodeBytes(count.rpc.response, response, PREFIX);
   } catch {
     call.end(REFUSALS.notEncoded);
     return;
@@ -144,7 +145,7 @@ function answer(call: MethodCall, count: RpcCount, response: unknown): void {
     return;
   }
   call.connection.client.bytesOut += bytes;
-  frame.writeUInt32BE(bytes, 1);
+  writeUint32(frame, 1, bytes);
   count.sentBytes += bytes;
   call.answer(frame, rest);
 }

@@ -1,4 +1,4 @@
-const TIMEOUT = /^(\d{1,8})([HMSmun])$/;
+const TIMEOUT = /^\d{1,8}[HMSmun]$/;
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
@@ -11,9 +11,8 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Parses a `grpc-timeout` header. Undefined if invalid. */
 export function timeoutMs(header: string): number | undefined {
-  const [, count, unit] = TIMEOUT.exec(header) ?? [];
-  if (unit === undefined) return undefined;
-  return Math.min(Number(count) * UNIT_MS[unit]!, TIMER_MS_MAX);
+  if (!TIMEOUT.test(header)) return undefined;
+  return Math.min(Number(header.slice(0, -1)) * UNIT_MS[header.at(-1)!]!, TIMER_MS_MAX);
 }
 
 /** The client's own timer should fire first, although clocks differ and Node's can be early. */
