@@ -1,5 +1,5 @@
 import type { Clock, MemberId, Timer } from '@lockstep/model';
-import { memberName, type Replica, type ReplicaStatus } from '@lockstep/replica';
+import { backgroundSink, memberName, type Replica, type ReplicaStatus } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { Alarm, BackupView, ClusterEvent, ClusterView, MemberView } from './api.ts';
 import { type Audit, describeAct } from './audit.ts';
@@ -86,15 +86,14 @@ export class ClusterMonitor {
     this.addCheck(() => spaceAlarms(replica.state));
     this.addCheck(() => backupAlarms(this.nameOf(replica.member), this.backup()));
     this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
-    this.#unsubscribe = replica.subscribe({
-      idle: true,
-      transaction: () => {},
-      skipped: () => {},
-      gossip: (from, name, payload) => {
-        if (name === REPORT_GOSSIP) this.#receive(from, payload);
-      },
-      changed: () => this.#journal.followLeadership(replica.status(), clock.monotonicMs()),
-    });
+    this.#unsubscribe = replica.subscribe(
+      backgroundSink({
+        gossip: (from, name, payload) => {
+          if (name === REPORT_GOSSIP) this.#receive(from, payload);
+        },
+        changed: () => this.#journal.followLeadership(replica.status(), clock.monotonicMs()),
+      }),
+    );
     this.#tickedMs = clock.monotonicMs();
     this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
     this.#journal.followLeadership(replica.status(), this.#tickedMs);

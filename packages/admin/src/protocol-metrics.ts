@@ -1,6 +1,7 @@
 import type { LeaseKind } from '@lockstep/model';
 import {
   type Adapter,
+  backgroundSink,
   type ClientCounts,
   LATENCY_BOUNDS_MS,
   type OpenAdapter,
@@ -91,18 +92,18 @@ function countExpiries(
     protocols.flatMap((one) => kindsOf(one.adapter).map((kind) => [kind, one])),
   );
   const counts = new Map<MeasuredProtocol, number>();
-  replica.subscribe({
-    idle: true,
-    skipped: () => {},
-    transaction({ origin, events }) {
-      // Client commands never expire leases, and expiries in the log replay are not new.
-      if (origin !== 0 || !replica.serving) return;
-      for (const event of events) {
-        if (event.kind !== 'lease-ended' || event.cause !== 'expired') continue;
-        const owner = owners.get(event.lease.kind);
-        if (owner !== undefined) counts.set(owner, (counts.get(owner) ?? 0) + 1);
-      }
-    },
-  });
+  replica.subscribe(
+    backgroundSink({
+      transaction({ origin, events }) {
+        // Client commands never expire leases, and expiries in the log replay are not new.
+        if (origin !== 0 || !replica.serving) return;
+        for (const event of events) {
+          if (event.kind !== 'lease-ended' || event.cause !== 'expired') continue;
+          const owner = owners.get(event.lease.kind);
+          if (owner !== undefined) counts.set(owner, (counts.get(owner) ?? 0) + 1);
+        }
+      },
+    }),
+  );
   return counts;
 }

@@ -96,23 +96,6 @@ export function hashOf(key: string): number {
   return hash >>> 2;
 }
 
-function writeText(bytes: Buffer, start: number, text: string): number {
-  let at = start;
-  const length = Math.min(text.length, TEXT_LENGTH_MAX);
-  for (let i = 0; i < length; i++) {
-    const code = text.charCodeAt(i);
-    if (code < SEPARATOR) bytes[at++] = code;
-    else {
-      bytes[at++] = ESCAPE;
-      bytes[at++] = code >> 12;
-      bytes[at++] = (code >> 6) & 63;
-      bytes[at++] = code & 63;
-    }
-  }
-  bytes[at] = SEPARATOR;
-  return at + 1;
-}
-
 const unescaped = (text: string): string =>
   text.replace(/\xff.../gs, (one) =>
     String.fromCharCode((one.charCodeAt(1) << 12) | (one.charCodeAt(2) << 6) | one.charCodeAt(3)),
@@ -218,12 +201,13 @@ export class Cursor {
     const { bytes, offset } = this;
     const view = this.#view;
     const { ms, details } = record;
-    const key = storedName(record.key);
-    let end = writeText(bytes, offset + HEAD_BYTES, record.protocol);
-    end = writeText(bytes, end, key);
-    end = writeText(bytes, end, storedValue(record.owner));
-    end = writeText(bytes, end, record.tenantName);
-    for (let i = 0; i < details.length; i++) end = writeText(bytes, end, details[i]!);
+    this.offset += HEAD_BYTES;
+    this.#writeText(record.protocol);
+    const hash = this.#writeText(storedName(record.key));
+    this.#writeText(storedValue(record.owner));
+    this.#writeText(record.tenantName);
+    for (let i = 0; i < details.length; i++) this.#writeText(details[i]!);
+    let end = this.offset;
     while (end > offset + HEAD_BYTES && bytes[end - 1] === SEPARATOR) end--;
     view.setUint16(offset, end - offset, true);
     bytes[offset + 2] = record.kind;
@@ -233,8 +217,30 @@ export class Cursor {
     view.setFloat64(offset + 16, record.at, true);
     view.setFloat64(offset + 24, record.token, true);
     view.setUint32(offset + 32, ms < 0 || ms >= NO_MS ? NO_MS : Math.round(ms), true);
-    view.setUint32(offset + HASH_OFFSET, hashOf(key), true);
+    view.setUint32(offset + HASH_OFFSET, hash, true);
     this.offset = end;
+  }
+
+  /** Returns `hashOf` what it wrote: reading a character costs more than hashing it. */
+  #writeText(text: string): number {
+    const { bytes } = this;
+    const length = Math.min(text.length, TEXT_LENGTH_MAX);
+    let at = this.offset;
+    let hash = 0x811c9dc5 | 0;
+    for (let i = 0; i < length; i++) {
+      const code = text.charCodeAt(i);
+      hash = Math.imul(hash ^ code, 0x01000193);
+      if (code < SEPARATOR) bytes[at++] = code;
+      else {
+        bytes[at++] = ESCAPE;
+        bytes[at++] = code >> 12;
+        bytes[at++] = (code >> 6) & 63;
+        bytes[at++] = code & 63;
+      }
+    }
+    bytes[at] = SEPARATOR;
+    this.offset = at + 1;
+    return hash >>> 2;
   }
 
   /** Where the records begin, without those that frame the file. The bytes must be verified. */

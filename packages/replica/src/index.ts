@@ -49,6 +49,7 @@ export { caughtUp, submitted } from './promises.ts';
 export { POSITION, type Position, readPosition } from './recovery/position-message.ts';
 export { type MemberReplica, openReplica } from './replica.ts';
 export { LATENCY_BOUNDS_MS, NOT_TIMED, RequestMeter } from './request-meter.ts';
+export { backgroundSink } from './requests/subscribers.ts';
 export { LocalCheckpoint } from './testing/local-checkpoint.ts';
 export {
   createLocalReplica,

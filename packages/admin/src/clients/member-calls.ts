@@ -1,7 +1,7 @@
 // Questions to all members. They travel as gossip, outside the log, so they need no quorum.
 import { type Clock, type MemberId, utf8Bytes, utf8Text } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
-import { memberName, type Replica } from '@lockstep/replica';
+import { backgroundSink, memberName, type Replica } from '@lockstep/replica';
 import { hasStarted, type MemberRecord } from '@lockstep/state-machine';
 import type { MissingMember } from '../api.ts';
 
@@ -41,16 +41,15 @@ export class MemberCalls {
   constructor(replica: Replica, clock: Clock) {
     this.#replica = replica;
     this.#clock = clock;
-    this.close = replica.subscribe({
-      idle: true,
-      transaction: () => {},
-      skipped: () => {},
-      gossip: (from, topic, payload) => {
-        if (!topic.startsWith(QUESTION) && !topic.startsWith(ANSWER)) return;
-        // Monitoring must never stop a member. The asker reports this one as missing.
-        this.#receive(from, topic, payload).catch(() => {});
-      },
-    });
+    this.close = replica.subscribe(
+      backgroundSink({
+        gossip: (from, topic, payload) => {
+          if (!topic.startsWith(QUESTION) && !topic.startsWith(ANSWER)) return;
+          // Monitoring must never stop a member. The asker reports this one as missing.
+          this.#receive(from, topic, payload).catch(() => {});
+        },
+      }),
+    );
   }
 
   /** Declares one kind of question, and returns the function that asks it. Both are JSON. */

@@ -23,7 +23,6 @@ const OWN_KEYS_MAX = 16;
 interface Source {
   readonly protocol: string;
   readonly number: number;
-  isHidden(key: ByteString): boolean;
 }
 
 /** Turns the inspectors' reports into records. It runs during apply, and keeps nothing per lock. */
@@ -34,8 +33,7 @@ export class Recorder {
   readonly #replica: Replica;
   readonly #tenantOf: (source: number, key: ByteString) => Tenant | undefined;
   #transaction: AppliedTransaction | undefined;
-  /** Null until the transaction has been searched for it. */
-  #leaseEnd: LeaseEndedEvent | undefined | null = null;
+  #leaseEnd: LeaseEndedEvent | undefined;
 
   constructor(
     journal: Journal,
@@ -49,15 +47,16 @@ export class Recorder {
   }
 
   /** Call it before the inspectors see a transaction, and with undefined after them. */
-  follow(transaction: AppliedTransaction | undefined): void {
+  follow(transaction: AppliedTransaction | undefined, leaseEnd?: LeaseEndedEvent): void {
     this.#transaction = transaction;
-    this.#leaseEnd = null;
+    this.#leaseEnd = leaseEnd;
     if (transaction !== undefined) this.wallTimes.note(transaction.time, transaction.wall);
   }
 
   append(
     kind: Kind,
     source: Source,
+    isBridged: boolean,
     key: ByteString,
     owner: ByteString,
     token: Token = 0,
@@ -67,7 +66,7 @@ export class Recorder {
     const tenant = this.#tenantOf(source.number, key);
     const record: JournalRecord = {
       kind,
-      isBridged: kind !== Kind.Dissolved && source.isHidden(key),
+      isBridged,
       tenant: tenant?.id ?? 0,
       position: this.#position,
       at: this.#wall,
@@ -80,7 +79,7 @@ export class Recorder {
       details,
     };
     const isNew = this.#journal.append(record);
-    if (kind === Kind.Expired && isNew && !record.isBridged) this.onExpiry?.(record);
+    if (kind === Kind.Expired && isNew && !isBridged) this.onExpiry?.(record);
   }
 
   /** The `details` of a grant. */
@@ -112,13 +111,13 @@ export class Recorder {
 
   ended(
     source: Source,
+    isBridged: boolean,
     key: ByteString,
     owner: ByteString,
     token: Token,
     heldMs: number | undefined,
     { kind: reported, cause = '', by = '', reason = '' }: LockEnding,
   ): void {
-    if (this.#leaseEnd === null) this.#leaseEnd = this.#transaction?.events.findLast(isLeaseEnd);
     const leaseEnd = this.#leaseEnd;
     let kind: Kind = reported === 'released' ? Kind.Released : Kind.Expired;
     let renewedAt = '';
@@ -129,7 +128,7 @@ export class Recorder {
       kind = this.#isOwnLease(leaseEnd, key) ? Kind.Released : Kind.SessionClosed;
     const details =
       cause || by || reason || renewedAt ? [cause, by, reason, renewedAt] : NO_DETAILS;
-    this.append(kind, source, key, owner, token, heldMs, details);
+    this.append(kind, source, isBridged, key, owner, token, heldMs, details);
   }
 
   cleared(keyspace: number, { cause = '', by = '', reason = '' }: LockEnding): void {
@@ -163,6 +162,3 @@ export class Recorder {
     return (this.#transaction ?? this.#replica.state).wall;
   }
 }
-
-const isLeaseEnd = (event: AppliedTransaction['events'][number]): event is LeaseEndedEvent =>
-  event.kind === 'lease-ended';

@@ -19,8 +19,8 @@ export interface LockChange {
   readonly at: WallTimeMs;
 }
 
-/** Per entry: source, token, ms, position, at. */
-const NUMBERS = 5;
+/** Per entry: source, token, ms, position, at, bytes. */
+const NUMBERS = 6;
 
 /**
  * The newest lock events in a ring, bounded in count and in bytes. Appending allocates nothing and
@@ -63,16 +63,18 @@ export class ChangeRing {
   ): void {
     if (this.end - this.first === this.#capacity) this.#dropOldest();
     const slot = this.#slotOf(this.end++);
+    const bytes = key.length + owner.length;
     const numbers = this.#numbers;
     numbers[slot * NUMBERS] = source;
     numbers[slot * NUMBERS + 1] = token ?? -1;
     numbers[slot * NUMBERS + 2] = ms ?? -1;
     numbers[slot * NUMBERS + 3] = position;
     numbers[slot * NUMBERS + 4] = at;
+    numbers[slot * NUMBERS + 5] = bytes;
     this.#keys[slot] = key;
     this.#owners[slot] = owner;
     this.#kinds[slot] = kind;
-    this.#bytes += key.length + owner.length;
+    this.#bytes += bytes;
     while (this.#bytes > this.#bytesMax) this.#dropOldest();
   }
 
@@ -94,6 +96,19 @@ export class ChangeRing {
 
   kindOf(number: number): EntryKind {
     return this.#kinds[this.#slotOf(number)]!;
+  }
+
+  keyOf(number: number): ByteString {
+    return this.#keys[this.#slotOf(number)]!;
+  }
+
+  sourceOf(number: number): number {
+    return this.#numbers[this.#slotOf(number) * NUMBERS]!;
+  }
+
+  /** -1 if it is not known. */
+  msOf(number: number): number {
+    return this.#numbers[this.#slotOf(number) * NUMBERS + 2]!;
   }
 
   positionOf(number: number): number {
@@ -123,7 +138,7 @@ export class ChangeRing {
   #dropOldest(): void {
     this.droppedPosition = this.positionOf(this.first);
     const slot = this.#slotOf(this.first++);
-    this.#bytes -= this.#keys[slot]!.length + this.#owners[slot]!.length;
+    this.#bytes -= this.#numbers[slot * NUMBERS + 5]!;
     this.#keys[slot] = '';
     this.#owners[slot] = '';
   }

@@ -11,6 +11,7 @@ import {
 } from '@lockstep/model';
 import {
   type Adapter,
+  backgroundSink,
   type InspectLocks,
   keyText,
   type LockParty,
@@ -24,6 +25,7 @@ import {
   bridgedLock,
   contendersOf,
   FENCED_WRITE,
+  type LeaseEndedEvent,
   type LockRow,
   type PlaceKind,
   type Use,
@@ -111,14 +113,15 @@ export class LockMonitor {
       this.parties(this.#bridge, key, replica.state.time, 0)[0][0]?.identifier;
     this.sources = [...own, this.#bridge];
     this.#measured = [...own.filter((_, at) => adapters[at]!.inspectLocks), this.#bridge];
-    this.#unsubscribe = replica.subscribe({
-      idle: true,
-      transaction: (transaction) => this.#applied(transaction),
-      skipped: () => {
-        for (const source of this.sources) source.restart(replica.state);
-        this.#load();
-      },
-    });
+    this.#unsubscribe = replica.subscribe(
+      backgroundSink({
+        transaction: (transaction) => this.#applied(transaction),
+        skipped: () => {
+          for (const source of this.sources) source.restart(replica.state);
+          this.#load();
+        },
+      }),
+    );
     this.#resumeJournal('stopped');
     this.#load(journal !== undefined);
   }
@@ -340,10 +343,17 @@ export class LockMonitor {
   }
 
   #applied(transaction: AppliedTransaction): void {
+    let leaseEnd: LeaseEndedEvent | undefined;
+    for (const event of transaction.events) {
+      if (event.kind === 'lease-ended') leaseEnd = event;
+      if (event.kind !== 'door' || event.door !== FENCED_WRITE) continue;
+      const source = this.sourceOf(event.payload as string);
+      if (source !== undefined) source.statistics.fencedWrites++;
+    }
     this.log.revision = transaction.revision;
     this.log.wall = transaction.wall;
     this.#authors?.follow(transaction);
-    this.recorder.follow(transaction);
+    this.recorder.follow(transaction, leaseEnd);
     const {
       interruptions,
       recent: { end },
@@ -353,11 +363,6 @@ export class LockMonitor {
     this.#authors?.follow(undefined);
     this.recorder.follow(undefined);
     if (this.#waiting === undefined) this.journal.advance(transaction.revision, transaction.wall);
-    for (const event of transaction.events) {
-      if (event.kind !== 'door' || event.door !== FENCED_WRITE) continue;
-      const source = this.sourceOf(event.payload as string);
-      if (source !== undefined) source.statistics.fencedWrites++;
-    }
   }
 
   /** A new bridge takes over the present holds. `from` is the transaction's first change. */

@@ -84,7 +84,7 @@ export class LockSource implements LockObserver {
     if (isHidden && !this.recordsBridged) return;
     const author = isHidden ? undefined : this.authors?.granted(key, owner, waitedMs);
     const details = this.#recorder.describe(author, identifier, address);
-    this.#recorder.append(Kind.Granted, this, key, owner, token, waitedMs, details);
+    this.#recorder.append(Kind.Granted, this, isHidden, key, owner, token, waitedMs, details);
     this.recorded.grants++;
     if (isHidden) return;
     this.statistics.granted(waitedMs);
@@ -92,18 +92,19 @@ export class LockSource implements LockObserver {
   }
 
   renewed(key: ByteString, owner: ByteString, token: Token, isShortened: boolean): void {
-    this.#recorder.append(isShortened ? Kind.Shortened : Kind.Extended, this, key, owner, token);
+    const kind = isShortened ? Kind.Shortened : Kind.Extended;
+    this.#recorder.append(kind, this, this.isHidden(key), key, owner, token);
     this.recorded.renewals++;
   }
 
   dissolved(key: ByteString, owner: ByteString, token: Token): void {
-    this.#recorder.append(Kind.Dissolved, this, key, owner, token);
+    this.#recorder.append(Kind.Dissolved, this, false, key, owner, token);
   }
 
   queued(key: ByteString, owner: ByteString, token: Token | undefined): void {
     if (this.isHidden(key)) return;
     this.authors?.queued(key, owner);
-    this.#recorder.append(Kind.Queued, this, key, owner, token);
+    this.#recorder.append(Kind.Queued, this, false, key, owner, token);
     this.#log.append(this.number, key, 'queued', owner, token, undefined);
   }
 
@@ -116,7 +117,7 @@ export class LockSource implements LockObserver {
   ): void {
     const isHidden = this.isHidden(key);
     if (isHidden && !this.recordsBridged) return;
-    this.#recorder.ended(this, key, owner, token, heldMs, ending);
+    this.#recorder.ended(this, isHidden, key, owner, token, heldMs, ending);
     if (ending.cause === 'unlock') this.recorded.unlocks++;
     else if (ending.cause === 'disconnect') this.recorded.disconnects++;
     else if (ending.kind === 'expired') this.recorded.expiries++;

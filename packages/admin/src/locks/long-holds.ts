@@ -80,29 +80,37 @@ export class LongHolds {
 
   #readChanges(): void {
     const { log, sources } = this.#monitor;
-    const { first, end } = log.recent;
+    const { recent } = log;
+    const { first, end } = recent;
     const from = Math.max(first, this.#nextEntry);
     this.#nextEntry = end;
     // Under load, only a sample of the short holds is read. The long ones set the usual time.
     const stride = Math.ceil((end - from) / RELEASES_PER_TICK);
     let releases = 0;
+    const queued = sources.map(() => new Set<ByteString>());
     for (let number = from; number < end; number++) {
-      const kind = log.recent.kindOf(number);
-      const isRelease = typeof kind !== 'string' && kind.kind === 'released';
-      if (!isRelease && kind !== 'queued') continue;
-      const { source, key, ms } = log.recent.entry(number);
-      if (key.length > KEY_BYTES_MAX) continue;
-      if (!isRelease) {
-        if (this.#queues.size >= QUEUES_MAX) continue;
-        this.#queues.set(`${source} ${key}`, { source: sources[source]!, key });
-      } else if (ms !== undefined) {
+      const kind = recent.kindOf(number);
+      if (kind === 'queued') {
+        const key = recent.keyOf(number);
+        if (key.length <= KEY_BYTES_MAX) queued[recent.sourceOf(number)]!.add(key);
+      } else if (typeof kind !== 'string' && kind.kind === 'released') {
+        const ms = recent.msOf(number);
         const isLong = ms * USUAL_FACTOR > HELD_MS_MIN;
-        if (isLong || releases++ % stride === 0) this.#released(familyOf(source, key), ms);
+        if (isLong || (ms >= 0 && releases++ % stride === 0))
+          this.#released(recent.sourceOf(number), recent.keyOf(number), ms);
+      }
+    }
+    for (const source of sources) {
+      for (const key of queued[source.number]!) {
+        if (this.#queues.size < QUEUES_MAX)
+          this.#queues.set(`${source.number} ${key}`, { source, key });
       }
     }
   }
 
-  #released(family: string, heldMs: number): void {
+  #released(source: number, key: ByteString, heldMs: number): void {
+    if (key.length > KEY_BYTES_MAX) return;
+    const family = familyOf(source, key);
     const releases = this.#releases.get(family) ?? { count: 0, longestMs: 0, longestBeforeMs: 0 };
     if (++releases.count % GENERATION_RELEASES === 0) {
       [releases.longestBeforeMs, releases.longestMs] = [releases.longestMs, 0];

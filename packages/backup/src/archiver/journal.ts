@@ -1,6 +1,11 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Clock, Index, Term, WallTimeMs } from '@lockstep/model';
-import type { FollowedLog, LogFollower, MemberReplica } from '@lockstep/replica';
+import {
+  backgroundSink,
+  type FollowedLog,
+  type LogFollower,
+  type MemberReplica,
+} from '@lockstep/replica';
 import type { AnyKeyspace } from '@lockstep/state-machine';
 import { digestOf, type StoredEntry, type Summary } from '../format/index.ts';
 import { Deletions } from './deletions.ts';
@@ -54,12 +59,13 @@ export class Journal implements LogFollower {
       this.applied(0, true);
     };
     begin();
-    this.close = replica.subscribe({
-      idle: true,
-      transaction: (one) =>
-        this.deletions.note(one, replica.state.appliedIndex + 1, this.#revision),
-      skipped: begin,
-    });
+    this.close = replica.subscribe(
+      backgroundSink({
+        transaction: (one) =>
+          this.deletions.note(one, replica.state.appliedIndex + 1, this.#revision),
+        skipped: begin,
+      }),
+    );
   }
 
   applied(entryBytes: number, hasCommands: boolean): void {

@@ -1,5 +1,5 @@
 import { type Clock, type MemberId, utf8Bytes, utf8Text } from '@lockstep/model';
-import type { Replica } from '@lockstep/replica';
+import { backgroundSink, type Replica } from '@lockstep/replica';
 import { parsePieceName, parseTimeline } from '../format/index.ts';
 import type { CheckTimes } from './checks.ts';
 import { type Progress, pointOf } from './progress.ts';
@@ -41,15 +41,14 @@ export class Peers {
   constructor(replica: Replica, clock: Clock) {
     this.#replica = replica;
     this.#clock = clock;
-    this.close = replica.subscribe({
-      idle: true,
-      transaction: () => {},
-      skipped: () => {},
-      gossip: (from, topic, payload) => {
-        const report = topic === TOPIC ? decodeReport(payload, clock.monotonicMs()) : undefined;
-        if (report !== undefined) this.#reports.set(from, { report, atMs: clock.monotonicMs() });
-      },
-    });
+    this.close = replica.subscribe(
+      backgroundSink({
+        gossip: (from, topic, payload) => {
+          const report = topic === TOPIC ? decodeReport(payload, clock.monotonicMs()) : undefined;
+          if (report !== undefined) this.#reports.set(from, { report, atMs: clock.monotonicMs() });
+        },
+      }),
+    );
   }
 
   /** Sends this member's report, and returns the uploader. */

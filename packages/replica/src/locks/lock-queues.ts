@@ -60,7 +60,7 @@ export class LockQueues<C extends Contender> {
   readonly #rules: QueueRules<C>;
   readonly #queues = new PartedMap<Queue<C>>();
   readonly #changed: Queue<C>[] = [];
-  readonly #joined: [name: ByteString, contender: C][] = [];
+  readonly #joined: { readonly name: ByteString; readonly contender: C }[] = [];
   readonly #contended = new Set<Queue<C>>();
   #contenders = 0;
   #held = 0;
@@ -98,12 +98,14 @@ export class LockQueues<C extends Contender> {
         isChanged: false,
       };
       this.#queues.set(name, queue);
+    } else if (contender.token > (queue.contenders.at(-1)?.token ?? 0)) {
+      queue.contenders.push(contender);
     } else {
       const at = this.#positionOf(queue, contender);
       if (queue.contenders[at]?.key === contender.key) return;
       queue.contenders.splice(at, 0, contender);
     }
-    if (this.#isLoaded) this.#joined.push([name, contender]);
+    if (this.#isLoaded) this.#joined.push({ name, contender });
     this.#contenders++;
     this.#markChanged(queue);
   }
@@ -112,9 +114,9 @@ export class LockQueues<C extends Contender> {
   leave(name: ByteString, key: ByteString, token: Token, ending: LockEnding): boolean {
     const queue = this.#queues.get(name);
     if (queue === undefined) return false;
-    const at = this.#positionOf(queue, { key, token });
-    const contender = queue.contenders[at];
-    if (contender?.key !== key) return false;
+    const at = this.#indexOf(queue, key, token);
+    if (at < 0) return false;
+    const contender = queue.contenders[at]!;
     if (at === 0) queue.contenders.shift();
     else queue.contenders.splice(at, 1);
     this.#contenders--;
@@ -143,8 +145,8 @@ export class LockQueues<C extends Contender> {
     for (let queue = this.#changed.pop(); queue !== undefined; queue = this.#changed.pop()) {
       this.#elect(queue, time);
     }
-    for (const [name, { holds, owner, token }] of this.#joined) {
-      if (!holds) this.#observer.queued(name, owner, token);
+    for (const { name, contender } of this.#joined) {
+      if (!contender.holds) this.#observer.queued(name, contender.owner, contender.token);
     }
     // Unlike setting the length, this keeps the array's storage.
     while (this.#joined.pop() !== undefined);
@@ -264,6 +266,14 @@ export class LockQueues<C extends Contender> {
     queue.isContended = isContended;
     queue.isChanged = false;
     if (contenders.length === 0) this.#queues.delete(name);
+  }
+
+  /** -1 if there is no such contender. Most leave from the head of their queue. */
+  #indexOf(queue: Queue<C>, key: ByteString, token: Token): number {
+    const head = queue.contenders[0];
+    if (head?.token === token && head.key === key) return 0;
+    const at = this.#positionOf(queue, { key, token });
+    return queue.contenders[at]?.key === key ? at : -1;
   }
 
   /** Where a contender is, or would be inserted. */

@@ -1,5 +1,5 @@
 import type { ByteString, Clock, Principal } from '@lockstep/model';
-import { type Client, type Replica, readIndex } from '@lockstep/replica';
+import { backgroundSink, type Client, type Replica, readIndex } from '@lockstep/replica';
 import { FIRST_TENANT_PRINCIPAL, type NameSpace } from '@lockstep/state-machine';
 import { type TenantDirectory, tenantsOf } from '../state/directory.ts';
 import type { Tenant } from '../state/tenant.ts';
@@ -49,13 +49,14 @@ export class TenantGate {
     this.#seenVersion = this.#directory.version;
     this.#requiredLogin = this.requiresLogin;
     replica.clients?.observeEnds((client) => this.#connections.remove(client));
-    replica.subscribe({
-      idle: true,
-      transaction: () => {
-        if (this.#directory.version !== this.#seenVersion) this.#follow();
-      },
-      skipped: () => this.#follow(),
-    });
+    replica.subscribe(
+      backgroundSink({
+        transaction: () => {
+          if (this.#directory.version !== this.#seenVersion) this.#follow();
+        },
+        skipped: () => this.#follow(),
+      }),
+    );
   }
 
   get #directory(): TenantDirectory {

@@ -26,8 +26,8 @@ import type { DeleteOperation } from '../../state/operation.ts';
 import { ETCD_NAMES } from '../../state/tenant-names.ts';
 import { OtherKeys } from './other-keys.ts';
 import {
+  beforeWaiters,
   claimOf,
-  holdersIn,
   identifierIn,
   type QueuedKey,
   type Wants,
@@ -66,9 +66,9 @@ function rulesOf(others: OtherKeys): QueueRules<LockKey> {
         single,
       ];
     const keys = others.of(name)?.keys;
-    if (keys === undefined) return holdersIn(name, contenders);
+    if (keys === undefined) return beforeWaiters(name, contenders);
     const line: QueuedKey[] = [...contenders, ...keys].sort((a, b) => a.token - b.token);
-    return holdersIn(name, line) as LockKey[];
+    return beforeWaiters(name, line).filter(({ owner }) => owner !== undefined) as LockKey[];
   }
   return {
     holdersOf,
@@ -154,7 +154,7 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
       const name = key.slice(0, slash);
       if (record !== undefined && slash !== own?.length) {
         if (isInUse(name)) others.add(name, key, record);
-      } else if (others.remove(name, key)) queues.reconsider(name);
+      } else if (!others.isEmpty && others.remove(name, key)) queues.reconsider(name);
       slash = key.indexOf('/', slash + 1);
     }
   }

@@ -42,18 +42,24 @@ export function wantsOf(record: EtcdRecord): Wants {
 
 /** An election's value names its candidate, and our client's value its owner. */
 export const identifierIn = (record: EtcdRecord): ByteString | undefined =>
-  valueStart(record, IDENTIFIER_BYTES_MAX).replace(ROLE, '') || undefined;
+  valueLength(record) === 0
+    ? undefined
+    : valueStart(record, IDENTIFIER_BYTES_MAX).replace(ROLE, '') || undefined;
+
+/** The `NAME` of the key `NAME/last`. */
+function nameBefore(key: ByteString, last: ByteString): ByteString | undefined {
+  const slash = key.length - last.length - 1;
+  return slash >= 0 && key[slash] === '/' && key.endsWith(last) ? key.slice(0, slash) : undefined;
+}
 
 export function claimOf(key: ByteString, record: EtcdRecord): Intent | undefined {
-  const slash = record.lease === 0 ? -1 : key.lastIndexOf('/');
-  if (slash < 0) return undefined;
+  if (record.lease === 0) return undefined;
   const lease = recordLeaseId(record);
   const owner = leaseHex(lease);
-  const last = key.slice(slash + 1);
   // The election of npm's etcd3 writes its lease in decimal.
-  if (last === owner || (/^\d+$/.test(last) && last === String(lease))) {
-    return { name: key.slice(0, slash), owner, wants: wantsOf(record) };
-  }
+  const name =
+    nameBefore(key, owner) ?? (/\d$/.test(key) ? nameBefore(key, String(lease)) : undefined);
+  if (name !== undefined) return { name, owner, wants: wantsOf(record) };
   const length = valueLength(record);
   const side = length === 0 ? RW_MUTEX.exec(key) : null;
   if (side !== null) {
@@ -69,19 +75,20 @@ export function waitsFor(name: ByteString, wants: Wants, older: QueuedKey): bool
   return wants === 'alone' || older.wants !== wants;
 }
 
-/** The contenders that hold, given all keys under the lock's prefix, oldest first. */
-export function holdersIn<K extends QueuedKey>(name: ByteString, line: readonly K[]): K[] {
-  const holders: K[] = [];
+/** The keys before the first waiter, given all keys under the lock's prefix, oldest first. */
+export function beforeWaiters<K extends QueuedKey>(name: ByteString, line: readonly K[]): K[] {
   /** The keys before this index do not block what the last holder wants. */
   let checked = 0;
-  for (let at = 0; at < line.length; at++) {
-    const { owner, wants } = line[at]!;
+  let last: Wants | undefined;
+  let end = 0;
+  for (; end < line.length; end++) {
+    const { owner, wants } = line[end]!;
     if (owner === undefined) continue;
-    if (typeof wants === 'number' && at >= wants) break;
-    if (wants !== holders.at(-1)?.wants) checked = 0;
-    while (checked < at && !waitsFor(name, wants, line[checked]!)) checked++;
-    if (checked < at) break;
-    holders.push(line[at]!);
+    if (typeof wants === 'number' && end >= wants) break;
+    if (wants !== last) checked = 0;
+    while (checked < end && !waitsFor(name, wants, line[checked]!)) checked++;
+    if (checked < end) break;
+    last = wants;
   }
-  return holders;
+  return line.slice(0, end);
 }

@@ -57,31 +57,31 @@ function removalOf(transaction: AppliedTransaction, lock: RemovedLock): Removal 
 }
 
 function removalBy(argv: Words, lock: RemovedLock): Removal | undefined {
-  switch (argv[0]!.toUpperCase()) {
-    case 'EVALSHA':
-    case 'EVAL':
-    case 'FCALL':
+  switch (argv[0]!.toLowerCase()) {
+    case 'evalsha':
+    case 'eval':
+    case 'fcall':
       return hasArgument(argv, 3 + Number(argv[2]), lock.owner) ? 'release' : undefined;
-    case 'LOCK':
+    case 'lock':
       return argv[2] === lock.key ? 'release' : undefined;
-    case 'SETEX':
-    case 'PSETEX':
-    case 'DELIFEQ':
-    case 'HDEL':
+    case 'setex':
+    case 'psetex':
+    case 'delifeq':
+    case 'hdel':
       return hasArgument(argv, 2, lock.owner) ? 'release' : undefined;
-    case 'DELEX':
+    case 'delex':
       return argv.length === 4 && isEquality(argv[2]!) ? 'release' : undefined;
-    case 'SET':
+    case 'set':
       return argv[2] === lock.owner || argv.slice(3).some(isEquality) ? 'release' : undefined;
-    case 'GUARD':
+    case 'guard':
       if (argv[1]!.toUpperCase() === 'HIGH') return removalBy(argv.slice(4), lock);
       if (argv[1] === lock.key && Number(argv[2]) === lock.token) return 'release';
       return removalBy(argv.slice(3), lock);
-    case 'RENAME':
-    case 'RENAMENX':
-    case 'MOVE':
+    case 'rename':
+    case 'renamenx':
+    case 'move':
       return argv[1] === lock.key ? 'rename' : undefined;
-    case 'SWAPDB':
+    case 'swapdb':
       return 'rename';
     default:
       return undefined;

@@ -46,7 +46,7 @@ import {
   readData,
   ZOOKEEPER_KEYSPACE,
 } from '../../state/tree.ts';
-import { baseName, parentPath } from '../../wire/paths.ts';
+import { parentPath } from '../../wire/paths.ts';
 import {
   duplicateOf,
   holdersOf,
@@ -89,7 +89,9 @@ const RULES: Omit<QueueRules<RecipeNode>, 'holdersOf'> = {
   compare: (a, b) => ascending(a.key.slice(-10), b.key.slice(-10)) || ascending(a.key, b.key),
   leaseText: sessionText,
   identifierOf({ key }, state) {
-    const data = readData(state, key.slice(1))?.subarray(0, IDENTIFIER_BYTES_MAX);
+    const node = findRecord(state, key);
+    if (node?.data !== undefined) return node.data?.slice(0, IDENTIFIER_BYTES_MAX) || undefined;
+    const data = readData(state, key.slice(1), node)?.subarray(0, IDENTIFIER_BYTES_MAX);
     return data?.length ? toByteString(data) : undefined;
   },
 };
@@ -181,7 +183,7 @@ function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockIn
     const semaphore = isPermit ? undefined : semaphoreGuardedBy(claim.lock);
     const isGate = semaphore !== undefined;
     const node = record.value as NodeValue;
-    const name = baseName(key);
+    const name = claim.node;
     queues.join(semaphore ?? claim.lock, {
       key,
       owner: `${sessionText(node.owner)} ${name}`,

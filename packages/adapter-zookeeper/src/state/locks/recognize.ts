@@ -1,20 +1,23 @@
 import type { ByteString } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
-import { baseName, parentPath } from '../../wire/paths.ts';
+import { parentPath } from '../../wire/paths.ts';
 import { findNode } from '../tree.ts';
 
 /** What a recipe's node asks for. */
 export interface Intent {
   /** The path of the lock as its users name it. */
   readonly lock: ByteString;
+  /** The node's own name. */
+  readonly node: ByteString;
   readonly wants: 'alone' | 'shared' | 'permit';
 }
 
 const SEQUENTIAL = /\d{10}$/;
 /** The names of read-lock nodes in Curator, kazoo and ZooKeeper's documented recipe. */
 const READER = /(__READ__|__rlock__|(^|-)read-)\d{10}$/;
-const CURATOR_PERMIT = /\/leases\/[^/]*lease-\d{10}$/;
-const KAZOO_PERMIT = /^[0-9a-f]{32}$/;
+const CURATOR_PERMIT = /lease-\d{10}$/;
+const KAZOO_PERMIT_LENGTH = 32;
+const HEX = /^[0-9a-f]+$/;
 /** Suffixes that turn a semaphore's path into the path of the mutex that guards its permits. */
 export const KAZOO_GATE = '-__lock__';
 export const CURATOR_GATE = '/locks';
@@ -28,11 +31,18 @@ export function semaphoreBehind(lock: ByteString): ByteString | undefined {
 export const isSequential = (path: ByteString): boolean => SEQUENTIAL.test(path);
 
 export function claimOf(state: StateView, path: ByteString): Intent | undefined {
-  const [lock, node] = [parentPath(path), baseName(path)];
-  if (CURATOR_PERMIT.test(path)) return { lock: parentPath(lock), wants: 'permit' };
-  if (KAZOO_PERMIT.test(node) && findNode(state, lock + KAZOO_GATE) !== undefined) {
-    return { lock, wants: 'permit' };
+  const slash = path.lastIndexOf('/');
+  const lock = path.slice(0, slash) || '/';
+  const node = path.slice(slash + 1);
+  if (lock.endsWith('/leases') && CURATOR_PERMIT.test(node))
+    return { lock: parentPath(lock), node, wants: 'permit' };
+  if (
+    node.length === KAZOO_PERMIT_LENGTH &&
+    HEX.test(node) &&
+    findNode(state, lock + KAZOO_GATE) !== undefined
+  ) {
+    return { lock, node, wants: 'permit' };
   }
   if (!SEQUENTIAL.test(node)) return undefined;
-  return { lock, wants: READER.test(node) ? 'shared' : 'alone' };
+  return { lock, node, wants: READER.test(node) ? 'shared' : 'alone' };
 }

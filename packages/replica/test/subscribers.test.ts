@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest';
+import { backgroundSink, Subscribers } from '../src/requests/subscribers.ts';
+
+it('follows a sink whose `idle` changes, and serves background sinks in order', () => {
+  const [subscribers, seen] = [new Subscribers(), [] as string[]];
+  const sink = { idle: true, transaction: () => seen.push('plain'), skipped() {} };
+  subscribers.add(backgroundSink({ transaction: () => seen.push('first') }));
+  const remove = subscribers.add(sink);
+  subscribers.add(backgroundSink({ skipped: () => seen.push('skipped') }));
+  expect(subscribers.listening).toBe(false);
+  sink.idle = false;
+  expect(subscribers.listening).toBe(true);
+  subscribers.transaction({} as never);
+  remove();
+  expect(subscribers.listening).toBe(false);
+  subscribers.transaction({} as never);
+  subscribers.skipped(1, 2);
+  expect(seen).toEqual(['first', 'plain', 'first', 'skipped']);
+});
