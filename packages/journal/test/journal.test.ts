@@ -161,6 +161,8 @@ it('names the gap and writes its open file again when its folder is deleted', as
   const restarted = await open(files, now.revision);
   expect(await restarted.read('later')).toHaveLength(1);
   expect(await restarted.expectAccounted()).toBe(await expectAccounted());
+  // This closes the open file.
+  for (const name of await files.list()) await files.remove(name);
 });
 
 it('reports a file or folder that it cannot read at the start', async () => {
