@@ -91,6 +91,47 @@ afterEach(async ({ task }) => {
   console.log(state);
 });
 
+describe('from 0.5.0', () => {
+  inNamespace('released');
+  const expectRunning = async (tag: string, level: number): Promise<void> => {
+    expect(await ofPods('.spec.containers[0].image')).toEqual(
+      Array(3).fill(`lockstep-server:${tag}`),
+    );
+    const levels = (await ask('status')).members.map(({ status }) => status?.featureLevel);
+    expect(levels).toEqual(Array(3).fill(level));
+  };
+
+  it('install as its manual says', async () => {
+    const { main } = previousBuild(RELEASES.find(({ version }) => version === '0.5.0'));
+    const clone = join(main!, '../../../..');
+    const manual = readFileSync(join(clone, 'docs/install.md'), 'utf8');
+    const commands = /ns=default\n(.*?)```/s.exec(manual)![1]!;
+    await sh(`lockstep() { node "${main}" "$@"; }; ns=${namespace}
+      sed "s|registry.example.com/.*|$image:0.5.0|" ${clone}/deploy/kubernetes.yaml >released.yaml
+      ${commands.replace('deploy/kubernetes.yaml', 'released.yaml')}
+      lockstep init client shop`);
+    await ask('tenant add shop --certificate shop');
+    await startClients((file) => readFileSync(join(HOME, 'lockstep-cluster/clients/shop', file)));
+    // The new manifest changes no immutable field.
+    await sh('kubectl apply --dry-run=server -f deploy/kubernetes.yaml');
+  });
+
+  step('move to Helm', () => follow('--take-ownership'));
+  step('upgrade', async () => {
+    await follow('max-feature-level=5');
+    await expectRunning('current', 5);
+  });
+  step('roll back', async () => {
+    await follow('helm rollback');
+    await expectRunning('0.5.0', 5);
+  });
+  step('upgrade and finalize', async () => {
+    await follow('max-feature-level=5');
+    await follow('upgrade finalize');
+    await expectRunning('current', FEATURE_LEVEL);
+  });
+});
+
 describe('the chart', () => {
   inNamespace('shop');
   const discardAll = async (): Promise<void> => {
@@ -241,47 +282,6 @@ describe('the chart', () => {
       kubectl exec lockstep-0 -- node /scripts/restore.mjs /mnt/backup/last.snap`);
     await expectVoters(3);
     expect(await sh('kubectl exec lockstep-2 -- lockstep get kept')).toBe('yes');
-  });
-});
-
-describe('from 0.5.0', () => {
-  inNamespace('released');
-  const expectRunning = async (tag: string, level: number): Promise<void> => {
-    expect(await ofPods('.spec.containers[0].image')).toEqual(
-      Array(3).fill(`lockstep-server:${tag}`),
-    );
-    const levels = (await ask('status')).members.map(({ status }) => status?.featureLevel);
-    expect(levels).toEqual(Array(3).fill(level));
-  };
-
-  it('install as its manual says', async () => {
-    const { main } = previousBuild(RELEASES.find(({ version }) => version === '0.5.0'));
-    const clone = join(main!, '../../../..');
-    const manual = readFileSync(join(clone, 'docs/install.md'), 'utf8');
-    const commands = /ns=default\n(.*?)```/s.exec(manual)![1]!;
-    await sh(`lockstep() { node "${main}" "$@"; }; ns=${namespace}
-      sed "s|registry.example.com/.*|$image:0.5.0|" ${clone}/deploy/kubernetes.yaml >released.yaml
-      ${commands.replace('deploy/kubernetes.yaml', 'released.yaml')}
-      lockstep init client shop`);
-    await ask('tenant add shop --certificate shop');
-    await startClients((file) => readFileSync(join(HOME, 'lockstep-cluster/clients/shop', file)));
-    // The new manifest changes no immutable field.
-    await sh('kubectl apply --dry-run=server -f deploy/kubernetes.yaml');
-  });
-
-  step('move to Helm', () => follow('--take-ownership'));
-  step('upgrade', async () => {
-    await follow('max-feature-level=5');
-    await expectRunning('current', 5);
-  });
-  step('roll back', async () => {
-    await follow('helm rollback');
-    await expectRunning('0.5.0', 5);
-  });
-  step('upgrade and finalize', async () => {
-    await follow('max-feature-level=5');
-    await follow('upgrade finalize');
-    await expectRunning('current', FEATURE_LEVEL);
   });
 });
 
