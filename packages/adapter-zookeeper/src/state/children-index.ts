@@ -57,6 +57,8 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
   }
 
   #remove(key: ByteString): void {
+    // It loses its record when its first write is undone.
+    if (this.#permanent.includes(key)) return;
     const parent = parentOfKey(key);
     const family = this.#families.get(parent);
     if (family?.delete(key) !== true) return;
