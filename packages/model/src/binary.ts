@@ -51,6 +51,12 @@ export class BinaryWriter {
     this.#end = length;
   }
 
+  /** Drops what was written. A shared writer needs that, in case its last user threw. */
+  reset(): this {
+    this.#end = this.#start;
+    return this;
+  }
+
   u8(value: number): this {
     const at = this.#reserve(1);
     this.#buffer[at] = value;

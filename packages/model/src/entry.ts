@@ -77,9 +77,7 @@ const shared = new BinaryWriter(SHARED_BYTES);
 /** Command bytes are copied unchanged. The caller owns the result. */
 export function encodeEntry(entry: LogEntry): Uint8Array {
   const sizeBytes = estimateBytes(entry);
-  // An entry that failed to encode has left its first bytes behind.
-  if (shared.length > 0) shared.view();
-  const writer = sizeBytes < SHARED_BYTES / 4 ? shared : new BinaryWriter(sizeBytes);
+  const writer = sizeBytes < SHARED_BYTES / 4 ? shared.reset() : new BinaryWriter(sizeBytes);
   const isAnnotated = entry.unreachable !== undefined || entry.newer !== undefined;
   writer.u8(isAnnotated ? ANNOTATED_FORMAT : ENTRY_FORMAT);
   writer.u8(entry.kind).f64(entry.time).f64(entry.wall);

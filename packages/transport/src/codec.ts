@@ -43,7 +43,7 @@ export function encodeFrame(messages: readonly PeerMessage[]): Uint8Array {
   let sizeBytes = 1;
   for (const message of messages) sizeBytes += estimateBytes(message);
   const isSmall = sizeBytes <= SMALL_FRAME_BYTES;
-  const writer = isSmall ? smallFrames : new BinaryWriter(sizeBytes);
+  const writer = isSmall ? smallFrames.reset() : new BinaryWriter(sizeBytes);
   writer.u8(FRAME_FORMAT);
   for (const message of messages) writeMessage(writer, message);
   return isSmall ? writer.cut() : writer.take();

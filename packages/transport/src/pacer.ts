@@ -2,6 +2,7 @@
 // a snapshot would delay heartbeats for seconds. So a connection keeps only as many bytes in flight
 // as the link delivers in a short time.
 
+import { copyBytes } from '@lockstep/model';
 import { Queue } from '@lockstep/model/internal';
 
 /** The round trip that the window aims for, queues included. A long path gets a longer one. */
@@ -51,7 +52,9 @@ export class Pacer {
   }
 
   send(frame: Uint8Array): void {
-    this.#frames.push(frame);
+    // A small frame that waits would keep the buffer alive that it was cut from.
+    const pins = this.#frames.length > 0 && frame.buffer.byteLength > 4 * frame.length;
+    this.#frames.push(pins ? copyBytes(frame) : frame);
     this.queuedBytes += frame.length;
     this.#flush();
   }

@@ -51,7 +51,7 @@ const scratch = new BinaryWriter(16_384);
 
 export function encodeTxn({ seen, operations, insists }: Txn, principal?: Principal): Uint8Array {
   const { version } = insists ? insistentTxn : txnProcedure;
-  const writer = writeCommandHead(scratch, ProcedureId.Txn, version, principal);
+  const writer = writeCommandHead(scratch.reset(), ProcedureId.Txn, version, principal);
   writer.varint(seen.revision).f64(seen.time).varint(seen.term).varint(operations.length);
   for (const one of operations) writeOperation(writer, one);
   return writer.cut();

@@ -40,7 +40,7 @@ const writer = new BinaryWriter(4096);
 
 /** The bytes share a buffer. The lock table copies those that it keeps. */
 export function encodeLockDetails({ meta, client }: LockDetails): Uint8Array {
-  writer.byteString(meta);
+  writer.reset().byteString(meta);
   if (client !== undefined) writer.f64(client.id).byteString(client.address);
   if (client?.library !== undefined) writer.byteString(client.library);
   return writer.cut();

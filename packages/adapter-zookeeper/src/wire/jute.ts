@@ -208,6 +208,7 @@ export class FrameWriter {
   id(value: bigint): this {
     // Most owners are 0, and this test is far faster than converting a bigint.
     if (value === 0n) return this.int(0).int(0);
+    if (BigInt.asIntN(64, value) !== value) throw new RangeError(`${value} does not fit a long`);
     const at = this.#reserve(8);
     ID_BYTES.setBigInt64(0, value);
     setInt(this.#buffer, at, ID_BYTES.getInt32(0));

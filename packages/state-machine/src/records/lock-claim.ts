@@ -26,7 +26,7 @@ export interface LockClaim {
 const writer = new BinaryWriter(4096);
 
 export function encodeClaim(claim: LockClaim): Uint8Array {
-  writer.byteString(claim.owner).f64(claim.ttlMs).varint(claim.lease).bytes(claim.meta);
+  writer.reset().byteString(claim.owner).f64(claim.ttlMs).varint(claim.lease).bytes(claim.meta);
   // Feature level 2: shared locks.
   if (claim.shared === true) writer.u8(1);
   return writer.cut();

@@ -118,7 +118,7 @@ const preludes = new BinaryWriter(256);
 
 /** Encodes everything before the entries. The result is valid until the next call. */
 function encodePrelude(record: LogRecord): Uint8Array {
-  const writer = preludes;
+  const writer = preludes.reset();
   const { hardState, snapshot, base, entries } = record;
   writer.varint(record.sequence).varint(record.syncedSequence);
   writer.u8(
