@@ -95,8 +95,9 @@ function keepUnassignedFields(node) {
  * make its function allocate a context at every call.
  * @type {(call: Node, source: string) => Replacement[]}
  */
-function inlineInvariant({ type, callee, arguments: [holds, message] = [] }, source) {
+function inlineInvariant({ type, callee, arguments: given }, source) {
   if (type !== 'CallExpression' || callee.name !== 'invariant') return [];
+  const [holds, message] = given;
   const [start, end] = [holds.end, (message.expression === true ? message.body : message).start];
   if (![', ', ', () => '].includes(source.slice(start, end))) return [];
   return [
