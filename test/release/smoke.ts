@@ -55,11 +55,13 @@ it('the SBOM lists exactly the packages in the server, its bundle and its consol
   const app = join(dist, 'node_modules/lockstep/dist');
   const copied = packagesOf(readdirSync(dist, { recursive: true, encoding: 'utf8' }));
   const sources: string[] = readJson(app, 'bundle/origins.json').files;
-  const bundled = packagesOf(sources.filter((file) => !file.includes('__createRequire')));
+  // The bundle's stubs for the packages outside it have code as their names.
+  const bundled = packagesOf(sources.filter((file) => !file.includes('__mainUrl')));
+  const licences = readdirSync(join(app, 'console/licenses'), { recursive: true });
+  const inConsole = packagesOf(licences.map((file) => `node_modules/${file}`));
   const found = new Set([
     ...copied.map((folder) => idOf(dist, folder)),
-    ...bundled.map((folder) => idOf(ROOT, folder)),
-    ...readdirSync(join(app, 'console/licenses')).map((name) => idOf(ROOT, 'node_modules', name)),
+    ...[...bundled, ...inConsole].map((folder) => idOf(ROOT, folder)),
     idOf(ROOT, 'apps/console'),
   ]);
   const { metadata, components } = readJson(`${SERVER}.cdx.json`);
