@@ -24,7 +24,7 @@ const objects = execFileSync('helm', ['template', 'lockstep', chart, '--set', IM
 generate(
   'deploy/kubernetes.yaml',
   chart,
-  '# Put your image in both `image` lines. See docs/operations/kubernetes.md.\n' +
+  '# Put your image in every `image` line. See docs/operations/kubernetes.md.\n' +
     // Versions of Helm differ in their blank lines.
     `${objects.replace(/\n+(?=---\n)/g, '\n').trimEnd()}\n`,
 );

@@ -11,6 +11,7 @@ import { addVolumes, create, eventually, follow, get, HOME, sh } from './shell.t
 const PODS = 'pods -l app.kubernetes.io/name=lockstep';
 const KEEP_VALUES = 'image.pullPolicy=IfNotPresent';
 const LIVENESS = '{.spec.containers[0].livenessProbe.exec.command[*]}';
+const SURVIVOR = 'pod=lockstep-0';
 let namespace: string;
 let clients: Contenders;
 
@@ -140,11 +141,14 @@ describe('the chart', () => {
   };
 
   /** The job continues after Helm has given up. */
-  const breakSettings = async (): Promise<void> => {
-    const upgrade = sh(`helm upgrade lockstep deploy/helm/lockstep --timeout 15s \\
-      --reuse-values --set settings.no-such-flag=1`);
-    await expect(upgrade).rejects.toThrow('UPGRADE FAILED');
+  const abandon = async (value: string): Promise<void> => {
+    const upgrade = sh(`helm upgrade lockstep deploy/helm/lockstep --timeout 20s \\
+      --reuse-values --set ${value}`);
+    await expect(upgrade).rejects.toThrow('UPGRADE FAILED: post-upgrade');
   };
+  const breakSettings = (): Promise<void> => abandon('settings.no-such-flag=1');
+  const expectRefusal = (reason: string): Promise<void> =>
+    expect(sh(`change ${KEEP_VALUES}`)).rejects.toThrow(reason);
 
   it('install', async () => {
     expect(await follow('lockstep status')).toContain('leader');
@@ -171,11 +175,19 @@ describe('the chart', () => {
       kubectl patch secret lockstep-client-shop \\
         -p '{"data":{"client.pem":"'$(base64 -w0 expiring/admin/client.pem)'"}}'`);
     const [before, expiring] = [await member(), await fromSecret('client.pem')];
+    const checks = (await ofPods('.status.podIP')).map(
+      (ip) => `(openssl s_client -connect ${ip}:6380 </dev/null || :) |
+        (openssl x509 -noout -checkhost locks.example.com || :)`,
+    );
+    for (const check of checks) expect(await sh(check)).toContain('does NOT match');
     await sh("change 'tls.hosts={locks.example.com}'");
     expect(await fromSecret('client.pem')).not.toEqual(expiring);
     const after = await member();
     const changed = Object.keys(before).filter((file) => before[file] !== after[file]);
     expect(changed).toEqual(['member-key.pem', 'member.pem']);
+    // The kubelet updates a changed pod's files at once, and otherwise within a minute or two.
+    await sh(`kubectl annotate ${PODS} renewed=true`);
+    for (const check of checks) await eventually(`${check} | grep 'does match'`);
   });
 
   step('evict each pod', async () => {
@@ -214,11 +226,30 @@ describe('the chart', () => {
   });
 
   step('grow to five', () => follow('replicas=5'), 5);
-  step('shrink to three', () => follow('replicas=3'));
+  step('shrink to three', async () => {
+    await follow('replicas=3');
+    expect(await sh('kubectl get pvc -o name')).not.toMatch(/lockstep-[34]/);
+  });
   step('grow again, and shrink by a rollback', async () => {
+    const { version } = JSON.parse(await sh('helm status lockstep -o json'));
+    const rollBack = () => sh(`helm rollback lockstep ${version} --timeout 15m`);
+    // A pod without a node does not become the one learner.
+    await sh('kubectl label node node kubernetes.io/hostname=node');
+    await abandon('replicas=5');
+    await eventually("kubectl logs job/lockstep-setup | grep 'lockstep-3 does not wait to join'");
+    await expectVoters(3);
+    await sh('kubectl label node node kubernetes.io/hostname-; kubectl delete pod lockstep-{3,4}');
     await follow('replicas=5');
     await expectVoters(5);
-    await follow('helm rollback');
+
+    await follow('delete pvc');
+    await expect(rollBack()).rejects.toThrow('Cannot shrink: lockstep-1 is not ready');
+    expect(await get('statefulset lockstep', '{.spec.replicas}')).toBe('5');
+    await clients.progress();
+    await logs(1, 'waits to join');
+    await follow('replace.mjs');
+    await expectVoters(5);
+    await rollBack();
   });
 
   step('a bad setting stops one pod, and its repair needs no quorum', async () => {
@@ -230,6 +261,7 @@ describe('the chart', () => {
     await sh('kubectl delete pod lockstep-1');
     await ready(0);
     await sh(`kubectl exec lockstep-0 -- ${await get('pod lockstep-0', LIVENESS)}`);
+    expect(await follow('snapshot save', SURVIVOR)).toContain('revision');
     await breakSettings();
     await eventually("kubectl logs job/lockstep-setup | grep 'all pods to start'");
     await sh('change settings.no-such-flag=null');
@@ -266,20 +298,39 @@ describe('the chart', () => {
   it('a new install continues on kept volumes', async () => {
     const before = await secrets();
     await ask('put kept yes');
-    await reinstall();
+    await sh(`kubectl get secret lockstep-ca lockstep-member -o yaml >secrets.yaml
+      kubectl delete secret lockstep-ca`);
+    await expectRefusal('lockstep-ca is missing');
+    await sh(`kubectl label secret lockstep-member app.kubernetes.io/managed-by-
+      cd expiring/admin
+      pem=$(openssl x509 -in client.pem -signkey client-key.pem -days 0 | base64 -w0)
+      kubectl patch secret lockstep-client-shop -p '{"data":{"client.pem":"'$pem'"}}'`);
+    await expectRefusal('lockstep-client-shop expired');
+    await sh('kubectl delete secret/lockstep-member configmap/lockstep-state');
+    await expectRefusal('new CAs would lock out');
+    await reinstall('kubectl create -f secrets.yaml');
     expect(await secrets()).toBe(before);
     expect(await sh('kubectl exec lockstep-0 -- lockstep get kept')).toBe('yes');
-    await ask('snapshot save /mnt/backup/last.snap');
+    await follow('snapshot save', SURVIVOR);
   });
 
   it('a new install forms no cluster on empty volumes, or beside a backup', async () => {
     const discard = 'kubectl delete pvc/data-lockstep-{0,1,2}';
     await expect(reinstall(discard)).rejects.toThrow('No member has data');
-    await expect(sh(`change ${KEEP_VALUES}`)).rejects.toThrow('No member has data');
-    const forget = 'kubectl delete configmap lockstep-state';
-    await expect(reinstall(forget)).rejects.toThrow('The backup holds a cluster');
+    await expectRefusal('No member has data');
+    const forget = 'kubectl delete configmap/lockstep-state';
+    await expect(reinstall(forget)).rejects.toThrow('No member has data');
+    const forgetAll = `${forget} secret/lockstep-member`;
+    await expect(reinstall(forgetAll)).rejects.toThrow('The backup holds a cluster');
+    // The first restore is killed as soon as its data is in place.
     await sh(`change bootstrap=false
-      kubectl exec lockstep-0 -- node /scripts/restore.mjs /mnt/backup/last.snap`);
+      kubectl exec -i lockstep-0 -- sh -ec 'cat >/tmp/last.snap
+        node /scripts/restore.mjs /tmp/last.snap &
+        until [ -e /var/lib/lockstep/data/identity.json ]; do kill -0 $!; sleep 0.1; done
+        kill -9 $!' <lockstep-0.snap`);
+    const restore = () => follow('restore.mjs /tmp/last.snap', SURVIVOR);
+    expect(await restore()).toContain('Continuing the earlier restore');
+    await expect(restore()).rejects.toThrow('An earlier restore may have finished');
     await expectVoters(3);
     expect(await sh('kubectl exec lockstep-2 -- lockstep get kept')).toBe('yes');
   });

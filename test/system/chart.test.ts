@@ -51,6 +51,13 @@ describe.runIf(existsSync(HELM) || testsWith('helm'))('the chart', () => {
     expect(args).toContain('--initial-auth=false');
   });
 
+  it('guards a rollback to the first revision, and takes a date as the tag', () => {
+    const objects = render('--set-json=image.tag=20261230');
+    const { metadata, spec } = objects.find((one) => one.metadata.name === 'shop-lockstep-shrink');
+    expect(metadata.annotations['helm.sh/hook']).toBe('pre-upgrade,pre-rollback');
+    expect(spec.template.spec.containers[0].image).toBe('lockstep-server:20261230');
+  });
+
   it.for([
     ['replicas=4', 'replicas'],
     ['replica=5', 'replica'],

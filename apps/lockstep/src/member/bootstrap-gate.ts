@@ -1,5 +1,6 @@
 // An empty data directory may be a lost or unmounted one. A cluster formed there would grant held
 // locks again, with old tokens. See docs/decisions/0026-deliberate-bootstrap.md.
+import { statSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Point } from '@lockstep/backup';
@@ -36,8 +37,9 @@ export class BootstrapGate {
   readonly #settings: Settings;
   readonly #warn: (text: string) => void;
   readonly #highestArchived: () => Promise<Point | undefined>;
-  readonly #deadlineMs = nodeClock.monotonicMs() + WAIT_MS_MAX;
   readonly #warned = new Set<string>();
+  #deadlineMs = nodeClock.monotonicMs() + WAIT_MS_MAX;
+  #touchedMs: number | undefined;
   #archived: Promise<Archived> | undefined;
 
   constructor(
@@ -68,6 +70,10 @@ export class BootstrapGate {
   #wait(reason: string, next: string): void {
     const { name, 'data-dir': path } = this.#settings;
     this.refusal = `${name} has no data in ${path}, and ${reason}. Next: ${next}`;
+    // The chart's restore keeps touching the directory, because it would end with this container.
+    const touchedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs;
+    if (touchedMs !== this.#touchedMs) this.#deadlineMs = nodeClock.monotonicMs() + WAIT_MS_MAX;
+    this.#touchedMs = touchedMs;
     if (nodeClock.monotonicMs() > this.#deadlineMs) throw new Error(this.refusal);
     this.warnOnce(this.refusal);
   }

@@ -3,7 +3,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { request, store } from './kubernetes.mjs';
+import { load, MANAGED_BY, MANAGER, store } from './kubernetes.mjs';
 import { hostOf, lockstep, NAME, NAMESPACE, POSSIBLE } from './members.mjs';
 import { fail } from './steps.mjs';
 
@@ -16,8 +16,7 @@ const CLIENT_FILES = ['ca.pem', 'client.pem', 'client-key.pem', 'keystore.pem'];
 const RENEW_BEFORE_MS = 180 * 86_400_000;
 
 /** @type {(suffix: string) => Promise<Files | undefined>} */
-export const readSecret = async (suffix) =>
-  (await request('GET', `secrets/${NAME}-${suffix}`))?.data;
+const readSecret = async (suffix) => (await load('Secret', `${NAME}-${suffix}`))?.data;
 
 /** @type {(folder: string, names: string[]) => Files} */
 const readFiles = (folder, names) =>
@@ -36,15 +35,39 @@ function isCurrent(pem, hosts) {
   );
 }
 
-export async function issueCertificates() {
+/** @type {(clients: string[]) => Promise<void>} */
+async function checkOwnCertificates(clients) {
+  if ((await load('Secret', `${NAME}-member`)).metadata.labels?.[MANAGED_BY] === MANAGER) {
+    fail(
+      `The Secret ${NAME}-ca is missing, so no certificate can be renewed. Restore it. To renew ` +
+        `them yourself, remove the label ${MANAGED_BY} from the Secret ${NAME}-member.`,
+    );
+  }
+  for (const suffix of ['member', ...clients.map((name) => `client-${name}`)]) {
+    const pem = fileOf(await readSecret(suffix), suffix === 'member' ? 'member.pem' : 'client.pem');
+    const { validTo } = new X509Certificate(pem);
+    const what = `certificate in the Secret ${NAME}-${suffix}`;
+    if (Date.parse(validTo) < Date.now()) fail(`The ${what} expired on ${validTo}. Replace it.`);
+    console.log(`Using your own ${what}, which expires on ${validTo}`);
+  }
+}
+
+/** @type {(hasFormed: boolean) => Promise<void>} */
+export async function issueCertificates(hasFormed) {
   const [ca, member, released] = await Promise.all(['ca', 'member', '0'].map(readSecret));
   const clients = CLIENTS.split(',').filter(Boolean);
   const inUse = member ?? released;
   const needsCa = `Create the Secret ${NAME}-ca from the folder ca that \`lockstep init\` wrote.`;
   if (inUse && !ca) {
     const secrets = await Promise.all(clients.map((name) => readSecret(`client-${name}`)));
-    if (member && secrets.every(Boolean)) return console.log('Using your own certificates');
+    if (member && secrets.every(Boolean)) return checkOwnCertificates(clients);
     fail(`Certificates are missing, and the members' CAs are unknown. ${needsCa}`);
+  }
+  if (hasFormed && !ca) {
+    fail(
+      `The Secrets ${NAME}-ca and ${NAME}-member are missing, and new CAs would lock out every ` +
+        `client. Restore both. If they are lost: ${needsCa}`,
+    );
   }
   for (const name of inUse ? ['member-ca.pem', 'client-ca.pem'] : []) {
     if (!fileOf(inUse, name).includes(fileOf(ca, name))) fail(`${name} differs. ${needsCa}`);
@@ -72,7 +95,7 @@ export async function issueCertificates() {
   }
   for (const name of clients) {
     const client = await readSecret(`client-${name}`);
-    if (ca && client && isCurrent(fileOf(client, 'client.pem'), [])) continue;
+    if (inUse && client && isCurrent(fileOf(client, 'client.pem'), [])) continue;
     lockstep('init', 'client', name, `--dir=${DIR}`);
     const data = readFiles(`clients/${name}`, CLIENT_FILES);
     await store('Secret', `${NAME}-client-${name}`, { data });

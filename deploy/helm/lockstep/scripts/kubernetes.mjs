@@ -1,13 +1,16 @@
 // The jobs' requests to the API server. The image has no kubectl.
 import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
-import { NAMESPACE } from './members.mjs';
+import { NAME, NAMESPACE } from './members.mjs';
 import { fail, waitFor } from './steps.mjs';
 
 const { KUBERNETES_SERVICE_HOST: HOST = '', KUBERNETES_SERVICE_PORT: PORT } = process.env;
 const SERVER = `https://${isIPv6(HOST) ? `[${HOST}]` : HOST}:${PORT}`;
 const TOKEN = '/var/run/secrets/kubernetes.io/serviceaccount/token';
 const ANSWER_MS_MAX = 30_000;
+const FORMAT = '1';
+export const MANAGED_BY = 'app.kubernetes.io/managed-by';
+export const MANAGER = 'lockstep-setup';
 
 /**
  * Waits while the server or a disruption budget asks for that. Undefined if the object is missing,
@@ -40,10 +43,23 @@ export async function request(method, path, body) {
  * @type {(kind: 'Secret' | 'ConfigMap', name: string, fields: object) => Promise<void>}
  */
 export async function store(kind, name, fields) {
-  const path = `${kind.toLowerCase()}s/${name}?fieldManager=lockstep-setup&force=true`;
-  await request('PATCH', path, { apiVersion: 'v1', kind, metadata: { name }, ...fields });
+  const path = `${kind.toLowerCase()}s/${name}?fieldManager=${MANAGER}&force=true`;
+  const labels = { 'app.kubernetes.io/name': NAME, [MANAGED_BY]: MANAGER };
+  const metadata = { name, labels, annotations: { 'lockstep/format': FORMAT } };
+  await request('PATCH', path, { apiVersion: 'v1', kind, metadata, ...fields });
   console.log(`Wrote the ${kind} ${name}`);
 }
+
+/** @type {(kind: 'Secret' | 'ConfigMap', name: string) => Promise<any>} */
+export async function load(kind, name) {
+  const object = await request('GET', `${kind.toLowerCase()}s/${name}`);
+  const format = object?.metadata.annotations?.['lockstep/format'] ?? FORMAT;
+  if (format !== FORMAT) fail(`The ${kind} ${name} has format ${format}. Use a newer chart.`);
+  return object;
+}
+
+/** @type {(pod: string) => string} */
+export const claimOf = (pod) => `persistentvolumeclaims/data-${pod}`;
 
 /** @type {(pod: any) => boolean} */
 export const isReady = (pod) =>

@@ -1,6 +1,6 @@
 // The members' names, and the `lockstep` commands that change the membership.
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { waitFor } from './steps.mjs';
 
 export const { STATEFUL_SET: NAME, NAMESPACE, POD = '' } = process.env;
@@ -59,6 +59,12 @@ export function whyEmpty(pod) {
   }
 }
 
+/** @type {(pod: string) => boolean} */
+export const waitsToJoin = (pod) => whyEmpty(pod)?.includes('waits to join') === true;
+
+/** @type {() => boolean} */
+export const hasData = () => existsSync(`${DATA}/identity.json`);
+
 /** @type {(pods: string[]) => Promise<unknown>} */
 export const addVoters = (pods) =>
   waitFor(`${pods.join(', ')} to vote`, async () => {
@@ -66,6 +72,13 @@ export const addVoters = (pods) =>
     // A cluster has at most one learner, so one that an earlier run has left comes first.
     const learners = pods.filter((pod) => roles.get(pod) === 'learner');
     for (const pod of [...learners, ...pods.filter((pod) => !roles.has(pod))]) {
+      // A learner that cannot start would block every other addition.
+      if (!roles.has(pod) && !waitsToJoin(pod)) {
+        throw new Error(
+          `${pod} does not wait to join yet. If it stays Pending, it may need a node. If its ` +
+            `log says that it was removed, delete pvc/data-${pod} and pod/${pod}.`,
+        );
+      }
       console.log(`Adding ${pod}`);
       if (!roles.has(pod)) member('add', pod, `--peer=${hostOf(pod)}:2380`);
       console.log(member('promote', pod, '--wait').trim());

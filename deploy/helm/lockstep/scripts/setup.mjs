@@ -1,45 +1,26 @@
 // Runs once after each install, upgrade and rollback.
-import { issueCertificates, logIn, readSecret } from './certificates.mjs';
-import { getPods, isReady, readyPods, request, store } from './kubernetes.mjs';
+import { issueCertificates, logIn } from './certificates.mjs';
+import { claimOf, getPods, isReady, readyPods, request } from './kubernetes.mjs';
 import {
   addVoters,
   adminOf,
   answersReady,
-  clusterOf,
   INITIAL,
+  listMembers,
   lockstep,
   NAME,
   PODS,
-  POSSIBLE,
   removeMembers,
   SURPLUS,
   whyEmpty,
 } from './members.mjs';
+import { hasFormed, recordState } from './state.mjs';
 import { fail, waitFor } from './steps.mjs';
-
-/**
- * A member that starts with `existing` can only join a cluster, whatever its volume holds.
- * @type {(state: 'new' | 'existing') => Promise<void>}
- */
-const recordState = (state) =>
-  store('ConfigMap', `${NAME}-state`, {
-    data: {
-      LOCKSTEP_INITIAL_CLUSTER_STATE: state,
-      LOCKSTEP_INITIAL_CLUSTER: clusterOf(state === 'new' ? INITIAL : POSSIBLE),
-    },
-  });
-
-async function mayForm() {
-  if (process.env.BOOTSTRAP !== 'true') return false;
-  const state = await request('GET', `configmaps/${NAME}-state`);
-  // That Secret belongs to a cluster from the manifest of 0.5.0.
-  return state ? state.data.LOCKSTEP_INITIAL_CLUSTER_STATE === 'new' : !(await readSecret('0'));
-}
 
 async function form() {
   await waitFor(`${INITIAL.join(', ')} to start and form the cluster`, async () => {
     const pods = await getPods(INITIAL);
-    if (pods.every(isReady)) return true;
+    if (pods.some(isReady)) return true;
     if (!pods.every(hasStarted)) return false;
     const reasons = INITIAL.map(whyEmpty);
     if (reasons.some((reason) => reason?.includes('holds an earlier cluster'))) {
@@ -48,6 +29,8 @@ async function form() {
     if (reasons.includes(undefined)) return false;
     const objection = reasons.find((reason) => !reason?.includes('manual-bootstrap is set'));
     if (objection) throw new Error(objection);
+    // This comes first, because the job may be stopped at any point.
+    await recordState('existing');
     console.log(lockstep('bootstrap', adminOf(INITIAL)).trim());
     return false;
   });
@@ -59,11 +42,16 @@ const requireData = () =>
   waitFor('a ready member', async () => {
     const pods = await getPods(PODS);
     if (pods.some(isReady)) return true;
+    for (const pod of SURPLUS) {
+      if (!(await request('GET', claimOf(pod)))) continue;
+      throw new Error(`the quorum may need the volume of ${pod}; if so, set replicas=5 again`);
+    }
     if (!pods.every(hasStarted) || !PODS.every(whyEmpty)) return false;
     console.log(
       `No member has data. Restore a backup: kubectl -n ${pods[0].metadata.namespace} exec ` +
         `${NAME}-0 -- node /scripts/restore.mjs SOURCE\nFor an empty cluster, uninstall, ` +
-        `delete the ConfigMap ${NAME}-state and any Secret ${NAME}-0, and install again.`,
+        `delete the ConfigMap ${NAME}-state and the Secrets ${NAME}-member and ${NAME}-0, ` +
+        'and install again.',
     );
     process.exit(process.env.BOOTSTRAP === 'true' ? 1 : 0);
   });
@@ -114,23 +102,29 @@ async function restartInTurn() {
   }
 }
 
-/** A removed member's data can never rejoin, so its volume would stop the next growth. */
-async function deleteSurplusVolumes() {
-  for (const pod of SURPLUS) {
-    const claim = `persistentvolumeclaims/data-${pod}`;
-    if (!(await request('DELETE', claim))) continue;
-    await waitFor(`the deletion of ${claim}`, async () => !(await request('GET', claim)));
+/** An abandoned shrink leaves removed members, whose pods hold on to their deleted claims. */
+async function releaseDeletedClaims() {
+  for (const pod of PODS.slice(INITIAL.length)) {
+    if (!(await request('GET', claimOf(pod)))?.metadata.deletionTimestamp) continue;
+    if ((await listMembers()).some(({ name }) => name === pod)) continue;
+    await request('DELETE', `pods/${pod}`);
   }
 }
 
-await issueCertificates();
+const formed = await hasFormed();
+await issueCertificates(formed);
 await logIn();
-const isNew = await mayForm();
+const isNew = !formed && process.env.BOOTSTRAP === 'true';
 await recordState(isNew ? 'new' : 'existing');
 await restartUnready(isNew ? INITIAL : PODS);
 await (isNew ? form() : requireData());
 await removeMembers(SURPLUS);
+// A removed member's data can never rejoin, so its volume would stop the next growth.
+for (const pod of SURPLUS) await request('DELETE', claimOf(pod));
+await releaseDeletedClaims();
 await addVoters(PODS);
 await restartInTurn();
-await deleteSurplusVolumes();
+for (const claim of SURPLUS.map(claimOf)) {
+  await waitFor(`the deletion of ${claim}`, async () => !(await request('GET', claim)));
+}
 console.log(`All ${PODS.length} members are ready and up to date`);

@@ -1,8 +1,22 @@
-// Runs before an upgrade deletes pods, so that no voter is missing meanwhile.
+// Runs before an upgrade or rollback deletes pods, so that no voter is missing meanwhile.
 import { logIn } from './certificates.mjs';
-import { readyPods } from './kubernetes.mjs';
-import { PODS, removeMembers, SURPLUS } from './members.mjs';
+import { claimOf, getPods, isReady, request } from './kubernetes.mjs';
+import { answersReady, NAME, PODS, removeMembers, SURPLUS } from './members.mjs';
+import { fail } from './steps.mjs';
 
-await logIn();
-await readyPods(PODS);
-await removeMembers(SURPLUS);
+/** The job outlives an interrupted Helm, so it must not wait for a later chance. */
+const SHRINK_MS_MAX = 90_000;
+setTimeout(fail, SHRINK_MS_MAX, 'Gave up shrinking. Check the members, and repeat it.').unref();
+
+const running = (await request('GET', `statefulsets/${NAME}`))?.spec.replicas ?? 0;
+if (running > PODS.length) {
+  await logIn();
+  const pods = await getPods(PODS);
+  // The kubelet's verdict may be old.
+  const down = PODS.find((name, i) => !isReady(pods[i]) || !answersReady(name));
+  if (down) fail(`Cannot shrink: ${down} is not ready. Repair it first, with replicas=${running}.`);
+  for (const pod of SURPLUS) {
+    await removeMembers([pod]);
+    await request('DELETE', claimOf(pod));
+  }
+}

@@ -1,9 +1,8 @@
 {{- $name := include "lockstep.name" . }}
 {{- $jobs := dict "setup" "post-install,post-upgrade,post-rollback" }}
-{{- /* Where lookup is empty, the setup job removes the members after their pods have gone. */}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
-{{- if gt (int $running) (int .Values.replicas) }}
-{{- $_ := set $jobs "shrink" "pre-upgrade" }}
+{{- /* A rollback runs the hooks of its target, so every revision of three needs this one. */}}
+{{- if eq (int .Values.replicas) 3 }}
+{{- $_ := set $jobs "shrink" "pre-upgrade,pre-rollback" }}
 {{- end }}
 {{- range $job, $hooks := $jobs }}
 ---
@@ -16,9 +15,10 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
     # Argo CD would otherwise wait for ready members first, and they wait for this job.
     argocd.argoproj.io/hook: Sync
+    argocd.argoproj.io/sync-wave: {{ eq $job "shrink" | ternary "-1" "0" | quote }}
 spec:
   backoffLimit: 0
-  activeDeadlineSeconds: 3600
+  activeDeadlineSeconds: {{ eq $job "shrink" | ternary 300 3600 }}
   ttlSecondsAfterFinished: 86400
   template:
     spec:

@@ -3,11 +3,13 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}-setup
+  annotations: { argocd.argoproj.io/sync-wave: "-2" }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}-setup
+  annotations: { argocd.argoproj.io/sync-wave: "-2" }
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -50,6 +52,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}-setup
+  annotations: { argocd.argoproj.io/sync-wave: "-2" }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-setup }
 subjects:
   - { kind: ServiceAccount, name: {{ $name }}-setup }
