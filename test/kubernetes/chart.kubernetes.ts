@@ -291,7 +291,9 @@ describe('the chart', () => {
 
   const reinstall = (between = ''): Promise<string> =>
     sh(`helm get values lockstep -o yaml >values.yaml
-      helm uninstall lockstep --cascade foreground --wait
+      helm get manifest lockstep >objects.yaml
+      helm uninstall lockstep --cascade foreground
+      kubectl wait --for=delete --timeout=5m -f objects.yaml
       ${between}
       helm install lockstep deploy/helm/lockstep --timeout 15m -f values.yaml`);
 
