@@ -19,7 +19,7 @@ const PREDICTABLE = [
 
 const ROWS = new Map(
   (Object.keys(RECIPES) as Protocol[]).flatMap((protocol): [string, Row][] => [
-    [`${protocol}-1`, { protocol, clients: 1, isShared: false, stepMs: 0.125, cycles: 3000 }],
+    [`${protocol}-1`, { protocol, clients: 1, isShared: false, stepMs: 0.125, cycles: 10_000 }],
     [`${protocol}-100`, { protocol, clients: 100, isShared: false, stepMs: 2, cycles: 10_000 }],
     [
       `${protocol}-shared`,
@@ -29,7 +29,7 @@ const ROWS = new Map(
         clients: 50,
         isShared: true,
         stepMs: 0.25,
-        cycles: protocol === 'consul' ? 300 : 3000,
+        cycles: protocol === 'consul' ? 500 : 10_000,
       },
     ],
   ]),
