@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { clientOn, countRefusal } from '@lockstep/listener/internal';
-import { BufferView } from '@lockstep/model/internal';
+import { BufferView, NONE, withItem } from '@lockstep/model/internal';
 import { HTTP2_LIMITS } from './limits.ts';
 import { WINDOW_BYTES_FIRST } from './protocol.ts';
 import { type Sender, Senders } from './senders.ts';
@@ -14,19 +14,16 @@ const MEMORY = BUFFER.buffer;
 const SMALL_WRITE_BYTES_MAX = 1024;
 
 /** One log entry answers many connections, so their writes share a tick. */
-let flushes: (() => void)[] | undefined;
+let flushes: readonly (() => void)[] = NONE;
 
 function flushSoon(flush: () => void): void {
-  if (flushes !== undefined) flushes.push(flush);
-  else {
-    flushes = [flush];
-    process.nextTick(flushAll);
-  }
+  if (flushes.length === 0) process.nextTick(flushAll);
+  flushes = withItem(flushes, flush);
 }
 
 function flushAll(): void {
-  const due = flushes!;
-  flushes = undefined;
+  const due = flushes;
+  flushes = NONE;
   for (const flush of due) flush();
 }
 

@@ -1,5 +1,5 @@
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
-import { BufferView } from '@lockstep/model/internal';
+import { asBuffer, BufferView } from '@lockstep/model/internal';
 
 /** Encoder and decoder of one message, as ts-proto generates them. */
 export interface MessageCodec<T> {
@@ -42,11 +42,8 @@ export const wholeMessage = <T>(codec: MessageCodec<T>, message: T): T =>
 
 /** Encodes a message after `head`, into a fresh buffer. */
 export function encodeMessage<T>(codec: MessageCodec<T>, message: T, head = NOTHING): Buffer {
-  return bufferOf(encodeBytes(codec, message, head));
+  return asBuffer(encodeBytes(codec, message, head));
 }
-
-export const bufferOf = (bytes: Uint8Array): Buffer =>
-  new BufferView(bytes.buffer, bytes.byteOffset, bytes.length);
 
 /** Like `encodeMessage`. A short Uint8Array stays in the heap until a view of it is made. */
 export function encodeBytes<T>(codec: MessageCodec<T>, message: T, head: Uint8Array): Uint8Array {

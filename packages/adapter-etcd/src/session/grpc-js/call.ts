@@ -5,9 +5,9 @@ import {
   type ServerWritableStream,
   type sendUnaryData,
 } from '@grpc/grpc-js';
+import { asBuffer } from '@lockstep/model/internal';
 import { type RpcError, rpcError } from '../../wire/call.ts';
 import type { ClientConnection } from '../../wire/connection.ts';
-import { bufferOf } from '../../wire/rpc.ts';
 import { stopIfWrong } from '../../wire/stop-if-wrong.ts';
 import type { Method, MethodCall } from '../grpc/methods.ts';
 import type { Peer } from '../grpc/peer.ts';
@@ -201,7 +201,7 @@ export class GrpcJsCall implements MethodCall {
   write(frame: Uint8Array, sent: () => void): void {
     if (this.cancelled) return;
     this.#context.memory.messageSent(frame.length);
-    this.#stream?.write(bufferOf(frame).subarray(PREFIX_BYTES), (error?: Error | null) => {
+    this.#stream?.write(asBuffer(frame).subarray(PREFIX_BYTES), (error?: Error | null) => {
       if (!error) sent();
     });
   }
@@ -216,7 +216,7 @@ export class GrpcJsCall implements MethodCall {
     }
     this.#cancelListeners.push(release);
     this.#isEnded = true;
-    this.#respond?.(null, bufferOf(frame).subarray(PREFIX_BYTES));
+    this.#respond?.(null, asBuffer(frame).subarray(PREFIX_BYTES));
   }
 
   end(error?: RpcError): void {
