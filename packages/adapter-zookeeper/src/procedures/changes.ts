@@ -154,7 +154,7 @@ export function changeCommand(
   principal: Principal = ANONYMOUS,
 ): Uint8Array {
   const { id, version } = PROCEDURES[operation.kind];
-  writeCommandHead(scratch, id, version, principal, session).bytes(identities);
+  writeCommandHead(scratch.reset(), id, version, principal, session).bytes(identities);
   encodeOperation(scratch, operation);
   return scratch.cut();
 }
@@ -165,12 +165,12 @@ export function multiCommand(
   operations: readonly TreeOperation[],
   principal: Principal = ANONYMOUS,
 ): Uint8Array {
-  writeCommandHead(scratch, multi.id, multi.version, principal, session).bytes(identities);
+  writeCommandHead(scratch.reset(), multi.id, multi.version, principal, session).bytes(identities);
   scratch.varint(operations.length);
   for (const operation of operations) encodeOperation(scratch, operation);
   return scratch.cut();
 }
 
 export function reapCommand(path: ByteString): Uint8Array {
-  return writeCommandHead(scratch, reap.id, reap.version).byteString(path).cut();
+  return writeCommandHead(scratch.reset(), reap.id, reap.version).byteString(path).cut();
 }

@@ -107,16 +107,19 @@ export function endSession(tx: Transaction, lease: Lease): void {
 const scratch = new BinaryWriter(128);
 
 export function openSessionCommand(session: SessionArguments): Uint8Array {
-  return encodeSession(writeCommandHead(scratch, openSession.id, openSession.version), session);
+  return encodeSession(
+    writeCommandHead(scratch.reset(), openSession.id, openSession.version),
+    session,
+  );
 }
 
 /** The command is void if the session was attached elsewhere after the epoch in `seen`. */
 export function attachSessionCommand(session: SessionArguments, seen?: CommandSession): Uint8Array {
   const { id, version } = attachSession;
-  return encodeSession(writeCommandHead(scratch, id, version, ANONYMOUS, seen), session);
+  return encodeSession(writeCommandHead(scratch.reset(), id, version, ANONYMOUS, seen), session);
 }
 
 export function closeSessionCommand(session: CommandSession): Uint8Array {
   const { id, version } = closeSession;
-  return writeCommandHead(scratch, id, version, 0, session).copy();
+  return writeCommandHead(scratch.reset(), id, version, 0, session).copy();
 }
