@@ -2,14 +2,7 @@ import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import {
-  appendSafely,
-  command,
-  onDirectory,
-  redisCall,
-  reported,
-  restoredText,
-} from '../support/backup.ts';
+import { appendSafely, command, onDirectory, reported, restoredText } from '../support/backup.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { hangingMount, testsWithMount } from '../support/hanging-mount.ts';
 import { previousBuild, RELEASES } from '../support/previous-build.ts';
@@ -61,7 +54,7 @@ it('0.4.0 and this version continue, list, verify and restore the same archive',
   };
   await restartAs(MAIN);
   expect(await appendSafely(member, ' new')).toMatchObject({ backup: { timeline }, alarms: [] });
-  await redisCall(member, 'APPEND', 'text', ' last');
+  await appendSafely(member, ' last');
   await member.stop('SIGTERM');
 
   // The repair after a lost piece adds a note and a snapshot. Then the piece turns up again.
