@@ -2,7 +2,9 @@ import { asBuffer, BufferView } from './buffer-view.ts';
 import { type ByteString, readByteString, writeByteString } from './bytes.ts';
 
 /** Up to this size, a loop copies faster than creating a view. */
-const LOOP_BYTES_MAX = 64;
+const LOOP_BYTES_MAX = 20;
+/** Buffer's own reading of a bigint allocates five of them. */
+const I64 = new DataView(new ArrayBuffer(8));
 
 /**
  * Writes Lockstep's binary formats. Little-endian, except `u64be` for keys that must sort. Bytes
@@ -71,7 +73,9 @@ export class BinaryWriter {
 
   u32(value: number): this {
     const at = this.#reserve(4);
-    this.#buffer.writeUInt32LE(value, at);
+    // Buffer's method is slower, but refuses a value that is out of range.
+    if (value >>> 0 === value) this.#numbers.setUint32(at, value, true);
+    else this.#buffer.writeUInt32LE(value, at);
     return this;
   }
 
@@ -97,17 +101,19 @@ export class BinaryWriter {
 
   /** A non-negative safe integer in 1–8 bytes, 7 bits each, least significant first. */
   varint(value: number): this {
-    return value < 128 ? this.u8(value) : this.#longVarint(value);
+    return value >= 128 ? this.#longVarint(value) : this.u8(value);
   }
 
   #longVarint(value: number): this {
+    let count = 2;
+    for (let limit = 16_384; value >= limit; limit *= 128) count++;
+    let at = this.#reserve(count);
+    const buffer = this.#buffer;
     let rest = value;
-    while (rest >= 128) {
-      // `|` gives the right low bits even above 2^32, where `%` would be a slow call.
-      this.u8(rest | 128);
-      rest = Math.floor(rest / 128);
-    }
-    return this.u8(rest);
+    // `|` drops the fraction, and gives the right low bits even above 2^32.
+    for (; rest >= 128; rest /= 128) buffer[at++] = rest | 128;
+    buffer[at] = rest;
+    return this;
   }
 
   /** Raw bytes, no length before them. Copies. */
@@ -244,7 +250,9 @@ export class BinaryReader {
   }
 
   i64(): bigint {
-    return this.#buffer.readBigInt64LE(this.#advance(8));
+    const at = this.#advance(8);
+    for (let i = 0; i < 8; i++) I64.setUint8(i, this.#buffer[at + i]!);
+    return I64.getBigInt64(0, true);
   }
 
   u64be(): number {

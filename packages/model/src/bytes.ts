@@ -6,6 +6,12 @@ import { asBuffer, BufferView } from './buffer-view.ts';
  */
 export type ByteString = string;
 
+/** What `toString` and `write` call after parsing their arguments. msgpackr calls them too. */
+interface Latin1Buffer extends Buffer {
+  latin1Slice(start: number, end: number): ByteString;
+  latin1Write(text: ByteString, at: number, count: number): number;
+}
+
 export function toByteString(bytes: Uint8Array): ByteString {
   return asBuffer(bytes).toString('latin1');
 }
@@ -17,9 +23,6 @@ export function byteStringFrom(bytes: Uint8Array, start: number): ByteString {
 
 /** Up to this length a loop is faster than a call into native code. */
 const SHORT_BYTES = 12;
-const codesByLength = Array.from({ length: SHORT_BYTES + 1 }, (_, length) =>
-  Array.from({ length }, () => 0),
-);
 
 /** Caches short strings that recur, such as command names, to save allocating and hashing them. */
 const recent: ByteString[] = Array.from({ length: 256 }, () => '');
@@ -28,7 +31,7 @@ const recent: ByteString[] = Array.from({ length: 256 }, () => '');
 export function readByteString(buffer: Buffer, start: number, end: number): ByteString {
   const count = end - start;
   if (count === 0) return '';
-  if (count > SHORT_BYTES) return buffer.toString('latin1', start, end);
+  if (count > SHORT_BYTES) return (buffer as Latin1Buffer).latin1Slice(start, end);
   const slot = (count * 37 + buffer[start]! * 11 + buffer[end - 1]!) & 255;
   const known = recent[slot]!;
   let left = count;
@@ -36,9 +39,7 @@ export function readByteString(buffer: Buffer, start: number, end: number): Byte
     while (left > 0 && known.charCodeAt(left - 1) === buffer[start + left - 1]) left--;
   }
   if (left === 0) return known;
-  const codes = codesByLength[count]!;
-  for (let i = 0; i < count; i++) codes[i] = buffer[start + i]!;
-  const text = String.fromCharCode(...codes);
+  const text = (buffer as Latin1Buffer).latin1Slice(start, end);
   recent[slot] = text;
   return text;
 }
@@ -46,7 +47,7 @@ export function readByteString(buffer: Buffer, start: number, end: number): Byte
 /** Writes `text` from its byte `from` on into a buffer that has room. Returns the end offset. */
 export function writeByteString(buffer: Buffer, at: number, text: ByteString, from = 0): number {
   const count = text.length - from;
-  if (count > 2 * SHORT_BYTES) buffer.write(text.slice(from), at, count, 'latin1');
+  if (count > SHORT_BYTES) (buffer as Latin1Buffer).latin1Write(text.slice(from), at, count);
   else for (let i = 0; i < count; i++) buffer[at + i] = text.charCodeAt(from + i);
   return at + count;
 }

@@ -28,6 +28,8 @@ export class NameMap<T> {
   }
 
   get(name: ByteString): T | undefined {
+    // Even an empty Map hashes the name.
+    if (this.#items.size === 0) return undefined;
     return this.#items.get(isLongName(name) ? this.#find(name) : name);
   }
 
