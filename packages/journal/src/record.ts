@@ -1,6 +1,7 @@
 // One record: a fixed head, which searches read without decoding, and then its texts.
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
+import { writeByteString } from '@lockstep/model';
 
 export const Kind = {
   /** The first record of a file. */
@@ -75,6 +76,9 @@ const VALUE_LENGTH_MAX = 100;
 const NO_MS = 0xffff_ffff;
 const SEPARATOR = 0xfe;
 const ESCAPE = 0xff;
+const ESCAPED = /[\xfe-\uffff]/;
+/** A longer text is checked and copied faster by native code. */
+const LOOP_LENGTH_MAX = 24;
 
 /** A key as it is stored. A long one ends with a checksum in place of its rest. */
 export function storedName(name: string): string {
@@ -100,6 +104,28 @@ const unescaped = (text: string): string =>
   text.replace(/\xff.../gs, (one) =>
     String.fromCharCode((one.charCodeAt(1) << 12) | (one.charCodeAt(2) << 6) | one.charCodeAt(3)),
   );
+
+/** Writes a text and its separator. Returns the end offset. */
+function writeText(bytes: Buffer, start: number, text: string): number {
+  const length = Math.min(text.length, TEXT_LENGTH_MAX);
+  let at = start;
+  if (length > LOOP_LENGTH_MAX && !ESCAPED.test(text)) {
+    at = writeByteString(bytes, at, text.slice(0, length));
+  } else {
+    for (let i = 0; i < length; i++) {
+      const code = text.charCodeAt(i);
+      if (code < SEPARATOR) bytes[at++] = code;
+      else {
+        bytes[at++] = ESCAPE;
+        bytes[at++] = code >> 12;
+        bytes[at++] = (code >> 6) & 63;
+        bytes[at++] = code & 63;
+      }
+    }
+  }
+  bytes[at] = SEPARATOR;
+  return at + 1;
+}
 
 /** Reads and writes the record at `offset`. */
 export class Cursor {
@@ -201,13 +227,12 @@ export class Cursor {
     const { bytes, offset } = this;
     const view = this.#view;
     const { ms, details } = record;
-    this.offset += HEAD_BYTES;
-    this.#writeText(record.protocol);
-    const hash = this.#writeText(storedName(record.key));
-    this.#writeText(storedValue(record.owner));
-    this.#writeText(record.tenantName);
-    for (let i = 0; i < details.length; i++) this.#writeText(details[i]!);
-    let end = this.offset;
+    const key = storedName(record.key);
+    let end = writeText(bytes, offset + HEAD_BYTES, record.protocol);
+    end = writeText(bytes, end, key);
+    end = writeText(bytes, end, storedValue(record.owner));
+    end = writeText(bytes, end, record.tenantName);
+    for (let i = 0; i < details.length; i++) end = writeText(bytes, end, details[i]!);
     while (end > offset + HEAD_BYTES && bytes[end - 1] === SEPARATOR) end--;
     view.setUint16(offset, end - offset, true);
     bytes[offset + 2] = record.kind;
@@ -216,31 +241,9 @@ export class Cursor {
     view.setFloat64(offset + 8, record.position, true);
     view.setFloat64(offset + 16, record.at, true);
     view.setFloat64(offset + 24, record.token, true);
-    view.setUint32(offset + 32, ms < 0 || ms >= NO_MS ? NO_MS : Math.round(ms), true);
-    view.setUint32(offset + HASH_OFFSET, hash, true);
+    view.setInt32(offset + 32, ms < 0 || ms >= NO_MS ? NO_MS | 0 : Math.round(ms) | 0, true);
+    view.setUint32(offset + HASH_OFFSET, hashOf(key), true);
     this.offset = end;
-  }
-
-  /** Returns `hashOf` what it wrote: reading a character costs more than hashing it. */
-  #writeText(text: string): number {
-    const { bytes } = this;
-    const length = Math.min(text.length, TEXT_LENGTH_MAX);
-    let at = this.offset;
-    let hash = 0x811c9dc5 | 0;
-    for (let i = 0; i < length; i++) {
-      const code = text.charCodeAt(i);
-      hash = Math.imul(hash ^ code, 0x01000193);
-      if (code < SEPARATOR) bytes[at++] = code;
-      else {
-        bytes[at++] = ESCAPE;
-        bytes[at++] = code >> 12;
-        bytes[at++] = (code >> 6) & 63;
-        bytes[at++] = code & 63;
-      }
-    }
-    bytes[at] = SEPARATOR;
-    this.offset = at + 1;
-    return hash >>> 2;
   }
 
   /** Where the records begin, without those that frame the file. The bytes must be verified. */

@@ -50,45 +50,63 @@ export class SegmentIndex {
   }
 }
 
-export function indexOf(records: Buffer): SegmentIndex {
-  const filter = new Uint8Array(FILTER_BYTES_MAX);
-  let bits = 0;
-  const add = (topic: Topic, value: number): void => {
-    for (let probe = 0; probe < PROBES; probe++) {
-      const bit = bitOf(topic, value, probe, filter);
-      bits += 1 - ((filter[bit >> 3]! >> (bit & 7)) & 1);
-      filter[bit >> 3]! |= 1 << (bit & 7);
-    }
-  };
-  const none = Number.MAX_SAFE_INTEGER;
-  const bounds = {
-    firstAt: none,
+const NONE = Number.MAX_SAFE_INTEGER;
+
+class IndexBuilder {
+  readonly filter = new Uint8Array(FILTER_BYTES_MAX);
+  bits = 0;
+  readonly bounds = {
+    firstAt: NONE,
     lastAt: 0,
-    firstPosition: none,
+    firstPosition: NONE,
     lastPosition: 0,
-    lowestToken: none,
+    lowestToken: NONE,
     hasLosses: false,
   };
-  const cursor = new Cursor(records);
-  for (; cursor.offset < records.length; cursor.offset += cursor.size) {
-    const { kind, at, position, token } = cursor;
-    if (!isContent(kind)) continue;
+
+  add({ kind, at, position, token, hash }: Cursor): void {
+    const { bounds } = this;
+    if (!isContent(kind)) return;
     if (at < bounds.firstAt) bounds.firstAt = at;
     if (at > bounds.lastAt) bounds.lastAt = at;
-    if (kind <= Kind.Cleared) add(Topic.Kind, kind);
-    if (kind === Kind.Event) continue;
+    if (kind <= Kind.Cleared) this.#set(Topic.Kind, kind);
+    if (kind === Kind.Event) return;
     if (position < bounds.firstPosition) bounds.firstPosition = position;
     bounds.lastPosition = Math.max(bounds.lastPosition, position, token);
-    add(kind === Kind.Extended ? Topic.Renewal : Topic.Lock, cursor.hash);
-    if (kind < Kind.Shortened) continue;
+    this.#set(kind === Kind.Extended ? Topic.Renewal : Topic.Lock, hash);
+    if (kind < Kind.Shortened) return;
     if (token < bounds.lowestToken) bounds.lowestToken = token;
-    if (token < bounds.firstPosition) add(Topic.Token, token);
+    if (token < bounds.firstPosition) this.#set(Topic.Token, token);
     if (isLoss(kind)) bounds.hasLosses = true;
   }
-  let { length } = filter;
-  while (length > 64 && bits <= length * 4 * FILL_MAX) {
-    length /= 2;
-    for (let i = 0; i < length; i++) filter[i]! |= filter[length + i]!;
+
+  #set(topic: Topic, value: number): void {
+    const { filter } = this;
+    for (let probe = 0; probe < PROBES; probe++) {
+      const bit = bitOf(topic, value, probe, filter);
+      if ((filter[bit >> 3]! & (1 << (bit & 7))) !== 0) continue;
+      filter[bit >> 3]! |= 1 << (bit & 7);
+      this.bits++;
+    }
   }
-  return new SegmentIndex(bounds, filter.slice(0, length));
+}
+
+export function indexOf(records: Buffer): SegmentIndex {
+  const builder = new IndexBuilder();
+  const cursor = new Cursor(records);
+  for (const end = records.length; cursor.offset < end; cursor.offset += cursor.size)
+    builder.add(cursor);
+  const { bounds, filter, bits } = builder;
+  return new SegmentIndex(bounds, folded(filter, bits));
+}
+
+/** Halves a filter, in which so many bits are set, while it stays sparse. */
+function folded(filter: Uint8Array, bits: number): Uint8Array {
+  const words = new Int32Array(filter.buffer);
+  let { length } = words;
+  while (length > 16 && bits <= length * 16 * FILL_MAX) {
+    length /= 2;
+    for (let i = 0; i < length; i++) words[i]! |= words[length + i]!;
+  }
+  return filter.slice(0, 4 * length);
 }
