@@ -19,20 +19,24 @@ export interface LockChange {
   readonly at: WallTimeMs;
 }
 
-/** Per entry: source, token, ms, position, at, bytes. */
-const NUMBERS = 6;
+/** Per entry: source, token, ms, position, at, and where its key starts, ends and its owner ends. */
+const NUMBERS = 8;
+/** A key that is read from a page keeps the whole page alive. */
+const PAGE_LENGTH = 2048;
 
 /**
- * The newest lock events in a ring, bounded in count and in bytes. Appending allocates nothing and
- * hashes nothing, because it runs twice in every lock cycle. Entries are numbered from 0.
+ * The newest lock events in a ring, bounded in count and in bytes. Entries are numbered from 0.
+ * Their keys and owners are joined into pages, so that the garbage collector has few strings to move.
  */
 export class ChangeRing {
   readonly #capacity: number;
   readonly #bytesMax: number;
   readonly #numbers: Float64Array;
-  readonly #keys: ByteString[];
-  readonly #owners: ByteString[];
-  readonly #kinds: EntryKind[];
+  readonly #pages: ByteString[] = [];
+  readonly #kinds: EntryKind[] = [];
+  /** The key and the owner of each entry that has no page yet. */
+  #texts: ByteString[] = [];
+  #textsLength = 0;
   #bytes = 0;
   /** The oldest entry that is kept. */
   first = 0;
@@ -46,9 +50,6 @@ export class ChangeRing {
     this.#capacity = capacity;
     this.#bytesMax = bytesMax;
     this.#numbers = new Float64Array(capacity * NUMBERS);
-    this.#keys = new Array<ByteString>(capacity).fill('');
-    this.#owners = new Array<ByteString>(capacity).fill('');
-    this.#kinds = new Array<EntryKind>(capacity).fill('changed');
   }
 
   append(
@@ -70,9 +71,12 @@ export class ChangeRing {
     numbers[slot * NUMBERS + 2] = ms ?? -1;
     numbers[slot * NUMBERS + 3] = position;
     numbers[slot * NUMBERS + 4] = at;
-    numbers[slot * NUMBERS + 5] = bytes;
-    this.#keys[slot] = key;
-    this.#owners[slot] = owner;
+    numbers[slot * NUMBERS + 5] = this.#textsLength;
+    numbers[slot * NUMBERS + 6] = this.#textsLength + key.length;
+    this.#textsLength += bytes;
+    numbers[slot * NUMBERS + 7] = this.#textsLength;
+    const count = this.#texts.push(key, owner);
+    if (this.#textsLength + count >= PAGE_LENGTH) this.#closePage();
     this.#kinds[slot] = kind;
     this.#bytes += bytes;
     while (this.#bytes > this.#bytesMax) this.#dropOldest();
@@ -84,9 +88,9 @@ export class ChangeRing {
     const field = (offset: number): number => this.#numbers[slot * NUMBERS + offset]!;
     return {
       source: field(0),
-      key: this.#keys[slot]!,
+      key: this.#text(slot, 5),
       kind: this.#kinds[slot]!,
-      owner: this.#owners[slot]!,
+      owner: this.#text(slot, 6),
       token: field(1) < 0 ? undefined : field(1),
       ms: field(2) < 0 ? undefined : field(2),
       position: field(3),
@@ -99,7 +103,7 @@ export class ChangeRing {
   }
 
   keyOf(number: number): ByteString {
-    return this.#keys[this.#slotOf(number)]!;
+    return this.#text(this.#slotOf(number), 5);
   }
 
   sourceOf(number: number): number {
@@ -125,10 +129,25 @@ export class ChangeRing {
     const found: LockChange[] = [];
     for (let number = this.end - 1; number >= this.first && found.length < limit; number--) {
       const slot = this.#slotOf(number);
-      if (this.#keys[slot] !== key || this.#kinds[slot] === 'changed') continue;
-      if (this.#numbers[slot * NUMBERS] === source) found.push(this.entry(number));
+      if (this.#numbers[slot * NUMBERS] !== source || this.#kinds[slot] === 'changed') continue;
+      if (this.keyOf(number) === key) found.push(this.entry(number));
     }
     return found;
+  }
+
+  /** The text between the offsets in this field and the next. */
+  #text(slot: number, field: number): ByteString {
+    if (this.#texts.length > 0) this.#closePage();
+    const at = slot * NUMBERS + field;
+    return this.#pages[slot]!.slice(this.#numbers[at], this.#numbers[at + 1]);
+  }
+
+  #closePage(): void {
+    const page = this.#texts.join('');
+    const from = Math.max(this.first, this.end - this.#texts.length / 2);
+    for (let number = from; number < this.end; number++) this.#pages[this.#slotOf(number)] = page;
+    this.#texts = [];
+    this.#textsLength = 0;
   }
 
   #slotOf(number: number): number {
@@ -138,8 +157,7 @@ export class ChangeRing {
   #dropOldest(): void {
     this.droppedPosition = this.positionOf(this.first);
     const slot = this.#slotOf(this.first++);
-    this.#bytes -= this.#numbers[slot * NUMBERS + 5]!;
-    this.#keys[slot] = '';
-    this.#owners[slot] = '';
+    this.#bytes -= this.#numbers[slot * NUMBERS + 7]! - this.#numbers[slot * NUMBERS + 5]!;
+    this.#pages[slot] = '';
   }
 }
