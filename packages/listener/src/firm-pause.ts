@@ -3,6 +3,9 @@ import type { Socket } from 'node:net';
 /** After a chunk of this size, more input is likely to wait. A full TLS record is larger. */
 const LARGE_CHUNK_BYTES = 8 * 1024;
 
+const passesThrough = (socket: Socket): boolean =>
+  socket.readableFlowing === true && socket.readableLength === 0 && !socket.readableEncoding;
+
 /**
  * Node.js goes on reading a paused socket until its own buffer is full. For a thousand connections
  * that is 64 MB of work which the scheduler cannot hold back. So a socket that is paused during a
@@ -12,8 +15,12 @@ export function pauseFirmly(socket: Socket): void {
   const { push, _read: read } = socket;
   let isStopped = false;
   socket.push = (chunk: Buffer | null, encoding?: BufferEncoding): boolean => {
+    const isLarge = chunk !== null && chunk.length >= LARGE_CHUNK_BYTES;
+    // `push` would emit the chunk too, and then spend a tick on restarting a read that is running.
+    if (chunk !== null && !isLarge && passesThrough(socket) && socket.emit('data', chunk))
+      return true;
     // A socket with a `readable` listener counts as paused, and may never be resumed.
-    const mayStop = chunk !== null && chunk.length >= LARGE_CHUNK_BYTES && !socket.isPaused();
+    const mayStop = isLarge && !socket.isPaused();
     const wantsMore = push.call(socket, chunk, encoding);
     if (mayStop && socket.isPaused()) {
       isStopped = true;
