@@ -106,12 +106,12 @@ export class BinaryWriter {
 
   #longVarint(value: number): this {
     let count = 2;
-    for (let limit = 16_384; value >= limit; limit *= 128) count++;
+    for (let limit = 16_384; value / limit >= 1; limit *= 128) count++;
     let at = this.#reserve(count);
     const buffer = this.#buffer;
     let rest = value;
     // `|` drops the fraction, and gives the right low bits even above 2^32.
-    for (; rest >= 128; rest /= 128) buffer[at++] = rest | 128;
+    for (; --count > 0; rest /= 128) buffer[at++] = rest | 128;
     buffer[at] = rest;
     return this;
   }

@@ -19,7 +19,8 @@ function isAlwaysIdle(sink: EventSink): boolean {
  */
 export class Subscribers {
   #sinks: readonly EventSink[] = [];
-  #ofTransactions: readonly EventSink[] = [];
+  /** Bound, because looking a method up on objects of so many classes is slow. */
+  #ofTransactions: readonly EventSink['transaction'][] = [];
   #mayListen: readonly EventSink[] = [];
 
   add(sink: EventSink): () => void {
@@ -29,7 +30,9 @@ export class Subscribers {
 
   #set(sinks: readonly EventSink[]): void {
     this.#sinks = sinks;
-    this.#ofTransactions = sinks.filter((sink) => sink.transaction !== ignore);
+    this.#ofTransactions = sinks
+      .filter((sink) => sink.transaction !== ignore)
+      .map((sink) => sink.transaction.bind(sink));
     this.#mayListen = sinks.filter((sink) => !isAlwaysIdle(sink));
   }
 
@@ -40,7 +43,7 @@ export class Subscribers {
   }
 
   transaction(transaction: AppliedTransaction): void {
-    for (const sink of this.#ofTransactions) sink.transaction(transaction);
+    for (const deliver of this.#ofTransactions) deliver(transaction);
   }
 
   skipped(from: Revision, to: Revision): void {
