@@ -52,6 +52,9 @@ export function writeByteString(buffer: Buffer, at: number, text: ByteString, fr
   return at + count;
 }
 
+/** For a key. `+` gives a pair of strings, which is slower to hash and to compare. */
+export const joinFlat = (...parts: ByteString[]): ByteString => parts.join('');
+
 /** A byte string to bytes. Copies; the caller owns the result. */
 export function fromByteString(text: ByteString): Uint8Array {
   const bytes = Buffer.allocUnsafe(text.length);
