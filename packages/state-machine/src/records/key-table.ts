@@ -1,4 +1,4 @@
-import { type ByteString, NameMap } from '@lockstep/model';
+import { type ByteString, NameMap, writeByteString } from '@lockstep/model';
 
 export interface Keyed {
   readonly key: ByteString;
@@ -213,16 +213,32 @@ class Part<T extends Keyed> {
   }
 }
 
+/** Reading a character costs as much as hashing eight bytes, so a longer key is copied first. */
+const READ_BYTES_MAX = 20;
+const words = new Int32Array(HASHED_BYTES_MAX / 4 + 1);
+const wordBytes = Buffer.from(words.buffer);
+
+function mixed(hash: number, word: number): number {
+  const product = Math.imul(hash ^ word, 0x9e3779b1);
+  return product ^ (product >>> 15);
+}
+
 /** Never `FREE`. Of a long key it takes only the end, where similar names usually differ. */
 export function hashOf(key: ByteString): number {
   const { length } = key;
   let hash = length;
-  let at = length > HASHED_BYTES_MAX ? length - 32 : 0;
-  for (; at + 1 < length; at += 2) {
-    hash = Math.imul(hash ^ key.charCodeAt(at) ^ (key.charCodeAt(at + 1) << 8), 0x9e3779b1);
-    hash ^= hash >>> 15;
+  if (length > READ_BYTES_MAX) {
+    const from = length > HASHED_BYTES_MAX ? length - 32 : 0;
+    const last = (length - from) >> 2;
+    words[last] = 0;
+    writeByteString(wordBytes, 0, key, from);
+    for (let at = 0; at <= last; at++) hash = mixed(hash, words[at]!);
+  } else {
+    let at = 0;
+    for (; at + 1 < length; at += 2)
+      hash = mixed(hash, key.charCodeAt(at) ^ (key.charCodeAt(at + 1) << 8));
+    if (at < length) hash ^= key.charCodeAt(at);
   }
-  if (at < length) hash ^= key.charCodeAt(at);
   hash = Math.imul(hash, 0x85ebca6b);
   return hash ^ (hash >>> 16) || 1;
 }
