@@ -1,6 +1,7 @@
 // For Lockstep's own packages. These names can change in any release.
 
 export { lastRenewalOf } from './lease/renewal.ts';
+export { KeyTable } from './records/key-table.ts';
 export { MEMORY_COST } from './records/memory-cost.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';

@@ -1,6 +1,7 @@
 import type { ByteString, ClusterTimeMs, LeaseHandle, Sliced, Token } from '@lockstep/model';
 import { bisect } from '@lockstep/model/internal';
-import { ForcedRelease, type Lease, PartedMap, type StateView } from '@lockstep/state-machine';
+import { ForcedRelease, type Lease, type StateView } from '@lockstep/state-machine';
+import { KeyTable } from '@lockstep/state-machine/internal';
 import type { LockEnding, LockObserver, LockParty, LockSummary } from './inspector.ts';
 
 /** A record with which a client holds a lock or waits for it. */
@@ -38,7 +39,8 @@ export interface QueueRules<C extends Contender> {
 }
 
 interface Queue<C> {
-  readonly name: ByteString;
+  /** The lock's name. */
+  readonly key: ByteString;
   readonly contenders: C[];
   holders: readonly C[];
   duplicate: C | undefined;
@@ -58,7 +60,7 @@ export class LockQueues<C extends Contender> {
   readonly #state: StateView;
   readonly #observer: LockObserver;
   readonly #rules: QueueRules<C>;
-  readonly #queues = new PartedMap<Queue<C>>();
+  readonly #queues = new KeyTable<Queue<C>>();
   readonly #changed: Queue<C>[] = [];
   readonly #joined: { readonly name: ByteString; readonly contender: C }[] = [];
   readonly #contended = new Set<Queue<C>>();
@@ -89,7 +91,7 @@ export class LockQueues<C extends Contender> {
     let queue = this.#queues.get(name);
     if (queue === undefined) {
       queue = {
-        name,
+        key: name,
         contenders: [contender],
         holders: NOBODY,
         duplicate: undefined,
@@ -97,7 +99,7 @@ export class LockQueues<C extends Contender> {
         isContended: false,
         isChanged: false,
       };
-      this.#queues.set(name, queue);
+      this.#queues.add(queue);
     } else if (contender.token > (queue.contenders.at(-1)?.token ?? 0)) {
       queue.contenders.push(contender);
     } else {
@@ -125,7 +127,7 @@ export class LockQueues<C extends Contender> {
     if (!contender.holds && !contender.hasHeld) this.#observer.changed(name);
     else {
       const heldMs = since(contender.grantedAt, this.#state.time);
-      this.#observer.ended(name, contender.owner, token, heldMs, ending);
+      this.#observer.ended(queue.key, contender.owner, token, heldMs, ending);
     }
     return true;
   }
@@ -157,7 +159,7 @@ export class LockQueues<C extends Contender> {
   }
 
   *contended(): Iterable<ByteString> {
-    for (const { name } of this.#contended) yield name;
+    for (const { key } of this.#contended) yield key;
   }
 
   names(): Iterable<ByteString> {
@@ -237,7 +239,7 @@ export class LockQueues<C extends Contender> {
 
   /** Finds a queue's holders. `time` is undefined while loading. */
   #elect(queue: Queue<C>, time: ClusterTimeMs | undefined): void {
-    const { name, contenders, holders: former } = queue;
+    const { key: name, contenders, holders: former } = queue;
     const holders = contenders.length === 0 ? NOBODY : this.#rules.holdersOf(contenders, name);
     for (const holder of holders) {
       if (holder.holds || holder.hasHeld || time === undefined) continue;

@@ -58,7 +58,7 @@ export class KeyTable<T extends Keyed> {
   delete(key: ByteString): void {
     const item = this.get(key);
     if (item === undefined) return;
-    this.#parts[this.#hash >>> 24]!.delete(key, this.#hash);
+    this.#parts[this.#hash >>> 24]!.delete(item.key, this.#hash);
     this.#item = undefined;
     this.#size--;
   }
