@@ -53,7 +53,7 @@ import { compileEarly } from '../member/compile-early.ts';
 import { type MemberData, openMemberData } from '../member/data.ts';
 import { hintPeerAddresses, warnOfEditedList } from '../member/ensemble.ts';
 import { checkForForeignData } from '../member/foreign-data.ts';
-import { boundHeapGrowth } from '../member/heap-growth.ts';
+import { allocateYoung, boundHeapGrowth } from '../member/heap-growth.ts';
 import { openJournal } from '../member/history.ts';
 import {
   configurationOf,
@@ -99,6 +99,7 @@ export async function serve(
   adapters: readonly Registration[] = ADAPTERS,
 ): Promise<RunningMember> {
   boundHeapGrowth();
+  allocateYoung();
   const log = openMemberLog(settings);
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);

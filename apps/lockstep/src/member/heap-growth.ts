@@ -17,3 +17,12 @@ export function boundHeapGrowth(): void {
   };
   setInterval(look, LOOK_MS).unref();
 }
+
+/**
+ * If most objects of one literal survive a collection, V8 allocates all later ones in the old
+ * generation. A burst of requests that wait for their commit is enough. From then on, each dead
+ * request keeps its young objects alive, until the next full collection.
+ */
+export function allocateYoung(): void {
+  setFlagsFromString('--no-allocation-site-pretenuring');
+}
