@@ -105,28 +105,6 @@ const unescaped = (text: string): string =>
     String.fromCharCode((one.charCodeAt(1) << 12) | (one.charCodeAt(2) << 6) | one.charCodeAt(3)),
   );
 
-/** Writes a text and its separator. Returns the end offset. */
-function writeText(bytes: Buffer, start: number, text: string): number {
-  const length = Math.min(text.length, TEXT_LENGTH_MAX);
-  let at = start;
-  if (length > LOOP_LENGTH_MAX && !ESCAPED.test(text)) {
-    at = writeByteString(bytes, at, text.slice(0, length));
-  } else {
-    for (let i = 0; i < length; i++) {
-      const code = text.charCodeAt(i);
-      if (code < SEPARATOR) bytes[at++] = code;
-      else {
-        bytes[at++] = ESCAPE;
-        bytes[at++] = code >> 12;
-        bytes[at++] = (code >> 6) & 63;
-        bytes[at++] = code & 63;
-      }
-    }
-  }
-  bytes[at] = SEPARATOR;
-  return at + 1;
-}
-
 /** Reads and writes the record at `offset`. */
 export class Cursor {
   offset = 0;
@@ -227,12 +205,13 @@ export class Cursor {
     const { bytes, offset } = this;
     const view = this.#view;
     const { ms, details } = record;
-    const key = storedName(record.key);
-    let end = writeText(bytes, offset + HEAD_BYTES, record.protocol);
-    end = writeText(bytes, end, key);
-    end = writeText(bytes, end, storedValue(record.owner));
-    end = writeText(bytes, end, record.tenantName);
-    for (let i = 0; i < details.length; i++) end = writeText(bytes, end, details[i]!);
+    this.offset += HEAD_BYTES;
+    this.#writeText(record.protocol);
+    const hash = this.#writeEscaped(storedName(record.key));
+    this.#writeText(storedValue(record.owner));
+    this.#writeText(record.tenantName);
+    for (let i = 0; i < details.length; i++) this.#writeText(details[i]!);
+    let end = this.offset;
     while (end > offset + HEAD_BYTES && bytes[end - 1] === SEPARATOR) end--;
     view.setUint16(offset, end - offset, true);
     bytes[offset + 2] = record.kind;
@@ -241,9 +220,39 @@ export class Cursor {
     view.setFloat64(offset + 8, record.position, true);
     view.setFloat64(offset + 16, record.at, true);
     view.setFloat64(offset + 24, record.token, true);
-    view.setInt32(offset + 32, ms < 0 || ms >= NO_MS ? NO_MS | 0 : Math.round(ms) | 0, true);
-    view.setUint32(offset + HASH_OFFSET, hashOf(key), true);
+    view.setUint32(offset + 32, ms < 0 ? NO_MS : Math.min(NO_MS, Math.round(ms)), true);
+    view.setUint32(offset + HASH_OFFSET, hash, true);
     this.offset = end;
+  }
+
+  #writeText(text: string): void {
+    if (text.length <= LOOP_LENGTH_MAX || ESCAPED.test(text)) this.#writeEscaped(text);
+    else {
+      this.offset = writeByteString(this.bytes, this.offset, text.slice(0, TEXT_LENGTH_MAX));
+      this.bytes[this.offset++] = SEPARATOR;
+    }
+  }
+
+  /** Returns `hashOf` what it wrote: reading a character costs more than hashing it. */
+  #writeEscaped(text: string): number {
+    const { bytes } = this;
+    const length = Math.min(text.length, TEXT_LENGTH_MAX);
+    let at = this.offset;
+    let hash = 0x811c9dc5 | 0;
+    for (let i = 0; i < length; i++) {
+      const code = text.charCodeAt(i);
+      hash = Math.imul(hash ^ code, 0x01000193);
+      if (code < SEPARATOR) bytes[at++] = code;
+      else {
+        bytes[at++] = ESCAPE;
+        bytes[at++] = code >> 12;
+        bytes[at++] = (code >> 6) & 63;
+        bytes[at++] = code & 63;
+      }
+    }
+    bytes[at] = SEPARATOR;
+    this.offset = at + 1;
+    return hash >>> 2;
   }
 
   /** Where the records begin, without those that frame the file. The bytes must be verified. */

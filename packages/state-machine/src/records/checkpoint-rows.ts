@@ -147,9 +147,10 @@ export class RowWriter {
 
   /** Stores the hash in `hasher` as this row's, and adds it to the sum. */
   loadHash(row: SystemRow): void {
-    row.a = this.hasher.a;
-    row.b = this.hasher.b;
-    this.systemSum.add(row.a, row.b);
+    const { a, b } = this.hasher;
+    row.a = a;
+    row.b = b;
+    this.systemSum.add(a, b);
   }
 
   /**

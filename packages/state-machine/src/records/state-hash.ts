@@ -2,6 +2,10 @@ import type { ByteString } from '@lockstep/model';
 
 const { imul } = Math;
 
+/** Rows are copied here, because reading a word costs less than reading its four bytes. */
+const block = new Uint8Array(16_384);
+const blockWords = new DataView(block.buffer);
+
 /**
  * Hashes one checkpoint row into two 32-bit lanes. The lanes use different functions, so a
  * collision in one is unlikely in the other. The state hash is the sum of all rows' lanes, so it
@@ -33,13 +37,11 @@ export class StateHasher {
     return this;
   }
 
-  /** Adds the bytes from an offset to the end and finishes both lanes. */
-  finish(bytes: Uint8Array, from: number): this {
+  /** Adds the words between two offsets of `block`. */
+  #words(from: number, to: number): void {
     let { a, b } = this;
-    let i = from;
-    const whole = from + ((bytes.length - from) & ~3);
-    for (; i < whole; i += 4) {
-      const word = bytes[i]! | (bytes[i + 1]! << 8) | (bytes[i + 2]! << 16) | (bytes[i + 3]! << 24);
+    for (let i = from; i < to; i += 4) {
+      const word = blockWords.getInt32(i, true);
       let mixed = imul(word, 0xcc9e2d51);
       mixed = imul((mixed << 15) | (mixed >>> 17), 0x1b873593);
       a ^= mixed;
@@ -47,7 +49,19 @@ export class StateHasher {
       b = (b + imul(word, 0x85ebca77)) | 0;
       b = imul((b << 13) | (b >>> 19), 0x9e3779b1);
     }
-    for (; i < bytes.length; i++) {
+    this.a = a;
+    this.b = b;
+  }
+
+  /** Adds the bytes from an offset, a multiple of 4, to the end and finishes both lanes. */
+  finish(bytes: Uint8Array, from: number): this {
+    const whole = bytes.length & ~3;
+    for (let at = 0; at < whole; at += block.length) {
+      block.set(bytes.length > block.length ? bytes.subarray(at, at + block.length) : bytes);
+      this.#words(Math.max(0, from - at), Math.min(block.length, whole - at));
+    }
+    let { a, b } = this;
+    for (let i = whole; i < bytes.length; i++) {
       a = imul(a ^ bytes[i]!, 0x01000193);
       b = (b + imul(bytes[i]!, 0x165667b1)) | 0;
       b = imul((b << 11) | (b >>> 21), 0x9e3779b1);
