@@ -12,7 +12,10 @@ const UNBUNDLED = ['classic-level', '@grpc/grpc-js', 'msgpackr-extract'];
 /** Few members load these. They are loaded with `require`, so none may be an ES module. */
 const LOADED_LATER = ['@aws-sdk/client-s3', '@smithy/core', 'agent-base', 'https-proxy-agent'];
 
-const OPENING = "(function (module, require, __createRequire, __mainUrl) {'use strict';";
+/** The globals `Buffer` and `process` are getters, which V8 would call at each use. */
+const OPENING =
+  "(function (module, require, __createRequire, __mainUrl) {'use strict';" +
+  'const { Buffer, process } = globalThis;';
 
 const CACHE_MS_MAX = 600_000;
 

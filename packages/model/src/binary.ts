@@ -118,6 +118,7 @@ export class BinaryWriter {
 
   /** Raw bytes, no length before them. Copies. */
   raw(bytes: Uint8Array): this {
+    if (bytes.length === 0) return this;
     const at = this.#reserve(bytes.length);
     this.#buffer.set(bytes, at);
     return this;
@@ -292,6 +293,7 @@ export class BinaryReader {
 
   /** A view of the next bytes: valid as long as the input is. Copy what is kept. */
   raw(count: number): Uint8Array {
+    if (count === 0) return NO_BUFFER;
     const at = this.#advance(count);
     this.#memory ??= this.#buffer.buffer;
     return new BufferView(this.#memory, this.#buffer.byteOffset + at, count);

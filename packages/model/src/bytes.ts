@@ -21,8 +21,9 @@ export function byteStringFrom(bytes: Uint8Array, start: number): ByteString {
   return asBuffer(bytes).toString('latin1', start);
 }
 
-/** Up to this length a loop is faster than a call into native code. */
+/** Up to these lengths, comparing and writing in a loop are faster than native code. */
 const SHORT_BYTES = 12;
+const WRITTEN_BYTES = 18;
 
 /** Caches short strings that recur, such as command names, to save allocating and hashing them. */
 const recent: ByteString[] = Array.from({ length: 256 }, () => '');
@@ -47,13 +48,10 @@ export function readByteString(buffer: Buffer, start: number, end: number): Byte
 /** Writes `text` from its byte `from` on into a buffer that has room. Returns the end offset. */
 export function writeByteString(buffer: Buffer, at: number, text: ByteString, from = 0): number {
   const count = text.length - from;
-  if (count > SHORT_BYTES) (buffer as Latin1Buffer).latin1Write(text.slice(from), at, count);
+  if (count > WRITTEN_BYTES) (buffer as Latin1Buffer).latin1Write(text.slice(from), at, count);
   else for (let i = 0; i < count; i++) buffer[at + i] = text.charCodeAt(from + i);
   return at + count;
 }
-
-/** For a key. `+` gives a pair of strings, which is slower to hash and to compare. */
-export const joinFlat = (...parts: ByteString[]): ByteString => parts.join('');
 
 /** A byte string to bytes. Copies; the caller owns the result. */
 export function fromByteString(text: ByteString): Uint8Array {

@@ -3,7 +3,6 @@ export { type Arrival, LATE_MS } from './arrival.ts';
 export { bisect } from './bisect.ts';
 export { setBounded } from './bounded-map.ts';
 export { asBuffer, BufferView } from './buffer-view.ts';
-export { joinFlat } from './bytes.ts';
 export { costlyInvariants } from './costly-invariants.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, FEATURES, SINCE } from './features.ts';
 export { formatBytes } from './format-bytes.ts';

@@ -11,7 +11,7 @@ import {
   UnknownFormatError,
   type WallTimeMs,
 } from '@lockstep/model';
-import { joinFlat, SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
 import { type Acl, identityBytes, OPEN_ACL, READ_ACL, readAcl, writeAcl } from './acl.ts';
 import { ChildrenIndex } from './children-index.ts';
@@ -84,7 +84,9 @@ export interface Stat {
 }
 
 /** A key is a path after one letter, which distinguishes stat records from data records. */
-export const nodeKey = (path: ByteString): ByteString => joinFlat('n', path);
+export const nodeKey = (path: ByteString): ByteString =>
+  // `+` gives a pair of strings, which is slower to hash and to compare.
+  ['n', path].join('');
 export const dataKey = (path: ByteString): ByteString => `d${path}`;
 
 /** Path of a stat record's key; undefined for the key of a data record. */

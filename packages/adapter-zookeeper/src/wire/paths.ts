@@ -18,8 +18,9 @@ export function childPath(parent: ByteString, name: ByteString): ByteString {
 
 /** Java's `%010d` of an int32. A minus sign counts as one of the ten characters. */
 export function sequenceSuffix(counter: number): string {
-  if (counter >= 0) return String(counter).padStart(10, '0');
-  return `-${String(-counter).padStart(9, '0')}`;
+  const digits = String(Math.abs(counter));
+  const zeros = '0000000000'.slice(digits.length);
+  return counter >= 0 ? zeros + digits : `-${zeros.slice(1)}${digits}`;
 }
 
 const SLASH = 47;

@@ -1,7 +1,6 @@
 // etcd's recipes wait for every older key under `NAME/`, also for plain data and nested locks.
 // This index has those other keys, for each lock that has contenders.
 import { type ByteString, NameMap } from '@lockstep/model';
-import { joinFlat } from '@lockstep/model/internal';
 import type { StateView } from '@lockstep/state-machine';
 import { ETCD, type EtcdRecord } from '../../state/keyspace.ts';
 import { claimOf, type QueuedKey, wantsOf } from './recipes.ts';
@@ -40,7 +39,7 @@ export class OtherKeys {
   scan(name: ByteString, known?: ByteString): void {
     const keys: QueuedKey[] = [];
     // `0` is the byte after the slash.
-    this.#state.range(ETCD, joinFlat(name, '/'), joinFlat(name, '0'), (key, record) => {
+    this.#state.range(ETCD, `${name}/`, `${name}0`, (key, record) => {
       if (key !== known && claimOf(key, record)?.name !== name) keys.push(queuedKey(key, record));
       return keys.length < KEYS_PER_LOCK_MAX;
     });
