@@ -75,7 +75,7 @@ it('returns any text and number as it was given', async () => {
   const { add, journal, files } = await open();
   const given = {
     owner: '\xfe\xff\0\n\uffff',
-    details: ['', '😀'.repeat(1000)],
+    details: ['', '😀'.repeat(1000), '\xfd'.repeat(50), `${'x'.repeat(50)}\xfe`],
     token: 2 ** 53 - 1,
     ms: 0,
     tenant: 70_000,

@@ -56,3 +56,18 @@ it('a socket that is paused during a small chunk notices a disconnect', async ()
   await once(server, 'close');
   expect(chunks.join()).toBe('ping');
 });
+
+it('keeps the order of short chunks around a pause, and reads on after a full buffer', async () => {
+  const { client, server, chunks } = await connection();
+  client.write('first');
+  await once(server, 'data');
+  client.write('second');
+  await expect.poll(() => server.readableLength).toBe(6);
+  expect(chunks.join()).toBe('first');
+
+  const rest = 'x'.repeat(300_000);
+  client.write(rest);
+  await expect.poll(() => server.readableLength >= server.readableHighWaterMark).toBe(true);
+  while (chunks.join('').length < 11 + rest.length) await once(server.resume(), 'data');
+  expect(chunks.join('')).toBe(`firstsecond${rest}`);
+});

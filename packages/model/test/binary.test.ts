@@ -13,6 +13,19 @@ describe('the binary writer', () => {
     },
   );
 
+  it.each([1, 2, 3, 4, 5, 6, 7])(
+    'gives a varint one more byte from 128 to the power of %i',
+    (n) => {
+      const bytesOf = (value: number) => [...new BinaryWriter().varint(value).take()];
+      expect(bytesOf(128 ** n - 1)).toEqual([...Array(n - 1).fill(255), 127]);
+      expect(bytesOf(128 ** n)).toEqual([...Array(n).fill(128), 1]);
+    },
+  );
+
+  it.each([-1, 2 ** 32])('refuses %d as a u32', (value) => {
+    expect(() => new BinaryWriter().u32(value)).toThrow(RangeError);
+  });
+
   it('never writes again what it has handed over, and all of it reads back', () => {
     const piece = fc.record({
       number: fc.maxSafeNat(),

@@ -16,6 +16,10 @@ export {
   REQUESTS_PER_OWNER_MAX as REQUESTS_PER_PLACE_MAX,
 } from './lock/lock-table.ts';
 export {
+  /** @deprecated Use `NameMap` of `@lockstep/model`. */
+  PartedMap,
+} from './records/parted-map.ts';
+export {
   /** @deprecated Use `CHECKPOINT_FORMAT`. */
   CHECKPOINT_FORMAT as IMAGE_FORMAT,
 } from './store/store.ts';

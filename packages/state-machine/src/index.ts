@@ -67,7 +67,6 @@ export { createStateMachine } from './machine.ts';
 export { CHECK_BYTES, Table } from './records/checkpoint-rows.ts';
 export { LOCK_WAITER_KIND, type LockClaim, type Sender } from './records/lock-claim.ts';
 export { recordMemory } from './records/memory-cost.ts';
-export { PartedMap } from './records/parted-map.ts';
 export { RECORD_OVERHEAD_BYTES, storedText, withValue } from './records/record.ts';
 export { type LevelHold, levelError, levelHold } from './store/level-hold.ts';
 export { acceptedValues, acceptsOption } from './store/option-range.ts';

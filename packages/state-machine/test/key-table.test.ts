@@ -20,6 +20,7 @@ function crowding(count: number): string[] {
 
 test.each([
   ['ordinary', () => Array.from({ length: 6000 }, (_, n) => `/key/${n}`).concat('')],
+  ['all lengths of', () => Array.from({ length: 600 }, (_, n) => `${n}`.padEnd(n % 300, '\xff'))],
   ['crowding', () => crowding(170)],
   ['long', () => Array.from({ length: 200 }, (_, n) => `${n}${'x'.repeat(n % 2 ? 254 : 17_000)}`)],
 ])('a key table agrees with a Map while it grows and shrinks: %s keys', (_, make) => {

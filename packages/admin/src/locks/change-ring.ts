@@ -19,14 +19,17 @@ export interface LockChange {
   readonly at: WallTimeMs;
 }
 
-/** Per entry: source, token, ms, position, at, and where its key starts, ends and its owner ends. */
+/** Per entry: source, token, ms, position, at, and three offsets in its page. */
 const NUMBERS = 8;
+const KEY_START = 5;
+const OWNER_START = 6;
+const OWNER_END = 7;
 /** A key that is read from a page keeps the whole page alive. */
 const PAGE_LENGTH = 2048;
 
 /**
  * The newest lock events in a ring, bounded in count and in bytes. Entries are numbered from 0.
- * Their keys and owners are joined into pages, so that the garbage collector has few strings to move.
+ * Their keys and owners are joined into pages, so the garbage collector moves few strings.
  */
 export class ChangeRing {
   readonly #capacity: number;
@@ -71,10 +74,10 @@ export class ChangeRing {
     numbers[slot * NUMBERS + 2] = ms ?? -1;
     numbers[slot * NUMBERS + 3] = position;
     numbers[slot * NUMBERS + 4] = at;
-    numbers[slot * NUMBERS + 5] = this.#textsLength;
-    numbers[slot * NUMBERS + 6] = this.#textsLength + key.length;
+    numbers[slot * NUMBERS + KEY_START] = this.#textsLength;
+    numbers[slot * NUMBERS + OWNER_START] = this.#textsLength + key.length;
     this.#textsLength += bytes;
-    numbers[slot * NUMBERS + 7] = this.#textsLength;
+    numbers[slot * NUMBERS + OWNER_END] = this.#textsLength;
     const count = this.#texts.push(key, owner);
     if (this.#textsLength + count >= PAGE_LENGTH) this.#closePage();
     this.#kinds[slot] = kind;
@@ -88,9 +91,9 @@ export class ChangeRing {
     const field = (offset: number): number => this.#numbers[slot * NUMBERS + offset]!;
     return {
       source: field(0),
-      key: this.#text(slot, 5),
+      key: this.#text(slot, KEY_START),
       kind: this.#kinds[slot]!,
-      owner: this.#text(slot, 6),
+      owner: this.#text(slot, OWNER_START),
       token: field(1) < 0 ? undefined : field(1),
       ms: field(2) < 0 ? undefined : field(2),
       position: field(3),
@@ -103,7 +106,7 @@ export class ChangeRing {
   }
 
   keyOf(number: number): ByteString {
-    return this.#text(this.#slotOf(number), 5);
+    return this.#text(this.#slotOf(number), KEY_START);
   }
 
   sourceOf(number: number): number {
@@ -157,7 +160,8 @@ export class ChangeRing {
   #dropOldest(): void {
     this.droppedPosition = this.positionOf(this.first);
     const slot = this.#slotOf(this.first++);
-    this.#bytes -= this.#numbers[slot * NUMBERS + 7]! - this.#numbers[slot * NUMBERS + 5]!;
+    this.#bytes -=
+      this.#numbers[slot * NUMBERS + OWNER_END]! - this.#numbers[slot * NUMBERS + KEY_START]!;
     this.#pages[slot] = '';
   }
 }
