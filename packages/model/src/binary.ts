@@ -293,7 +293,6 @@ export class BinaryReader {
 
   /** A view of the next bytes: valid as long as the input is. Copy what is kept. */
   raw(count: number): Uint8Array {
-    if (count === 0) return NO_BUFFER;
     const at = this.#advance(count);
     this.#memory ??= this.#buffer.buffer;
     return new BufferView(this.#memory, this.#buffer.byteOffset + at, count);

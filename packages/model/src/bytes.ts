@@ -9,8 +9,11 @@ export type ByteString = string;
 /** What `toString` and `write` call after parsing their arguments. msgpackr calls them too. */
 interface Latin1Buffer extends Buffer {
   latin1Slice(start: number, end: number): ByteString;
-  latin1Write(text: ByteString, at: number, count: number): number;
+  latin1Write(text: ByteString, at: number, countMax: number): number;
 }
+
+const sliceOf = (buffer: Buffer, start: number, end: number): ByteString =>
+  (buffer as Latin1Buffer).latin1Slice(start, Math.min(end, buffer.length));
 
 export function toByteString(bytes: Uint8Array): ByteString {
   return asBuffer(bytes).toString('latin1');
@@ -32,7 +35,7 @@ const recent: ByteString[] = Array.from({ length: 256 }, () => '');
 export function readByteString(buffer: Buffer, start: number, end: number): ByteString {
   const count = end - start;
   if (count === 0) return '';
-  if (count > SHORT_BYTES) return (buffer as Latin1Buffer).latin1Slice(start, end);
+  if (count > SHORT_BYTES) return sliceOf(buffer, start, end);
   const slot = (count * 37 + buffer[start]! * 11 + buffer[end - 1]!) & 255;
   const known = recent[slot]!;
   let left = count;
@@ -40,7 +43,7 @@ export function readByteString(buffer: Buffer, start: number, end: number): Byte
     while (left > 0 && known.charCodeAt(left - 1) === buffer[start + left - 1]) left--;
   }
   if (left === 0) return known;
-  const text = (buffer as Latin1Buffer).latin1Slice(start, end);
+  const text = sliceOf(buffer, start, end);
   recent[slot] = text;
   return text;
 }
@@ -48,7 +51,8 @@ export function readByteString(buffer: Buffer, start: number, end: number): Byte
 /** Writes `text` from its byte `from` on into a buffer that has room. Returns the end offset. */
 export function writeByteString(buffer: Buffer, at: number, text: ByteString, from = 0): number {
   const count = text.length - from;
-  if (count > WRITTEN_BYTES) (buffer as Latin1Buffer).latin1Write(text.slice(from), at, count);
+  if (count > WRITTEN_BYTES)
+    (buffer as Latin1Buffer).latin1Write(text.slice(from), at, buffer.length - at);
   else for (let i = 0; i < count; i++) buffer[at + i] = text.charCodeAt(from + i);
   return at + count;
 }

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BinaryReader, BinaryWriter } from '../src/binary.ts';
+import { readByteString, writeByteString } from '../src/bytes.ts';
 
 describe('the binary writer', () => {
   it.each(['u8', 'u16', 'u32', 'u64be', 'f64', 'varint'] as const)(
@@ -60,4 +61,10 @@ describe('the binary reader', () => {
     const reader = new BinaryReader(writer.take());
     expect(words.map(() => reader.byteString())).toEqual(words);
   });
+});
+
+it('a byte string that is written or read past the end of its buffer is cut there', () => {
+  const buffer = Buffer.alloc(40, '.');
+  writeByteString(buffer, 20, 'x'.repeat(30));
+  expect(readByteString(buffer, 19, 50)).toBe(`.${'x'.repeat(20)}`);
 });
