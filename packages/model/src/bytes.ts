@@ -6,7 +6,7 @@ import { asBuffer, BufferView } from './buffer-view.ts';
  */
 export type ByteString = string;
 
-/** What `toString` and `write` call after parsing their arguments. msgpackr calls them too. */
+/** What `toString` and `write` call after parsing their arguments. Both are undocumented. */
 interface Latin1Buffer extends Buffer {
   latin1Slice(start: number, end: number): ByteString;
   latin1Write(text: ByteString, at: number, countMax: number): number;
