@@ -1,4 +1,6 @@
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { operatorAt } from '../support/bridge-operator.ts';
 import { Cluster } from '../support/cluster.ts';
@@ -33,6 +35,20 @@ describe("the optimizer's faulty pass", () => {
     expect(hasFlagAfter(code)).toBe(isAffected);
   });
 });
+
+// V8 11 can abort the process if a thread is ended while it starts such a module.
+it.each(['apps/lockstep/dist/client/stall-thread.js', 'packages/adapter-etcd/worker/bcrypt.js'])(
+  'the thread %s has no top-level await, so `require` loads it',
+  async (path) => {
+    const code = `
+      require(require('node:url').fileURLToPath(${built(path)}));
+      require('node:worker_threads').parentPort.postMessage('loaded');`;
+    const workerData = { limitMs: 86_400_000, steps: new Int32Array(1) };
+    const thread = new Worker(code, { eval: true, workerData, execArgv: [] });
+    onTestFinished(() => void thread.terminate());
+    expect(await once(thread, 'message')).toEqual(['loaded']);
+  },
+);
 
 it('a member warns once of Node.js 20, and doctor has a note', async () => {
   const cluster = await Cluster.start(1);

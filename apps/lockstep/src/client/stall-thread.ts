@@ -22,17 +22,22 @@ function work(): number {
   return Atomics.load(steps, 0) + busyTicks + (fsRead + fsWrite) / BUSY_BLOCKS;
 }
 
-for (let idle = 0; idle < TICKS; ) {
-  const before = work();
-  await sleep(tickMs);
-  idle = work() - before >= 1 || Atomics.load(exempt, 0) > 0 ? 0 : idle + 1;
+async function watch(): Promise<void> {
+  for (let idle = 0; idle < TICKS; ) {
+    const before = work();
+    await sleep(tickMs);
+    idle = work() - before >= 1 || Atomics.load(exempt, 0) > 0 ? 0 : idle + 1;
+  }
+  try {
+    writeSync(2, `\n${message}\n`);
+  } finally {
+    // An ordinary exit would wait for the call that hangs. SIGTERM lets the command remove its files.
+    process.kill(process.pid, signal);
+    await sleep(CLEAN_UP_MS);
+    process.kill(process.pid, 'SIGKILL');
+    parentPort?.postMessage('alive');
+  }
 }
-try {
-  writeSync(2, `\n${message}\n`);
-} finally {
-  // An ordinary exit would wait for the call that hangs. SIGTERM lets the command remove its files.
-  process.kill(process.pid, signal);
-  await sleep(CLEAN_UP_MS);
-  process.kill(process.pid, 'SIGKILL');
-  parentPort?.postMessage('alive');
-}
+
+// No top-level await: with it, V8 11 can abort the process if this thread is ended as it starts.
+void watch();
