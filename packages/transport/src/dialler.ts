@@ -16,7 +16,7 @@ export interface DiallerOptions {
   readonly address: string;
   readonly credentials: Credentials | undefined;
   readonly frameBytesMax: number;
-  /** Minimum delay before the next attempt, so that the other side can connect first. */
+  /** Minimum delay before each attempt but the first, so that the other side can connect. */
   patienceMs(): number;
   /** Checked before each attempt. If false, attempts pause until `missed` is called. */
   isNeeded(): boolean;
@@ -36,9 +36,7 @@ export class Dialler {
 
   constructor(options: DiallerOptions) {
     this.#options = options;
-    if (!options.isNeeded()) return;
-    if (options.patienceMs() === 0) this.#dial();
-    else this.missed();
+    if (options.isNeeded()) this.#dial();
   }
 
   /** Whether the socket passed to `opened` is still in its handshake or in use. */

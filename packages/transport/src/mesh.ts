@@ -60,7 +60,7 @@ export interface MeshOptions {
   readonly levels?: FeatureLevels;
   /** Can also accept guests: members that joined while this one was down. Default: no guests. */
   readonly verify?: Verify;
-  /** How long to wait for a member with a smaller id to connect first. */
+  /** How long to wait for a member with a smaller id to reconnect first. */
   readonly dialPatienceMs?: number;
   /** Receives a line when a peer connection opens or closes. */
   readonly log?: (text: string) => void;
@@ -85,9 +85,9 @@ export interface Mesh extends Network {
 }
 
 /**
- * Opens the peer listener. Fails with ADDRESS_IN_USE (naming the flag) or INVALID_OPTION. The
- * member with the smaller id connects, so that a pair has one connection per channel. The other
- * member connects only after a delay, in case the first does not know it yet.
+ * Opens the peer listener. Fails with ADDRESS_IN_USE (naming the flag) or INVALID_OPTION. A
+ * member that starts connects to all peers, because their next attempt can be a second away. After
+ * that the smaller id connects. The other does so after a delay, in case the first does not know it.
  */
 export function openMesh(
   options: MeshOptions,

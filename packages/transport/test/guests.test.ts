@@ -97,7 +97,16 @@ describe('of two members that know each other', () => {
   it('the larger id dials when the smaller cannot reach it', async () => {
     const one = await start(1);
     const two = await start(2);
+    two.mesh.setPeers(at(1, one));
+    await expect.poll(() => two.logs.join()).toContain('member 2 is not known here');
     one.mesh.setPeers([{ id: 2, address: CLOSED }]);
+    await expect.poll(() => [one.told, two.told]).toEqual([['up 2/1'], ['up 1/1']]);
+  });
+
+  it('a member that starts connects at once, also to a smaller id', async () => {
+    const one = await start(1);
+    one.mesh.setPeers([{ id: 2, address: CLOSED }]);
+    const two = await start(2, { dialPatienceMs: 3_600_000 });
     two.mesh.setPeers(at(1, one));
     await expect.poll(() => [one.told, two.told]).toEqual([['up 2/1'], ['up 1/1']]);
   });

@@ -116,9 +116,11 @@ describe('a mesh', () => {
 
   it('refuses a member of another cluster and says so on both sides', async () => {
     const { logs, probes } = await pair({ cluster: '00000000000000bb' });
-    await until(() => logs[0]!.length > 0 && logs[1]!.length > 0);
-    expect(logs[0]![0]).toContain('cluster 00000000000000aa is not 00000000000000bb');
-    expect(logs[1]![0]).toContain('cluster 00000000000000aa is not 00000000000000bb');
+    for (const lines of logs) {
+      await expect
+        .poll(() => lines.join())
+        .toContain('cluster 00000000000000aa is not 00000000000000bb');
+    }
     expect(probes[0]!.told).toEqual([]);
   });
 
@@ -157,8 +159,7 @@ describe('a mesh', () => {
     const verify = (theirs: { dataDirectory: string }) =>
       theirs.dataDirectory === 'uuid-1' ? 'remove the member and add it again' : undefined;
     const { logs } = await pair({ verify });
-    await until(() => logs[0]!.length > 0);
-    expect(logs[0]![0]).toContain('remove the member and add it again');
+    await expect.poll(() => logs[0]!.join()).toContain('remove the member and add it again');
   });
 
   it('ends the link of a member that it would refuse by what it knows now', async () => {
