@@ -14,6 +14,14 @@ const passesThrough = (socket: Socket): boolean =>
 export function pauseFirmly(socket: Socket): void {
   const { push, _read: read } = socket;
   let isStopped = false;
+  /** The size of the read that waits for the resume. */
+  let heldSize: number | undefined;
+  const resumed = (): void => {
+    const size = heldSize;
+    isStopped = false;
+    heldSize = undefined;
+    if (size !== undefined) read.call(socket, size);
+  };
   socket.push = (chunk: Buffer | null, encoding?: BufferEncoding): boolean => {
     const isLarge = chunk !== null && chunk.length >= LARGE_CHUNK_BYTES;
     // `push` would emit the chunk too, and then spend a tick on restarting a read that is running.
@@ -24,14 +32,12 @@ export function pauseFirmly(socket: Socket): void {
     const wantsMore = push.call(socket, chunk, encoding);
     if (mayStop && socket.isPaused()) {
       isStopped = true;
-      socket.once('resume', () => {
-        isStopped = false;
-      });
+      socket.once('resume', resumed);
     }
     return wantsMore && !isStopped;
   };
   socket._read = (size: number): void => {
-    if (isStopped) socket.once('resume', () => read.call(socket, size));
+    if (isStopped) heldSize = size;
     else read.call(socket, size);
   };
 }

@@ -42,6 +42,20 @@ it('a socket that is paused during a large chunk reads no more until it is resum
   expect(Buffer.concat(chunks).equals(sent)).toBe(true);
 });
 
+it('a paused socket adds no listener for each further chunk that TLS has decrypted', async () => {
+  const { client, server, chunks } = await connection();
+  server.push(Buffer.alloc(10_000));
+  for (let i = 0; i < 20; i++) {
+    server.push(Buffer.alloc(1));
+    await setImmediate();
+  }
+  expect(server.listenerCount('resume')).toBe(1);
+
+  client.write('end');
+  while (!chunks.join('').endsWith('end')) await once(server.resume(), 'data');
+  expect(chunks.join('')).toHaveLength(10_023);
+});
+
 it('a socket whose large first chunk is only looked at reads on', async () => {
   const { client, server } = await connection();
   server.removeAllListeners('data').on('readable', () => server.read());
