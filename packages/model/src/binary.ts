@@ -105,6 +105,7 @@ export class BinaryWriter {
   }
 
   #longVarint(value: number): this {
+    if (value === Number.POSITIVE_INFINITY) throw new RangeError('a varint must be finite');
     let count = 2;
     for (let limit = 16_384; value / limit >= 1; limit *= 128) count++;
     let at = this.#reserve(count);

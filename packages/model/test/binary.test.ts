@@ -27,6 +27,10 @@ describe('the binary writer', () => {
     expect(() => new BinaryWriter().u32(value)).toThrow(RangeError);
   });
 
+  it('refuses Infinity as a varint', () => {
+    expect(() => new BinaryWriter().varint(Infinity)).toThrow(RangeError);
+  });
+
   it('never writes again what it has handed over, and all of it reads back', () => {
     const piece = fc.record({
       number: fc.maxSafeNat(),
