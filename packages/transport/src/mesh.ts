@@ -87,7 +87,7 @@ export interface Mesh extends Network {
 /**
  * Opens the peer listener. Fails with ADDRESS_IN_USE (naming the flag) or INVALID_OPTION. A
  * member that starts connects to all peers, because their next attempt can be a second away. After
- * that the smaller id connects. The other does so after a delay, in case the first does not know it.
+ * that the smaller id connects. The other does so later, in case the first does not know it.
  */
 export function openMesh(
   options: MeshOptions,

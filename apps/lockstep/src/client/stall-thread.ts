@@ -31,7 +31,7 @@ async function watch(): Promise<void> {
   try {
     writeSync(2, `\n${message}\n`);
   } finally {
-    // An ordinary exit would wait for the call that hangs. SIGTERM lets the command remove its files.
+    // An ordinary exit would wait for the hung call. SIGTERM lets the command remove its files.
     process.kill(process.pid, signal);
     await sleep(CLEAN_UP_MS);
     process.kill(process.pid, 'SIGKILL');
