@@ -17,3 +17,12 @@ it('follows a sink whose `idle` changes, and serves background sinks in order', 
   subscribers.skipped(1, 2);
   expect(seen).toEqual(['first', 'plain', 'first', 'skipped']);
 });
+
+it('calls the handler that a sink has now', () => {
+  const [subscribers, seen] = [new Subscribers(), [] as string[]];
+  const sink = { transaction: () => seen.push('old'), skipped() {} };
+  subscribers.add(sink);
+  sink.transaction = () => seen.push('new');
+  subscribers.transaction({} as never);
+  expect(seen).toEqual(['new']);
+});

@@ -14,7 +14,6 @@ import {
   backgroundSink,
   type InspectLocks,
   keyText,
-  type LockInspector,
   type LockParty,
   lockRowOf,
   type Replica,
@@ -77,8 +76,6 @@ export class LockMonitor {
   /** Undefined once the inspectors have loaded. */
   #waiting: (() => void)[] | undefined;
   #loads = 0;
-  /** The inspectors' `applied`. Looking it up on objects of so many classes is slow. */
-  #inspections: readonly LockInspector['applied'][] = [];
 
   /** With a `journal`, call it as soon as the replica has opened, before the log is replayed. */
   constructor(
@@ -361,7 +358,7 @@ export class LockMonitor {
       interruptions,
       recent: { end },
     } = this.log;
-    for (const inspect of this.#inspections) inspect(transaction);
+    for (const { inspector } of this.sources) inspector.applied(transaction);
     if (this.log.interruptions !== interruptions) this.#dissolveAdopted(transaction, end);
     this.#authors?.follow(undefined);
     this.recorder.follow(undefined);
@@ -384,7 +381,6 @@ export class LockMonitor {
   #load(isAtOnce = false): void {
     const load = ++this.#loads;
     const inspectors = this.sources.map(({ inspector }) => inspector);
-    this.#inspections = inspectors.map((one) => one.applied.bind(one));
     for (const source of this.sources) {
       source.representatives = inspectors.filter(
         (one) => one !== source.inspector && one.represents,

@@ -19,8 +19,7 @@ function isAlwaysIdle(sink: EventSink): boolean {
  */
 export class Subscribers {
   #sinks: readonly EventSink[] = [];
-  /** Bound, because looking a method up on objects of so many classes is slow. */
-  #ofTransactions: readonly EventSink['transaction'][] = [];
+  #ofTransactions: readonly EventSink[] = [];
   #mayListen: readonly EventSink[] = [];
 
   add(sink: EventSink): () => void {
@@ -30,9 +29,7 @@ export class Subscribers {
 
   #set(sinks: readonly EventSink[]): void {
     this.#sinks = sinks;
-    this.#ofTransactions = sinks
-      .filter((sink) => sink.transaction !== ignore)
-      .map((sink) => sink.transaction.bind(sink));
+    this.#ofTransactions = sinks.filter((sink) => sink.transaction !== ignore);
     this.#mayListen = sinks.filter((sink) => !isAlwaysIdle(sink));
   }
 
@@ -43,7 +40,7 @@ export class Subscribers {
   }
 
   transaction(transaction: AppliedTransaction): void {
-    for (const deliver of this.#ofTransactions) deliver(transaction);
+    for (const sink of this.#ofTransactions) sink.transaction(transaction);
   }
 
   skipped(from: Revision, to: Revision): void {
