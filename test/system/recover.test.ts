@@ -17,7 +17,7 @@ describe('a majority is lost for ever', () => {
   beforeAll(async () => {
     cluster = await Cluster.start();
     const leader = await cluster.leader();
-    // Of two members the one with the smaller id dials: the others can knock at the last one.
+    // Of two members the one with the smaller id redials: the others can knock at the last one.
     const followers = cluster.members.filter((member) => member !== leader);
     survivor = followers.at(-1) as Member;
     directory = join(cluster.directory, survivor.name);

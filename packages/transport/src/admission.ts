@@ -18,6 +18,8 @@ export interface PeerContext {
   readonly dialled: boolean;
   /** This side has an outgoing socket to the member on this channel, open or in its handshake. */
   readonly holdsOwn: boolean;
+  /** That socket has finished its handshake. */
+  readonly isOwnOpen: boolean;
 }
 
 /** Decides which handshakes are accepted. */
@@ -38,7 +40,10 @@ export class Admission {
   }
 
   /** Why the handshake is refused; undefined if it is accepted. */
-  refusal(theirs: Handshake, { isPeer, dialled, holdsOwn }: PeerContext): string | undefined {
+  refusal(
+    theirs: Handshake,
+    { isPeer, dialled, holdsOwn, isOwnOpen }: PeerContext,
+  ): string | undefined {
     const { member, incarnation, link } = theirs;
     // A peer that was removed during its handshake must not return as a guest.
     const gone = dialled && !isPeer;
@@ -53,8 +58,9 @@ export class Admission {
       return `incarnation ${incarnation} of member ${member} is older than ${last}`;
     }
     // If both sides connect at once, keep the smaller id's connection, or each could close the
-    // other's. A new incarnation proves that the existing connection is dead.
-    if (holdsOwn && !dialled && member > this.#member && incarnation === last) {
+    // other's. A new incarnation proves that an open connection is dead.
+    const isOwnDead = isOwnOpen && incarnation > last;
+    if (holdsOwn && !isOwnDead && !dialled && member > this.#member) {
       return `member ${this.#member} already has an outgoing connection`;
     }
     if (newest === undefined || incarnation > last || link > newest.link) return undefined;

@@ -374,6 +374,7 @@ class WebSocketMesh implements Mesh {
       isPeer: peer?.address !== undefined,
       dialled,
       holdsOwn: peer?.diallers[theirs.channel]?.holds === true,
+      isOwnOpen: peer?.connections[theirs.channel]?.dialled === true,
     });
   }
 

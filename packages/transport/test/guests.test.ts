@@ -111,6 +111,23 @@ describe('of two members that know each other', () => {
     await expect.poll(() => [one.told, two.told]).toEqual([['up 2/1'], ['up 1/1']]);
   });
 
+  it('one link stays when a restarted member and its peer dial at once', async () => {
+    const one = await start(1);
+    for (let incarnation = 1; incarnation <= 10; incarnation++) {
+      const two = await start(2, { incarnation });
+      two.mesh.setPeers(at(1, one));
+      one.mesh.setPeers(at(2, two));
+      await expect
+        .poll(() => {
+          one.mesh.send(2, Buffer.from('ping'));
+          return two.frames.length;
+        })
+        .toBeGreaterThan(0);
+      expect(two.told).toEqual(['up 1/1']);
+      await new Promise<void>((done) => opened.pop()!.close(done));
+    }
+  });
+
   it('one link stays, without a change, when both dial again and again', async () => {
     const one = await start(1, { dialPatienceMs: 0 });
     const two = await start(2, { dialPatienceMs: 0 });

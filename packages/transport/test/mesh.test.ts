@@ -140,7 +140,6 @@ describe('a mesh', () => {
     a.start(known.handler);
     a.setPeers([{ id: 1, address: CLOSED }]);
     for (const [credentials, why] of others) {
-      // The smaller id dials.
       const b = await open({ member: 1, credentials });
       b.start(probe(b).handler);
       b.setPeers([{ id: 2, address: a.address }]);

@@ -17,7 +17,7 @@ export type { Weather } from './weather.ts';
 
 type Channel = 'control' | 'bulk';
 
-/** As in the mesh: the member with the larger id waits this long for the other to connect. */
+/** As after the mesh's first attempt: the larger id waits this long for the other to connect. */
 const DIAL_PATIENCE_US = 1_000_000;
 /** As in the mesh: how often a frame that arrives slowly is reported. */
 const RECEIPT_INTERVAL_US = 100_000;
