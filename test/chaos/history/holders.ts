@@ -52,6 +52,8 @@ export const HOLDERS: Record<string, (attempt: Attempt) => Promise<Held>> = {
     const manager = client.connectionManager;
     onAbandon(() => {
       manager.connect = () => {};
+      // The library may already have scheduled its next attempt.
+      manager.onSocketConnected = () => manager.socket.destroy();
       manager.socket?.destroy();
     });
     client.connect();
