@@ -9,6 +9,8 @@ const RESOLUTION_MS = 5;
 const POLL_MS = 5;
 /** A socket reports its end one poll after its last data. */
 const POLLS = 2;
+/** A frozen machine's packets may reach its sockets 10 ms after the thaw, and clocks drift. */
+const BACKLOG_MS_MIN = 15;
 /** Connections that waited to be accepted prolong a backlog, and the wait for it, up to these. */
 const BACKLOG_MS_MAX = 500;
 const SETTLING_MS_MAX = 50;
@@ -100,7 +102,8 @@ export class Arrivals {
   #awaitPoll(): void {
     this.#timer = this.#clock.setTimer(POLL_MS, () => {
       const passedMs = this.#clock.monotonicMs() - this.#freeze!.latestMs;
-      if (--this.#pollsLeft > 0 && passedMs < BACKLOG_MS_MAX) this.#awaitPoll();
+      const mayHaveMore = --this.#pollsLeft > 0 || passedMs < BACKLOG_MS_MIN;
+      if (mayHaveMore && passedMs < BACKLOG_MS_MAX) this.#awaitPoll();
       else this.#freeze = undefined;
       this.#wake();
     });
