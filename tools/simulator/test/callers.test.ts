@@ -10,6 +10,7 @@ const REGRESSIONS = [
   40_004_918, // The scheduler holds a wait.
   40_108_701, // A snapshot hides a waiter.
   1_798_675_245, // A member with a fast clock gets a release 10 ms after its thaw.
+  1_798_677_573, // A caller waits out a freeze, and leaves just before its grant.
 ];
 
 it.each([...SEEDS, CUT_OFF_SEEDS_FROM, ...REGRESSIONS])(

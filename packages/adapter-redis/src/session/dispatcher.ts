@@ -324,9 +324,12 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     this.#logged++;
     this.#replies.push(call);
     call.command = command;
-    call.arrival = this.#session.flow.client.input.before(this.#parser.buffered);
-    if (call.argv !== undefined || mayOpenLease(call))
+    const { input } = this.#session.flow.client;
+    call.arrival = input.before(this.#parser.buffered);
+    if (call.argv !== undefined || mayOpenLease(call)) {
       call.submittedMs = this.#session.server.clock.monotonicMs();
+      call.arrival = input.counted(call.arrival, call.submittedMs);
+    }
     call.sequence = this.#session.flow.submit(command, call);
   }
 
@@ -458,7 +461,10 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
   #hasGivenUp(call: LoggedCall): boolean {
     const { closed, server } = this.#session;
     if (closed && this.blocking === call) return true;
-    return this.isGone && server.clock.monotonicMs() - call.submittedMs > LATE_MS;
+    if (!this.isGone) return false;
+    // The client also waited while this member was frozen.
+    const sinceMs = Math.min(call.submittedMs, call.arrival?.earliestMs ?? call.submittedMs);
+    return server.clock.monotonicMs() - sinceMs > LATE_MS;
   }
 
   /** The client already has an error or a timeout for this command. */

@@ -48,4 +48,9 @@ export class InputArrivals {
     while (chunks.length > 1 && chunks[1]!.start < this.#bytes - bytes) chunks.shift();
     return chunks[0]?.arrival ?? this.#arrivals?.now();
   }
+
+  /** The arrival that counts for a request that is submitted now; see `Arrivals.counted`. */
+  counted(read: Arrival | undefined, nowMs: number): Arrival | undefined {
+    return this.#arrivals?.counted(read, nowMs);
+  }
 }
