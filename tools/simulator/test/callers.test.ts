@@ -9,6 +9,7 @@ const REGRESSIONS = [
   40_001_490, // A clean-up is submitted as a new incarnation begins.
   40_004_918, // The scheduler holds a wait.
   40_108_701, // A snapshot hides a waiter.
+  40_610_550, // A cut-off member cannot renew a session, and must disconnect its holder.
   1_798_675_245, // A member with a fast clock gets a release 10 ms after its thaw.
   1_798_677_573, // A caller waits out a freeze, and leaves just before its grant.
 ];

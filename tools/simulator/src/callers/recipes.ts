@@ -5,7 +5,7 @@ import { CLOCK_RATE_MAX } from '../clock.ts';
 import { body, Op } from '../wire/zookeeper.ts';
 import { bytes } from '../workload/etcd-protocol-client.ts';
 import { Flags } from '../workload/zookeeper-requests.ts';
-import { type Caller, SESSION_MS } from './caller.ts';
+import { type Caller, SESSION_MS, type Visit } from './caller.ts';
 import type { Task } from './task.ts';
 
 /** Whether the holder may still rely on its lock. */
@@ -140,6 +140,18 @@ function* sessionLock(caller: Caller, name: string): Task<Lock> {
   };
 }
 
+/**
+ * ZooKeeper's libraries trust a silent member for two thirds of the timeout. This holder trusts it
+ * for the last third too, unless the member has closed the connection or was frozen.
+ */
+function inSession(caller: Caller, visit: Visit): Belief {
+  const { world, faults } = caller.stage;
+  const [sentMs, isWithinTimeout] = [world.nowMs, lasting(caller, SESSION_MS)];
+  return () =>
+    world.nowMs < sentMs + (SESSION_MS * 2) / 3 ||
+    (isWithinTimeout() && visit.zookeeper!.isOpen && !faults.wasFrozen(visit.member.node, sentMs));
+}
+
 /** Each caller has a child with a fixed name, and holds the lock if it finds no other child. */
 function* znode(caller: Caller, name: string): Task<Lock> {
   yield* caller.insist(() => caller.zookeeper([Op.create, body.create(`/${name}`)]));
@@ -153,7 +165,7 @@ function* znode(caller: Caller, name: string): Task<Lock> {
   }
   return {
     *acquire() {
-      const belief = lasting(caller, SESSION_MS);
+      const belief = inSession(caller, yield* caller.visit());
       if (yield* isAlone()) return belief;
       yield* caller.insist(release);
       return undefined;
