@@ -101,6 +101,17 @@ export const STORAGE: readonly Mutant[] = [
     ],
   },
   {
+    name: 'stored-row-taken-for-new',
+    title: 'a stored row that is changed and deleted between two checkpoints stays on the disk',
+    edits: [
+      {
+        file: 'packages/state-machine/src/transaction/record-change.ts',
+        find: 'commitSlot(store, slot, previous === undefined);',
+        replace: 'commitSlot(store, slot, true);',
+      },
+    ],
+  },
+  {
     name: 'group-keeps-first-state',
     title: 'of several hard states in one write the first one is kept',
     edits: [

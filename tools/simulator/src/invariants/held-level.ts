@@ -76,11 +76,11 @@ export class HeldLevel {
     make: (checkpoint: CheckpointSink) => StateMachine,
   ): StateMachine {
     const machine = make({
-      set: (prefix, key, value) => {
+      set: (prefix, key, value, isNew) => {
         const table = prefix.charCodeAt(0) * 256 + prefix.charCodeAt(1);
         if (life.alive && (KEYSPACE_LEVELS.get(table) ?? 0) > this.held)
           this.#stores(member, `keyspace ${table}`);
-        checkpoint.set(prefix, key, value);
+        checkpoint.set(prefix, key, value, isNew);
       },
     });
     const next = machine.next.bind(machine);

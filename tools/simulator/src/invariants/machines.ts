@@ -44,10 +44,10 @@ export class MachineWatch {
   /** Keeps a copy of the checkpoint as the machine writes it. */
   sink(checkpoint: CheckpointSink): CheckpointSink {
     return {
-      set: (prefix, key, value) => {
+      set: (prefix, key, value, isNew) => {
         if (value === undefined) this.checkpoint.delete(prefix + key);
         else this.checkpoint.set(prefix + key, value);
-        checkpoint.set(prefix, key, value);
+        checkpoint.set(prefix, key, value, isNew);
       },
     };
   }
