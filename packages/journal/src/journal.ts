@@ -226,7 +226,7 @@ export class Journal {
     if (this.#writeError) return `cannot be written: ${this.#writeError.message}`;
     const [first, ...others] = this.#store.unreadableFiles;
     const more = others.length > 0 ? `, and ${others.length} more` : '';
-    return first && `has the missing or damaged file ${first}${more}`;
+    return first && `has the missing or unreadable file ${first}${more}`;
   }
 
   get reached(): Point {

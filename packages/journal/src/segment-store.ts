@@ -138,12 +138,19 @@ export class SegmentStore {
   }
 
   async #summaryIn(name: string, bytes: number, buffer: Buffer): Promise<Summary | undefined> {
-    const { files } = this.#options;
+    const { files, warn } = this.#options;
     const tail = await files.read(name, Math.max(0, bytes - SUMMARY_BYTES_MAX), buffer);
     const stored = decodeSummary(tail);
     if (stored !== undefined) return stored;
     const summary = recoverSummary(await files.read(name, 0, buffer));
-    if (summary) await files.write(name, bytes, encodeSummary(summary)).catch(() => {});
+    if (summary === undefined) return undefined;
+    if (summary.recordBytes < bytes) {
+      warn?.(
+        `The lock history's file ${name} is damaged or incomplete. ` +
+          `Ignoring its last ${bytes - summary.recordBytes} bytes.`,
+      );
+    }
+    await files.write(name, bytes, encodeSummary(summary)).catch(() => {});
     return summary;
   }
 

@@ -131,6 +131,20 @@ it.each(['flip', 'cut', 'delete'])('turns damage anywhere into a gap: %s', async
   }
 });
 
+it('warns if the file of the last run is damaged, and not if it is only unfinished', async () => {
+  const { files, add, fill } = await open();
+  await fill(10);
+  await fill(1, () => add('last'));
+  const [name] = await files.list();
+  const bytes = await contents(files, name!);
+  expect((await open(files, 12)).warnings).toEqual([]);
+  bytes[bytes.indexOf('last')]! ^= 4;
+  await files.writeWhole(name!, bytes);
+  const { warnings, read } = await open(files, 12);
+  expect(warnings).toEqual([expect.stringContaining(`${name} is damaged or incomplete`)]);
+  expect(await read()).toHaveLength(10);
+});
+
 it('continues after a full disk, and warns once', async () => {
   const { files, fill, expectAccounted, warnings, read, journal } = await open();
   await fill(500);
@@ -157,7 +171,7 @@ it('names the gap and writes its open file again when its folder is deleted', as
   await journal.tick(now.at);
   await expect.poll(() => bytesOf(files)).toBeGreaterThan(0);
   expect(journal.gaps()).toMatchObject([{ from: { revision: 1 }, reason: 'lost' }]);
-  expect(journal.problem).toMatch(/missing or damaged file 0+1-0+1.seg, and 1 more/);
+  expect(journal.problem).toMatch(/missing or unreadable file 0+1-0+1.seg, and 1 more/);
   const restarted = await open(files, now.revision);
   expect(await restarted.read('later')).toHaveLength(1);
   expect(await restarted.expectAccounted()).toBe(await expectAccounted());

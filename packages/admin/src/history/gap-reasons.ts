@@ -2,7 +2,7 @@
 const REASONS: Readonly<Record<string, string>> = {
   beginning: 'The history begins here. Earlier records were not kept.',
   lost: 'A history file is missing or damaged, or could not be written.',
-  stopped: 'The member was restored, lost power or files, or ran without a history.',
+  stopped: 'The member was restored, lost power, had a lost or damaged file, or kept no history.',
   snapshot: 'The member caught up from a snapshot.',
   thinned: 'Records of the busiest locks were removed to keep the history within its size.',
   late: 'The search ran out of time here. Narrow it by name, token or time.',
