@@ -358,6 +358,24 @@ it('says when the search of one member runs out of time', async () => {
   expect((await json('inspect', 'n')).locks[0].historyGap).toContain('ran out of time');
 });
 
+it('has each start of a member, which may be all that shows an outage', async () => {
+  const { say, pass, run } = await open();
+  await say('SET n ann NX PX 900');
+  pass(1000);
+  expect((await run('history', 'n')).out).toMatch(/membership +n1: This member has started\./);
+});
+
+it('prints a loss of quorum during a hold that has not ended', async () => {
+  const { say, pass, cluster, run } = await open();
+  cluster.record('quorum', 'warn', 'before the grant');
+  pass(1000);
+  await say('SET n ann NX PX 60000');
+  pass(1000);
+  cluster.record('quorum', 'warn', 'during the hold');
+  cluster.record('audit', 'info', 'unrelated');
+  expect((await run('history', 'n')).out).toMatch(/^.*still held\n.*during the hold\nLeft out/);
+});
+
 it("prints only the events around a named lock's losses", async () => {
   const { say, pass, cluster, run } = await open();
   await say('SET n ann NX PX 60000');

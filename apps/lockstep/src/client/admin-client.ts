@@ -256,7 +256,7 @@ async function summarize(failures: readonly AdminFailure[]): Promise<AdminFailur
   if (leaderless !== undefined) {
     return summary(
       `the cluster has no quorum: ${leaderless} is running but cannot reach a majority of the ` +
-        'members; `lockstep doctor` shows which are missing',
+        'members; `lockstep doctor` shows which are missing, and `lockstep history` still works',
     );
   }
   const others = sorted.filter(

@@ -57,14 +57,17 @@ export async function showHistory(name: string | undefined, flags: HistoryFlags)
   if (flags.follow) await follow(ask, first, flags);
 }
 
-/** The events that may explain a lost hold, or the time that was asked for. */
+/** The events that may explain a lost hold or the time that was asked for, or endanger a hold. */
 function eventsNear({ events, holds }: History, asked: number | undefined): History['events'] {
   const periods = holds.flatMap(({ end }) =>
     end && end.kind !== 'released' ? { from: end.lastRenewedAt ?? end.at, until: end.at } : [],
   );
   if (asked !== undefined) periods.push({ from: asked, until: asked });
-  return events.filter(({ at }) =>
-    periods.some(({ from, until }) => from - NEAR_MS <= at && at <= until + NEAR_MS),
+  const heldSince = Math.min(...holds.flatMap(({ end, grantedAt = 0 }) => (end ? [] : grantedAt)));
+  return events.filter(
+    ({ at, kind }) =>
+      (kind === 'quorum' && at >= heldSince) ||
+      periods.some(({ from, until }) => from - NEAR_MS <= at && at <= until + NEAR_MS),
   );
 }
 
@@ -100,7 +103,8 @@ async function follow(ask: Ask, first: History, { json, since = 0 }: HistoryFlag
       ),
       events: added(
         ({ events }) => events,
-        (event) => JSON.stringify(event),
+        // Every member reports a new leader, and an answer has only the first report that it got.
+        (event) => (event.kind === 'leader' ? event.text : JSON.stringify(event)),
       ),
       gaps: added(
         ({ gaps }) => gaps,

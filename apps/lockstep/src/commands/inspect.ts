@@ -32,7 +32,7 @@ export async function inspectLock(
   const gap = details.find(({ historyGap }) => historyGap)?.historyGap;
   if (gap === undefined) return;
   console.error(printable(`lockstep: this member's history may be incomplete. ${gap}`));
-  console.error('lockstep: `lockstep history` searches all members');
+  if (json || locks.length > 0) console.error('lockstep: `lockstep history` searches all members');
 }
 
 const NAMES_SHOWN = 3;

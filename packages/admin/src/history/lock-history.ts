@@ -1,6 +1,6 @@
 import { within } from '@lockstep/journal/internal';
 import { caughtUp, type LockJournal } from '@lockstep/replica';
-import type { Alarm } from '../api.ts';
+import type { Alarm, ClusterEvent } from '../api.ts';
 import type { ClusterMonitor } from '../cluster-monitor.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
@@ -21,7 +21,8 @@ const alarmOf = (member: string, problem: string): Alarm => ({
   reason: `The lock history of ${member} ${problem}.`,
   remedy:
     'Locks are not affected. Check the disk and the folder "history" in the data directory. ' +
-    'To clear this warning, delete any damaged file there and restart the member.',
+    'An unreadable file is damaged, or from a later release. ' +
+    'To clear this warning, delete that file and restart the member.',
   command: 'lockstep history',
 });
 
@@ -43,7 +44,12 @@ export class LockHistory implements ApiRoute {
     this.#search = new HistorySearch(locks, cluster.clients?.calls);
     const expiries = new ExpiryLog(locks, log);
     recorder.onExpiry = (record) => expiries.add(record);
-    cluster.followEvents((event) => recordEvent(journal, cluster.nameOf(replica.member), event));
+    const record = (event: Omit<ClusterEvent, 'sequence'>): void =>
+      recordEvent(journal, cluster.nameOf(replica.member), event);
+    // If all members were killed at once, none of them has recorded a loss of quorum.
+    const text = 'This member has started.';
+    record({ kind: 'membership', at: cluster.wallMs, level: 'info', text });
+    cluster.followEvents(record);
     cluster.addCheck(() => {
       expiries.tick();
       locks.advance();

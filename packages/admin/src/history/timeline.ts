@@ -24,7 +24,7 @@ export interface Timeline {
 export function recordEvent(
   journal: Journal,
   member: string,
-  { kind, at, level, text }: ClusterEvent,
+  { kind, at, level, text }: Omit<ClusterEvent, 'sequence'>,
 ): void {
   journal.append({
     ...BLANK,
