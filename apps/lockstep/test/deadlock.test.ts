@@ -1,6 +1,9 @@
+import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../packages/client/src/index.ts';
+import { MAIN } from '../../../test/support/cluster.ts';
 import { until } from '../../../test/support/until.ts';
 import { body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';
 import { operatedMember } from './operated-member.ts';
@@ -47,6 +50,20 @@ async function stage() {
           client.call('LOCK', 'ACQUIRE', name, owner ?? randomUUID(), 'PX', HOUR, 'BLOCK', 0),
         );
     },
+    /** Its command reads the name of a second lock, and runs `lockstep lock` again. */
+    async command(): Promise<Take> {
+      const lock = `"$0" "$1" lock --redis 127.0.0.1:${member.ports.redis} --ttl 1h`;
+      const script = `exec ${lock} "$2" -- sh -c 'read name; exec ${lock} $name' "$0" "$1"`;
+      let input: NodeJS.WritableStream | undefined;
+      return (name) =>
+        arrived('redis', name, async () => {
+          if (input !== undefined) return input.write(`${name}\n`);
+          const child = spawn('sh', ['-c', script, process.execPath, MAIN, name]);
+          const exited = once(child, 'exit');
+          input = child.stdin;
+          onTestFinished(async () => void (child.kill() && (await exited)));
+        });
+    },
     async setNx(): Promise<Take> {
       const client = await member.connect();
       return (name, owner = randomUUID()) =>
@@ -91,7 +108,7 @@ async function crosswise(one: Take, two: Take, [a, b] = ['a', 'b']): Promise<voi
   await two(a);
 }
 
-it.each(['client', 'zookeeper', 'lock', 'setNx', 'redisson', 'consul'] as const)(
+it.each(['client', 'zookeeper', 'lock', 'command', 'setNx', 'redisson', 'consul'] as const)(
   'reports two workers that take two locks in opposite orders: %s',
   async (kind) => {
     const { workers, after } = await stage();

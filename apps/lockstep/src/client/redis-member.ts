@@ -72,6 +72,8 @@ export interface Login {
   /** AUTH is skipped if this is empty and there is no user. */
   readonly password: string | SecretSource;
   readonly database: number;
+  /** The connection's name, if the user may set one. */
+  readonly clientName?: string;
 }
 
 /** The Redis port of one member. Connects and authenticates on demand, again after a failure. */
@@ -147,10 +149,11 @@ export class RedisMember {
   async #connect(): Promise<RespClient> {
     const client = await connectTo(this.address, 'utf8');
     this.#client = client;
-    const { password, database } = this.#login;
+    const { password, database, clientName } = this.#login;
     if (typeof password === 'string') await this.#authenticate(client, password);
     else await this.#offer(client, password, true);
     if (database !== 0) await client.call('SELECT', String(database));
+    if (clientName) client.call('CLIENT', 'SETNAME', clientName).catch(() => undefined);
     return client;
   }
 }

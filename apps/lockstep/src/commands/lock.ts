@@ -35,7 +35,10 @@ export async function runLocked(
   const owner = `${hostname()}:${process.pid}:${randomUUID()}`;
   if (command.length > 0) checkProcessControl();
   const addresses = await membersBehind(options.addresses);
-  const lease = new LockLease(name, owner, { ...options, addresses });
+  // Nested commands inherit the name, so that `doctor` takes them for one worker.
+  const clientName = process.env.LOCKSTEP_WORKER || `${hostname()}:${process.pid}`;
+  process.env.LOCKSTEP_WORKER = clientName;
+  const lease = new LockLease(name, owner, { ...options, addresses, clientName });
   let onSignal: (signal: NodeJS.Signals) => void;
   const interrupted = new Promise<NodeJS.Signals>((resolve) => {
     onSignal = resolve;

@@ -25,6 +25,7 @@ const KNOWN = [
     'TOKEN',
     'LOCK',
     'OWNER',
+    'WORKER',
   ].map((name) => PREFIX + name),
 ];
 /** Kubernetes sets these in every pod of a namespace that has a service named lockstep. */
