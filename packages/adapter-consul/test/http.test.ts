@@ -184,6 +184,13 @@ describe('memory', () => {
     expect((await ask('PUT kv/a', body, { 'Transfer-Encoding': 'chunked' })).status).toBe(413);
   });
 
+  it('is kept for a body whose length follows a thousand other headers', async () => {
+    const { raw, text } = await openPort();
+    const headers = `Host: a\r\n${'a: b\r\n'.repeat(1100)}Content-Length: 5`;
+    await once(raw(Buffer.from(`PUT /v1/kv/a HTTP/1.1\r\n${headers}\r\n\r\nhello`)), 'data');
+    expect(await text('GET kv/a?raw')).toBe('hello');
+  });
+
   it('is bounded for unfinished bodies, which do not keep locks from passing', async () => {
     const { ask, clock, raw, session, text } = await openPort();
     const unfinished = Buffer.from(head(VALUE_BYTES_MAX) + 'v'.repeat(VALUE_BYTES_MAX - 1));

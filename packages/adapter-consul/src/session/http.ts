@@ -165,7 +165,7 @@ export class HttpFront implements CallHost {
     if (call.isAnswered) return;
     const refusal = failure ?? this.#admit(call);
     if (refusal !== undefined) this.#refuse(call, refusal);
-    else if (call.method === 'PUT' && hasBody(call.request)) this.#receive(call);
+    else if (call.method === 'PUT' && mayHaveBody(call.request)) this.#receive(call);
     else this.#received(call);
   };
 
@@ -284,7 +284,7 @@ export class HttpFront implements CallHost {
 const socketOf = (stream: Socket | Relay): Socket =>
   stream instanceof Relay ? stream.socket : stream;
 
-const hasBody = ({ headers }: IncomingMessage): boolean =>
-  (headers['content-length'] ?? '0') !== '0' || headers['transfer-encoding'] !== undefined;
+/** A missing header proves nothing: Node.js reports only the first thousand. */
+const mayHaveBody = ({ headers }: IncomingMessage): boolean => headers['content-length'] !== '0';
 
 const isTxn = ({ path }: Call): boolean => path === '/v1/txn';
