@@ -9,7 +9,7 @@ import {
   probe,
   type Term,
 } from '@lockstep/model';
-import type { Entry, Message } from '@lockstep/raft';
+import type { Entry, LogReader, Message, SnapshotMeta } from '@lockstep/raft';
 import type { Salvage } from '@lockstep/storage';
 import type { SnapshotMessage } from '@lockstep/transport';
 import type { Consensus, Host, Peers } from '../host.ts';
@@ -44,6 +44,24 @@ export function gapIn({ entries, last }: Salvage, from: Index): Gap | undefined 
   return { first, last: end };
 }
 
+/**
+ * True if the salvaged log had another entry at the checkpoint's index. Its later entries were then
+ * never committed, and must not follow the checkpoint (Raft §5.3, log matching).
+ */
+function contradicts(
+  { from, entries }: Salvage,
+  log: LogReader,
+  checkpoint: SnapshotMeta,
+): boolean {
+  const { index, term } = checkpoint;
+  const own = index < from ? log.term(index) : entries.get(index)?.term;
+  if (own !== undefined) return own !== term;
+  // That entry is lost, but terms never fall along a log.
+  return [...entries.values()].some((one) =>
+    one.index < index ? one.term > term : one.term < term,
+  );
+}
+
 type RepairHost = Host & Consensus & Peers;
 
 /**
@@ -72,11 +90,14 @@ export class LogRepair {
     this.#host = host;
     this.#recovered = recovered;
     const { salvage } = recovered.logState;
-    const checkpoint = (recovered.installed ?? recovered.position).index;
-    this.#start = Math.max(salvage?.from ?? 0, checkpoint + 1);
+    const checkpoint = recovered.installed ?? recovered.position;
+    this.#start = Math.max(salvage?.from ?? 0, checkpoint.index + 1);
     this.#entries = new Map(salvage?.entries);
     // Entries that the checkpoint covers are not needed.
-    const isNeeded = salvage !== undefined && salvage.last > checkpoint;
+    const isNeeded =
+      salvage !== undefined &&
+      salvage.last > checkpoint.index &&
+      !contradicts(salvage, recovered.log, checkpoint);
     this.#salvage = isNeeded ? { ...salvage, entries: this.#entries } : undefined;
     this.#movedMs = host.nowMs;
     this.#responder = new RepairResponder(recovered.log, () => this.#salvage);
