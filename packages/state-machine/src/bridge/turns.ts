@@ -149,6 +149,18 @@ export function dropTurns(tx: MachineTransaction, lock: BridgedLock): void {
   for (const one of contendersOf(tx, lock.name)) if (one.role === Role.Turn) dequeue(tx, lock, one);
 }
 
+/** The first contender, apart from waiters that would be passed over. */
+function nextInLine(tx: MachineTransaction, lock: BridgedLock): BridgeContender | undefined {
+  let next = headOf(tx, lock.name);
+  while (next?.role === Role.Waiter && tx.unreachable !== undefined) {
+    const { keyspace } = kindOf(tx, lock, next.place);
+    const waiter = tx.lockWaiter(keyspace, lock.places[next.place]!.location, next.key);
+    if (waiter === undefined || !tx.unreachable.includes(waiter.origin)) break;
+    [next] = contendersOf(tx, lock.name, 1, next.ticket + 1);
+  }
+  return next;
+}
+
 /**
  * The turn at the head has expired, and its row in QUEUE is gone. Slow pollers can miss one turn
  * after another, so if a turn follows, this one is opened to all of them first.
@@ -159,7 +171,7 @@ export function turnMissed(tx: MachineTransaction, lock: BridgedLock, turn: Brid
   // Every key was free for a whole turn, and no client came.
   if (turn.isOpen) dropTurns(tx, lock);
   else dropSilentTurns(tx, { lock, place: turn.place });
-  if (headOf(tx, lock.name)?.role !== Role.Turn) {
+  if (nextInLine(tx, lock)?.role !== Role.Turn) {
     dequeue(tx, lock, turn);
     return;
   }

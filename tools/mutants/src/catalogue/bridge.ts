@@ -100,7 +100,7 @@ export const BRIDGE: readonly Mutant[] = [
     edits: [
       {
         file: TURNS,
-        find: 'if (headOf(tx, lock.name)?.role !== Role.Turn) { dequeue(tx, lock, turn);',
+        find: 'if (nextInLine(tx, lock)?.role !== Role.Turn) { dequeue(tx, lock, turn);',
         replace: 'if (!turn.isOpen) { dequeue(tx, lock, turn);',
       },
     ],
