@@ -3,7 +3,10 @@ import { isLong } from '../../../test/support/rounds.ts';
 import { Member, times } from '../src/sharing/member.ts';
 import { brokenPromises, inTurn, isServed, SINGLE, write } from '../src/sharing/promises.ts';
 
-it.each(times(isLong ? 1000 : 40, (index) => index + 1))(
+/** Pools whose scripts cost as much as the quiet client's renewal. */
+const REGRESSIONS = [4841, 6258, 6395, 7662, 1_798_731_291];
+
+it.each([...times(isLong ? 1000 : 40, (index) => index + 1), ...REGRESSIONS])(
   'the scheduler keeps its promises beside the clients of seed %i',
   (seed) => expect(brokenPromises(seed)).toEqual([]),
 );

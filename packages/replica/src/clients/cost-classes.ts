@@ -12,6 +12,8 @@ export class CostClass {
   isMeasured = false;
   /** The recent peak. */
   expectedMs = UNMEASURED_MS;
+  /** The flows that wait with a request of this class. */
+  waiting = 0;
   /** Its commands that are not yet applied. */
   inFlight = 0;
   /** The estimate is trusted for this many commands in flight. */

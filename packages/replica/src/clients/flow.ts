@@ -223,6 +223,7 @@ export class Flow implements Waiting {
   resume(): void {
     invariant(this.#state === 'held', 'a flow is resumed although it does not wait');
     this.client.released(this.#dispatcher.clock.monotonicMs());
+    this.#awaited!.kind!.waiting--;
     this.#allotment = this.#awaited;
     this.#proceed();
   }
@@ -318,13 +319,14 @@ export class Flow implements Waiting {
     else this.#wait(this.#awaited!, nowMs);
   }
 
-  #wait({ resource, lane }: Allotment, nowMs: number): void {
+  #wait({ resource, lane, kind }: Allotment, nowMs: number): void {
     if (resource === this.#dispatcher.log) {
       probe('flow waits for room in the log');
       this.#host.flushDeferred?.();
     } else probe('flow waits for the event loop');
     this.#state = 'held';
     this.client.held(nowMs);
+    kind!.waiting++;
     lane.push(this);
   }
 

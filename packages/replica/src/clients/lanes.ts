@@ -5,6 +5,8 @@ import { Share } from './share.ts';
 /** The largest demand of each lane. */
 const SIZES_MS = [1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4, Number.POSITIVE_INFINITY];
 const LONG_STREAK = 16;
+/** A kind is crowded while this many flows wait with it. */
+const CROWD = 16;
 
 export interface Waiting {
   /** Called when the lane serves this flow. */
@@ -39,13 +41,14 @@ export class Lanes extends Share {
   readonly #lanes: Lane[] = [];
 
   /**
-   * Many connections can fill any lane with requests that look like a lock. So each lane exists
-   * three times, for connections with no, a short or a long streak of small requests.
+   * Many connections can fill any lane with requests that cost as much as a lock. So crowded kinds
+   * have their own lanes, and so do connections with no, a short or a long streak of small requests.
    */
-  laneFor({ isMeasured, name }: CostClass, demandMs: number, streak: number): Lane {
+  laneFor({ isMeasured, name, waiting }: CostClass, demandMs: number, streak: number): Lane {
     let size = isMeasured ? 0 : SIZES_MS.length + Number(name.startsWith('#'));
     while (isMeasured && demandMs > SIZES_MS[size]!) size++;
-    const index = 3 * size + Number(streak > 0) + Number(streak >= LONG_STREAK);
+    const history = Number(streak > 0) + Number(streak >= LONG_STREAK);
+    const index = 6 * size + 3 * Number(waiting >= CROWD) + history;
     this.#lanes[index] ??= new Lane(this, SIZES_MS[size]);
     return this.#lanes[index];
   }

@@ -73,6 +73,13 @@ export const SHARING: readonly Mutant[] = [
     ],
   },
   {
+    name: 'crowd-shares-lane',
+    title: "a renewal queues behind a pool's other script of the same cost",
+    firstSeed: firstCheckedSeed,
+    killedBy: ['CrowdStaysApart'],
+    edits: [{ file: `${CLIENTS}/lanes.ts`, find: 'Number(waiting >= CROWD)', replace: '0' }],
+  },
+  {
     name: 'turns-are-free',
     title: 'a share keeps its turn for as long as it has work',
     firstSeed: firstCheckedSeed,

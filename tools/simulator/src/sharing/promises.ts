@@ -72,6 +72,16 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
     return quietBeside(member, program, 50 + 1.25 * connections * (ms + 0.1));
   },
 
+  /** A pool pipelines another script, which costs as much as the renewal. */
+  CrowdStaysApart(member, draws) {
+    const [connections, alike] = [
+      draws.count(10) * 100,
+      write('#alike', draws.between(0.04, 0.09)),
+    ];
+    const program = { ...SINGLE, connections, depth: 1 + draws.count(3), request: () => alike };
+    return quietBeside(member, program, QUIET_MS_MAX, draws.between(1, 100));
+  },
+
   /** A script was cheap whenever one client polled with it, and is costly when a pool sends it. */
   SurpriseIsBounded(member, draws) {
     times(draws.count(50), () => isServed(member, write('#drain', 0.02), 100));
