@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ScenarioCluster } from './scenario-cluster.ts';
-import { configurationOf, heartbeat, only, SingleMember } from './single-member.ts';
+import { configurationOf, heartbeat, only, SingleMember, vote } from './single-member.ts';
 
 /** Ticks until it asks for votes again. Timeouts are ten ticks, without chance. */
 function nextRound(member: SingleMember): number {
@@ -49,4 +49,14 @@ describe('a member whose link to the leader is lost', () => {
     member.step(heartbeat({ from: 2 }));
     expect([nextRound(member), nextRound(member)]).toEqual([10, 10]);
   });
+});
+
+test('a pre-candidate asks again when a member with an older log has lost its leader too', () => {
+  const member = new SingleMember({ log: [1, 1], settings: { isIdle: () => true } });
+  member.step(heartbeat({ from: 2 }));
+  nextRound(member);
+  const older = vote({ from: 3, term: 2, preVote: true, lastIndex: 1, lastTerm: 1 });
+  expect(only(member.step(older), 'vote')).toContainEqual(
+    expect.objectContaining({ to: 3, preVote: true, campaign: 1 }),
+  );
 });
