@@ -82,7 +82,27 @@ describe('contact', () => {
     contact.received(2, sample(-1, 0), 100);
     expect(contact.sample(2, 200, () => [0, true])).toMatchObject({ stampMs: 200, echoMs: 1 });
     contact.linkChanged(2);
-    expect(contact.sample(2, 220, () => [0, true])).toBe(undefined);
-    expect(contact.sample(2, 250, () => [0, true])).toMatchObject({ echoMs: -1 });
+    expect(contact.sample(2, 220, () => [0, true])).toMatchObject({ echoMs: -1 });
+    expect(contact.sample(2, 250, () => [0, true])).toBe(undefined);
   });
+});
+
+it("knows a restarted peer's clock after the first frame in each direction", () => {
+  const look = (): [number, boolean] => [0, true];
+  const leader = new Contact(1, 1000, 50);
+  const exchange = (peer: Contact, nowMs: number, offsetMs: number) => {
+    const asked = leader.sample(2, nowMs, look);
+    if (asked) peer.received(1, asked, nowMs - offsetMs);
+    const answer = peer.sample(1, nowMs - offsetMs, look);
+    if (answer) leader.received(2, answer, nowMs);
+  };
+  exchange(new Contact(2, 1000, 50), 9000, 100);
+  expect(leader.clockOffsetMs(2)).toBe(100);
+
+  const restarted = new Contact(2, 1000, 50);
+  leader.linkChanged(2);
+  restarted.linkChanged(1);
+  leader.received(2, restarted.sample(1, 10, look)!, 9010);
+  exchange(restarted, 9020, 9000);
+  expect(leader.clockOffsetMs(2)).toBe(9000);
 });

@@ -53,6 +53,7 @@ export class Contact {
 
   received(member: MemberId, sample: ClockSample, nowMs: number): void {
     const peer = this.#peer(member);
+    if (peer.theirStampMs < 0) peer.sampledMs = NEVER;
     peer.theirStampMs = sample.stampMs;
     if (sample.echoMs >= 0) peer.ackedMs = Math.max(peer.ackedMs, Math.min(sample.echoMs, nowMs));
     peer.wallOffsetMs = sample.wallMs - nowMs;
@@ -83,8 +84,11 @@ export class Contact {
     return this.#peers.get(member)?.heardMs ?? NEVER;
   }
 
+  /** The peer may have a new clock. So the first stamp and its echo go with the next frames. */
   linkChanged(member: MemberId): void {
-    this.#peer(member).theirStampMs = -1;
+    const peer = this.#peer(member);
+    peer.theirStampMs = -1;
+    peer.sampledMs = NEVER;
   }
 
   /**
