@@ -1,3 +1,4 @@
+import { createRaft } from '@lockstep/raft';
 import { describe, expect, it } from 'vitest';
 import { journalCommand } from './journal-extension.ts';
 import { type TestMember, World, type WorldOptions } from './test-world.ts';
@@ -125,4 +126,41 @@ it('a clean-up outlasts the request timeout and its incarnation, and applies onc
   time.advance(3000);
   expect(one.replica.incarnation).toBeGreaterThan(incarnation);
   expect(leader.journal).toEqual(['given back']);
+});
+
+describe('a restarted member that wins the election', () => {
+  it('fails no write that has waited for it', () => {
+    const slow: number[] = [];
+    const { world, time, leader, one, two } = started({
+      createEngine: (config) =>
+        createRaft({ ...config, mayCampaign: () => !slow.includes(config.id) }),
+    });
+    slow.push(one.id, two.id);
+    world.kill(leader);
+    const requests = [one, two, one].map((member) => {
+      time.advance(50);
+      return request(member, 'busy');
+    });
+    time.advance(1000);
+    world.start(leader);
+    time.advance(3000);
+    expect(world.leader).toBe(leader);
+    expect(requests.map(({ outcome }) => outcome)).toEqual(['done', 'done', 'done']);
+  });
+
+  it('protects a newer write that the first member to return has not seen', () => {
+    const { world, time, leader, one, two } = started();
+    world.isolate(one);
+    const late = request(one, 'key');
+    time.advance(400);
+    const newer = request(two, 'key');
+    time.advance(50);
+    world.kill(leader);
+    world.isolate(two);
+    world.hub.heal(one.id, leader.id);
+    world.start(leader);
+    time.advance(3000);
+    expect(world.leader).toBe(leader);
+    expect([late.outcome, newer.outcome]).toEqual(['HELD_UP', 'done']);
+  });
 });

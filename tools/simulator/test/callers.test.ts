@@ -1,6 +1,11 @@
 import { expect, it } from 'vitest';
 import { isLong } from '../../../test/support/rounds.ts';
-import { CALLER_SEEDS_FROM, CUT_OFF_SEEDS_FROM, runCallers } from '../src/callers/run.ts';
+import {
+  CALLER_SEEDS_FROM,
+  COMEBACK_SEEDS_FROM,
+  CUT_OFF_SEEDS_FROM,
+  runCallers,
+} from '../src/callers/run.ts';
 
 const SEEDS = Array.from({ length: isLong ? 150 : 3 }, (_, at) => CALLER_SEEDS_FROM + at);
 
@@ -12,6 +17,7 @@ const REGRESSIONS = [
   40_610_550, // A cut-off member cannot renew a session, and must disconnect its holder.
   1_798_675_245, // A member with a fast clock gets a release 10 ms after its thaw.
   1_798_677_573, // A caller waits out a freeze, and leaves just before its grant.
+  1_798_731_609, // A follower's pre-vote is ignored, and the restarted leader could win.
 ];
 
 it.each([...SEEDS, CUT_OFF_SEEDS_FROM, ...REGRESSIONS])(
@@ -22,6 +28,12 @@ it.each([...SEEDS, CUT_OFF_SEEDS_FROM, ...REGRESSIONS])(
     expect(struck.size).toBeGreaterThan(0);
   },
 );
+
+it('callers that wait for a restarted majority get no error', () => {
+  const { violation, counts } = runCallers({ seed: COMEBACK_SEEDS_FROM });
+  expect(violation).toBeUndefined();
+  expect(counts.get('patient writes')).toBe(15);
+});
 
 it('a run of the callers replays exactly', () => {
   const digest = (): number => runCallers({ seed: CALLER_SEEDS_FROM }).digest;

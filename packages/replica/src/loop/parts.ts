@@ -31,6 +31,7 @@ import { Applier } from '../requests/applier.ts';
 import { AdapterSink } from '../requests/apply-sink.ts';
 import { Forwarder } from '../requests/forwarder.ts';
 import { IdleMembers } from '../requests/idle-members.ts';
+import { LogAge } from '../requests/log-age.ts';
 import { type EntryTimes, Proposer } from '../requests/proposer.ts';
 import { Reader } from '../requests/reader.ts';
 import { RecentChanges } from '../requests/recent-changes.ts';
@@ -63,6 +64,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
   readonly forwarder: Forwarder;
   readonly arrivals: Arrivals;
   readonly changes = new RecentChanges();
+  readonly logAge: LogAge;
   readonly renewals: Renewals;
   readonly reader: Reader;
   readonly subscribers = new Subscribers();
@@ -135,6 +137,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
       clockOffsetMs: (id) => this.contact.clockOffsetMs(id),
     });
     queue.servedAt(this.nowMs);
+    this.logAge = new LogAge(this, queue);
     this.proposer = new Proposer(member, queue, (nowMs) => this.gatherer.unreachable(nowMs));
     this.gatherer = new Gatherer(this);
     this.engine = createEngine(engineConfigOf(this));

@@ -42,6 +42,7 @@ export class PeerInput implements NetworkHandler {
     parts.membership.linkUp(info.member);
     parts.positions.linkUp(info.member);
     parts.idleMembers.linkUp(info.member);
+    parts.logAge.linkUp(info.member);
     parts.wake();
   }
 
@@ -153,10 +154,11 @@ export class PeerInput implements NetworkHandler {
 
   /** The adapters get the topics that no part knows. */
   #gossip(from: MemberId, topic: string, payload: Uint8Array): void {
-    const { idleMembers, rollCall, positions, membership, subscribers } = this.#parts;
+    const { idleMembers, logAge, rollCall, positions, membership, subscribers } = this.#parts;
     const isOwn =
       idleMembers.received(from, topic, payload) ||
       this.#lag.received(topic) ||
+      logAge.received(topic, payload) ||
       rollCall.received(from, topic, payload) ||
       positions.gossip(from, topic, payload) ||
       membership.gossip(from, topic, payload);

@@ -62,6 +62,10 @@ export class RunQueue {
     return this.#queue.length;
   }
 
+  get frontierMs(): number {
+    return this.#frontierMs;
+  }
+
   /** True once the leader knows what all commands in its log have changed. */
   get isApplied(): boolean {
     return this.#options.state().appliedIndex >= this.#lastIndex;
@@ -94,6 +98,11 @@ export class RunQueue {
   /** Another leader was serving requests at that time. */
   servedAt(ms: number): void {
     this.#frontierMs = Math.max(this.#frontierMs, ms);
+  }
+
+  /** A peer knows that all requests in this member's log had arrived by then. */
+  notServedAfter(ms: number): void {
+    this.#frontierMs = Math.min(this.#frontierMs, ms);
   }
 
   /**

@@ -7,6 +7,7 @@ const REDIS = 'packages/adapter-redis/src/session';
 
 /** The simulator's first seed whose callers give up. */
 const firstSeed = 40_000_000;
+const COMEBACK_SEEDS_FROM = 40_700_000;
 export const CUT_OFF_SEEDS_FROM = 40_900_000;
 const LATE_EFFECT = ['OneBeliever', 'NoLateWrite'];
 const LEFT_BEHIND = ['NoLockLeft', 'NoJobLost'];
@@ -87,6 +88,19 @@ export const LATE_REQUESTS: readonly Mutant[] = [
       {
         file: `${REPLICA}/leader/gatherer.ts`,
         find: 'if (this.#host.contact.isLeading(leader, nowMs))',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'log-age-ignored',
+    title: 'a restarted leader takes the backlog of its failover for late',
+    firstSeed: COMEBACK_SEEDS_FROM,
+    killedBy: ['FailoverInvisible'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/log-age.ts`,
+        find: 'this.#queue.notServedAfter(nowMs - ageMs);',
         replace: '',
       },
     ],

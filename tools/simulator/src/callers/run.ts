@@ -9,6 +9,7 @@ import { PROTOCOLS } from '../workload/plain-connection.ts';
 import { World } from '../world.ts';
 import { AIMED_KINDS } from './aimed-faults.ts';
 import { Caller } from './caller.ts';
+import { waitForComeback } from './comeback.ts';
 import { Contest } from './contest.ts';
 import { appendAndClose, waitAndIdle, writeBehindRead } from './cut-off.ts';
 import { finalizeAfterSilentDeath } from './finalizer.ts';
@@ -20,6 +21,7 @@ import type { Task } from './task.ts';
 import { increment, keepWaiting, overwrite, pipeline, sendAndClose } from './values.ts';
 
 export const CALLER_SEEDS_FROM = 40_000_000;
+export const COMEBACK_SEEDS_FROM = 40_700_000;
 const FINALIZE_SEEDS_FROM = 40_800_000;
 export const CUT_OFF_SEEDS_FROM = 40_900_000;
 const END_MS = 150_000;
@@ -66,8 +68,13 @@ function drawStage(world: World, stream: Stream): Stage {
     stage.run('finalizer', finalizeAfterSilentDeath(stage));
     return stage;
   }
+  const usual = { ...settings, electionMs: 1000, requestTimeoutMs: 7000 };
+  if (world.seed >= COMEBACK_SEEDS_FROM && world.seed < FINALIZE_SEEDS_FROM) {
+    const stage = new Stage(world, { ...usual, members: 5 }, CURRENT, []);
+    stage.run('comeback', waitForComeback(stage));
+    return stage;
+  }
   if (stream.chance(0.1)) {
-    const usual = { ...settings, electionMs: 1000, requestTimeoutMs: 7000 };
     const stage = new Stage(world, usual, CURRENT, ['failover']);
     const protocol = stream.pick(PROTOCOLS);
     for (const name of ['patient-1', 'patient-2', 'patient-3', 'patient-4']) {
