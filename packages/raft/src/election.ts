@@ -172,11 +172,11 @@ export function handleVoteRequest(core: Core, request: VoteRequest): void {
  * Both members have lost their leader, and the requester's log is older. Deferred entries make that
  * common, so this member campaigns without waiting for its timer. With more than three voters
  * others may do the same, and a few random ticks keep them apart. A pre-candidate asks again,
- * because the requester ignored it for as long as it believed in the leader.
+ * because its first request was ignored if the requester still had a leader then.
  */
 function campaignInstead(core: Core): void {
   if (core.config.isIdle === undefined) return;
-  if (core.role === 'pre-candidate') requestVotes(core);
+  if (core.role === 'pre-candidate' && mayLead(core)) requestVotes(core);
   if (core.leader === NO_MEMBER || lags(core) || !core.membership.isVoter(core.id)) return;
   probe('election in place of a member with an older log');
   if (core.membership.voters.size <= 3) campaign(core, 'pre-vote');

@@ -51,12 +51,17 @@ describe('a member whose link to the leader is lost', () => {
   });
 });
 
-test('a pre-candidate asks again when a member with an older log has lost its leader too', () => {
-  const member = new SingleMember({ log: [1, 1], settings: { isIdle: () => true } });
-  member.step(heartbeat({ from: 2 }));
-  nextRound(member);
-  const older = vote({ from: 3, term: 2, preVote: true, lastIndex: 1, lastTerm: 1 });
-  expect(only(member.step(older), 'vote')).toContainEqual(
-    expect.objectContaining({ to: 3, preVote: true, campaign: 1 }),
-  );
-});
+test.each([true, false])(
+  'a pre-candidate that refuses an older log asks again if it may still lead: %s',
+  (mayStillLead) => {
+    let mayLead = true;
+    const settings = { isIdle: () => true, mayCampaign: () => mayLead };
+    const member = new SingleMember({ log: [1, 1], settings });
+    member.step(heartbeat({ from: 2 }));
+    nextRound(member);
+    mayLead = mayStillLead;
+    const older = vote({ from: 3, term: 2, preVote: true, lastIndex: 1, lastTerm: 1 });
+    const again = only(member.step(older), 'vote').filter(({ to }) => to === 3);
+    expect(again).toMatchObject(mayStillLead ? [{ preVote: true, campaign: 1 }] : []);
+  },
+);
