@@ -2,12 +2,15 @@ import { BinaryReader, BinaryWriter, type MemberId, probe } from '@lockstep/mode
 import type { Consensus, Host, Peers } from '../host.ts';
 import type { RunQueue } from './run-queue.ts';
 
-/** Name of the gossip by which a member says when its log last grew. Older versions ignore it. */
+/** Name of the gossip by which a member reports when its log last grew. Older versions ignore it. */
 const LOG_AGE = ':log-age';
 /** The last index, its term, and the age in milliseconds. */
 const PAYLOAD_BYTES = 3 * 8;
 
-type LogAgeHost = Pick<Host, 'nowMs'> & Pick<Consensus, 'engine'> & Pick<Peers, 'outbox'>;
+interface LogAgeHost extends Pick<Host, 'nowMs'>, Pick<Consensus, 'engine'>, Pick<Peers, 'outbox'> {
+  /** Set during a repair. The engine then knows only the entries before the damage. */
+  readonly pausedFor: object | undefined;
+}
 
 /**
  * A restarted member must assume that its log grew until its start. If it then led, all requests
@@ -34,7 +37,7 @@ export class LogAge {
   /** False when the gossip is for another part of the member. A delay only shortens the age. */
   received(name: string, payload: Uint8Array): boolean {
     if (name !== LOG_AGE) return false;
-    if (payload.length !== PAYLOAD_BYTES) return true;
+    if (payload.length !== PAYLOAD_BYTES || this.#host.pausedFor !== undefined) return true;
     const reader = new BinaryReader(payload);
     const [index, term, ageMs] = [reader.f64(), reader.f64(), reader.f64()];
     const { engine, nowMs } = this.#host;
