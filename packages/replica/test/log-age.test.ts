@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { LogAge } from '../src/requests/log-age.ts';
+import { LogAge } from '../src/leader/log-age.ts';
 import { RunQueue } from '../src/requests/run-queue.ts';
 
 /** A member whose log ends at entry 100 of term 2, unless `log` says otherwise. */

@@ -42,7 +42,7 @@ export class Lanes extends Share {
 
   /**
    * Many connections can fill any lane with requests that cost as much as a lock. So crowded kinds
-   * have their own lanes, and so do connections with no, a short or a long streak of small requests.
+   * have their own lanes, as do connections with no, a short or a long streak of small requests.
    */
   laneFor({ isMeasured, name, waiting }: CostClass, demandMs: number, streak: number): Lane {
     let size = isMeasured ? 0 : SIZES_MS.length + Number(name.startsWith('#'));

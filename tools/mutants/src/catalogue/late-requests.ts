@@ -99,7 +99,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['FailoverInvisible'],
     edits: [
       {
-        file: `${REPLICA}/requests/log-age.ts`,
+        file: `${REPLICA}/leader/log-age.ts`,
         find: 'this.#queue.notServedAfter(nowMs - ageMs);',
         replace: '',
       },

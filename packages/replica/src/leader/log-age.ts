@@ -1,8 +1,8 @@
 import { BinaryReader, BinaryWriter, type MemberId, probe } from '@lockstep/model';
 import type { Consensus, Host, Peers } from '../host.ts';
-import type { RunQueue } from './run-queue.ts';
+import type { RunQueue } from '../requests/run-queue.ts';
 
-/** Name of the gossip by which a member reports when its log last grew. Older versions ignore it. */
+/** Name of the gossip that reports when a log last grew. Older versions ignore it. */
 const LOG_AGE = ':log-age';
 /** The last index, its term, and the age in milliseconds. */
 const PAYLOAD_BYTES = 3 * 8;
