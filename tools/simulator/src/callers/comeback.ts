@@ -2,9 +2,9 @@ import { leaderOf } from '../faults/leader.ts';
 import { Caller } from './caller.ts';
 import type { Stage } from './stage.ts';
 import { start, type Task } from './task.ts';
+import { PATIENCE_MS } from './values.ts';
 
 const ROUNDS = 5;
-const PATIENCE_MS = 30_000;
 
 /**
  * FailoverInvisible under a leader that has restarted. A majority restarts, so that one of them

@@ -18,7 +18,7 @@ interface Register {
 
 const { KV } = etcdApi;
 /** Longer than a member's own time limits. */
-const PATIENCE_MS = 30_000;
+export const PATIENCE_MS = 30_000;
 
 const REGISTERS: Record<Protocol, (caller: Caller, key: string) => Register> = {
   etcd: (caller, key) => ({
