@@ -29,8 +29,8 @@ it.each([...SEEDS, CUT_OFF_SEEDS_FROM, ...REGRESSIONS])(
   },
 );
 
-it('callers that wait for a restarted majority get no error', () => {
-  const { violation, counts } = runCallers({ seed: COMEBACK_SEEDS_FROM });
+it.each([0, 2])('callers that wait for a restarted majority get no error, run %i', (at) => {
+  const { violation, counts } = runCallers({ seed: COMEBACK_SEEDS_FROM + at });
   expect(violation).toBeUndefined();
   expect(counts.get('patient writes')).toBe(15);
 });
