@@ -154,7 +154,7 @@ export interface EventSink {
   skipped(from: Revision, to: Revision): void;
   /** Delivers another member's gossip. */
   gossip?(from: MemberId, topic: string, payload: Uint8Array): void;
-  /** The leader, contact, serving state or configuration changed. */
+  /** The leader, contact, serving state or configuration changed, or the member has joined. */
   changed?(): void;
   /**
    * True while no client waits for this sink's events, which may then be some milliseconds late.

@@ -129,6 +129,7 @@ class Member implements MemberReplica {
   #serving = false;
   #servingReported = false;
   #joined = false;
+  #joinedReported = false;
   #leader: MemberId = 0;
   #configuration: Configuration | undefined;
   #closing = false;
@@ -424,17 +425,18 @@ class Member implements MemberReplica {
     }
     const inContact = this.#isInContact(nowMs);
     const { leader } = parts.engine;
-    const { serving } = this;
+    const { serving, joined } = this;
     if (!inContact) parts.arrivals.disrupted(nowMs);
     if (serving && inContact) this.#undone.check(this);
     const { configuration } = parts;
     const same = inContact === this.#inContact && leader === this.#leader;
-    const reported = serving === this.#servingReported && configuration === this.#configuration;
-    if (same && reported) return;
+    const reported = serving === this.#servingReported && joined === this.#joinedReported;
+    if (same && reported && configuration === this.#configuration) return;
     this.#configuration = configuration;
     this.#inContact = inContact;
     this.#leader = leader;
     this.#servingReported = serving;
+    this.#joinedReported = joined;
     parts.subscribers.changed();
   }
 

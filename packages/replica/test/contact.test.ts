@@ -10,6 +10,8 @@ const configuration = {
   autoLeave: false,
 };
 
+const clock = { wallMs: () => 0 };
+
 describe('contact', () => {
   const sample = (echoMs: number, wallMs: number, quorum = true) =>
     ({ kind: 'clock', wallMs, stampMs: 1, echoMs, quorum }) as const;
@@ -80,20 +82,34 @@ describe('contact', () => {
   it('echoes no stamp of an earlier link', () => {
     const contact = new Contact(1, 1000, 50);
     contact.received(2, sample(-1, 0), 100);
-    expect(contact.sample(2, 200, () => [0, true])).toMatchObject({ stampMs: 200, echoMs: 1 });
+    expect(contact.sample(2, 200, true, clock)).toMatchObject({ stampMs: 200, echoMs: 1 });
     contact.linkChanged(2);
-    expect(contact.sample(2, 220, () => [0, true])).toMatchObject({ echoMs: -1 });
-    expect(contact.sample(2, 250, () => [0, true])).toBe(undefined);
+    expect(contact.sample(2, 220, true, clock)).toMatchObject({ echoMs: -1 });
+    expect(contact.sample(2, 250, true, clock)).toBe(undefined);
+  });
+
+  it('sends a sample early only for a new quorum, or for the end of a silence', () => {
+    const contact = new Contact(1, 1000, 50);
+    const stamped = (stampMs: number) => contact.received(2, { ...sample(-1, 0), stampMs }, 0);
+    stamped(7000);
+    contact.sample(2, 0, false, clock);
+    expect(contact.sample(2, 1, false, clock)).toBe(undefined);
+    expect(contact.sample(2, 2, true, clock)).toMatchObject({ quorum: true });
+    stamped(7400);
+    expect(contact.sample(2, 3, true, clock)).toBe(undefined);
+    stamped(7500);
+    expect(contact.sample(2, 4, true, clock)).toMatchObject({ echoMs: 7500 });
+    expect(contact.sample(2, 5, true, clock)).toBe(undefined);
+    expect(contact.sample(2, 6, false, clock)).toBe(undefined);
   });
 });
 
 it("knows a restarted peer's clock after the first frame in each direction", () => {
-  const look = (): [number, boolean] => [0, true];
   const leader = new Contact(1, 1000, 50);
   const exchange = (peer: Contact, nowMs: number, offsetMs: number) => {
-    const asked = leader.sample(2, nowMs, look);
+    const asked = leader.sample(2, nowMs, true, clock);
     if (asked) peer.received(1, asked, nowMs - offsetMs);
-    const answer = peer.sample(1, nowMs - offsetMs, look);
+    const answer = peer.sample(1, nowMs - offsetMs, true, clock);
     if (answer) leader.received(2, answer, nowMs);
   };
   exchange(new Contact(2, 1000, 50), 9000, 100);
@@ -102,7 +118,7 @@ it("knows a restarted peer's clock after the first frame in each direction", () 
   const restarted = new Contact(2, 1000, 50);
   leader.linkChanged(2);
   restarted.linkChanged(1);
-  leader.received(2, restarted.sample(1, 10, look)!, 9010);
+  leader.received(2, restarted.sample(1, 10, true, clock)!, 9010);
   exchange(restarted, 9020, 9000);
   expect(leader.clockOffsetMs(2)).toBe(9000);
 });

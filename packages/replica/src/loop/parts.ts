@@ -120,9 +120,8 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     this.forwarder = new Forwarder(member, options.incarnation, settings.forwardBytesMax);
     this.renewals = new Renewals(member, options.incarnation, settings.renewalIntervalMs);
     this.reader = new Reader(member, options.incarnation);
-    const look = (): [number, boolean] => [options.clock.wallMs(), this.quorumLive(this.nowMs)];
     this.outbox = new PeerOutbox(options.network, {
-      sample: (to, nowMs) => this.contact.sample(to, nowMs, look),
+      sample: (to, nowMs) => this.contact.sample(to, nowMs, this.quorumLive(nowMs), options.clock),
       dropped: (to) => this.engine.reportUnreachable?.(to),
     });
     this.positions = new PositionChecks(this, recovered.logState, options.random);

@@ -1,4 +1,4 @@
-import { type MemberId, NO_MEMBER } from '@lockstep/model';
+import { type Clock, type MemberId, NO_MEMBER } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { ClockSample } from '@lockstep/transport';
 
@@ -14,7 +14,8 @@ interface PeerContact {
   hasWall: boolean;
   /** It said that it leads with a live quorum. */
   quorum: boolean;
-  sampledMs: number;
+  /** The last sample that went to it on this connection. */
+  sent: ClockSample | undefined;
   /** This member's monotonic clock minus the peer's, plus the usual delay of its frames. */
   offsetMs: number | undefined;
   shortestTripMs: number;
@@ -53,7 +54,6 @@ export class Contact {
 
   received(member: MemberId, sample: ClockSample, nowMs: number): void {
     const peer = this.#peer(member);
-    if (peer.theirStampMs < 0) peer.sampledMs = NEVER;
     peer.theirStampMs = sample.stampMs;
     if (sample.echoMs >= 0) peer.ackedMs = Math.max(peer.ackedMs, Math.min(sample.echoMs, nowMs));
     peer.wallOffsetMs = sample.wallMs - nowMs;
@@ -88,23 +88,33 @@ export class Contact {
   linkChanged(member: MemberId): void {
     const peer = this.#peer(member);
     peer.theirStampMs = -1;
-    peer.sampledMs = NEVER;
+    peer.sent = undefined;
   }
 
   /**
-   * The clock sample for a frame to that member, or undefined if the last one is recent. `look`
-   * returns this member's wall clock, and whether it leads with a live quorum.
+   * The clock sample for a frame to that member, or undefined if the last one is still good.
+   * `quorum` says whether this member leads with a live quorum. What restores the peer's contact
+   * does not wait for the interval, or the peer would serve reads and believe that it is cut off.
    */
   sample(
     member: MemberId,
     nowMs: number,
-    look: () => [wallMs: number, quorum: boolean],
+    quorum: boolean,
+    clock: Pick<Clock, 'wallMs'>,
   ): ClockSample | undefined {
     const peer = this.#peer(member);
-    if (nowMs - peer.sampledMs < this.#sampleMs) return undefined;
-    peer.sampledMs = nowMs;
-    const [wallMs, quorum] = look();
-    return { kind: 'clock', wallMs, stampMs: nowMs, echoMs: peer.theirStampMs, quorum };
+    const { sent, theirStampMs: echoMs } = peer;
+    if (sent !== undefined && nowMs - sent.stampMs < this.#sampleMs) {
+      const isNews = (quorum && !sent.quorum) || this.#isOutdated(sent.echoMs, echoMs);
+      if (!isNews) return undefined;
+    }
+    peer.sent = { kind: 'clock', wallMs: clock.wallMs(), stampMs: nowMs, echoMs, quorum };
+    return peer.sent;
+  }
+
+  /** The peer has got no echo, or one that will soon be too old to prove contact. */
+  #isOutdated(echoedMs: number, stampMs: number): boolean {
+    return echoedMs < 0 ? stampMs >= 0 : stampMs - echoedMs >= this.#electionMs / 2;
   }
 
   heardWithin(member: MemberId, withinMs: number, nowMs: number): boolean {
@@ -194,7 +204,7 @@ export class Contact {
         wallOffsetMs: 0,
         hasWall: false,
         quorum: false,
-        sampledMs: NEVER,
+        sent: undefined,
         offsetMs: undefined,
         shortestTripMs: ROUND_TRIP_MS_MAX,
       };
