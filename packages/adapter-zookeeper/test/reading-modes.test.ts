@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode } from '../src/wire/opcodes.ts';
-import { body } from './frames.ts';
+import { body, connectFrame } from './frames.ts';
 import { ServerWorld, summary } from './server-world.ts';
 
 describe('linearizable reads', () => {
@@ -53,9 +53,39 @@ describe('read-only mode', () => {
   test('others are sent away without an answer', () => {
     const world = new ServerWorld({ readOnlyMode: true });
     world.replica.setContact(false);
+    world.time.advance(2_000);
     const client = world.dial();
     expect(() => client.handshake()).toThrow('no answer');
     expect(client.closed).toBe('destroy');
+  });
+
+  test.each([false, true])('a client waits through a short outage (readOnly: %s)', (readOnly) => {
+    const world = new ServerWorld({ readOnlyMode: true });
+    world.replica.setContact(false);
+    world.time.advance(1_500);
+    const client = world.dial();
+    client.bytes(connectFrame({ readOnly }));
+    world.time.advance(400);
+    world.replica.setContact(true);
+    world.settle();
+    expect(client.readAnswer().readOnly).toBe(false);
+    expect(client.ask(OpCode.Create, body.create('/n', 'x')).error).toBe(0);
+  });
+
+  test.each([
+    [500, 2_000],
+    [3_000, 3_000],
+  ])('with a tickTime of %i, it begins %i ms into each outage', (tickMs, delayMs) => {
+    const world = new ServerWorld({ readOnlyMode: true, tickMs });
+    for (let outage = 0; outage < 2; outage++) {
+      world.replica.setContact(false);
+      world.time.advance(delayMs - 1);
+      expect(world.server.answerWord('isro')).toBe('null');
+      world.time.advance(1);
+      expect(world.server.answerWord('isro')).toBe('ro');
+      world.replica.setContact(true);
+      world.settle();
+    }
   });
 
   test('a session that lives may be read under, with its password', () => {
@@ -63,7 +93,7 @@ describe('read-only mode', () => {
     const first = world.connect();
     const { sessionId, password } = first.answer!;
     world.replica.setContact(false);
-    world.settle();
+    world.time.advance(2_000);
     const again = { sessionId, readOnly: true };
     expect(world.dial().handshake({ ...again, password }).sessionId).toBe(sessionId);
     const wrong = new Uint8Array(16);

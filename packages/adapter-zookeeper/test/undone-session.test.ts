@@ -66,6 +66,7 @@ describe('after a restore or recovery', () => {
   it('read-only mode does not resume a session that has seen an undone zxid', () => {
     const world = recovered();
     world.replica.setContact(false);
+    world.time.advance(2_000);
     const resume = (lastZxidSeen: number) =>
       world.connect({ ...OWN, readOnly: true, lastZxidSeen });
     expect(resume(KEPT).answer?.readOnly).toBe(true);

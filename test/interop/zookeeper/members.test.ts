@@ -114,6 +114,8 @@ describe('a cluster that a zoo.cfg has set up', () => {
     await writer.ask(OpCode.Create, body.create('/kept', 'x'));
     await Promise.all(others.map((member) => member.stop('SIGKILL')));
     await writer.closed;
+    const address = `127.0.0.1:${last!.ports.zookeeper}`;
+    await until(async () => (await SocketClient.word(address, 'isro')) === 'ro', 60_000);
     const reader = await dial(last!);
     expect((await reader.handshake({ readOnly: true })).readOnly).toBe(true);
     expect((await reader.ask(OpCode.GetData, body.read('/kept'))).reply.error).toBe(0);

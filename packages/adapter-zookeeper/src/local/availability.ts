@@ -22,6 +22,11 @@ export class Availability {
   #leaderlessSinceMs: number | undefined;
   #outSinceMs: number | undefined;
 
+  /** How long this member has been out of service; 0 while it serves. */
+  outageMs(nowMs: number): number {
+    return nowMs - (this.#outSinceMs ?? nowMs);
+  }
+
   look({ hasLeader, leads, inService }: ClusterView, nowMs: number): void {
     if (!hasLeader && this.#leaderlessSinceMs === undefined) {
       this.lookingCount++;

@@ -38,6 +38,8 @@ interface CatchingUp {
 
 /** The watches of a closed connection are removed in slices if it had more than this. */
 const WATCHES_DROPPED_AT_ONCE_MAX = 1000;
+/** As in ZooKeeper, read-only mode waits this long or a tick, so an election does not start it. */
+const READ_ONLY_DELAY_MS_MIN = 2000;
 
 /** Answers a four-letter word; undefined when the bytes are not one. */
 export type AnswerWord = (
@@ -261,8 +263,10 @@ export class Server implements EventSink {
 
   /** The member has lost the majority, but serves clients that allow read-only mode. */
   get isReadOnly(): boolean {
-    const { readOnlyMode, replica } = this.settings;
-    return readOnlyMode && hasJoined(replica) && !replica.inContact;
+    const { readOnlyMode, replica, clock, tickMs } = this.settings;
+    if (!readOnlyMode || !hasJoined(replica) || replica.inContact) return false;
+    const outageMs = this.availability.outageMs(clock.monotonicMs());
+    return outageMs >= Math.max(READ_ONLY_DELAY_MS_MIN, tickMs);
   }
 
   /** Like `beginWord`, but runs sliced work to completion. */
