@@ -33,6 +33,7 @@ it.each([0, 2])('callers that wait for a restarted majority get no error, run %i
   const { violation, counts } = runCallers({ seed: COMEBACK_SEEDS_FROM + at });
   expect(violation).toBeUndefined();
   expect(counts.get('patient writes')).toBe(15);
+  expect(counts.get('health checks')).toBe(6);
 });
 
 it('a run of the callers replays exactly', () => {

@@ -7,7 +7,7 @@ const REDIS = 'packages/adapter-redis/src/session';
 
 /** The simulator's first seed whose callers give up. */
 const firstSeed = 40_000_000;
-const COMEBACK_SEEDS_FROM = 40_700_000;
+export const COMEBACK_SEEDS_FROM = 40_700_000;
 export const CUT_OFF_SEEDS_FROM = 40_900_000;
 const LATE_EFFECT = ['OneBeliever', 'NoLateWrite'];
 const LEFT_BEHIND = ['NoLockLeft', 'NoJobLost'];

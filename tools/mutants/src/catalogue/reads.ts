@@ -1,6 +1,8 @@
 import type { Mutant } from '../mutant.ts';
+import { COMEBACK_SEEDS_FROM } from './late-requests.ts';
 
 const READER = 'packages/replica/src/requests/reader.ts';
+const CONTACT = 'packages/replica/src/membership/contact.ts';
 
 export const READS: readonly Mutant[] = [
   {
@@ -61,6 +63,30 @@ export const READS: readonly Mutant[] = [
         find: 'this.#gathered = reads.concat(this.#gathered);',
         replace: 'this.#gathered = this.#gathered.slice();',
       },
+    ],
+  },
+  {
+    name: 'quorum-told-late',
+    title: 'a new leader answers reads before it tells its followers that it has a quorum',
+    killedBy: ['ServedInContact'],
+    edits: [{ file: CONTACT, find: '(quorum && !sent.quorum) ||', replace: '' }],
+  },
+  {
+    name: 'first-echo-late',
+    title: "a connection's first stamp is echoed only with the next regular sample",
+    firstSeed: COMEBACK_SEEDS_FROM,
+    killedBy: ['ServedInContact'],
+    edits: [
+      { file: CONTACT, find: 'echoedMs < 0 ? stampMs >= 0', replace: 'echoedMs < 0 ? false' },
+    ],
+  },
+  {
+    name: 'echo-after-silence-late',
+    title: 'a thawed follower gets the answer to its read before the echo of its stamp',
+    firstSeed: COMEBACK_SEEDS_FROM,
+    killedBy: ['ServedInContact'],
+    edits: [
+      { file: CONTACT, find: 'stampMs - echoedMs >= this.#electionMs / 2', replace: 'false' },
     ],
   },
 ];

@@ -1,5 +1,6 @@
 import { leaderOf } from '../faults/leader.ts';
 import { Caller } from './caller.ts';
+import { checkReturningFollowers } from './health-check.ts';
 import type { Stage } from './stage.ts';
 import { start, type Task } from './task.ts';
 import { PATIENCE_MS } from './values.ts';
@@ -27,6 +28,7 @@ export function* waitForComeback(stage: Stage): Task {
     for (const node of majority) node.start();
     yield* stage.sleep(stage.settings.requestTimeoutMs + 1000);
   }
+  yield* checkReturningFollowers(stage);
 }
 
 function isAtRest({ nodes }: Stage): boolean {

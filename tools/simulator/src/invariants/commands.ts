@@ -48,6 +48,8 @@ export class Commands {
   refused = 0;
   unknown = 0;
   readIndexes = 0;
+  /** Called when a member has reached a read index. */
+  onRead: ((replica: MemberReplica) => void) | undefined;
 
   constructor(world: World, history: History, settings: CommandSettings = {}) {
     this.#settings = settings;
@@ -146,6 +148,7 @@ export class Commands {
       reached: (times) => {
         if (!settle()) return;
         this.readIndexes += 1;
+        this.onRead?.(replica);
         const { appliedIndex } = replica.state;
         if (appliedIndex < floor) {
           const what = `at index ${appliedIndex}, acknowledged was ${floor}`;
