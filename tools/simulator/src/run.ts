@@ -7,7 +7,7 @@ import { Membership } from './faults/membership.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { drawFaults } from './faults/script.ts';
 import { Upgrade } from './faults/upgrade.ts';
-import { watchFirstReads } from './invariants/first-reads.ts';
+import { startsUndisturbed, watchFirstReads } from './invariants/first-reads.ts';
 import { ReplayedLog } from './invariants/replay.ts';
 import { Liveness } from './liveness.ts';
 import { Wires } from './network.ts';
@@ -115,8 +115,7 @@ class Run {
       node.start();
     });
     this.#nemesis = new Nemesis({ world, wires, nodes: this.#nodes, membership, settings });
-    // Upgrades stop members, and careless clients stall them.
-    if (!settings.hasUpgrade && !settings.carelessClients) {
+    if (startsUndisturbed(settings)) {
       watchFirstReads(world, oracle.commands, () => this.#nemesis.struck.size === 0);
     }
     this.#workload = new Workload(world, oracle, this.#nodes, settings, defects);
