@@ -87,6 +87,8 @@ export const FEATURES = {
   redisKeepAlive: [6, '`CONFIG SET` accepts `tcp-keepalive`.'],
   redisOwnedSwap: [6, '`SWAPDB` refuses a database that a tenant owns.'],
   waiterCalls: [6, 'Members report the clients that wait for a lock outside its queue.'],
+
+  lateHolds: [7, 'A late command gives way only to a newer hold, unless its caller has gone.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**
