@@ -10,6 +10,7 @@ import { freePort } from '../../support/ports.ts';
 import { previousBuild, RELEASES, type Release } from '../../support/previous-build.ts';
 import { until } from '../../support/until.ts';
 import { connect, readAll, writeKeys, writeLockAndUsers } from './contents.ts';
+import { readHistory, writeEndedHolds } from './history.ts';
 
 const release = RELEASES.find(({ version }) => version === process.argv[2]);
 if (release === undefined) throw new Error('name a version from RELEASES in previous-build.ts');
@@ -35,6 +36,7 @@ async function fill(cluster: Cluster, name: string): Promise<void> {
   await until(async () => ((await member.status())?.self.featureLevel ?? 1) === level, 60_000);
   let clients = await connect(member, consulPort);
   await writeKeys(clients, 'early', level);
+  if (level >= 6) await writeEndedHolds(clients, 'early');
   await writeLockAndUsers(clients, level);
   await clients.close();
   await member.stop('SIGTERM');
@@ -42,6 +44,7 @@ async function fill(cluster: Cluster, name: string): Promise<void> {
   await cluster.allHealthy();
   clients = await connect(member, consulPort);
   await writeKeys(clients, 'late', level);
+  if (level >= 6) await writeEndedHolds(clients, 'late');
   writeFileSync(
     golden(`${name}.json`),
     `${JSON.stringify(await readAll(clients, level), null, 2)}\n`,
@@ -52,6 +55,10 @@ async function fill(cluster: Cluster, name: string): Promise<void> {
 const alone = await Cluster.start(1, [], { main: mainOf(release), env });
 try {
   await fill(alone, 'data');
+  if (level >= 6) {
+    const history = await readHistory(alone.members[0]!);
+    writeFileSync(golden('history.json'), `${JSON.stringify(history, null, 2)}\n`);
+  }
   await alone.members[0]!.stop('SIGKILL');
   const args = ['-c', '--owner=0', '--group=0', '--numeric-owner', '-C', alone.directory, 'n1'];
   writeFileSync(golden('data.tar.br'), compress(execFileSync('tar', args, { maxBuffer: 2 ** 30 })));

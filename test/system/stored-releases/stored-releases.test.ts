@@ -21,6 +21,7 @@ import {
   PASSWORD,
   readAll,
 } from './contents.ts';
+import { readHistory } from './history.ts';
 
 const golden = (name: string) => readFileSync(new URL(`golden/${name}`, import.meta.url));
 
@@ -82,6 +83,20 @@ async function expectWhole(member: Member, answers: Buffer, level: number): Prom
   await expect(login('wrong')).rejects.toThrow('authentication failed');
 }
 
+/** Clients' addresses and the cluster's events are not in the log, so a replay cannot supply them. */
+async function expectHistory(member: Member, answer: Buffer): Promise<void> {
+  await until(
+    () => member.healthy(),
+    120_000,
+    () => member.output,
+  );
+  const { events, ...rest } = JSON.parse(answer.toString());
+  expect(await readHistory(member)).toMatchObject({
+    ...rest,
+    events: expect.arrayContaining(events),
+  });
+}
+
 describe.each(RELEASES)('what release $version stored', ({ version, featureLevel }) => {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-stored-'));
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -92,9 +107,12 @@ describe.each(RELEASES)('what release $version stored', ({ version, featureLevel
     const [peer, etcd, zookeeper, redis, admin] = await freePorts(5);
     const ports = { peer, etcd, zookeeper, redis, admin };
     const flags = Object.entries(ports).map(([name, port]) => `--listen-${name}=127.0.0.1:${port}`);
+    // The default retention would delete the stored history, which grows older every day.
+    flags.push('--history-retention=3650d');
     const member = new Member('n1', ports, ['--data-dir', join(directory, 'n1'), ...flags, CONSUL]);
     member.start();
     onTestFinished(() => member.stop());
+    if (featureLevel >= 6) await expectHistory(member, golden(`${version}.history.json`));
     await expectWhole(member, golden(`${version}.data.json`), featureLevel);
   });
 
