@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { History } from '../../../packages/admin/src/api.ts';
 import { Cluster, MAIN, type Member } from '../../support/cluster.ts';
-import { previousBuild } from '../../support/previous-build.ts';
+import { previousBuild, RELEASES } from '../../support/previous-build.ts';
 import { Redis } from '../../support/redis.ts';
 import { isLong } from '../../support/rounds.ts';
 
@@ -40,7 +40,7 @@ it.runIf(isLong)(
 
     await hold('ann');
     await cluster.stateHashes();
-    await restart(previousBuild().main!);
+    await restart(previousBuild(RELEASES.find(({ version }) => version === '0.5.0')).main!);
     await hold('bob');
     await expect
       .poll(() => history(n2), patiently)
