@@ -9,4 +9,5 @@ export { formatBytes } from './format-bytes.ts';
 export { millisecondsOf, parseGoDuration } from './go-duration.ts';
 export { NONE, withItem, withoutFirst } from './lists.ts';
 export { Queue } from './queue.ts';
+export { quotedKey } from './quoted-key.ts';
 export { countWork, takeWork, WORK, watchWork, withoutCounting } from './work-meter.ts';

@@ -1,8 +1,10 @@
 // For Lockstep's own packages. These names can change in any release.
 
+export type { ApplyStep } from './contract/step.ts';
 export { lastRenewalOf } from './lease/renewal.ts';
 export { KeyTable } from './records/key-table.ts';
 export { MEMORY_COST } from './records/memory-cost.ts';
+export { failedStepOf } from './steps.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';
 export {

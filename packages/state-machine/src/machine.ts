@@ -53,6 +53,7 @@ import { LockNoteRow } from './records/lock-note.ts';
 import { decodeRecord } from './records/record.ts';
 import { Slot } from './records/slot.ts';
 import { hashText } from './records/state-hash.ts';
+import { removeDeadline, Steps } from './steps.ts';
 import { LeaseRow } from './store/lease-table.ts';
 import { TRANSACTION_STEPS_OPTION } from './store/option-table.ts';
 import { MachineRegistry } from './store/registry.ts';
@@ -91,6 +92,7 @@ const withUsed = (one: Extension): Extension[] => [one, ...(one.uses ?? []).flat
 class Machine extends StoreReader implements StateMachine {
   readonly #registry: MachineRegistry;
   readonly #tx: MachineTransaction;
+  readonly #steps: Steps;
   readonly #ring: HashRing;
   readonly #tail: EntryTail;
   readonly #ledger: Ledger | undefined;
@@ -142,6 +144,7 @@ class Machine extends StoreReader implements StateMachine {
       setLockNote,
       dropStaleNote,
     });
+    this.#steps = new Steps(this.#tx, options.skips);
     const tenancy = options.extensions.find((one) => one.tenancy !== undefined)?.tenancy;
     this.#ledger = tenancy && new Ledger(this, this.store.table(tenancy), options.extensions);
     this.store.tenants = this.#ledger;
@@ -246,6 +249,17 @@ class Machine extends StoreReader implements StateMachine {
   }
 
   next(): boolean {
+    try {
+      return this.#next();
+    } catch (error) {
+      this.#steps.failed(error);
+      throw error;
+    } finally {
+      this.#steps.end();
+    }
+  }
+
+  #next(): boolean {
     const entry = this.#entry;
     const { meta } = this.store;
     invariant(entry !== undefined, 'next without an entry');
@@ -295,7 +309,8 @@ class Machine extends StoreReader implements StateMachine {
     this.#expired++;
     this.#beginExpiry();
     const tx = this.#tx;
-    if (subject instanceof Slot) this.#expireRecord(subject);
+    if (!this.#steps.begin(subject, this.#expired)) removeDeadline(tx, subject);
+    else if (subject instanceof Slot) this.#expireRecord(subject);
     else if (subject instanceof LeaseRow) {
       tx.endLease(subject, 'expired');
       if (subject.kind === LeaseKind.Member) endIncarnation(tx, Number(subject.id));
@@ -357,7 +372,8 @@ class Machine extends StoreReader implements StateMachine {
     const sink = this.#sink!;
     const { origin, incarnation } = run;
     if (reason !== undefined) sink.result(origin, incarnation, sequence, voided(reason));
-    else if (command.length === 0) sink.result(origin, incarnation, sequence, voided('empty'));
+    else if (command.length === 0 || !this.#steps.begin(command, at, this.#run))
+      sink.result(origin, incarnation, sequence, voided('empty'));
     else sink.result(origin, incarnation, sequence, this.#execute(run, sequence, command));
     if (!this.#opening) return;
     // The hello has been applied, so the duplicate table can now check its run.

@@ -25,6 +25,13 @@ function sealed(table: number, key: string, bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
+/** The row's name follows the message. */
+const unknownFormat = (message: string): Error =>
+  expect.objectContaining({
+    name: UnknownFormatError.name,
+    message: expect.stringMatching(`^${message} \\((table|keyspace) .+, key ".*"\\)$`),
+  });
+
 describe('the checkpoint', () => {
   test('of a machine that has applied nothing is empty; the first entry brings the seeds', () => {
     const driver = new Driver();
@@ -42,14 +49,14 @@ describe('the checkpoint', () => {
     const bytes = Uint8Array.from(meta.checkpoint.get('\0\0')!);
     bytes[CHECK_BYTES] = 2;
     meta.checkpoint.set('\0\0', sealed(Table.Meta, '', bytes));
-    expect(() => meta.reloaded()).toThrow(new UnknownFormatError('checkpoint format 2 is unknown'));
+    expect(() => meta.reloaded()).toThrow(unknownFormat('checkpoint format 2 is unknown'));
     const record = new Driver();
     fill(record);
     const key = [...record.checkpoint.keys()].find((name) => name.startsWith('\0\x11'))!;
     const row = Uint8Array.from(record.checkpoint.get(key)!);
     row[CHECK_BYTES] = 8;
     record.checkpoint.set(key, sealed(0x11, key.slice(6), row));
-    expect(() => record.reloaded()).toThrow(new UnknownFormatError('record flags 8 are unknown'));
+    expect(() => record.reloaded()).toThrow(unknownFormat('record flags 8 are unknown'));
   });
 
   test('with a lock note of newer software is refused too', () => {
@@ -62,9 +69,7 @@ describe('the checkpoint', () => {
     const row = Uint8Array.from(driver.checkpoint.get(key)!);
     row[row.length - 1]! |= 8;
     driver.checkpoint.set(key, sealed(Table.LockNotes, key.slice(2), row));
-    expect(() => driver.reloaded()).toThrow(
-      new UnknownFormatError('lock note flags 9 are unknown'),
-    );
+    expect(() => driver.reloaded()).toThrow(unknownFormat('lock note flags 9 are unknown'));
   });
 
   test('that lost or changed a row does not load', () => {

@@ -145,6 +145,7 @@ export const register: Procedure<Registration, ServiceFault | undefined> = {
   id: ProcedureId.Register,
   name: 'consul.register',
   decode: decodeRegister,
+  describe: ({ service, checks }) => ({ keys: (service ? [service] : checks).map(({ id }) => id) }),
   run: runRegister,
 };
 
@@ -162,6 +163,7 @@ export const report: Procedure<Report, ServiceFault | undefined> = {
     id: reader.byteString(),
     output: reader.byteString(),
   })),
+  describe: ({ id }) => ({ keys: [id] }),
   run(tx, { id, status, output }) {
     const found = find(tx, 'check', id);
     if (!found?.[1].value.ttlMs) return { fault: 'unknown', kind: 'check', id };
@@ -186,6 +188,7 @@ export const deregister: Procedure<Removal, ServiceFault | undefined> = {
     kind: readFlag(reader) ? 'check' : 'service',
     id: reader.byteString(),
   })),
+  describe: ({ id }) => ({ keys: [id] }),
   run(tx, { kind, id }) {
     const found = find(tx, kind, id);
     if (found === undefined) return { fault: 'unknown', kind, id };

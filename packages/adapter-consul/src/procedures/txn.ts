@@ -100,6 +100,7 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
   name: 'consul.txn',
   since: SINCE.consul,
   readOnly: false,
+  describe: ({ operations }) => ({ keys: operations.map(({ key }) => key) }),
   decode(reader) {
     const seen = { revision: reader.varint(), time: reader.f64(), term: reader.varint() };
     const operations: Operation[] = [];

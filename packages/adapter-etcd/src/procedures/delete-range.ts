@@ -42,6 +42,7 @@ export const deleteRangeProcedure: Procedure<DeleteOperation, DeleteResult | Fai
   name: 'etcd.delete-range',
   readOnly: false,
   decode: readDelete,
+  describe: ({ key }) => ({ keys: [key] }),
   run(tx, operation) {
     const refusal = refuseDelete(accessOf(tx), operation);
     return refusal === undefined ? applyDelete(tx, operation) : failure(refusal);

@@ -56,6 +56,7 @@ export const putProcedure: Procedure<PutOperation, PutResult | Failure> = {
   name: 'etcd.put',
   readOnly: false,
   decode: readPut,
+  describe: ({ key }) => ({ keys: [key] }),
   run(tx, put) {
     // etcd looks for the lease first here, and last inside a transaction.
     const access = accessOf(tx);

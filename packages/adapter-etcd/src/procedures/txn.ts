@@ -247,12 +247,16 @@ function confirmOwnKeys(tx: Transaction, { success }: TxnOperation): void {
   }
 }
 
+const keysIn = ({ success, failure, comparisons }: TxnOperation): string[] =>
+  [...success, ...failure, ...comparisons].flatMap((one) => ('key' in one ? one.key : keysIn(one)));
+
 export const txnProcedure: Procedure<TxnOperation, TxnResult | Failure> = {
   id: ProcedureId.Txn,
   version: 1,
   name: 'etcd.txn',
   readOnly: false,
   decode: readTxn,
+  describe: (txn) => ({ keys: keysIn(txn) }),
   run(tx, txn) {
     const access = accessOf(tx);
     const refusal = refuseTxn(access, tx, txn, tx);

@@ -44,6 +44,7 @@ import { fenceKeySuffix } from '../state/virtual-token.ts';
 import { OUT_OF_MEMORY } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { runAttempts } from './bridge-attempts.ts';
+import { describeCommands } from './describe.ts';
 import {
   type CommandArguments,
   decodeArguments,
@@ -96,6 +97,7 @@ const command: Procedure<CommandArguments, Reply> = {
   name: 'redis.command',
   readOnly: false,
   decode: decodeArguments,
+  describe: (args) => describeCommands([args]),
   run(tx, args) {
     if (isForwarding(tx)) return FORWARDED;
     const reply = tx.bridge?.isActive ? runOneBridged(tx, args) : runOne(tx, args);
@@ -111,6 +113,7 @@ const read: Procedure<CommandArguments, Reply> = {
   name: 'redis.read',
   readOnly: true,
   decode: decodeArguments,
+  describe: (args) => describeCommands([args]),
   run: runOne,
 };
 
@@ -126,6 +129,7 @@ const transaction: Procedure<TransactionArguments, Reply> = {
   name: 'redis.transaction',
   readOnly: false,
   decode: decodeTransaction,
+  describe: ({ commands }) => describeCommands(commands),
   run(tx, { client, watched, commands, turns }) {
     if (isForwarding(tx)) return FORWARDED;
     for (const { db, key, revision } of watched) {
@@ -153,6 +157,7 @@ const transactionUnderLocks: Procedure<UnderLocks, Reply> = {
   name: 'redis.transaction',
   readOnly: false,
   decode: decodeUnderLocks,
+  describe: ([, , { commands }]) => describeCommands(commands),
   run(tx, [locks, posted, args]) {
     const stood = posted.map((waiter) => tx.removeWaiter(waiter));
     if (stood.includes(false)) return NULL_ARRAY;

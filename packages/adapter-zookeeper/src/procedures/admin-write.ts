@@ -37,6 +37,7 @@ export const adminWrite: Procedure<AdminWrite, number> = {
   since: SINCE.zookeeperAdminWrites,
   name: 'zookeeper.adminWrite',
   readOnly: false,
+  describe: ({ path }) => ({ keys: [path] }),
   decode(reader) {
     const flags = reader.u8();
     const path = reader.byteString();

@@ -71,6 +71,7 @@ function changeProcedure(number: number, name: string): Procedure<ChangeArgument
     name: `zookeeper.${name}`,
     readOnly: false,
     decode: (reader) => ({ identities: reader.bytes(), operation: decodeOperation(reader) }),
+    describe: ({ operation }) => ({ keys: [operation.path] }),
     run(tx, { identities, operation }): OperationResult {
       if (tx.outOfSpace && adds(operation)) return { error: ErrorCode.QuotaExceeded };
       const change = new TreeChange(tx, new SessionRequester(tx, identities));
@@ -102,6 +103,7 @@ export const multi: Procedure<MultiArguments, readonly OperationResult[]> = {
     for (let left = reader.varint(); left > 0; left--) operations.push(decodeOperation(reader));
     return { identities, operations };
   },
+  describe: ({ operations }) => ({ keys: operations.map(({ path }) => path) }),
   run(tx, { identities, operations }) {
     const adding = tx.outOfSpace ? operations.findIndex(adds) : -1;
     if (adding !== -1) return failedResults(operations.length, adding, ErrorCode.QuotaExceeded);
@@ -129,6 +131,7 @@ const reap: Procedure<ByteString, boolean> = {
   name: 'zookeeper.reap',
   readOnly: false,
   decode: (reader: BinaryReader) => reader.byteString(),
+  describe: (path) => ({ keys: [path] }),
   run(tx, path) {
     const node = findNode(tx, path);
     if (node === undefined || node.children > 0) return false;

@@ -9,6 +9,7 @@ import {
   toByteString,
   UnknownFormatError,
 } from '@lockstep/model';
+import { quotedKey } from '@lockstep/model/internal';
 import type { LiveRecord } from '../contract.ts';
 import { CHECK_BYTES, RowWriter, type SystemRow, Table } from '../records/checkpoint-rows.ts';
 import { Generation, type KeyspaceTable } from '../records/keyspace.ts';
@@ -48,6 +49,25 @@ export function checkRow(store: Store, keyBytes: Uint8Array, value: Uint8Array):
   store.checkpoint.open(table, key, value);
 }
 
+function describeRow(store: Store, keyBytes: Uint8Array, value: Uint8Array): string {
+  const table = numberAt(keyBytes, 0, 2);
+  const space = store.tableById(table);
+  if (space === undefined) {
+    const name = Object.entries(Table).find(([, id]) => id === table)?.[0] ?? table;
+    return `table ${name}, key ${quotedKey(toByteString(keyBytes.subarray(2)))}`;
+  }
+  const keyspace = `keyspace ${space.definition.name}`;
+  if (space.history === undefined) {
+    return `${keyspace}, key ${quotedKey(toByteString(keyBytes.subarray(PREFIX_BYTES)))}`;
+  }
+  const version = `${keyspace}, revision ${numberAt(keyBytes, 2, 10)}`;
+  try {
+    return `${version}, key ${quotedKey(new BinaryReader(value, CHECK_BYTES).byteString())}`;
+  } catch {
+    return version;
+  }
+}
+
 /**
  * Rebuilds a store from checkpoint rows in key order. The meta and system tables have the lowest
  * numbers, so a record's generation, lease and compaction progress are loaded before the record.
@@ -68,6 +88,16 @@ export class CheckpointLoader {
   }
 
   row(keyBytes: Uint8Array, value: Uint8Array): void {
+    try {
+      this.#row(keyBytes, value);
+    } catch (error) {
+      // The class stays, because it tells damage from a newer format.
+      (error as Error).message += ` (${describeRow(this.#store, keyBytes, value)})`;
+      throw error;
+    }
+  }
+
+  #row(keyBytes: Uint8Array, value: Uint8Array): void {
     invariant(keyBytes.length >= 2, () => `checkpoint key of ${keyBytes.length} bytes`);
     const table = keyBytes[0]! * 256 + keyBytes[1]!;
     if (table >= Table.FirstKeyspace || this.#store.tableById(table) !== undefined) {

@@ -15,6 +15,7 @@ import type { AppliedTransaction } from './event.ts';
 import type { Extension } from './extension.ts';
 import type { HistoryReference, StateView } from './reading.ts';
 import type { LiveRecord } from './record.ts';
+import type { ApplyStep } from './step.ts';
 
 export type CommandOutcome =
   | { readonly kind: 'done'; readonly result: unknown; readonly revision: Revision }
@@ -75,6 +76,11 @@ export interface StateMachineOptions {
   readonly featureLevelMax?: number;
   /** `localUndone` of the state that a restore or recovery left in this member's directory. */
   readonly localUndone?: string | undefined;
+  /**
+   * Only for the state of a stopped member, because a running one would differ from its peers.
+   * A skipped request is void. A skipped expiry removes the deadline instead.
+   */
+  readonly skips?: ((step: ApplyStep) => boolean) | undefined;
 }
 
 /** What a fresh store starts from; the same on every member of a new cluster. */

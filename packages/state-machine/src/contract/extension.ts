@@ -24,6 +24,8 @@ export interface Procedure<A = unknown, R = unknown> {
   decode(reader: BinaryReader): A;
   /** The result goes to the origin's adapter. Return errors that a client can cause. */
   run(tx: Transaction, args: A): R;
+  /** For the report if `run` throws. It is logged, so it must hold no value or secret. */
+  describe?(args: A): { readonly name?: string; readonly keys: readonly ByteString[] };
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: tables hold procedures of mixed argument types.

@@ -69,6 +69,7 @@ export interface NamedRecords<V = unknown> {
 /** A tenant, as apply checks it. */
 export interface TenantRights {
   readonly id: TenantId;
+  readonly name?: string;
   /** 0: it shares the space that is not reserved for other tenants. */
   readonly quotaBytes: number;
   readonly leasesMax: number;

@@ -28,7 +28,7 @@ import { recordUndoneProcedure } from './undone.ts';
 const RELEASE_WAITER = ProcedureFamily.System + 2;
 const SET_OPTION = ProcedureFamily.System + 3;
 const RAISE_FEATURE_LEVEL = ProcedureFamily.System + 4;
-const CHECK_HASH = ProcedureFamily.System + 5;
+export const CHECK_HASH = ProcedureFamily.System + 5;
 const ADVANCE_REVISION = ProcedureFamily.System + 9;
 const SEED_OPTION = ProcedureFamily.System + 10;
 
