@@ -167,6 +167,18 @@ describe('users, roles and logins', () => {
     expect(await outcome(KV.range, { key: b('a') }, idle)).toBe(BAD_TOKEN);
   });
 
+  it.each([30_000, 240_000])('counts the whole TTL from a use after %i ms', async (usedAfterMs) => {
+    const ann = await logIn('ann', 'a');
+    const putAfter = (ms: number): Promise<string> => {
+      server.clock.aheadMs += ms;
+      server.replica.tick();
+      return outcome(KV.put, { key: b('a') }, ann);
+    };
+    expect(await putAfter(usedAfterMs)).toBe('no error');
+    expect(await putAfter(580_000)).toBe('no error');
+    expect(await putAfter(661_000)).toBe(BAD_TOKEN);
+  });
+
   it('refuses a token that is none', async () => {
     for (const token of ['', 'x', 'abc.1', `${'a'.repeat(16)}.99999999`, '.', 'Bearer x']) {
       const metadata = new Metadata();

@@ -31,13 +31,16 @@ interface Seen {
 export class SimpleTokens implements Tokens {
   readonly #replica: Replica;
   readonly #ports: EtcdPorts;
+  /** Uses within this time of a renewal are not logged, so the stored TTL includes it. */
+  readonly #renewalMs: number;
   readonly #ttlMs: number;
   readonly #seen = new Map<string, Seen>();
 
   constructor(replica: Replica, ports: EtcdPorts, ttlMs: number) {
     this.#replica = replica;
     this.#ports = ports;
-    this.#ttlMs = ttlMs;
+    this.#renewalMs = Math.ceil(ttlMs / 10);
+    this.#ttlMs = ttlMs + this.#renewalMs;
   }
 
   issue(
@@ -88,10 +91,10 @@ export class SimpleTokens implements Tokens {
     return principal;
   }
 
-  /** Renews the token for all members once half of its TTL may have passed. */
+  /** Renews the token for all members. */
   #renew(token: string, key: ByteString, seen: Seen | undefined): void {
     const now = this.#ports.clock.monotonicMs();
-    if (seen !== undefined && now - seen.renewedMs < this.#ttlMs / 2) return;
+    if (seen !== undefined && now - seen.renewedMs < this.#renewalMs) return;
     this.#remember(token, key);
     this.#replica.submit(encodeTokenRenewal(key, this.#ttlMs));
   }
