@@ -80,6 +80,8 @@ export class EtcdFixture {
       /** What its hello knows; the cluster is at 1 until that is raised. */
       featureLevel?: number;
       jwt?: JwtOptions;
+      /** The member starts before the others, and finds no leader. */
+      isAlone?: boolean;
     } = {},
   ): Promise<EtcdFixture> {
     const image = new LocalCheckpoint();
@@ -106,6 +108,7 @@ export class EtcdFixture {
       addresses: { etcd: address },
     });
     const replica = createLocalReplica({ stateMachine, image, hello, ...ports });
+    if (options.isAlone) replica.setContact(false);
     return new Promise((resolve, reject) => {
       startEtcdServer({ replica, ports, ...transport, ...options, address }, (error, handle) => {
         if (error !== undefined) reject(error);

@@ -91,6 +91,28 @@ describe('a client that insists on a leader', () => {
     expect((await between.next()).events).toHaveLength(1);
   });
 
+  it('keeps its watch at a member that starts long before the others', async () => {
+    await server.close();
+    server = await EtcdFixture.open({ isAlone: true, settings: { electionTimeoutMs: 60_000 } });
+    server.clock.aheadMs += 120_000;
+    const early = server.stream(WATCH.watch, metadata());
+    early.send(createWatch({ key: b('a') }));
+    expect(await Promise.race([early.next(), early.ended])).toMatchObject({ created: true });
+    server.replica.setContact(true);
+    await server.call(KV.put, { key: b('a') });
+    expect((await early.next()).events).toHaveLength(1);
+  });
+
+  it('gets an error that it retries from a member that finds no first leader', async () => {
+    await server.close();
+    server = await EtcdFixture.open({ isAlone: true, settings: { electionTimeoutMs: 50 } });
+    for (let attempt = 0; attempt < 2; attempt++) {
+      expect(await server.stream(WATCH.watch, metadata()).ended).toBe(
+        '14 etcdserver: server stopped',
+      );
+    }
+  });
+
   it('is refused when there was no leader for an election timeout', async () => {
     await server.close();
     server = await EtcdFixture.open({ settings: { electionTimeoutMs: 50 } });

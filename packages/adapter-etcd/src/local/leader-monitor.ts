@@ -1,4 +1,5 @@
 import type { Timer } from '@lockstep/model';
+import { type RpcError, rpcError } from '../wire/call.ts';
 import type { EtcdServer } from './server.ts';
 
 const TIMEOUTS_WITHOUT_LEADER = 3;
@@ -9,7 +10,7 @@ const TIMEOUTS_WITHOUT_LEADER = 3;
  */
 export class LeaderMonitor {
   readonly #server: EtcdServer;
-  readonly #cuts = new Set<() => void>();
+  readonly #cuts = new Set<(error: RpcError) => void>();
   readonly #stop: () => void;
   #timer: Timer | undefined;
 
@@ -19,7 +20,7 @@ export class LeaderMonitor {
   }
 
   /** Calls `cut` when the leader has been missing for too long. Returns an unsubscribe. */
-  watch(cut: () => void): () => void {
+  watch(cut: (error: RpcError) => void): () => void {
     this.#cuts.add(cut);
     if (this.#timer === undefined) this.#look();
     return () => this.#cuts.delete(cut);
@@ -42,7 +43,9 @@ export class LeaderMonitor {
     this.#timer = this.#server.ports.clock.setTimer(delay, () => {
       this.#timer = undefined;
       if (this.#server.hasLeader) return;
-      for (const cut of [...this.#cuts]) cut();
+      // clientv3 ends its watches on "no leader", but they must outlast a restart of the cluster.
+      const error = rpcError(this.#server.hadLeader ? 'NO_LEADER' : 'SERVER_STOPPED');
+      for (const cut of [...this.#cuts]) cut(error);
       this.#cuts.clear();
     });
   }

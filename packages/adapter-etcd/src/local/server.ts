@@ -117,6 +117,8 @@ export class EtcdServer {
   /** Shared by the calls that name no connection. */
   #inProcess: ClientConnection | undefined;
   readonly #writer = new BinaryWriter(16_384);
+  /** False until this process has known a leader. etcd serves no client before that. */
+  hadLeader = false;
   #leaderlessSinceMs: number | undefined;
   #record: MemberRecord | undefined;
   /** The command being written: its call, its kind, and why it must not be proposed. */
@@ -171,6 +173,7 @@ export class EtcdServer {
     this.replica.state.lease(lease) !== undefined;
 
   #lookForLeader(): void {
+    this.hadLeader ||= this.hasLeader;
     // The time in which the log is replayed does not count.
     if (this.hasLeader || !this.replica.serving) this.#leaderlessSinceMs = undefined;
     else this.#leaderlessSinceMs ??= this.ports.clock.monotonicMs();

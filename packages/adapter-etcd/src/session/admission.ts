@@ -17,6 +17,8 @@ export function refusal(
     return rpcError(route.kind === 'bidi' ? 'SERVER_STOPPED' : 'NO_LEADER');
   }
   if (server.isLearner && !route.onLearner(request)) return rpcError('NOT_SUPPORTED_FOR_LEARNER');
+  // A stream waits for the first leader, until `LeaderMonitor` ends it.
+  if (route.kind === 'bidi' && !server.hadLeader) return undefined;
   if (wantsLeader && server.isLeaderless) return rpcError('NO_LEADER');
   return undefined;
 }

@@ -3,7 +3,7 @@ import type { LeaderMonitor } from '../local/leader-monitor.ts';
 import type { RpcCount } from '../local/rpc-counts.ts';
 import type { EtcdServer } from '../local/server.ts';
 import { BackPressure, type RequestFlow } from '../wire/back-pressure.ts';
-import { type Call, type RpcError, rpcError, type StreamCall } from '../wire/call.ts';
+import { type Call, type RpcError, type StreamCall } from '../wire/call.ts';
 import type { ClientConnection } from '../wire/connection.ts';
 import { StatusCode } from '../wire/errors.ts';
 import { encodeBytes } from '../wire/rpc.ts';
@@ -80,7 +80,7 @@ export class MessageStream<Q, S> implements StreamCall<Q, S> {
   }
 
   cutWithoutLeader(monitor: LeaderMonitor): void {
-    const undo = monitor.watch(() => this.end(rpcError('NO_LEADER')));
+    const undo = monitor.watch((error) => this.end(error));
     this.onCancelled(undo);
   }
 

@@ -3,7 +3,7 @@ import { unescape as unescapeUrl } from 'node:querystring';
 import { holdBody, limitBodyStall } from '@lockstep/listener/internal';
 import type { LeaderMonitor } from '../../local/leader-monitor.ts';
 import type { EtcdServer } from '../../local/server.ts';
-import { type Output, type RpcError, rpcError } from '../../wire/call.ts';
+import { type Output, type RpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
 import type { Route } from '../../wire/route.ts';
 import { partsMax, SlicedMessage } from '../../wire/rpc.ts';
@@ -66,7 +66,7 @@ export class Gateway {
     streams.add(stream);
     stream.onCancelled(() => streams.delete(stream));
     if (stream.metadata('hasleader') !== 'true') return;
-    stream.onCancelled(this.#monitor.watch(() => stream.end(rpcError('NO_LEADER'))));
+    stream.onCancelled(this.#monitor.watch((error) => stream.end(error)));
   }
 
   /** Returns false if the path is not the gateway's. */
