@@ -1,5 +1,5 @@
 import type { MemberId } from '@lockstep/model';
-import type { Replica, ReplicaStatus } from '@lockstep/replica';
+import type { QuorumLoss, Replica, ReplicaStatus } from '@lockstep/replica';
 import type { Alarm, ClusterEvent, MemberView } from './api.ts';
 
 /** An alarm is logged only after this long, so that a restart or an election logs none. */
@@ -24,7 +24,6 @@ export class ClusterJournal {
   #leaderTerm = 0;
   #isCampaigning = false;
   #quorum: 'never' | 'held' | 'lost' = 'never';
-  #lostAtMs = 0;
   #seconds = 0;
   #behindSeconds = 0;
   #alarms = new Map<string, { alarm: Alarm; seconds: number; isLogged: boolean }>();
@@ -36,17 +35,16 @@ export class ClusterJournal {
   }
 
   /** Call it whenever the leader or the quorum may have changed. */
-  followLeadership(status: ReplicaStatus, nowMs: number): void {
+  followLeadership(status: ReplicaStatus, loss: QuorumLoss): void {
     this.#followElection(status);
     const { inContact } = this.#replica;
     if (inContact && this.#quorum === 'lost') {
-      const seconds = ((nowMs - this.#lostAtMs) / 1000).toFixed(1);
+      const seconds = (loss.lastMs / 1000).toFixed(1);
       this.#emit('quorum', 'info', `Quorum regained after ${seconds} s.`);
     }
     if (inContact) this.#quorum = 'held';
     else if (this.#quorum === 'held') {
       this.#quorum = 'lost';
-      this.#lostAtMs = nowMs;
       this.#emit('quorum', 'warn', `Quorum lost. ${this.#position(status)}`);
     }
   }

@@ -1,5 +1,12 @@
 import type { Clock, MemberId, Timer } from '@lockstep/model';
-import { backgroundSink, memberName, type Replica, type ReplicaStatus } from '@lockstep/replica';
+import {
+  backgroundSink,
+  memberName,
+  type QuorumLoss,
+  quorumLossOf,
+  type Replica,
+  type ReplicaStatus,
+} from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import type { Alarm, BackupView, ClusterEvent, ClusterView, MemberView } from './api.ts';
 import { type Audit, describeAct } from './audit.ts';
@@ -60,6 +67,7 @@ export class ClusterMonitor {
   /** Set by a member that runs a continuous backup. */
   backup: () => BackupView | undefined = () => undefined;
   readonly #options: ClusterMonitorOptions;
+  readonly #quorumLoss: QuorumLoss;
   readonly #journal: ClusterJournal;
   readonly #sampler = new TrafficSampler();
   readonly #received = new Map<MemberId, Received>();
@@ -85,18 +93,19 @@ export class ClusterMonitor {
     this.addCheck(() => tenantAlarms(replica.state));
     this.addCheck(() => spaceAlarms(replica.state));
     this.addCheck(() => backupAlarms(this.nameOf(replica.member), this.backup()));
+    this.#quorumLoss = quorumLossOf(replica, clock);
     this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
     this.#unsubscribe = replica.subscribe(
       backgroundSink({
         gossip: (from, name, payload) => {
           if (name === REPORT_GOSSIP) this.#receive(from, payload);
         },
-        changed: () => this.#journal.followLeadership(replica.status(), clock.monotonicMs()),
+        changed: () => this.#journal.followLeadership(replica.status(), this.#quorumLoss),
       }),
     );
     this.#tickedMs = clock.monotonicMs();
     this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
-    this.#journal.followLeadership(replica.status(), this.#tickedMs);
+    this.#journal.followLeadership(replica.status(), this.#quorumLoss);
   }
 
   addCheck(check: AlarmCheck): void {
@@ -219,7 +228,7 @@ export class ClusterMonitor {
     this.bridges?.tick();
     const { alarms, members } = this.view();
     const self = members.find(({ id }) => id === replica.member);
-    this.#journal.followLeadership(status, nowMs);
+    this.#journal.followLeadership(status, this.#quorumLoss);
     this.#journal.tick(status, alarms, self);
   }
 

@@ -86,6 +86,8 @@ export interface Replica {
    * acknowledged a frame of this member, or this member leads with a live quorum.
    */
   readonly inContact: boolean;
+  /** Use `quorumLossOf`. */
+  readonly quorumLoss?: QuorumLoss | undefined;
   /** False until local replay is done; then local (serializable) reads may be answered. */
   readonly serving: boolean;
   /** See `hasJoined`. Defaults to `serving`. */
@@ -102,6 +104,14 @@ export interface Replica {
    * member must be running and support that level.
    */
   finalizeLevel?(done: (result: FinalizeResult) => void): void;
+}
+
+/** A loss counts from when the member notices it, so its own stall uses up no grace period. */
+export interface QuorumLoss {
+  /** How long the member has been without a quorum; 0 while it is in contact. */
+  readonly ms: number;
+  /** The duration of the latest loss, also after its end. */
+  readonly lastMs: number;
 }
 
 export type FinalizeResult =

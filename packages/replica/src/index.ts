@@ -38,6 +38,7 @@ export {
   newEtcdId,
 } from './membership/membership-change.ts';
 export { isLedByAnother, levelRefusal, peerRefusal } from './membership/peer-identity.ts';
+export { quorumLossOf } from './membership/quorum-loss.ts';
 export {
   DEFAULT_TUNING,
   type MemberDirectory,

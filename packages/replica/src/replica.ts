@@ -42,6 +42,7 @@ import { Meter } from './loop/meter.ts';
 import type { Parts } from './loop/parts.ts';
 import { statusOf } from './loop/status.ts';
 import { isOnlyVoter } from './membership/next-configuration.ts';
+import { QuorumTimer } from './membership/quorum-loss.ts';
 import { type ReplicaOptions, settingsOf } from './options.ts';
 import { type Recovered, type RecoveryHandlers, recover } from './recovery/recovery.ts';
 import { NEVER_LATE } from './requests/pending-commands.ts';
@@ -119,6 +120,7 @@ class Member implements MemberReplica {
   readonly member: MemberId;
   readonly clients: Clients;
   readonly applying: Applying;
+  readonly quorumLoss: QuorumTimer;
   readonly #loop: Loop;
   readonly #parts: Parts;
   readonly #recovered: Recovered;
@@ -150,6 +152,7 @@ class Member implements MemberReplica {
       ms: () => parts.applier.transactionMs,
       waiterOf: (sequence) => parts.forwarder.pending.get(sequence)?.waiter,
     };
+    this.quorumLoss = new QuorumTimer(this, parts.options.clock);
     this.#history = new HistoryReader(parts);
     this.#views = new CheckpointViews(parts);
     const { observer } = parts.options;
@@ -424,6 +427,7 @@ class Member implements MemberReplica {
       this.#serving = parts.machine.appliedIndex >= this.#servingFrom;
     }
     const inContact = this.#isInContact(nowMs);
+    this.quorumLoss.update(inContact, nowMs);
     const { leader } = parts.engine;
     const { serving, joined } = this;
     if (!inContact) parts.arrivals.disrupted(nowMs);

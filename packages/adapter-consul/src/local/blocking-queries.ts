@@ -5,6 +5,8 @@ import {
   clientsOf,
   type Flow,
   hasJoined,
+  type QuorumLoss,
+  quorumLossOf,
   RefusedAttempts,
   type Replica,
   readIndex,
@@ -19,7 +21,6 @@ import { holdOf } from '../state/locks/recognize.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
 import { failureReply } from '../wire/errors.ts';
 import type { ReadOptions } from '../wire/read-options.ts';
-import { LeaderContact } from './leader-contact.ts';
 import { OldDeletions } from './old-deletions.ts';
 import { type Listing, PrefixScans, type ScanRequest } from './prefix-scans.ts';
 import { type Watch, WatchIndexes } from './watch-index.ts';
@@ -81,7 +82,7 @@ const NO_LISTINGS: readonly Listing[] = [];
 /** Answers reads, at once or when their result has changed. */
 export class BlockingQueries {
   readonly attempts = new RefusedAttempts();
-  readonly contact: LeaderContact;
+  readonly #quorumLoss: QuorumLoss;
   readonly oldDeletions: OldDeletions;
   readonly #replica: Replica;
   readonly #ports: Ports;
@@ -104,7 +105,7 @@ export class BlockingQueries {
     this.#ports = ports;
     this.#clients = clientsOf(replica, ports);
     this.#scans = new PrefixScans(replica);
-    this.contact = new LeaderContact(replica, ports.clock);
+    this.#quorumLoss = quorumLossOf(replica, ports.clock);
     this.oldDeletions = new OldDeletions(replica, ports.clock);
     const open = this.#open;
     this.#unsubscribe = replica.subscribe({
@@ -116,8 +117,19 @@ export class BlockingQueries {
         this.#scans.skipped();
         this.#open.forEach(this.#wake);
       },
-      changed: () => this.contact.update(),
     });
+  }
+
+  /** Whether the read may be answered from this member's state, without a read index. */
+  #allowsLocal({ consistency, maxStaleMs = Infinity }: ReadOptions): boolean {
+    return consistency === 'stale' && this.#quorumLoss.ms <= maxStaleMs;
+  }
+
+  /** Reports to the client of a stale read how old its result may be. */
+  contactHeaders(consistency: ReadOptions['consistency']): readonly string[] {
+    const isKnown = consistency !== 'stale' || this.#replica.inContact;
+    const ms = isKnown ? 0 : Math.ceil(this.#quorumLoss.ms);
+    return ['X-Consul-KnownLeader', String(isKnown), 'X-Consul-LastContact', String(ms)];
   }
 
   get size(): number {
@@ -163,7 +175,7 @@ export class BlockingQueries {
   whenCurrent(call: Call, options: ReadOptions, then: () => void): void {
     const reached = (): void => this.flowOf(call).read(READ, 0, then);
     if (options.consistency === 'stale') this.#replica.attend?.();
-    if (this.contact.allowsLocal(options) && hasJoined(this.#replica)) reached();
+    if (this.#allowsLocal(options) && hasJoined(this.#replica)) reached();
     else readIndex(this.#replica, { reached, failed: (why) => this.#fail(call, why) });
   }
 
@@ -203,7 +215,7 @@ export class BlockingQueries {
       const indexes = unambiguous(state, read.indexes(state, listings), options);
       const hasWaited = endsAtMs !== undefined;
       if (this.#isDraining || endsAtMs === 0 || isNews(state, indexes, options, hasWaited)) {
-        const contact = this.contact.headers(options.consistency);
+        const contact = this.contactHeaders(options.consistency);
         call.reply(
           read.answer(state, ['X-Consul-Index', String(indexes.index), ...contact], listings),
         );
@@ -329,7 +341,7 @@ export class BlockingQueries {
 
   #failUnlessStale(error: LockstepError): void {
     for (const query of this.#open) {
-      if (this.contact.allowsLocal(query.options)) continue;
+      if (this.#allowsLocal(query.options)) continue;
       this.#end(query);
       this.#fail(query.call, error);
     }

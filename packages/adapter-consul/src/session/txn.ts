@@ -53,7 +53,7 @@ const writeMeta = (headers: readonly string[]): Meta => ({ headers, fields: '' }
 
 /** A transaction that only reads reports the contact with the leader in its body too. */
 function readMeta({ queries }: Context, consistency: ReadOptions['consistency']): Meta {
-  const headers = queries.contact.headers(consistency);
+  const headers = queries.contactHeaders(consistency);
   const [, knownLeader, , lastContactMs] = headers;
   const contact = `"LastContact":${Number(lastContactMs) * 1e6},"KnownLeader":${knownLeader}`;
   return { headers, fields: `,"Index":0,${contact},"ConsistencyLevel":""` };

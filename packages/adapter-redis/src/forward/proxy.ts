@@ -21,8 +21,8 @@ import { takeStep } from './steps.ts';
 import { Usage } from './usage.ts';
 
 const TICK_MS = 500;
-/** A member without a quorum gives up its subscribers and waiters after this many ticks. */
-const ISOLATED_TICKS_MAX = 20;
+/** A member without a quorum gives up its subscribers and waiters after this time. */
+const ISOLATED_MS_MAX = 10_000;
 const SCRIPT_BYTES_MAX = 512 * 1024;
 const SEEN_BYTES_MAX = 8 * 1024 * 1024;
 /** No client waits for these writes, so nothing else slows them. A short script counts as `min`. */
@@ -45,7 +45,6 @@ export class RedisProxy implements RelayHost {
   #core: RedisServer | undefined;
   #record: Forwarding | undefined;
   #confirmed = 0;
-  #isolatedTicks = 0;
   #master: Address | undefined;
   #resolving: Promise<Address> | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -188,8 +187,7 @@ export class RedisProxy implements RelayHost {
     this.usage.retry();
     if (this.#relays.size > 0) void this.#resolve().catch(() => undefined);
     else this.#master = undefined;
-    this.#isolatedTicks = this.replica.inContact ? 0 : this.#isolatedTicks + 1;
-    if (this.#isolatedTicks > ISOLATED_TICKS_MAX) {
+    if ((this.#core?.context.quorum.ms ?? 0) > ISOLATED_MS_MAX) {
       for (const relay of [...this.#relays]) relay.fail(NO_QUORUM);
     }
     this.#confirmHold();

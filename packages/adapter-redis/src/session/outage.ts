@@ -1,5 +1,5 @@
 import type { ServerContext } from '../local/client-session.ts';
-import { publishedMembers } from '../local/modes.ts';
+import { isCutOff as failsHealthChecks, publishedMembers } from '../local/modes.ts';
 import type { PortMode } from '../wire/wire.ts';
 
 interface AffectedSession {
@@ -34,10 +34,11 @@ export class Outage {
       session.endWait(false);
       if (!session.blocked || session.closed) this.#requeued.delete(session);
     }
-    const { replica, quorum } = this.#server;
-    const isCutOff = quorum.isLost && replica.joined !== false;
+    const { replica } = this.#server;
+    const isLost = failsHealthChecks(this.#server, 'standalone');
+    const isCutOff = isLost && replica.joined !== false;
     const isNew = isCutOff && !this.#wasCutOff;
-    this.#wasCutOff = quorum.isLost;
+    this.#wasCutOff = isLost;
     this.#beats = replica.inContact && !replica.status().stalledMs ? 0 : this.#beats + 1;
     if (this.#beats <= 2 && !isCutOff) return;
     // Sentinel clients look for the new master only when their connection closes.

@@ -19,6 +19,7 @@ import {
   clientsOf,
   type EventSink,
   type LockJournal,
+  quorumLossOf,
   type Replica,
   type RequestMeter,
   type UnqueuedWaiter,
@@ -38,7 +39,6 @@ import { LockNews } from '../local/locks/news.ts';
 import { publishMessage, publishNotification } from '../local/messages.ts';
 import { showCall } from '../local/monitor.ts';
 import { PubSub } from '../local/pubsub.ts';
-import { QuorumWatch } from '../local/quorum-watch.ts';
 import { MasterNews } from '../local/sentinel-master.ts';
 import { initialSettings } from '../local/settings.ts';
 import { TrackingTable } from '../local/tracking.ts';
@@ -156,7 +156,7 @@ export class RedisServer implements EventSink {
       sentinelNoAuth: options.sentinelNoAuth,
       masterPort: options.masterPort,
       masterNews: new MasterNews(),
-      quorum: new QuorumWatch(replica, clock),
+      quorum: quorumLossOf(replica, clock),
       startedMs: clock.monotonicMs(),
       runId: randomHex(random, 20),
       sessions: this.#sessions,
@@ -422,7 +422,6 @@ export class RedisServer implements EventSink {
 
   /** A new incarnation closes all connections, because their locks and waiters are gone. */
   changed(): void {
-    this.context.quorum.update();
     this.context.masterNews.changed(this.context);
     const { incarnation } = this.context.replica;
     if (incarnation === this.#incarnation) return;

@@ -43,7 +43,8 @@ export class SubscriptionAnnouncer {
   #incarnation: Incarnation | undefined;
   #gossip: Timer | undefined;
   #gossipedMs = 0;
-  #contactMs = 0;
+  /** When there was last no subscriber. A later one gets the whole grace period. */
+  #emptyMs = 0;
   #closed = false;
 
   constructor(server: ServerContext, scheduler: Scheduler) {
@@ -93,16 +94,16 @@ export class SubscriptionAnnouncer {
 
   /** Called several times a second. */
   tick(nowMs: number): void {
-    const { pubsub, replica } = this.#server;
+    const { pubsub, replica, quorum } = this.#server;
     const { isEmpty } = pubsub;
-    if (isEmpty || !this.usesLog || replica.inContact) this.#contactMs = nowMs;
+    if (isEmpty) this.#emptyMs = nowMs;
     if (!this.usesLog) {
       if (!isEmpty && nowMs - this.#gossipedMs > GOSSIP_REFRESH_MS) this.#gossipSoon();
       return;
     }
     if (!isEmpty) this.#begin();
     this.#sendSoon();
-    if (nowMs - this.#contactMs <= subscriberGraceMs(replica.state)) return;
+    if (Math.min(quorum.ms, nowMs - this.#emptyMs) <= subscriberGraceMs(replica.state)) return;
     // The others will soon stop counting our subscribers, so close them. Sentinel subscribers stay:
     // they are waiting for the failover message.
     for (const one of pubsub.subscribers()) if (one.mode !== 'sentinel') one.destroy();

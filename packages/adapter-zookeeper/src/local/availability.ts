@@ -20,14 +20,10 @@ export class Availability {
   /** Monotonic time at which this member became leader. */
   leadsSinceMs: number | undefined;
   #leaderlessSinceMs: number | undefined;
-  #outSinceMs: number | undefined;
+  #wasInService = true;
 
-  /** How long this member has been out of service; 0 while it serves. */
-  outageMs(nowMs: number): number {
-    return nowMs - (this.#outSinceMs ?? nowMs);
-  }
-
-  look({ hasLeader, leads, inService }: ClusterView, nowMs: number): void {
+  /** `outageMs` is the duration of the latest loss of quorum. */
+  look({ hasLeader, leads, inService }: ClusterView, nowMs: number, outageMs: number): void {
     if (!hasLeader && this.#leaderlessSinceMs === undefined) {
       this.lookingCount++;
       this.#leaderlessSinceMs = nowMs;
@@ -35,13 +31,11 @@ export class Availability {
       this.elections.add(Math.round(nowMs - this.#leaderlessSinceMs));
       this.#leaderlessSinceMs = undefined;
     }
-    if (!inService) this.#outSinceMs ??= nowMs;
-    else if (this.#outSinceMs !== undefined) {
-      const outMs = Math.round(nowMs - this.#outSinceMs);
-      this.outages.add(outMs);
-      if (leads) this.leaderOutages.add(outMs);
-      this.#outSinceMs = undefined;
+    if (inService && !this.#wasInService) {
+      this.outages.add(Math.round(outageMs));
+      if (leads) this.leaderOutages.add(Math.round(outageMs));
     }
+    this.#wasInService = inService;
     this.leadsSinceMs = leads ? (this.leadsSinceMs ?? nowMs) : undefined;
   }
 }

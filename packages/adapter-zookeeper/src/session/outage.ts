@@ -1,4 +1,5 @@
 import type { Timer } from '@lockstep/model';
+import type { QuorumLoss } from '@lockstep/replica';
 import type { ServerSettings } from '../local/settings.ts';
 import type { Renewals, RenewedSession } from './renewals.ts';
 
@@ -10,6 +11,7 @@ interface PausedSession extends RenewedSession {
 interface OutageOwner {
   readonly settings: ServerSettings;
   readonly renewals: Renewals;
+  readonly quorumLoss: QuorumLoss;
   readonly inService: boolean;
   readonly connections: Iterable<PausedSession>;
 }
@@ -26,7 +28,6 @@ const SESSIONS_PER_ROUND = 250;
  */
 export class Outage {
   readonly #server: OutageOwner;
-  #sinceMs: number | undefined;
   #timer: Timer | undefined;
 
   constructor(server: OutageOwner) {
@@ -36,13 +37,10 @@ export class Outage {
   /** Reading this also starts or ends the outage, if the member's state has changed. */
   get isOn(): boolean {
     if (this.#server.inService) {
-      if (this.#sinceMs !== undefined) this.#end();
+      if (this.#timer !== undefined) this.#end();
       return false;
     }
-    if (this.#sinceMs === undefined) {
-      this.#sinceMs = this.#server.settings.clock.monotonicMs();
-      this.#arm();
-    }
+    if (this.#timer === undefined) this.#arm();
     return true;
   }
 
@@ -53,7 +51,7 @@ export class Outage {
   #arm(): void {
     this.#timer = this.#server.settings.clock.setTimer(LOOK_MS, () => {
       if (!this.isOn) return;
-      this.#closeImpatient(this.#server.settings.clock.monotonicMs() - this.#sinceMs!);
+      this.#closeImpatient(this.#server.quorumLoss.ms);
       this.#arm();
     });
   }
@@ -65,8 +63,8 @@ export class Outage {
   }
 
   #end(): void {
-    this.#sinceMs = undefined;
     this.#timer?.cancel();
+    this.#timer = undefined;
     this.#goOn([...this.#server.connections].filter(isHeld));
   }
 

@@ -8,7 +8,14 @@ import {
   type Sliced,
   type Timer,
 } from '@lockstep/model';
-import { type Clients, clientsOf, type EventSink, hasJoined } from '@lockstep/replica';
+import {
+  type Clients,
+  clientsOf,
+  type EventSink,
+  hasJoined,
+  type QuorumLoss,
+  quorumLossOf,
+} from '@lockstep/replica';
 import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
 import { gateOf, type TenantGate } from '@lockstep/tenants';
 import { Availability } from '../local/availability.ts';
@@ -72,6 +79,7 @@ export class Server implements EventSink {
   readonly #abandoned: AbandonedSessions;
   readonly renewals: Renewals;
   readonly backlogs: Backlogs;
+  readonly quorumLoss: QuorumLoss;
   readonly availability = new Availability();
   readonly outage = new Outage(this);
   readonly startedMs: number;
@@ -98,6 +106,7 @@ export class Server implements EventSink {
     const { replica, clock, tickMs } = settings;
     this.startedMs = clock.monotonicMs();
     this.clients = clientsOf(replica, settings);
+    this.quorumLoss = quorumLossOf(replica, clock);
     this.gate = gateOf(replica, clock);
     this.gate.shares.limitConnections(this.settings.connectionsMax || Infinity, ZOOKEEPER_PROTOCOL);
     this.tenantAclSchemes = new Set([...settings.aclSchemes, 'sasl']);
@@ -263,10 +272,9 @@ export class Server implements EventSink {
 
   /** The member has lost the majority, but serves clients that allow read-only mode. */
   get isReadOnly(): boolean {
-    const { readOnlyMode, replica, clock, tickMs } = this.settings;
-    if (!readOnlyMode || !hasJoined(replica) || replica.inContact) return false;
-    const outageMs = this.availability.outageMs(clock.monotonicMs());
-    return outageMs >= Math.max(READ_ONLY_DELAY_MS_MIN, tickMs);
+    const { readOnlyMode, replica, tickMs } = this.settings;
+    if (!readOnlyMode || !hasJoined(replica)) return false;
+    return this.quorumLoss.ms >= Math.max(READ_ONLY_DELAY_MS_MIN, tickMs);
   }
 
   /** Like `beginWord`, but runs sliced work to completion. */
@@ -337,8 +345,8 @@ export class Server implements EventSink {
   #recordAvailability(): void {
     const { replica, clock } = this.settings;
     const { leader, role } = replica.status();
-    const leadership = { hasLeader: leader !== 0, leads: role === 'leader' };
-    this.availability.look({ ...leadership, inService: this.inService }, clock.monotonicMs());
+    const view = { hasLeader: leader !== 0, leads: role === 'leader', inService: this.inService };
+    this.availability.look(view, clock.monotonicMs(), this.quorumLoss.lastMs);
   }
 
   /** Fires the watches on `/zookeeper/config` if the membership has changed. */

@@ -49,6 +49,9 @@ export class WatchedReplica implements Replica {
   get inContact(): boolean {
     return this.#replica.inContact;
   }
+  get quorumLoss(): Replica['quorumLoss'] {
+    return this.#replica.quorumLoss;
+  }
   get serving(): boolean {
     return this.#replica.serving;
   }
