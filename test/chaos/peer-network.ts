@@ -82,6 +82,12 @@ export class PeerNetwork {
     this.#set(a, b, { ...OPEN, delayMs: roundTripMs / 2, passedAt });
   }
 
+  /** A lost packet arrives when TCP has sent it again, and holds up those after it. */
+  lose(a: number, b: number, isLost: () => boolean): void {
+    const passedAt = (): number => performance.now() + (isLost() ? RETRANSMIT_MS : 0);
+    this.#set(a, b, { ...OPEN, passedAt });
+  }
+
   heal(): void {
     this.#rules.clear();
     for (const passage of this.#passages) passage.update();
@@ -112,6 +118,8 @@ interface Lane {
 /** A held lane takes this much, then lets the sender's buffers fill up. */
 const LANE_BYTES_MAX = 4 << 20;
 const PACKET_BYTES = 1460;
+/** Linux's shortest retransmission timeout. */
+const RETRANSMIT_MS = 200;
 
 /** Whether a connection begins, as far as it has come, as the links between members do. */
 function isLink(header: Buffer): boolean {

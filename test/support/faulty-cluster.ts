@@ -24,13 +24,17 @@ export class FaultyCluster {
   }
 
   /** LOCKSTEP_SERVER names another build's `main.js`. */
-  static async start(main: string = process.env.LOCKSTEP_SERVER ?? MAIN): Promise<FaultyCluster> {
+  static async start(
+    main: string = process.env.LOCKSTEP_SERVER ?? MAIN,
+    env?: (name: string) => NodeJS.ProcessEnv,
+  ): Promise<FaultyCluster> {
     const network = new PeerNetwork();
     const ports = await freePorts(6);
     const cluster = await Cluster.start(3, [], {
       main,
       peerProxy: async (_, port) => network.proxy(port, await freePort()),
       env: (name) => ({
+        ...env?.(name),
         LOCKSTEP_LISTEN_REDIS_SENTINEL: `127.0.0.1:${ports[Number(name.slice(1)) - 1]}`,
         LOCKSTEP_LISTEN_CONSUL: `127.0.0.1:${ports[Number(name.slice(1)) + 2]}`,
       }),
@@ -66,6 +70,12 @@ export class FaultyCluster {
       const pair = [this.#ids.get(member)!, this.#ids.get(other)!] as const;
       if (fault === 'reset') this.#network.cut(...pair);
       else this.#network.silence(...pair);
+    }
+  }
+
+  losePackets(member: Member, isLost: () => boolean): void {
+    for (const other of this.others(member)) {
+      this.#network.lose(this.#ids.get(member)!, this.#ids.get(other)!, isLost);
     }
   }
 

@@ -3,7 +3,7 @@ export const LIMIT_MS = 400;
 /** Longer than any run, so no holder outlives its lease. ZooKeeper's servers shorten it. */
 export const LEASE_MS = 3 * 3_600_000;
 
-export type Protocol = 'etcd' | 'zookeeper' | 'sentinel' | 'consul';
+export type Protocol = 'etcd' | 'zookeeper' | 'redis' | 'sentinel' | 'consul';
 
 /**
  * One program, with its own client and its own lease or owner. A call is one attempt with the

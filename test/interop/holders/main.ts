@@ -1,12 +1,9 @@
 // The long run of the holders check. docs/internals/holders.md describes the options.
-import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { previousBuild, RELEASES } from '../../support/previous-build.ts';
 import { check, plan } from './check.ts';
-import { LIBRARIES, type Library } from './libraries.ts';
-import { Nodes } from './nodes.ts';
+import { LIBRARIES } from './libraries.ts';
+import { chosen, count, starter } from './options.ts';
 import { ORIGINALS } from './originals.ts';
-import { lockstep, type Service } from './service.ts';
 
 const { values } = parseArgs({
   options: {
@@ -18,42 +15,11 @@ const { values } = parseArgs({
   },
 });
 
-function refuse(message: string): never {
-  console.error(message);
-  process.exit(2);
-}
-
-function count(option: 'faults' | 'clusters' | 'seed'): number {
-  if (!/^[1-9]\d*$/.test(values[option])) refuse(`--${option} must be a positive integer.`);
-  return Number(values[option]);
-}
-
-function libraryNamed(name: string): Library {
-  const library = LIBRARIES.find((each) => each.name === name);
-  if (library === undefined) refuse(`--libraries takes ${LIBRARIES.map((each) => each.name)}.`);
-  if (!existsSync(library.file)) refuse(`${name} is missing. Run .ci/install-clients long.`);
-  return library;
-}
-
-function starter(server: string): () => Promise<Service> {
-  if (server === 'lockstep') return lockstep;
-  const original = ORIGINALS.get(server);
-  if (original !== undefined) return async () => Nodes.start(await original());
-  const release = RELEASES.find(({ version }) => version === server);
-  if (release === undefined) {
-    refuse(`--server takes lockstep, a release's version, or one of ${[...ORIGINALS.keys()]}.`);
-  }
-  const { main, missing } = previousBuild(release);
-  if (missing !== undefined) refuse(missing);
-  return () => lockstep(main);
-}
-
-const chosen = values.libraries.split(',').map(libraryNamed);
 const results = await check({
-  start: starter(values.server),
-  clusters: count('clusters'),
-  libraries: LIBRARIES.filter((library) => chosen.includes(library)),
-  rounds: plan(count('seed'), count('faults')),
+  start: starter(values.server, ORIGINALS),
+  clusters: count(values, 'clusters'),
+  libraries: chosen(values.libraries, LIBRARIES),
+  rounds: plan(count(values, 'seed'), count(values, 'faults')),
   patienceMs: 30_000,
   log: console.log,
 });

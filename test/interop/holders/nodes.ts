@@ -1,4 +1,5 @@
 // Three nodes of another product, with the same faults as Lockstep's members. Needs Linux.
+import assert from 'node:assert';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
@@ -32,10 +33,13 @@ export interface Product {
   commands(node: number): string[][];
   /** Rejects unless the node serves. */
   leads(node: number): Promise<boolean>;
+  readonly transfer?: Service['transfer'];
 }
 
 export class Nodes implements Service {
   readonly ports: Service['ports'];
+  readonly transfer: Service['transfer'];
+  readonly #tracers: ChildProcess[] = [];
   readonly #product: Product;
   readonly #directory = mkdtempSync(join(tmpdir(), 'lockstep-nodes-'));
   readonly #network = new PeerNetwork();
@@ -44,6 +48,7 @@ export class Nodes implements Service {
   private constructor(product: Product) {
     this.#product = product;
     this.ports = product.ports;
+    this.transfer = product.transfer;
   }
 
   static async start(product: Product): Promise<Nodes> {
@@ -73,20 +78,40 @@ export class Nodes implements Service {
   }
 
   async inject(fault: Fault, node: number): Promise<void> {
-    const processes = this.#processes[node]!;
     if (fault === 'kill') {
-      await Promise.all(
-        processes.splice(0).map((child) => child.kill('SIGKILL') && once(child, 'exit')),
-      );
+      await end(this.#processes[node]!, 'SIGKILL');
     } else if (fault === 'freeze') {
-      for (const child of processes) child.kill('SIGSTOP');
+      this.signal(node, 'SIGSTOP');
     } else {
       const method = fault === 'reset' ? 'cut' : 'silence';
       for (const other of NODES) if (other !== node) this.#network[method](node, other);
     }
   }
 
+  signal(node: number, signal: NodeJS.Signals): void {
+    for (const child of this.#processes[node]!) child.kill(signal);
+  }
+
+  /** Go programs do not call libc, so a preloaded library could not delay them. */
+  async slowSyncs(node: number, ms: number): Promise<void> {
+    const tracer = spawnTied('strace', [
+      ...['-f', '-o', '/dev/null', '-p', `${this.#processes[node]![0]!.pid}`],
+      ...['-e', 'trace=fsync,fdatasync', '-e', `inject=fsync,fdatasync:delay_exit=${ms}ms`],
+    ]);
+    this.#tracers.push(tracer);
+    assert.match(String(await within(once(tracer.stderr!, 'data'), 30_000)), /attached/);
+  }
+
+  losePackets(node: number, isLost: () => boolean): void {
+    for (const other of NODES) if (other !== node) this.#network.lose(node, other, isLost);
+  }
+
+  shutDown(node: number): Promise<void> {
+    return end(this.#processes[node]!, 'SIGTERM');
+  }
+
   async heal(): Promise<void> {
+    await end(this.#tracers, 'SIGTERM');
     this.#network.heal();
     for (const [node, processes] of this.#processes.entries()) {
       for (const child of processes) child.kill('SIGCONT');
@@ -135,6 +160,11 @@ export class Nodes implements Service {
       processes.some(({ pid }) => hasOpen(pid!, `socket:[${inode}]`)),
     );
   }
+}
+
+async function end(processes: ChildProcess[], signal: NodeJS.Signals): Promise<void> {
+  await Promise.all(processes.map((child) => child.kill(signal) && once(child, 'exit')));
+  processes.length = 0;
 }
 
 let nextTable: Promise<string> | undefined;

@@ -18,6 +18,8 @@ async function get(port: number, path: string, init: RequestInit = {}): Promise<
 async function etcd(): Promise<Product> {
   assert(ETCD_NEWEST, 'etcd is not installed; run .ci/install-clients');
   const [client, peer] = [await portForEach(), await portForEach()];
+  const status = async (node: number) =>
+    JSON.parse(await get(client[node]!, '/v3/maintenance/status', { method: 'POST' }));
   return {
     ports: { etcd: client },
     proxied: [peer],
@@ -35,9 +37,12 @@ async function etcd(): Promise<Product> {
     ],
     async leads(node) {
       await get(client[node]!, '/health');
-      const status = await get(client[node]!, '/v3/maintenance/status', { method: 'POST' });
-      const { header, leader } = JSON.parse(status);
+      const { header, leader } = await status(node);
       return header.member_id === leader;
+    },
+    async transfer(from, to) {
+      const body = JSON.stringify({ targetID: (await status(to)).header.member_id });
+      await get(client[from]!, '/v3/maintenance/transfer-leadership', { method: 'POST', body });
     },
   };
 }
@@ -116,6 +121,22 @@ async function redis(): Promise<Product> {
       const expected = isNamed ? /role:master/ : /master_link_status:up/;
       assert.match(await info(server[node]!, 'replication'), expected);
       return isNamed;
+    },
+  };
+}
+
+/** For clients that know one address: no Sentinel runs, so the first node stays the master. */
+export async function redisWithoutFailover(): Promise<Product> {
+  const product = await redis();
+  const server = product.proxied[0]!;
+  return {
+    ...product,
+    ports: { redis: [server[0]!] },
+    commands: (node) => product.commands(node).slice(0, 1),
+    async leads(node) {
+      const expected = node === 0 ? /role:master/ : /master_link_status:up/;
+      assert.match(await info(server[node]!, 'replication'), expected);
+      return node === 0;
     },
   };
 }

@@ -1,3 +1,8 @@
+import assert from 'node:assert';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { SlowDisks } from '../../chaos/disks.ts';
 import { type Fault, FaultyCluster } from '../../support/faulty-cluster.ts';
 import type { Protocol } from './contender.ts';
 
@@ -6,28 +11,58 @@ export interface Service {
   readonly ports: Partial<Record<Protocol, readonly number[]>>;
   leader(): Promise<number>;
   inject(fault: Fault, node: number): Promise<void>;
+  signal(node: number, signal: 'SIGSTOP' | 'SIGCONT'): void;
+  slowSyncs(node: number, ms: number): Promise<void>;
+  losePackets(node: number, isLost: () => boolean): void;
+  /** Sends SIGTERM, and waits for the exit. */
+  shutDown(node: number): Promise<void>;
+  /** Undefined if the product has no such command. */
+  readonly transfer: ((from: number, to: number) => Promise<void>) | undefined;
   /** Ends the fault, and waits until every node serves. */
   heal(): Promise<void>;
   stop(): Promise<void>;
 }
 
-export async function lockstep(main?: string): Promise<Service> {
-  const faulty = await FaultyCluster.start(main);
+export async function lockstep(main?: string, env: NodeJS.ProcessEnv = {}): Promise<Service> {
+  const directory = mkdtempSync(join(tmpdir(), 'lockstep-disks-'));
+  const disks = SlowDisks.missing() === undefined ? SlowDisks.build(directory) : undefined;
+  const faulty = await FaultyCluster.start(main, (name) => ({ ...disks?.env(name), ...env }));
   const { members } = faulty.cluster;
   return {
     ports: {
       etcd: members.map(({ ports }) => ports.etcd),
       zookeeper: members.map(({ ports }) => ports.zookeeper),
+      redis: members.map(({ ports }) => ports.redis),
       sentinel: members.map((member) => faulty.sentinelPort(member)),
       consul: members.map((member) => faulty.consulPort(member)),
     },
     leader: async () => members.indexOf(await faulty.cluster.leader()),
     inject: (fault, node) => faulty.inject(fault, members[node]!),
+    signal: (node, signal) => members[node]!.signal(signal),
+    async slowSyncs(node, ms) {
+      assert(disks, 'slow syncs need Linux and a C compiler');
+      disks.set(members[node]!.name, ms);
+    },
+    losePackets: (node, isLost) => faulty.losePackets(members[node]!, isLost),
+    shutDown: (node) => members[node]!.stop('SIGTERM'),
+    async transfer(from, to) {
+      const member = (await members[to]!.status())?.self.id;
+      const response = await fetch(`http://127.0.0.1:${members[from]!.ports.admin}/members`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ action: 'transfer-leader', member }),
+      });
+      assert(response.ok, await response.text());
+    },
     async heal() {
+      for (const { name } of members) disks?.set(name, 0);
       const crashed = members.find((member) => member.failures > 0);
       if (crashed !== undefined) throw new Error(`${crashed.name} has crashed: ${crashed.output}`);
       await faulty.heal();
     },
-    stop: () => faulty.stop(),
+    async stop() {
+      await faulty.stop();
+      rmSync(directory, { recursive: true, force: true });
+    },
   };
 }

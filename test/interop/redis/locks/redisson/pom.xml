@@ -4,11 +4,14 @@
   <artifactId>redisson-locks</artifactId>
   <version>0</version>
   <packaging>pom</packaging>
+  <properties>
+    <redisson.version>4.8.0</redisson.version>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.redisson</groupId>
       <artifactId>redisson</artifactId>
-      <version>4.8.0</version>
+      <version>${redisson.version}</version>
     </dependency>
   </dependencies>
 </project>

@@ -1,0 +1,236 @@
+// All programs work at once, on one cluster, while it goes through the disturbances.
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { Random } from '../../../chaos/random.ts';
+import { within } from '../../../chaos/stage.ts';
+import { pass, until } from '../../../support/until.ts';
+import type { Protocol } from '../contender.ts';
+import { NODES } from '../nodes.ts';
+import type { Service } from '../service.ts';
+import { Copy } from './copy.ts';
+import { DISTURBANCES, type Disturbance, type Scene } from './disturbances.ts';
+import { Drivers, type Listener } from './drivers.ts';
+import type { Finding, Report } from './findings.ts';
+import { Jobs } from './jobs.ts';
+import type { Library, Recipe } from './libraries.ts';
+import { Stalls } from './stalls.ts';
+
+export interface Settings {
+  readonly start: () => Promise<Service>;
+  /** Those whose protocol the service lacks are left out. */
+  readonly libraries: readonly Library[];
+  readonly disturbances: readonly Disturbance[];
+  /** After this time, a copy without progress is stuck, and a job that is left at the end is lost. */
+  readonly patienceMs: number;
+  readonly log: (text: string) => void;
+}
+
+export interface Results {
+  readonly programs: readonly { name: string; protocol: Protocol; steps: number }[];
+  readonly findings: readonly Finding[];
+}
+
+interface Program {
+  readonly name: string;
+  readonly protocol: Protocol;
+  readonly restMs: number;
+  readonly copies: readonly Copy[];
+  readonly jobs: Jobs | undefined;
+}
+
+const CALM_MS = 1000;
+const START_MS = 240_000;
+const BENCHMARK = 'redis-benchmark INCR';
+
+export async function ordinaryDay(settings: Settings): Promise<Results> {
+  const service = await settings.start();
+  const day = new Day(settings, service);
+  try {
+    return await day.play();
+  } finally {
+    day.stop();
+    await service.stop();
+  }
+}
+
+class Day implements Scene {
+  readonly service: Service;
+  readonly random = new Random(1, 'timing');
+  readonly #settings: Settings;
+  readonly #drivers = new Drivers();
+  readonly #stalls = new Stalls();
+  readonly #end = new AbortController();
+  readonly #start = performance.now();
+  readonly #programs: Program[] = [];
+  readonly #findings: Finding[] = [];
+  #isWorking = true;
+  #workSince = 0;
+  #pace = 1;
+  #bursts = 0;
+
+  constructor(settings: Settings, service: Service) {
+    this.#settings = settings;
+    this.service = service;
+  }
+
+  async play(): Promise<Results> {
+    const libraries = this.#settings.libraries.filter(
+      ({ protocol }) => protocol in this.service.ports,
+    );
+    if (libraries.length === 0) throw new Error('none of the libraries can use this server');
+    void this.#stalls.watch(this.#drivers.directory, this.#end.signal, this.log);
+    await this.#burst();
+    for (const library of libraries) {
+      const command = await library.command(this.#drivers.directory);
+      for (const recipe of library.recipes) await this.#open(library, command, recipe);
+    }
+    await this.#begin();
+    for (const [i, disturbance] of this.#settings.disturbances.entries()) {
+      await this.#disturb(i + 1, disturbance);
+    }
+    await this.#finish();
+    const programs = this.#programs.map(({ name, protocol, copies }) => {
+      return { name, protocol, steps: copies.reduce((sum, { steps }) => sum + steps, 0) };
+    });
+    if (this.service.ports.redis)
+      programs.push({ name: BENCHMARK, protocol: 'redis', steps: this.#bursts });
+    return { programs, findings: this.#findings };
+  }
+
+  stop(): void {
+    this.#isWorking = false;
+    this.#end.abort();
+    this.#drivers.stop();
+  }
+
+  readonly log = (text: string): void => {
+    this.#settings.log(`${((performance.now() - this.#start) / 1000).toFixed(1)} ${text}`);
+  };
+
+  async restart(node: number): Promise<void> {
+    await this.#untilRecovered();
+    const copies = this.#copies().filter((copy) => copy.node === node);
+    for (const copy of copies) copy.nodeStops();
+    this.log(`n${node + 1} stops`);
+    await within(this.service.shutDown(node), this.#settings.patienceMs);
+    await this.service.heal();
+    this.log(`n${node + 1} serves`);
+    for (const copy of copies) copy.nodeServes();
+  }
+
+  async rush(): Promise<void> {
+    this.#pace = 3;
+    await Promise.all([this.#burst(), pass(2000)]);
+    this.#pace = 1;
+  }
+
+  #copies(): Copy[] {
+    return this.#programs.flatMap(({ copies }) => copies);
+  }
+
+  #reporter(program: string, node?: number): Report {
+    return (kind, whole, isAtRestart) => {
+      if (this.#end.signal.aborted) return;
+      const text = whole.slice(0, 500);
+      this.#findings.push({ program, kind, text, isAtRestart, stallMs: this.#stalls.longestMs });
+      const where = node === undefined ? '' : ` at ${isAtRestart ? 'restarting ' : ''}n${node + 1}`;
+      this.log(`  ${program}${where}: ${kind} ${JSON.stringify(text)}`);
+    };
+  }
+
+  async #open(library: Library, command: readonly string[], recipe: Recipe): Promise<void> {
+    const name = `${library.name} ${recipe.name}`;
+    const ports = this.service.ports[library.protocol]!;
+    const jobs = recipe.hasJobs && new Jobs(this.#reporter(name));
+    const attach = (listener: Listener) => this.#drivers.attach(command, listener);
+    const copies: Copy[] = [];
+    for (const i of NODES) {
+      const node = i % ports.length;
+      const copy = new Copy(node, attach, this.#reporter(name, node), jobs);
+      const request = `open ${name} 127.0.0.1:${ports[node]} ${name.replace(' ', '-')} ${i}`;
+      // A library's own time limits also apply while it loads its code.
+      const isOpen = () =>
+        within(copy.ask(request), START_MS).then(
+          () => true,
+          async (error) => {
+            this.log(`${name} cannot connect yet: ${error}`);
+            await pass(2000);
+            return false;
+          },
+        );
+      await until(isOpen, START_MS, () => `${name} cannot connect`);
+      copies.push(copy);
+    }
+    this.#programs.push({ name, protocol: library.protocol, restMs: recipe.restMs, copies, jobs });
+  }
+
+  /** Programs start one after the other, so that their own start is no disturbance. */
+  async #begin(): Promise<void> {
+    for (const { copies } of this.#programs) {
+      await within(Promise.all(copies.map((copy) => copy.step())), START_MS);
+    }
+    this.#workSince = performance.now();
+    for (const { copies, restMs } of this.#programs) {
+      for (const copy of copies) void this.#work(copy, restMs);
+    }
+    await this.#untilAll((copy) => copy.progressAt > 0);
+  }
+
+  async #work(copy: Copy, restMs: number): Promise<void> {
+    const rest = () => pass(((0.5 + this.random.next()) * restMs) / this.#pace);
+    await pass(this.random.next() * restMs);
+    for (; this.#isWorking; await rest()) await copy.step();
+  }
+
+  async #burst(): Promise<void> {
+    const ports = this.service.ports.redis;
+    if (ports === undefined) return;
+    const bursts = NODES.map(async (i) => {
+      const node = i % ports.length;
+      const args = `-h 127.0.0.1 -p ${ports[node]} -c 200 -P 16 -n 9600 -q INCR burst`.split(' ');
+      await promisify(execFile)('redis-benchmark', args, {
+        timeout: this.#settings.patienceMs,
+      }).then(
+        () => this.#bursts++,
+        (error) => this.#reporter(BENCHMARK, node)('error', error.stderr || `${error}`, false),
+      );
+    });
+    await Promise.all(bursts);
+  }
+
+  async #disturb(number: number, { kind, victim, ms }: Disturbance): Promise<void> {
+    const node = ((await this.service.leader()) + victim) % 3;
+    this.log(`#${number} ${kind}, ${victim === 0 ? 'leader' : 'follower'} n${node + 1}`);
+    await DISTURBANCES[kind](this, node, ms);
+    await this.service.heal();
+    await pass(CALM_MS);
+    await this.#untilRecovered();
+  }
+
+  /** Otherwise a restart would excuse what the next disturbance does. */
+  #untilRecovered(): Promise<void> {
+    return this.#untilAll((copy) => !copy.isAtRestart);
+  }
+
+  /** Waits until each copy meets the condition or is stuck. Progress must lead to the condition. */
+  async #untilAll(condition: (copy: Copy) => boolean): Promise<void> {
+    const { patienceMs } = this.#settings;
+    await until(() => {
+      if (performance.now() - this.#workSince > patienceMs) {
+        for (const copy of this.#copies()) copy.checkProgress(patienceMs);
+      }
+      return this.#copies().every((copy) => copy.isStuck || condition(copy));
+    }, 2 * patienceMs);
+  }
+
+  async #finish(): Promise<void> {
+    const end = performance.now();
+    await this.#untilAll((copy) => copy.progressAt > end);
+    this.#isWorking = false;
+    const queues = this.#programs.flatMap(({ jobs }) => jobs ?? []);
+    await until(() => queues.every((jobs) => jobs.areDone), this.#settings.patienceMs).catch(() => {
+      for (const jobs of queues) jobs.reportLost();
+    });
+    this.log('the day has ended');
+  }
+}

@@ -1,0 +1,38 @@
+"""A Celery worker. It reports on the standard output of programs.py, which starts it."""
+
+import logging
+import sys
+
+from celery import Celery, Task, signals
+from programs import say, work
+
+ID, BROKER = sys.argv[1:]
+app = Celery(broker=BROKER)
+
+
+@app.task(name="job", bind=True)
+def job(task: Task) -> None:
+    say(ID, "saw started", task.request.id)
+    work()
+
+
+@signals.task_postrun.connect
+def ended(task_id: str, state: str, **_: object) -> None:
+    say(ID, "saw", "finished" if state == "SUCCESS" else "failed", task_id)
+
+
+class Reporter(logging.Handler):
+    def emit(self, record: logging.LogRecord) -> None:
+        text = record.getMessage()
+        if "Connection to broker lost" in text:
+            say(ID, "saw disconnect", record.exc_info and record.exc_info[1])
+        elif record.levelno >= logging.ERROR:
+            say(ID, "saw error", text)
+
+
+@signals.setup_logging.connect
+def report_logs(**_: object) -> None:
+    logging.getLogger().addHandler(Reporter())
+
+
+app.worker_main(["--quiet", "worker", "--concurrency=1", f"--hostname=worker@{ID}"])

@@ -1,0 +1,120 @@
+import static java.util.concurrent.TimeUnit.SECONDS;
+
+import java.net.InetSocketAddress;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import org.redisson.Redisson;
+import org.redisson.api.NodeType;
+import org.redisson.api.RCountDownLatch;
+import org.redisson.api.RLock;
+import org.redisson.api.RPermitExpirableSemaphore;
+import org.redisson.api.RReadWriteLock;
+import org.redisson.api.RSemaphore;
+import org.redisson.api.RedissonClient;
+import org.redisson.config.Config;
+import org.redisson.connection.ConnectionListener;
+
+/** Compiles with versions 3 and 4. */
+class RedissonProgram extends Program implements ConnectionListener {
+  /** A waiter asks again after this time, because it misses what is published while its node restarts. */
+  private static final int WAIT_S = 5;
+
+  private static final Map<Integer, RedissonClient> CLIENTS = new ConcurrentHashMap<>();
+  private boolean holds;
+  private int turn;
+
+  Step open(String recipe, String address, String name, int copy) throws Exception {
+    var client = CLIENTS.computeIfAbsent(copy, unused -> {
+      Config config = new Config().setConnectionListener(this);
+      config.useSingleServer().setAddress("redis://" + address);
+      return Redisson.create(config);
+    });
+    return switch (recipe) {
+      case "MultiLock" -> {
+        RLock[] parts = {client.getLock(name + "-a"), client.getLock(name + "-b")};
+        yield () -> use(client.getMultiLock(parts), parts);
+      }
+      case "ReadWriteLock" -> readWrite(client.getReadWriteLock(name));
+      case "renewal" -> renewal(
+          client.getReadWriteLock(name + copy).readLock(), client.getReadWriteLock(name + (copy + 1) % 3).readLock());
+      case "Semaphore" -> semaphore(client.getSemaphore(name));
+      case "PermitExpirableSemaphore" -> expirable(client.getPermitExpirableSemaphore(name));
+      case "CountDownLatch" -> latch(client.getCountDownLatch(name));
+      default -> {
+        var lock = (RLock) RedissonClient.class.getMethod("get" + recipe, String.class).invoke(client, name);
+        yield () -> use(lock, lock);
+      }
+    };
+  }
+
+  /** A failed or resent call may have left a hold on one of `parts`, which the watchdog would keep for ever. */
+  private void use(RLock lock, RLock... parts) throws Exception {
+    if (hasFailed || hasRestarted) drop(parts);
+    while (!lock.tryLock(WAIT_S, SECONDS)) {}
+    work();
+    lock.unlock();
+  }
+
+  private static void drop(RLock... locks) {
+    for (RLock lock : locks) while (lock.isHeldByCurrentThread()) lock.unlock();
+  }
+
+  private Step readWrite(RReadWriteLock lock) {
+    return () -> use(++turn % 3 == 0 ? lock.writeLock() : lock.readLock(), lock.readLock(), lock.writeLock());
+  }
+
+  /** The watchdog keeps one read lock, while the program comes and goes as a reader of its neighbour's. */
+  private Step renewal(RLock own, RLock neighbours) {
+    return () -> {
+      boolean isLost = holds && !own.isHeldByCurrentThread();
+      if (isLost) report("lost-hold", "the read lock has expired");
+      // A restart can stop the watchdog too. That would show much later, and count as a loss at a running node.
+      if (isLost || !holds || hasRestarted) {
+        holds = false;
+        drop(own);
+        own.lock();
+        holds = true;
+      }
+      use(neighbours, neighbours);
+    };
+  }
+
+  private Step semaphore(RSemaphore semaphore) {
+    semaphore.trySetPermits(2);
+    return () -> {
+      while (!holds) holds = semaphore.tryAcquire(WAIT_S, SECONDS);
+      work();
+      semaphore.release();
+      holds = false;
+    };
+  }
+
+  private Step expirable(RPermitExpirableSemaphore semaphore) {
+    semaphore.trySetPermits(2);
+    return () -> {
+      String permit = null;
+      while (permit == null) permit = semaphore.tryAcquire(WAIT_S, 30, SECONDS);
+      work();
+      semaphore.release(permit);
+    };
+  }
+
+  private Step latch(RCountDownLatch latch) {
+    return () -> {
+      do {
+        latch.trySetCount(2);
+        latch.countDown();
+      } while (!latch.await(1, SECONDS));
+    };
+  }
+
+  public void onConnect(InetSocketAddress address) {}
+
+  public void onConnect(InetSocketAddress address, NodeType type) {}
+
+  public void onDisconnect(InetSocketAddress address) {}
+
+  public void onDisconnect(InetSocketAddress address, NodeType type) {
+    report("disconnect", address);
+  }
+}

@@ -1,0 +1,86 @@
+// The Node.js programs. ../drivers.ts describes the protocol.
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { setTimeout as pass } from 'node:timers/promises';
+import { connect } from '@lockstep/client';
+import { Queue, Worker } from 'bullmq';
+import { Redis } from 'ioredis';
+
+const RELEASE =
+  "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0";
+
+const say = (...words) => console.log(words.join(' ').replace(/\s+/g, ' '));
+const work = () => pass(50);
+
+function redisOf({ address, report }, options = {}) {
+  const redis = new Redis(`redis://${address}`, options).on('error', () => undefined);
+  return redis.on('ready', () => redis.once('close', () => report('disconnect', 'closed')));
+}
+
+function ioredis(program) {
+  const { id, name, report } = program;
+  const redis = redisOf(program);
+  const locking = (acquire, release) => async () => {
+    while ((await acquire()) === null) await pass(100);
+    await work();
+    if ((await release()) !== 1) report('lost-hold', 'the release found no lock');
+  };
+  let turn = 0;
+  const mode = () => (++turn % 5 === 0 ? [] : ['SHARED']);
+  return {
+    INCR: () => redis.incr(name),
+    'SET-NX': locking(
+      () => redis.set(name, id, 'EX', 30, 'NX'),
+      () => redis.eval(RELEASE, 1, name, id),
+    ),
+    'LOCK-SHARED': locking(
+      () => redis.call('LOCK', 'ACQUIRE', name, id, 'EX', 30, 'BLOCK', 5000, ...mode()),
+      () => redis.call('LOCK', 'RELEASE', name, id),
+    ),
+  }[program.recipe];
+}
+
+function BullMQ(program) {
+  const { name, report } = program;
+  // A worker refuses a connection without this option.
+  const connection = redisOf(program, { maxRetriesPerRequest: null });
+  const run = (job) => {
+    report('started', job.id);
+    return work();
+  };
+  new Worker(name, run, { connection })
+    .on('completed', (job) => report('finished', job.id))
+    .on('failed', (job, error) => report('failed', `${job?.id} ${error}`))
+    .on('error', (error) => report('error', error));
+  const queue = new Queue(name, { connection }).on('error', (error) => report('error', error));
+  return async () => report('added', (await queue.add('job', {}, { jobId: randomUUID() })).id);
+}
+
+async function lockstepClient({ id, recipe, address, name, report }) {
+  const client = await connect({ endpoints: address });
+  if (recipe === 'withLock') return () => client.withLock(name, {}, work);
+  const lead = async ({ signal }) => {
+    await once(signal, 'abort');
+    report('lost-hold', signal.reason);
+  };
+  client.lead(name, { value: id }, lead).catch((error) => report('error', error));
+  return async () => {
+    while ((await client.leader(name)) === null) await pass(100);
+  };
+}
+
+const LIBRARIES = { ioredis, BullMQ, 'lockstep-client': lockstepClient };
+const steps = new Map();
+
+createInterface(process.stdin).on('line', async (line) => {
+  const [id, call, library, recipe, address, name] = line.split(' ');
+  const report = (kind, text) => say(id, 'saw', kind, text);
+  try {
+    if (call !== 'open') await steps.get(id)();
+    else steps.set(id, await LIBRARIES[library]({ id, recipe, address, name, report }));
+    say(id, 'ok');
+  } catch (error) {
+    say(id, 'error', error);
+  }
+});

@@ -1,0 +1,115 @@
+"""The Python programs. ../drivers.ts describes the protocol."""
+
+import logging
+import os
+import subprocess
+import sys
+import threading
+import time
+import uuid
+from collections.abc import Callable
+from dataclasses import dataclass
+
+Step = Callable[[], object]
+
+
+def say(*words: object) -> None:
+    line = " ".join(" ".join(map(str, words)).split())
+    os.write(1, f"{line[:500]}\n".encode())
+
+
+def work() -> None:
+    time.sleep(0.05)
+
+
+@dataclass
+class Program:
+    id: str
+    recipe: str
+    address: str
+    name: str
+    copy: str
+
+    def report(self, kind: str, text: object) -> None:
+        say(self.id, "saw", kind, text)
+
+
+def locking(make_lock: Callable) -> Step:
+    def step() -> None:
+        with make_lock():
+            work()
+
+    return step
+
+
+def kazoo(program: Program) -> Step:
+    from kazoo.client import KazooClient
+
+    def changed(state: str) -> None:
+        if state != "CONNECTED":
+            program.report("disconnect" if state == "SUSPENDED" else "lost-hold", state)
+
+    client = KazooClient(program.address)
+    client.start()
+    client.add_listener(changed)
+    path = f"/{program.name}"
+    client.ensure_path(path)
+    if program.recipe == "setData":
+        return lambda: client.set(path, program.id.encode())
+    lock = client.Lock(path)
+    # After a failed release, the lock is still held.
+    return lambda: lock.release() if lock.is_acquired else locking(lambda: lock)()
+
+
+def redis_py(program: Program) -> Step:
+    from redis import Redis
+
+    host, port = program.address.split(":")
+    client = Redis(host, int(port))
+    if program.recipe == "Lock":
+        return locking(lambda: client.lock(program.name, timeout=30))
+    return lambda: (client.lpush(program.name, program.id), client.rpop(program.name))
+
+
+def celery(program: Program) -> Step:
+    from celery import Celery
+
+    broker = f"redis://{program.address}"
+    app = Celery(broker=broker, set_as_current=False)
+
+    def supervise() -> None:
+        worker = os.path.join(os.path.dirname(__file__), "celery_worker.py")
+        command = ["setpriv", "--pdeathsig", "KILL", sys.executable, worker, program.id, broker]
+        while True:
+            code = subprocess.call(command, stdin=subprocess.DEVNULL)
+            program.report("error", f"the worker has exited with code {code}")
+            time.sleep(1)
+
+    def step() -> None:
+        job = uuid.uuid4().hex
+        app.send_task("job", task_id=job)
+        program.report("added", job)
+
+    threading.Thread(target=supervise, daemon=True).start()
+    return step
+
+
+LIBRARIES = {"kazoo": kazoo, "redis-py": redis_py, "Celery": celery}
+steps: dict[str, Step] = {}
+
+
+def answer(id: str, call: str, *args: str) -> None:
+    try:
+        if call == "open":
+            steps[id] = LIBRARIES[args[0]](Program(id, *args[1:]))
+        else:
+            steps[id]()
+        say(id, "ok")
+    except Exception as failure:
+        say(id, "error", type(failure).__name__, failure)
+
+
+if __name__ == "__main__":
+    logging.disable(logging.CRITICAL)
+    for line in sys.stdin:
+        threading.Thread(target=answer, args=line.split(), daemon=True).start()

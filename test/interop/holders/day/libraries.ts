@@ -1,0 +1,105 @@
+// The libraries of the ordinary day, and the programs that are written with each.
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { TOOLS } from '../../../support/tools.ts';
+import { compileJava, here, jars, java, python } from '../../bridge/programs.ts';
+import type { Protocol } from '../contender.ts';
+
+export interface Recipe {
+  readonly name: string;
+  /** The mean time between two steps of one copy. */
+  readonly restMs: number;
+  /** Each copy adds jobs, and has a worker. */
+  readonly hasJobs?: true;
+  /** It uses a command that the original lacks. */
+  readonly needsLockstep?: true;
+}
+
+export interface Library {
+  readonly name: string;
+  readonly protocol: Protocol;
+  readonly recipes: readonly Recipe[];
+  /** Exists if the library is installed. */
+  readonly file: string;
+  /** The short round leaves it out. */
+  readonly isLong?: true;
+  /** The driver's command line. What it has to compile goes into `directory`. */
+  command(directory: string): string[] | Promise<string[]>;
+}
+
+type Runner = Pick<Library, 'file' | 'command'>;
+
+const SOURCES = '../holders/day/drivers';
+
+const run = (file: string, ...args: string[]): Runner => ({ file, command: () => [file, ...args] });
+const inNode = run(process.execPath, here(`${SOURCES}/node.mjs`));
+const inGo = (program: string): Runner => run(join(TOOLS, program));
+const inPython = (environment: string, folder = environment): Runner => ({
+  file: join(TOOLS, folder),
+  command: () => [
+    ...['env', `PYTHONPATH=${join(TOOLS, folder)}`, 'PYTHONDONTWRITEBYTECODE=1'],
+    ...[python(environment), here(`${SOURCES}/programs.py`)],
+  ],
+});
+const inJava = (type: string, folder: string): Runner => ({
+  file: join(TOOLS, folder),
+  async command(directory) {
+    const classes = join(directory, folder);
+    mkdirSync(classes, { recursive: true });
+    const sources = ['Program', type].map((name) => `${SOURCES}/java/${name}.java`);
+    await compileJava(sources, [jars(folder)], classes);
+    return [...java([classes, jars(folder)], 'Program'), type];
+  },
+});
+
+const often = (name: string): Recipe => ({ name, restMs: 500 });
+const seldom = (name: string): Recipe => ({ name, restMs: 4000 });
+const JOBS: Recipe = { name: 'jobs', restMs: 1000, hasJobs: true };
+const REDISSON = [
+  ...['Lock', 'FairLock', 'SpinLock', 'FencedLock', 'MultiLock', 'ReadWriteLock'].map(seldom),
+  ...['Semaphore', 'PermitExpirableSemaphore', 'CountDownLatch'].map(seldom),
+  { name: 'renewal', restMs: 1000 },
+];
+
+const library = (
+  name: string,
+  protocol: Protocol,
+  runner: Runner,
+  ...recipes: Recipe[]
+): Library => ({ name, protocol, recipes, ...runner });
+const long = (...args: Parameters<typeof library>): Library => ({
+  ...library(...args),
+  isLong: true,
+});
+
+export const LIBRARIES: readonly Library[] = [
+  library('clientv3', 'etcd', inGo('day-etcd'), often('Put'), seldom('Mutex')),
+  long('jetcd', 'etcd', inJava('JetcdProgram', 'jetcd'), seldom('Lock')),
+  library('lockstep-client', 'etcd', inNode, seldom('withLock'), seldom('lead')),
+  library(
+    'Curator',
+    'zookeeper',
+    inJava('CuratorProgram', 'zookeeper-java/lib'),
+    seldom('InterProcessMutex'),
+    often('LeaderLatch'),
+  ),
+  library('kazoo', 'zookeeper', inPython('kazoo'), often('setData'), seldom('Lock')),
+  long('Redisson-3', 'redis', inJava('RedissonProgram', 'redisson-3'), ...REDISSON),
+  long(
+    'Redisson-4',
+    'redis',
+    inJava('RedissonProgram', 'redisson'),
+    ...REDISSON,
+    seldom('NonReentrantLock'),
+    seldom('NonReentrantFairLock'),
+  ),
+  long('Lettuce', 'redis', inJava('LettuceProgram', 'java-locks'), seldom('SET-NX')),
+  library('redis-py', 'redis', inPython('redis-py'), often('LPUSH'), seldom('Lock')),
+  library('ioredis', 'redis', inNode, often('INCR'), seldom('SET-NX'), {
+    ...often('LOCK-SHARED'),
+    needsLockstep: true,
+  }),
+  library('BullMQ', 'redis', inNode, JOBS),
+  long('Celery', 'redis', inPython('redis-py', 'celery'), JOBS),
+  long('consul-api', 'consul', inGo('day-consul'), often('Put'), seldom('Lock')),
+];
