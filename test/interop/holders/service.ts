@@ -44,7 +44,14 @@ export async function lockstep(main?: string, env: NodeJS.ProcessEnv = {}): Prom
       disks.set(members[node]!.name, ms);
     },
     losePackets: (node, isLost) => faulty.losePackets(members[node]!, isLost),
-    shutDown: (node) => members[node]!.stop('SIGTERM'),
+    async shutDown(node) {
+      const member = members[node]!;
+      const { failures } = member;
+      await member.stop('SIGTERM');
+      // Reported here, so that the member can start again.
+      member.failures = failures;
+      assert(member.exitCode === 0, `exit code ${member.exitCode}: ${member.output.slice(-200)}`);
+    },
     async transfer(from, to) {
       const member = (await members[to]!.status())?.self.id;
       const response = await fetch(`http://127.0.0.1:${members[from]!.ports.admin}/members`, {

@@ -26,7 +26,7 @@ export interface Settings {
 }
 
 export interface Results {
-  readonly programs: readonly { name: string; protocol: Protocol; steps: number }[];
+  readonly programs: readonly { name: string; protocol: Protocol | 'admin'; steps: number }[];
   readonly findings: readonly Finding[];
 }
 
@@ -40,6 +40,7 @@ interface Program {
 
 const CALM_MS = 1000;
 const START_MS = 240_000;
+const OPERATOR = 'operator';
 const BENCHMARK = 'redis-benchmark INCR';
 
 export async function ordinaryDay(settings: Settings): Promise<Results> {
@@ -67,6 +68,7 @@ class Day implements Scene {
   #workSince = 0;
   #pace = 1;
   #bursts = 0;
+  #commands = 0;
 
   constructor(settings: Settings, service: Service) {
     this.#settings = settings;
@@ -94,7 +96,8 @@ class Day implements Scene {
     });
     if (this.service.ports.redis)
       programs.push({ name: BENCHMARK, protocol: 'redis', steps: this.#bursts });
-    return { programs, findings: this.#findings };
+    const operator = { name: OPERATOR, protocol: 'admin', steps: this.#commands } as const;
+    return { programs: [...programs, operator], findings: this.#findings };
   }
 
   stop(): void {
@@ -107,12 +110,20 @@ class Day implements Scene {
     this.#settings.log(`${((performance.now() - this.#start) / 1000).toFixed(1)} ${text}`);
   };
 
+  async operate(command: Promise<void>): Promise<void> {
+    const report = (error: Error): void => this.#reporter(OPERATOR)('error', error.message, false);
+    await within(
+      command.then(() => this.#commands++, report),
+      this.#settings.patienceMs,
+    );
+  }
+
   async restart(node: number): Promise<void> {
     await this.#untilRecovered();
     const copies = this.#copies().filter((copy) => copy.node === node);
     for (const copy of copies) copy.nodeStops();
     this.log(`n${node + 1} stops`);
-    await within(this.service.shutDown(node), this.#settings.patienceMs);
+    await this.operate(this.service.shutDown(node));
     await this.service.heal();
     this.log(`n${node + 1} serves`);
     for (const copy of copies) copy.nodeServes();

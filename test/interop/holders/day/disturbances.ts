@@ -8,6 +8,8 @@ import type { Service } from '../service.ts';
 export interface Scene {
   readonly service: Service;
   readonly random: Random;
+  /** Counts an error if the operator's command fails. */
+  operate(command: Promise<void>): Promise<void>;
   restart(node: number): Promise<void>;
   /** A burst of load. */
   rush(): Promise<void>;
@@ -46,10 +48,11 @@ export const DISTURBANCES = {
     service.losePackets(node, () => random.chance(0.1));
     await pass(LASTS_MS);
   },
-  async 'leader transfer'({ service, log }, node) {
+  async 'leader transfer'(scene, node) {
+    const { service, log } = scene;
     if (service.transfer === undefined) return log('skipped: this server has no such command');
     const leader = await service.leader();
-    await service.transfer(leader, node === leader ? (node + 1) % 3 : node);
+    await scene.operate(service.transfer(leader, node === leader ? (node + 1) % 3 : node));
   },
   async 'cold start'(scene, node) {
     await scene.restart(node);

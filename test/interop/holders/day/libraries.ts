@@ -83,7 +83,7 @@ export const LIBRARIES: readonly Library[] = [
     seldom('InterProcessMutex'),
     often('LeaderLatch'),
   ),
-  library('kazoo', 'zookeeper', inPython('kazoo'), often('setData'), seldom('Lock')),
+  long('kazoo', 'zookeeper', inPython('kazoo'), often('setData'), seldom('Lock')),
   long('Redisson-3', 'redis', inJava('RedissonProgram', 'redisson-3'), ...REDISSON),
   long(
     'Redisson-4',
@@ -94,7 +94,7 @@ export const LIBRARIES: readonly Library[] = [
     seldom('NonReentrantFairLock'),
   ),
   long('Lettuce', 'redis', inJava('LettuceProgram', 'java-locks'), seldom('SET-NX')),
-  library('redis-py', 'redis', inPython('redis-py'), often('LPUSH'), seldom('Lock')),
+  long('redis-py', 'redis', inPython('redis-py'), often('LPUSH'), seldom('Lock')),
   library('ioredis', 'redis', inNode, often('INCR'), seldom('SET-NX'), {
     ...often('LOCK-SHARED'),
     needsLockstep: true,
