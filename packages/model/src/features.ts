@@ -89,6 +89,10 @@ export const FEATURES = {
   waiterCalls: [6, 'Members report the clients that wait for a lock outside its queue.'],
 
   lateHolds: [7, 'A late command gives way only to a newer hold, unless its caller has gone.'],
+  historyGivesWay: [7, "By default, etcd's history is compacted before it fills the cluster."],
+  quietWatchers: [7, 'An automatic compaction records in which key ranges it drops deletions.'],
+  redisIdleTimeout: [7, '`CONFIG SET` accepts `timeout`.'],
+  zookeeperLastNumber: [7, 'An ephemeral znode gets no negative sequence number.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

@@ -5,6 +5,7 @@ export { lastRenewalOf } from './lease/renewal.ts';
 export { KeyTable } from './records/key-table.ts';
 export { MEMORY_COST } from './records/memory-cost.ts';
 export { failedStepOf } from './steps.ts';
+export { compactAutomatically, compactedChanges } from './store/history-room.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';
 export {

@@ -63,7 +63,7 @@ import { HashRing } from './system/hash-ring.ts';
 import { HELLO } from './system/hello.ts';
 import { endIncarnation } from './system/incarnation.ts';
 import { systemProcedures } from './system/procedures.ts';
-import { compactEarly, overgrownHistories } from './tenancy/history-pressure.ts';
+import { compactEarly, isOvergrown } from './tenancy/history-pressure.ts';
 import { Ledger } from './tenancy/ledger.ts';
 import { enterAs, refusalAfter } from './tenancy/tenant-command.ts';
 import { fitsWhenFull } from './transaction/growth.ts';
@@ -197,9 +197,8 @@ class Machine extends StoreReader implements StateMachine {
 
   get backgroundPending(): boolean {
     const { garbage, usedTables } = this.store;
-    const ledger = this.#ledger;
-    if (ledger?.isCounting) return true;
-    if (ledger?.directory.size && overgrownHistories(this.store).length > 0) return true;
+    if (this.#ledger?.isCounting) return true;
+    if (usedTables.some((table) => isOvergrown(this.store, table))) return true;
     return garbage.length > 0 || usedTables.some(({ history }) => history?.scanned === false);
   }
 
@@ -278,7 +277,7 @@ class Machine extends StoreReader implements StateMachine {
     this.expiryPending = this.#dueSubject() !== undefined;
     if (this.expiryPending) probe('expiry left over for the next entry');
     this.#ledger?.finishEntry(this.#index);
-    if (this.#ledger?.directory.size) compactEarly(this.store);
+    compactEarly(this.store);
     this.#tail.finish(this.#index, this.#term);
     this.#ring.add(this.#index, (meta.sumA + meta.a) | 0, (meta.sumB + meta.b) | 0);
     this.#entry = undefined;

@@ -1,6 +1,6 @@
 import type { Clock, Revision, Timer } from '@lockstep/model';
 import type { CommandWaiter, Replica } from '@lockstep/replica';
-import { encodeMemberCompact } from '../procedures/compact.ts';
+import { encodeAutoCompact } from '../procedures/compact.ts';
 import { ETCD } from '../state/keyspace.ts';
 import { autoCompactionPeriod, autoCompactionRevisions } from '../state/options.ts';
 import { RevisionAges } from './revision-ages.ts';
@@ -50,7 +50,7 @@ export class AutoCompaction implements CommandWaiter {
     const revision = Math.max(old, this.#beyondCount());
     if (revision <= state.compactedRevision(ETCD)) return;
     this.#proposed = true;
-    this.#replica.submit(encodeMemberCompact(revision), this);
+    this.#replica.submit(encodeAutoCompact(revision, state.featureLevel), this);
   }
 
   /** The revision to compact to by count, or 0 if the history is short enough. */

@@ -1,6 +1,7 @@
 import { type BinaryReader, BinaryWriter, probe, writeCommandHead } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { Procedure } from '@lockstep/state-machine';
+import { compactAutomatically } from '@lockstep/state-machine/internal';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { MEMBER } from '../state/auth/records.ts';
 import { ETCD } from '../state/keyspace.ts';
@@ -43,3 +44,22 @@ export const compactProcedure: Procedure<number, CompactResult | Failure> = {
     return { kind: 'compact' };
   },
 };
+
+/** No client asked for this compaction, so it spares the watchers that have missed nothing. */
+export const autoCompactProcedure: typeof compactProcedure = {
+  ...compactProcedure,
+  version: 2,
+  since: SINCE.quietWatchers,
+  run(tx, revision) {
+    if (revision > tx.revision) return failure('FUTURE_REVISION');
+    if (revision <= tx.compactedRevision(ETCD)) return failure('COMPACTED');
+    compactAutomatically(tx, ETCD, revision);
+    return { kind: 'compact' };
+  },
+};
+
+export function encodeAutoCompact(revision: number, featureLevel: number): Uint8Array {
+  if (featureLevel < SINCE.quietWatchers) return encodeMemberCompact(revision);
+  const { id, version } = autoCompactProcedure;
+  return writeCommandHead(new BinaryWriter(16), id, version, MEMBER).f64(revision).take();
+}

@@ -16,7 +16,7 @@ import { authDisableProcedure, authEnableProcedure } from './auth-change.ts';
 import { roleProcedures } from './auth-roles.ts';
 import { tokenIssueProcedure, tokenRenewProcedure } from './auth-tokens.ts';
 import { userProcedures } from './auth-users.ts';
-import { compactProcedure } from './compact.ts';
+import { autoCompactProcedure, compactProcedure } from './compact.ts';
 import { deleteRangeProcedure } from './delete-range.ts';
 import { forcedRelease } from './forced-release.ts';
 import { leaseGrantProcedure, leaseRevokeProcedure } from './lease.ts';
@@ -35,6 +35,7 @@ const etcdProcedures: readonly AnyProcedure[] = [
   heedingAlarms(deleteRangeProcedure, () => false),
   heedingAlarms(txnProcedure, putsSomething),
   heedingAlarms(compactProcedure, () => false),
+  heedingAlarms(autoCompactProcedure, () => false),
   heedingAlarms(leaseGrantProcedure, () => true),
   heedingAlarms(leaseRevokeProcedure, () => false),
   forcedRelease,

@@ -9,6 +9,7 @@ import {
   UnknownFormatError,
 } from '@lockstep/model';
 import { type KeyspaceDefinition, type LiveRecord, storedText } from '@lockstep/state-machine';
+import { autoCompactionPeriod, autoCompactionRevisions } from './options.ts';
 import { ETCD_RECORDS } from './tenant-names.ts';
 
 /**
@@ -113,6 +114,8 @@ export const ETCD: KeyspaceDefinition<EtcdValue> = {
   id: 16,
   name: 'etcd',
   history: true,
+  historyGivesWay: (options) =>
+    !options.has(autoCompactionRevisions.name) && !options.get(autoCompactionPeriod.name)?.value,
   ordered: true,
   tenants: ETCD_RECORDS,
   codec: {

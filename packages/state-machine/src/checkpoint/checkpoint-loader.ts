@@ -339,6 +339,8 @@ function decodeKeyspaceRow(store: Store, key: ByteString, reader: BinaryReader):
   const id = numberOf(key, 2);
   const table = store.tableById(id);
   invariant(table !== undefined, () => `keyspace ${id} of the checkpoint is unknown here`);
+  if (key === table.history?.deletions.checkpointKey())
+    return table.history.deletions.decode(reader);
   store.use(table).generation = new Generation(table, reader.varint());
   table.lastRevision = reader.f64();
   table.history?.decodeProgress(reader);

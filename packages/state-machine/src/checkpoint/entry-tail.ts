@@ -1,13 +1,16 @@
 import { type Index, invariant, type Term } from '@lockstep/model';
-import { costlyInvariants } from '@lockstep/model/internal';
+import { costlyInvariants, SINCE } from '@lockstep/model/internal';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
 import type { CompactionSink, HistoryTable } from '../records/history.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';
+import { crowding } from '../store/history-room.ts';
 import type { Store } from '../store/store.ts';
 
 /** Limits per entry on the versions that compaction visits, and on rows freed after a clear. */
 const COMPACTION_STEPS_MAX = 1000;
 const FREED_ROWS_MAX = 1000;
+/** The steps grow by up to this factor as room runs out: large writes can follow many small ones. */
+const HASTE_MAX = 16;
 
 /**
  * Finishes an entry: does bounded background work, then writes the per-entry rows and the meta row.
@@ -56,16 +59,23 @@ export class EntryTail {
   #finishKeyspace(table: KeyspaceTable): void {
     const { history, row } = table;
     const compacting = history !== undefined && !history.scanned;
-    if (compacting) {
-      // With tenants, compaction must outpace the writes of any one of them.
-      const extra = this.#store.tenants?.directory.size ? 2 * this.#store.changesInEntry : 0;
-      history.step(COMPACTION_STEPS_MAX + extra, this.#dropper(table, history));
+    if (compacting) history.step(this.#compactionSteps(table), this.#dropper(table, history));
+    if (history?.deletions.dirty) {
+      history.deletions.shrink();
+      this.#store.checkpoint.flush(history.deletions);
     }
     if (compacting || row.seen !== table.lastRevision || row.number !== table.generation.number) {
       row.seen = table.lastRevision;
       row.number = table.generation.number;
       this.#store.checkpoint.flush(row);
     }
+  }
+
+  #compactionSteps(table: KeyspaceTable): number {
+    const { meta, tenants, changesInEntry } = this.#store;
+    const outpacesWrites = meta.featureLevel >= SINCE.historyGivesWay || tenants?.directory.size;
+    const haste = Math.min(HASTE_MAX, Math.floor(crowding(this.#store, table)) || 1);
+    return haste * COMPACTION_STEPS_MAX + (outpacesWrites ? 2 * changesInEntry : 0);
   }
 
   #dropper(table: KeyspaceTable, history: HistoryTable): CompactionSink {

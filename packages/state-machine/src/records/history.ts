@@ -7,6 +7,7 @@ import {
 } from '@lockstep/model';
 import type { AnyKeyspace, HistoryReference } from '../contract.ts';
 import { versionKey } from './checkpoint-rows.ts';
+import { DroppedDeletions } from './dropped-deletions.ts';
 import type { KeyspaceTable } from './keyspace.ts';
 import { MEMORY_COST } from './memory-cost.ts';
 import { OrderedMap } from './ordered-map.ts';
@@ -18,6 +19,23 @@ function lastVersionMemory({ key, count }: VersionedSlot): number {
   if (count === 1) return MEMORY_COST.version + MEMORY_COST.historyKey + key.length;
   return MEMORY_COST.version + (count === 2 ? MEMORY_COST.versionList : 0);
 }
+
+/** A watcher of the keys in [from, to), whose next revision `first` is compacted. */
+export interface CompactedWatch {
+  readonly from: ByteString;
+  readonly to: ByteString | undefined;
+  readonly first: Revision;
+  readonly wantsPuts: boolean;
+}
+
+export interface CompactedChanges {
+  /** The puts at exactly `first`. They replaced nothing that the watcher needs. */
+  readonly puts: HistoryReference[];
+  /** The key at which to continue, if the range is too large for one call. */
+  rest?: ByteString;
+}
+
+const KEYS_CHECKED_MAX = 4000;
 
 export interface CompactionSink {
   dropped(revision: Revision, sub: number, sizeBytes: number): void;
@@ -40,6 +58,10 @@ export class HistoryTable {
   readonly #index = new RevisionIndex();
   compacted: Revision = 0;
   memoryBytes = 0;
+  readonly deletions: DroppedDeletions;
+  /** What the newest versions of live keys take, which no compaction frees. */
+  #keptBytes = 0;
+  #keptMemoryBytes = 0;
   /** True when the scan has reached `compacted`. */
   #scanned = true;
   /** Changes before this position have left the index, though their version may still be kept. */
@@ -49,6 +71,16 @@ export class HistoryTable {
   constructor(table: KeyspaceTable) {
     this.#table = table;
     this.#definition = table.definition;
+    this.deletions = new DroppedDeletions(table.definition.id);
+  }
+
+  /** How much of the quota a full compaction would free. */
+  get oldBytes(): number {
+    return this.#table.generation.liveBytes - this.#keptBytes;
+  }
+
+  get oldMemoryBytes(): number {
+    return this.memoryBytes - this.#keptMemoryBytes;
   }
 
   checkpointKey(revision: Revision, sub: number): ByteString {
@@ -99,8 +131,7 @@ export class HistoryTable {
     sizeBytes: number,
   ): void {
     invariant(sizeBytes < SIZE_RANGE, () => `version of ${sizeBytes} bytes`);
-    key.push(revision, sub, live, sizeBytes);
-    this.memoryBytes += lastVersionMemory(key);
+    this.#push(key, revision, sub, live, sizeBytes);
     this.#index.append(revision, sub, live, key);
   }
 
@@ -112,11 +143,43 @@ export class HistoryTable {
     live: boolean,
     sizeBytes: number,
   ): void {
-    key.push(revision, sub, live, sizeBytes);
-    this.memoryBytes += lastVersionMemory(key);
+    this.#push(key, revision, sub, live, sizeBytes);
     if (revision < this.#scanRevision) return;
     if (revision === this.#scanRevision && sub < this.#scanSub) return;
     this.#index.append(revision, sub, live, key);
+  }
+
+  #push(slot: VersionedSlot, revision: Revision, sub: number, live: boolean, bytes: number): void {
+    const last = slot.count - 1;
+    const wasLive = last >= 0 && slot.live(last);
+    const memory = MEMORY_COST.version + MEMORY_COST.historyKey + slot.key.length;
+    this.#keptBytes += (live ? bytes : 0) - (wasLive ? slot.sizeBytes(last) : 0);
+    this.#keptMemoryBytes += (live ? memory : 0) - (wasLive ? memory : 0);
+    slot.push(revision, sub, live, bytes);
+    this.memoryBytes += lastVersionMemory(slot);
+  }
+
+  /** The watcher's events up to the compacted revision. Undefined if some may be lost. */
+  compactedChanges({ from, to, first, wantsPuts }: CompactedWatch): CompactedChanges | undefined {
+    const { deletions, compacted } = this;
+    if (deletions.until !== compacted || first < deletions.since) return undefined;
+    // Versions are dropped oldest first, so a key with a version this old has all later ones.
+    const isWhole = to === `${from}\0` && (this.slotOf(from)?.find(first) ?? -1) >= 0;
+    let isLost = !isWhole && deletions.mayInclude(from, to, first);
+    const changes: CompactedChanges = { puts: [] };
+    let left = KEYS_CHECKED_MAX;
+    this.#scan(from, to, (slot) => {
+      if (left-- === 0) {
+        changes.rest = slot.key;
+        return false;
+      }
+      for (let at = slot.find(compacted); !isLost && at >= 0 && slot.revision(at) >= first; at--) {
+        isLost = !slot.live(at) || (wantsPuts && slot.revision(at) > first);
+        if (wantsPuts) changes.puts.push(this.#reference(slot, at));
+      }
+      return !isLost;
+    });
+    return isLost ? undefined : changes;
   }
 
   rangeAt(
@@ -197,6 +260,14 @@ export class HistoryTable {
     this.#scanned = false;
   }
 
+  /** Lets quiet watchers pass the compaction that has just moved on from `before`. */
+  markAutomatic(before: Revision): void {
+    const { deletions } = this;
+    if (deletions.until !== before) deletions.since = before;
+    deletions.until = this.compacted;
+    deletions.dirty = true;
+  }
+
   /** Undoes a compaction. Valid only within its transaction, before any `step`. */
   uncompact(revision: Revision, scanned: boolean): void {
     this.compacted = revision;
@@ -255,6 +326,7 @@ export class HistoryTable {
   }
 
   #drop(history: VersionedSlot, sink: CompactionSink): void {
+    if (!history.live(0)) this.deletions.add(history.key, history.revision(0));
     sink.dropped(history.revision(0), history.sub(0), history.sizeBytes(0));
     this.memoryBytes -= lastVersionMemory(history);
     history.shift();

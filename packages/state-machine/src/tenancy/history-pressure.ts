@@ -1,7 +1,9 @@
 // History counts against no tenant's quota, so one tenant's rewrites could fill the cluster.
 
+import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceTable } from '../records/keyspace.ts';
 import { MEMORY_COST, recordMemory } from '../records/memory-cost.ts';
+import { crowding } from '../store/history-room.ts';
 import type { Store } from '../store/store.ts';
 import { RecordChange } from '../transaction/record-change.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
@@ -35,21 +37,25 @@ function presses(
   return isTight(held, memoryLimitBytes - store.memoryBytes, memoryLimitBytes);
 }
 
-/** The keyspaces whose old versions take more than the space that is left. */
-export function overgrownHistories(store: Store): KeyspaceTable[] {
-  return store.tables.filter(
-    (table) =>
-      table.history?.scanned === true &&
-      table.history.compacted < table.lastRevision &&
-      presses(store, table, (oldBytes, freeBytes) => oldBytes >= freeBytes),
-  );
+/** Whether the keyspace's old versions take more than the space that is left. */
+export function isOvergrown(store: Store, table: KeyspaceTable): boolean {
+  const { history, lastRevision } = table;
+  if (history?.scanned !== true) return false;
+  // The last revision's deletions are dropped only by a compaction beyond it.
+  if (history.compacted < store.meta.revision && crowding(store, table) >= 1) return true;
+  if (!store.tenants?.directory.size || history.compacted >= lastRevision) return false;
+  return presses(store, table, (oldBytes, freeBytes) => oldBytes >= freeBytes);
 }
 
 /** Drops the older half of the revisions, so that watchers of recent ones are not affected. */
 export function compactEarly(store: Store): void {
-  for (const { history, lastRevision } of overgrownHistories(store)) {
-    history!.compact(Math.ceil((history!.compacted + lastRevision) / 2));
-    (store.tenants as Ledger).compactedEarly();
+  for (const table of store.usedTables) {
+    if (!isOvergrown(store, table)) continue;
+    const history = table.history!;
+    const before = history.compacted;
+    history.compact(Math.max(before + 1, Math.ceil((before + table.lastRevision) / 2)));
+    if (store.meta.featureLevel >= SINCE.quietWatchers) history.markAutomatic(before);
+    if (store.tenants?.directory.size) (store.tenants as Ledger).compactedEarly();
   }
 }
 

@@ -1,5 +1,6 @@
-import type { Revision } from '@lockstep/model';
+import type { Revision, Sliced } from '@lockstep/model';
 import type { HistoryReference, LiveRecord, StateView } from '@lockstep/state-machine';
+import { compactedChanges } from '@lockstep/state-machine/internal';
 import type { Event } from '../../gen/kv.ts';
 import { ETCD, type EtcdRecord, type EtcdValue } from '../../state/keyspace.ts';
 import { contains, type KeyRange } from '../../wire/key-range.ts';
@@ -61,6 +62,27 @@ export function readStretch(state: StateView, request: StretchRequest): Stretch 
     current = reference.revision;
     return undefined;
   });
+  return { changes, next, missing: missingOf(changes) };
+}
+
+/** The stretch from a compacted `first` to the kept history. Undefined if events may be lost. */
+export function* readCompacted(
+  replica: { readonly state: StateView },
+  { range, first, wantsPuts }: StretchRequest,
+): Sliced<Stretch | undefined> {
+  const next = replica.state.compactedRevision(ETCD);
+  let puts: HistoryReference[] = [];
+  for (let { from } = range; ; ) {
+    const found = compactedChanges(replica.state, ETCD, { from, to: range.to, first, wantsPuts });
+    if (found === undefined) return undefined;
+    puts = puts.concat(found.puts);
+    if (found.rest === undefined) break;
+    from = found.rest;
+    yield;
+  }
+  const changes = puts
+    .sort((x, y) => x.sub - y.sub)
+    .map((put) => changeOf(replica.state, put, false));
   return { changes, next, missing: missingOf(changes) };
 }
 

@@ -1,9 +1,9 @@
-import type { Revision } from '@lockstep/model';
+import type { Revision, Sliced } from '@lockstep/model';
 import type { Flow } from '@lockstep/replica';
 import type { Event } from '../../gen/kv.ts';
 import type { EtcdServer } from '../../local/server.ts';
 import { ETCD } from '../../state/keyspace.ts';
-import { readStretch, type Stretch, stretchEvents } from './catch-up.ts';
+import { readCompacted, readStretch, type Stretch, stretchEvents } from './catch-up.ts';
 import { eventBytes } from './fragment.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -17,7 +17,7 @@ const STRETCH_CHANGES_MAX = 64;
 export interface CatchUpOutput {
   readonly congested: boolean;
   events(watcher: Watcher, revision: Revision, events: Event[]): void;
-  /** The watcher's next revision is compacted, which ends the watcher. */
+  /** Events of the watcher may have been compacted, which ends it. */
   compacted(watcher: Watcher, compactRevision: Revision): void;
   readonly closed: boolean;
 }
@@ -77,14 +77,23 @@ export class HistoryReader {
       this.#clearPage();
       this.#pageOwner = watcher;
     }
-    const { state } = this.#server.replica;
-    const compacted = state.compactedRevision(ETCD);
-    if (watcher.next < compacted) {
-      this.#endCompacted(watcher, compacted);
-      return;
-    }
-    const room = PAGE_REVISIONS_MAX - this.#pageRevisions;
-    const stretch = readStretch(state, watcher.stretch(room, STRETCH_CHANGES_MAX));
+    const { replica } = this.#server;
+    const request = watcher.stretch(PAGE_REVISIONS_MAX - this.#pageRevisions, STRETCH_CHANGES_MAX);
+    if (watcher.next < replica.state.compactedRevision(ETCD)) {
+      this.#passCompacted(watcher, readCompacted(replica, request));
+    } else this.#load(watcher, readStretch(replica.state, request));
+  }
+
+  #passCompacted(watcher: Watcher, work: Sliced<Stretch | undefined>): void {
+    const step = work.next();
+    if (watcher.closed) this.#again();
+    else if (!step.done)
+      this.#flow.read('etcd history', 0, () => this.#passCompacted(watcher, work));
+    else if (step.value === undefined) this.#endCompacted(watcher);
+    else this.#load(watcher, step.value);
+  }
+
+  #load(watcher: Watcher, stretch: Stretch): void {
     if (stretch.missing.length === 0) {
       this.#append(watcher, stretch, []);
       return;
@@ -101,9 +110,9 @@ export class HistoryReader {
     this.#flow.read('etcd history', 0, () => this.#step());
   }
 
-  #endCompacted(watcher: Watcher, compacted: Revision): void {
+  #endCompacted(watcher: Watcher): void {
     this.#queue.delete(watcher);
-    this.#output.compacted(watcher, compacted);
+    this.#output.compacted(watcher, this.#server.replica.state.compactedRevision(ETCD));
     this.#again();
   }
 
