@@ -10,6 +10,7 @@ import {
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import { FIXED, isTuning, NOTIFY_DIRECTIVE, NUMBERS } from '../local/settings.ts';
 import type { Execution } from '../state/command.ts';
+import { idleTimeout } from '../state/idle-timeout.ts';
 import { lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
 import { audit, normalizeNotifyFlags, notifyKeyspaceEvents } from '../state/notification.ts';
 import { reportedVersion } from '../state/version.ts';
@@ -27,7 +28,8 @@ function get(session: ClientSession, argv: readonly ByteString[]): Reply {
   if (argv.length - 2 > PATTERNS_MAX) return error(`ERR more than ${PATTERNS_MAX} patterns`);
   const { server } = session;
   const all = new Map(server.settings);
-  for (const [name, option] of REPLICATED) all.set(name, server.replica.state.option(option));
+  for (const [name, option] of REPLICATED)
+    all.set(name, String(server.replica.state.option(option)));
   // The rules of lock delays have other tenants' prefixes.
   if (session.tenant !== undefined) all.delete('lock-delay');
   const patterns = argv.slice(2).map((pattern) => pattern.toLowerCase());
@@ -39,12 +41,13 @@ function get(session: ClientSession, argv: readonly ByteString[]): Reply {
 }
 
 /** Directives that change what apply does are cluster options. The rest are local to a member. */
-const REPLICATED: ReadonlyMap<string, ClusterOption<string>> = new Map([
+const REPLICATED: ReadonlyMap<string, ClusterOption> = new Map<string, ClusterOption>([
   [NOTIFY_DIRECTIVE, notifyKeyspaceEvents],
   ['fence-key-suffix', fenceKeySuffix],
   ['lock-delay', lockDelay],
   ['lock-barging', LOCK_BARGING_OPTION],
   ['reported-version', reportedVersion],
+  ['timeout', idleTimeout],
 ]);
 
 interface Setting {
@@ -53,8 +56,11 @@ interface Setting {
 }
 
 const KEEP_ALIVE = 'tcp-keepalive';
-/** Linux accepts no more. */
-const KEEP_ALIVE_SECONDS_MAX = 32_767;
+const SECONDS_MAX: ReadonlyMap<string, number> = new Map([
+  // Linux accepts no more.
+  [KEEP_ALIVE, 32_767],
+  ['timeout', idleTimeout.max!],
+]);
 
 const failed = (name: string, why: string): ErrorReply =>
   error(`ERR CONFIG SET failed (possibly related to argument '${name}') - ${why}`);
@@ -65,12 +71,18 @@ function isKnown(name: string, featureLevel: number): boolean {
   return (NUMBERS.has(name) || REPLICATED.has(name)) && featureLevel >= SINCE.redisOptions;
 }
 
+function fixedValue(name: string, featureLevel: number): string | undefined {
+  if (featureLevel < SINCE.redisOptions) return undefined;
+  return name === 'timeout' && featureLevel < SINCE.redisIdleTimeout ? '0' : FIXED.get(name);
+}
+
 function numberFault(name: string, text: ByteString): string | undefined {
-  if (!NUMBERS.has(name) && name !== KEEP_ALIVE) return undefined;
+  const max = SECONDS_MAX.get(name);
+  if (!NUMBERS.has(name) && max === undefined) return undefined;
   const value = parseInteger(text);
   if (value === undefined) return "argument couldn't be parsed into an integer";
-  if (name !== KEEP_ALIVE || (value >= 0 && value <= KEEP_ALIVE_SECONDS_MAX)) return undefined;
-  return `argument must be between 0 and ${KEEP_ALIVE_SECONDS_MAX} inclusive`;
+  if (max === undefined || (value >= 0 && value <= max)) return undefined;
+  return `argument must be between 0 and ${max} inclusive`;
 }
 
 /** Returns the directives to set, or the error for the first invalid one. */
@@ -82,7 +94,7 @@ function parseSet(
   const settings: Setting[] = [];
   for (let i = 2; i < argv.length; i += 2) {
     const name = argv[i]!.toLowerCase();
-    const fixed = featureLevel >= SINCE.redisOptions ? FIXED.get(name) : undefined;
+    const fixed = fixedValue(name, featureLevel);
     if (fixed === argv[i + 1]!.toLowerCase()) continue;
     if (fixed !== undefined) return failed(name, `it is always '${fixed}' here`);
     if (!isKnown(name, featureLevel)) {
@@ -105,7 +117,8 @@ const ACCEPTED: Readonly<Record<string, string>> = {
 };
 
 /** The value as it is stored and shown, or undefined if it is invalid. */
-function normalize(name: string, value: ByteString): string | undefined {
+function normalize(name: string, value: ByteString): string | number | undefined {
+  if (name === 'timeout') return Number(value);
   if (name === NOTIFY_DIRECTIVE) return normalizeNotifyFlags(value);
   if (name !== 'lock-delay') return value;
   const delays = parseDelays(value);
@@ -115,7 +128,7 @@ function normalize(name: string, value: ByteString): string | undefined {
 function set(execution: Execution, argv: readonly ByteString[]): Reply {
   const settings = parseSet(execution.reader, argv);
   if (!isSettings(settings)) return settings;
-  const changes: [ClusterOption<string>, string][] = [];
+  const changes: [ClusterOption, string | number][] = [];
   for (const { name, value } of settings) {
     const option = REPLICATED.get(name);
     const text = normalize(name, value);

@@ -20,7 +20,6 @@ export const FIXED: ReadonlyMap<string, string> = new Map([
   ['maxmemory-policy', 'noeviction'],
   ['save', ''],
   ['supervised', 'no'],
-  ['timeout', '0'],
   ['unixsocket', ''],
 ]);
 

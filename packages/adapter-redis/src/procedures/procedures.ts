@@ -20,6 +20,7 @@ import { absentWatchers, watchAbsent } from '../state/absent-watch.ts';
 import { collectionKeyspace, elementKeyspaces, freeDropped } from '../state/collections.ts';
 import { futureTokens } from '../state/fence.ts';
 import { accessKeyspace, forwardingKeyspace, isForwarding } from '../state/forwarding.ts';
+import { idleTimeout } from '../state/idle-timeout.ts';
 import {
   evaluatedScriptsMax,
   functionKeyspace,
@@ -235,6 +236,7 @@ export const redisExtension: Extension = {
     fenceKeySuffix,
     lockDelay,
     reportedVersion,
+    idleTimeout,
     futureTokens,
   ],
   places: redisPlaces,

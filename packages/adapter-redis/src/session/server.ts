@@ -53,6 +53,7 @@ import type { Wire } from '../wire/wire.ts';
 import { AuditQueue } from './audit-queue.ts';
 import type { Call } from './call.ts';
 import { clientAt } from './connection.ts';
+import { IdleConnections } from './idle-connections.ts';
 import { KeyMisses } from './key-miss.ts';
 import { Outage } from './outage.ts';
 import type { ReadTimes } from './read-queue.ts';
@@ -96,6 +97,7 @@ export class RedisServer implements EventSink {
   readonly waits: WaitTable;
   readonly audits: AuditQueue;
   readonly outage: Outage;
+  readonly #idle = new IdleConnections();
   readonly memberLease: MemberLease;
   readonly backlogs: Backlogs;
   readonly announcer: SubscriptionAnnouncer;
@@ -445,6 +447,7 @@ export class RedisServer implements EventSink {
       this.#beatLater();
       this.announcer.tick(clock.monotonicMs());
       this.outage.beat();
+      this.#idle.sweep(this.context);
     });
   }
 

@@ -1,0 +1,37 @@
+import { LeaseKind } from '@lockstep/model';
+import type { StateView } from '@lockstep/state-machine';
+import type { ClientSession, ServerContext } from '../local/client-session.ts';
+import { isForwarding } from '../state/forwarding.ts';
+import { idleTimeout } from '../state/idle-timeout.ts';
+
+/**
+ * Redis's `timeout`. It counts its own sweeps instead of the time, because a member that has
+ * stalled has not yet read what its clients sent meanwhile.
+ */
+export class IdleConnections {
+  readonly #idleSeconds = new WeakMap<ClientSession, number>();
+  #sweptMs = 0;
+
+  /** Called several times a second. */
+  sweep({ replica: { state }, clock, sessions }: ServerContext): void {
+    const [lastMs, nowMs] = [this.#sweptMs, clock.monotonicMs()];
+    const timeout = state.option(idleTimeout);
+    // While forwarding, only the old Redis knows which clients wait.
+    if (timeout === 0 || nowMs - lastMs < 1000 || isForwarding(state)) return;
+    this.#sweptMs = nowMs;
+    for (const session of [...sessions.values()]) {
+      let seconds = session.activeMs >= lastMs ? 0 : (this.#idleSeconds.get(session) ?? 0) + 1;
+      // A wait can last until just before the next sweep.
+      if (isSpared(session, state)) seconds = -1;
+      this.#idleSeconds.set(session, seconds);
+      if (seconds >= timeout) session.destroy();
+    }
+  }
+}
+
+function isSpared(session: ClientSession, state: StateView): boolean {
+  const listens = session.subscribed || session.monitoring || session.lockInterest.wantsTokens;
+  if (listens || session.pending > 0 || session.mode === 'sentinel') return true;
+  if (session.server.pause.waiting.has(session)) return true;
+  return (state.leaseById(LeaseKind.RedisConnection, BigInt(session.id))?.keyCount ?? 0) > 0;
+}
