@@ -5,7 +5,11 @@ import {
   ReplicationMeasures,
   zookeeperAdapter,
 } from '@lockstep/adapter-zookeeper';
+import { childrenIndex } from '@lockstep/adapter-zookeeper/internal';
+import type { Alarm } from '@lockstep/admin/api';
 import { RefusalLog } from '@lockstep/listener';
+import { fromByteString, printable, utf8Text } from '@lockstep/model';
+import type { StateView } from '@lockstep/state-machine';
 import { readJaasUsers } from '../settings/jaas.ts';
 import { parseDuration } from '../settings/option-value.ts';
 import { followFiles } from '../settings/secret-file.ts';
@@ -68,6 +72,10 @@ function prepare(start: StartContext): PreparedAdapter {
   const replication = new ReplicationMeasures();
   return {
     observer: replication,
+    startBackground({ replica, monitor }) {
+      monitor.addCheck(() => sequenceAlarms(replica.state));
+      return { close: (done) => done() };
+    },
     async open({ settings, security, replica, metrics, loadMs, isProtected, audit }) {
       const address = plainAddress(settings['listen-zookeeper']);
       const secure = secureAddress(settings, 'listen-zookeeper-tls', security);
@@ -97,4 +105,26 @@ function prepare(start: StartContext): PreparedAdapter {
       });
     },
   };
+}
+
+/** Names the znode that is closest to the end of its sequence numbers. */
+export function sequenceAlarms(state: StateView): Alarm[] {
+  const [worst, ...others] = [...childrenIndex(state).numbersUsed].sort((x, y) => y[1] - x[1]);
+  if (worst === undefined) return [];
+  const [path, used] = worst;
+  const name = printable(utf8Text(fromByteString(path)).slice(0, 200));
+  return [
+    {
+      id: 'sequence-numbers',
+      level: used < 1 ? 'warning' : 'error',
+      reason:
+        `The znode ${name} has used ${Math.floor(100 * used)}% of its sequence numbers. ` +
+        'Locks, elections and queues under it stop working at 100%.' +
+        (others.length > 0 ? ` Other znodes above 50%: ${others.length}.` : ''),
+      remedy:
+        'When the znode has no children, delete it and create it again with the same data and ACL. ' +
+        'Its numbers then start at 0.',
+      command: 'lockstep locks',
+    },
+  ];
 }

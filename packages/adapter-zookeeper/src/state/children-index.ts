@@ -8,6 +8,7 @@ const NODE_LETTER = 110;
 const ROOT_KEY = 'n/';
 const CONTAINER = 2;
 const TTL = 3;
+const SEQUENCE_NUMBERS = 2 ** 31;
 
 /**
  * A member-local index of each node's children, and of the nodes that the reaper checks.
@@ -16,6 +17,8 @@ const TTL = 3;
 export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
   readonly #families = new Map<ByteString, SortedNames>();
   readonly #reapable = new Set<ByteString>();
+  /** By path: the share of its sequence numbers that a node has used, from half on. */
+  readonly numbersUsed = new Map<ByteString, number>();
   readonly #permanent: readonly ByteString[];
   #nodes = 0;
   #dataBytes = 0;
@@ -37,6 +40,10 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
   ): void {
     if (key.charCodeAt(0) !== NODE_LETTER) return;
     this.#dataBytes += dataBytes(after) - dataBytes(before);
+    const node = after?.value;
+    const used = node?.kind === 'node' ? (node.creates >>> 0) / SEQUENCE_NUMBERS : 0;
+    if (used >= 0.5) this.numbersUsed.set(key.slice(1), Math.min(used, 1));
+    else if (this.numbersUsed.size > 0) this.numbersUsed.delete(key.slice(1));
     if (before !== undefined && after !== undefined) return;
     if (after === undefined) this.#remove(key);
     else this.#add(key);

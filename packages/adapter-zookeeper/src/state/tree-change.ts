@@ -5,6 +5,7 @@ import {
   type LeaseHandle,
   type Revision,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Transaction } from '@lockstep/state-machine';
 import { ErrorCode } from '../wire/errors.ts';
 import { EventType, Permission } from '../wire/opcodes.ts';
@@ -165,6 +166,11 @@ export class TreeChange implements Drafts {
     if (!this.#allowed(parent.acl, Permission.Create)) return fails(ErrorCode.NoAuth);
     const suffix = operation.sequential ? sequenceSuffix(parent.creates) : '';
     if (!operation.nameable) return fails(ErrorCode.BadArguments);
+    // Lock recipes would sort a negative number before the holder's.
+    const jumpsQueue =
+      operation.sequential && parent.creates < 0 && operation.mode === NodeMode.Ephemeral;
+    if (jumpsQueue && this.tx.featureLevel >= SINCE.zookeeperLastNumber)
+      return fails(ErrorCode.BadArguments);
     const key = nodeKey(operation.path + suffix);
     if (this.find(key) !== undefined) return fails(ErrorCode.NodeExists);
     if (parent.mode === NodeMode.Ephemeral) return fails(ErrorCode.NoChildrenForEphemerals);
