@@ -51,7 +51,7 @@ export function previousBuild(release: Release = LATEST): PreviousBuild {
   // Another process may be building it too: whoever is done first gives it its name.
   const draft = `${directory}.${process.pid}`;
   try {
-    build(commitOf(release), draft);
+    build(release, draft);
     try {
       renameSync(draft, directory);
     } catch (error) {
@@ -66,16 +66,19 @@ export function previousBuild(release: Release = LATEST): PreviousBuild {
   }
 }
 
-function build(commit: string, directory: string): void {
+/** Writes the release's files from the git history into an existing directory. */
+export function extractRelease(release: Release, directory: string): void {
+  const options = { cwd: ROOT, maxBuffer: 64 * 1024 * 1024 };
+  const archive = execFileSync('git', ['archive', commitOf(release)], options);
+  execFileSync('tar', ['-x'], { cwd: directory, input: archive });
+}
+
+function build(release: Release, directory: string): void {
   mkdirSync(directory, { recursive: true });
   const env = { ...process.env, ...registryEnvironment() };
   const run = (command: string, ...args: string[]): void =>
     void execFileSync(command, args, { cwd: directory, env, stdio: 'pipe', timeout: 300_000 });
-  const archive = execFileSync('git', ['archive', commit], {
-    cwd: ROOT,
-    maxBuffer: 64 * 1024 * 1024,
-  });
-  execFileSync('tar', ['-x'], { cwd: directory, input: archive });
+  extractRelease(release, directory);
   run('npm', 'ci', '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund');
   run('npx', 'tsc', '-b', 'apps/lockstep');
   // From 0.5.0 on, the command starts from a bundle.
