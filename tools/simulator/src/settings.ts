@@ -77,6 +77,8 @@ export interface Settings {
   readonly hasUpgrade?: boolean;
   /** The level of the release that the upgrade starts from. See `oldLevelOf`. */
   readonly oldLevel?: number;
+  /** Most compactions are of the kind that quiet watchers can pass. */
+  readonly compactsAutomatically?: boolean;
   /** How often a backup is restored into a new cluster, after the run. Default: never. */
   readonly restores?: number;
   /** Clients live through the restores, and some clusters are recovered instead. */
@@ -103,6 +105,7 @@ export function drawSettings(world: World): Settings {
     hasTenants,
     hasDatabaseTenant: world.seed >= DATABASE_TENANT_FROM,
     oldLevel,
+    compactsAutomatically: world.seed >= AUTO_COMPACTION_FROM,
     restores: drawRestores(world),
   };
   if (world.seed >= UPGRADES_FROM && world.stream('upgrade').chance(1 / 3)) {
@@ -196,6 +199,7 @@ const UPGRADES_FROM = 6_000_000;
 const LEVEL_4_UPGRADES_FROM = 7_000_000;
 const LEVEL_5_UPGRADES_FROM = 30_000_000;
 const LEVEL_6_UPGRADES_FROM = 60_000_000;
+const AUTO_COMPACTION_FROM = 60_000_000;
 /** Lower seeds lose no terms, so that their runs do not change. */
 const LOST_TERMS_FROM = 8_000_000;
 /** Lower seeds restore without clients, and never recover, so that their runs do not change. */

@@ -12,6 +12,7 @@ export interface ClientContext {
   readonly node: SimNode;
   readonly stream: Stream;
   readonly thinkMs: number;
+  readonly compactsAutomatically?: boolean | undefined;
   /** Unique among the clients of a run. */
   readonly name: string;
   readonly waits: WaitTable;

@@ -8,6 +8,7 @@ import {
   writePut,
   writeTxn,
 } from '@lockstep/adapter-etcd';
+import { encodeAutoCompact } from '@lockstep/adapter-etcd/internal';
 import { BinaryWriter, LeaseKind, writeCommandHead } from '@lockstep/model';
 import type { MemberReplica } from '@lockstep/replica';
 import { Client } from './client.ts';
@@ -101,7 +102,11 @@ export class EtcdClient extends Client {
 
   #compact(replica: MemberReplica): void {
     const revision = Math.max(1, replica.state.revision - this.context.stream.below(50));
-    this.#command(replica, ProcedureId.Compact, (writer) => writeCompact(writer, revision));
+    if (this.context.compactsAutomatically && this.context.stream.chance(0.8)) {
+      this.submit(replica, encodeAutoCompact(revision, replica.state.featureLevel), () =>
+        this.done(),
+      );
+    } else this.#command(replica, ProcedureId.Compact, (writer) => writeCompact(writer, revision));
   }
 
   #leased(replica: MemberReplica): void {

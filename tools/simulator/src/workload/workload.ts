@@ -80,7 +80,7 @@ export class Workload {
   }
 
   #clientsOf(node: SimNode): Client[] {
-    const { clientsPerNode, thinkMs, hasTenants } = this.#settings;
+    const { clientsPerNode, thinkMs, compactsAutomatically, hasTenants } = this.#settings;
     const clients: Client[] = [];
     const anonymous = 3 * clientsPerNode;
     for (let i = 0; i < anonymous + (hasTenants ? 3 : 0); i++) {
@@ -91,6 +91,7 @@ export class Workload {
         node,
         stream: this.#world.stream(`client:${name}`),
         thinkMs,
+        compactsAutomatically,
         name,
         waits: this.waits,
         ...(i >= anonymous && {
