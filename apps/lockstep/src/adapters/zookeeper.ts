@@ -122,7 +122,7 @@ export function sequenceAlarms(state: StateView): Alarm[] {
         'Locks, elections and queues under it stop working at 100%.' +
         (others.length > 0 ? ` Other znodes above 50%: ${others.length}.` : ''),
       remedy:
-        'When the znode has no children, delete it and create it again with the same data and ACL. ' +
+        'When the znode has no children, delete it and create it again with its data and ACL. ' +
         'Its numbers then start at 0.',
       command: 'lockstep locks',
     },

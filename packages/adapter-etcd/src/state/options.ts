@@ -4,7 +4,7 @@ import type { ClusterOption } from '@lockstep/state-machine';
 export const autoCompactionRevisions: ClusterOption<number> = {
   name: 'etcd-auto-compaction-revisions',
   default: 1_000_000,
-  doc: 'number of recent etcd revisions whose history is kept; 0 keeps all; unless set, fewer if space is short',
+  doc: 'number of recent etcd revisions to keep; 0 keeps all; unless set, fewer if space is short',
   min: 0,
   max: 1_000_000_000,
 };

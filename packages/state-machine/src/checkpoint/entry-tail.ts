@@ -9,7 +9,7 @@ import type { Store } from '../store/store.ts';
 /** Limits per entry on the versions that compaction visits, and on rows freed after a clear. */
 const COMPACTION_STEPS_MAX = 1000;
 const FREED_ROWS_MAX = 1000;
-/** The steps grow by up to this factor as room runs out: large writes can follow many small ones. */
+/** Steps grow up to this factor as room runs out: large writes can follow many small ones. */
 const HASTE_MAX = 16;
 
 /**

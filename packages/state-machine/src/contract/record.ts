@@ -64,7 +64,7 @@ export interface KeyspaceDefinition<V = unknown> {
   readonly name: string;
   /** Keeps every version until compaction (etcd). */
   readonly history: boolean;
-  /** Whether old versions may be dropped to make room, given the options that are set. Default: no. */
+  /** Whether old versions may be dropped to make room, given the options that are set. */
   readonly historyGivesWay?: (options: ReadonlyMap<string, { readonly value: unknown }>) => boolean;
   readonly codec: ValueCodec<V>;
   /** If true, changes take no revision (as for scripts). Records carry the current revision, and

@@ -21,7 +21,7 @@ interface Span {
 
 /**
  * Compaction keeps the last change of a live key, but nothing of a deleted one. This summary shows
- * that a watcher has missed no deletion. It can report one that never happened, but never hides one.
+ * that a watcher has missed no deletion. It can report a false one, but never hides one.
  */
 export class DroppedDeletions extends SystemRow {
   /** Every compaction between these two revisions was automatic. `until` is 0 before the first. */
