@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
@@ -70,4 +72,30 @@ describe('a leader that is told to stop', () => {
     expect(Math.min(puts, increments, creates)).toBeGreaterThan(0);
     for (const client of [etcd, redis, zookeeper, reader, redisReader, session]) client.close();
   });
+});
+
+// A connection in redis-py's pool is not read until its next use.
+it('a member stops cleanly although idle clients never close their side', async ({
+  onTestFinished,
+}) => {
+  const cluster = await Cluster.start(1);
+  onTestFinished(() => cluster.stop());
+  const member = cluster.members[0]!;
+  const greetings = {
+    redis: 'PING\r\n',
+    zookeeper: 'srvr',
+    etcd: 'GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n',
+  };
+  for (const protocol of ['redis', 'etcd', 'zookeeper'] as const) {
+    const socket = connect({
+      host: '127.0.0.1',
+      port: member.ports[protocol],
+      allowHalfOpen: true,
+    });
+    onTestFinished(() => void socket.destroy());
+    socket.on('error', () => undefined).write(greetings[protocol]);
+    await once(socket, 'data');
+  }
+  await member.stop('SIGTERM');
+  expect(member.exitCode, member.output).toBe(0);
 });

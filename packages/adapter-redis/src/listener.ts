@@ -185,6 +185,7 @@ function handleOf(listener: Listener, core: RedisServer): RedisServerHandle {
     close(done) {
       listener.close(done);
       core.close();
+      listener.disconnect?.();
     },
   };
 }

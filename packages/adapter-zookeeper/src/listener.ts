@@ -119,6 +119,7 @@ function handleOf(
     close(done) {
       closePorts(done);
       server.close();
+      listener.disconnect?.();
     },
   };
 }

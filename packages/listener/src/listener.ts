@@ -37,6 +37,8 @@ export interface Listener {
   readonly address: string;
   /** Stops accepting connections. Calls `done` when the last one has closed. */
   close(done: () => void): void;
+  /** Destroys all connections, also those that only wait for the client to close its side. */
+  disconnect?(): void;
 }
 
 /** Listens for clients, over TLS if configured. Fails with ADDRESS_IN_USE or INVALID_OPTION. */
@@ -45,12 +47,18 @@ export function listen(
   onSocket: (socket: Socket) => void,
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
+  const sockets = new Set<Socket>();
+  const disconnect = (): void => {
+    for (const socket of sockets) socket.destroy();
+  };
   const server = createSocketServer(options, (socket) => {
+    sockets.add(socket);
+    socket.on('close', () => sockets.delete(socket));
     pauseFirmly(socket);
     onSocket(socket);
   });
   limitClients(server, options.flag.replace(/^--listen-/, ''), options.whenFull);
-  bind(server, options, done);
+  bind(server, options, (error, listener) => done(error, listener && { ...listener, disconnect }));
 }
 
 /**
@@ -132,10 +140,19 @@ export function listenAll(
     }
     listenAll(others, (failure, rest) => {
       if (rest === undefined) listener.close(() => done(failure));
-      else done(undefined, { ...listener, close: (closed) => closeBoth(listener, rest, closed) });
+      else done(undefined, both(listener, rest));
     });
   });
 }
+
+const both = (one: Listener, other: Listener): Listener => ({
+  ...one,
+  close: (closed) => closeBoth(one, other, closed),
+  disconnect() {
+    one.disconnect?.();
+    other.disconnect?.();
+  },
+});
 
 function closeBoth(one: Listener, other: Listener, done: () => void): void {
   let open = 2;
