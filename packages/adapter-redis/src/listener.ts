@@ -215,8 +215,8 @@ function attach(
   socket.on('drain', () => session.drained());
   // The last reply is sent (QUIT), so close the session without waiting for the client.
   socket.on('finish', () => session.close());
-  socket.on('error', () => session.close());
-  socket.on('close', () => session.close());
+  socket.on('error', () => session.disconnected());
+  socket.on('close', () => session.disconnected());
 }
 
 /** Uses one literal: a spread that adds fields would give each object its own V8 shape. */

@@ -1,6 +1,7 @@
 import { statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { limitRefusals } from '@lockstep/listener/internal';
+import { lateOutcomes } from '@lockstep/model/internal';
 import { Gauge, type Metric } from 'prom-client';
 import { backupMetrics } from './backup/monitoring.ts';
 import type { ClusterMonitor } from './cluster-monitor.ts';
@@ -42,6 +43,13 @@ export function clusterMetrics(monitor: ClusterMonitor, dataDirectory: string): 
       'Clients that this member refused or disconnected at a limit.',
       'limit',
       () => [...limitRefusals],
+    ),
+    scrapedNumbers(
+      'counter',
+      'lockstep_late_requests_dropped_total',
+      "Late requests of this member's clients that were not applied: refused, departed or withdrawn.",
+      'cause',
+      () => Object.entries(lateOutcomes.counts),
     ),
     ...backupMetrics(() => monitor.backup()),
     freeDiskSpace(dataDirectory),

@@ -11,3 +11,10 @@ export interface Arrival {
   /** The member had applied this entry before the request arrived. */
   readonly index: Index;
 }
+
+/**
+ * Whether a caller has given up. `isGone`: it has cancelled, is past its deadline, or has closed.
+ * One that does so at once still expects its request to be applied.
+ */
+export const hasDeparted = (isGone: boolean, arrivedMs: number, nowMs: number): boolean =>
+  isGone && nowMs - arrivedMs > LATE_MS;

@@ -13,6 +13,8 @@ import type { LeaseHandle } from './lease.ts';
 const ENTRY_FORMAT = 1;
 /** From feature level 6: the runs are followed by `unreachable` and `newer`. */
 const ANNOTATED_FORMAT = 2;
+/** From feature level 7: `newer` ends with `departed`. */
+const DEPARTED_FORMAT = 3;
 
 /** Why the entry exists. The kind also tells how leases are treated. */
 export const EntryKind = {
@@ -55,6 +57,8 @@ interface NewerChanges {
   readonly keys: readonly number[];
   /** For each run: how many of the keys concern it. `all` keys do if the leader cannot tell. */
   readonly counts: readonly (number | 'all' | 'not-late')[];
+  /** For each run: its callers have gone. Without this, any change of a listed key conflicts. */
+  readonly departed?: readonly boolean[] | undefined;
 }
 
 /** The unit of the Raft log: what one iteration of the leader's loop proposed. */
@@ -79,7 +83,8 @@ export function encodeEntry(entry: LogEntry): Uint8Array {
   const sizeBytes = estimateBytes(entry);
   const writer = sizeBytes < SHARED_BYTES / 4 ? shared.reset() : new BinaryWriter(sizeBytes);
   const isAnnotated = entry.unreachable !== undefined || entry.newer !== undefined;
-  writer.u8(isAnnotated ? ANNOTATED_FORMAT : ENTRY_FORMAT);
+  const annotated = entry.newer?.departed === undefined ? ANNOTATED_FORMAT : DEPARTED_FORMAT;
+  writer.u8(isAnnotated ? annotated : ENTRY_FORMAT);
   writer.u8(entry.kind).f64(entry.time).f64(entry.wall);
   writer.varint(entry.renewals.length);
   for (const group of entry.renewals) {
@@ -109,9 +114,10 @@ function encodeAnnotations(writer: BinaryWriter, { unreachable = [], newer }: Lo
       typeof count === 'number' ? count + NAMED_COUNTS.length : NAMED_COUNTS.indexOf(count),
     );
   }
+  for (const hasDeparted of newer.departed ?? []) writer.u8(Number(hasDeparted));
 }
 
-function decodeAnnotations(reader: BinaryReader, entry: LogEntry): LogEntry {
+function decodeAnnotations(reader: BinaryReader, entry: LogEntry, format: number): LogEntry {
   const unreachable: MemberId[] = [];
   for (let left = reader.varint(); left > 0; left--) unreachable.push(reader.varint());
   const revision = reader.varint();
@@ -124,7 +130,14 @@ function decodeAnnotations(reader: BinaryReader, entry: LogEntry): LogEntry {
     if (count > keys.length) throw new BinaryFormatError(`${count} of ${keys.length} newer keys`);
     return NAMED_COUNTS[stored] ?? count;
   });
-  return { ...entry, unreachable, newer: { revision, keys, counts } };
+  const newer = { revision, keys, counts };
+  if (format === ANNOTATED_FORMAT) return { ...entry, unreachable, newer };
+  const departed = entry.runs.map(() => {
+    const flags = reader.u8();
+    if (flags > 1) throw new UnknownFormatError(`run flags ${flags} are unknown`);
+    return flags === 1;
+  });
+  return { ...entry, unreachable, newer: { ...newer, departed } };
 }
 
 /** The encoding of a run, both in an entry and in a forward frame. */
@@ -168,7 +181,7 @@ export function decodeEntry(data: Uint8Array): LogEntry {
   const runs: Run[] = [];
   for (let left = reader.varint(); left > 0; left--) runs.push(decodeRun(reader));
   const plain = { kind, time, wall, renewals, runs };
-  const entry = data[0] === ANNOTATED_FORMAT ? decodeAnnotations(reader, plain) : plain;
+  const entry = data[0] === ENTRY_FORMAT ? plain : decodeAnnotations(reader, plain, data[0]!);
   if (kind === EntryKind.Configuration) return { ...entry, configuration: reader.bytes() };
   if (reader.remaining !== 0) throw new BinaryFormatError(`${reader.remaining} bytes left over`);
   return entry;
@@ -176,7 +189,7 @@ export function decodeEntry(data: Uint8Array): LogEntry {
 
 function readHeader(reader: BinaryReader) {
   const format = reader.u8();
-  if (format !== ENTRY_FORMAT && format !== ANNOTATED_FORMAT) {
+  if (format < ENTRY_FORMAT || format > DEPARTED_FORMAT) {
     throw new UnknownFormatError(`entry format ${format} is unknown`);
   }
   const kind = reader.u8();

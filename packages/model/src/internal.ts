@@ -1,5 +1,5 @@
 // For Lockstep's own packages. Any release may change these names.
-export { type Arrival, LATE_MS } from './arrival.ts';
+export { type Arrival, hasDeparted, LATE_MS } from './arrival.ts';
 export { bisect } from './bisect.ts';
 export { setBounded } from './bounded-map.ts';
 export { asBuffer, BufferView } from './buffer-view.ts';
@@ -7,6 +7,7 @@ export { costlyInvariants } from './costly-invariants.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, FEATURES, SINCE } from './features.ts';
 export { formatBytes } from './format-bytes.ts';
 export { millisecondsOf, parseGoDuration } from './go-duration.ts';
+export { countLate, LATE_OUTCOMES, type LateOutcome, lateOutcomes } from './late-outcomes.ts';
 export { NONE, withItem, withoutFirst } from './lists.ts';
 export { Queue } from './queue.ts';
 export { quotedKey } from './quoted-key.ts';

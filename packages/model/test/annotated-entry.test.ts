@@ -17,3 +17,11 @@ it('refuses a run that names more keys than the entry has', () => {
   const bytes = encodeEntry({ ...plain, newer: { ...newer, counts: [2, 0, 0] } });
   expect(() => decodeEntry(bytes)).toThrow(BinaryFormatError);
 });
+
+it('stores which runs have lost their callers, and refuses other flags', () => {
+  const entry = { ...plain, unreachable: [], newer: { ...newer, departed: [true, false, false] } };
+  const bytes = encodeEntry(entry);
+  expect([...bytes]).toEqual([3, ...encodeEntry({ ...plain, newer }).subarray(1), 1, 0, 0]);
+  expect(decodeEntry(bytes)).toEqual(entry);
+  expect(() => decodeEntry(Uint8Array.from(bytes).fill(2, -1))).toThrow('run flags 2');
+});

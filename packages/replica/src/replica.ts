@@ -224,7 +224,7 @@ class Member implements MemberReplica {
     const caller = waiter?.caller;
     const { nowMs, settings } = parts;
     const arrival = caller
-      ? parts.arrivals.counted(caller.arrival, nowMs)
+      ? (caller.countsWait && caller.arrival) || parts.arrivals.counted(caller.arrival, nowMs)
       : { earliestMs: NEVER_LATE.earliestMs, latestMs: nowMs, index: NEVER_LATE.index };
     return parts.forwarder.submit(
       command,

@@ -1,4 +1,5 @@
 import { createRaft } from '@lockstep/raft';
+import { encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { journalCommand } from './journal-extension.ts';
 import { type TestMember, World, type WorldOptions } from './test-world.ts';
@@ -9,6 +10,13 @@ function started(options?: WorldOptions) {
   world.time.advance(1000);
   const [one, two] = world.followers() as [TestMember, TestMember];
   return { world, time: world.time, leader, one, two };
+}
+
+function strict() {
+  const all = started();
+  all.leader.replica.submit(encodeSetOption('late-requests', 'strict'));
+  all.time.advance(500);
+  return all;
 }
 
 /** A client's write of that key. */
@@ -22,9 +30,24 @@ function request(member: TestMember, key: string, pipeline?: object) {
   return caller;
 }
 
-describe('a request that is held up', () => {
+describe.each([6, 7])('a late write of a value at level %i', (featureLevel) => {
+  it('gives way to a newer one only if its caller has gone', () => {
+    const { world, time, one, two } = started({ featureLevel });
+    world.isolate(one);
+    const late = ['shared', 'shared', 'own'].map((key) => request(one, key));
+    for (const caller of late.slice(1)) Object.assign(caller, { isGone: true, takesNothing: true });
+    time.advance(400);
+    request(two, 'shared');
+    time.advance(200);
+    world.rejoin(one);
+    time.advance(1000);
+    expect(late.map(({ outcome }) => outcome)).toEqual(['done', 'HELD_UP', 'done']);
+  });
+});
+
+describe('by the strict rule, a request that is held up', () => {
   it('fails only if a client of another member has changed its key', () => {
-    const { world, time, one, two } = started();
+    const { world, time, one, two } = strict();
     world.isolate(one);
     request(two, 'before');
     time.advance(500);
@@ -41,7 +64,7 @@ describe('a request that is held up', () => {
   });
 
   it('is as old as the freeze before it was read', () => {
-    const { time, one, two } = started();
+    const { time, one, two } = strict();
     one.stalledUntilMs = time.monotonicMs() + 600;
     time.advance(500);
     request(two, 'key');
@@ -54,13 +77,15 @@ describe('a request that is held up', () => {
   });
 
   it('fails if the leader no longer knows what has changed since', () => {
-    const { world, time, leader, one } = started();
+    const { world, time, leader, one } = strict();
     world.isolate(one);
     const late = request(one, 'key');
     time.advance(400);
     request(leader, 'key');
-    for (let i = 0; i < 66_000; i++) leader.replica.submit(journalCommand('other'));
-    time.advance(200);
+    for (let round = 0; round < 2; round++) {
+      for (let i = 0; i < 66_000; i++) leader.replica.submit(journalCommand('other'));
+      time.advance(200);
+    }
     world.rejoin(one);
     time.advance(1000);
     expect(late.outcome).toBe('HELD_UP');
@@ -93,7 +118,7 @@ it.each([3, 5])('a failover of %i members fails no write of a busy key', (member
   expect(new Set(requests.map(({ outcome }) => outcome))).toEqual(new Set(['done']));
 });
 
-it('a new leader waits for the backlog of a slow follower', () => {
+it('a new leader applies the backlog of a slow follower', () => {
   const { world, time, leader, one, two } = started();
   leader.stalledUntilMs = time.monotonicMs() + 60_000;
   const requests = [request(one, 'key'), request(two, 'key')];
@@ -149,7 +174,7 @@ describe('a restarted member that wins the election', () => {
   });
 
   it('protects a newer write that the first member to return has not seen', () => {
-    const { world, time, leader, one, two } = started();
+    const { world, time, leader, one, two } = strict();
     world.isolate(one);
     const late = request(one, 'key');
     time.advance(400);

@@ -6,6 +6,7 @@ export { KeyTable } from './records/key-table.ts';
 export { MEMORY_COST } from './records/memory-cost.ts';
 export { failedStepOf } from './steps.ts';
 export { compactAutomatically, compactedChanges } from './store/history-room.ts';
+export { LATE_REQUESTS_OPTION } from './store/option-table.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';
 export {
@@ -18,4 +19,5 @@ export {
   pressuresOf,
   unclaimedBytes,
 } from './tenancy/shares.ts';
-export { confirmKey, protectedKeyOf } from './transaction/overtaking.ts';
+export { ALL_MEMBERS, confirmKey, mark } from './transaction/late/marks.ts';
+export { HoldChange, type Protector, protect } from './transaction/late/protection.ts';

@@ -67,7 +67,7 @@ import { compactEarly, isOvergrown } from './tenancy/history-pressure.ts';
 import { Ledger } from './tenancy/ledger.ts';
 import { enterAs, refusalAfter } from './tenancy/tenant-command.ts';
 import { fitsWhenFull } from './transaction/growth.ts';
-import { Overtaking } from './transaction/overtaking.ts';
+import { Overtaking } from './transaction/late/overtaking.ts';
 import { MachineTransaction, type TransactionHead } from './transaction/transaction.ts';
 import { WaiterWrites } from './waiters/waiter-writes.ts';
 
@@ -418,6 +418,7 @@ class Machine extends StoreReader implements StateMachine {
     const memoryBefore = this.#mustNotGrow(procedure, command) ? this.memoryBytes : undefined;
     const tx = this.#tx;
     tx.begin(head);
+    tx.late = this.#overtaking?.begin(this.#run, tx);
     const isTenant = isTenantPrincipal(head.principal) && this.featureLevel >= SINCE.tenants;
     if (isTenant && !enterAs(tx, procedure, this.#ledger)) return voided('denied');
     let result: unknown;

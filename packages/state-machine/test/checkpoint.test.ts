@@ -166,6 +166,7 @@ describe('system commands', () => {
     expect(shown).toEqual([
       'bridge-turn-ms 1000',
       'election-timeout 60000',
+      'late-requests holds',
       'lock-barging no',
       'preferred-leaders ',
       'quota-backend-bytes 2147483648',

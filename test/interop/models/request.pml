@@ -8,6 +8,9 @@
  * Time is abstract: a caller gives up only after LATE_MS, so whatever it has given up is late.
  *
  * Choose the program with -DMUTEX, -DVALUE or -DQUEUE. Each -DNO_... removes one rule.
+ * With -DPATIENT it never gives up, and must never be refused, while a neighbour writes values or
+ * takes other holds under the same key. -DSTRICT is the option late-requests=strict.
+ * With -DSEEN the leader learns of each caller that has gone; otherwise it may not.
  */
 
 #ifndef REQUESTS
@@ -28,10 +31,13 @@ bool isRefused;
 
 byte index;
 byte changedAt[2];          /* the last change of the key through each member */
+byte neighbourAt[2];        /* the same for the neighbour's changes */
 byte key;                   /* 0: absent */
 byte modRevision;
 
 byte belief;                /* what the program knows the key to be; 0: it relies on nothing */
+
+#define isOvertaken (changedAt[1 - m] > seen[r])
 
 inline change(value) {
   key = value;
@@ -42,8 +48,16 @@ inline change(value) {
 inline apply() {
   index++;
   isVoid = false;
-#ifndef NO_OVERTAKING
-  isVoid = command != CleanUp && isLate && changedAt[1 - m] > seen[r];
+#if defined(STRICT)
+  isVoid = command != CleanUp && isLate && (isOvertaken || neighbourAt[1 - m] > seen[r]);
+#elif !defined(NO_OVERTAKING)
+  isVoid = isLate && (
+    (command == Release && key != 0 && isOvertaken) ||
+    (hasDeparted && command == Put && isOvertaken) ||
+    (hasDeparted && (command == Acquire || command == Enter) && key == 0));
+#endif
+#ifdef PATIENT
+  assert(!isVoid);
 #endif
   if
   :: isVoid
@@ -81,7 +95,7 @@ active [2] proctype Member() {
   byte m = _pid;
   byte r;
   mtype command;
-  bool isLate, isVoid;
+  bool isLate, isVoid, hasDeparted;
 end:
   do
   :: atomic {
@@ -95,12 +109,15 @@ end:
   :: atomic {
        forwarded[m] ? command, r;
        if
-       /* Withdrawn. Nothing may depend on this, because the caller's FIN can be stuck. */
+       /* Withdrawn, or timed out before it was sent. */
        :: command != CleanUp && isGivenUp[r]
-       :: isLate = true; apply()
+       :: isLate = true; hasDeparted = isGivenUp[r]; apply()
+#ifndef SEEN
+       :: isGivenUp[r] -> isLate = true; apply()
+#endif
        :: !isGivenUp[r] -> isLate = false; apply()
        fi;
-       r = 0; command = 0; isLate = false; isVoid = false
+       r = 0; command = 0; isLate = false; isVoid = false; hasDeparted = false
      }
   od
 }
@@ -129,7 +146,9 @@ active proctype Program() {
     }
     atomic {
       if
+#ifndef PATIENT
       :: answered != r -> isGivenUp[r] = true
+#endif
       :: answered == r && (isRefused || kind[r] == Release)
       :: answered == r && !isRefused && kind[r] != Release -> belief = (kind[r] == Put -> r : 1)
       fi;
@@ -137,3 +156,9 @@ active proctype Program() {
     }
   }
 }
+
+#ifdef PATIENT
+active [2] proctype Neighbour() {
+  atomic { index++; neighbourAt[_pid % 2] = index }
+}
+#endif

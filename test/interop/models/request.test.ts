@@ -10,16 +10,31 @@ async function verify(...defines: string[]): Promise<Search> {
 const RELEASE_0_5_0 = 'NO_OVERTAKING NO_CONFIRMATION NO_BACKDATING NO_REWRITE NO_CONDITION';
 
 describe.runIf(testsWith('spin'))("the model of a request's life", () => {
-  it.each(['MUTEX', 'VALUE', 'QUEUE'])('keeps the belief of the program %s', async (program) => {
-    expect((await verify(program)).violated).toBe(undefined);
+  it.each(['MUTEX', 'QUEUE', 'VALUE SEEN', 'VALUE STRICT'])(
+    'keeps the belief of the program %s',
+    async (program) => {
+      expect((await verify(...program.split(' '))).violated).toBe(undefined);
+    },
+  );
+
+  it.each(['MUTEX', 'VALUE', 'QUEUE'])(
+    'refuses a patient %s only by the strict rule',
+    async (program) => {
+      expect((await verify(program, 'PATIENT')).violated).toBe(undefined);
+      expect((await verify(program, 'PATIENT', 'STRICT')).violated).toContain('isVoid');
+    },
+  );
+
+  it('overwrites a value whose caller gave up unseen', async () => {
+    expect((await verify('VALUE')).violated).toContain('belief');
   });
 
   it.each([
     ['MUTEX', RELEASE_0_5_0],
-    ['VALUE', RELEASE_0_5_0],
+    ['VALUE', `SEEN ${RELEASE_0_5_0}`],
     ['MUTEX', 'NO_OVERTAKING'],
     ['MUTEX', 'NO_CONFIRMATION'],
-    ['VALUE', 'NO_BACKDATING'],
+    ['VALUE', 'SEEN NO_BACKDATING'],
     ['QUEUE', 'NO_REWRITE'],
     ['QUEUE', 'NO_CONDITION'],
   ])('misleads the program %s with %s', async (program, removed) => {

@@ -3,16 +3,14 @@ import { randomUUID } from 'node:crypto';
 import { connect } from '@lockstep/client';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ELECTION, LOCK } from '../../../packages/adapter-etcd/src/wire/api.ts';
-import { LATE_MS } from '../../../packages/model/src/arrival.ts';
 import { within } from '../../chaos/stage.ts';
 import type { Member } from '../../support/cluster.ts';
 import { FaultyCluster } from '../../support/faulty-cluster.ts';
 import { encode, RawClient, type Reply } from '../../support/redis.ts';
-import { isLong } from '../../support/rounds.ts';
 import { pass, until } from '../../support/until.ts';
 import { body, Op } from '../../support/zookeeper.ts';
 import { drain, etcdAt, ioredis, LIMIT_MS, redisAt, zooKeeperAt } from './callers.ts';
-import { STORIES } from './stories.ts';
+import { STORIES, STRICT_STORIES } from './stories.ts';
 
 const ROLES = ['leader', 'follower'] as const;
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
@@ -38,28 +36,45 @@ async function untilBlocked(member: Member, count: number): Promise<void> {
   await drain(member);
 }
 
-describe.each(ROLES)('a request that its caller gave up at a %s', (role) => {
-  it.each(['reset', 'delay', 'freeze'] as const)('undoes nothing after a %s', async (fault) => {
-    const [member, other] = await pick(role);
-    const callers = await Promise.all(
-      Object.values(STORIES).map((story, i) => story(member, other, `${role}-${fault}-${i}`)),
-    );
-    async function read(): Promise<object> {
-      const values = await Promise.all(callers.map((caller) => caller.read()));
-      return Object.fromEntries(Object.keys(STORIES).map((name, i) => [name, values[i]]));
-    }
-    await faulty.inject(fault, member);
-    await Promise.all(callers.map((caller) => caller.giveUp()));
-    // On a busy machine, an election can take so long that the others refuse clients.
-    await until(() => other.healthy(), 60_000);
-    await Promise.all(callers.map((caller) => caller.carryOn()));
-    const newer = await read();
-    expect(Object.values(newer)).not.toContain(undefined);
-    await faulty.heal();
-    await drain(member);
-    expect(await read()).toEqual(newer);
+async function setRule(value: string): Promise<void> {
+  const [leader] = await pick('leader');
+  const response = await fetch(`http://127.0.0.1:${leader.ports.admin}/options`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ name: 'late-requests', value }),
   });
-});
+  expect(response.status).toBe(200);
+}
+
+describe.each(['strict', 'holds'].flatMap((rule) => ROLES.map((role) => [role, rule] as const)))(
+  'a request that its caller gave up at a %s, by the rule %s',
+  (role, rule) => {
+    const stories = rule === 'strict' ? { ...STORIES, ...STRICT_STORIES } : STORIES;
+    it.each(['reset', 'delay', 'freeze'] as const)('undoes nothing after a %s', async (fault) => {
+      await setRule(rule);
+      const [member, other] = await pick(role);
+      const callers = await Promise.all(
+        Object.values(stories).map((story, i) =>
+          story(member, other, `${rule}-${role}-${fault}-${i}`),
+        ),
+      );
+      async function read(): Promise<object> {
+        const values = await Promise.all(callers.map((caller) => caller.read()));
+        return Object.fromEntries(Object.keys(stories).map((name, i) => [name, values[i]]));
+      }
+      await faulty.inject(fault, member);
+      await Promise.all(callers.map((caller) => caller.giveUp()));
+      // On a busy machine, an election can take so long that the others refuse clients.
+      await until(() => other.healthy(), 60_000);
+      await Promise.all(callers.map((caller) => caller.carryOn()));
+      const newer = await read();
+      expect(Object.values(newer)).not.toContain(undefined);
+      await faulty.heal();
+      await drain(member);
+      expect(await read()).toEqual(newer);
+    });
+  },
+);
 
 describe.each(['Lock', 'Campaign'])('a cancelled %s', (method) => {
   it.each(['the same', 'another'])('leaves the key of its retry at %s member', async (where) => {
@@ -187,26 +202,18 @@ it('our client does not take a lagging member for a cluster that was reset', asy
   expect(hold.token).toBeGreaterThan(token);
 });
 
-it.each(ROLES)('a healthy %s applies the write of a client that closes at once', async (role) => {
+it.each(ROLES)('a %s applies the write of a client that closes at once', async (role) => {
   const [member] = await pick(role);
   const [redis, zooKeeper] = [await redisAt(member), await zooKeeperAt(member)];
-  let key = '';
-  /** False if the machine has stalled meanwhile, because the member then may drop the writes. */
-  async function writeAndClose(): Promise<boolean> {
-    key = randomUUID();
-    const sessions = await Promise.all(upTo(10).map(() => zooKeeperAt(member)));
-    const clients = await Promise.all(upTo(10).map(() => RawClient.open(member.ports.redis)));
-    const start = performance.now();
-    await zooKeeper.call(Op.create, body.create(`/${key}`));
-    for (const client of clients) client.socket.write(encode(['INCR', key]), () => client.close());
-    for (const [i, session] of sessions.entries()) {
-      const { frame } = session.encode(Op.create, body.create(`/${key}/${i}`));
-      session.socket.write(frame, () => session.close());
-    }
-    await (await redisAt(member)).call('SET', 'after', key);
-    return performance.now() - start < LATE_MS;
+  const key = randomUUID();
+  const sessions = await Promise.all(upTo(10).map(() => zooKeeperAt(member)));
+  const clients = await Promise.all(upTo(10).map(() => RawClient.open(member.ports.redis)));
+  await zooKeeper.call(Op.create, body.create(`/${key}`));
+  for (const client of clients) client.socket.write(encode(['INCR', key]), () => client.close());
+  for (const [i, session] of sessions.entries()) {
+    const { frame } = session.encode(Op.create, body.create(`/${key}/${i}`));
+    session.socket.write(frame, () => session.close());
   }
-  await until(writeAndClose, 240_000, () => 'a moment in which the member is healthy');
   await expect.poll(() => redis.call('GET', key)).toBe('10');
   await expect.poll(() => zooKeeper.children(`/${key}`)).toHaveLength(10);
 });
@@ -219,8 +226,7 @@ it.each(['kill', 'delay'] as const)(
     const callers = await Promise.all(
       faulty.others(leader).map(async (member) => ({
         own: `${key}-${member.name}`,
-        // A member that stalls is overtaken, so only the long run's idle machine shares a key.
-        counter: `${key}-counter-${isLong ? 'shared' : member.name}`,
+        counter: `${key}-counter`,
         etcd: await etcdAt(member),
         redis: await redisAt(member),
         zooKeeper: await zooKeeperAt(member),
@@ -244,7 +250,7 @@ it.each(['kill', 'delay'] as const)(
     );
     await faulty.heal();
     await drain(leader);
-    const version = isLong ? 2 : 1;
+    const version = 2;
     for (const { counter, etcd, redis } of callers) {
       expect(await redis.call('GET', counter)).toBe(`${version}`);
       expect((await etcd.range({ key: Buffer.from(counter) })).kvs).toMatchObject([{ version }]);
@@ -257,7 +263,8 @@ it.each([
   'LOCK FORCE KEY',
   'SET KEY A XX PX 1 FENCE',
   'MULTI\r\nLOCK FORCE KEY\r\nEXEC',
-])('after a freeze, %j runs only for a client that is still connected', async (request) => {
+])('the strict rule runs %j after a freeze only for a connected client', async (request) => {
+  await setRule('strict');
   const [member] = await pick('follower');
   const key = `frozen-${request.length}`;
   const [live, gone] = [await redisAt(member), await RawClient.open(member.ports.redis)];
@@ -271,6 +278,7 @@ it.each([
   await drain(member);
   gone.close();
   expect(await live.call('PTTL', key)).toBeGreaterThan(60_000);
+  await setRule('holds');
 });
 
 it('a member gives back what its waiters got while it was cut off, and ends a Lock', async () => {

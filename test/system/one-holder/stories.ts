@@ -129,13 +129,9 @@ export const STORIES: Readonly<Record<string, Story>> = {
   'etcd Unlock': etcdUnlock('closed'),
   'etcd Unlock that is not cancelled': etcdUnlock('open'),
   'etcd Put': etcdPut('closed'),
-  'etcd Put that is not cancelled': etcdPut('open'),
   'Redis DEL': redisWrite('closed', 'DEL'),
   'Redis SET': redisWrite('closed', 'SET', '2'),
-  'Redis INCR': redisWrite('closed', 'INCR'),
   'Redis DEL on an open socket': redisWrite('open', 'DEL'),
-  'Redis SET on an open socket': redisWrite('open', 'SET', '2'),
-  'Redis SET before a DEL of nothing': redisLines([], 'SET KEY old', 'DEL KEY'),
   'Redis release of one of two holds': redisLines(
     [REENTER, REENTER],
     'LOCK RELEASE KEY me',
@@ -149,4 +145,12 @@ export const STORIES: Readonly<Record<string, Story>> = {
     (path) => [Op.setData, body.setData(path, 'old')],
     (path) => [Op.setData, body.setData(path, 'new')],
   ),
+};
+
+/** By default, these are applied: they count, or their caller gives up unseen. */
+export const STRICT_STORIES: Readonly<Record<string, Story>> = {
+  'etcd Put that is not cancelled': etcdPut('open'),
+  'Redis INCR': redisWrite('closed', 'INCR'),
+  'Redis SET on an open socket': redisWrite('open', 'SET', '2'),
+  'Redis SET before a DEL of nothing': redisLines([], 'SET KEY old', 'DEL KEY'),
 };

@@ -13,6 +13,7 @@ import {
 import { AcceptFirst, observeAccepts, restrictTrust } from '@lockstep/listener';
 import { countRefusal, observeLimitRefusals } from '@lockstep/listener/internal';
 import { type FileError, LockstepError } from '@lockstep/model';
+import { lateOutcomes } from '@lockstep/model/internal';
 import { createRaft } from '@lockstep/raft';
 import {
   hasJoined,
@@ -63,6 +64,7 @@ import {
 } from '../member/initial-cluster.ts';
 import { describeCluster, describeToNonMember } from '../member/introduction.ts';
 import { KnownAddresses } from '../member/known-addresses.ts';
+import { lateReport } from '../member/late-report.ts';
 import { LimitReport } from '../member/limit-report.ts';
 import { openMemberLog } from '../member/member-log.ts';
 import { watchMembership } from '../member/membership-check.ts';
@@ -122,6 +124,7 @@ export async function serve(
     admin && (await serveStartupProbes(admin.address, admin.credentials, waiting));
   const limits = new LimitReport(nodeClock, (text) => log.warn(text));
   observeLimitRefusals(limits.refused);
+  lateOutcomes.observer = lateReport(nodeClock, (text) => log.warn(text));
   const instruments = new Instruments();
   const prepared = adapters.map((one) =>
     one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo, log }),

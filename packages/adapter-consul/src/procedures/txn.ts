@@ -118,6 +118,10 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
     }
     if (evaluation.failures.length > 0) return evaluation;
     if (isOutdated(tx, txn, draft)) return 'outdated';
+    if (tx.late !== undefined) {
+      for (const { verb, key } of txn.operations)
+        if (verb === 'unlock') tx.late.checked(holdPlaceOf(key)[1]);
+    }
     draft.commit(tx);
     return evaluation;
   },

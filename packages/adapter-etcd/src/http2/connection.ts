@@ -96,7 +96,7 @@ export class Http2Connection implements BudgetHolder {
     this.#streams = new Streams(this.#output, open, () => this.#endIfDone());
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', () => undefined);
-    socket.on('end', () => socket.destroy());
+    socket.on('end', () => connection.calls.linger(() => socket.destroy()));
     socket.on('close', () => this.#close());
     socket.on('timeout', () => socket.destroy());
     socket.setTimeout(HTTP2_LIMITS.answerMsMax);

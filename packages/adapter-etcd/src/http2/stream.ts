@@ -18,6 +18,8 @@ export interface StreamListener {
   data(bytes: Buffer, from: number, to: number): void;
   /** Called after a step's frames are delivered. A call reset in the same step costs nothing. */
   ready(): void;
+  /** If true, a whole request gets its `ready` even so. */
+  readonly outlivesReset?: boolean;
   /** The stream has ended: everything was sent, it was reset, or the connection closed. */
   closed(): void;
 }

@@ -92,6 +92,8 @@ export class Streams implements StreamCarrier {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
     if (!stream.hasSentHeaders) this.#countReset();
+    if (stream.isTouched && stream.hasEnded && stream.listener.outlivesReset)
+      stream.listener.ready();
     stream.hasEnded = true;
     stream.close();
   }

@@ -13,6 +13,7 @@ export class CallWaiter implements Caller, CommandWaiter {
   readonly caller: Caller = this;
   readonly arrival: Caller['arrival'];
   readonly appliedLate: Caller['appliedLate'];
+  takesNothing = false;
   readonly #call: Call;
   readonly #waiter: CommandWaiter;
 

@@ -6,6 +6,7 @@ import {
   LIMITS,
   writeCommandHead,
 } from '@lockstep/model';
+import { countLate } from '@lockstep/model/internal';
 import {
   type Clients,
   type Connection,
@@ -123,6 +124,7 @@ export class EtcdServer {
   #record: MemberRecord | undefined;
   /** The command being written: its call, its kind, and why it must not be proposed. */
   #call: Call | undefined;
+  #isRelease = false;
   #kind = '';
   #refusal: RpcError | undefined;
 
@@ -227,6 +229,8 @@ export class EtcdServer {
   command(procedure: number, call: Call, kind = KINDS.get(procedure) ?? 'etcd'): BinaryWriter {
     this.#call = call;
     this.#kind = kind;
+    this.#isRelease =
+      procedure === ProcedureId.DeleteRange || procedure === ProcedureId.LeaseRevoke;
     const caller = this.identity.principalOf(call);
     const known = typeof caller === 'number';
     this.#refusal = known ? undefined : rpcError(caller);
@@ -245,8 +249,13 @@ export class EtcdServer {
     else {
       const connection = this.connectionOf(call);
       const own = new CallWaiter(call, connection.client.input.before(0), waiter);
+      own.takesNothing = this.#isRelease;
       const isQueued = connection.write(this.#kind, size, (flow) => {
-        if (call.cancelled) return refused(CANCELLED);
+        // A release is wanted however late it comes. Other cancelled writes only add to an overload.
+        if (call.cancelled && !own.takesNothing) {
+          countLate('withdrawn');
+          return refused(CANCELLED);
+        }
         waiter.submitted?.();
         flow.submit(command, own, deferred);
       });

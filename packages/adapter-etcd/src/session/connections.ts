@@ -21,7 +21,7 @@ export function register(server: EtcdServer, socket: Socket): ClientConnection {
   connection.isAdministrator = isAdministratorSocket(socket);
   if (connection.isAdministrator) server.identity.gate.exempt(connection.client);
   connections.set(socket, connection);
-  socket.once('close', () => connection.client.end());
+  socket.once('close', () => connection.hungUp());
   return connection;
 }
 

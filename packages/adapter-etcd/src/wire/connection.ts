@@ -84,6 +84,11 @@ export class ClientConnection {
     this.calls.read('etcd input', bytes, task);
   }
 
+  /** The writes that its client has just sent still start. */
+  hungUp(): void {
+    this.writes.linger(() => this.client.end());
+  }
+
   /** Counts a request, or one message of a stream. */
   count(bytes: number): void {
     this.client.requests++;

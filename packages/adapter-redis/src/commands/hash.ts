@@ -87,7 +87,7 @@ function putField(
   event: ByteString,
 ): void {
   const hash = getHash(execution, key!);
-  putMembers(execution, key!, 'hash', hash, [{ name: name!, value }]);
+  putMembers(execution, key!, 'hash', hash, [{ name: name!, value }], 'adjusted');
   execution.notify('h', event, key!);
 }
 
@@ -144,6 +144,7 @@ export const hashCommands: readonly CommandSpec[] = [
   }),
   command('hmget', -3, READ_FAST, ONE_KEY, 'Returns several fields.', hmget),
   command('hexists', 3, READ_FAST, ONE_KEY, 'Whether a hash has a field.', (execution, argv) => {
+    if (execution.inScript) execution.tx?.late?.checked(argv[1]!);
     return fieldOf(execution, argv) === undefined ? 0 : 1;
   }),
   command('hstrlen', 3, READ_FAST, ONE_KEY, 'Length of a field.', (execution, argv) => {

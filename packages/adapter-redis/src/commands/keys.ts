@@ -1,5 +1,6 @@
 import { type ByteString, NO_LEASE } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
+import { ALL_MEMBERS, mark } from '@lockstep/state-machine/internal';
 import { dropElements, duplicateElements, elementKeyspaces } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { databaseFrom, databasesFrom, keyspaceOf } from '../state/keyspaces.ts';
@@ -59,6 +60,8 @@ function storeAt(
   dropFormer(execution, key, db);
   const options = { deadline, lease: NO_LEASE, token: 'new' } as const;
   putRecord(execution, db, key, value, options);
+  const keyspace = keyspaceOf(db);
+  mark(writing(execution), { keyspace, key, names: [ALL_MEMBERS], effect: 'put', areHolds: false });
 }
 
 /** Copies a value for another key or database. A large collection gets its own elements. */

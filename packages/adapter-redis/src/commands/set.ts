@@ -309,6 +309,7 @@ function delex(execution: Execution, argv: readonly ByteString[]): Reply {
   const { text } = record.value;
   execution.spendBytes(text.length);
   if (!holdsFor(execution, { kind: word, text: argv[3]! }, text)) return 0;
+  if (word.endsWith('EQ')) execution.tx?.late?.checked(argv[1]!);
   return deleteKey(execution, argv[1]!) ? 1 : 0;
 }
 
@@ -319,6 +320,7 @@ function digest(execution: Execution, argv: readonly ByteString[]): Reply {
 
 function delifeq(execution: Execution, argv: readonly ByteString[]): Reply {
   if (getText(execution, argv[1]!) !== argv[2]) return 0;
+  execution.tx?.late?.checked(argv[1]!);
   return deleteKey(execution, argv[1]!) ? 1 : 0;
 }
 

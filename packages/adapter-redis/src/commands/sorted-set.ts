@@ -130,7 +130,7 @@ function increment(execution: Execution, key: ByteString, addition: Addition): R
   const value = admitted(addition, present, sum);
   if (value === undefined) return null;
   if (value !== present) {
-    putMembers(execution, key, 'zset', set, [{ name, value }]);
+    putMembers(execution, key, 'zset', set, [{ name, value }], 'adjusted');
     execution.notify('z', 'zincr', key);
   }
   return score(value);

@@ -19,6 +19,7 @@ const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
 const NOT_A_FLOAT = 'ERR value is not a valid float';
 
 function get(execution: Execution, argv: readonly ByteString[]): Reply {
+  if (execution.inScript) execution.tx?.late?.checked(argv[1]!);
   const bridged = bridgedValue(execution, argv[1]!);
   if (bridged?.kind === 'hash') return bridgedOwner(bridged);
   return (bridged && ownerAsText(execution, argv[1]!)) ?? getText(execution, argv[1]!) ?? null;
@@ -84,7 +85,7 @@ function setrange(execution: Execution, argv: readonly ByteString[]): Reply {
   if (offset + piece.length > LIMITS.commandBytesMaxRedis) throw new CommandError(TOO_LONG);
   const head = text.slice(0, offset).padEnd(offset, '\0');
   const next = head + piece + text.slice(offset + piece.length);
-  updateText(execution, argv[1]!, next);
+  updateText(execution, argv[1]!, next, false);
   execution.notify('$', 'setrange', argv[1]!);
   return next.length;
 }
@@ -105,6 +106,8 @@ function increment(execution: Execution, key: ByteString, by: Integer, event: st
   const floor = by === 1 ? fencedTokenFloor(execution, key) : undefined;
   const sum = floor !== undefined && floor > present ? floor : addIntegers(present, by);
   if (sum === undefined) throw new CommandError(OVERFLOW);
+  // A script that reads a counter and then lowers it takes a permit.
+  if (by < 0 && execution.tx?.late?.hasChecked(key)) execution.tx.late.takes();
   updateText(execution, key, String(sum));
   execution.notify('$', event, key);
   return sum;

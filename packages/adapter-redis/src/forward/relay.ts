@@ -112,6 +112,10 @@ export class Relay {
     this.proceed();
   }
 
+  disconnected(): void {
+    this.close();
+  }
+
   drained(): void {
     if (typeof this.#upstream === 'object') this.#upstream.resume();
     this.#session.drained();

@@ -79,6 +79,7 @@ export function runLockScript(
   const kind = execution.get(key)?.value.kind ?? 'string';
   if (kind !== 'string' || lockOfVirtualKey(reader, key) !== undefined) return undefined;
   execution.nested = true;
+  execution.tx?.late?.checked(key);
   const holder = perform(execution, get, reading);
   const reply = holder === owner ? perform(execution, change, writing) : 0;
   execution.nested = nested;

@@ -67,6 +67,9 @@ export interface CallOwner {
   failed(calls: readonly Call[], error: LockstepError): void;
 }
 
+const TAKES_NOTHING =
+  /^(del.*|unlink|lock\|(release|extend)|[hz]?(in|de)cr.*|[lr]push|[sxz]add|[lsz]rem|h(set|del)|p?expire|publish)$/;
+
 /** A command that goes through the log. */
 export class LoggedCall extends Call implements Caller, CommandWaiter {
   readonly owner: CallOwner;
@@ -79,6 +82,7 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
   command: Uint8Array | undefined;
   sequence: Sequence = 0;
   arrival: Caller['arrival'];
+  countsWait = false;
   /** When it was first submitted, if it may block or open a lease. */
   submittedMs = 0;
 
@@ -107,6 +111,10 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
   /** A wait that ended without the cluster has its reply before its result. */
   get isGone(): boolean {
     return this.owner.isGone || this.reply !== undefined;
+  }
+
+  get takesNothing(): boolean {
+    return TAKES_NOTHING.test(this.spec.name);
   }
 
   get pipeline(): object | undefined {

@@ -1,5 +1,5 @@
 import { type ByteString, LockstepError } from '@lockstep/model';
-import { countWork, LATE_MS, WORK } from '@lockstep/model/internal';
+import { countLate, countWork, hasDeparted, WORK } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
@@ -24,7 +24,7 @@ import { mayRunScript, withAdminRight } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
 import { type Authentication, recordDeniedLogin } from './authentication.ts';
 import { Call, type CallOwner, LoggedCall, NO_COMMAND, ReadBatch, ReadCall } from './call.ts';
-import { kindOf, kindOfTransaction } from './command-kind.ts';
+import { changesLock, kindOf, kindOfTransaction } from './command-kind.ts';
 import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
 import type { Preconditions } from './preconditions.ts';
@@ -314,6 +314,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     const again = spec.completed !== undefined || spec.blocks !== undefined || base.tracked;
     const argv = again ? request.argv() : undefined;
     const call = new LoggedCall(this, base, session.db, argv);
+    call.countsWait = this.isGone && changesLock(spec, request.argv());
     const identity = base.tracked ? this.#tracking.identity : session.identity;
     const sender = mayRunScript(spec) ? withAdminRight(session, identity) : identity;
     this.#enter(call, encodeCommand(session, sender, this.#core.encoder, readOnly, spec, request));
@@ -328,7 +329,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     call.arrival = input.before(this.#parser.buffered);
     if (call.argv !== undefined || mayOpenLease(call)) {
       call.submittedMs = this.#session.server.clock.monotonicMs();
-      call.arrival = input.counted(call.arrival, call.submittedMs);
+      if (!call.countsWait) call.arrival = input.counted(call.arrival, call.submittedMs);
     }
     call.sequence = this.#session.flow.submit(command, call);
   }
@@ -364,6 +365,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     const session = this.#session;
     const run = new HeldRun(session, held);
     const call = new LoggedCall(this, this.#base(spec, size), session.db, undefined, run);
+    call.countsWait = this.isGone && held.some((one) => changesLock(one.spec, one.argv));
     // Later requests must wait for the changes that EXEC makes to the connection.
     if (run.hasOwn) this.blocking = call;
     const { client, commands, steps } = run;
@@ -451,9 +453,10 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     else if (
       this.#hasGivenUp(call) &&
       this.#core.waits.giveBack(call, session, reply, outcome.revision)
-    )
+    ) {
+      countLate('departed');
       this.settle(call, replyOf(new LockstepError('HELD_UP'))!);
-    else this.settle(call, session.closed ? reply : completedReply(session, call, reply));
+    } else this.settle(call, session.closed ? reply : completedReply(session, call, reply));
     if (session.hasSentAll) this.stopWaiting();
   }
 
@@ -461,10 +464,9 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
   #hasGivenUp(call: LoggedCall): boolean {
     const { closed, server } = this.#session;
     if (closed && this.blocking === call) return true;
-    if (!this.isGone) return false;
     // The client also waited while this member was frozen.
     const sinceMs = Math.min(call.submittedMs, call.arrival?.earliestMs ?? call.submittedMs);
-    return server.clock.monotonicMs() - sinceMs > LATE_MS;
+    return hasDeparted(this.isGone, sinceMs, server.clock.monotonicMs());
   }
 
   /** The client already has an error or a timeout for this command. */

@@ -64,9 +64,12 @@ export class Input {
     this.#session.flow.run(this.#step);
   }
 
+  get hasUnstarted(): boolean {
+    return this.#chunk !== undefined || this.#waiting !== undefined || this.#parser.buffered > 0;
+  }
+
   get #hasInput(): boolean {
-    if (this.#chunk !== undefined || this.#waiting !== undefined) return true;
-    return this.#parser.buffered > 0 || this.hasSentAll;
+    return this.hasUnstarted || this.hasSentAll;
   }
 
   #takeChunk(): void {

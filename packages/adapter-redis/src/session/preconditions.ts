@@ -1,8 +1,5 @@
-import type { ByteString } from '@lockstep/model';
-import { LATE_MS } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
-import { type CommandSpec, hasFlag } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { replyOf } from '../wire/errors.ts';
 import type { Reply } from '../wire/reply.ts';
@@ -15,8 +12,6 @@ const PROBES = /^(?:ping|info|quit)$/i;
 
 interface WaitingSession extends ClientSession {
   readonly multi: Multi;
-  /** The client has half-closed the connection. */
-  readonly hasSentAll: boolean;
   maySubmit(kind: string, bytes: number): boolean;
 }
 
@@ -29,24 +24,12 @@ export class Preconditions {
   /** The request's reply, if its read index failed. */
   failure: Reply | undefined;
   #hasAskedReadIndex = false;
-  /** The client's `heldMs` when it last sent something. */
-  #heldBeforeMs = 0;
   readonly #session: WaitingSession;
   readonly #core: RedisServer;
 
   constructor(session: WaitingSession, core: RedisServer) {
     this.#session = session;
     this.#core = core;
-  }
-
-  received(): void {
-    this.#heldBeforeMs = this.#session.flow.client.heldMs;
-  }
-
-  /** A client that closed while it was held back for long may have moved to another member. */
-  get #hasGivenUp(): boolean {
-    const { hasSentAll, flow } = this.#session;
-    return hasSentAll && flow.client.heldMs - this.#heldBeforeMs > LATE_MS;
   }
 
   started(): void {
@@ -75,7 +58,6 @@ export class Preconditions {
   delays(spec: SessionCommand, request: Request): boolean {
     if (this.#isPaused(spec, request)) return true;
     if (spec.name === 'exec' && this.#awaitsWatchedKeys()) return true;
-    if (this.#hasGivenUp && this.#dropsLockChange(spec, request)) return true;
     return this.#awaitsSubscribers(spec);
   }
 
@@ -105,17 +87,6 @@ export class Preconditions {
     return this.isWaiting;
   }
 
-  /** Other commands still run, because a bulk load also closes its side before it is served. */
-  #dropsLockChange(spec: SessionCommand, request: Request): boolean {
-    const session = this.#session;
-    const { open } = session.multi;
-    const commands = open?.held ?? [{ spec, argv: request.argv() }];
-    const runsNow = open === undefined || spec.name === 'exec';
-    if (!runsNow || !commands.some((one) => changesLock(one.spec, one.argv))) return false;
-    session.destroy();
-    return true;
-  }
-
   /** Delays a reply about subscribers until this member has every confirmed subscription. */
   #awaitsSubscribers(spec: SessionCommand): boolean {
     const { open } = this.#session.multi;
@@ -138,10 +109,4 @@ export class Preconditions {
     });
     return true;
   }
-}
-
-/** LOCK subcommands that write, and SET … FENCE. */
-function changesLock(spec: CommandSpec, argv: readonly ByteString[]): boolean {
-  if (spec.name !== 'set') return spec.name.startsWith('lock|') && hasFlag(spec, 'write');
-  return argv.some((word, at) => at > 2 && word.length === 5 && word.toUpperCase() === 'FENCE');
 }

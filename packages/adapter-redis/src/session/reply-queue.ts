@@ -36,7 +36,7 @@ export class ReplyQueue {
   readonly #output = new ReplyWriter();
   readonly #calls = new CallQueue();
   readonly #owner: ReplyQueueOwner;
-  readonly #wire: Wire;
+  #wire: Pick<Wire, 'write' | 'end' | 'destroy' | 'unsentBytes'>;
   readonly #scheduler: Scheduler;
   readonly #statistics: ServerStatistics;
   #bytesInFlight = 0;
@@ -213,6 +213,11 @@ export class ReplyQueue {
       this.#due.push(message, protocol, bytes);
       if (!this.#isFull()) this.#schedule();
     }
+  }
+
+  /** The socket is gone, so replies are dropped from now on. `end` replaces the socket's. */
+  discard(end: () => void): void {
+    this.#wire = { write: () => {}, destroy: () => {}, unsentBytes: () => 0, end };
   }
 
   /** Closes once everything is answered and sent. */

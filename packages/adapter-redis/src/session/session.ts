@@ -1,7 +1,7 @@
 import type { Consumer } from '@lockstep/listener';
 import { countRefusal } from '@lockstep/listener/internal';
-import { type ByteString, LIMITS, type Principal } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, LIMITS, type Principal, type Timer } from '@lockstep/model';
+import { countLate, SINCE } from '@lockstep/model/internal';
 import type { Flow } from '@lockstep/replica';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { describeClient } from '../commands/client.ts';
@@ -35,6 +35,8 @@ import { Subscriptions } from './subscriptions.ts';
 
 /** The library name goes into the log with every LOCK command. */
 const LIBRARY_BYTES_MAX = 64;
+/** The last requests of a closed connection are dropped if none starts for this long. */
+const LINGER_MS = 5000;
 
 /** One client's state. `Input` reads its requests, and `Dispatcher` runs them. */
 export class Session implements ClientSession, Consumer {
@@ -57,6 +59,7 @@ export class Session implements ClientSession, Consumer {
   activeMs: number;
   lastCommand = 'NULL';
   closed = false;
+  #linger: Timer | undefined;
   readonly #auth: Authentication;
   readonly #tracking: ReadTracking = new ReadTracking(this);
   readonly #preconditions: Preconditions;
@@ -124,7 +127,6 @@ export class Session implements ClientSession, Consumer {
   receive(chunk: Buffer): void {
     if (this.closed || this.#replies.ending) return;
     this.activeMs = this.server.clock.monotonicMs();
-    this.#preconditions.received();
     this.flow.client.bytesIn += chunk.length;
     this.#input.receive(chunk);
     if (this.closed || this.#parser.buffered <= LIMITS.connectionBytesInFlightMax) return;
@@ -180,6 +182,30 @@ export class Session implements ClientSession, Consumer {
   receivedAll(): void {
     this.#input.hasSentAll = true;
     this.drained();
+  }
+
+  /** The socket is gone. As in Redis, the requests that were read from it still run. */
+  disconnected(): void {
+    if (this.closed || this.#linger !== undefined) return;
+    if (!this.#input.hasUnstarted || this.#replies.ending) {
+      this.close();
+      return;
+    }
+    this.#closeIfStuck();
+    this.#replies.discard(() => this.close());
+    this.receivedAll();
+  }
+
+  #closeIfStuck(): void {
+    const { requests } = this.flow.client;
+    this.#linger = this.server.clock.setTimer(LINGER_MS, () => {
+      if (this.flow.client.requests > requests && this.server.replica.inContact)
+        this.#closeIfStuck();
+      else {
+        if (this.#input.hasUnstarted) countLate('withdrawn');
+        this.close();
+      }
+    });
   }
 
   resume(): void {
@@ -388,10 +414,11 @@ export class Session implements ClientSession, Consumer {
     this.close();
   }
 
-  /** The socket is gone. Releases everything that the connection held in the cluster. */
+  /** Releases everything that the connection held in the cluster. */
   close(): void {
     if (this.closed) return;
     this.closed = true;
+    this.#linger?.cancel();
     this.server.pause.waiting.delete(this);
     this.setTracking(undefined);
     this.setLockInterest(NO_INTEREST);

@@ -47,6 +47,11 @@ function redisKeyspace(db: number): RedisKeyspace {
     lock: {
       ownerOf: (value) => (value.kind === 'string' ? value.text : undefined),
       valueOf: (owner) => stringValue(owner),
+      isClaimed: (value) => value.kind === 'string' && value.claimed === true,
+      membersOf: (value) =>
+        value.kind === 'hash' || value.kind === 'set' || value.kind === 'zset'
+          ? value.elements?.map(({ name }) => name)
+          : undefined,
     },
     expired(tx: Transaction, key: ByteString, record: RedisRecord): void {
       dropElements(tx, db, record.value);

@@ -1,7 +1,7 @@
 import { type ByteString, invariant, NO_LEASE } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { mayTake, type PutOptions, type Transaction } from '@lockstep/state-machine';
-import { confirmKey } from '@lockstep/state-machine/internal';
+import { confirmKey, mark } from '@lockstep/state-machine/internal';
 import { dropElements, spendOnName } from '../state/collections.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
@@ -92,12 +92,19 @@ export function replaceText(
 }
 
 /** APPEND, INCR and the like: changes the text, but keeps the deadline, lease and hold. */
-export function updateText(execution: Execution, key: ByteString, text: ByteString): RedisRecord {
+export function updateText(
+  execution: Execution,
+  key: ByteString,
+  text: ByteString,
+  isAdded = true,
+): RedisRecord {
   execution.spendBytes(text.length);
   const value = execution.get(key)?.value;
   const absolute = value?.kind === 'string' ? value.absolute : undefined;
   const next: RedisValue = absolute ? { ...stringValue(text), absolute } : stringValue(text);
-  return putRecord(execution, execution.db, key, next);
+  const record = putRecord(execution, execution.db, key, next);
+  if (isAdded) execution.tx?.late?.merged();
+  return record;
 }
 
 /** Changes only a record's deadline. */
@@ -111,6 +118,8 @@ export function setExpiry(
   const deadline = expiry?.deadline ?? 0;
   const value = expiresAt(record.value, expiry?.absolute);
   writing(execution).put(keyspaceOf(execution.db), key, value, { deadline });
+  const isLonger = deadline === 0 || (record.deadline !== 0 && deadline >= record.deadline);
+  if (isLonger) execution.tx?.late?.merged();
 }
 
 /** Usually returns `value` itself: a lock that is extended seldom has an absolute expiry. */
@@ -127,6 +136,15 @@ export function deleteKey(execution: Execution, key: ByteString): boolean {
   if (gone) execution.notify('g', 'del', key);
   else confirmKey(writing(execution), keyspaceOf(execution.db), key);
   return gone;
+}
+
+/** A refused script may be the retry of a release whose first attempt is still on its way. */
+export function missHold({ tx, db }: Execution, key: ByteString, owner: ByteString): void {
+  if (tx === undefined) return;
+  const keyspace = keyspaceOf(db);
+  const value = tx.get(keyspace, key)?.value;
+  if (value === undefined || (value.kind === 'string' && value.text !== owner))
+    mark(tx, { keyspace, key, names: [owner], effect: 'missed', areHolds: false });
 }
 
 /** Frees the elements of the value at `key`. Call before deleting or replacing it. */
@@ -150,9 +168,15 @@ export function getCollection(
 const COPIED_STEPS = 6;
 
 /** Writes a collection's record. An existing one keeps its deadline and token. */
-export function putCollection(execution: Execution, key: ByteString, value: Collection): void {
+export function putCollection(
+  execution: Execution,
+  key: ByteString,
+  value: Collection,
+  isMerged = true,
+): void {
   // A small collection is copied and encoded whole.
   execution.spend(COPIED_STEPS * (value.elements?.length ?? 0));
   execution.spendBytes(writtenBytes(value));
   putRecord(execution, execution.db, key, value);
+  if (isMerged) execution.tx?.late?.merged();
 }

@@ -89,6 +89,7 @@ export function popItems(
 ): ByteString[] {
   const size = sizeOf(list);
   const taken = Math.min(count, size);
+  execution.tx?.late?.takes();
   const from = end === 'head' ? 0 : size - taken;
   const items = itemsOf(execution, list, from, from + taken);
   trimList(execution, key, list, end === 'head' ? taken : 0, end === 'head' ? size : from);
@@ -109,14 +110,24 @@ export function trimList(
     return;
   }
   if (list.elements !== undefined) {
-    putCollection(execution, key, { ...list, elements: list.elements.slice(from, to) });
+    putCollection(
+      execution,
+      key,
+      { ...list, elements: list.elements.slice(from, to) },
+      to - from === sizeOf(list),
+    );
     return;
   }
   execution.spend(from + list.size - to);
   spendOnElements(writing(execution), from + list.size - to);
   for (let i = 0; i < from; i++) removeItem(execution, list, i);
   for (let i = to; i < list.size; i++) removeItem(execution, list, i);
-  putCollection(execution, key, { ...list, first: list.first + from, size: to - from });
+  putCollection(
+    execution,
+    key,
+    { ...list, first: list.first + from, size: to - from },
+    to - from === list.size,
+  );
 }
 
 export function replaceItem(
@@ -128,13 +139,13 @@ export function replaceItem(
 ): void {
   if (list.elements === undefined) {
     writeItem(execution, list, index, text);
-    putCollection(execution, key, list);
+    putCollection(execution, key, list, false);
     return;
   }
   const elements = list.elements.with(index, asElement(text));
   const value = { ...list, elements };
   const kept = staysSmall(elements, []) ? value : enlarge(writing(execution), execution.db, value);
-  putCollection(execution, key, kept);
+  putCollection(execution, key, kept, false);
 }
 
 /** Inserts an item before `index`, and moves the items on the shorter side. */
@@ -180,6 +191,7 @@ export function removeItems(
     const elements = list.elements.filter((_, i) => !gone.has(i));
     if (elements.length > 0) putCollection(execution, key, { ...list, elements });
     else writing(execution).delete(keyspaceOf(execution.db), key);
+    execution.tx?.late?.merged();
     return;
   }
   const [lowest, highest] = [indexes[0]!, indexes.at(-1)!];
@@ -193,6 +205,7 @@ export function removeItems(
   }
   if (atTail) trimList(execution, key, list, 0, to);
   else trimList(execution, key, list, to + 1, size);
+  execution.tx?.late?.merged();
 }
 
 function writeItem(execution: Execution, list: LargeCollection, index: number, text: ByteString) {

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { mark } from '@lockstep/state-machine/internal';
 import {
   elementsOf,
   elementValue,
@@ -30,6 +31,8 @@ export type NamedKind = 'set' | 'hash' | 'zset';
 /** A collection that exceeds either limit becomes large, and does not become small again. */
 const SMALL_ELEMENTS_MAX = 128;
 const SMALL_BYTES_MAX = 4096;
+
+const NAMED_REMOVALS: ReadonlySet<ByteString> = new Set(['hdel', 'srem', 'zrem']);
 
 export function memberValue(
   execution: Execution,
@@ -127,6 +130,21 @@ export function putMembers(
   kind: NamedKind,
   former: Collection | undefined,
   added: readonly Element[],
+  effect: 'put' | 'adjusted' = 'put',
+): number {
+  const count = writeMembers(execution, key, kind, former, added);
+  const [keyspace, names] = [keyspaceOf(execution.db), added.map(({ name }) => name)];
+  const areHolds = execution.inScript === true && 'if-timed';
+  mark(writing(execution), { keyspace, key, names, effect, isNew: count > 0, areHolds });
+  return count;
+}
+
+function writeMembers(
+  execution: Execution,
+  key: ByteString,
+  kind: NamedKind,
+  former: Collection | undefined,
+  added: readonly Element[],
 ): number {
   const before = former === undefined ? [] : former.elements;
   if (before !== undefined && staysSmall(before, added)) {
@@ -177,6 +195,10 @@ export function removeMembers(
 ): void {
   const tx = writing(execution);
   const size = sizeOf(value) - names.length;
+  const keyspace = keyspaceOf(execution.db);
+  // A holder is released by its name. Other removals only drop what has expired, or take jobs.
+  const areHolds = NAMED_REMOVALS.has(event) && Boolean(tx.get(keyspace, key)?.deadline);
+  if (event.includes('pop')) tx.late?.takes();
   if (value.elements === undefined) {
     spendOnElements(tx, names.length);
     for (const name of names) removeElement(tx, execution.db, value, name);
@@ -186,7 +208,9 @@ export function removeMembers(
     const elements = value.elements.filter(({ name }) => !gone.has(name));
     putCollection(execution, key, { ...value, elements });
   }
-  if (size === 0) tx.delete(keyspaceOf(execution.db), key);
+  if (size === 0) tx.delete(keyspace, key);
+  tx.late?.merged();
+  mark(tx, { keyspace, key, names, effect: 'removed', areHolds });
   execution.notify(letter, event, key);
   if (size === 0) execution.notify('g', 'del', key);
 }

@@ -20,7 +20,7 @@ export class Arrivals {
   /** When the last freeze of more than `LATE_MS` ended. */
   thawedMs = Number.NEGATIVE_INFINITY;
   /** Like `thawedMs`, but for the first of freezes in a row: a wait after each would never end. */
-  firstThawedMs = Number.NEGATIVE_INFINITY;
+  #firstThawedMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Clock;
   readonly #wake: () => void;
   #beatMs: number;
@@ -56,7 +56,7 @@ export class Arrivals {
 
   /** True just after a freeze, until the sockets have reported which callers have gone. */
   isSettling(nowMs: number): boolean {
-    return this.#freeze !== undefined && nowMs - this.firstThawedMs < SETTLING_MS_MAX;
+    return this.#freeze !== undefined && nowMs - this.#firstThawedMs < SETTLING_MS_MAX;
   }
 
   /** The arrival of what is read now. */
@@ -90,7 +90,7 @@ export class Arrivals {
     const earliestMs = unread?.earliestMs ?? this.#beatMs;
     this.#freeze = { earliestMs, latestMs: nowMs, index: unread?.index ?? this.#index };
     if (nowMs - this.#beatMs > LATE_MS) {
-      if (this.#beatMs - this.thawedMs > FREEZE_MS) this.firstThawedMs = nowMs;
+      if (this.#beatMs - this.thawedMs > FREEZE_MS) this.#firstThawedMs = nowMs;
       this.thawedMs = this.#disruptedMs = nowMs;
     }
     this.#beatMs = nowMs;

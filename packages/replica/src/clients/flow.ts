@@ -1,5 +1,5 @@
 import { invariant, type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
-import { countWork, LATE_MS, takeWork, WORK } from '@lockstep/model/internal';
+import { countLate, countWork, LATE_MS, takeWork, WORK } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Budget } from './budget.ts';
 import type { Client, ClientHost } from './client.ts';
@@ -67,8 +67,6 @@ export class Flow implements Waiting {
   #inFlight = 0;
   #inFlightMs = 0;
   #unpaidBytes = 0;
-  /** Since when it has had tasks that wait. */
-  #backlogSinceMs: number | undefined;
 
   constructor(client: Client, host: ClientHost) {
     this.client = client;
@@ -191,12 +189,16 @@ export class Flow implements Waiting {
 
   /**
    * For a client that has hung up: what it has just sent should still start. Calls `close` once the
-   * tasks have finished, or have waited for `LATE_MS`. `close` must close this flow.
+   * tasks have finished, or after `LATE_MS`. `close` must close this flow.
    */
   linger(close: () => void): void {
     const { clock } = this.#dispatcher;
-    const leftMs = this.isHeld ? this.#backlogSinceMs! + LATE_MS - clock.monotonicMs() : 0;
-    const timer = leftMs > 0 && clock.setTimer?.(leftMs, close);
+    const timer =
+      this.isHeld &&
+      clock.setTimer?.(LATE_MS, () => {
+        countLate('withdrawn');
+        close();
+      });
     if (!timer) {
       close();
       return;
@@ -314,7 +316,6 @@ export class Flow implements Waiting {
       countWork(outerWork);
       dispatcher.wake();
     }
-    this.#backlogSinceMs = this.backlog === 0 ? undefined : (this.#backlogSinceMs ?? nowMs);
     if (this.backlog === 0) this.#busyMs = 0;
     else this.#wait(this.#awaited!, nowMs);
   }

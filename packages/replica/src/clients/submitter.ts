@@ -29,6 +29,10 @@ export interface Caller {
   readonly arrival?: Arrival | undefined;
   /** It has cancelled or disconnected. If false, it may still have given up. */
   readonly isGone: boolean;
+  /** It can get no lock, permit or job, so feature level 6 need not withdraw it. */
+  readonly takesNothing?: boolean | undefined;
+  /** Its wait for the scheduler makes it late, even on a healthy member. */
+  readonly countsWait?: boolean | undefined;
   /** Shared by commands that must apply without a gap, such as those of one connection. */
   readonly pipeline?: object | undefined;
   /** Called if the command is applied after its waiter got UNKNOWN_OUTCOME. */

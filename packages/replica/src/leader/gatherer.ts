@@ -1,5 +1,4 @@
 import {
-  type Index,
   LeaseKind,
   type MemberId,
   NO_MEMBER,
@@ -8,9 +7,12 @@ import {
   type Timer,
 } from '@lockstep/model';
 import { NONE, SINCE, withItem } from '@lockstep/model/internal';
+import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import type { Arrivals } from '../clients/arrivals.ts';
 import type { Consensus, Data, Host, Peers, Requests } from '../host.ts';
 import type { Contact } from '../membership/contact.ts';
+import { DEPARTURES, encodeDepartures } from '../requests/departures.ts';
+import type { Withdrawal } from '../requests/forwarder.ts';
 import type { EntryTimes, Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { tickDue } from './leadership.ts';
@@ -23,13 +25,8 @@ const FORWARD_RUN_COMMANDS_MAX = 10_000;
 const LARGE_ENTRY_COMMANDS = 16;
 /** Limits the wait for a large entry's commit, since a majority may be far away. */
 const ENTRY_WAIT_MS_MAX = 5;
-/** Limits a new leader's wait for the backlog of a member that it has not heard lately. */
-const PEERS_WAIT_MS_MAX = 100;
-
-interface TermStart {
-  readonly index: Index;
-  readonly ms: number;
-}
+/** Followers do not hear each other, so a new leader gives them this long to answer. */
+const FIRST_ANSWER_MS = 100;
 
 interface GathererHost extends Host, Peers, Consensus, Requests, Pick<Data, 'machine' | 'writer'> {
   readonly contact: Contact;
@@ -48,9 +45,8 @@ export class Gatherer {
   #entryTimer: Timer | undefined;
   #deferralTimer: Timer | undefined;
   #wasLeader = false;
-  /** Set until the connected members have answered this leader's first entry. */
-  #termStart: TermStart | undefined;
-  #thawedMs = Number.NEGATIVE_INFINITY;
+  #ledTerm = 0;
+  #electedMs = 0;
 
   constructor(host: GathererHost) {
     this.#host = host;
@@ -62,12 +58,14 @@ export class Gatherer {
     const { engine, forwarder, leads } = this.#host;
     const { leader, term } = engine;
     if (leads) this.#proposer.enterTerm(term);
-    else if (this.#host.contact.isLeading(leader, nowMs))
-      this.#proposer.queue.servedAt(this.#host.contact.heardMs(leader));
+    if (leads && term !== this.#ledTerm) {
+      this.#ledTerm = term;
+      this.#electedMs = nowMs;
+      this.#proposer.queue.lastIndex = engine.lastIndex;
+    }
     if (leads !== this.#wasLeader) {
       this.#wasLeader = leads;
       if (!leads) this.#proposer.clear();
-      this.#termStart = leads ? { index: engine.lastIndex, ms: nowMs } : undefined;
       this.#host.duties.begin();
       this.#host.renewals.resend();
       if (leads) probe('became leader');
@@ -107,18 +105,22 @@ export class Gatherer {
     const { machine, settings, contact, arrivals } = this.#host;
     if (id === settings.member) return false;
     const silenceMs = Math.max(settings.electionMs / 2, 3 * settings.heartbeatMs);
-    const hasListened = this.#termStart === undefined && nowMs - arrivals.thawedMs > silenceMs;
+    const hasListened =
+      nowMs - this.#electedMs > FIRST_ANSWER_MS && nowMs - arrivals.thawedMs > silenceMs;
     const isSilent = hasListened && !contact.heardWithin(id, silenceMs, nowMs);
     if (this.#host.isLinked(id) && !isSilent) return false;
     return machine.leaseById(LeaseKind.Member, BigInt(id)) !== undefined;
   }
 
-  /** Nothing can overtake the commands of a member that is alone. */
   get #datesRuns(): boolean {
-    const { machine, configuration } = this.#host;
-    const { voters, votersOutgoing, learners } = configuration;
-    const isAlone = voters.length + votersOutgoing.length + learners.length === 1;
-    return !isAlone && machine.featureLevel >= SINCE.overtaking;
+    return this.#host.machine.featureLevel >= SINCE.overtaking;
+  }
+
+  /** Which late commands of departed callers are not sent, because apply cannot judge them. */
+  get #withdrawal(): Withdrawal {
+    const { machine } = this.#host;
+    if (!this.#datesRuns || machine.option(LATE_REQUESTS_OPTION) === 'strict') return 'all';
+    return machine.featureLevel < SINCE.lateHolds ? 'takers' : 'none';
   }
 
   stop(): void {
@@ -162,43 +164,28 @@ export class Gatherer {
     if (tickDue(engine, machine, clusterClock.now)) this.#proposer.takeTick();
     const held = writer.backlogBytes > settings.imageBacklogBytesMax;
     if (held) probe('proposals held');
-    const waits = this.#awaitsBacklogs(nowMs) || held || this.#entryGrows(nowMs);
+    const waits = this.#host.arrivals.isSettling(nowMs) || held || this.#entryGrows(nowMs);
     const { queue } = this.#proposer;
     if (!waits) {
       if (queue.length > 0) this.#host.forwarder.flush();
       this.#takeRuns(settings.member, nowMs);
     }
+    this.#reportDepartures(settings.member, nowMs);
     this.#proposer.propose(engine, this.#times, waits, nowMs);
-    const isWaiting = this.#termStart !== undefined || queue.isCatchingUp(nowMs);
-    if (isWaiting || (!waits && queue.length > 0)) this.#wakeIn(ENTRY_WAIT_MS_MAX);
+    if (!waits && queue.length > 0) this.#wakeIn(ENTRY_WAIT_MS_MAX);
   }
 
-  /** After an election or a freeze, commands wait until the older ones of all members are here. */
-  #awaitsBacklogs(nowMs: number): boolean {
-    const { engine, arrivals } = this.#host;
-    if (arrivals.isSettling(nowMs)) return true;
-    const start = this.#termStart;
-    if (start === undefined && this.#thawedMs === arrivals.firstThawedMs) return false;
-    if (start !== undefined && this.#datesRuns && this.#awaitsPeers(start, nowMs)) return true;
-    this.#termStart = undefined;
-    this.#thawedMs = arrivals.firstThawedMs;
-    this.#proposer.queue.catchUp(
-      engine.lastIndex,
-      this.#datesRuns ? nowMs : Number.NEGATIVE_INFINITY,
-    );
-    return false;
-  }
-
-  /** A member sends its backlog as soon as it hears of this leader, so before any answer. */
-  #awaitsPeers(start: TermStart, nowMs: number): boolean {
-    const { engine, contact, settings } = this.#host;
-    const { electionMs, member } = settings;
-    return engine.status().peers.some(({ id, match }) => {
-      if (id === member || match >= start.index || contact.ackedMs(id) > start.ms) return false;
-      const isAlive = contact.heardMs(id) > start.ms - electionMs / 2;
-      const limitMs = isAlive ? electionMs / 2 : PEERS_WAIT_MS_MAX;
-      return nowMs - start.ms < limitMs && this.#host.isLinked(id);
-    });
+  #reportDepartures(leader: MemberId, nowMs: number): void {
+    const { forwarder, outbox, settings } = this.#host;
+    const departures = forwarder.takeDepartures(nowMs);
+    if (departures === undefined || !this.#datesRuns) return;
+    if (leader === settings.member) this.#proposer.queue.departed(leader, departures);
+    else
+      outbox.add(leader, {
+        kind: 'gossip',
+        door: DEPARTURES,
+        payload: encodeDepartures(departures),
+      });
   }
 
   #wakeIn(ms: number): void {
@@ -215,7 +202,7 @@ export class Gatherer {
     let bytesLeft = FORWARD_RUN_BYTES_MAX;
     let commandsLeft = FORWARD_RUN_COMMANDS_MAX;
     while (bytesLeft > 0 && commandsLeft > 0) {
-      const run = forwarder.peek(leader, bytesLeft, commandsLeft, nowMs);
+      const run = forwarder.peek(leader, bytesLeft, commandsLeft, nowMs, this.#withdrawal);
       if (run === undefined) return;
       const arrival = this.#datesRuns ? forwarder.arrivalOf(run) : undefined;
       if (leader === settings.member) this.#proposer.queue.push(run, arrival, nowMs);
@@ -244,13 +231,13 @@ export class Gatherer {
   }
 
   #forward(nowMs: number): void {
-    const { engine, outbox, arrivals, forwarder, renewals } = this.#host;
-    if (!forwarder.hasMore && renewals.count === 0) return;
+    const { engine, outbox, arrivals } = this.#host;
     const { leader } = engine;
     if (leader === NO_MEMBER || !this.#host.isLinked(leader)) return;
     const group = this.#takeRenewals(nowMs);
     if (group !== undefined) outbox.add(leader, { kind: 'renew', group });
     if (arrivals.isSettling(nowMs)) return;
     this.#takeRuns(leader, nowMs);
+    this.#reportDepartures(leader, nowMs);
   }
 }

@@ -200,7 +200,6 @@ export class Loop implements LoopControl {
     parts.snapshots.tick(nowMs);
     parts.scrubber.tick(nowMs);
     parts.membership.follow(nowMs);
-    parts.changes.tick(nowMs, parts.machine.appliedIndex);
     parts.progress.tick(parts.machine.appliedIndex);
     const check = parts.hashChecks.tick();
     if (check !== undefined) parts.proposer.takeOwn(check);
@@ -233,7 +232,14 @@ export class Loop implements LoopControl {
       parts.outbox.add(message.to, message);
     }
     if (ready.append !== undefined) parts.appender.add(ready.append);
-    if (!parts.leads && ready.append?.entries.length) parts.proposer.queue.servedAt(nowMs);
+    const entries = ready.append?.entries;
+    if (entries?.length)
+      parts.changes.appended(
+        entries[0]!.index,
+        entries.at(-1)!.index,
+        parts.machine.appliedIndex,
+        nowMs,
+      );
     if (ready.committed.length > 0) {
       const { index } = ready.committed.at(-1)!;
       invariant(index <= parts.engine.commit, 'the engine delivers an uncommitted entry');

@@ -12,7 +12,6 @@ import { Gatherer } from '../leader/gatherer.ts';
 import { LeaderHealth } from '../leader/leader-health.ts';
 import { LeaderTransfers } from '../leader/leader-transfer.ts';
 import { LeaderDuties } from '../leader/leadership.ts';
-import { LogAge } from '../leader/log-age.ts';
 import { RollCall } from '../leader/roll-call.ts';
 import { StallMeter } from '../leader/stall-meter.ts';
 import { LogAppender } from '../log/log-appender.ts';
@@ -64,7 +63,6 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
   readonly forwarder: Forwarder;
   readonly arrivals: Arrivals;
   readonly changes = new RecentChanges();
-  readonly logAge: LogAge;
   readonly renewals: Renewals;
   readonly reader: Reader;
   readonly subscribers = new Subscribers();
@@ -129,14 +127,12 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     this.rollCall = new RollCall(this);
     this.membership = new MembershipKeeper(this);
     this.arrivals = new Arrivals(options.clock, () => this.wake());
-    this.changes.restart(this.machine.appliedIndex);
+    this.changes.restart(this.machine.appliedIndex, this.nowMs);
     const queue = new RunQueue({
       changes: this.changes,
       state: () => this.machine,
       clockOffsetMs: (id) => this.contact.clockOffsetMs(id),
     });
-    queue.servedAt(this.nowMs);
-    this.logAge = new LogAge(this, queue);
     this.proposer = new Proposer(member, queue, (nowMs) => this.gatherer.unreachable(nowMs));
     this.gatherer = new Gatherer(this);
     this.engine = createEngine(engineConfigOf(this));
@@ -173,8 +169,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     this.machine = machine;
     this.writer = writer;
     this.checkpointLost = false;
-    this.changes.restart(machine.appliedIndex);
-    this.proposer.queue.servedAt(this.nowMs);
+    this.changes.restart(machine.appliedIndex, this.nowMs);
   }
 
   /** Marks the checkpoint as damaged. The state must not be used until `installState`. */

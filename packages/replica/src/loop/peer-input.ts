@@ -10,6 +10,7 @@ import type { Message } from '@lockstep/raft';
 import { decodeFrame, type PeerMessage, type SnapshotMessage } from '@lockstep/transport';
 import { LOG_REPAIR } from '../recovery/log-repair-message.ts';
 import type { ApplyLag } from '../requests/apply-lag.ts';
+import { DEPARTURES, decodeDepartures } from '../requests/departures.ts';
 import type { Parts } from './parts.ts';
 
 /** When its connection to the leader closes, a follower campaigns after 50–200 ms. */
@@ -42,7 +43,6 @@ export class PeerInput implements NetworkHandler {
     parts.membership.linkUp(info.member);
     parts.positions.linkUp(info.member);
     parts.idleMembers.linkUp(info.member);
-    parts.logAge.linkUp(info.member);
     parts.wake();
   }
 
@@ -154,11 +154,12 @@ export class PeerInput implements NetworkHandler {
 
   /** The adapters get the topics that no part knows. */
   #gossip(from: MemberId, topic: string, payload: Uint8Array): void {
-    const { idleMembers, logAge, rollCall, positions, membership, subscribers } = this.#parts;
+    const { idleMembers, rollCall, positions, membership, subscribers } = this.#parts;
+    if (topic === DEPARTURES) this.#parts.proposer.queue.departed(from, decodeDepartures(payload));
     const isOwn =
+      topic === DEPARTURES ||
       idleMembers.received(from, topic, payload) ||
       this.#lag.received(topic) ||
-      logAge.received(topic, payload) ||
       rollCall.received(from, topic, payload) ||
       positions.gossip(from, topic, payload) ||
       membership.gossip(from, topic, payload);

@@ -5,7 +5,12 @@ import {
   type RenewalGroup,
   type Sequence,
 } from '@lockstep/model';
-import type { AppliedTransaction, ApplySink, CommandOutcome } from '@lockstep/state-machine';
+import type {
+  AppliedTransaction,
+  ApplySink,
+  CommandOutcome,
+  StateView,
+} from '@lockstep/state-machine';
 import type { Forwarder } from './forwarder.ts';
 import type { RecentChanges } from './recent-changes.ts';
 import type { Renewals } from './renewals.ts';
@@ -14,7 +19,7 @@ import type { Subscribers } from './subscribers.ts';
 interface SinkHost {
   readonly settings: { readonly member: MemberId };
   readonly nowMs: number;
-  readonly machine: { readonly appliedIndex: number };
+  readonly machine: StateView;
   readonly forwarder: Forwarder;
   readonly renewals: Renewals;
   readonly subscribers: Subscribers;
@@ -38,7 +43,7 @@ export class AdapterSink implements ApplySink {
   }
 
   transaction(transaction: AppliedTransaction): void {
-    this.#host.changes.record(transaction, this.#host.machine.appliedIndex + 1);
+    this.#host.changes.record(this.#host.machine, transaction, this.#host.nowMs);
     this.#host.subscribers.transaction(transaction);
     for (const event of transaction.events) {
       if (event.kind !== 'lease-ended' || event.lease.kind !== LeaseKind.Member) continue;

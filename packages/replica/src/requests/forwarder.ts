@@ -10,9 +10,10 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
-import { type Arrival, LATE_MS, NONE, withItem } from '@lockstep/model/internal';
+import { type Arrival, countLate, hasDeparted, NONE, withItem } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { CommandWaiter } from '../contract.ts';
+import type { Departures } from './departures.ts';
 import { type PendingCommand, PendingCommands } from './pending-commands.ts';
 
 /** The leader to which this member's commands are sent. */
@@ -29,6 +30,12 @@ const CLEAN_UP: CommandWaiter = { applied: () => {}, failed: () => {} };
 
 /** The commands of a run share one arrival, so they must have arrived this close together. */
 const RUN_SPAN_MS = 25;
+
+/** How often the callers of late commands are checked. It is below the leader's `BURST_MS`. */
+const DEPARTURES_MS = 10;
+
+/** Which departed callers' commands lose their bodies. `takers` spares those that take nothing. */
+export type Withdrawal = 'all' | 'takers' | 'none';
 
 const areApart = (a: Arrival, b: Arrival): boolean =>
   Math.abs(a.earliestMs - b.earliestMs) > RUN_SPAN_MS ||
@@ -59,6 +66,9 @@ export class Forwarder {
   #over = false;
   /** Pipelines that have lost a command. */
   readonly #broken = new WeakSet<object>();
+  /** What the target knows. Undefined if it may have missed something. */
+  #departed: ReadonlySet<Sequence> | undefined;
+  #departuresDueMs = 0;
 
   constructor(member: MemberId, incarnation: Incarnation, bytesMax: number) {
     this.#member = member;
@@ -130,6 +140,7 @@ export class Forwarder {
     this.#next = this.pending.first;
     this.#bytesSent = 0;
     this.#refused = false;
+    this.#departed = undefined;
     this.#progressMs = nowMs;
   }
 
@@ -145,7 +156,13 @@ export class Forwarder {
   }
 
   /** The next commands for `leader`, if any. They count as sent only after `markSent`. */
-  peek(leader: MemberId, bytesMax: number, countMax: number, nowMs = 0): Run | undefined {
+  peek(
+    leader: MemberId,
+    bytesMax: number,
+    countMax: number,
+    nowMs = 0,
+    withdrawal: Withdrawal = 'all',
+  ): Run | undefined {
     const first = this.#next;
     const { pending } = this;
     if (first >= pending.next || this.#target.leader !== leader || this.#refused) return undefined;
@@ -158,7 +175,7 @@ export class Forwarder {
     for (let sequence = first; sequence < end; sequence++) {
       const next = pending.get(sequence)!;
       if (next.arrival !== arrival && areApart(next.arrival, arrival)) break;
-      if (next.caller?.isGone) this.#withdrawIfLate(next, nowMs);
+      if (next.caller?.isGone) this.#withdrawIfLate(next, nowMs, withdrawal);
       const { command } = next;
       bytes += command.length + 8;
       if (bytes > bytesMax && commands.length > 0) break;
@@ -167,14 +184,35 @@ export class Forwarder {
     return { origin: this.#member, incarnation: this.#incarnation, first, commands };
   }
 
-  /** A caller that closes at once expects its write. One that closes later has given up. */
-  #withdrawIfLate(command: PendingCommand, nowMs: number): void {
-    const pipeline = command.caller?.pipeline;
+  #withdrawIfLate(command: PendingCommand, nowMs: number, withdrawal: Withdrawal): void {
+    const { pipeline, takesNothing } = command.caller!;
     const followsGap = pipeline !== undefined && this.#broken.has(pipeline);
-    if (!followsGap && nowMs - command.arrival.earliestMs <= LATE_MS) return;
+    const isJudged = withdrawal === 'none' || (withdrawal === 'takers' && takesNothing);
+    this.#departuresDueMs = 0;
+    // A command that has timed out leaves a gap too.
+    if (!followsGap && isJudged && command.command.length > 0) return;
+    if (!followsGap && !hasDeparted(true, command.arrival.earliestMs, nowMs)) return;
     probe('command of a departed caller withdrawn');
     if (pipeline !== undefined) this.#broken.add(pipeline);
     this.pending.empty(command);
+  }
+
+  /** The departed callers' commands, unless the target knows them already. */
+  takeDepartures(nowMs: number): Departures | undefined {
+    if (nowMs < this.#departuresDueMs) return undefined;
+    this.#departuresDueMs = nowMs + DEPARTURES_MS;
+    const sequences = new Set<Sequence>();
+    for (let sequence = this.pending.first; sequence < this.#next; sequence++) {
+      const { caller, waiter, arrival } = this.pending.get(sequence)!;
+      // Without a waiter, it is past its deadline.
+      const isGone = caller !== undefined && (caller.isGone || waiter === undefined);
+      if (hasDeparted(isGone, arrival.earliestMs, nowMs)) sequences.add(sequence);
+    }
+    const known = this.#departed;
+    this.#departed = sequences;
+    const isNews =
+      sequences.size === 0 ? Boolean(known?.size) : [...sequences].some((one) => !known?.has(one));
+    return isNews ? { incarnation: this.#incarnation, sequences } : undefined;
   }
 
   arrivalOf(run: Run): Arrival {
@@ -225,6 +263,8 @@ export class Forwarder {
     this.#bytesSent = Math.max(0, this.#bytesSent - command.length);
     if (this.#next < pending.first) this.#next = pending.first;
     const reason = outcome.kind === 'void' ? outcome.reason : undefined;
+    if (reason === 'overtaken') countLate(caller?.isGone || !waiter ? 'departed' : 'refused');
+    else if (reason === 'empty' && waiter !== undefined) countLate('withdrawn');
     if (waiter === undefined) caller?.appliedLate?.(outcome);
     else if (caller !== undefined && (reason === 'overtaken' || reason === 'empty'))
       waiter.failed(new LockstepError('HELD_UP'));

@@ -170,7 +170,11 @@ export class Proposer {
         { origin: this.#member, incarnation: 0, first: 0, commands: this.#commands },
         ...runs,
       ];
-      newer &&= { ...newer, counts: ['not-late', ...newer.counts] };
+      newer &&= {
+        ...newer,
+        counts: ['not-late', ...newer.counts],
+        departed: newer.departed && [false, ...newer.departed],
+      };
     }
     invariant(!newer || newer.counts.length === runs.length, 'an entry judges only some runs');
     const { clusterMs: time, wallMs: wall } = times;

@@ -7,20 +7,19 @@ import {
   probe,
   type Run,
 } from '@lockstep/model';
-import { type Arrival, LATE_MS, NONE, withItem } from '@lockstep/model/internal';
+import { type Arrival, LATE_MS, NONE, SINCE, withItem } from '@lockstep/model/internal';
 import type { StateView } from '@lockstep/state-machine';
-import type { RecentChanges } from './recent-changes.ts';
+import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
+import type { Departures } from './departures.ts';
+import { NEVER_LATE } from './pending-commands.ts';
+import type { LateRun, RecentChanges } from './recent-changes.ts';
 
-/** Two members' clocks may differ in speed by this much. */
-const DRIFT = 0.25;
-/** Limits how long new requests wait for the backlog of an outage. */
-const CATCH_UP_MS_MAX = 500;
-/** Lets the members send what their schedulers held back behind the last step of a backlog. */
-const CATCH_UP_PAUSE_MS = 10;
+/** Delayed frames come in a burst. A late run waits this long for the departures behind it. */
+const BURST_MS = 25;
 
 export interface RunQueueOptions {
   readonly changes: RecentChanges;
-  state(): Pick<StateView, 'appliedIndex' | 'revision'>;
+  state(): Pick<StateView, 'appliedIndex' | 'revision' | 'featureLevel' | 'option'>;
   /** What to add to a time of that member to get this member's. Undefined if it is unknown. */
   clockOffsetMs(member: MemberId): number | undefined;
 }
@@ -28,8 +27,8 @@ export interface RunQueueOptions {
 /** The times are on this member's clock. */
 interface Queued extends Arrival {
   readonly run: Run;
-  /** Its place in the queue: `latestMs`, but never before its origin's earlier runs. */
-  readonly orderMs: number;
+  readonly receivedMs: number;
+  readonly hasDeparted: boolean;
 }
 
 /** The runs for one entry. */
@@ -40,19 +39,18 @@ export interface Batch {
 }
 
 /**
- * The runs that wait on the leader for an entry, in the order of their arrival. A run is late if
- * the log may hold requests that arrived over `LATE_MS` after it. Its entry then lists what they
- * have changed. See docs/internals/late-requests.md.
+ * The runs that wait on the leader for an entry. A run is late if the log may hold requests that
+ * arrived over `LATE_MS` after it. Its entry then lists the newer changes that it must not undo.
+ * See docs/internals/late-requests.md.
  */
 export class RunQueue {
   readonly #options: RunQueueOptions;
+  readonly #departures = new Map<MemberId, Departures>();
   #queue: readonly Queued[] = NONE;
-  /** No request in the log arrived after this. */
+  /** No run in the log was received after this. */
   #frontierMs = Number.NEGATIVE_INFINITY;
   /** The last entry that may hold commands. */
-  #lastIndex: Index = 0;
-  #catchUpUntilMs = Number.NEGATIVE_INFINITY;
-  #nextStepMs: number | undefined;
+  lastIndex: Index = 0;
 
   constructor(options: RunQueueOptions) {
     this.#options = options;
@@ -62,79 +60,44 @@ export class RunQueue {
     return this.#queue.length;
   }
 
-  get frontierMs(): number {
-    return this.#frontierMs;
-  }
-
-  /** True once the leader knows what all commands in its log have changed. */
-  get isApplied(): boolean {
-    return this.#options.state().appliedIndex >= this.#lastIndex;
-  }
-
   /** A run without an arrival is never late. */
   push(run: Run, arrival: Arrival | undefined, nowMs: number): void {
-    const offsetMs = this.#options.clockOffsetMs(run.origin);
-    const earliestMs =
-      arrival === undefined || arrival.earliestMs === Number.POSITIVE_INFINITY
-        ? Number.POSITIVE_INFINITY
-        : arrival.earliestMs + (offsetMs ?? Number.NEGATIVE_INFINITY);
-    const latestMs = Math.min(
-      nowMs,
-      (arrival?.latestMs ?? Number.POSITIVE_INFINITY) + (offsetMs ?? Number.POSITIVE_INFINITY),
-    );
-    const queue = this.#queue;
-    let at = queue.length;
-    while (at > 0 && queue[at - 1]!.orderMs > latestMs && queue[at - 1]!.run.origin !== run.origin)
-      at--;
-    const orderMs = at === 0 ? latestMs : Math.max(latestMs, queue[at - 1]!.orderMs);
-    const queued = { run, earliestMs, latestMs, index: arrival?.index ?? 0, orderMs };
-    this.#queue = at === queue.length ? withItem(queue, queued) : queue.toSpliced(at, 0, queued);
+    let { earliestMs, latestMs, index } = arrival ?? NEVER_LATE;
+    if (earliestMs !== NEVER_LATE.earliestMs) {
+      const offsetMs = this.#options.clockOffsetMs(run.origin) ?? Number.NEGATIVE_INFINITY;
+      earliestMs += offsetMs;
+      latestMs += offsetMs;
+    }
+    const queued = { run, earliestMs, latestMs, index, receivedMs: nowMs, hasDeparted: false };
+    this.#queue = this.#departures.has(run.origin)
+      ? this.#queue.concat(this.#split(queued))
+      : withItem(this.#queue, queued);
+  }
+
+  departed(origin: MemberId, departures: Departures): void {
+    if (departures.sequences.size === 0) this.#departures.delete(origin);
+    else this.#departures.set(origin, departures);
+    this.#queue = this.#queue.flatMap((queued) => this.#split(queued));
+  }
+
+  /** Gives the commands of departed callers runs of their own. */
+  #split(queued: Queued): Queued[] {
+    const { origin, incarnation, first, commands } = queued.run;
+    const departures = this.#departures.get(origin);
+    if (departures?.incarnation !== incarnation || queued.hasDeparted) return [queued];
+    const parts: Queued[] = [];
+    for (let from = 0, to = 1; to <= commands.length; to++) {
+      const hasDeparted = departures.sequences.has(first + from);
+      if (to < commands.length && departures.sequences.has(first + to) === hasDeparted) continue;
+      const run = { origin, incarnation, first: first + from, commands: commands.slice(from, to) };
+      parts.push({ ...queued, run, hasDeparted });
+      from = to;
+    }
+    return parts;
   }
 
   clear(): void {
     this.#queue = NONE;
-  }
-
-  /** Another leader was serving requests at that time. */
-  servedAt(ms: number): void {
-    this.#frontierMs = Math.max(this.#frontierMs, ms);
-  }
-
-  /** A peer knows that all requests in this member's log had arrived by then. */
-  notServedAfter(ms: number): void {
-    this.#frontierMs = Math.min(this.#frontierMs, ms);
-  }
-
-  /**
-   * No member was served for a while. Their backlogs now enter the log in short steps, oldest
-   * first, so that none overtakes another.
-   */
-  catchUp(lastIndex: Index, nowMs: number): void {
-    this.#lastIndex = lastIndex;
-    this.#catchUpUntilMs = nowMs + CATCH_UP_MS_MAX;
-    this.#nextStepMs = undefined;
-  }
-
-  isCatchingUp(nowMs: number): boolean {
-    return nowMs < this.#catchUpUntilMs && nowMs - this.#frontierMs > LATE_MS / 2;
-  }
-
-  /** The runs that may be proposed now. They stay queued until `proposed`. */
-  next(nowMs: number): Batch | undefined {
-    const isCatchingUp = this.isCatchingUp(nowMs);
-    if (isCatchingUp) {
-      if (this.isApplied) this.#nextStepMs ??= nowMs + CATCH_UP_PAUSE_MS;
-      if (this.#nextStepMs === undefined || nowMs < this.#nextStepMs) return undefined;
-    }
-    const first = this.#queue[0];
-    if (first !== undefined)
-      return this.#batch(
-        first.run.origin,
-        isCatchingUp ? first.orderMs + LATE_MS / 2 : nowMs,
-        nowMs,
-      );
-    this.#frontierMs = nowMs;
-    return undefined;
   }
 
   proposed({ runs, frontierMs }: Batch, index: Index): void {
@@ -142,26 +105,32 @@ export class RunQueue {
     const taken = runs.length === this.#queue.length ? undefined : new Set(runs);
     this.#queue = taken === undefined ? NONE : this.#queue.filter(({ run }) => !taken.has(run));
     this.#frontierMs = frontierMs;
-    this.#lastIndex = index;
-    this.#nextStepMs = undefined;
+    this.lastIndex = index;
   }
 
-  /** Late runs must precede all runs of other origins, whose changes are not known yet. */
-  #batch(origin: MemberId, untilMs: number, nowMs: number): Batch | undefined {
-    const { changes, state } = this.#options;
+  /**
+   * The runs that may be proposed now. They stay queued until `proposed`. The leader must have
+   * applied all that could have overtaken a late run, so such a run starts an entry.
+   */
+  next(nowMs: number): Batch | undefined {
+    if (this.#queue.length === 0) return undefined;
     let runs: readonly Run[] = NONE;
-    const arrivals: (Index | undefined)[] = [];
+    let late: (Queued | undefined)[] | undefined;
     let waiting: readonly MemberId[] = NONE;
-    let mayBeLate = this.isApplied;
+    let isKnown = this.#options.state().appliedIndex >= this.lastIndex;
     let frontierMs = this.#frontierMs;
+    let newestMs = Number.NEGATIVE_INFINITY;
     let bytesLeft: number = LIMITS.entryBytesMax;
     let commandsLeft: number = LIMITS.entryCommandsMax;
-    for (const { run, earliestMs, latestMs, index, orderMs } of this.#queue) {
-      if (orderMs > untilMs) break;
-      const isLate = frontierMs - earliestMs > LATE_MS;
+    for (const queued of this.#queue) {
+      const { run, earliestMs, receivedMs, hasDeparted } = queued;
       if (waiting.includes(run.origin)) continue;
-      if (isLate && !(mayBeLate && run.origin === origin)) {
-        if (runs.length === 0) break;
+      const isLate = hasDeparted || Math.max(frontierMs, receivedMs) - earliestMs > LATE_MS;
+      const isAlone = run.origin === (runs[0] ?? run).origin;
+      const isDue = nowMs - receivedMs >= BURST_MS;
+      const mayFollowRetry = hasDeparted && newestMs - earliestMs > LATE_MS;
+      if (isLate && !(isDue && isKnown && isAlone && !mayFollowRetry)) {
+        if (isDue && runs.length === 0) break;
         waiting = withItem(waiting, run.origin);
         continue;
       }
@@ -169,22 +138,33 @@ export class RunQueue {
       commandsLeft -= run.commands.length;
       if ((bytesLeft < 0 || commandsLeft < 0) && runs.length > 0) break;
       if (isLate) {
-        // An origin that lags had not seen all that preceded the request.
-        const surelyBeforeMs = earliestMs - DRIFT * (nowMs - earliestMs);
-        arrivals[runs.length] = Math.max(index, changes.appliedBy(surelyBeforeMs));
+        late ??= [];
+        late[runs.length] = queued;
       }
       runs = withItem(runs, run);
-      mayBeLate &&= run.origin === origin;
-      frontierMs = Math.max(frontierMs, latestMs);
+      isKnown &&= isAlone;
+      frontierMs = Math.max(frontierMs, receivedMs);
+      if (earliestMs !== NEVER_LATE.earliestMs) newestMs = Math.max(newestMs, earliestMs);
     }
     if (runs.length === 0) return undefined;
-    if (arrivals.length === 0) return { runs, newer: undefined, frontierMs };
-    invariant(this.isApplied, 'a late run is judged before the newer changes are known');
+    return { runs, frontierMs, newer: late && this.#newer(runs, late, nowMs) };
+  }
+
+  #newer(
+    runs: readonly Run[],
+    late: readonly (Queued | undefined)[],
+    nowMs: number,
+  ): LogEntry['newer'] {
     probe('late run proposed');
-    const since = changes.since(
-      origin,
-      runs.map((_, at) => arrivals[at]),
+    const state = this.#options.state();
+    const isStrict = state.option(LATE_REQUESTS_OPTION) === 'strict';
+    const judgesHolds = state.featureLevel >= SINCE.lateHolds && !isStrict;
+    const departed = runs.map((_, at) => late[at]?.hasDeparted === true);
+    const arrivals = runs.map(
+      (_, at): LateRun | undefined =>
+        late[at] && { ...late[at], isStrict: isStrict || departed[at]! },
     );
-    return { runs, newer: { revision: state().revision, ...since }, frontierMs };
+    const since = this.#options.changes.since(runs[0]!.origin, arrivals, nowMs);
+    return { revision: state.revision, ...since, ...(judgesHolds && { departed }) };
   }
 }

@@ -98,6 +98,10 @@ export interface KeyspaceDefinition<V = unknown> {
   readonly lock?: {
     ownerOf(value: V): ByteString | undefined;
     valueOf(owner: ByteString): V;
+    /** True if a client has taken it as a lock without the lock table. */
+    isClaimed?(value: V): boolean;
+    /** The names in a collection, each of which can be a hold. */
+    membersOf?(value: V): readonly ByteString[] | undefined;
   };
   /** Runs instead of a plain delete when a record's deadline passes; must delete the record. */
   readonly expired?: (tx: Transaction, key: ByteString, record: LiveRecord<V>) => void;

@@ -104,10 +104,23 @@ export interface Transaction extends StateReader {
   removeFence(resource: ByteString): boolean;
   setOption(option: ClusterOption, value: number | string | boolean): void;
 
+  /** Set if the command is late, and is judged by the rules of feature level 7. */
+  readonly late?: LateCommand | undefined;
   emit(protocol: string, payload: unknown, isOptional?: true): void;
   /** Counts work against the transaction's budget. Throws BudgetExceeded. */
   spend(steps: number): void;
   readonly stepsLeft: number;
   /** Adds `steps` to the budget, or takes them back if negative. It never exceeds `budgetMax`. */
   extendBudget?(steps: number, budgetMax: number): void;
+}
+
+/** What a late command's changes mean, where the records do not show it. */
+export interface LateCommand {
+  /** The command has compared this key's holder with its own caller. */
+  checked(key: ByteString): void;
+  hasChecked(key: ByteString): boolean;
+  /** The last change builds on the former value, as a counter or push does. */
+  merged(): void;
+  /** The command takes a job or permit, which is lost if its caller has gone. */
+  takes(): void;
 }

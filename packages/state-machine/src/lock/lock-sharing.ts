@@ -9,6 +9,7 @@ import type {
   Transaction,
 } from '../contract.ts';
 import type { LockClaim } from '../records/lock-claim.ts';
+import { mark } from '../transaction/late/marks.ts';
 import { grantLock, lockFacet } from './lock-grant.ts';
 import { mayBeLate } from './lock-lifetimes.ts';
 
@@ -34,6 +35,27 @@ export function sharersOf(
 
 /** Takes or joins a shared lock, or renews a holder's share. Undefined if that is not possible. */
 export function shareLock(
+  tx: Transaction,
+  keyspace: AnyKeyspace,
+  name: ByteString,
+  claim: LockClaim,
+  origin: MemberId,
+): LiveRecord | undefined {
+  const isNew = !sharersOf(tx, keyspace, name)?.some(({ owner }) => owner === claim.owner);
+  const record = putShare(tx, keyspace, name, claim, origin);
+  if (record !== undefined)
+    mark(tx, {
+      keyspace,
+      key: name,
+      names: [claim.owner],
+      effect: 'adjusted',
+      isNew,
+      areHolds: true,
+    });
+  return record;
+}
+
+function putShare(
   tx: Transaction,
   keyspace: AnyKeyspace,
   name: ByteString,
@@ -84,6 +106,8 @@ export function releaseShare(
   if (others.length === sharers.length) return false;
   if (others.length === 0) tx.delete(keyspace, name);
   else keepSharers(tx, keyspace, name, others);
+  tx.late?.merged();
+  mark(tx, { keyspace, key: name, names: [owner], effect: 'removed', areHolds: true });
   return true;
 }
 
@@ -101,6 +125,7 @@ function keepSharers(
   const deadline = sharers.reduce((latest, one) => Math.max(latest, one.deadline), 0);
   const value = lockFacet(keyspace).valueOf(owners);
   const record = tx.put(keyspace, name, value, { deadline, token: 'keep' });
+  tx.late?.merged();
   tx.setLockNote(keyspace, name, { ...tx.lockNote(keyspace, name)!, ...noted, sharers });
   return record;
 }

@@ -18,7 +18,7 @@ import {
   type Sender,
 } from '../records/lock-claim.ts';
 import { LOCK_BARGING_OPTION } from '../store/option-table.ts';
-import { confirmKey, noteChanged } from '../transaction/overtaking.ts';
+import { confirmKey, mark } from '../transaction/late/marks.ts';
 import { closeLock, isClosed } from './closed-lock.ts';
 import { grantLock, lockFacet, noteAskedAgain } from './lock-grant.ts';
 import { addLifetime, extendLifetimes, mayBeLate } from './lock-lifetimes.ts';
@@ -162,6 +162,7 @@ function reacquire(
   const note = tx.lockNote(keyspace, name);
   const holds = (note?.holds ?? 1) + (request.reentrant === true ? 1 : 0);
   if (request.reentrant === true) {
+    tx.late?.takes();
     tx.setLockNote(keyspace, name, {
       ...(isUnordered && { lifetimes: [] }),
       ...note,
@@ -234,7 +235,12 @@ export function releaseLock(
 ): ReleaseOutcome {
   const record = heldBy(tx, keyspace, name, owner, token);
   if (tx.get(keyspace, name) === undefined) confirmKey(tx, keyspace, name);
-  if (record === undefined) return { kind: 'not-held' };
+  if (record === undefined) {
+    if (!heldBy(tx, keyspace, name, owner, undefined))
+      mark(tx, { keyspace, key: name, names: [owner], effect: 'missed', areHolds: false });
+    return { kind: 'not-held' };
+  }
+  tx.late?.checked(name);
   const note = tx.lockNote(keyspace, name);
   const held = note?.holds ?? 1;
   const holds = keep ?? held - 1;
@@ -250,7 +256,7 @@ export function releaseLock(
   if (note !== undefined && holds > 0) {
     // A lock record changed, so a revision is taken even though only the note is rewritten.
     tx.takeRevision();
-    noteChanged(tx, keyspace, name);
+    mark(tx, { keyspace, key: name, effect: 'noted' });
     tx.setLockNote(keyspace, name, { ...note, holds });
     return { kind: 'still-held', holds };
   }

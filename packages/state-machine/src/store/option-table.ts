@@ -50,11 +50,19 @@ export const CORE_OPTIONS = {
     doc: 'Comma-separated names of the members that should lead, most preferred first.',
     since: SINCE.preferredLeaders,
   },
+  lateRequests: {
+    name: 'late-requests',
+    default: 'holds',
+    doc: 'What a write that was held up must not undo: newer holds, or with `strict` any newer write.',
+    choices: ['holds', 'strict'],
+    since: SINCE.lateHolds,
+  },
 } as const satisfies Record<string, ClusterOption>;
 
 export const ELECTION_TIMEOUT_OPTION: ClusterOption<number> = CORE_OPTIONS.electionTimeoutMs;
 export const TRANSACTION_STEPS_OPTION: ClusterOption<number> = CORE_OPTIONS.transactionSteps;
 export const LOCK_BARGING_OPTION: ClusterOption<string> = CORE_OPTIONS.lockBarging;
+export const LATE_REQUESTS_OPTION: ClusterOption<string> = CORE_OPTIONS.lateRequests;
 export const QUOTA_OPTION: ClusterOption<number> = CORE_OPTIONS.quotaBytes;
 
 export const PREFERRED_LEADERS_OPTION: ClusterOption<string> = CORE_OPTIONS.preferredLeaders;

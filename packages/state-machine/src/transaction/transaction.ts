@@ -72,6 +72,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
   entryTerm: Term = 0;
   /** See `LogEntry.unreachable`. */
   unreachable: readonly MemberId[] | undefined = undefined;
+  late: Transaction['late'] = undefined;
   readonly registry: MachineRegistry;
   readonly parts: TransactionParts;
   readonly records: RecordWrites;
@@ -124,6 +125,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.sub = 0;
     this.#events = undefined;
     this.tenant = undefined;
+    this.late = undefined;
     this.hasCompacted = false;
     this.#leaseEnds = undefined;
     this.records.begin();

@@ -35,7 +35,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
-        find: 'if (next.caller?.isGone) this.#withdrawIfLate(next, nowMs);',
+        find: 'if (next.caller?.isGone) this.#withdrawIfLate(next, nowMs, withdrawal);',
         replace: '',
       },
     ],
@@ -48,7 +48,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
-        find: 'if (!followsGap && nowMs - command.arrival.earliestMs <= LATE_MS) return;',
+        find: 'if (!followsGap && !hasDeparted(true, command.arrival.earliestMs, nowMs)) return;',
         replace: '',
       },
     ],
@@ -67,41 +67,80 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'backlog-out-of-order',
-    title: "a new leader does not wait for the other members' backlogs",
+    name: 'strict-by-default',
+    title: 'a late write of a waiting caller gives way to any newer value',
     firstSeed,
-    killedBy: ['FailoverInvisible'],
+    killedBy: ['NeverRefused', 'FailoverInvisible'],
     edits: [
       {
-        file: `${REPLICA}/leader/gatherer.ts`,
-        find: 'this.#awaitsBacklogs(nowMs) || held',
-        replace: '(this.#termStart = undefined) || held',
+        file: `${REPLICA}/requests/run-queue.ts`,
+        find: "state.option(LATE_REQUESTS_OPTION) === 'strict'",
+        replace: 'true',
       },
     ],
   },
   {
-    name: 'restarted-leader-serves',
-    title: 'frames of a restarted leader make the backlog of its failover late',
+    name: 'grant-taken-for-retry',
+    title: 'a release at a frozen member is refused after a grant at another',
     firstSeed,
-    killedBy: ['FailoverInvisible'],
+    killedBy: ['NeverRefused'],
     edits: [
       {
-        file: `${REPLICA}/leader/gatherer.ts`,
-        find: 'if (this.#host.contact.isLeading(leader, nowMs))',
+        file: `${REPLICA}/requests/recent-changes.ts`,
+        find: 'isGrant ? last?.kind === HoldChange.Expired : wasQuiet',
+        replace: 'wasQuiet',
+      },
+    ],
+  },
+  {
+    name: 'retry-during-freeze-ignored',
+    title: 'a hold that is taken again during a freeze is not protected',
+    firstSeed,
+    killedBy: LATE_EFFECT,
+    edits: [
+      {
+        file: `${REPLICA}/requests/recent-changes.ts`,
+        find: 'mayBeRetry ? change : retry',
+        replace: 'retry',
+      },
+    ],
+  },
+  {
+    name: 'readers-conflict',
+    title: 'another reader of a lock counts as a newer hold',
+    firstSeed,
+    killedBy: ['NeverRefused'],
+    edits: [
+      {
+        file: `${MACHINE}/transaction/late/late-command.ts`,
+        find: 'this.#newer.has(memberHash(hash, name))',
+        replace: 'this.#newer.has(hash)',
+      },
+    ],
+  },
+  {
+    name: 'departed-caller-pops',
+    title: 'a late pop takes a job for a caller that has gone',
+    firstSeed,
+    killedBy: ['NoJobLost'],
+    edits: [
+      {
+        file: `${MACHINE}/transaction/late/late-command.ts`,
+        find: 'if (this.#hasDeparted && this.#takes) return true;',
         replace: '',
       },
     ],
   },
   {
-    name: 'log-age-ignored',
-    title: 'a restarted leader takes the backlog of its failover for late',
-    firstSeed: COMEBACK_SEEDS_FROM,
-    killedBy: ['FailoverInvisible'],
+    name: 'departure-not-reported',
+    title: 'the leader does not learn that a caller has gone',
+    firstSeed,
+    killedBy: ['NoLateWrite', 'NoJobLost'],
     edits: [
       {
-        file: `${REPLICA}/leader/log-age.ts`,
-        find: 'this.#queue.notServedAfter(nowMs - ageMs);',
-        replace: '',
+        file: `${REPLICA}/loop/peer-input.ts`,
+        find: 'if (topic === DEPARTURES)',
+        replace: 'if (false)',
       },
     ],
   },

@@ -17,7 +17,8 @@ export const AIMED_KINDS = [
   'kill',
   'failover',
 ] as const;
-export type AimedKind = (typeof AIMED_KINDS)[number];
+/** A `pause` is a freeze that is too short to cause an election. */
+export type AimedKind = (typeof AIMED_KINDS)[number] | 'pause';
 
 const DURATIONS_MS = [300, 500, 700, 700, 1000, 1000, 1500, 2500, 4500, 9000];
 /** By then the cluster has a leader, and the callers have their leases. */
@@ -83,7 +84,10 @@ export class AimedFaults {
     const hitsLeader = kind === 'failover' || stream.chance(0.3);
     const node = hitsLeader ? leaderOf(this.#nodes) : member;
     if (!node?.isUp) return;
-    const forMs = stream.pick(DURATIONS_MS) * (1 + stream.fraction() / 9);
+    const forMs =
+      kind === 'pause'
+        ? stream.between(300, 700)
+        : stream.pick(DURATIONS_MS) * (1 + stream.fraction() / 9);
     const mayOverlap = this.#kinds.length > 1 && stream.chance(0.2);
     this.#healedMs = Math.max(this.#healedMs, world.nowMs + forMs);
     this.#nextMs = mayOverlap ? world.nowMs + stream.below(forMs) : this.#healedMs + 2500;
@@ -99,7 +103,7 @@ export class AimedFaults {
     const wires = this.#wires;
     const others = this.#nodes.filter((other) => other !== node);
     if (kind.startsWith('cut')) this.#cuts.push({ node, fromMs: this.#world.nowMs, forMs });
-    if (kind === 'freeze') this.#freeze(node, forMs);
+    if (kind === 'freeze' || kind === 'pause') this.#freeze(node, forMs);
     else if (kind === 'freeze the others') for (const other of others) this.#freeze(other, forMs);
     else if (kind === 'stuck disk') node.disk.speed.stuckUntilUs = this.#world.nowUs + forMs * 1000;
     else if (kind === 'storm') {

@@ -40,6 +40,9 @@ export class Caller {
   limitMs: number;
   /** The share of closes and cancellations that arrive only after the fault. */
   stuckShare: number;
+  /** It sends each request to another member, as a pool behind a load balancer does. */
+  hops = false;
+  firstFailure: string | undefined;
   #visit: Visit | undefined;
   /** The visits whose close is stuck. */
   readonly #unclosed = new Set<Visit>();
@@ -81,6 +84,7 @@ export class Caller {
   leave(why: string): void {
     const visit = this.#visit!;
     visit.failure = why;
+    this.firstFailure ??= why;
     const isStuck = this.stream.chance(this.stuckShare);
     this.#trace(() => `leaves: ${why}${isStuck ? ', and its close is stuck' : ''}`);
     this.#unclosed.add(visit);
@@ -171,6 +175,11 @@ export class Caller {
     if (typeof outcome !== 'string') {
       const { reply } = outcome;
       this.#trace(() => `gets ${String(reply).replace('[object Object]', 'its reply')}`);
+      if (this.hops) {
+        this.#unclosed.add(visit);
+        this.#close(visit);
+        this.#visit = undefined;
+      }
       return reply;
     }
     stage.oracle.count('requests given up');

@@ -16,6 +16,7 @@ function* connect(caller: Caller): Task<RedisConnection> {
 /** NoLateWrite: a write that waits in its member behind a read is as old as that read. */
 export function* writeBehindRead(caller: Caller): Task {
   const { stage, name } = caller;
+  if (!stage.protectsValues) caller.stuckShare = 0;
   for (let round = 0; !stage.faults.areOver; round++) {
     yield* caller.insist(() => caller.redis('PING'));
     yield* caller.aim();

@@ -1,5 +1,6 @@
 // A run about callers that give up. Its invariants are about what programs believe, which
 // linearizability does not protect: it lets a request that timed out take effect at any later time.
+
 import { listenToProbes } from '@lockstep/model';
 import type { RunOptions, RunResult } from '../run.ts';
 import type { Stream } from '../seed.ts';
@@ -14,11 +15,19 @@ import { Contest } from './contest.ts';
 import { appendAndClose, waitAndIdle, writeBehindRead } from './cut-off.ts';
 import { finalizeAfterSilentDeath } from './finalizer.ts';
 import { Jobs } from './jobs.ts';
+import { runPatientCallers } from './patient.ts';
 import { RECIPES } from './recipes.ts';
 import { createInSequence, writeAfterExpiry } from './rising-numbers.ts';
 import { Stage } from './stage.ts';
 import type { Task } from './task.ts';
-import { increment, keepWaiting, overwrite, pipeline, sendAndClose } from './values.ts';
+import {
+  increment,
+  keepWaiting,
+  overwrite,
+  pipeline,
+  sendAndClose,
+  sendAndExit,
+} from './values.ts';
 
 export const CALLER_SEEDS_FROM = 40_000_000;
 export const COMEBACK_SEEDS_FROM = 40_700_000;
@@ -82,17 +91,26 @@ function drawStage(world: World, stream: Stream): Stage {
     }
     return stage;
   }
+  const kinds = stream.shuffled(AIMED_KINDS).slice(0, stream.pick([1, 3, 11]));
+  if (stream.chance(0.2)) {
+    const onlyPauses = stream.chance(0.6);
+    const tuning = { ...usual.tuning, logEntriesMax: 100_000 };
+    const stage = new Stage(world, { ...usual, tuning }, CURRENT, onlyPauses ? ['pause'] : kinds);
+    runPatientCallers(stage, onlyPauses);
+    if (onlyPauses) stage.run('exiter', sendAndExit(new Caller(stage, 'exiter')));
+    return stage;
+  }
   // Level 5 protects only against a request that its member resends after it has seen the close.
   const stage = stream.chance(0.15)
     ? new Stage(world, settings, holding(5), ['cut and reset'])
-    : new Stage(
-        world,
-        settings,
-        CURRENT,
-        stream.shuffled(AIMED_KINDS).slice(0, stream.pick([1, 3, 11])),
-      );
+    : new Stage(world, settings, CURRENT, kinds);
+  stage.isStrict = !stage.isLevelHeld && stream.chance(0.25);
+  // A slow network, or a second fault, can keep a caller's departure from the leader.
+  const hasValues = stage.protectsValues || (kinds.length === 1 && kinds[0] !== 'storm');
   stage.run('closer', sendAndClose(new Caller(stage, 'closer'), stream.pick(PROTOCOLS)));
-  for (const program of stream.shuffled(programsOf(stage)).slice(0, stream.between(1, 4))) {
+  for (const program of stream
+    .shuffled(programsOf(stage, hasValues))
+    .slice(0, stream.between(1, 4))) {
     stage.run(...program);
   }
   return stage;
@@ -101,6 +119,7 @@ function drawStage(world: World, stream: Stream): Stage {
 function cutOffStage(world: World, settings: Settings): Stage {
   const addresses = { 'redis-sentinel': '127.0.0.1:26379' };
   const stage = new Stage(world, { ...settings, addresses }, CURRENT, ['cut and reset']);
+  stage.isStrict = world.stream('strict').chance(0.5);
   const programs = {
     writeBehindRead,
     appendAndClose,
@@ -114,13 +133,13 @@ function cutOffStage(world: World, settings: Settings): Stage {
   return stage;
 }
 
-function programsOf(stage: Stage): (readonly [name: string, program: Task])[] {
+function programsOf(stage: Stage, hasValues: boolean): (readonly [name: string, program: Task])[] {
   const alone = (name: string, program: (caller: Caller) => Task) =>
     [name, program(new Caller(stage, name))] as const;
   const recipes = Object.keys(RECIPES) as (keyof typeof RECIPES)[];
   return [
     ...recipes.map((name) => [name, new Contest(stage, name).run()] as const),
-    ...PROTOCOLS.map((protocol) =>
+    ...(hasValues ? PROTOCOLS : []).map((protocol) =>
       alone(`${protocol}-writer`, (caller) => overwrite(caller, protocol)),
     ),
     alone('counter', increment),

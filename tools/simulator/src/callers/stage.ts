@@ -1,4 +1,6 @@
 import { onlyVoters } from '@lockstep/replica';
+import { encodeSetOption } from '@lockstep/state-machine';
+import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import { MemberAdapters } from '../adapters/member-adapters.ts';
 import { NodeClock } from '../clock.ts';
 import { Wires } from '../network.ts';
@@ -20,6 +22,8 @@ export class Stage {
   readonly nodes: SimNode[];
   readonly faults: AimedFaults;
   readonly isLevelHeld: boolean;
+  /** The option `late-requests` is `strict`. */
+  isStrict = false;
   /** The names of the programs that have not ended. */
   readonly running = new Set<string>();
   /** When each member last died or installed a snapshot. It cannot give back what it got before. */
@@ -63,6 +67,11 @@ export class Stage {
     return [...this.#adapters.values()].filter(({ isOpen }) => isOpen);
   }
 
+  /** Whether a newer value is protected even from a counter, or from a caller that left unseen. */
+  get protectsValues(): boolean {
+    return this.isStrict || this.isLevelHeld;
+  }
+
   run(name: string, program: Task): void {
     start(this.world, this.#listed(name, program));
   }
@@ -84,6 +93,13 @@ export class Stage {
     this.running.add(name);
     // A member protects its callers once it has applied the entry that sets the feature level.
     while (!this.#hasFormed) yield* this.sleep(100);
+    while (
+      this.isStrict &&
+      this.nodes[0]!.replica?.state.option(LATE_REQUESTS_OPTION) === 'holds'
+    ) {
+      this.nodes[0]!.replica!.submit(encodeSetOption(LATE_REQUESTS_OPTION.name, 'strict'));
+      yield* this.sleep(200);
+    }
     yield* program;
     this.running.delete(name);
   }

@@ -20,7 +20,7 @@ const { KV } = etcdApi;
 /** Longer than a member's own time limits. */
 export const PATIENCE_MS = 30_000;
 
-const REGISTERS: Record<Protocol, (caller: Caller, key: string) => Register> = {
+export const REGISTERS: Record<Protocol, (caller: Caller, key: string) => Register> = {
   etcd: (caller, key) => ({
     put: (value) => caller.etcd(KV.put, { key: bytes(key), value: bytes(value) }),
     change() {
@@ -34,7 +34,10 @@ const REGISTERS: Record<Protocol, (caller: Caller, key: string) => Register> = {
   }),
   redis: (caller, key) => ({
     put: (value) => caller.redis('SET', key, value),
-    change: () => caller.redis(caller.stream.pick(['DEL', 'INCR']), key),
+    change() {
+      const mayCount = caller.stage.protectsValues || caller.limitMs === PATIENCE_MS;
+      return caller.redis(caller.stream.pick(mayCount ? ['DEL', 'INCR'] : ['DEL']), key);
+    },
     *get() {
       const value = yield* caller.redis('GET', key);
       return value === undefined ? undefined : `${value}`;
@@ -71,6 +74,7 @@ const REGISTERS: Record<Protocol, (caller: Caller, key: string) => Register> = {
 export function* overwrite(caller: Caller, protocol: Protocol): Task {
   const { stage, stream, name } = caller;
   const register = REGISTERS[protocol](caller, name);
+  if (!stage.protectsValues) caller.stuckShare = 0;
   for (let value = 0; !stage.faults.areOver; value += stream.pick([0, 10, 10])) {
     yield* caller.aim();
     yield* stream.chance(0.5) ? register.put(`${value + 5}`) : register.change();
@@ -114,6 +118,28 @@ export function* sendAndClose(caller: Caller, protocol: Protocol): Task {
   const read = yield* caller.insist(register.get);
   stage.oracle.count('writes with a close');
   if (read !== 'second') stage.world.fail('SentIsApplied', `${name} reads ${read}`);
+}
+
+/** SentIsApplied: a pause loses no write whose caller closes at once. NoJobLost: nor a job. */
+export function* sendAndExit(caller: Caller): Task {
+  const { stage, stream, name } = caller;
+  caller.stuckShare = 0;
+  for (let round = 0; !stage.faults.areOver; round++) {
+    const key = `${name}:${round}`;
+    caller.limitMs = PATIENCE_MS;
+    yield* caller.insist(() => caller.redis('LPUSH', key, 'job'));
+    yield* caller.aim();
+    yield* stage.sleep(30);
+    const { node } = (yield* caller.visit()).member;
+    const pops = stage.faults.wasFrozen(node, stage.world.nowMs + 350) && stream.chance(0.5);
+    caller.limitMs = 0;
+    yield* pops ? caller.redis('LPOP', key) : caller.redis('LPUSH', key, 'next');
+    yield* stage.sleep(stage.faults.remainingMs);
+    caller.limitMs = PATIENCE_MS;
+    const length = yield* caller.insist(() => caller.redis('LLEN', key));
+    if (length !== (pops ? 1 : 2))
+      stage.world.fail(pops ? 'NoJobLost' : 'SentIsApplied', `${key} has ${length} jobs`);
+  }
 }
 
 /** NoEffectTwice: like ioredis, it resends after a hang-up. Only a member's death excuses that. */

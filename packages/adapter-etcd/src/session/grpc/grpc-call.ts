@@ -167,6 +167,11 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     if (!this.#isAnswered) this.#reader.add(bytes, from, to);
   }
 
+  /** A caller that gives up a release still wants its lock to be free. */
+  get outlivesReset(): boolean {
+    return /\/(DeleteRange|LeaseRevoke|Unlock|Resign)$/.test(this.#headers.get(':path') ?? '');
+  }
+
   ready(): void {
     // The caller is a step of the flow. A stream may have thousands of requests, and a compressed
     // request may expand to the size limit, so these get steps of their own.

@@ -1,0 +1,69 @@
+import type { ClusterTimeMs, Index, MemberId } from '@lockstep/model';
+import type { HoldChange } from '@lockstep/state-machine/internal';
+
+const CHANGES_MAX = 131_072;
+const FIELDS = 6;
+
+/** Where a transaction is in the log. */
+export interface Place {
+  origin: MemberId;
+  index: Index;
+  /** When its entry reached this member. */
+  ms: number;
+  time: ClusterTimeMs;
+}
+
+export interface Change extends Readonly<Place> {
+  readonly hash: number;
+  readonly kind: HoldChange;
+}
+
+/** The newest changes. They are stored as numbers, because every write adds some. */
+export class ChangeRing {
+  /** Changes up to this entry may be missing. */
+  readonly forgotten = { index: 0, ms: 0 };
+  #fields = new Float64Array(64 * FIELDS);
+  #count = 0;
+
+  restart(index: Index, ms: number): void {
+    this.#count = 0;
+    Object.assign(this.forgotten, { index, ms });
+  }
+
+  add({ index, ms, time, origin }: Place, hash: number, kind: HoldChange): void {
+    const at = (this.#count++ % CHANGES_MAX) * FIELDS;
+    let fields = this.#fields;
+    if (at === fields.length) {
+      fields = new Float64Array(2 * at);
+      fields.set(this.#fields);
+      this.#fields = fields;
+    } else if (this.#count > CHANGES_MAX) {
+      this.forgotten.index = fields[at]!;
+      this.forgotten.ms = fields[at + 1]!;
+    }
+    fields[at] = index;
+    fields[at + 1] = ms;
+    fields[at + 2] = time;
+    fields[at + 3] = origin;
+    fields[at + 4] = hash;
+    fields[at + 5] = kind;
+  }
+
+  /** The changes after that entry, oldest first. */
+  after(index: Index): Change[] {
+    const [fields, changes]: [Float64Array, Change[]] = [this.#fields, []];
+    for (let next = this.#count - 1; next >= Math.max(0, this.#count - CHANGES_MAX); next--) {
+      const at = (next % CHANGES_MAX) * FIELDS;
+      if (fields[at]! <= index) break;
+      changes.push({
+        index: fields[at]!,
+        ms: fields[at + 1]!,
+        time: fields[at + 2]!,
+        origin: fields[at + 3]!,
+        hash: fields[at + 4]!,
+        kind: fields[at + 5] as HoldChange,
+      });
+    }
+    return changes.reverse();
+  }
+}
