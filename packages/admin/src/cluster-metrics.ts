@@ -47,7 +47,7 @@ export function clusterMetrics(monitor: ClusterMonitor, dataDirectory: string): 
     scrapedNumbers(
       'counter',
       'lockstep_late_requests_dropped_total',
-      "Late requests of this member's clients that were not applied: refused, departed or withdrawn.",
+      'Late requests at this member that were not applied: refused, departed or withdrawn.',
       'cause',
       () => Object.entries(lateOutcomes.counts),
     ),

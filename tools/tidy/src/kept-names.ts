@@ -104,7 +104,7 @@ export const KEPT_NAMES: KeptNames = {
   'packages/state-machine/src/contract': ['readonly door', 'readonly image', "kind: 'door'"],
   'packages/state-machine/src/store/store.ts': ['options.image'],
   'packages/state-machine/src/system/force-new-cluster.ts': ['system.refound'],
-  'packages/state-machine/src/transaction/overtaking.ts': ["'door'", 'event.door'],
+  'packages/state-machine/src/transaction/late/marks.ts': ["'door'", 'event.door'],
   'packages/state-machine/src/transaction/transaction.ts': ["'door', door:"],
   'packages/storage/src/incomplete-directory.ts': ['images|wal', '(image-'],
   'packages/storage/src/data-directory.ts': ['formation', 'setImage', 'image', 'refound'],

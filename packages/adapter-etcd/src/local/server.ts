@@ -251,7 +251,7 @@ export class EtcdServer {
       const own = new CallWaiter(call, connection.client.input.before(0), waiter);
       own.takesNothing = this.#isRelease;
       const isQueued = connection.write(this.#kind, size, (flow) => {
-        // A release is wanted however late it comes. Other cancelled writes only add to an overload.
+        // A release is still wanted. Other cancelled writes only add to an overload.
         if (call.cancelled && !own.takesNothing) {
           countLate('withdrawn');
           return refused(CANCELLED);

@@ -67,8 +67,8 @@ export interface CallOwner {
   failed(calls: readonly Call[], error: LockstepError): void;
 }
 
-const TAKES_NOTHING =
-  /^(del.*|unlink|lock\|(release|extend)|[hz]?(in|de)cr.*|[lr]push|[sxz]add|[lsz]rem|h(set|del)|p?expire|publish)$/;
+const RELEASES = /^(del.*|unlink|lock\|release|[lsz]rem|hdel)$/;
+const ADDITIONS = /^([hz]?(in|de)cr.*|[lr]push|[sxz]add|hset|p?expire|lock\|extend|publish)$/;
 
 /** A command that goes through the log. */
 export class LoggedCall extends Call implements Caller, CommandWaiter {
@@ -114,7 +114,7 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
   }
 
   get takesNothing(): boolean {
-    return TAKES_NOTHING.test(this.spec.name);
+    return RELEASES.test(this.spec.name) || ADDITIONS.test(this.spec.name);
   }
 
   get pipeline(): object | undefined {

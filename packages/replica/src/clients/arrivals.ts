@@ -7,7 +7,7 @@ const FREEZE_MS = LATE_MS / 2;
 const RESOLUTION_MS = 5;
 /** Between two such timers, the event loop reads all sockets. */
 const POLL_MS = 5;
-/** A socket reports its end one poll after its last data. */
+/** The first timer may precede any poll. A socket reports its end one poll after its data. */
 const POLLS = 2;
 /** A frozen machine's packets may reach its sockets 10 ms after the thaw, and clocks drift. */
 const BACKLOG_MS_MIN = 15;
@@ -29,6 +29,10 @@ export class Arrivals {
   #newest: Arrival | undefined;
   /** The freeze whose backlog is being read. */
   #freeze: Arrival | undefined;
+  /** The freezes that it consists of, each with the poll by which its bytes are read. */
+  #parts: { readonly earliestMs: number; readonly index: Index; readonly polls: number }[] = [];
+  #polls = 0;
+  #settledPolls = 0;
   #pollsLeft = 0;
   #timer: Timer | undefined;
 
@@ -56,7 +60,8 @@ export class Arrivals {
 
   /** True just after a freeze, until the sockets have reported which callers have gone. */
   isSettling(nowMs: number): boolean {
-    return this.#freeze !== undefined && nowMs - this.#firstThawedMs < SETTLING_MS_MAX;
+    if (this.#freeze === undefined) return false;
+    return this.#polls < this.#settledPolls || nowMs - this.#firstThawedMs < SETTLING_MS_MAX;
   }
 
   /** The arrival of what is read now. */
@@ -85,25 +90,38 @@ export class Arrivals {
   #noticeFreeze(nowMs: number): void {
     if (nowMs - this.#beatMs <= FREEZE_MS) return;
     probe('requests dated back to a freeze');
-    // Two freezes without a poll between them are one.
-    const unread = this.#pollsLeft === POLLS ? this.#freeze : undefined;
-    const earliestMs = unread?.earliestMs ?? this.#beatMs;
-    this.#freeze = { earliestMs, latestMs: nowMs, index: unread?.index ?? this.#index };
+    if (this.#freeze === undefined) {
+      this.#parts = [];
+      this.#awaitPoll();
+    }
+    this.#parts.push({ earliestMs: this.#beatMs, index: this.#index, polls: this.#polls + POLLS });
+    this.#date(nowMs);
     if (nowMs - this.#beatMs > LATE_MS) {
-      if (this.#beatMs - this.thawedMs > FREEZE_MS) this.#firstThawedMs = nowMs;
+      if (this.#beatMs - this.thawedMs > FREEZE_MS && !this.isSettling(nowMs)) {
+        this.#firstThawedMs = nowMs;
+        this.#settledPolls = this.#polls + POLLS + 1;
+      }
       this.thawedMs = this.#disruptedMs = nowMs;
     }
     this.#beatMs = nowMs;
     this.#pollsLeft = POLLS;
-    this.#timer?.cancel();
-    this.#awaitPoll();
+  }
+
+  /** Reading a backlog can take long enough to look like another freeze. */
+  #date(latestMs: number): void {
+    const parts = this.#parts;
+    while (parts.length > 1 && parts[0]!.polls <= this.#polls) parts.shift();
+    this.#freeze = { earliestMs: parts[0]!.earliestMs, latestMs, index: parts[0]!.index };
   }
 
   #awaitPoll(): void {
     this.#timer = this.#clock.setTimer(POLL_MS, () => {
+      this.#polls++;
+      this.#date(this.#freeze!.latestMs);
       const passedMs = this.#clock.monotonicMs() - this.#freeze!.latestMs;
       const mayHaveMore = --this.#pollsLeft > 0 || passedMs < BACKLOG_MS_MIN;
-      if (mayHaveMore && passedMs < BACKLOG_MS_MAX) this.#awaitPoll();
+      const isUnread = this.#polls <= this.#parts.at(-1)!.polls;
+      if (isUnread || (mayHaveMore && passedMs < BACKLOG_MS_MAX)) this.#awaitPoll();
       else this.#freeze = undefined;
       this.#wake();
     });

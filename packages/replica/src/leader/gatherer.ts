@@ -11,7 +11,7 @@ import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import type { Arrivals } from '../clients/arrivals.ts';
 import type { Consensus, Data, Host, Peers, Requests } from '../host.ts';
 import type { Contact } from '../membership/contact.ts';
-import { DEPARTURES, encodeDepartures } from '../requests/departures.ts';
+import { DEPARTURES, encodeDepartures as encode } from '../requests/departures.ts';
 import type { Withdrawal } from '../requests/forwarder.ts';
 import type { EntryTimes, Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
@@ -180,12 +180,7 @@ export class Gatherer {
     const departures = forwarder.takeDepartures(nowMs);
     if (departures === undefined || !this.#datesRuns) return;
     if (leader === settings.member) this.#proposer.queue.departed(leader, departures);
-    else
-      outbox.add(leader, {
-        kind: 'gossip',
-        door: DEPARTURES,
-        payload: encodeDepartures(departures),
-      });
+    else outbox.add(leader, { kind: 'gossip', door: DEPARTURES, payload: encode(departures) });
   }
 
   #wakeIn(ms: number): void {

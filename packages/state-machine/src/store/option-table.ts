@@ -53,7 +53,7 @@ export const CORE_OPTIONS = {
   lateRequests: {
     name: 'late-requests',
     default: 'holds',
-    doc: 'What a write that was held up must not undo: newer holds, or with `strict` any newer write.',
+    doc: 'What a late write must not undo: newer holds, or with `strict` any newer write.',
     choices: ['holds', 'strict'],
     since: SINCE.lateHolds,
   },
