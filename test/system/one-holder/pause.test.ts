@@ -34,6 +34,7 @@ const commands = (lines, key) =>
       return name in SCRIPTS ? ['EVAL', SCRIPTS[name], '1', ...args] : [name, ...args];
     });
 
+const REENTER = 'LOCK ACQUIRE K a EX 600 REENTRANT';
 const share = (owner) => `LOCK ACQUIRE K ${owner} EX 600 SHARED`;
 
 // Before the pause, the late request, during the pause, the question afterwards, and its answer.
@@ -46,6 +47,7 @@ const APPLIED = [
   ['HSET K a 1', 'HDEL K a', 'HSET K b 1', 'HKEYS K', ['b']],
   ['SET K a NX EX 600', 'DEL K', '', 'EXISTS K', 0],
   ['LOCK ACQUIRE K a EX 600', 'LOCK RELEASE K a', '', 'EXISTS K', 0],
+  [REENTER, `${REENTER}; LOCK RELEASE K a`, '', 'GET K', 'a'],
   ['LOCK ACQUIRE K a EX 600', 'LOCK FORCE K', '', 'EXISTS K', 0],
   ['LOCK ACQUIRE K a EX 600', 'MULTI; LOCK FORCE K; EXEC', '', 'EXISTS K', 0],
   ['SET K a NX EX 600', 'EXPIREAT K 9000000000', 'EXPIRE K 600', 'EXPIRETIME K', 9e9],
@@ -75,6 +77,8 @@ const REFUSED = [
   [share('a'), 'LOCK RELEASE K a', `LOCK RELEASE K a; ${share('a')}`, 'GET K', 'a'],
   ['JOIN K a', 'LEAVE K a', 'LEAVE K a; JOIN K a', 'HKEYS K', ['a']],
   ['JOIN K a', 'DEL K', 'DEL K; JOIN K a', 'HKEYS K', ['a']],
+  ['JOIN K a', 'DEL K', 'DEL K; JOIN K b', 'HKEYS K', ['b']],
+  [`JOIN K a; JOIN K ${'x'.repeat(5000)}`, 'DEL K', 'JOIN K a', 'HLEN K', 2],
 ];
 
 async function members() {

@@ -2,7 +2,7 @@ import type { ClusterTimeMs, Index, MemberId } from '@lockstep/model';
 import type { HoldChange } from '@lockstep/state-machine/internal';
 
 const CHANGES_MAX = 131_072;
-const FIELDS = 6;
+const FIELDS = 7;
 
 /** Where a transaction is in the log. */
 export interface Place {
@@ -15,6 +15,7 @@ export interface Place {
 
 export interface Change extends Readonly<Place> {
   readonly hash: number;
+  readonly keyHash: number;
   readonly kind: HoldChange;
 }
 
@@ -30,7 +31,7 @@ export class ChangeRing {
     Object.assign(this.forgotten, { index, ms });
   }
 
-  add({ index, ms, time, origin }: Place, hash: number, kind: HoldChange): void {
+  add({ index, ms, time, origin }: Place, hash: number, kind: HoldChange, keyHash = hash): void {
     const at = (this.#count++ % CHANGES_MAX) * FIELDS;
     let fields = this.#fields;
     if (at === fields.length) {
@@ -47,6 +48,7 @@ export class ChangeRing {
     fields[at + 3] = origin;
     fields[at + 4] = hash;
     fields[at + 5] = kind;
+    fields[at + 6] = keyHash;
   }
 
   /** The changes after that entry, oldest first. */
@@ -62,6 +64,7 @@ export class ChangeRing {
         origin: fields[at + 3]!,
         hash: fields[at + 4]!,
         kind: fields[at + 5] as HoldChange,
+        keyHash: fields[at + 6]!,
       });
     }
     return changes.reverse();

@@ -67,8 +67,8 @@ export class RecentChanges implements Protector {
     this.#values.add(this.#place, hash, HoldChange.Granted);
   }
 
-  hold(hash: number, change: HoldChange): void {
-    this.#holds.add(this.#place, hash, change);
+  hold(hash: number, change: HoldChange, keyHash?: number): void {
+    this.#holds.add(this.#place, hash, change, keyHash);
   }
 
   /**
@@ -105,7 +105,7 @@ export class RecentChanges implements Protector {
           isAfter(hold.last, run.latestMs + MARGIN_MS) ||
           isAfter(hold.retry, run.earliestMs + LATE_MS);
         if (!isNewer) continue;
-        keys.add(hold.last.hash);
+        keys.add(hold.last.hash).add(hold.last.keyHash);
         holds.delete(hold);
       }
       while (run.isStrict && isAfter(values.at(-1), run.earliestMs - MARGIN_MS))

@@ -162,7 +162,6 @@ function reacquire(
   const note = tx.lockNote(keyspace, name);
   const holds = (note?.holds ?? 1) + (request.reentrant === true ? 1 : 0);
   if (request.reentrant === true) {
-    tx.late?.takes();
     tx.setLockNote(keyspace, name, {
       ...(isUnordered && { lifetimes: [] }),
       ...note,

@@ -79,11 +79,17 @@ export class LateJudge implements LateCommand {
       if (event.kind === 'clear') return !this.#newer.isEmpty;
       if (event.kind !== 'change') return this.#newer.has(hash);
       if (event.previous === undefined) created.add(hash);
-      if (this.#merged.has(event)) return false;
+      // A share's release is merged, and its holder may just have been given that share.
+      if (this.#merged.has(event))
+        return this.#releasesShare(event) && this.#newer.wasPassedOn(event.previous);
       return event.previous === undefined
         ? this.#forbidsNew(event, hash)
         : this.#forbidsChange(event, event.previous, hash);
     });
+  }
+
+  #releasesShare({ key, previousNote }: ChangeEvent): boolean {
+    return previousNote?.sharers !== undefined && this.hasChecked(key);
   }
 
   #forbidsMembers(marked: MemberMark, timed: ReadonlySet<ByteString>): boolean {
@@ -117,9 +123,13 @@ export class LateJudge implements LateCommand {
       // Several holders share one deadline, which their library keeps long enough for each.
       const staysShared = members.length > 1 && record?.token === previous.token;
       const mayConflict = this.#hasDeparted || (previous.deadline !== 0 && !staysShared);
-      return mayConflict && this.#hasNewer(hash, members);
+      const endsAll = record?.token !== previous.token && !this.hasChecked(key);
+      return mayConflict && (this.#hasNewer(hash, members) || (endsAll && newer.has(hash)));
     }
-    if (holder === undefined) return this.#hasDeparted && newer.has(hash);
+    // A large collection's record does not name its holders.
+    const isCollection = lock !== undefined && lock.ownerOf(previous.value) === undefined;
+    const mayHaveHolders = isCollection && previous.deadline !== 0;
+    if (holder === undefined) return (this.#hasDeparted || mayHaveHolders) && newer.has(hash);
     if (lock !== undefined) {
       const isKept = record !== undefined && lock.ownerOf(record.value) === holder;
       if (isKept && endOf(record) >= endOf(previous)) return false;

@@ -22,7 +22,7 @@ export type HoldChange = (typeof HoldChange)[keyof typeof HoldChange];
 /** Gets hashes. A hold is reported under its key, and under its key and holder. */
 export interface Protector {
   value(hash: number): void;
-  hold(hash: number, change: HoldChange): void;
+  hold(hash: number, change: HoldChange, keyHash?: number): void;
 }
 
 /** Reports the values and holds that a transaction has just changed. */
@@ -97,5 +97,5 @@ function protectMembers(
 
 function protectHold(hash: number, holder: ByteString, change: HoldChange, to: Protector): void {
   to.hold(hash, change);
-  to.hold(memberHash(hash, holder), change);
+  to.hold(memberHash(hash, holder), change, hash);
 }
