@@ -77,8 +77,7 @@ export function openConsul(
       },
       close(closed) {
         api.queries.close();
-        listener.close(closed);
-        server.closeAllConnections();
+        listener.close(closed, 'destroy');
       },
     });
   });

@@ -221,7 +221,7 @@ class Connections {
   close(done: () => void): void {
     for (const server of Object.values(this.#servers)) server.close();
     if (this.#listener === undefined) done();
-    else this.#listener.close(done);
+    else this.#listener.close(done, 'destroy');
     for (const socket of this.#sockets) socket.destroy();
   }
 }

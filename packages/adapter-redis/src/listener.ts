@@ -183,9 +183,8 @@ function handleOf(listener: Listener, core: RedisServer): RedisServerHandle {
       core.drain();
     },
     close(done) {
-      listener.close(done);
       core.close();
-      listener.disconnect?.();
+      listener.close(done, 'destroy');
     },
   };
 }

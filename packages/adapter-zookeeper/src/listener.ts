@@ -98,9 +98,9 @@ function handleOf(
   server: Server,
   admin: readonly HttpServer[],
 ): ZookeeperServerHandle {
-  const closePorts = (done: () => void): void => {
+  const closePorts = (done: () => void, connections?: 'destroy'): void => {
     for (const http of admin) http.close();
-    listener.close(done);
+    listener.close(done, connections);
   };
   return {
     address: listener.address,
@@ -117,9 +117,8 @@ function handleOf(
       server.drain();
     },
     close(done) {
-      closePorts(done);
       server.close();
-      listener.disconnect?.();
+      closePorts(done, 'destroy');
     },
   };
 }

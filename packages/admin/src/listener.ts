@@ -108,9 +108,8 @@ export function startAdmin(
         stopping = true;
       },
       close(closed) {
-        listener.close(closed);
-        server.closeAllConnections();
         closeUpgraded();
+        listener.close(closed, 'destroy');
       },
     });
   });

@@ -95,9 +95,7 @@ export function serveStartupProbes(
     bind(server, { address, flag: '--listen-admin' }, (_, listener) =>
       resolve(async () => {
         if (listener === undefined) return;
-        const closed = new Promise<void>((done) => listener.close(done));
-        server.closeAllConnections();
-        await closed;
+        await new Promise<void>((done) => listener.close(done, 'destroy'));
       }),
     ),
   );

@@ -35,10 +35,11 @@ export interface Listener {
   readonly port: number;
   /** The requested address, with the port that was actually bound. */
   readonly address: string;
-  /** Stops accepting connections. Calls `done` when the last one has closed. */
-  close(done: () => void): void;
-  /** Destroys all connections, also those that only wait for the client to close its side. */
-  disconnect?(): void;
+  /**
+   * Stops accepting connections. Calls `done` when the last one has closed. `destroy` closes them
+   * at once, also those in a TLS handshake and those that wait for the client to close its half.
+   */
+  close(done: () => void, connections?: 'destroy'): void;
 }
 
 /** Listens for clients, over TLS if configured. Fails with ADDRESS_IN_USE or INVALID_OPTION. */
@@ -47,18 +48,12 @@ export function listen(
   onSocket: (socket: Socket) => void,
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
-  const sockets = new Set<Socket>();
-  const disconnect = (): void => {
-    for (const socket of sockets) socket.destroy();
-  };
   const server = createSocketServer(options, (socket) => {
-    sockets.add(socket);
-    socket.on('close', () => sockets.delete(socket));
     pauseFirmly(socket);
     onSocket(socket);
   });
   limitClients(server, options.flag.replace(/^--listen-/, ''), options.whenFull);
-  bind(server, options, (error, listener) => done(error, listener && { ...listener, disconnect }));
+  bind(server, options, done);
 }
 
 /**
@@ -91,7 +86,12 @@ export function bind(
     return;
   }
   if ('path' in endpoint) trustUnixServer(server);
-  server.on('connection', () => {
+  const sockets = new Set<Socket>();
+  function forget(this: Socket): void {
+    sockets.delete(this);
+  }
+  server.on('connection', (socket) => {
+    sockets.add(socket.on('close', forget));
     for (const observer of acceptObservers) observer();
   });
   const start = (): void => {
@@ -103,7 +103,10 @@ export function bind(
       done(undefined, {
         port,
         address: 'path' in endpoint ? address : address.replace(/[^:]*$/, String(port)),
-        close: (closed) => void server.close(() => closed()),
+        close(closed, connections) {
+          server.close(() => closed());
+          if (connections === 'destroy') for (const socket of sockets) socket.destroy();
+        },
       });
     });
   };
@@ -140,28 +143,24 @@ export function listenAll(
     }
     listenAll(others, (failure, rest) => {
       if (rest === undefined) listener.close(() => done(failure));
-      else done(undefined, both(listener, rest));
+      else done(undefined, { ...listener, close: (...how) => closeBoth(listener, rest, ...how) });
     });
   });
 }
 
-const both = (one: Listener, other: Listener): Listener => ({
-  ...one,
-  close: (closed) => closeBoth(one, other, closed),
-  disconnect() {
-    one.disconnect?.();
-    other.disconnect?.();
-  },
-});
-
-function closeBoth(one: Listener, other: Listener, done: () => void): void {
+function closeBoth(
+  one: Listener,
+  other: Listener,
+  done: () => void,
+  connections?: 'destroy',
+): void {
   let open = 2;
   const closed = (): void => {
     open -= 1;
     if (open === 0) done();
   };
-  one.close(closed);
-  other.close(closed);
+  one.close(closed, connections);
+  other.close(closed, connections);
 }
 
 const CONNECTION = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };

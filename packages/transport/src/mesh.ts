@@ -1,6 +1,12 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { bind, type Credentials, createHttpServer, RefusalLog } from '@lockstep/listener';
+import {
+  bind,
+  type Credentials,
+  createHttpServer,
+  type Listener,
+  RefusalLog,
+} from '@lockstep/listener';
 import {
   type Incarnation,
   invariant,
@@ -100,6 +106,7 @@ export function openMesh(
 class WebSocketMesh implements Mesh {
   readonly #options: MeshOptions;
   readonly #server: Server;
+  #listener: Listener | undefined;
   readonly #sockets: WebSocketServer;
   readonly #peers = new Map<MemberId, Peer>();
   readonly #shaking = new Set<Connection>();
@@ -162,6 +169,7 @@ class WebSocketMesh implements Mesh {
   listen(done: (error: LockstepError | undefined) => void): void {
     const { listen: address, listenFlag: flag = '--listen-peer' } = this.#options;
     bind(this.#server, { address, flag }, (error, listener) => {
+      this.#listener = listener;
       this.#address = listener?.address ?? '';
       this.#server.on('error', (failure) => this.#log(`peer listener: ${failure.message}`));
       done(error);
@@ -231,8 +239,8 @@ class WebSocketMesh implements Mesh {
     for (const connection of [...this.#shaking]) connection.end('closing');
     for (const client of this.#sockets.clients) client.terminate();
     this.#sockets.close();
-    this.#server.close(() => done());
-    this.#server.closeAllConnections();
+    if (this.#listener === undefined) this.#server.close(() => done());
+    else this.#listener.close(done, 'destroy');
   }
 
   #log(text: string): void {
