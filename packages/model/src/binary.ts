@@ -266,10 +266,16 @@ export class BinaryReader {
 
   varint(): number {
     const byte = this.u8();
-    return byte < 128 ? byte : this.#longVarint(byte & 127);
+    return byte < 128 ? byte : this.#longVarint(byte & 127, Number.MAX_SAFE_INTEGER);
   }
 
-  #longVarint(low: number): number {
+  /** A varint that may also be 2^53, where adding 1 no longer changes a number. */
+  counter(): number {
+    const byte = this.u8();
+    return byte < 128 ? byte : this.#longVarint(byte & 127, 2 ** 53);
+  }
+
+  #longVarint(low: number, max: number): number {
     let value = low;
     let scale = 128;
     for (;;) {
@@ -279,7 +285,7 @@ export class BinaryReader {
       scale *= 128;
       if (scale > 2 ** 49) throw new BinaryFormatError(`varint too long at ${this.#at}`);
     }
-    if (!Number.isSafeInteger(value)) throw new BinaryFormatError(`unsafe varint at ${this.#at}`);
+    if (value > max) throw new BinaryFormatError(`unsafe varint at ${this.#at}`);
     return value;
   }
 

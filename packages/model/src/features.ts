@@ -93,6 +93,8 @@ export const FEATURES = {
   quietWatchers: [7, 'An automatic compaction records in which key ranges it drops deletions.'],
   redisIdleTimeout: [7, '`CONFIG SET` accepts `timeout`.'],
   zookeeperLastNumber: [7, 'An ephemeral znode gets no negative sequence number.'],
+  redisStreamCount: [7, "A stream's count of added entries is exact, and ends at 2^53 - 1."],
+  redisAclRules: [7, 'ACL rules can name `acl` and its subcommands.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

@@ -187,31 +187,31 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
       .map(({ name }) => name);
   }
 
-  return [
-    {
-      name: 'acl',
-      arity: -2,
-      flags: [],
-      keys: [0, 0, 0],
-      summary: 'Looks after users and what they may do.',
-      subcommands: new Map([
-        data('setuser', -3, 'write', 'Makes or changes a user.', setUser, sealPasswords),
-        data('deluser', -3, 'write', 'Removes users; their connections are closed.', deleteUsers),
-        data('getuser', 3, 'readonly', 'Shows a user.', getUser),
-        data('list', 2, 'readonly', 'Shows all users as ACL SETUSER would make them.', list),
-        data('users', 2, 'readonly', 'Names all users.', (execution) =>
-          everybody(execution).map(([name]) => name),
-        ),
-        data('dryrun', -4, 'readonly', 'Whether a user may run a command.', dryRun),
-        own('cat', -2, 'Lists categories, or the commands of one.', categories),
-        own('whoami', 2, 'User of this connection.', (session) => session.user),
-        own('genpass', -2, 'Makes up a password.', generate),
-        own('log', -2, 'Commands and logins refused by this member.', log),
-        own('save', 2, 'Users are kept by the cluster.', () => error(NO_FILE)),
-        own('load', 2, 'Users are kept by the cluster.', () => error(NO_FILE)),
-      ]),
-    },
-  ];
+  const acl: SessionCommand = {
+    name: 'acl',
+    arity: -2,
+    flags: [],
+    keys: [0, 0, 0],
+    summary: 'Looks after users and what they may do.',
+    subcommands: new Map([
+      data('setuser', -3, 'write', 'Makes or changes a user.', setUser, sealPasswords),
+      data('deluser', -3, 'write', 'Removes users; their connections are closed.', deleteUsers),
+      data('getuser', 3, 'readonly', 'Shows a user.', getUser),
+      data('list', 2, 'readonly', 'Shows all users as ACL SETUSER would make them.', list),
+      data('users', 2, 'readonly', 'Names all users.', (execution) =>
+        everybody(execution).map(([name]) => name),
+      ),
+      data('dryrun', -4, 'readonly', 'Whether a user may run a command.', dryRun),
+      own('cat', -2, 'Lists categories, or the commands of one.', categories),
+      own('whoami', 2, 'User of this connection.', (session) => session.user),
+      own('genpass', -2, 'Makes up a password.', generate),
+      own('log', -2, 'Commands and logins refused by this member.', log),
+      own('save', 2, 'Users are kept by the cluster.', () => error(NO_FILE)),
+      own('load', 2, 'Users are kept by the cluster.', () => error(NO_FILE)),
+    ]),
+  };
+  for (const { name } of [acl, ...acl.subcommands!.values()]) known.set(name, SINCE.redisAclRules);
+  return [acl];
 }
 
 function data(

@@ -113,7 +113,8 @@ function restore(execution: Execution, argv: readonly ByteString[]): Reply {
     throw new CommandError('BUSYKEY Target key name already exists.');
   }
   if (requireInteger(ttl) < 0) throw new CommandError('ERR Invalid TTL value, must be >= 0');
-  const value = readValue(new PayloadReader(payload, (steps) => execution.spend(steps)));
+  const reader = new PayloadReader(payload, (steps) => execution.spend(steps));
+  const value = readValue(reader, execution.reader.featureLevel);
   const unit = options.has('ABSTTL') ? 'PXAT' : 'PX';
   const expiry = ttl === '0' ? undefined : anyExpiry(execution, unit, ttl, 'restore');
   if (expiry?.past === true) {

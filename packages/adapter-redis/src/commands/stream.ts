@@ -24,6 +24,7 @@ import {
   WRITE,
   WRITE_FAST,
 } from '../values/collection-command.ts';
+import { COUNT_EXHAUSTED, countRefusal } from '../values/stream-count.ts';
 import {
   addEntry,
   getStream,
@@ -122,6 +123,9 @@ function parseNewId(text: ByteString, wallMs: number): NextId {
 const TOO_LOW = 'ERR The ID specified in XADD is equal or smaller than the target stream top item';
 const EXHAUSTED = 'ERR The stream has exhausted the last possible ID, unable to add more items';
 
+const limitsCount = ({ reader }: Execution): boolean =>
+  reader.featureLevel >= SINCE.redisStreamCount;
+
 function xadd(execution: Execution, argv: readonly ByteString[]): Reply {
   const key = argv[1]!;
   const { trim, mustExist, at } = parseOptions(argv, true);
@@ -136,12 +140,15 @@ function xadd(execution: Execution, argv: readonly ByteString[]): Reply {
   const present = getStream(execution, key);
   if (present === undefined && mustExist) return null;
   const stream = present ?? NEW_STREAM;
-  const { lastId } = marksOf(stream);
+  const { lastId, added } = marksOf(stream);
   if (lastId === HIGHEST_ID) throw new CommandError(EXHAUSTED);
   const id = nextId(lastId);
   // This is Redis's error text when a millisecond has no sequence number left.
   if (id === undefined) throw new CommandError('ERR Elements are too large to be stored');
   if (id <= lastId) throw new CommandError(TOO_LOW);
+  if (added >= Number.MAX_SAFE_INTEGER && limitsCount(execution)) {
+    throw new CommandError(COUNT_EXHAUSTED);
+  }
   const longer = addEntry(execution, stream, id, fields);
   execution.notify('t', 'xadd', key);
   putCut(execution, key, longer, trim === undefined ? 0 : trimmedCount(execution, longer, trim));
@@ -198,6 +205,8 @@ function range(isReverse: boolean) {
 
 function xsetid(execution: Execution, argv: readonly ByteString[]): Reply {
   const lastId = parseId(argv[2]!);
+  const refusal = limitsCount(execution) && countRefusal(argv, execution.reader.featureLevel);
+  if (refusal) throw new CommandError(refusal);
   let added: number | undefined;
   let deletedId = LOWEST_ID;
   for (let i = 3; i < argv.length; i += 2) {

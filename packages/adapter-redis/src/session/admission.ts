@@ -10,6 +10,7 @@ import type { Denial } from '../state/command.ts';
 import { arityFits, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';
 import { DATABASES } from '../state/keyspace-numbers.ts';
+import { countRefusal } from '../values/stream-count.ts';
 import type { Request } from '../wire/codec.ts';
 import { NAMES_MAX, NO_AUTH, tooLarge, tooMany } from '../wire/errors.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
@@ -107,6 +108,11 @@ function refusal(
   if (notAdministrator !== undefined) return notAdministrator;
   const { state } = session.server.replica;
   if (session.db >= DATABASES && state.featureLevel < SINCE.redlockInstances) return NO_INSTANCES;
+  if (spec.name === 'xsetid' && state.featureLevel < SINCE.redisStreamCount) {
+    // At these levels apply must accept any count, as older members do.
+    const tooHigh = countRefusal(request.argv(), state.featureLevel);
+    if (tooHigh !== undefined) return error(tooHigh);
+  }
   if (session.protocol === 2 && session.subscribed && !RUNS_SUBSCRIBED.has(spec.name)) {
     return error(
       `ERR Can't execute '${spec.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / ` +

@@ -49,7 +49,7 @@ export interface StreamMarks {
   /** The highest ID issued, and the highest that XDEL removed. */
   readonly lastId: StreamId;
   readonly deletedId: StreamId;
-  /** Entries ever added. */
+  /** Entries ever added. Below feature level 7 it can reach 2^53, and then stays there. */
   readonly added: number;
 }
 
@@ -226,7 +226,7 @@ function readCollection(reader: BinaryReader, kind: CollectionKind, isLarge: boo
     : { kind, elements: readElements(reader) };
   if (kind !== 'stream') return value;
   const [lastId, deletedId] = [reader.byteString(), reader.byteString()];
-  const [added, length] = [reader.varint(), reader.varint()];
+  const [added, length] = [reader.counter(), reader.varint()];
   return { ...value, marks: { lastId, deletedId, added, length } };
 }
 

@@ -3,6 +3,7 @@ import { ID_BYTES, LOWEST_ID, makeId, type StreamId } from '../../state/stream-i
 import type { StreamMarks } from '../../state/value.ts';
 import { CommandError } from '../../wire/errors.ts';
 import { type Integer, parseInteger } from '../../wire/integer.ts';
+import { entriesAddedMax } from '../stream-count.ts';
 import { encodeListpack, readListpack } from './packed-lists.ts';
 import {
   ByteCursor,
@@ -48,15 +49,14 @@ export function encodeStream({ entries, marks }: DumpedStream): ByteString {
 }
 
 /** `release` is the major version of Redis that introduced the layout. */
-export function readStream(reader: PayloadReader, release: 5 | 7 | 8): DumpedStream {
+export function readStream(reader: PayloadReader, release: 5 | 7 | 8, level: number): DumpedStream {
   const entries = reader.several(() => readNode(reader)).flat();
   const readId = () => makeId(BigInt(reader.longLength()), BigInt(reader.longLength()));
   const length = reader.length();
   const lastId = readId();
   const [, deletedId, added] =
     release === 5 ? [LOWEST_ID, LOWEST_ID, length] : [readId(), readId(), reader.length()];
-  // The count must have room to grow.
-  wellFormed(length === entries.length && added >= length && added < 2 ** 52);
+  wellFormed(length === entries.length && added >= length && added <= entriesAddedMax(level));
   wellFormed(entries.every(([id], i) => id > (entries[i - 1]?.[0] ?? LOWEST_ID) && id <= lastId));
   if (reader.length() > 0) throw new CommandError(HAS_GROUPS);
   if (release === 8) {

@@ -1,4 +1,5 @@
 import { type ByteString, distinctNames } from '@lockstep/model';
+import { FEATURE_LEVEL } from '@lockstep/model/internal';
 import type { Element, StringValue } from '../../state/value.ts';
 import { parseFloatStrict } from '../../wire/float.ts';
 import type { NamedKind } from '../members.ts';
@@ -87,7 +88,7 @@ const scored = (reader: PayloadReader) =>
   reader.several(() => ({ name: reader.string(), value: readScore(reader) }));
 
 /** By RDB type: all that Redis 4.0 and later write for our kinds, except expiring hash fields. */
-const READERS: Readonly<Record<number, (reader: PayloadReader) => Dumped>> = {
+const READERS: Readonly<Record<number, (reader: PayloadReader, level: number) => Dumped>> = {
   0: (reader) => ({ kind: 'string', text: reader.string() }),
   1: (reader) => list(strings(reader)),
   2: (reader) => set(strings(reader)),
@@ -97,20 +98,20 @@ const READERS: Readonly<Record<number, (reader: PayloadReader) => Dumped>> = {
   12: (reader) => paired('zset', readZiplist(reader)),
   13: (reader) => paired('hash', readZiplist(reader)),
   14: (reader) => list(reader.several(() => readZiplist(reader)).flat()),
-  15: (reader) => readStream(reader, 5),
+  15: (reader, level) => readStream(reader, 5, level),
   16: (reader) => paired('hash', readListpack(reader)),
   17: (reader) => paired('zset', readListpack(reader)),
   18: (reader) => list(reader.several(() => readListNode(reader)).flat()),
-  19: (reader) => readStream(reader, 7),
+  19: (reader, level) => readStream(reader, 7, level),
   20: (reader) => set(readListpack(reader)),
-  21: (reader) => readStream(reader, 7),
-  26: (reader) => readStream(reader, 8),
-  27: (reader) => readStream(reader, 8),
+  21: (reader, level) => readStream(reader, 7, level),
+  26: (reader, level) => readStream(reader, 8, level),
+  27: (reader, level) => readStream(reader, 8, level),
 };
 
 /** Throws CommandError unless the body is one value that the store can hold. */
-export function readValue(reader: PayloadReader): Dumped {
-  const value = READERS[reader.byte()]?.(reader);
+export function readValue(reader: PayloadReader, level: number = FEATURE_LEVEL): Dumped {
+  const value = READERS[reader.byte()]?.(reader, level);
   wellFormed(value !== undefined && reader.isAtEnd);
   return value;
 }
