@@ -107,10 +107,18 @@ describe("etcd's last revision", () => {
     { createRevision: 7, modRevision: 2 ** 53 - 1 },
     { createRevision: 2 ** 50, modRevision: 7 },
     { createRevision: -1, modRevision: 7 },
+    { createRevision: 7, modRevision: 7, version: 2 ** 53 - 1 },
+    { createRevision: 7, modRevision: 7, version: -1 },
   ])('is refused if a key contradicts it: %j', (revisions) => {
     const value = encodeMessage(KeyValue, { ...KeyValue.decode(b('')), key: b('k'), ...revisions });
     const file = readerOf(writeBolt({ key: [[revisionKey(7n), Buffer.from(value)]] }));
     expect(() => imported(file)).toThrow('the snapshot is damaged');
+  });
+
+  it('is refused if the auth revision has no room to grow', () => {
+    const revision = Buffer.from('001fffffffffffff', 'hex');
+    const file = readerOf(writeBolt({ auth: [[b('authRevision'), revision]], key: [] }));
+    expect(() => imported(file)).toThrow('the auth revision is 9007199254740991');
   });
 });
 

@@ -16,6 +16,7 @@ import {
 } from '../state/auth/records.ts';
 import type { BucketRow } from './bolt-page.ts';
 import type { BoltReader } from './bolt-reader.ts';
+import { checkedCounter } from './counter.ts';
 
 /**
  * Users, roles and auth settings in etcd's format. Fields of authpb.User: name 1, bcrypt hash 2,
@@ -88,7 +89,9 @@ export function authRecords(file: BoltReader): ImportedRecord<AuthRecord>[] {
       kind: 'settings',
       enabled: settings.get('authEnabled')?.[0] === 1,
       revision:
-        revision === undefined ? INITIAL_SETTINGS.revision : Number(revision.readBigUInt64BE()),
+        revision === undefined
+          ? INITIAL_SETTINGS.revision
+          : checkedCounter('the auth revision', revision.readBigUInt64BE()),
       lastPrincipal,
     },
   ]);

@@ -23,6 +23,7 @@ import { MEMBER } from '../state/auth/records.ts';
 import { ETCD, type EtcdValue, etcdValue } from '../state/keyspace.ts';
 import { authRecords } from './auth-buckets.ts';
 import type { BoltReader } from './bolt-reader.ts';
+import { COUNTER_MAX, checkedCounter } from './counter.ts';
 import { TENANTS_BUCKET } from './etcd-buckets.ts';
 
 export interface EtcdContents {
@@ -63,6 +64,7 @@ function findNewest(file: BoltReader): Newest {
     if (version.length === TOMBSTONE_KEY_BYTES || key === '') newest.delete(key);
     else {
       checkRevisions(kv, readRevision(version));
+      checkedCounter(`the version of the key at revision ${kv.modRevision}`, kv.version);
       newest.set(key, position);
     }
     position++;
@@ -87,14 +89,11 @@ function revisionOf(file: BoltReader, name: string): Revision {
   return 1;
 }
 
-/** Revisions are exact below 2^53, and a restore adds its floor and `--bump-revision`. */
-const REVISION_MAX = 2n ** 53n - 2n ** 48n;
-
 function readRevision(bytes: Buffer): Revision {
   const revision = bytes.readBigUInt64BE();
-  if (revision <= REVISION_MAX) return Number(revision);
+  if (revision <= COUNTER_MAX) return Number(revision);
   throw new Error(
-    `the snapshot's revision ${revision} cannot be represented; the highest is ${REVISION_MAX}; ` +
+    `the snapshot's revision ${revision} cannot be represented; the highest is ${COUNTER_MAX}; ` +
       'copy the keys with `etcdctl make-mirror` instead, and reset the tokens in your resources',
   );
 }
