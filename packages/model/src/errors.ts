@@ -216,6 +216,11 @@ export const ERRORS = {
       'check that --initial-cluster lists the peer addresses of running members, ' +
       "and that their logs show no refusal of this member's certificate",
   },
+  STATE_UNREADABLE: {
+    outcome: 'failed',
+    message: 'no member could load the resulting state: {}',
+    hint: 'restore a point from before that key was written, and report this as a bug',
+  },
   SOFTWARE_TOO_OLD: {
     outcome: 'failed',
     message: 'this software does not support the feature level of the cluster',

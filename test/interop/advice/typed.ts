@@ -68,6 +68,8 @@ export const NOT_RUN: Readonly<Record<string, string>> = {
   'lockstep serve --cert-file': '`lockstep certs` prints it with the default ports.',
   'redis-cli -h VALUE -p 6380': 'The same.',
   'lockstep snapshot restore VALUE --zoo-cfg': "It needs a real ZooKeeper's data directory.",
+  'lockstep recover --data-dir VALUE --skip-failed':
+    'It needs a build with a bug. system/failed-apply runs it as printed.',
   'etcdctl make-mirror': 'The message names it without arguments, and it never ends.',
   'etcdctl downgrade enable': 'No advice: it says where the value of an option comes from.',
   'consul lock -n': 'No advice: it names a client that a bridge refuses.',

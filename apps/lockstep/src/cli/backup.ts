@@ -126,12 +126,18 @@ export function declareRecover(program: Command): void {
       'Peer address for members that join later. Defaults to the previous one.',
     )
     .addOption(bumpOption())
+    .option(
+      '--skip-failed <entry>',
+      'Leave out the request on which all members stop. Their logs name the entry.',
+      wholeNumber(1, Number.MAX_SAFE_INTEGER),
+    )
     .option('--yes', 'Do not ask for confirmation.')
     .addOption(outputOption())
     .action(
       async (flags: {
         dataDir: string;
         advertisePeer?: string;
+        skipFailed?: number;
         bumpRevision?: number;
         yes?: true;
         json?: true;

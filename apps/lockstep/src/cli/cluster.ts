@@ -1,4 +1,5 @@
 import { Argument, type Command } from 'commander';
+import { expandHome } from '../settings/text-file.ts';
 import { type AdminFlags, adminOption, outputOption, reasonOption } from './shared-flags.ts';
 
 export function declareCluster(program: Command): void {
@@ -16,19 +17,27 @@ export function declareCluster(program: Command): void {
     .command('doctor')
     .description('Check the cluster, and print each problem with its cause and the next command.')
     .addOption(adminOption())
+    .option(
+      '--data-dir <dir>',
+      'Also report a request on which this member has stopped.',
+      expandHome,
+    )
     .addOption(outputOption())
     .addHelpText(
       'after',
       '\nThe exit code is 0 without findings, 4 with only warnings, 1 with errors.',
     )
-    .action(async ({ admin, json }: AdminFlags, command: Command) => {
-      const { runDoctor } = await import('../commands/doctor.ts');
-      process.exitCode = await runDoctor({
-        admin,
-        guessed: command.getOptionValueSource('admin') === 'default',
-        json: json === true,
-      });
-    });
+    .action(
+      async ({ admin, json, dataDir }: AdminFlags & { dataDir?: string }, command: Command) => {
+        const { runDoctor } = await import('../commands/doctor.ts');
+        process.exitCode = await runDoctor({
+          dataDir,
+          admin,
+          guessed: command.getOptionValueSource('admin') === 'default',
+          json: json === true,
+        });
+      },
+    );
 
   program
     .command('probe')

@@ -3,6 +3,7 @@ import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
 import type { Alarm } from '@lockstep/admin/api';
 import type { AdminFailure } from '../client/admin-failure.ts';
 import { formatMs, shellWord } from '../client/output.ts';
+import { alarmInText } from '../member/apply-failure.ts';
 import { releaseOf } from '../version.ts';
 
 /** The responses from one admin address. */
@@ -22,7 +23,10 @@ const CLOCK_SKEW_MS_MAX = 1000;
 const STATUS = 'lockstep status';
 
 /** Errors first. A problem that several members report is listed once. */
-export function diagnose(observations: readonly Observation[]): Alarm[] {
+export function diagnose(
+  observations: readonly Observation[],
+  stopped: readonly Alarm[] = [],
+): Alarm[] {
   const selves = observations.flatMap(({ status }) => status?.self ?? []);
   const alarms = observations.flatMap(({ alarms, status }) => alarms ?? alarmsOfStatus(status));
   const isKnownDown = ({ member, failure }: Observation): boolean =>
@@ -31,6 +35,9 @@ export function diagnose(observations: readonly Observation[]): Alarm[] {
   const isSwapped = (member: string | undefined): boolean =>
     alarms.some((alarm) => alarm.id === 'address-swapped' && alarm.member === member);
   const findings = [
+    // First, because it is the cause of the other findings.
+    ...stopped,
+    ...alarms.filter(({ id }) => id === 'apply-failed'),
     ...clusterFindings(observations),
     ...alarms.filter(({ id, member }) => id !== 'member-down' || !isSwapped(member)),
     ...hashFindings(selves),
@@ -133,11 +140,15 @@ function accessFindings({ address, member, failure }: Observation, othersAnswer:
       return finding('wrong-port', level, `${where} is another service`, remedy, command);
     }
     case 'unavailable': {
+      const failed = alarmInText(failure.message);
+      if (failed !== undefined) return [failed];
       const remedy = 'If this lasts, read the log of the member.';
       return finding('unreachable', level, `${where} does not serve`, remedy, STATUS);
     }
     default: {
-      const remedy = 'Start the member, check the network, or name another address with --admin.';
+      const remedy =
+        'Start the member, check the network, or name another address with --admin. ' +
+        'If the member exits by itself, read its log, or pass its --data-dir.';
       const command = `curl -i ${shellWord(`${address}/livez`)}`;
       return finding('unreachable', level, `${where} does not answer`, remedy, command);
     }

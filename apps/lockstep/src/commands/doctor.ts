@@ -12,6 +12,7 @@ import { isOutdatedNode, outdatedNodeText } from '../member/outdated-node.ts';
 import { diagnose, type Observation } from './diagnosis.ts';
 import { bridgeFindings } from './findings/bridge.ts';
 import { withLargestPrefixes } from './findings/quota.ts';
+import { stoppedFindings } from './findings/stopped.ts';
 import { tenantFindings } from './findings/tenant.ts';
 
 export interface DoctorOptions {
@@ -19,16 +20,18 @@ export interface DoctorOptions {
   /** The user named no address, so an unreachable default address is not a finding. */
   readonly guessed: boolean;
   readonly json: boolean;
+  readonly dataDir?: string | undefined;
 }
 
 const PARTIAL = 'There may be more findings about bridges and locks: the search reached a limit.\n';
 
 /** Prints the findings and returns the exit code. */
-export async function runDoctor({ admin, guessed, json }: DoctorOptions): Promise<number> {
+export async function runDoctor({ admin, guessed, json, dataDir }: DoctorOptions): Promise<number> {
+  const stopped = dataDir === undefined ? [] : stoppedFindings(dataDir);
   const observations = await observeCluster(admin, guessed);
   const bridges = await bridgeFindings(observations);
   // Drop a bridge alarm if the detailed findings have the same id.
-  const general = (await withLargestPrefixes(diagnose(observations), observations)).filter(
+  const general = (await withLargestPrefixes(diagnose(observations, stopped), observations)).filter(
     ({ id }) => bridges.findings.every((finding) => finding.id !== id),
   );
   const findings = [...general, ...bridges.findings, ...(await tenantFindings(observations))].map(

@@ -20,6 +20,7 @@ import { refuseIncomplete } from '@lockstep/storage/internal';
 import { EXTENSIONS } from '../adapters/registry.ts';
 import { printJson } from '../client/output.ts';
 import { unwatched } from '../client/stall-limit.ts';
+import { describeStep } from '../member/apply-failure.ts';
 import {
   configurationOf,
   hex64,
@@ -32,6 +33,7 @@ import { whileLocked } from '../member/locked-directory.ts';
 import { nodeClock, nodeScheduler } from '../member/node-ports.ts';
 import { formerIdentityFile } from '../member/retired-clusters.ts';
 import { describeFloor, OLD_HOLDERS, plannedFloor } from '../member/revision-floor.ts';
+import { describeSkipped, type Skips, skippingFailed } from '../member/skip-failed.ts';
 import { replaceFile } from './replace-file.ts';
 
 export interface RecoverFlags {
@@ -42,6 +44,8 @@ export interface RecoverFlags {
   readonly json?: boolean | undefined;
   /** Added to the revision. */
   readonly bumpRevision?: number | undefined;
+  /** The entry on which apply has thrown on every member. */
+  readonly skipFailed?: number | undefined;
 }
 
 type Recovery = ForcedCluster & {
@@ -71,7 +75,7 @@ export async function recoverMember(flags: RecoverFlags): Promise<void> {
 }
 
 async function recoverLocked(flags: RecoverFlags): Promise<void> {
-  const { dataDir, yes, json } = flags;
+  const { dataDir, yes, json, skipFailed } = flags;
   const say = json ? console.error : console.log;
   const fileSystem = new NodeFileSystem(dataDir);
   const directory = await new Promise<DataDirectory>((resolve, reject) =>
@@ -81,7 +85,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
   );
   const { identity } = directory;
   const others = firstMembers(identity.formation, identity.name);
-  say(introduction(identity.name, identity.cluster, dataDir, others));
+  say(introduction(identity.name, identity.cluster, dataDir, others, skipFailed));
   if (!yes && !(await agrees(json ? process.stderr : process.stdout))) {
     say('nothing was changed; pass --yes to go on');
     process.exitCode = 1;
@@ -101,44 +105,53 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
   const bootstrap = parseInitialCluster(first, firstToken, identity.name, firstIds);
   const keepsAddress = flags.advertisePeer === undefined && !isEnsemble(first);
   const ports = { scheduler: nodeScheduler, clock: nodeClock };
-  const made = await forceNewCluster({
-    member: identity.member,
-    formerCluster: identity.cluster,
-    cluster,
-    openFormerLog: openWal(fileSystem, {
-      ...ports,
-      directory: identity.log ?? 'wal',
-      mustExist: directory.image !== undefined,
-      checkedAgainst: directory,
-    }),
-    openLog: openWal(fileSystem, { ...ports, directory: log }),
-    images: new LevelCheckpointDirectory(join(dataDir, 'images'), { waitsForSpace: false }),
-    formerImage: directory.image,
-    joined: firstIds !== undefined,
-    image: checkpoint,
-    createStateMachine: (sink) =>
-      createStateMachine({
-        extensions: EXTENSIONS,
-        image: sink,
-        localUndone: identity.localUndone,
-        bootstrap: {
-          clusterId: BigInt(`0x${identity.cluster}`),
-          members: bootstrap.members,
-          options: {},
-        },
+  const replay = (skips: Skips | undefined): Promise<ForcedCluster> =>
+    forceNewCluster({
+      committed: skipFailed,
+      member: identity.member,
+      formerCluster: identity.cluster,
+      cluster,
+      openFormerLog: openWal(fileSystem, {
+        ...ports,
+        directory: identity.log ?? 'wal',
+        mustExist: directory.image !== undefined,
+        checkedAgainst: directory,
       }),
-    bootstrap: configurationOf(bootstrap.members),
-    command: (committed) =>
-      encodeForceNewCluster({
-        committed,
-        member: identity.member,
-        clusterId: initial.clusterId,
-        peerAddress: keepsAddress ? '' : (initial.self?.peerAddress ?? ''),
-        bump: flags.bumpRevision ?? 0,
-        floorFollows: true,
-      }),
-    clock: nodeClock,
-  });
+      openLog: openWal(fileSystem, { ...ports, directory: log }),
+      images: new LevelCheckpointDirectory(join(dataDir, 'images'), { waitsForSpace: false }),
+      formerImage: directory.image,
+      joined: firstIds !== undefined,
+      image: checkpoint,
+      createStateMachine: (sink) =>
+        createStateMachine({
+          extensions: EXTENSIONS,
+          image: sink,
+          skips,
+          localUndone: identity.localUndone,
+          bootstrap: {
+            clusterId: BigInt(`0x${identity.cluster}`),
+            members: bootstrap.members,
+            options: {},
+          },
+        }),
+      bootstrap: configurationOf(bootstrap.members),
+      command: (committed) =>
+        encodeForceNewCluster({
+          committed,
+          member: identity.member,
+          clusterId: initial.clusterId,
+          peerAddress: keepsAddress ? '' : (initial.self?.peerAddress ?? ''),
+          bump: flags.bumpRevision ?? 0,
+          floorFollows: true,
+        }),
+      clock: nodeClock,
+    });
+  const discard = (error: unknown): never => {
+    for (const name of [log, join('images', checkpoint)])
+      rmSync(join(dataDir, name), { recursive: true, force: true });
+    throw error;
+  };
+  const [made, skipped] = await skippingFailed(dataDir, skipFailed, replay).catch(discard);
   // An archive's highest revision matters only until the first start after its restore.
   const restoredAbove =
     made.lastIndex === identity.restoredIndex ? identity.restoredAbove : undefined;
@@ -146,9 +159,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
   try {
     floor = plannedFloor(made, nodeClock.wallMs(), flags.bumpRevision ?? 0, restoredAbove);
   } catch (error) {
-    for (const name of [log, join('images', checkpoint)])
-      rmSync(join(dataDir, name), { recursive: true });
-    throw error;
+    return discard(error);
   }
   const former = readFileSync(join(dataDir, 'identity.json'), 'utf8');
   replaceFile(join(dataDir, formerIdentityFile(identity.cluster)), former);
@@ -168,7 +179,9 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     directory.refound(to, (error) => (error === undefined ? resolve() : reject(error))),
   );
   const { revisionBefore, revision } = made;
-  if (json) printJson({ name: identity.name, dataDir, cluster, address, revisionBefore, revision });
+  for (const line of describeSkipped(skipped)) say(line);
+  const report = { name: identity.name, dataDir, cluster, address, revisionBefore, revision };
+  if (json) printJson({ ...report, ...(skipFailed && { skipped: skipped.map(describeStep) }) });
   else console.log(conclusion(identity, { ...made, cluster, address, floor }, directory.image));
 }
 
@@ -192,19 +205,30 @@ function firstMembers(stored: DataIdentity['formation'], name: string): FirstMem
   return { own: self?.dialAddress, names };
 }
 
+const AFTER_LOSS: readonly string[] = [
+  'Do this only when a majority of the members is lost for ever, on the one survivor whose log',
+  'reaches furthest. What the others had acknowledged and this member never received is lost.',
+  '  - Every entry of its log takes effect, including those that were not known to be committed.',
+];
+
+const afterFailure = (index: number): string[] => [
+  `Do this only when all members fail on entry ${index}, and all are stopped.`,
+  '  - From that entry on, each request or expiry that fails is skipped.',
+  '  - The rest of the log takes effect, including entries that were not known to be committed.',
+];
+
 function introduction(
   name: string,
   cluster: string,
   dataDir: string,
   { names }: FirstMembers,
+  skipFailed: number | undefined,
 ): string {
   const company = names.length === 0 ? 'alone' : `with ${names.join(', ')}`;
   return [
     `${name} of cluster ${cluster} in ${dataDir}, bootstrapped ${company},`,
     'is to become a cluster of its own.',
-    'Do this only when a majority of the members is lost for ever, on the one survivor whose log',
-    'reaches furthest. What the others had acknowledged and this member never received is lost.',
-    '  - Every entry of its log takes effect, including those that were not known to be committed.',
+    ...(skipFailed === undefined ? AFTER_LOSS : afterFailure(skipFailed)),
     '    A lock from such an entry can have the token of a lost grant, so restart the clients that',
     '    were waiting for a reply.',
     '  - The cluster gets a new id: members of the former one can no longer join it.',

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { isLateGrpcJsResponse } from '@lockstep/adapter-etcd';
 import {
   type ClusterMonitor,
@@ -36,6 +37,7 @@ import {
   FEATURE_LEVEL,
   FEATURE_LEVEL_OLDEST,
 } from '@lockstep/state-machine';
+import { failedStepOf } from '@lockstep/state-machine/internal';
 import { openWal } from '@lockstep/storage';
 import { type Mesh, type MeshOptions, openMesh } from '@lockstep/transport';
 import type { Logger } from 'pino';
@@ -48,6 +50,14 @@ import type { Registration } from '../adapters/registration.ts';
 import { ADAPTERS, portsOf, publishedAddresses } from '../adapters/registry.ts';
 import { startAuthentication } from '../adapters/tenants.ts';
 import { EXIT_CODES, exitCodeOf } from '../exit-code.ts';
+import {
+  failureCheck,
+  failureText,
+  pauseMsAfter,
+  readFailure,
+  recordFailure,
+  stackWithoutValues,
+} from '../member/apply-failure.ts';
 import { prepareBackup } from '../member/backup.ts';
 import { BootstrapGate } from '../member/bootstrap-gate.ts';
 import { compileEarly } from '../member/compile-early.ts';
@@ -115,13 +125,20 @@ export async function serve(
   restrictTrust(security.namesAdministrators === true);
   const [admin] = listenAddressesOf(settings, 'listen-admin', security);
   const gate = new BootstrapGate(settings, (text) => log.warn(text), archive?.highest);
+  const failure = readFailure(settings['data-dir']);
+  const failed = failure && failureText(settings['data-dir'], failure);
   const waiting = {
     ...adminAccess({ settings, security, log }),
     route: gate.route,
-    reason: () => gate.refusal,
+    reason: () => gate.refusal ?? failed,
   };
   const closeProbes =
     admin && (await serveStartupProbes(admin.address, admin.credentials, waiting));
+  const pauseMs = pauseMsAfter(failure);
+  if (pauseMs > 0) {
+    log.error(`Waiting ${pauseMs / 1000} s before the next attempt: ${failed}`);
+    await delay(pauseMs);
+  }
   const limits = new LimitReport(nodeClock, (text) => log.warn(text));
   observeLimitRefusals(limits.refused);
   lateOutcomes.observer = lateReport(nodeClock, (text) => log.warn(text));
@@ -183,6 +200,7 @@ export async function serve(
   });
   events = monitor;
   monitor.addCheck(() => limits.alarms(monitor.nameOf(replica.member)));
+  monitor.addCheck(failureCheck(data.path, () => replica.state.appliedIndex));
   const plainPorts = plainPortAlarms(settings, zoo);
   monitor.addCheck(() => plainPorts);
   const keyspaces = adapters
@@ -361,7 +379,12 @@ export function openMember(
         onOverload: () => countRefusal('open-requests'),
         onFatal: (error) => {
           recordRejection(data.path, data.directory.identity, error);
-          die(error, log);
+          const step = failedStepOf(error);
+          if (step === undefined) die(error, log);
+          const failure = recordFailure(data.path, data.directory.identity, step);
+          log.error(stackWithoutValues(error));
+          log.error(`stopped: ${failureText(data.path, failure)}`);
+          process.exit(EXIT_FATAL);
         },
       },
       (error, replica) => (error === undefined ? resolve(replica) : reject(describe(error))),

@@ -5,6 +5,7 @@ import {
   EntryKind,
   type FileError,
   type Index,
+  LockstepError,
   type LogEntry,
   type MemberId,
   type Term,
@@ -16,7 +17,7 @@ import type {
   CommandOutcome,
   StateMachine,
 } from '@lockstep/state-machine';
-import { loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
+import { type LoadOutcome, loadCheckpoint } from '../checkpoint/checkpoint-load.ts';
 import {
   type CheckpointPosition,
   CheckpointWriter,
@@ -45,6 +46,9 @@ export const onlyVoters = (voters: readonly MemberId[]): Configuration => ({
 });
 
 export class DamagedCheckpointError extends Error {}
+
+const load = (store: CheckpointStore, machine: StateMachine): Promise<LoadOutcome> =>
+  new Promise((resolve) => loadCheckpoint(store, machine, resolve));
 
 /** Builds a new cluster's first checkpoint from existing data, without a log. */
 export class BootstrapCheckpoint {
@@ -81,6 +85,19 @@ export class BootstrapCheckpoint {
     return new BootstrapCheckpoint(store, options);
   }
 
+  /**
+   * Loads a finished checkpoint as a member does, because nothing has read the rows that apply
+   * wrote. Let go of the machine that built it first, or the memory holds both states.
+   */
+  static async verify(options: BootstrapCheckpointOptions): Promise<void> {
+    const { images, image } = options;
+    const store = await result<CheckpointStore>((done) => images.open(image, false, done));
+    const outcome = await load(store, options.createStateMachine({ set: () => {} }));
+    await settled((done) => store.close(done));
+    if (outcome.kind === 'failed') throw new Error(outcome.error.message);
+    if (outcome.kind === 'damaged') throw new LockstepError('STATE_UNREADABLE', outcome.reason);
+  }
+
   /** Copies all records of `source` and closes it. `name` identifies the source in errors. */
   async copy(source: CheckpointSnapshot, name: string): Promise<CheckpointPosition | undefined> {
     const store = this.#store;
@@ -93,9 +110,7 @@ export class BootstrapCheckpoint {
       await settled((done) => store.write([...records], true, done));
     }
     source.close();
-    const outcome = await new Promise<Parameters<Parameters<typeof loadCheckpoint>[2]>[0]>(
-      (resolve) => loadCheckpoint(store, this.machine, resolve),
-    );
+    const outcome = await load(store, this.machine);
     if (outcome.kind === 'empty') return undefined;
     if (outcome.kind === 'failed') throw new Error(outcome.error.message);
     if (outcome.kind === 'damaged') {
@@ -148,6 +163,12 @@ export class BootstrapCheckpoint {
     this.#writer.close();
     await settled((done) => this.#store.close(done));
     return this.machine.appliedIndex;
+  }
+
+  /** Closes the checkpoint unfinished. `end` would wait for an entry on which apply has thrown. */
+  discard(): Promise<void> {
+    this.#writer.close();
+    return new Promise((resolve) => this.#store.close(() => resolve()));
   }
 
   #drain(): Promise<void> {

@@ -38,6 +38,8 @@ export interface ForceNewClusterOptions extends BootstrapCheckpointOptions {
   readonly formerImage: string | undefined;
   /** The member joined a running cluster, so its log cannot replace a damaged checkpoint. */
   readonly joined?: boolean;
+  /** An entry that is known to be committed, although the log may not say so. */
+  readonly committed?: Index | undefined;
   /** Used if the log holds no configuration. */
   readonly bootstrap: Configuration;
   /**
@@ -75,7 +77,11 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
       const { file = '?', offset = 0, reason = '?' } = state.damage ?? {};
       throw new LockstepError('LOG_DAMAGED', file, offset, reason);
     }
-    return await forceFrom(options, former, state);
+    const commit = Math.max(state.hardState.commit, options.committed ?? 0);
+    const hardState = { ...state.hardState, commit };
+    const forced = await forceFrom(options, former, { ...state, hardState });
+    await BootstrapCheckpoint.verify(options);
+    return forced;
   } finally {
     await settled((done) => former.log.close(done));
   }
@@ -89,7 +95,10 @@ async function forceFrom(
   const { openLog, cluster, member, command } = options;
   const [checkpoint, position] = await beginWithCheckpoint(options, state);
   const { machine } = checkpoint;
-  const committed = await replay(checkpoint, former, state, position);
+  const committed = await replay(checkpoint, former, state, position).catch(async (error) => {
+    await checkpoint.discard();
+    throw error;
+  });
   const [members, revisionBefore] = [machine.members(), machine.revision];
   const lastIndex = machine.appliedIndex;
   const lastTerm = former.log.term(lastIndex) ?? position?.term ?? 0;

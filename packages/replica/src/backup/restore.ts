@@ -45,6 +45,12 @@ const TERMS_AHEAD = 1;
  * same backup and gets the same state.
  */
 export async function restore(options: RestoreOptions): Promise<Restored> {
+  const restored = await build(options);
+  await BootstrapCheckpoint.verify(options);
+  return restored;
+}
+
+async function build(options: RestoreOptions): Promise<Restored> {
   const { openLog, cluster } = options;
   const checkpoint = await BootstrapCheckpoint.begin(options);
   const { machine } = checkpoint;

@@ -115,12 +115,38 @@ export async function openArchive(
   return { archive, cluster: flags.cluster ?? folder };
 }
 
-export const withScratch: WithScratch = async (use) => {
+export const withScratch: WithScratch = (use) =>
+  inScratchDirectory((options) => build(options, use));
+
+/** Also loads the result, as a restore does. */
+export const withVerifiedScratch: WithScratch = (use) =>
+  inScratchDirectory(async (options) => {
+    const result = await build(options, use);
+    await BootstrapCheckpoint.verify(options);
+    return result;
+  });
+
+type ScratchOptions = Parameters<typeof BootstrapCheckpoint.begin>[0];
+
+async function build<T>(
+  options: ScratchOptions,
+  use: (checkpoint: BootstrapCheckpoint) => Promise<T>,
+): Promise<T> {
+  const checkpoint = await BootstrapCheckpoint.begin(options);
+  const result = await use(checkpoint).catch(async (error: unknown) => {
+    await checkpoint.discard();
+    throw error;
+  });
+  await checkpoint.end();
+  return result;
+}
+
+async function inScratchDirectory<T>(use: (options: ScratchOptions) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-restore-'));
   const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   const dismiss = onInterrupt(remove);
   try {
-    const checkpoint = await BootstrapCheckpoint.begin({
+    return await use({
       images: new LevelCheckpointDirectory(directory, { waitsForSpace: false }),
       image: 'scratch',
       clock: nodeClock,
@@ -131,14 +157,8 @@ export const withScratch: WithScratch = async (use) => {
           bootstrap: { clusterId: 0n, members: [], options: {} },
         }),
     });
-    const result = await use(checkpoint).catch(async (error: unknown) => {
-      await checkpoint.end().catch(() => {});
-      throw error;
-    });
-    await checkpoint.end();
-    return result;
   } finally {
     remove();
     dismiss();
   }
-};
+}

@@ -13,7 +13,7 @@ import { Progress } from '../../client/progress.ts';
 import { EXIT_CODES } from '../../exit-code.ts';
 import { openArchivePoint } from './archive-source.ts';
 import { plainWarnings } from './keys.ts';
-import { type ArchiveFlags, openArchive, withScratch } from './open-archive.ts';
+import { type ArchiveFlags, openArchive, withVerifiedScratch } from './open-archive.ts';
 
 /** `lockstep backup verify`: of every piece, or of those that one point needs. */
 export async function verifyArchive(
@@ -36,7 +36,7 @@ interface Outcome {
 async function verifyPoint(place: string, flags: ArchiveFlags): Promise<Outcome> {
   const source = await openArchivePoint(place, flags);
   const progress = new Progress('Verifying', { unit: 'bytes', total: source.sizeBytes });
-  await withScratch((checkpoint) => source.fill(checkpoint, progress)).finally(() => {
+  await withVerifiedScratch((checkpoint) => source.fill(checkpoint, progress)).finally(() => {
     progress.finish();
     source.close();
   });
@@ -54,7 +54,9 @@ async function verifyAll(place: string, flags: ArchiveFlags): Promise<Outcome> {
   const clusters: ReturnType<typeof findings>[] = [];
   try {
     for (const timeline of timelines) {
-      clusters.push(findings(archive, await verifyTimeline(archive, timeline, withScratch)));
+      clusters.push(
+        findings(archive, await verifyTimeline(archive, timeline, withVerifiedScratch)),
+      );
     }
   } finally {
     progress.finish();
