@@ -64,7 +64,8 @@ export class Copy {
   }
 
   checkProgress(patienceMs: number): void {
-    if (this.isStuck || performance.now() - this.progressAt < patienceMs) return;
+    const idleMs = performance.now() - Math.max(this.progressAt, this.#backAt);
+    if (this.isStuck || idleMs < patienceMs) return;
     this.#stuckAt = this.progressAt;
     const part = this.#workedAt < this.#steppedAt ? 'job' : 'step';
     this.#report('stuck', `no ${part} for ${patienceMs} ms`, false);

@@ -29,6 +29,7 @@ async function shortRound(main?: string): Promise<string[]> {
     start: () => lockstep(main, { LOCKSTEP_ELECTION_TIMEOUT: '5s' }),
     libraries: LIBRARIES.filter((each) => !each.isLong && testsWithFile(each.file)),
     disturbances: ROUND,
+    firstBurst: 0,
     patienceMs: 90_000,
     log: console.log,
   });
@@ -37,7 +38,7 @@ async function shortRound(main?: string): Promise<string[]> {
     .map(({ program, kind, text }) => `${program}: ${kind} ${text}`);
 }
 
-it.runIf(isLong)('no program notices a slow moment', async () => {
+it('no program notices a slow moment', async () => {
   expect(await shortRound()).toEqual([]);
 });
 

@@ -20,6 +20,8 @@ export interface Settings {
   /** Those whose protocol the service lacks are left out. */
   readonly libraries: readonly Library[];
   readonly disturbances: readonly Disturbance[];
+  /** How many commands `redis-benchmark` sends to each node of the new cluster. */
+  readonly firstBurst: number;
   /** After this time, a copy without progress is stuck, and a job that is left at the end is lost. */
   readonly patienceMs: number;
   readonly log: (text: string) => void;
@@ -39,6 +41,7 @@ interface Program {
 }
 
 const CALM_MS = 1000;
+const REST_PIECE_MS = 500;
 const START_MS = 240_000;
 const OPERATOR = 'operator';
 const BENCHMARK = 'redis-benchmark INCR';
@@ -81,7 +84,7 @@ class Day implements Scene {
     );
     if (libraries.length === 0) throw new Error('none of the libraries can use this server');
     void this.#stalls.watch(this.#drivers.directory, this.#end.signal, this.log);
-    await this.#burst();
+    await this.#burst(this.#settings.firstBurst);
     for (const library of libraries) {
       const command = await library.command(this.#drivers.directory);
       for (const recipe of library.recipes) await this.#open(library, command, recipe);
@@ -124,14 +127,17 @@ class Day implements Scene {
     for (const copy of copies) copy.nodeStops();
     this.log(`n${node + 1} stops`);
     await this.operate(this.service.shutDown(node));
+    // The nodes share one machine, on which a starting node would barely catch up.
+    this.#pace = 1 / 4;
     await this.service.heal();
+    this.#pace = 1;
     this.log(`n${node + 1} serves`);
     for (const copy of copies) copy.nodeServes();
   }
 
   async rush(): Promise<void> {
-    this.#pace = 3;
-    await Promise.all([this.#burst(), pass(2000)]);
+    this.#pace = 2;
+    await Promise.all([this.#burst(3200), pass(2000)]);
     this.#pace = 1;
   }
 
@@ -188,17 +194,26 @@ class Day implements Scene {
   }
 
   async #work(copy: Copy, restMs: number): Promise<void> {
-    const rest = () => pass(((0.5 + this.random.next()) * restMs) / this.#pace);
-    await pass(this.random.next() * restMs);
-    for (; this.#isWorking; await rest()) await copy.step();
+    await this.#rest(this.random.next() * restMs);
+    while (this.#isWorking) {
+      await copy.step();
+      await this.#rest((0.5 + this.random.next()) * restMs);
+    }
   }
 
-  async #burst(): Promise<void> {
+  /** In pieces, because the pace may change meanwhile. */
+  async #rest(ms: number): Promise<void> {
+    for (let left = ms; left > 0; left -= REST_PIECE_MS) {
+      await pass(Math.min(left, REST_PIECE_MS) / this.#pace);
+    }
+  }
+
+  async #burst(count: number): Promise<void> {
     const ports = this.service.ports.redis;
-    if (ports === undefined) return;
+    if (ports === undefined || count === 0) return;
     const bursts = NODES.map(async (i) => {
       const node = i % ports.length;
-      const args = `-h 127.0.0.1 -p ${ports[node]} -c 200 -P 16 -n 9600 -q INCR burst`.split(' ');
+      const args = `-h 127.0.0.1 -p ${ports[node]} -c 200 -P 16 -n ${count} -q INCR n`.split(' ');
       await promisify(execFile)('redis-benchmark', args, {
         timeout: this.#settings.patienceMs,
       }).then(

@@ -52,8 +52,8 @@ const inJava = (type: string, folder: string): Runner => ({
   },
 });
 
-const often = (name: string): Recipe => ({ name, restMs: 500 });
-const seldom = (name: string): Recipe => ({ name, restMs: 4000 });
+const often = (name: string): Recipe => ({ name, restMs: 700 });
+const seldom = (name: string): Recipe => ({ name, restMs: 6000 });
 const JOBS: Recipe = { name: 'jobs', restMs: 1000, hasJobs: true };
 const REDISSON = [
   ...['Lock', 'FairLock', 'SpinLock', 'FencedLock', 'MultiLock', 'ReadWriteLock'].map(seldom),

@@ -36,6 +36,7 @@ const results = await ordinaryDay({
     recipes: library.recipes.filter(({ needsLockstep }) => !(needsLockstep && isOriginal)),
   })),
   start: starter(values.server, new Map(ORIGINALS).set('redis', redisWithoutFailover)),
+  firstBurst: 9600,
   patienceMs: 90_000,
   log: console.log,
 });

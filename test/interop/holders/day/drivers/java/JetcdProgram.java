@@ -1,14 +1,20 @@
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
+import io.etcd.jetcd.common.exception.ErrorCode;
+import io.etcd.jetcd.common.exception.EtcdException;
 import io.etcd.jetcd.lease.LeaseKeepAliveResponse;
 import io.grpc.stub.StreamObserver;
 
 class JetcdProgram extends Program implements StreamObserver<LeaseKeepAliveResponse> {
+  private volatile long lease;
+
   Step open(String recipe, String address, String name, int copy) throws Exception {
     var client = Client.builder().endpoints("http://" + address).build();
-    long lease = client.getLeaseClient().grant(60).get().getID();
-    client.getLeaseClient().keepAlive(lease, this);
     return () -> {
+      if (lease == 0) {
+        lease = client.getLeaseClient().grant(60).get().getID();
+        client.getLeaseClient().keepAlive(lease, this);
+      }
       var key = client.getLockClient().lock(ByteSequence.from(name.getBytes()), lease).get().getKey();
       work();
       client.getLockClient().unlock(key).get();
@@ -18,10 +24,12 @@ class JetcdProgram extends Program implements StreamObserver<LeaseKeepAliveRespo
   public void onNext(LeaseKeepAliveResponse response) {}
 
   public void onError(Throwable failure) {
-    report("disconnect", failure);
+    if (failure instanceof EtcdException refusal && refusal.getErrorCode() == ErrorCode.NOT_FOUND) onCompleted();
+    else report("disconnect", failure);
   }
 
   public void onCompleted() {
+    lease = 0;
     report("lost-hold", "the lease has ended");
   }
 }

@@ -2,6 +2,7 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 
 import java.net.InetSocketAddress;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.redisson.Redisson;
 import org.redisson.api.NodeType;
@@ -20,10 +21,15 @@ class RedissonProgram extends Program implements ConnectionListener {
   private static final int WAIT_S = 5;
 
   private static final Map<Integer, RedissonClient> CLIENTS = new ConcurrentHashMap<>();
+  /** The copies whose client has lost its node since their semaphore last worked. */
+  private static final Set<Integer> INTERRUPTED = ConcurrentHashMap.newKeySet();
+
+  private int copy;
   private boolean holds;
   private int turn;
 
   Step open(String recipe, String address, String name, int copy) throws Exception {
+    this.copy = copy;
     var client = CLIENTS.computeIfAbsent(copy, unused -> {
       Config config = new Config().setConnectionListener(this);
       config.useSingleServer().setAddress("redis://" + address);
@@ -53,6 +59,7 @@ class RedissonProgram extends Program implements ConnectionListener {
     while (!lock.tryLock(WAIT_S, SECONDS)) {}
     work();
     lock.unlock();
+    if (hasRestarted) drop(parts);
   }
 
   private static void drop(RLock... locks) {
@@ -82,9 +89,17 @@ class RedissonProgram extends Program implements ConnectionListener {
   private Step semaphore(RSemaphore semaphore) {
     semaphore.trySetPermits(2);
     return () -> {
-      while (!holds) holds = semaphore.tryAcquire(WAIT_S, SECONDS);
+      while (!holds) {
+        // Permits never expire, so after a restart the program assumes that an unanswered call has taken one.
+        holds = semaphore.tryAcquire(WAIT_S, SECONDS);
+        if (!holds && INTERRUPTED.contains(copy)) {
+          report("lost-hold", "no permit is left after a restart");
+          holds = true;
+        }
+      }
       work();
       semaphore.release();
+      if (hasRestarted) INTERRUPTED.remove(copy);
       holds = false;
     };
   }
@@ -115,6 +130,7 @@ class RedissonProgram extends Program implements ConnectionListener {
   public void onDisconnect(InetSocketAddress address) {}
 
   public void onDisconnect(InetSocketAddress address, NodeType type) {
+    INTERRUPTED.add(copy);
     report("disconnect", address);
   }
 }
