@@ -26,7 +26,7 @@ async function bind(suffix: string): Promise<BindOutcome> {
 }
 
 async function open(level: number, suffix?: string): Promise<void> {
-  server = await EtcdFixture.open({ featureLevel: SINCE.strictBridges });
+  server = await EtcdFixture.open({ featureLevel: SINCE.numberedContenders });
   await submit(encodeRaiseFeatureLevel(level));
   for (const ID of [A, B]) await server.call(LEASE.grant, { TTL: 60, ID });
   if (suffix !== undefined) await bind(suffix);
@@ -67,6 +67,17 @@ describe.each([
       expect(lastCause()).toMatch(cause);
     }
     expect(await put('jobs', A)).toBe('no error');
+  });
+
+  it('queues the numbered keys of one lease, from their level on', async () => {
+    await open(SINCE.numberedContenders - 1, suffix);
+    expect(await put(`${name}/1a-1`, A)).toBe(DENIED);
+    await submit(encodeRaiseFeatureLevel(SINCE.numberedContenders));
+    for (const last of ['1a-1', '1a-2']) expect(await put(`${name}/${last}`, A)).toBe('no error');
+    for (const last of ['1b-1', '1a-', '1a-x'])
+      expect(await put(`${name}/${last}`, A)).toBe(DENIED);
+    const mirrors = await server.call(KV.range, { key: b(`${far}/`), rangeEnd: b(`${far}0`) });
+    expect(mirrors.count).toBe(2);
   });
 
   it('takes them below the strict level, and lists them for doctor', async () => {

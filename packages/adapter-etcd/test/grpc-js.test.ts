@@ -4,7 +4,7 @@ import { transport } from './etcd-fixture.ts';
 
 /** The adapter's tests once more, with `--etcd-grpc grpc-js`. */
 
-const QUICK = 'grpc-calls grpc-streams kv lease listener lock tls watch watch-streams';
+const QUICK = 'grpc-calls grpc-streams kv lease listener lock pipeline tls watch watch-streams';
 const LONG =
   'alarm auth auth-permissions auth-tokens auto-compaction backup cluster large-range maintenance ' +
   'random-messages range-stream reflection txn txn-budget';

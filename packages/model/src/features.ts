@@ -95,6 +95,7 @@ export const FEATURES = {
   zookeeperLastNumber: [7, 'An ephemeral znode gets no negative sequence number.'],
   redisStreamCount: [7, "A stream's count of added entries is exact, and ends at 2^53 - 1."],
   redisAclRules: [7, 'ACL rules can name `acl` and its subcommands.'],
+  numberedContenders: [7, 'A bridge queues the etcd keys `NAME/LEASE-NUMBER`.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

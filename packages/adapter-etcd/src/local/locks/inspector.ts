@@ -36,6 +36,7 @@ import {
 
 interface LockKey extends Contender {
   readonly wants: Wants;
+  readonly isNumbered: boolean;
 }
 
 /** Other keys are not followed under a name with more segments. This bounds a write's cost. */
@@ -85,7 +86,8 @@ function rulesOf(others: OtherKeys): QueueRules<LockKey> {
       const next = keys && contenders.find(({ holds }) => !holds);
       const blocks = (one: QueuedKey): boolean =>
         one.token < next!.token &&
-        (typeof next!.wants === 'number' || waitsFor(name, next!.wants, one));
+        !(next!.isNumbered && one.isNested) &&
+        (typeof next!.wants === 'number' || waitsFor(name, next!, one));
       return {
         blockedBy: next && keys?.find(blocks)?.key,
         isSemaphore: typeof contenders[0]?.wants === 'number',
@@ -119,12 +121,13 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
   ): ByteString | undefined {
     const claim = claimOf(key, record);
     if (claim === undefined) return undefined;
-    const { name, owner, wants } = claim;
+    const { name, owner, wants, isNumbered = false } = claim;
     if (wants === 'single' && namesTenantPrefix(state, key)) return undefined;
     const { lease, token } = record;
     if (!isInUse(name) && isShallow(name)) others.scan(name, key);
     queues.join(name, {
       wants,
+      isNumbered,
       key,
       owner,
       token,

@@ -3,7 +3,7 @@
 import { type ByteString, NameMap } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import { ETCD, type EtcdRecord } from '../../state/keyspace.ts';
-import { claimOf, type QueuedKey, wantsOf } from './recipes.ts';
+import { claimOf, isNamedAfterLease, type QueuedKey, wantsOf } from './recipes.ts';
 
 const KEYS_PER_LOCK_MAX = 256;
 
@@ -17,6 +17,7 @@ const queuedKey = (key: ByteString, record: EtcdRecord): QueuedKey => ({
   key,
   token: record.createRevision,
   wants: wantsOf(record),
+  isNested: isNamedAfterLease(key, record),
 });
 
 export class OtherKeys {

@@ -1,7 +1,7 @@
 // What the keys of etcd's lock recipes look like, and which of them hold.
 import type { ByteString, Token } from '@lockstep/model';
 import { type EtcdRecord, recordLeaseId, valueLength, valueStart } from '../../state/keyspace.ts';
-import { leaseHex } from '../../state/locks/recognize.ts';
+import { leaseHex, sharedLeaseIn } from '../../state/locks/recognize.ts';
 
 /**
  * `shared` is a reader of `@lockstep/client`, and a number is the permits of its semaphore. `read`
@@ -16,12 +16,16 @@ export interface QueuedKey {
   readonly wants: Wants;
   /** Absent unless the key is a contender of this lock. */
   readonly owner?: ByteString;
+  /** A contender of a lock further down, which a numbered contender does not wait for. */
+  readonly isNested?: boolean;
+  readonly isNumbered?: boolean;
 }
 
 export interface Intent {
   readonly name: ByteString;
   readonly owner: ByteString;
   readonly wants: Wants;
+  readonly isNumbered?: boolean;
 }
 
 /** How `@lockstep/client` begins the value of a reader or a permit. */
@@ -60,6 +64,10 @@ export function claimOf(key: ByteString, record: EtcdRecord): Intent | undefined
   const name =
     nameBefore(key, owner) ?? (/\d$/.test(key) ? nameBefore(key, String(lease)) : undefined);
   if (name !== undefined) return { name, owner, wants: wantsOf(record) };
+  if (sharedLeaseIn(key) === owner) {
+    const parent = key.slice(0, key.lastIndexOf('/'));
+    return { name: parent, owner, wants: wantsOf(record), isNumbered: true };
+  }
   const length = valueLength(record);
   const side = length === 0 ? RW_MUTEX.exec(key) : null;
   if (side !== null) {
@@ -69,8 +77,20 @@ export function claimOf(key: ByteString, record: EtcdRecord): Intent | undefined
   return isSingle ? { name: key, owner, wants: 'single' } : undefined;
 }
 
+/** The rule by which `@lockstep/client` knows the key of a nested lock. */
+export function isNamedAfterLease(key: ByteString, record: EtcdRecord): boolean {
+  if (record.lease === 0) return false;
+  const hex = leaseHex(recordLeaseId(record));
+  return hex[0] !== '-' && (key.endsWith(`/${hex}`) || sharedLeaseIn(key) === hex);
+}
+
 /** Whether a contender waits for this older key, however few other keys there are. */
-export function waitsFor(name: ByteString, wants: Wants, older: QueuedKey): boolean {
+export function waitsFor(
+  name: ByteString,
+  { wants, isNumbered }: QueuedKey,
+  older: QueuedKey,
+): boolean {
+  if (isNumbered && older.isNested) return false;
   if (wants === 'read') return older.key.startsWith('write', name.length + 1);
   return wants === 'alone' || older.wants !== wants;
 }
@@ -79,16 +99,19 @@ export function waitsFor(name: ByteString, wants: Wants, older: QueuedKey): bool
 export function beforeWaiters<K extends QueuedKey>(name: ByteString, line: readonly K[]): K[] {
   /** The keys before this index do not block what the last holder wants. */
   let checked = 0;
-  let last: Wants | undefined;
+  let last: K | undefined;
+  let nested = 0;
   let end = 0;
   for (; end < line.length; end++) {
-    const { owner, wants } = line[end]!;
+    const one = line[end]!;
+    const { owner, wants, isNumbered } = one;
+    if (one.isNested) nested++;
     if (owner === undefined) continue;
-    if (typeof wants === 'number' && end >= wants) break;
-    if (wants !== last) checked = 0;
-    while (checked < end && !waitsFor(name, wants, line[checked]!)) checked++;
+    if (typeof wants === 'number' && end - (isNumbered ? nested : 0) >= wants) break;
+    if (wants !== last?.wants || (last.isNumbered && !isNumbered && nested > 0)) checked = 0;
+    while (checked < end && !waitsFor(name, one, line[checked]!)) checked++;
     if (checked < end) break;
-    last = wants;
+    last = one;
   }
   return line.slice(0, end);
 }

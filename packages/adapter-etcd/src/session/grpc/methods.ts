@@ -3,8 +3,10 @@ import { writeUint32 } from '../../http2/protocol.ts';
 import type { LeaderMonitor } from '../../local/leader-monitor.ts';
 import { RpcCount } from '../../local/rpc-counts.ts';
 import type { EtcdServer } from '../../local/server.ts';
+import { KV } from '../../wire/api.ts';
 import { type Call, type RpcError, rpcError } from '../../wire/call.ts';
 import type { ClientConnection } from '../../wire/connection.ts';
+import { PIPELINE } from '../../wire/pipeline.ts';
 import type { Route } from '../../wire/route.ts';
 import {
   decodeRequest,
@@ -16,6 +18,7 @@ import {
 } from '../../wire/rpc.ts';
 import { refusal } from '../admission.ts';
 import { type Carrier, MessageStream, PREFIX, PREFIX_BYTES } from '../message-stream.ts';
+import { PIPELINE_REQUEST_BYTES_MAX, Pipeline, type UnaryCall } from './pipeline.ts';
 import { REFUSALS } from './status.ts';
 
 /** Serves gRPC on connections that the listener accepted. */
@@ -25,11 +28,9 @@ export interface GrpcTransport {
   drain(): void;
 }
 
-export interface MethodCall extends Carrier {
+export interface MethodCall extends Carrier, UnaryCall {
   /** Sends the response headers of a stream. */
   open(): void;
-  /** Sends the only response and ends the call. `frame` has the prefix, and `rest` follows it. */
-  answer(frame: Uint8Array, rest?: readonly Buffer[]): void;
 }
 
 /** The handler of one gRPC path. */
@@ -70,6 +71,22 @@ export class GrpcMethods {
     for (const route of routes) {
       this.#byPath.set(route.rpc.path, { route, method: this.#method(route) });
     }
+    const txn = this.get(KV.txn.path);
+    if (txn !== undefined) this.#addPipeline(txn);
+  }
+
+  /** The stream itself needs no permission and has no metrics: its transactions do. */
+  #addPipeline(txn: Method): void {
+    const route: Route = {
+      kind: 'bidi',
+      rpc: PIPELINE,
+      handler: (stream) => void new Pipeline(this.#server, txn, stream),
+      onLearner: () => false,
+      always: false,
+    };
+    const method = { ...this.#method(route), requestBytesMax: PIPELINE_REQUEST_BYTES_MAX };
+    this.#server.rpcCounts.delete(PIPELINE.path);
+    this.#byPath.set(PIPELINE.path, { route, method });
   }
 
   get(path: string): Method | undefined {
@@ -98,7 +115,7 @@ export class GrpcMethods {
   }
 
   #unary(route: Extract<Route, { kind: 'unary' }>, count: RpcCount): Method['run'] {
-    return (call, request) => {
+    return (call: UnaryCall, request) => {
       count.started += 1;
       const done = (error: RpcError | undefined, response?: unknown): void => {
         count.ended(error?.code);
@@ -129,7 +146,7 @@ export class GrpcMethods {
   }
 }
 
-function answer(call: MethodCall, count: RpcCount, response: unknown): void {
+function answer(call: UnaryCall, count: RpcCount, response: unknown): void {
   const rest = response instanceof SlicedMessage ? response.slices : undefined;
   let frame: Uint8Array;
   try {

@@ -11,7 +11,7 @@ import {
 } from '@lockstep/state-machine';
 import { keyRange, prefixEnd } from '../../wire/key-range.ts';
 import { ETCD, valueLeaseId } from '../keyspace.ts';
-import { leaseHex } from './recognize.ts';
+import { leaseHex, sharedLeaseIn } from './recognize.ts';
 
 /** The last segment of a mirror's key starts with this. */
 export const MIRROR = 'bridge-';
@@ -33,6 +33,7 @@ const CAUSE = {
 
 /** Finds the name of the lock that is bridged at a location, or above a key. */
 interface Bridged {
+  readonly queuesNumbered: boolean;
   at(location: ByteString): ByteString | undefined;
   above(key: ByteString): ByteString | undefined;
 }
@@ -40,6 +41,7 @@ interface Bridged {
 function bridgedKeys(reader: StateReader): Bridged {
   const index = bindingIndex(reader);
   return {
+    queuesNumbered: reader.featureLevel >= SINCE.numberedContenders,
     at: (location) => index.placeAt(ETCD.id, location)?.lock.name,
     above: (key) => index.placeAbove(ETCD.id, key)?.lock.name,
   };
@@ -66,7 +68,9 @@ function unservedKey(
   leaseId: bigint,
 ): UnservedClaim | undefined {
   const [own, prefixed] = [bridged.at(key), bridged.at(prefixOf(key))];
-  const isContender = isNamedAfter(key, leaseId);
+  const isContender =
+    isNamedAfter(key, leaseId) ||
+    (bridged.queuesNumbered && leaseId !== 0n && sharedLeaseIn(key) === leaseHex(leaseId));
   if (prefixed !== undefined) return isContender ? undefined : claimOf(prefixed, key, CAUSE.child);
   if (own !== undefined) return isContender ? undefined : claimOf(own, key, CAUSE.atName);
   const above = bridged.above(key);
@@ -119,6 +123,7 @@ export function unservedKeys(
   const isPlace = (key: ByteString): boolean =>
     isPattern ? key.startsWith(location) : key === location;
   const bridged: Bridged = {
+    ...others,
     at: (key) => others.at(key) ?? (isPlace(key) ? key : undefined),
     above: () => others.at(location) ?? location,
   };

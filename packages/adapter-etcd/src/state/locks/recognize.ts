@@ -5,7 +5,15 @@ export function leaseHex(id: bigint): string {
   return id.toString(16);
 }
 
-/** True if the key ends in a slash and what may be a lease id. */
+const NUMBERED = /^([\da-f]{1,16})-\d{1,9}$/;
+
+/** The LEASE of a key `NAME/LEASE-NUMBER`. `@lockstep/client` shares leases that way. */
+export function sharedLeaseIn(key: ByteString): string | undefined {
+  const slash = key.lastIndexOf('/');
+  return slash < 0 ? undefined : NUMBERED.exec(key.slice(slash + 1))?.[1];
+}
+
+/** True if the key ends in a slash and what may be a lease id, with or without a number. */
 export function mayBeLockKey(key: ByteString): boolean {
   const last = key.length - 1;
   for (let at = last; at >= 0 && at >= last - 17; at--) {
@@ -13,7 +21,7 @@ export function mayBeLockKey(key: ByteString): boolean {
     if (code === SLASH) return at < last;
     if (!(code >= 48 && code <= 57) && !(code >= 97 && code <= 102) && code !== MINUS) break;
   }
-  return false;
+  return sharedLeaseIn(key) !== undefined;
 }
 
 const SLASH = 47;
