@@ -33,6 +33,7 @@ export const NOT_QUICK_UNIT: readonly string[] = [
   'packages/admin/test/cluster-monitor.test.ts',
   'packages/backup/test/archiver.test.ts',
   'packages/backup/test/checks.test.ts',
+  'packages/client/test/sharing.test.ts',
   'packages/backup/test/archiver-memory.test.ts',
   'packages/replica/test/snapshot-stream.test.ts',
   'packages/storage/test/level-scan.test.ts',

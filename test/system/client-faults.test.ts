@@ -29,7 +29,7 @@ afterAll(async () => {
 
 async function open(...to: number[]) {
   const endpoints = to.map((port) => `127.0.0.1:${port}`);
-  const client = await connect({ endpoints, timeout: 60_000 });
+  const client = await connect({ endpoints, timeout: 60_000, grace: 0 });
   onTestFinished(() => client.close());
   return client;
 }
@@ -135,4 +135,19 @@ describe.runIf(isLong)('a holder, a waiter and a watcher carry on when their mem
       await cluster.allHealthy();
     }
   });
+});
+
+it.runIf(isLong)("keeps 5,000 holds and 5,000 waiters through a leader's kill", async () => {
+  const victim = await cluster.leader();
+  const client = await open(victim.ports.etcd, ...ports.filter((one) => one !== victim.ports.etcd));
+  const names = Array.from({ length: 5000 }, (_, n) => `crowd-${n}`);
+  const holds = await Promise.all(names.map((name) => client.lock(name)));
+  const waiters = Promise.all(names.map((name) => client.withLock(name, ({ token }) => token)));
+  // Contenders join in order, so all waiters are older than this one.
+  const after = await client.withLock('after the crowd', ({ token }) => token);
+  await victim.stop('SIGKILL');
+  await pass(20_000);
+  expect(holds.filter(({ signal }) => signal.aborted)).toHaveLength(0);
+  await Promise.all(holds.map((hold) => hold.release()));
+  expect((await waiters).filter((token) => token > after)).toHaveLength(0);
 });

@@ -58,7 +58,7 @@ describe.each(['restore', 'recover'] as const)('after a %s that undid their lock
     const consulSession = async (json: object): Promise<string> =>
       ((await (await consul('PUT', 'session/create', json)).json()) as { ID: string }).ID;
     const etcd = new Etcd(member.ports.etcd);
-    const client = await connect({ endpoints: `127.0.0.1:${member.ports.etcd}` });
+    const client = await connect({ endpoints: `127.0.0.1:${member.ports.etcd}`, grace: 0 });
     closers.unshift(
       () => etcd.close(),
       () => client.close(),

@@ -1,9 +1,11 @@
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { promisify } from 'node:util';
+import { build } from 'esbuild';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { startTestServer, type TestServer } from '../../apps/lockstep/testing/index.cjs';
 import { type Client, connect } from '../../packages/client/src/index.ts';
 import { aborted, LONG } from '../../packages/client/test/harness.ts';
@@ -36,6 +38,36 @@ it('expires all readers with their other locks, and not the waiter', async () =>
     await expect(server.expire('other')).rejects.toThrow("'other': it is not held");
   });
   await expect(both).rejects.toMatchObject({ code: 'LOCK_LOST' });
+});
+
+it('fails work whose last step is the expiry, and spares the other holds', async () => {
+  const other = await client.lock('spared', LONG);
+  const running = client.withLock('e', LONG, () => server.expire('e'));
+  await expect(running).rejects.toMatchObject({ code: 'LOCK_LOST' });
+  await other.commit([]);
+});
+
+it('works under fake timers, which cost no lock', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const faked = await connect({ endpoints: server.etcd, timeout: 60_000, grace: 10 });
+  const hold = await faked.lock('faked', LONG);
+  await vi.advanceTimersByTimeAsync(3_600_000);
+  await hold.commit([]);
+  await expect(faked.lock('faked', { wait: 20 })).rejects.toMatchObject({ code: 'LOCK_BUSY' });
+  await Promise.all([server.expire('faked'), aborted(hold.signal)]);
+  await faked.close();
+});
+
+it('serves a client in an ES module bundle, which ends without a close', async () => {
+  const contents = `import { connect } from '@lockstep/client';
+    const client = await connect({ endpoints: '${server.etcd}', timeout: 60000 });
+    console.log(await client.withLock('bundled', { ttl: 3600000 }, () => 'held'));`;
+  const stdin = { contents, resolveDir: ROOT };
+  const built = await build({ stdin, bundle: true, format: 'esm', platform: 'node', write: false });
+  const running = promisify(execFile)(process.execPath, ['--input-type=module'], { cwd: tmpdir() });
+  running.child.stdin!.end(built.outputFiles[0]!.text);
+  expect((await running).stdout).toBe('held\n');
 });
 
 it('expires a Redis key, a ZooKeeper session and a Consul session', async () => {

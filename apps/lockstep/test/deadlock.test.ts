@@ -31,7 +31,7 @@ async function stage() {
   /** Each makes a worker with a connection of its own. */
   const workers = {
     async client(): Promise<Take> {
-      const client = await connect({ endpoints: `127.0.0.1:${member.ports.etcd}` });
+      const client = await connect({ endpoints: `127.0.0.1:${member.ports.etcd}`, grace: 0 });
       onTestFinished(() => client.close());
       return (name) => arrived('etcd', name, () => client.lock(name, { ttl: HOUR }));
     },

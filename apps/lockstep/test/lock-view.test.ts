@@ -10,7 +10,7 @@ import {
   depthOf,
   lockClaim,
   semaphoreClaim,
-} from '../../../packages/client/src/recipes/claim.ts';
+} from '../../../packages/client/src/queue/claim.ts';
 import { BodyReader, body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';
 import { operatedMember } from './operated-member.ts';
 
@@ -40,38 +40,43 @@ async function viewed(protocol: string, name: string) {
   };
 }
 
-it("etcd: agrees with our client's rule for any mix of contenders, data and nested locks", async () => {
-  const { etcd, detail, deleteKey, state } = await viewed('etcd', 'a');
-  const claims = [
-    lockClaim(['a'], {}),
-    lockClaim(['a'], { shared: true }),
-    semaphoreClaim('a', 2, {}),
-  ];
-  const step = fc.tuple(fc.nat(9), fc.constantFrom('a/', 'a/', 'a/', 'a/b/', 'a/data-'));
-  const live = [];
-  for (const [at, [number, prefix]] of fc.sample(step, { seed: 1, numRuns: 150 }).entries()) {
-    if (number < 2 * live.length) await deleteKey(live.splice(number >> 1, 1)[0].key);
-    else {
-      const claim = claims[(at >> 4) % 3];
-      const lease = await etcd.grant(3600);
-      const [key, value] = [
-        prefix + lease.toString(16),
-        prefix === 'a/data-' ? 'data' : claim.value,
-      ];
-      const token = Number((await etcd.put(key, value, undefined, lease)).header.revision);
-      live.push({ key, value: Buffer.from(value), token, claim: prefix === 'a/' && claim });
+it.each(['', '-1'])(
+  "etcd: agrees with our client's rule for any mix of contenders (LEASE%s), data and nested locks",
+  async (suffix) => {
+    const { etcd, detail, deleteKey, state } = await viewed('etcd', 'a');
+    const claims = [
+      lockClaim(['a'], {}),
+      lockClaim(['a'], { shared: true }),
+      semaphoreClaim('a', 2, {}),
+    ];
+    const step = fc.tuple(fc.nat(9), fc.constantFrom('a/', 'a/', 'a/', 'a/b/', 'a/data-'));
+    const live = [];
+    for (const [at, [number, prefix]] of fc.sample(step, { seed: 1, numRuns: 150 }).entries()) {
+      if (number < 2 * live.length) await deleteKey(live.splice(number >> 1, 1)[0].key);
+      else {
+        const claim = claims[(at >> 4) % 3];
+        const lease = await etcd.grant(3600);
+        const [key, value] = [
+          prefix + lease.toString(16) + suffix,
+          prefix === 'a/data-' ? 'data' : claim.value,
+        ];
+        const token = Number((await etcd.put(key, value, undefined, lease)).header.revision);
+        live.push({ key, value: Buffer.from(value), token, claim: prefix === 'a/' && claim });
+      }
+      const counts = ({ key }) => suffix === '' || !key.startsWith('a/b/');
+      const ahead = (index, claim) =>
+        live.slice(0, index).filter(counts).reverse().slice(0, depthOf(claim));
+      const holding = live.filter(
+        ({ claim }, index) => claim && blockersOf(claim, ahead(index, claim)).length === 0,
+      );
+      const { holders, waiters } = await detail();
+      expect(holders.map(({ token }) => token)).toEqual(holding.map(({ token }) => token));
+      expect(waiters).toBe(live.filter(({ claim }) => claim).length - holding.length);
+      // A new inspector, as after a restart.
+      expect(listEtcdLocks(state).find(({ name }) => name === 'a')?.waiters ?? 0).toBe(waiters);
     }
-    const ahead = (index, claim) => live.slice(0, index).reverse().slice(0, depthOf(claim));
-    const holding = live.filter(
-      ({ claim }, index) => claim && blockersOf(claim, ahead(index, claim)).length === 0,
-    );
-    const { holders, waiters } = await detail();
-    expect(holders.map(({ token }) => token)).toEqual(holding.map(({ token }) => token));
-    expect(waiters).toBe(live.filter(({ claim }) => claim).length - holding.length);
-    // A new inspector, as after a restart.
-    expect(listEtcdLocks(state).find(({ name }) => name === 'a')?.waiters ?? 0).toBe(waiters);
-  }
-});
+  },
+);
 
 it('etcd: names the data that blocks a lock, and grants when all of it is gone', async () => {
   const { etcd, line, story, run, deleteKey } = await viewed('etcd', 'a');

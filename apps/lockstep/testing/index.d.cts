@@ -8,7 +8,7 @@ export interface TestServer extends AsyncDisposable {
   readonly redis: string;
   readonly consul: string;
   readonly admin: string;
-  /** Takes the lock from its holders, and ends their leases. Rejects if it is not held. */
+  /** Takes the lock from its holders, as an expiry would. Rejects if it is not held. */
   expire(name: string): Promise<void>;
   /** Closes all clients' connections and turns new ones away. Leases keep running out. */
   disconnect(): Promise<void>;

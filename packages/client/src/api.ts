@@ -19,6 +19,11 @@ export interface ConnectOptions {
   readonly timeout?: number | undefined;
   /** How long a hold is still renewed after its holder was asked to stop. Default: 5,000. */
   readonly grace?: number | undefined;
+  /**
+   * As in 0.6: a close or a step-down fires the `signal` of `withLock` at once, and work that
+   * returns afterwards still succeeds. Default: false.
+   */
+  readonly signalOnStop?: boolean | undefined;
 }
 
 /** PEM contents, not file names. */
@@ -71,8 +76,13 @@ export interface Hold extends AsyncDisposable {
   readonly shared: boolean;
   /** The fencing token. Each later holder of a lock has a higher one. */
   readonly token: number;
-  /** Asks the holder to stop, with a `LockLostError`: at the latest `margin` before expiry. */
+  /**
+   * Fires with a `LockLostError`, at the latest `margin` before expiry. In `withLock`, `withLocks`
+   * and `withSemaphore`, the result then no longer counts. Elsewhere it fires with `stopping`.
+   */
   readonly signal: AbortSignal;
+  /** Asks the holder to finish soon: after a close or a step-down request, and with `signal`. */
+  readonly stopping: AbortSignal;
   /** For how long from now the lease cannot expire, even without another renewal. */
   readonly expiresIn: number;
   /** Throws a `LockLostError` if the hold has ended. It reads the clock and sends no request. */
@@ -123,6 +133,14 @@ export interface Client extends AsyncDisposable {
   ): Promise<T>;
   /** Waits for one of `permits` permits. All contenders must pass the same number. */
   semaphore(name: string, permits: number, options?: Omit<LockOptions, 'shared'>): Promise<Hold>;
+  /** Like `withLock`, for one permit. */
+  withSemaphore<T>(name: string, permits: number, work: (hold: Hold) => T | Promise<T>): Promise<T>;
+  withSemaphore<T>(
+    name: string,
+    permits: number,
+    options: Omit<LockOptions, 'shared'>,
+    work: (hold: Hold) => T | Promise<T>,
+  ): Promise<T>;
   /** Waits until this candidate leads. Observers see `value`. */
   campaign(name: string, value: string, options?: HoldOptions): Promise<Leadership>;
   /** Runs `work` in each term as leader, until it ends by itself or the client closes. */
@@ -146,6 +164,6 @@ export interface Client extends AsyncDisposable {
   ): Promise<Config<T>>;
   /** A linearizable read of one key. Returns null if the key does not exist. */
   get(key: string, options?: CancelOptions): Promise<Buffer | null>;
-  /** Cancels all waits, fires all signals, lets the holders finish, and disconnects. */
+  /** Cancels all waits, gives the holders `grace` to finish, and disconnects. */
   close(): Promise<void>;
 }

@@ -16,6 +16,11 @@ export function checkName(what: string, value: unknown): string {
   throw new TypeError(`${what} must be non-empty, well-formed text, not ${inspect(name)}`);
 }
 
+export function checkFlag(what: string, value: unknown): boolean {
+  if (typeof value === 'boolean') return value;
+  throw new TypeError(`${what} must be true or false, not ${inspect(value)}`);
+}
+
 export function checkMs(what: string, value: unknown, min: number, max = TIMER_MS_MAX): number {
   if (typeof value === 'number' && value >= min && value <= max) return value;
   const range = max === Infinity ? `${min} or more` : `from ${min} to ${max}`;

@@ -10,10 +10,12 @@ import type {
   LeadOptions,
   LockOptions,
 } from './api.ts';
-import { checkMs, checkName, checkOptions } from './arguments.ts';
+import { checkFlag, checkMs, checkName, checkOptions } from './arguments.ts';
+import { clock } from './async/clock.ts';
 import { Limiter } from './async/limiter.ts';
+import { type Signal, Trigger } from './async/trigger.ts';
 import { onAbort } from './async/wait.ts';
-import { Connection } from './connection/connection.ts';
+import { Connection, type Dial } from './connection/connection.ts';
 import { ClientClosedError, LockBusyError } from './errors.ts';
 import { prefixRange } from './etcd.ts';
 import {
@@ -23,10 +25,12 @@ import {
   lockClaim,
   queueOf,
   semaphoreClaim,
-} from './recipes/claim.ts';
+} from './queue/claim.ts';
+import { Contender } from './queue/contender.ts';
+import type { Context } from './queue/context.ts';
+import { LeasePool } from './queue/lease-pool.ts';
+import type { Place, QueueContext } from './queue/place.ts';
 import { WatchedConfig } from './recipes/config.ts';
-import { acquire, type Grant } from './recipes/contender.ts';
-import type { Context } from './recipes/context.ts';
 import {
   followLeaders,
   LeaderHold,
@@ -35,14 +39,15 @@ import {
   requestStepDown,
 } from './recipes/election.ts';
 import { KeyHold } from './recipes/hold.ts';
+import type { Kind } from './recipes/hold-states.ts';
 import { lead } from './recipes/lead.ts';
 import { readSnapshot } from './streams/key-cache.ts';
 import { Renewals } from './streams/renewals.ts';
 import { Watches } from './streams/watches.ts';
 
-const JOINS_MAX = 32;
+const JOINS_MAX = 64;
 
-type Task<T> = (signal: AbortSignal) => Promise<T>;
+type Task<T> = (signal: Signal) => Promise<T>;
 type Work<T> = (hold: Hold) => T | Promise<T>;
 type WorkArguments<Options, W> = [W] | [Options, W];
 
@@ -53,27 +58,37 @@ function optionsAndWork<Options, W>(rest: WorkArguments<Options, W>): [Partial<O
 }
 
 /** Resolves once a member with a quorum has answered and accepted the credentials. */
-export async function connect(options: ConnectOptions = {}): Promise<Client> {
-  const connection = new Connection(options);
+export function connect(options: ConnectOptions = {}): Promise<Client> {
+  return connectThrough(undefined, options);
+}
+
+export async function connectThrough(
+  dial: Dial | undefined,
+  options: ConnectOptions,
+): Promise<Client> {
+  const connection = new Connection(options, dial);
+  const workKind = checkFlag('signalOnStop', options.signalOnStop ?? false) ? 'term' : 'work';
   const graceMs = checkMs('grace', options.grace ?? 5000, 0);
   try {
     await connection.probe();
+    await connection.learnOffer();
   } catch (error) {
     connection.close();
     throw error;
   }
-  return new EtcdClient(connection, graceMs);
+  return new EtcdClient(connection, graceMs, workKind);
 }
 
 class EtcdClient implements Client {
-  readonly #context: Context;
+  readonly #context: QueueContext;
+  readonly #workKind: Kind;
   /** Cancels the reads. They end last, because work that is finishing may need them. */
   readonly #reads: Context['closers'] = new Set();
   #isClosed = false;
   #closing: Promise<void> | undefined;
 
-  constructor(connection: Connection, graceMs: number) {
-    this.#context = {
+  constructor(connection: Connection, graceMs: number, workKind: Kind) {
+    const context: Context = {
       connection,
       renewals: new Renewals(connection),
       watches: new Watches(connection),
@@ -81,6 +96,8 @@ class EtcdClient implements Client {
       graceMs,
       closers: new Set(),
     };
+    this.#context = { ...context, leases: new LeasePool(context), places: new Map() };
+    this.#workKind = workKind;
   }
 
   async lock(name: string, options: LockOptions = {}): Promise<KeyHold> {
@@ -104,7 +121,18 @@ class EtcdClient implements Client {
     ...rest: WorkArguments<LockOptions, Work<T>>
   ): Promise<T> {
     const [options, work] = optionsAndWork(rest);
-    return (await this.#hold(KeyHold, lockClaim(names, options), options)).run(work);
+    const hold = await this.#hold(KeyHold, lockClaim(names, options), options, this.#workKind);
+    return await hold.run(work);
+  }
+
+  async withSemaphore<T>(
+    name: string,
+    permits: number,
+    ...rest: WorkArguments<LockOptions, Work<T>>
+  ): Promise<T> {
+    const [options, work] = optionsAndWork(rest);
+    const claim = semaphoreClaim(name, permits, options);
+    return (await this.#hold(KeyHold, claim, options, this.#workKind)).run(work);
   }
 
   async semaphore(name: string, permits: number, options: LockOptions = {}): Promise<Hold> {
@@ -122,7 +150,7 @@ class EtcdClient implements Client {
     const [options, work] = optionsAndWork(rest);
     const claim = leadClaim(name, options);
     if (this.#isClosed) throw new ClientClosedError();
-    return lead(() => this.#hold(LeaderHold, claim, options), work, options.signal);
+    return lead(() => this.#hold(LeaderHold, claim, options, 'term'), work, options.signal);
   }
 
   leader(name: string, options: CancelOptions = {}): Promise<Leader | null> {
@@ -175,8 +203,9 @@ class EtcdClient implements Client {
   }
 
   async #close(): Promise<void> {
-    const { closers, watches, connection } = this.#context;
-    // A cancelled wait adds a closer for the revocation of its lease.
+    const { closers, watches, connection, leases } = this.#context;
+    leases.close();
+    // The deletion of a key and the revocation of a lease add further closers.
     while (closers.size > 0) {
       const round = [...closers];
       closers.clear();
@@ -188,21 +217,26 @@ class EtcdClient implements Client {
     await Promise.allSettled(reads);
   }
 
+  /** A waiter that loses its key joins again at the tail. */
   #hold<H extends KeyHold>(
-    Kind: new (context: Context, claim: Claim, grant: Grant) => H,
+    Class: new (context: Context, place: Place, kind: Kind) => H,
     claim: Claim,
     { signal }: CancelOptions,
+    kind: Kind = 'manual',
   ): Promise<H> {
+    const giveUpAt = clock.now() + claim.waitMs;
     return this.#request({ signal }, async (cancelled) => {
-      const grant = await acquire(this.#context, claim, cancelled);
-      if (!cancelled.aborted) return new Kind(this.#context, claim, grant);
-      void grant.lease.revoke();
+      let place: Place | undefined;
+      while (!place)
+        place = await new Contender(this.#context, claim, cancelled, giveUpAt).acquire();
+      if (!cancelled.aborted) return new Class(this.#context, place, kind);
+      void place.leave();
       throw cancelled.reason;
     });
   }
 
-  async #request<T>(options: CancelOptions, task: Task<T>): Promise<T> {
-    if (this.#isClosed) throw new ClientClosedError();
+  #request<T>(options: CancelOptions, task: Task<T>): Promise<T> {
+    if (this.#isClosed) return Promise.reject(new ClientClosedError());
     return this.#cancellable(this.#context.closers, options, task);
   }
 
@@ -218,11 +252,11 @@ class EtcdClient implements Client {
   ): Promise<T> {
     checkOptions(options, ['signal']);
     const { signal } = options;
-    const controller = new AbortController();
-    const stopListening = onAbort(signal, () => controller.abort(signal?.reason));
-    const running = task(controller.signal);
+    const cancelled = new Trigger();
+    const stopListening = onAbort(signal, () => cancelled.abort(signal?.reason));
+    const running = task(cancelled);
     const close = (): Promise<T> => {
-      controller.abort(new ClientClosedError());
+      cancelled.abort(new ClientClosedError());
       return running;
     };
     closers.add(close);

@@ -6,7 +6,7 @@ const { root } = protobuf.parse(`
   message Header { int64 revision = 3; }
   message KeyValue {
     bytes key = 1; int64 create_revision = 2; int64 mod_revision = 3; int64 version = 4;
-    bytes value = 5;
+    bytes value = 5; int64 lease = 6;
   }
   message RangeRequest {
     bytes key = 1; bytes range_end = 2; int64 limit = 3; int32 sort_order = 5;
@@ -16,9 +16,10 @@ const { root } = protobuf.parse(`
   message Put {
     bytes key = 1; bytes value = 2; int64 lease = 3; bool ignore_value = 5; bool ignore_lease = 6;
   }
-  message Delete { bytes key = 1; }
+  message Delete { bytes key = 1; bool prev_kv = 3; }
+  message DeleteResponse { repeated KeyValue prev_kvs = 3; }
   message Operation { oneof kind { RangeRequest range = 1; Put put = 2; Delete delete = 3; } }
-  message Result { RangeResponse range = 1; }
+  message Result { RangeResponse range = 1; DeleteResponse delete = 3; }
   message Compare {
     int32 target = 2; bytes key = 3; bytes range_end = 64;
     oneof operand { int64 version = 4; int64 create_revision = 5; }
@@ -27,6 +28,11 @@ const { root } = protobuf.parse(`
     repeated Compare compare = 1; repeated Operation success = 2; repeated Operation failure = 3;
   }
   message TxnResponse { Header header = 1; bool succeeded = 2; repeated Result responses = 3; }
+  message PipelineRequest { uint32 id = 1; TxnRequest txn = 2; }
+  message PipelineResponse {
+    uint32 id = 1; TxnResponse txn = 2; uint32 code = 3; string details = 4;
+    uint32 keys_per_lease = 5;
+  }
   message WatchCreate {
     bytes key = 1; bytes range_end = 2; int64 start_revision = 3; repeated int32 filters = 5;
     int64 watch_id = 7;
@@ -60,13 +66,15 @@ export interface KeyValue {
   readonly modRevision: number;
   readonly version: number;
   readonly value: Buffer;
+  /** Rounded to 53 bits. */
+  readonly lease: number;
 }
 
 export interface RangeRequest extends KeyRange {
   readonly limit?: number;
   readonly sortOrder?: number;
   readonly sortTarget?: number;
-  readonly maxCreateRevision?: number;
+  readonly maxCreateRevision?: number | undefined;
 }
 
 interface Response {
@@ -78,15 +86,23 @@ export interface RangeResponse extends Response {
   readonly more: boolean;
 }
 
+export interface Int64 {
+  readonly low: number;
+  readonly high: number;
+}
+
 interface Put {
   readonly key: Buffer;
   readonly value?: Uint8Array;
-  readonly lease?: string;
+  readonly lease?: Int64;
   readonly ignoreValue?: boolean;
   readonly ignoreLease?: boolean;
 }
 
-export type Operation = { range: RangeRequest } | { put: Put } | { delete: { key: Buffer } };
+export type Operation =
+  | { range: RangeRequest }
+  | { put: Put }
+  | { delete: { key: Buffer; prevKv?: boolean } };
 
 /** Always a comparison for equality. */
 type Compare = KeyRange & { target: number } & ({ version: number } | { createRevision: number });
@@ -99,7 +115,24 @@ export interface TxnRequest {
 
 export interface TxnResponse extends Response {
   readonly succeeded: boolean;
-  readonly responses: readonly { readonly range: RangeResponse | null }[];
+  readonly responses: readonly {
+    readonly range: RangeResponse | null;
+    readonly delete: { readonly prevKvs: readonly KeyValue[] } | null;
+  }[];
+}
+
+export interface PipelineRequest {
+  readonly id: number;
+  readonly txn: TxnRequest;
+}
+
+/** The first one has the id 0 and answers no request. */
+export interface PipelineResponse {
+  readonly id: number;
+  readonly txn: TxnResponse | null;
+  readonly code: number;
+  readonly details: string;
+  readonly keysPerLease: number;
 }
 
 export type WatchRequest =
@@ -145,7 +178,7 @@ function method<Request extends object, Reply>(
   const [request, reply] = [root.lookupType(requestType), root.lookupType(replyType)];
   const conversion = { longs: replyType === 'LeaseResponse' ? String : Number, defaults: true };
   return {
-    path: `/etcdserverpb.${name}`,
+    path: name.startsWith('/') ? name : `/etcdserverpb.${name}`,
     encode: (message) => request.encode(message).finish() as Buffer,
     decode: (bytes) => reply.toObject(reply.decode(bytes), conversion) as Reply,
   };
@@ -162,6 +195,13 @@ export const RANGE = method<RangeRequest, RangeResponse>(
   'RangeResponse',
 );
 export const TXN = method<TxnRequest, TxnResponse>('KV/Txn', 'TxnRequest', 'TxnResponse');
+/** A small transaction that is safe to repeat. It takes the pipeline, if the member offers one. */
+export const QUEUE_TXN: typeof TXN = { ...TXN };
+export const PIPELINE = method<PipelineRequest, PipelineResponse>(
+  '/lockstep.Client/Pipeline',
+  'PipelineRequest',
+  'PipelineResponse',
+);
 export const WATCH = method<WatchRequest, WatchResponse>(
   'Watch/Watch',
   'WatchRequest',
@@ -191,7 +231,7 @@ export const LEASE_EXISTS = 'etcdserver: lease already exists';
 
 /** Revision 0 means that no key exists in the range. */
 export function createdAt(range: KeyRange, createRevision: number): Compare {
-  return { ...range, target: 1, createRevision };
+  return { target: 1, createRevision, ...range };
 }
 
 export const hasVersion = (key: Buffer, version: number): Compare => ({ key, target: 0, version });

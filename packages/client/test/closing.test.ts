@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { FencedResource, MemoryFenceStore } from '../../fencing/src/index.ts';
 import type { Client } from '../src/index.ts';
 import { aborted, b, LONG, useMember } from './harness.ts';
@@ -7,19 +7,33 @@ import { aborted, b, LONG, useMember } from './harness.ts';
 const member = useMember();
 const PATIENT = { grace: 120_000 };
 
-it.each([
-  ['close', (client: Client) => client.close()],
+describe.each([
+  ['closed', (client: Client) => client.close()],
   ['step-down', (client: Client) => client.requestStepDown('step-down')],
-])('work that finishes after a %s can read, write and succeed', async (name, stop) => {
-  const client = await member.connect(PATIENT);
-  const result = await client.withLock(name, LONG, async (hold) => {
-    const reading = client.get('nothing');
-    void stop(client);
-    await Promise.all([reading, aborted(hold.signal)]);
-    await hold.commit([{ put: 'paid', value: name }]);
-    return new FencedResource(name, new MemoryFenceStore()).guard(hold, () => client.get('paid'));
+])('asked to stop (%s)', (name, stop) => {
+  it.each([false, true])('work can read, write and succeed (signalOnStop: %s)', async (early) => {
+    const client = await member.connect({ ...PATIENT, signalOnStop: early });
+    const result = await client.withLock(name, LONG, async (hold) => {
+      const reading = client.get('nothing');
+      void stop(client);
+      await Promise.all([reading, aborted(hold.stopping)]);
+      expect(hold.signal.aborted).toBe(early);
+      await hold.commit([{ put: 'paid', value: name }]);
+      return new FencedResource(name, new MemoryFenceStore()).guard(hold, () => client.get('paid'));
+    });
+    expect([result, await member.queue(name)]).toEqual([b(name), []]);
   });
-  expect([result, await member.queue(name)]).toEqual([b(name), []]);
+
+  it('work that the signal cuts short is rejected, and records nothing', async () => {
+    const client = await member.connect({ grace: 20 });
+    const running = client.withLock(name, LONG, async (hold) => {
+      void stop(client);
+      await aborted(hold.signal);
+      await hold.commit([{ put: 'done', value: '' }]).catch(() => undefined);
+    });
+    await expect(running).rejects.toMatchObject({ code: 'LOCK_LOST', reason: name });
+    expect(await (await member.connect()).get('done')).toBeNull();
+  });
 });
 
 it('renews the lock of work that is finishing', async () => {
@@ -33,7 +47,7 @@ it('renews the lock of work that is finishing', async () => {
 
 it('rejects work that gives up, or loses its lock, during a close', async () => {
   const [one, other] = [await member.connect(PATIENT), await member.connect(PATIENT)];
-  const cancelled = one.withLock('cancelled', LONG, ({ signal }) => {
+  const cancelled = one.withLock('cancelled', LONG, ({ stopping: signal }) => {
     void one.close();
     return sleep(120_000, 0, { signal });
   });
@@ -63,10 +77,13 @@ it.each([
   expect(steps).toEqual(['cleaned up', 'next']);
 });
 
-it('does not wait for a holder that never took the signal', async () => {
+it('waits for the release of a holder that never reads its signal', async () => {
   const client = await member.connect({ grace: 2 ** 30 });
-  await (await client.lock('unwatched', LONG)).commit([]);
-  await client.close();
+  const hold = await client.lock('unwatched', LONG);
+  const closing = client.close();
+  expect(await (await member.connect()).tryLock('unwatched')).toBeNull();
+  await hold.commit([]);
+  await Promise.all([hold.release(), closing]);
   expect(await member.queue('unwatched')).toEqual([]);
 });
 

@@ -1,4 +1,6 @@
 import { createServer, connect as dial, type Socket } from 'node:net';
+import { submitted } from '@lockstep/replica';
+import { encodeRaiseFeatureLevel, FEATURE_LEVEL } from '@lockstep/state-machine';
 import { afterAll, afterEach, beforeAll } from 'vitest';
 import { KV } from '../../adapter-etcd/src/wire/api.ts';
 import { EtcdFixture } from '../../adapter-etcd/test/etcd-fixture.ts';
@@ -81,7 +83,10 @@ export class Wire {
 }
 
 /** One in-process member for a test file. Clients and wires are closed after each test. */
-export function useMember(options: () => Parameters<typeof EtcdFixture.open>[0] = () => ({})) {
+export function useMember(
+  options: () => Parameters<typeof EtcdFixture.open>[0] = () => ({}),
+  featureLevel = FEATURE_LEVEL,
+) {
   const clients: Client[] = [];
   const wires: Wire[] = [];
   const member = {
@@ -113,7 +118,8 @@ export function useMember(options: () => Parameters<typeof EtcdFixture.open>[0] 
     },
   };
   beforeAll(async () => {
-    member.server = await EtcdFixture.open(options());
+    member.server = await EtcdFixture.open({ featureLevel, ...options() });
+    await submitted(member.server.replica, encodeRaiseFeatureLevel(featureLevel));
     member.address = `127.0.0.1:${member.server.handle.port}`;
   });
   afterEach(async () => {

@@ -60,3 +60,13 @@ it.each(['close', 'signal'])('resigns after the clean-up that a %s starts', asyn
   await Promise.all(others);
   expect(steps).toEqual(['cleaned up', 'next']);
 });
+
+it('returns with its work, even if the release finds the key gone', async () => {
+  const wire = await member.wire();
+  const client = await member.connect({ endpoints: wire.address });
+  const leading = client.lead('ended', LONG, async () => {
+    wire.replyDelayMs = 50;
+    await member.delete((await member.queue('ended'))[0]!.key);
+  });
+  await expect(leading).resolves.toBeUndefined();
+});

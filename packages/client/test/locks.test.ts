@@ -28,13 +28,14 @@ describe('a lock', () => {
     const hold = await client.lock('订单 7', { ...LONG, owner: 'worker-1' });
     const [kv] = await member.queue('订单 7');
     expect(kv).toMatchObject({
-      key: b(`订单 7/${kv!.lease.toString(16)}`),
+      key: b(`订单 7/${kv!.lease.toString(16)}-1`),
       value: b('worker-1'),
       createRevision: hold.token,
     });
     await hold[Symbol.asyncDispose]();
     await hold.release();
     expect(await member.queue('订单 7')).toEqual([]);
+    await client.close();
     expect(await member.server.call(LEASE.timeToLive, { ID: kv!.lease })).toMatchObject({
       TTL: -1,
     });
@@ -52,13 +53,17 @@ describe('a lock', () => {
       waiters.push(client.withLock('fair', LONG, work));
       await queued('fair', n + 2);
     }
+    await client.withLock('after the joins', LONG, () => 0);
     expect(order).toEqual([]);
     const transactions = vi.spyOn(KvService.prototype, 'txn');
     await first.release();
     await Promise.all(waiters);
     expect(order).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
     expect(tokens).toEqual([...new Set(tokens)].sort((x, y) => x - y));
-    expect(transactions).toHaveBeenCalledTimes(10);
+    const steps = transactions.mock.calls.flatMap(([{ success }]) => success);
+    expect(steps.filter((step) => !step.requestRange)).toHaveLength(11);
+    // Each release hands over, so no waiter reads the queue.
+    expect(steps.filter((step) => step.requestRange?.rangeEnd.length)).toEqual([]);
   });
 
   it('contends with the Lock service in both directions', async () => {
@@ -189,7 +194,7 @@ it('close cancels waits, and releases only after the work has stopped', async ()
   await queued('closing-plain', 2);
   await client.close();
   expect(queueWhileStopping).toHaveLength(1);
-  expect(await working).toBe('finished');
+  expect(await working).toMatchObject({ code: 'LOCK_LOST', reason: 'closed' });
   expect(await waiting).toBeInstanceOf(ClientClosedError);
   expect(plain.signal.aborted).toBe(true);
   expect([await member.queue('closing'), await member.queue('closing-plain')]).toEqual([[], []]);
@@ -259,6 +264,7 @@ it('names what is wrong with an argument', async () => {
     [() => hold.commit([{ put: 'k' }]), /A write must be/],
     [() => hold.commit([{ put: 'args/state', value: '' }]), /is a contender for the lock/],
     [() => hold.commit([{ put: 'k', value: Buffer.alloc(1_600_000) }]), /too large/],
+    [() => connect({ endpoints: member.address, signalOnStop: 1 as never }), /true or false/],
     [() => connect({ endpoints: [] }), /endpoints is empty/],
     [() => connect({ endpoints: 'redis://127.0.0.1:1' }), /must be host:port/],
     [() => connect({ endpoints: 'a:secret@127.0.0.1:1' }), /^Give user and password as options/],

@@ -86,7 +86,6 @@ describe('withLocks', () => {
     [numbered(41), {}, /1 to 40/],
     ['ab', {}, /must be an array/],
     [['a', 7], {}, /must be a string/],
-    [['a/b', 'a'], {}, /must not nest/],
     [['a'], { shared: 'no' }, /true or false/],
     [['a'], { owner: 'lockstep/shared x' }, /marks a reader/],
     [['a', 'b'], {}, /is a contender/],

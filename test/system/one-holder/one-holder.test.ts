@@ -190,7 +190,7 @@ it.each(['reset', 'delay'] as const)('a Sentinel client moves during a %s', asyn
 it('our client does not take a lagging member for a cluster that was reset', async () => {
   const [leader, lagging] = await pick('leader');
   const endpoints = [leader, lagging].map(({ ports }) => `127.0.0.1:${ports.etcd}`);
-  const client = await connect({ endpoints, timeout: 60_000 });
+  const client = await connect({ endpoints, timeout: 60_000, grace: 0 });
   onTestFinished(() => client.close());
   await faulty.inject('delay', lagging);
   const { token } = await client.lock('before-the-move', { ttl: 600_000 });

@@ -109,6 +109,7 @@ export async function serve(
   notes: readonly string[] = [],
   zoo?: ZooCfg,
   adapters: readonly Registration[] = ADAPTERS,
+  createEngine: typeof createRaft = createRaft,
 ): Promise<RunningMember> {
   boundHeapGrowth();
   allocateYoung();
@@ -179,6 +180,7 @@ export async function serve(
   const observer = prepared.find((one) => one.observer !== undefined)?.observer;
   const replica = await openMember(settings, initial, data, mesh, log, adapters, {
     observer,
+    createEngine,
     log: (text, topic) => (topic && events ? events.record(topic, 'info', text) : log.info(text)),
   });
   const locks = new LockMonitor(
@@ -319,7 +321,7 @@ export function openMember(
   mesh: Mesh,
   log: Logger,
   adapters: readonly Registration[],
-  reporting: Pick<ReplicaOptions, 'observer' | 'log'>,
+  chosen: Partial<Pick<ReplicaOptions, 'observer' | 'log' | 'createEngine'>>,
 ): Promise<MemberReplica> {
   const { self, members, clusterId, ids } = initial;
   const electionMs = electionMsOf(settings);
@@ -375,7 +377,7 @@ export function openMember(
         heartbeatMs: parseDuration(settings['heartbeat-interval']) ?? 100,
         electionMs,
         requestTimeoutMs: parseDuration(settings['request-timeout']) ?? 7000,
-        ...reporting,
+        ...chosen,
         onOverload: () => countRefusal('open-requests'),
         onFatal: (error) => {
           recordRejection(data.path, data.directory.identity, error);

@@ -1,3 +1,4 @@
+import type { Signal } from './trigger.ts';
 import { onAbort } from './wait.ts';
 
 /** Runs a bounded number of tasks at a time, and the others in order of arrival. */
@@ -9,20 +10,22 @@ export class Limiter {
     this.#free = slots;
   }
 
-  async run<T>(signal: AbortSignal | undefined, task: () => Promise<T>): Promise<T> {
-    signal?.throwIfAborted();
-    if (this.#free > 0) this.#free -= 1;
-    else await this.#slot(signal);
+  async run<T>(signal: Signal | undefined, task: () => Promise<T>): Promise<T> {
+    await this.enter(signal);
     try {
       return await task();
     } finally {
-      const [next] = this.#waiting;
-      if (next === undefined) this.#free += 1;
-      else next();
+      this.leave();
     }
   }
 
-  #slot(signal: AbortSignal | undefined): Promise<void> {
+  /** Returns a promise only if the caller must wait for its slot. */
+  enter(signal: Signal | undefined): Promise<void> | undefined {
+    signal?.throwIfAborted();
+    if (this.#free > 0) {
+      this.#free -= 1;
+      return undefined;
+    }
     return new Promise((resolve, reject) => {
       const start = (): void => {
         this.#waiting.delete(start);
@@ -35,5 +38,10 @@ export class Limiter {
         reject(signal?.reason);
       });
     });
+  }
+
+  leave(): void {
+    if (this.#waiting.size === 0) this.#free += 1;
+    else this.#waiting.values().next().value!();
   }
 }

@@ -1,11 +1,13 @@
 import { TIMER_MS_MAX } from '../arguments.ts';
+import { clock } from './clock.ts';
+import type { Signal } from './trigger.ts';
 
-type Cleanup = () => void;
+export type Cleanup = () => void;
 
 /** Calls `listener` when the signal fires, or at once if it has fired. */
-export function onAbort(signal: AbortSignal | undefined, listener: () => void): Cleanup {
+export function onAbort(signal: Signal | undefined, listener: () => void): Cleanup {
   if (signal?.aborted) listener();
-  else signal?.addEventListener('abort', listener, { once: true });
+  else signal?.addEventListener('abort', listener);
   return () => signal?.removeEventListener('abort', listener);
 }
 
@@ -15,7 +17,7 @@ export function onAbort(signal: AbortSignal | undefined, listener: () => void): 
  */
 export async function waitFor(
   ms: number,
-  signal: AbortSignal | undefined,
+  signal: Signal | undefined,
   subscribe: (wake: (error?: unknown) => void) => Cleanup[] = () => [],
 ): Promise<void> {
   signal?.throwIfAborted();
@@ -23,8 +25,8 @@ export async function waitFor(
   try {
     await new Promise<void>((resolve, reject) => {
       if (ms !== Infinity) {
-        const timer = setTimeout(resolve, Math.max(1, Math.min(Math.ceil(ms), TIMER_MS_MAX)));
-        cleanups.push(() => clearTimeout(timer));
+        const timer = clock.setTimeout(resolve, Math.max(1, Math.min(Math.ceil(ms), TIMER_MS_MAX)));
+        cleanups.push(() => clock.clearTimeout(timer));
       }
       cleanups.push(onAbort(signal, () => reject(signal?.reason)));
       cleanups.push(...subscribe((error) => (error === undefined ? resolve() : reject(error))));
@@ -35,11 +37,7 @@ export async function waitFor(
 }
 
 /** Waits until the promise settles either way, for at most `ms`. */
-export function settled(
-  promise: Promise<unknown>,
-  ms: number,
-  signal?: AbortSignal,
-): Promise<void> {
+export function settled(promise: Promise<unknown>, ms: number, signal?: Signal): Promise<void> {
   return waitFor(ms, signal, (wake) => {
     const done = (): void => wake();
     promise.then(done, done);

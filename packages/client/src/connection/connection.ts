@@ -1,19 +1,24 @@
-import { status } from '@grpc/grpc-js';
+import type { LookupFunction } from 'node:net';
 import type { ConnectOptions } from '../api.ts';
 import { checkMs, checkName, checkOptions } from '../arguments.ts';
+import { clock } from '../async/clock.ts';
 import { Limiter } from '../async/limiter.ts';
+import type { Signal } from '../async/trigger.ts';
 import { settled, waitFor } from '../async/wait.ts';
 import { ClientClosedError, UnknownOutcomeError, UnreachableError } from '../errors.ts';
 import { LOGIN, MEMBERS, type Method, TIME_TO_LIVE, TXN } from '../etcd.ts';
 import { AddressOrder } from './address-order.ts';
+import { type Channel, Http2Channel } from './channel.ts';
 import { type Endpoint, endpointsOf } from './endpoints.ts';
 import {
   describe,
   type Failure,
+  hadNoEffect,
   isTransient,
   needsLogin,
   refusalOf,
   SILENCE,
+  status,
   wasNotProposed,
 } from './failure.ts';
 import { RevisionGuard } from './revision-guard.ts';
@@ -27,17 +32,26 @@ const BACKOFF_MS_MAX = 250;
 const CALLS_MAX = 128;
 
 export interface CallOptions {
-  readonly signal?: AbortSignal | undefined;
+  readonly signal?: Signal | undefined;
   readonly timeoutMs?: number;
   /** When the caller began to wait, if that was before this call. */
   readonly since?: number;
   /** The request is not idempotent: it is sent again only if it certainly had no effect. */
   readonly once?: boolean;
+  /** Called for each attempt that may have been applied, or may be applied later. */
+  readonly onUnanswered?: () => void;
 }
+
+export type Dial = (endpoint: Endpoint, lookup: LookupFunction) => Channel;
 
 /** Sends requests to one member at a time, logs in, and moves to the next member on failure. */
 export class Connection {
   readonly timeoutMs: number;
+  /** The same for clients with the same endpoints. */
+  readonly cluster: string;
+  /** How many keys of different contenders the cluster allows on one lease, if any. */
+  keysPerLease = 0;
+  readonly #dial: Dial;
   readonly #endpoints: readonly Endpoint[];
   readonly #orders: readonly AddressOrder[];
   readonly #user: { name: string; password: string } | undefined;
@@ -49,6 +63,8 @@ export class Connection {
   readonly #failures = new Map<string, string>();
   readonly #closing = new AbortController();
   #current: Promise<Session | undefined> | undefined;
+  /** The result of `#current`, once it has one. */
+  #ready: Session | undefined;
   #endpointIndex = 0;
   #failuresInARow = 0;
   #answeredAt = 0;
@@ -57,7 +73,7 @@ export class Connection {
   /** Undefined before the login, and empty while the cluster has authentication disabled. */
   #token: string | undefined;
 
-  constructor(options: ConnectOptions) {
+  constructor(options: ConnectOptions, dial: Dial = (...to) => new Http2Channel(...to)) {
     checkOptions(options, [
       'endpoints',
       'tls',
@@ -67,6 +83,7 @@ export class Connection {
       'password',
       'timeout',
       'grace',
+      'signalOnStop',
     ]);
     const { readSecret, secret = readSecret?.(), user, password, timeout = 10_000 } = options;
     if (readSecret !== undefined && options.secret !== undefined) {
@@ -75,7 +92,9 @@ export class Connection {
     this.#readSecret = readSecret;
     this.timeoutMs = checkMs('timeout', timeout, 100);
     this.#endpoints = endpointsOf(options);
-    this.#orders = this.#endpoints.map(({ address }) => new AddressOrder(address));
+    this.#orders = this.#endpoints.map(() => new AddressOrder());
+    this.cluster = String(this.#endpoints.map(({ address }) => address).sort());
+    this.#dial = dial;
     if (secret !== undefined) {
       if (typeof secret !== 'string' || !/^lst_[\da-f]{40}$/.test(secret.trim())) {
         throw new TypeError('secret must be as `lockstep tenant add` prints it');
@@ -101,26 +120,36 @@ export class Connection {
     return this.#answeredAt;
   }
 
+  /** A write that is sent now gets a higher revision. */
+  get revision(): number {
+    return this.#revisions.least;
+  }
+
   get failures(): string {
     return [...this.#failures].map(([address, why]) => `${address}: ${why}`).join('; ');
   }
 
-  call<Request, Reply>(
+  async call<Request, Reply>(
     method: Method<Request, Reply>,
     request: Request,
     options: CallOptions = {},
   ): Promise<Reply> {
-    const { signal, once, timeoutMs = this.timeoutMs, since = performance.now() } = options;
-    return this.#limiter.run(signal, async () => {
+    const { signal, once, timeoutMs = this.timeoutMs, since = clock.now() } = options;
+    const turn = this.#limiter.enter(signal);
+    if (turn) await turn;
+    try {
       // Time spent queued behind requests that the cluster answered does not count.
       const giveUpAt = Math.max(since, this.#answeredAt) + timeoutMs;
-      const left = (): number => giveUpAt - performance.now();
+      const left = (): number => giveUpAt - clock.now();
       let attemptMs = Math.min(ATTEMPT_MS, this.timeoutMs / 3);
       while (left() > 0) {
-        const opening = this.session();
-        await settled(opening, left(), signal);
-        if (left() <= 1) break;
-        const session = await opening;
+        let session = this.#ready;
+        if (session === undefined) {
+          const opening = this.session();
+          await settled(opening, left(), signal);
+          if (left() <= 1) break;
+          session = await opening;
+        }
         signal?.throwIfAborted();
         if (session === undefined || session.retired.aborted) continue;
         const limitMs = once ? Math.max(left(), ATTEMPT_MS) : Math.min(left(), attemptMs);
@@ -129,11 +158,13 @@ export class Connection {
         const outcome = await session.call(method, request, limitMs, once ? undefined : signal);
         if ('reply' in outcome) {
           const details = this.#checkRevision(session, outcome.reply, least);
+          if (details) options.onUnanswered?.();
           if (details) throw once ? new UnknownOutcomeError(details) : refusalOf({ details });
           this.answered();
           return outcome.reply;
         }
         const { failure } = outcome;
+        if (!hadNoEffect(failure)) options.onUnanswered?.();
         if (!isTransient(failure) && !this.canLogInAgain(failure)) throw refusalOf(failure);
         if (!signal?.aborted) this.failed(session, failure);
         if (once && isTransient(failure) && !wasNotProposed(failure)) {
@@ -143,12 +174,19 @@ export class Connection {
         if (!wasNotProposed(failure)) attemptMs += ATTEMPT_MS;
       }
       throw new UnreachableError(timeoutMs, this.failures);
-    });
+    } finally {
+      this.#limiter.leave();
+    }
   }
 
   /** A linearizable request that any user may send. */
   async probe(): Promise<void> {
     await this.call(TIME_TO_LIVE, { id: '0' });
+  }
+
+  /** Sets `keysPerLease` before the first lock needs it. */
+  async learnOffer(): Promise<void> {
+    if (this.#ready) await settled(this.#ready.pipeline().opened, ATTEMPT_MS);
   }
 
   /** The session to use. Undefined if the member failed during the login: ask again. */
@@ -159,7 +197,7 @@ export class Connection {
   }
 
   answered(): void {
-    this.#answeredAt = performance.now();
+    this.#answeredAt = clock.now();
     this.#failuresInARow = 0;
     this.#failures.clear();
   }
@@ -185,19 +223,23 @@ export class Connection {
     this.#refusedSecret = mayBeRefusal ? this.#token : undefined;
     if (this.canLogInAgain(failure)) this.#token = undefined;
     else {
-      this.#orders[this.#endpointIndex]!.failed(session.peer);
+      this.#orders[this.#endpointIndex]!.failed(session.channel.peer);
       this.#endpointIndex = (this.#endpointIndex + 1) % this.#endpoints.length;
     }
     if (needsLogin(failure)) this.#wasRefused = true;
     this.#current = undefined;
+    this.#ready = undefined;
     session.retire();
-    setTimeout(() => {
-      this.#sessions.delete(session);
-      session.close();
-    }, LINGER_MS).unref();
+    clock
+      .setTimeout(() => {
+        this.#sessions.delete(session);
+        session.close();
+      }, LINGER_MS)
+      .unref();
   }
 
   close(): void {
+    this.#ready = undefined;
     this.#closing.abort(new ClientClosedError());
     for (const session of this.#sessions) session.close();
   }
@@ -206,11 +248,15 @@ export class Connection {
     if (this.#failuresInARow > 0) {
       const backoffMs = Math.min(10 * 2 ** this.#failuresInARow, BACKOFF_MS_MAX);
       await waitFor(backoffMs * (0.5 + Math.random() / 2), this.#closing.signal);
-      this.#closing.signal.throwIfAborted();
     }
-    const target = await this.#orders[this.#endpointIndex]!.target(this.#closing.signal);
+    // A failure below resets `#current`, so the caller must have set it by then.
+    await undefined;
     this.#closing.signal.throwIfAborted();
-    const session = new Session(this.#endpoints[this.#endpointIndex]!, target);
+    const endpoint = this.#endpoints[this.#endpointIndex]!;
+    const channel = this.#dial(endpoint, this.#orders[this.#endpointIndex]!.lookup);
+    const session = new Session(endpoint.address, channel, (keysPerLease) => {
+      this.keysPerLease = keysPerLease;
+    });
     this.#sessions.add(session);
     if (this.#user !== undefined && this.#token === undefined) {
       const limitMs = ATTEMPT_MS * Math.min(2 + this.#failuresInARow, 5);
@@ -230,6 +276,7 @@ export class Connection {
       return undefined;
     }
     session.useToken(this.#token ?? '');
+    if (!session.retired.aborted) this.#ready = session;
     void this.#askRevision(session);
     return session;
   }

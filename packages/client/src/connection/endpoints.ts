@@ -1,16 +1,22 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls';
+import {
+  type ConnectionOptions,
+  checkServerIdentity,
+  createSecureContext,
+  type SecureContext,
+} from 'node:tls';
 import { inspect } from 'node:util';
-import { type ChannelCredentials, credentials } from '@grpc/grpc-js';
 import type { ConnectOptions, TlsOptions } from '../api.ts';
 import { checkOptions, checkText } from '../arguments.ts';
 
 export interface Endpoint {
   /** `host:port` */
   readonly address: string;
-  readonly credentials: ChannelCredentials;
-  readonly servername: string | undefined;
+  readonly host: string;
+  readonly port: number;
+  /** Undefined without TLS. */
+  readonly security?: ConnectionOptions;
 }
 
 const ENDPOINT = /^(?:(https?):\/\/)?([\w.-]+|\[[\da-f:.]+\])(?::(\d+))?\/?$/i;
@@ -29,23 +35,28 @@ export function endpointsOf({ endpoints = '127.0.0.1:2379', tls }: ConnectOption
     // The message below would print the password.
     if (text.includes('@')) throw new TypeError('Give user and password as options, not in a URL');
     const [, scheme, host, port = '2379'] = ENDPOINT.exec(text.toLowerCase()) ?? [];
-    if (host === undefined || Number(port) < 1 || Number(port) > 65_535) {
+    if (host === undefined || Number(port) < 1 || !URL.canParse(`http://${host}:${port}`)) {
       throw new TypeError(`Endpoint ${inspect(text)} must be host:port or https://host:port`);
     }
     if ((scheme === 'http' && tls) || (scheme === 'https' && tls === false)) {
       throw new TypeError(`Endpoint ${inspect(text)} contradicts the option tls`);
     }
-    const address = `${host}:${port}`;
-    if (!tls && scheme !== 'https') {
-      return { address, credentials: credentials.createInsecure(), servername: undefined };
-    }
+    const plain = {
+      address: `${host}:${port}`,
+      host: host.replace(/^\[|\]$/g, ''),
+      port: Number(port),
+    };
+    if (!tls && scheme !== 'https') return plain;
     context ??= secureContextOf(tlsOptions);
-    const expected = tlsOptions.servername ?? host.replace(/^\[|\]$/g, '');
-    const secure = credentials.createFromSecureContext(context, {
+    const expected = tlsOptions.servername ?? plain.host;
+    const security: ConnectionOptions = {
+      secureContext: context,
+      rejectUnauthorized: true,
       checkServerIdentity: (_, certificate) => checkServerIdentity(expected, certificate),
-    });
-    // grpc-js always sends a server name, and TLS does not allow an IP address there.
-    return { address, credentials: secure, servername: isIP(expected) ? 'lockstep' : expected };
+      // TLS does not allow an IP address as the server's name.
+      ...(isIP(expected) === 0 && { servername: expected }),
+    };
+    return { ...plain, security };
   });
 }
 

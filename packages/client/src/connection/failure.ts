@@ -1,37 +1,53 @@
-import { status } from '@grpc/grpc-js';
 import { RefusedError } from '../errors.ts';
+
+/** gRPC's status codes. */
+export const status = {
+  OK: 0,
+  CANCELLED: 1,
+  UNKNOWN: 2,
+  DEADLINE_EXCEEDED: 4,
+  UNIMPLEMENTED: 12,
+  INTERNAL: 13,
+  UNAVAILABLE: 14,
+  DATA_LOSS: 15,
+  UNAUTHENTICATED: 16,
+};
 
 /** A gRPC status other than OK. */
 export interface Failure {
-  readonly code: status;
+  readonly code: number;
   readonly details: string;
+  /** Set if the failure is not a member's answer: whether the request certainly reached none. */
+  readonly isUnsent?: boolean;
 }
+
+export type Outcome<Reply> = { readonly reply: Reply } | { readonly failure: Failure };
 
 export const SILENCE: Failure = { code: status.DEADLINE_EXCEEDED, details: 'no answer in time' };
 
 const NO_USER = /user name is empty/;
 const STALE_LOGIN = /invalid auth token|revision of auth store is old/;
 /** The request did not reach the log. */
-const NOT_PROPOSED =
-  /^(No connection established|Name resolution)|: (no leader|too many requests)$|for learner$/;
+const NOT_PROPOSED = /: (no leader|too many requests)$|for learner$/;
 const TRANSIENT = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED, status.INTERNAL];
 
 /** A new login may help: the token has expired, or authentication has been enabled since. */
 export const needsLogin = ({ details }: Pick<Failure, 'details'>): boolean =>
   STALE_LOGIN.test(details) || NO_USER.test(details);
 
-export const wasNotProposed = ({ details }: Failure): boolean => NOT_PROPOSED.test(details);
+export const wasNotProposed = ({ details, isUnsent }: Failure): boolean =>
+  isUnsent ?? NOT_PROPOSED.test(details);
 
 /** Another member, or a later attempt, may succeed. */
 export const isTransient = (failure: Failure): boolean =>
   TRANSIENT.includes(failure.code) || wasNotProposed(failure);
 
-export function describe({ code, details }: Failure): string {
-  if (code === status.DEADLINE_EXCEEDED) return SILENCE.details;
-  return details
-    .replace(/^No connection established\. Last error: (Error: )?|\.? Resolution note:.*$/gs, '')
-    .trim();
-}
+/** etcd reports some of its timeouts with the code UNKNOWN. */
+export const hadNoEffect = (failure: Failure): boolean =>
+  wasNotProposed(failure) || (!isTransient(failure) && failure.code !== status.UNKNOWN);
+
+export const describe = ({ code, details }: Failure): string =>
+  code === status.DEADLINE_EXCEEDED ? SILENCE.details : details;
 
 export function refusalOf({ details }: Pick<Failure, 'details'>): RefusedError {
   if (details.endsWith('invalid auth token')) {

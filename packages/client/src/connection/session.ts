@@ -1,15 +1,14 @@
-import { Client, Metadata } from '@grpc/grpc-js';
+import { clock } from '../async/clock.ts';
+import { type Signal, Trigger } from '../async/trigger.ts';
 import { onAbort } from '../async/wait.ts';
-import type { Method } from '../etcd.ts';
-import type { Endpoint } from './endpoints.ts';
-import type { Failure } from './failure.ts';
+import { type Method, QUEUE_TXN, type TxnRequest, type TxnResponse } from '../etcd.ts';
+import type { Channel, Stream } from './channel.ts';
+import { type Failure, type Outcome, SILENCE, status } from './failure.ts';
+import { Pipeline } from './pipeline.ts';
 
-export type Outcome<Reply> = { readonly reply: Reply } | { readonly failure: Failure };
-
-export interface Stream<Request> {
-  write(request: Request): void;
-  cancel(): void;
-}
+const CANCELLED: Failure = { code: status.CANCELLED, details: 'the request was cancelled' };
+/** gRPC's timeout has at most eight digits. */
+const TIMEOUT_MS_MAX = 99_999_999;
 
 /**
  * One connection to one member. Each failover makes a new session, even to the same member,
@@ -17,93 +16,100 @@ export interface Stream<Request> {
  */
 export class Session {
   readonly address: string;
-  readonly #client: Client;
-  readonly #metadata = new Metadata();
-  readonly #calls = new Set<{ cancel(): void }>();
-  readonly #retirement = new AbortController();
-  #lastCall: { getPeer(): string } | undefined;
-
-  constructor({ address, credentials, servername }: Endpoint, target = `dns:${address}`) {
-    this.address = address;
-    this.#client = new Client(target, credentials, {
-      'grpc.default_authority': address,
-      'grpc.use_local_subchannel_pool': 1,
-      'grpc.max_receive_message_length': -1,
-      'grpc.service_config_disable_resolution': 1,
-      'grpc.enable_http_proxy': 0,
-      'grpc.enable_channelz': 0,
-      'grpc.enable_retries': 0,
-      ...(servername !== undefined && { 'grpc.ssl_target_name_override': servername }),
-    });
-    // A member without a leader then refuses requests and ends streams, instead of stalling them.
-    this.#metadata.set('hasleader', 'true');
-  }
-
+  readonly channel: Channel;
   /** Fires when new requests go to another session. Answers may still arrive on this one. */
-  get retired(): AbortSignal {
-    return this.#retirement.signal;
-  }
+  readonly retired = new Trigger();
+  readonly #metadata: Record<string, string> = {
+    'user-agent': 'lockstep-client',
+    // A member without a leader then refuses requests and ends streams, instead of stalling them.
+    hasleader: 'true',
+  };
+  readonly #onOffer: (keysPerLease: number) => void;
+  #pipeline: Pipeline | undefined;
 
-  /** The `ip:port` that the session is connected to. Before that, gRPC gives its target. */
-  get peer(): string | undefined {
-    return this.#lastCall?.getPeer();
+  constructor(address: string, channel: Channel, onOffer: (keysPerLease: number) => void) {
+    this.address = address;
+    this.channel = channel;
+    this.#onOffer = onOffer;
   }
 
   useToken(token: string): void {
-    if (token !== '') this.#metadata.set('token', token);
+    if (token !== '') this.#metadata.token = token;
+  }
+
+  /** Opens it if necessary. Until it is open, each transaction is a call of its own. */
+  pipeline(): Pipeline {
+    if (this.#pipeline === undefined || this.#pipeline.state === 'ended') {
+      this.#pipeline = new Pipeline(this.channel, this.#metadata, this.#onOffer);
+    }
+    return this.#pipeline;
   }
 
   call<Request, Reply>(
-    { path, encode, decode }: Method<Request, Reply>,
+    method: Method<Request, Reply>,
     request: Request,
     timeoutMs: number,
-    signal?: AbortSignal,
+    signal?: Signal,
   ): Promise<Outcome<Reply>> {
     return new Promise((resolve) => {
-      const call = this.#client.makeUnaryRequest(
-        path,
-        encode,
-        decode,
-        request,
-        this.#metadata,
-        { deadline: Date.now() + Math.ceil(timeoutMs) },
-        (failure, reply) => {
-          this.#calls.delete(call);
-          stopListening();
-          resolve(failure === null ? { reply: reply! } : { failure });
-        },
-      );
-      this.#calls.add(call);
-      this.#lastCall = call;
-      const stopListening = onAbort(signal, () => call.cancel());
+      let call: Stream<Request> | undefined;
+      let stopListening: (() => void) | undefined;
+      const done = (outcome: Outcome<Reply>): void => {
+        clock.clearTimeout(timer);
+        stopListening?.();
+        resolve(outcome);
+      };
+      const giveUp = (failure: Failure): void => {
+        call?.cancel();
+        done({ failure });
+      };
+      const limitMs = Math.min(Math.ceil(timeoutMs), TIMEOUT_MS_MAX);
+      // Timers run before input is read, so a reply that has already arrived gets its turn.
+      const timer = clock.setTimeout(() => clock.setImmediate(() => giveUp(SILENCE)), limitMs);
+      if ((method as unknown) === QUEUE_TXN && this.pipeline().state === 'open') {
+        this.pipeline().send(request as TxnRequest, done as (o: Outcome<TxnResponse>) => void);
+      } else {
+        call = this.#unary(method, limitMs, done);
+        call.write(request, true);
+      }
+      stopListening = signal && onAbort(signal, () => giveUp(CANCELLED));
+    });
+  }
+
+  #unary<Request, Reply>(
+    method: Method<Request, Reply>,
+    limitMs: number,
+    done: (outcome: Outcome<Reply>) => void,
+  ): Stream<Request> {
+    let outcome: Outcome<Reply> = { failure: { code: status.INTERNAL, details: 'empty reply' } };
+    const metadata = { ...this.#metadata, 'grpc-timeout': `${limitMs}m` };
+    return this.channel.open(method, metadata, {
+      onReply: (reply) => {
+        outcome = { reply };
+      },
+      onEnd: (failure) => done(failure.code === status.OK ? outcome : { failure }),
     });
   }
 
   stream<Request, Reply>(
-    { path, encode, decode }: Method<Request, Reply>,
+    method: Method<Request, Reply>,
     onReply: (reply: Reply) => void,
     onEnd: (failure: Failure) => void,
   ): Stream<Request> {
-    const call = this.#client.makeBidiStreamRequest(path, encode, decode, this.#metadata);
-    this.#calls.add(call);
-    this.#lastCall = call;
-    call.on('data', onReply);
-    // The status event reports the same error.
-    call.on('error', () => undefined);
-    call.on('status', ({ code, details }) => {
-      this.#calls.delete(call);
-      onEnd({ code, details: details || 'the member ended the stream' });
+    return this.channel.open(method, this.#metadata, {
+      onReply,
+      onEnd: ({ code, details }) =>
+        onEnd({ code, details: details || 'the member ended the stream' }),
     });
-    return call;
   }
 
   retire(): void {
-    this.#retirement.abort();
+    this.retired.abort();
+    this.#pipeline?.cancel();
   }
 
   close(): void {
     this.retire();
-    for (const call of this.#calls) call.cancel();
-    this.#client.close();
+    this.channel.close();
   }
 }

@@ -1,8 +1,8 @@
 import type { Config } from '../api.ts';
 import { Latest } from '../async/latest.ts';
 import { prefixRange } from '../etcd.ts';
+import type { Context } from '../queue/context.ts';
 import { KeyCache, type Snapshot } from '../streams/key-cache.ts';
-import type { Context } from './context.ts';
 
 type Parse<T> = (keys: Map<string, Buffer>) => T;
 

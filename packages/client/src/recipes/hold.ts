@@ -1,97 +1,91 @@
 import type { Hold, Write } from '../api.ts';
-import { checkName } from '../arguments.ts';
-import { settled } from '../async/wait.ts';
+import { checkName, TIMER_MS_MAX } from '../arguments.ts';
+import { clock } from '../async/clock.ts';
+import { waitFor } from '../async/wait.ts';
 import { LockLostError, type LossReason } from '../errors.ts';
-import { createdAt, type KeyValue, type Operation, TXN } from '../etcd.ts';
-import { KeyCache } from '../streams/key-cache.ts';
-import type { Claim } from './claim.ts';
-import type { Grant } from './contender.ts';
-import type { Context } from './context.ts';
-import type { Lease } from './lease.ts';
+import { createdAt, type Operation, TXN } from '../etcd.ts';
+import type { Context } from '../queue/context.ts';
+import { runInScope } from '../queue/deadlocks.ts';
+import type { Place } from '../queue/place.ts';
+import { type HoldEvent, type Kind, STATES, type State, stateAfter } from './hold-states.ts';
+import { type Cause, Notice } from './notice.ts';
 
-/**
- * A granted claim. It goes through three steps, often at once. The signal asks the holder to stop.
- * The end stops the renewals and refuses commits. Only `release` gives the lock up: the holder's
- * work may need the rest of the lease to stop.
- */
+/** A shorter hold needs no watch: its release shows whether it has lasted. */
+const WATCH_AFTER_MS = 10;
+
+/** A granted claim. Only `on` changes its state, by the tables in `hold-states.ts`. */
 export class KeyHold implements Hold {
   readonly name: string;
   readonly names: readonly string[];
   readonly shared: boolean;
   readonly token: number;
   protected readonly context: Context;
-  protected readonly keys: readonly Buffer[];
+  protected readonly place: Place;
   /** The highest version of a key that this holder's own writes can have made. */
   protected version = 1;
-  readonly #lease: Lease;
-  readonly #caches: readonly KeyCache[];
-  readonly #stopping = new AbortController();
-  readonly #ending = new AbortController();
-  readonly #released: Promise<void>;
-  #onRelease = (): void => undefined;
-  #hasWork = false;
-  /** A holder that never took the signal cannot react to it, so a close does not wait for it. */
-  #isSignalTaken = false;
-  /** Why the lease would run out. */
-  #expiryReason: LossReason = 'unconfirmed';
+  readonly #kind: Kind;
+  readonly #stopping = new Notice();
+  readonly #signal = new Notice();
+  readonly #ended = new Notice();
+  readonly #timers: NodeJS.Timeout[] = [];
+  #state: State = 'held';
+  /** The lease's times when this hold stopped renewing it. Other holds may go on. */
+  #safeUntil = Infinity;
+  #expiresAt = Infinity;
+  #onReleased: (() => void) | undefined;
 
-  constructor(context: Context, { names, shared }: Claim, { lease, own, revision }: Grant) {
-    this.name = names[0]!;
-    this.names = names;
-    this.shared = shared;
-    this.token = own[0]!.createRevision;
+  constructor(context: Context, place: Place, kind: Kind) {
+    this.names = place.claim.names;
+    this.name = this.names[0]!;
+    this.shared = place.claim.shared;
+    this.token = place.token;
     this.context = context;
-    this.keys = own.map(({ key }) => key);
-    this.#lease = lease;
-    this.#released = new Promise((resolve) => {
-      this.#onRelease = resolve;
-    });
-    this.#caches = own.map(
-      (kv, at) =>
-        new KeyCache(context, { key: kv.key }, { kvs: [kv], revision }, ({ kvs }) =>
-          this.checkKey(kvs[0], names[at]),
-        ),
-    );
-    lease.listen(() => this.#checkLease());
+    this.place = place;
+    this.#kind = kind;
     context.closers.add(this.#close);
+    place.onChange = () => this.#check();
+    place.watchAfter(WATCH_AFTER_MS);
+    this.#check();
   }
 
-  /** Reads the clock, because no timer fires while the event loop is blocked. */
   get signal(): AbortSignal {
-    this.#isSignalTaken = true;
-    this.#checkLease();
+    this.#check();
+    return this.#signal.signal;
+  }
+
+  get stopping(): AbortSignal {
+    this.#check();
     return this.#stopping.signal;
   }
 
   protected get ended(): AbortSignal {
-    this.#checkLease();
-    return this.#ending.signal;
+    this.#check();
+    return this.#ended.signal;
   }
 
   get expiresIn(): number {
-    return this.#lease.expiresIn;
+    return Math.max(0, Math.min(this.#expiresAt, this.place.lease.expiresAt) - clock.now());
   }
 
   assertHeld(): void {
-    this.ended.throwIfAborted();
+    this.#check();
+    if (!STATES[this.#state].isValid) throw this.#ended.cause!.error();
   }
 
   async commit(writes: readonly Write[]): Promise<number> {
     if (!Array.isArray(writes)) throw new TypeError('commit takes an array of writes');
     const success = writes.map((write) => operationOf(write, this.names));
-    const compare = this.keys.map((key) => createdAt({ key }, this.token));
+    const compare = this.place.keys.map((key) => createdAt({ key }, this.token));
     const options = { signal: this.ended, once: true };
     const reply = await this.context.connection.call(TXN, { compare, success }, options);
     if (reply.succeeded) return reply.header.revision;
-    throw this.end('removed');
+    throw this.lose('removed');
   }
 
   release(): Promise<void> {
-    this.#checkLease();
-    this.end('released');
-    this.context.closers.delete(this.#close);
-    this.#onRelease();
-    return this.#lease.revoke();
+    this.#check();
+    this.on('release', 'released');
+    return this.place.leave();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -99,66 +93,108 @@ export class KeyHold implements Hold {
   }
 
   async run<T>(work: (hold: Hold) => T | Promise<T>): Promise<T> {
-    const running = Promise.resolve().then(() => {
-      this.signal.throwIfAborted();
-      return work(this);
-    });
-    this.#hasWork = true;
-    await settled(running, Infinity);
-    await this.release();
-    const loss = this.#ending.signal.reason as LockLostError;
-    const { reason } = this.#stopping.signal;
-    const result = await running.catch((error) => {
+    const { place } = this;
+    const isHeld = (): boolean => STATES[this.#state].isValid;
+    const scope = { cluster: this.context.connection.cluster, claim: place.claim, isHeld };
+    let result: T;
+    try {
+      this.#check();
+      if (this.#signal.cause) throw this.#signal.cause.error();
+      result = await runInScope(scope, () => work(this));
+    } catch (error) {
       // Node's own functions wrap the reason of a signal in an AbortError.
-      throw error?.name === 'AbortError' && error.cause === reason ? reason : error;
-    });
-    if (loss.reason !== 'released') throw loss;
+      const { name, cause } = (error ?? {}) as Error;
+      const isOurs = cause instanceof LockLostError && cause.token === this.token;
+      throw name === 'AbortError' && isOurs ? cause : error;
+    } finally {
+      await this.release();
+    }
+    const ending = this.#ended.cause!;
+    if (ending.reason !== 'released') throw ending.error();
+    if (place.removed !== undefined) throw new LockLostError(place.removed, this.token, 'removed');
     return result;
   }
 
-  /** Asks the holder to stop, keeps the hold while it finishes, and releases. */
-  async drain(reason: LossReason): Promise<void> {
-    const { graceMs } = this.context;
-    this.#stopping.abort(new LockLostError(this.name, this.token, reason));
-    if (this.#hasWork || this.#isSignalTaken) {
-      const leftMs = this.ended.aborted ? this.expiresIn : Infinity;
-      await settled(this.#released, Math.min(graceMs, leftMs));
+  on(event: HoldEvent, reason: LossReason): void {
+    const before = STATES[this.#state];
+    this.#state = stateAfter(this.#state, event, this.#kind);
+    const now = STATES[this.#state];
+    if (now === before) return;
+    const { place } = this;
+    if (before.lock === 'renewed' && now.lock !== 'renewed') {
+      this.#safeUntil = place.lease.safeUntil;
+      this.#expiresAt = place.lease.expiresAt;
     }
-    if (this.#hasWork) {
-      this.#expiryReason = reason;
-      this.#lease.stopRenewing();
-      await settled(this.#released, this.expiresIn);
+    if (now.lock === 'renewed') this.#after(this.context.graceMs, 'grace-over', reason);
+    else if (now.lock === 'free') this.#free();
+    else if (now.isValid) {
+      place.stopRenewing();
+      this.#after(this.#safeUntil - clock.now(), 'loss', reason);
+    } else {
+      place.neglect();
+      this.#after(this.expiresIn, 'expiry', reason);
     }
-    this.end(reason);
-    await this.release();
-  }
-
-  protected checkKey(own: KeyValue | undefined, name = this.name): void {
-    if (own?.createRevision !== this.token) this.end('removed', name);
-    else if (own.version > this.version) {
-      if (this.#hasWork) void this.drain('step-down');
-      else this.end('step-down');
-    }
+    const cause = this.#causeOf(reason);
+    if (now.stopping) this.#stopping.cause ??= cause;
+    if (now.signal) this.#signal.cause ??= cause;
+    if (!now.isValid) this.#ended.cause ??= cause;
+    // Last, because the program's listeners may use the hold.
+    this.#ended.deliver();
+    this.#signal.deliver();
+    this.#stopping.deliver();
   }
 
   /** Returns why the hold has ended. The first reason stays. */
-  protected end(reason: LossReason, name = this.name): LockLostError {
-    const { signal } = this.#ending;
-    if (!signal.aborted) {
-      this.#lease.stopRenewing();
-      for (const cache of this.#caches) cache.close();
-      const details = reason === 'unconfirmed' ? this.context.connection.failures : '';
-      this.#ending.abort(new LockLostError(name, this.token, reason, details));
-      this.#stopping.abort(signal.reason);
-    }
-    return signal.reason;
+  protected lose(reason: LossReason): LockLostError {
+    this.on('loss', reason);
+    return this.#ended.cause!.error();
   }
 
-  #checkLease(): void {
-    if (!this.#lease.isSafe) this.end(this.#lease.isGone ? 'removed' : this.#expiryReason);
+  /** Reads the clock, because no timer fires while the event loop is blocked. */
+  #check(): void {
+    const { lease, removed, version } = this.place;
+    const now = clock.now();
+    if (removed !== undefined || lease.isGone) this.on('loss', 'removed');
+    else if (now >= this.#safeUntil) this.on('loss', this.#stopping.cause!.reason);
+    else if (now >= lease.safeUntil) this.on('loss', 'unconfirmed');
+    else if (version > this.version) this.on('step-down', 'step-down');
   }
 
-  readonly #close = (): Promise<void> => this.drain('closed');
+  #causeOf(reason: LossReason): Cause {
+    const name = this.place.removed ?? this.name;
+    const details = reason === 'unconfirmed' ? this.context.connection.failures : '';
+    let error: LockLostError | undefined;
+    return {
+      reason,
+      error: () => (error ??= new LockLostError(name, this.token, reason, details)),
+    };
+  }
+
+  #after(ms: number, event: HoldEvent, reason: LossReason): void {
+    const timer = clock.setTimeout(() => this.on(event, reason), Math.max(1, Math.ceil(ms)));
+    // A program that ends after a loss need not wait for the lease.
+    this.#timers.push(event === 'expiry' ? timer.unref() : timer);
+  }
+
+  #free(): void {
+    this.#expiresAt = -Infinity;
+    for (const timer of this.#timers) clock.clearTimeout(timer);
+    this.context.closers.delete(this.#close);
+    void this.place.leave();
+    this.#onReleased?.();
+  }
+
+  readonly #close = async (): Promise<void> => {
+    this.#check();
+    this.on('close', 'closed');
+    if (this.#state === 'released') return;
+    if (this.#state === 'lost') this.#after(this.context.graceMs, 'grace-over', 'closed');
+    // The timer of this wait keeps the process running.
+    await waitFor(TIMER_MS_MAX, undefined, (wake) => {
+      this.#onReleased = wake;
+      return [];
+    });
+  };
 }
 
 function operationOf(write: Write, locks: readonly string[]): Operation {

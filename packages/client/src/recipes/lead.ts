@@ -31,10 +31,12 @@ async function runTerm(
   stop: AbortSignal | undefined,
 ): Promise<boolean> {
   let wasStopped = true;
+  let hasThrown = false;
   const running = hold.run(async () => {
     try {
       await work(hold);
     } catch (error) {
+      hasThrown = true;
       // A fenced resource can notice a loss before this client does.
       if (!hold.signal.aborted) await hold.commit([]).catch(() => undefined);
       throw error;
@@ -42,9 +44,9 @@ async function runTerm(
       wasStopped = hold.signal.aborted && hold.signal.reason.reason !== 'released';
     }
   });
-  const stopListening = onAbort(stop, () => void hold.drain('step-down'));
+  const stopListening = onAbort(stop, () => hold.on('step-down', 'step-down'));
   await running.finally(stopListening).catch((error) => {
-    if (!wasStopped) throw error;
+    if (hasThrown && !wasStopped) throw error;
   });
   return !wasStopped;
 }

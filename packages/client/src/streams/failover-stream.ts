@@ -1,7 +1,8 @@
 import { onAbort, waitFor } from '../async/wait.ts';
+import type { Stream } from '../connection/channel.ts';
 import type { Connection } from '../connection/connection.ts';
 import type { Failure } from '../connection/failure.ts';
-import type { Session, Stream } from '../connection/session.ts';
+import type { Session } from '../connection/session.ts';
 import type { Method } from '../etcd.ts';
 
 const REFUSED_LOGIN_PAUSE_MS = 1000;

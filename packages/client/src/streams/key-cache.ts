@@ -1,3 +1,4 @@
+import type { Signal } from '../async/trigger.ts';
 import { waitFor } from '../async/wait.ts';
 import type { Connection } from '../connection/connection.ts';
 import { idOf, type KeyRange, type KeyValue, RANGE } from '../etcd.ts';
@@ -13,7 +14,7 @@ export interface Snapshot {
 export async function readSnapshot(
   connection: Connection,
   range: KeyRange,
-  signal: AbortSignal,
+  signal: Signal,
 ): Promise<Snapshot> {
   const { kvs, header } = await connection.call(RANGE, range, { signal });
   return { kvs, revision: header.revision };

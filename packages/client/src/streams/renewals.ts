@@ -1,3 +1,4 @@
+import { clock } from '../async/clock.ts';
 import type { Connection } from '../connection/connection.ts';
 import { SILENCE } from '../connection/failure.ts';
 import { KEEP_ALIVE, type LeaseRequest, type LeaseResponse } from '../etcd.ts';
@@ -37,14 +38,17 @@ export class Renewals {
 
   renew(lease: Renewable): void {
     if (this.#unanswered.size === 0) {
-      this.#silentSince = performance.now();
+      this.#silentSince = clock.now();
       this.#patienceMs = Infinity;
     }
     this.#patienceMs = Math.min(this.#patienceMs, lease.patienceMs);
     this.#leases.add(lease);
     this.#unanswered.set(lease.id, lease);
     // Timers run before input is read, so the check waits for replies that have already arrived.
-    this.#checks ??= setInterval(() => setImmediate(() => this.#check()), CHECK_INTERVAL_MS);
+    this.#checks ??= clock.setInterval(
+      () => clock.setImmediate(() => this.#check()),
+      CHECK_INTERVAL_MS,
+    );
     this.#stream.start();
     this.#send(lease.id);
   }
@@ -57,7 +61,7 @@ export class Renewals {
 
   #send(id: string): void {
     if (!this.#stream.isOpen || this.#sentAt.has(id)) return;
-    this.#sentAt.set(id, performance.now());
+    this.#sentAt.set(id, clock.now());
     this.#stream.write({ id });
   }
 
@@ -65,12 +69,12 @@ export class Renewals {
   #opened(): (reply: LeaseResponse) => void {
     const sendTimes = new Map<string, number>();
     this.#sentAt = sendTimes;
-    this.#silentSince = performance.now();
+    this.#silentSince = clock.now();
     for (const id of this.#unanswered.keys()) this.#send(id);
     return ({ id, ttl }) => {
       const [sentAt, lease] = [sendTimes.get(id), this.#unanswered.get(id)];
       sendTimes.delete(id);
-      if (sendTimes === this.#sentAt) this.#silentSince = performance.now();
+      if (sendTimes === this.#sentAt) this.#silentSince = clock.now();
       this.#connection.answered();
       if (sentAt === undefined || lease === undefined) return;
       this.#unanswered.delete(id);
@@ -80,9 +84,9 @@ export class Renewals {
 
   #check(): void {
     if (this.#unanswered.size === 0) {
-      clearInterval(this.#checks);
+      clock.clearInterval(this.#checks);
       this.#checks = undefined;
-    } else if (performance.now() - this.#silentSince > this.#patienceMs) {
+    } else if (clock.now() - this.#silentSince > this.#patienceMs) {
       this.#stream.fail(SILENCE);
     }
   }

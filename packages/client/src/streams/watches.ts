@@ -1,6 +1,6 @@
-import { status } from '@grpc/grpc-js';
+import { clock } from '../async/clock.ts';
 import type { Connection } from '../connection/connection.ts';
-import { refusalOf } from '../connection/failure.ts';
+import { refusalOf, status } from '../connection/failure.ts';
 import {
   FILTER_PUTS,
   type KeyRange,
@@ -58,7 +58,7 @@ export class Watches {
     const entry = { options, seen: options.after, isCreated: false };
     const stream = this.#stream;
     this.#entries.set(watchId, entry);
-    this.#checks ??= setInterval(() => this.#check(), CHECK_INTERVAL_MS);
+    this.#checks ??= clock.setInterval(() => this.#check(), CHECK_INTERVAL_MS);
     stream.start();
     if (stream.isOpen) this.#create(watchId, entry);
     return {
@@ -72,7 +72,7 @@ export class Watches {
   }
 
   stop(): void {
-    clearInterval(this.#checks);
+    clock.clearInterval(this.#checks);
     this.#checks = undefined;
     this.#stream.stop();
   }
@@ -127,10 +127,7 @@ export class Watches {
     }
     // The reply advances idle watches, which then resume without a scan of old history.
     this.#stream.write({ progress: {} });
-    if (
-      this.#isProbing ||
-      performance.now() - this.#connection.answeredAt < CHECK_INTERVAL_MS / 2
-    ) {
+    if (this.#isProbing || clock.now() - this.#connection.answeredAt < CHECK_INTERVAL_MS / 2) {
       return;
     }
     // A dead member looks like an idle watch. A failed probe also fails this stream over.

@@ -27,7 +27,7 @@ function openEtcd3({ addresses, signal, secret }: Stage): Etcd3 {
 }
 
 const lockstep = shared(async ({ addresses, signal, secret }) => {
-  const client = await connect({ endpoints: addresses.etcd, secret, timeout: LEASE_MS });
+  const client = await connect({ endpoints: addresses.etcd, secret, timeout: LEASE_MS, grace: 0 });
   signal.addEventListener('abort', () => void client.close());
   return client;
 });

@@ -1,8 +1,30 @@
 import { consulAdapter } from '@lockstep/adapter-consul';
+import { ETCD, ProcedureId } from '@lockstep/adapter-etcd';
+import { sharedLeaseIn } from '@lockstep/adapter-etcd/internal';
 import { closeSessionCommand } from '@lockstep/adapter-zookeeper';
 import type { LockMonitor } from '@lockstep/admin';
 import { LeaseKind } from '@lockstep/model';
 import { caughtUp, submitted } from '@lockstep/replica';
+import {
+  encodeForcedRelease,
+  ForcedRelease,
+  type Lease,
+  type StateView,
+} from '@lockstep/state-machine';
+
+/** The command that ends one hold of `@lockstep/client`, whose other holds share its lease. */
+function withoutSharedLease(
+  state: StateView,
+  lease: Lease,
+  token: number | undefined,
+): Uint8Array | undefined {
+  const own = [...state.eachLeaseKey(lease.handle)].flatMap(({ key }) => {
+    const record = sharedLeaseIn(key) === lease.id.toString(16) && state.get(ETCD, key);
+    return record && record.token === token ? [{ key, token }] : [];
+  });
+  if (own.length === 0) return undefined;
+  return encodeForcedRelease(ProcedureId.ForcedRelease, new ForcedRelease(own, 'a test', 'expire'));
+}
 
 /**
  * Ends each holder of `name` as an expiry would: with its lease or session, if it has one. `ports`
@@ -37,6 +59,8 @@ export async function expire(
       if (lease && consulAdapter.extension.leaseKinds?.some(({ kind }) => kind === lease.kind)) {
         return send('consul', `/v1/session/destroy/${holder.lease}`, { method: 'PUT' });
       }
+      const alone = lease && withoutSharedLease(replica.state, lease, holder.token);
+      if (alone) return submit(alone);
       switch (lease?.kind) {
         case LeaseKind.Etcd:
           return send('etcd', '/v3/lease/revoke', { method: 'POST', body: `{"ID":"${lease.id}"}` });

@@ -5,6 +5,7 @@ import { createServer, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LockMonitor } from '@lockstep/admin';
+import { createRaft } from '@lockstep/raft';
 import { caughtUp, submitted } from '@lockstep/replica';
 import { encodeAdvanceRevision, revisionFloor } from '@lockstep/state-machine';
 import { ADAPTERS } from '../../adapters/registry.ts';
@@ -40,7 +41,20 @@ export async function runTestServer(): Promise<void> {
     flags[`listen-${name}`] = ANY_PORT;
   }
   // The environment is left out: its variables may describe a real cluster.
-  const { replica, protocols, admin } = await serve(resolveSettings(flags, {}, {}));
+  const settings = resolveSettings(flags, {}, {});
+  let raft: ReturnType<typeof createRaft> | undefined;
+  const { replica, protocols, admin } = await serve(
+    settings,
+    [],
+    undefined,
+    ADAPTERS,
+    (...args) => {
+      raft = createRaft(...args);
+      return raft;
+    },
+  );
+  // A shorter election timeout would also change the leases' least TTL.
+  raft!.campaign();
   await caughtUp(replica);
   // As after a restore, tokens start from the clock, above those of earlier runs.
   const floor = revisionFloor({ revision: 0, wall: 0 }, Date.now());

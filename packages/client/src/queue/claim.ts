@@ -2,9 +2,16 @@
 import { hostname } from 'node:os';
 import { inspect } from 'node:util';
 import type { HoldOptions, LeadOptions, LockOptions } from '../api.ts';
-import { checkMs, checkName, checkOptions, checkText, TIMER_MS_MAX } from '../arguments.ts';
+import {
+  checkFlag,
+  checkMs,
+  checkName,
+  checkOptions,
+  checkText,
+  TIMER_MS_MAX,
+} from '../arguments.ts';
 import { RefusedError } from '../errors.ts';
-import { type KeyRange, type KeyValue, prefixRange } from '../etcd.ts';
+import { idOf, type KeyRange, type KeyValue, prefixRange } from '../etcd.ts';
 
 export interface Claim {
   readonly names: readonly string[];
@@ -24,8 +31,28 @@ const NAMES_MAX = 40;
 const SHARED = 'lockstep/shared ';
 const TTL_MS_MAX = TIMER_MS_MAX - (TIMER_MS_MAX % 1000);
 
-/** Every key in this range is a contender, whatever its name, lease or value. */
-export const queueOf = (name: string): KeyRange => prefixRange(`${checkName('name', name)}/`);
+/** A read that found only the keys of nested locks is repeated with this many times its limit. */
+export const WIDER = 32;
+const SLASH = 47;
+const LEASE_IN_KEY = /\/([\da-f]{1,16})(?:-\d{1,9})?$/;
+
+export const queueOf = (name: string): Required<KeyRange> =>
+  prefixRange(`${checkName('name', name)}/`);
+
+/**
+ * Every key of a queue is a contender, whatever its name, lease or value, except the key of a
+ * nested lock. That is further down, and named after its lease.
+ */
+export function contendersIn(queue: KeyRange, kvs: readonly KeyValue[]): KeyValue[] {
+  return kvs.filter((kv) => {
+    if (kv.lease === 0 || !kv.key.includes(SLASH, queue.key.length)) return true;
+    const hex = LEASE_IN_KEY.exec(idOf(kv))?.[1];
+    return hex === undefined || Number(BigInt(`0x${hex}`)) !== kv.lease;
+  });
+}
+
+export const isExclusive = ({ shared, permits }: Claim): boolean =>
+  !shared && permits === undefined;
 
 function checkNames(given: readonly string[]): readonly string[] {
   if (!Array.isArray(given)) throw new TypeError(`names must be an array, not ${inspect(given)}`);
@@ -33,9 +60,7 @@ function checkNames(given: readonly string[]): readonly string[] {
   if (names.length < 1 || names.length > NAMES_MAX) {
     throw new RangeError(`Give 1 to ${NAMES_MAX} names, not ${names.length}`);
   }
-  const outer = names.find((name) => names.some((other) => other.startsWith(`${name}/`)));
-  if (outer === undefined) return Object.freeze(names);
-  throw new TypeError(`Names must not nest: leave out those under ${inspect(`${outer}/`)}`);
+  return Object.freeze(names);
 }
 
 /** Readers would hold beside a writer whose value looks like theirs. */
@@ -63,25 +88,23 @@ function claimOf(
   };
 }
 
-const thisProcess = (): string => `${hostname()}:${process.pid}`;
+const THIS_PROCESS = `${hostname()}:${process.pid}`;
 
 function ownerOf(options: LockOptions, ...otherOptions: string[]): string {
   checkOptions(options, [...HOLD_OPTIONS, 'owner', ...otherOptions]);
-  return checkValue('owner', options.owner ?? thisProcess());
+  return checkValue('owner', options.owner ?? THIS_PROCESS);
 }
 
 export function lockClaim(names: readonly string[], options: LockOptions): Claim {
   const owner = ownerOf(options, 'shared');
   const { shared = false } = options;
-  if (typeof shared !== 'boolean') {
-    throw new TypeError(`shared must be true or false, not ${inspect(shared)}`);
-  }
+  checkFlag('shared', shared);
   return { ...claimOf(names, shared ? SHARED + owner : owner, options), shared };
 }
 
 export function leadClaim(name: string, options: LeadOptions): Claim {
   checkOptions(options, ['ttl', 'margin', 'signal', 'value']);
-  return claimOf([name], checkValue('value', options.value ?? thisProcess()), options);
+  return claimOf([name], checkValue('value', options.value ?? THIS_PROCESS), options);
 }
 
 export function electionClaim(name: string, value: string, options: HoldOptions): Claim {
