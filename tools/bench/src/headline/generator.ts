@@ -5,6 +5,7 @@ import { type Clients, PROTOCOL_OF } from './rows.ts';
 import type { Side } from './sides.ts';
 
 const SETTLE_MS = 100;
+const NODE_CLIENTS = [process.execPath, `${import.meta.dirname}/node-clients.js`];
 
 export interface Load extends Clients {
   readonly valueBytes: number;
@@ -20,7 +21,7 @@ export interface Turn {
   readonly threadMicros: number;
 }
 
-/** The Go clients of one side. They stay connected between turns. */
+/** The clients of one side. They stay connected between turns. */
 export interface Generator {
   turn(ms: number): Promise<Turn>;
   close(): Promise<void>;
@@ -38,7 +39,8 @@ export async function startGenerator(side: Omit<Side, 'stop'>, load: Load): Prom
   const addresses = used[load.members].map((port) => `127.0.0.1:${port}`);
   const args = [load.workload, String(load.clients), String(load.valueBytes), ...addresses];
   const env = { ...process.env, BENCH_SECRET: side.secret ?? '', BENCH_CA: side.ca ?? '' };
-  const child = spawn(PROGRAM, args, { env, stdio: ['pipe', 'pipe', 'inherit'] });
+  const [program, ...first] = load.workload.startsWith('node-') ? NODE_CLIENTS : [PROGRAM];
+  const child = spawn(program!, [...first, ...args], { env, stdio: ['pipe', 'pipe', 'inherit'] });
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const read = async (): Promise<string> => {
     const { done, value } = await lines.next();

@@ -1,9 +1,9 @@
 export type Protocol = 'etcd' | 'zookeeper' | 'redis' | 'consul';
-export type Baseline = Protocol | 'floor';
+export type Baseline = Protocol | 'floor' | 'same-cluster';
 export type Members = 'leader' | 'follower' | 'followers' | 'spread';
 export type NetworkName = 'loopback' | 'zones' | 'tls';
 
-/** The workloads of the Go program in clients/. */
+/** The workloads of the Go program in clients/, and those of node-clients.js. */
 export const PROTOCOL_OF = {
   'etcd-put': 'etcd',
   'etcd-get': 'etcd',
@@ -20,6 +20,10 @@ export const PROTOCOL_OF = {
   'consul-put': 'consul',
   'consul-read': 'consul',
   'consul-lock': 'consul',
+  'node-client-lock': 'etcd',
+  'node-client-own-lock': 'etcd',
+  'node-ioredis-lock': 'redis',
+  'node-ioredis-own-lock': 'redis',
 } as const satisfies Record<string, Protocol>;
 export type Workload = keyof typeof PROTOCOL_OF;
 
@@ -99,6 +103,13 @@ const consulRows = (workload: Workload, title: string): Row[] => [
   many(workload, title, workload, 100),
 ];
 
+/** `withLock` against `LOCK ACQUIRE` and `LOCK RELEASE` through ioredis. */
+function nodeClient(id: string, title: string, locks: 'lock' | 'own-lock', clients: number): Row {
+  const names = { id: `client-${id}`, title: `withLock against ioredis, ${title}` };
+  const loads = { workload: `node-client-${locks}`, recipe: `node-ioredis-${locks}` } as const;
+  return { ...names, ...loads, clients, members: 'leader', baseline: 'same-cluster' };
+}
+
 /** Creates come last in their group, because their nodes stay in memory. */
 export const ROWS: readonly Row[] = [
   over('zones', many('etcd-put', 'etcd put', 'etcd-put', 3)),
@@ -131,6 +142,9 @@ export const ROWS: readonly Row[] = [
   ...consulRows('consul-put', 'Consul put'),
   ...consulRows('consul-read', 'Consul consistent read'),
   ...consulRows('consul-lock', 'Consul acquire and release'),
+  nodeClient('own-50', '50 callers', 'own-lock', 50),
+  nodeClient('shared-50', '50 callers on one lock', 'lock', 50),
+  nodeClient('1', '1 caller', 'lock', 1),
 ];
 
 /** A new cluster against itself when it is warm. */

@@ -104,14 +104,14 @@ async function startSides(
   const opensConsul = baseline === 'consul';
   const other =
     against === undefined
-      ? await startBaseline(baseline, bases[1], network)
+      ? baseline !== 'same-cluster' && (await startBaseline(baseline, bases[1], network))
       : await startLockstepSide(bases[1], [], againstFlags, against, opensConsul, network);
   const ours = await startLockstepSide(bases[0], nodeArgs, flags, LOCKSTEP, opensConsul, network);
   const login = tenants > 0 && { secret: await addTenants(ours.admin[0]!, tenants) };
   const trust = network.tls && { ca: network.tls.ca };
   return [
     { ...ours, ...trust, ...login },
-    { ...other, ...trust },
+    other ? { ...other, ...trust } : { ...ours, ...login, stop: async () => undefined },
   ];
 }
 
@@ -183,7 +183,8 @@ async function benchRestarts(options: HeadlineOptions): Promise<Cost[]> {
 }
 
 export async function benchHeadline(options: HeadlineOptions): Promise<void> {
-  buildProgram();
+  const picked = [...options.rows, ...options.firstSecondsRows, ...options.restartRows];
+  if (picked.some(({ id }) => !id.startsWith('client-'))) buildProgram();
   const results = await benchRates(options);
   const starts = await benchFirstSeconds(options);
   const costs = await benchRestarts(options);

@@ -85,7 +85,7 @@ export async function startLockstepSide(
 }
 
 export async function startBaseline(
-  baseline: Baseline,
+  baseline: Exclude<Baseline, 'same-cluster'>,
   base: number,
   network: Network = LOOPBACK,
 ): Promise<Side> {

@@ -1,0 +1,44 @@
+// The callers of one Node.js process. It takes the arguments and the input of the Go program.
+import { createInterface } from 'node:readline';
+import { connect } from '@lockstep/client';
+import { Redis } from 'ioredis';
+
+const [workload = '', callers, , address = ''] = process.argv.slice(2);
+const secret = process.env.BENCH_SECRET || undefined;
+
+/** @type {() => Promise<(name: string, owner: string) => Promise<unknown>>} */
+async function open() {
+  if (workload.startsWith('node-client')) {
+    const client = await connect({ endpoints: address, secret });
+    return (name) => client.withLock(name, () => undefined);
+  }
+  const redis = new Redis(`redis://${address}`, secret ? { password: secret } : {});
+  return async (name, owner) => {
+    await redis.call('LOCK', 'ACQUIRE', name, owner, 'PX', 15_000, 'BLOCK', 0);
+    await redis.call('LOCK', 'RELEASE', name, owner);
+  };
+}
+
+const cycle = await open();
+console.log('ready');
+for await (const line of createInterface({ input: process.stdin })) {
+  const [settleMs = 0, ms = 0] = line.split(' ').map(Number);
+  const from = performance.now() + settleMs;
+  /** @type {number[]} */
+  const times = [];
+  let operations = 0;
+  const loops = Array.from({ length: Number(callers) }, async (_, n) => {
+    const name = `bench/node-${workload.endsWith('own-lock') ? n : 'all'}`;
+    for (let start = performance.now(); start < from + ms; operations++) {
+      await cycle(name, `caller-${n}`);
+      const end = performance.now();
+      if (end >= from && end < from + ms) times.push(end - start);
+      start = end;
+    }
+  });
+  await Promise.all(loops);
+  times.sort((a, b) => a - b);
+  const [p50Ms, p99Ms] = [0.5, 0.99].map((share) => times[Math.floor(times.length * share)] ?? ms);
+  console.log(JSON.stringify({ perSecond: (times.length * 1000) / ms, p50Ms, p99Ms, operations }));
+}
+process.exit();
