@@ -1,3 +1,4 @@
+import { CLIENT_DIFFERENCES } from './client-differences.ts';
 import type { Difference } from './verdict.ts';
 
-export const DIFFERENCES: readonly Difference[] = [];
+export const DIFFERENCES: readonly Difference[] = [...CLIENT_DIFFERENCES];

@@ -1,0 +1,40 @@
+import type { Difference } from './verdict.ts';
+
+type Row = readonly [file: string, test: string, error: string];
+
+const because = (why: string, releases: string[], ...rows: Row[]): Difference[] =>
+  rows.map(([name, test, error]) => {
+    const file = `packages/client/test/${name}.test.ts`;
+    return { releases, file, test, error, reason: 'corrected result', why };
+  });
+
+export const CLIENT_DIFFERENCES: readonly Difference[] = [
+  ...because(
+    "withLock's signal fires after the grace, and the result then does not count.",
+    ['0.6.0'],
+    ['closing', 'work that finishes after a close can read, write and succeed', 'was closed'],
+    ['closing', 'work that finishes after a step-down can read, write and succeed', 'step down'],
+    ['closing', 'rejects work that gives up, or loses its lock, during a close', 'resolved'],
+    ['locks', 'close cancels waits, and releases only after the work has stopped', "be 'finished'"],
+  ),
+  ...because(
+    'A close keeps every hold until its release or the end of the grace.',
+    ['0.6.0'],
+    ['closing', 'does not wait for a holder that never took the signal', 'timed out'],
+  ),
+  ...because(
+    'Nested names are unrelated locks.',
+    ['0.6.0'],
+    ['several-locks', 'withLocks > refuses the arguments of case 4', 'resolved'],
+  ),
+  ...because(
+    'A release is a transaction, and leaves the lease for the next hold.',
+    ['0.5.0', '0.6.0'],
+    ['locks', "a lock > is etcd's key, and its token is the create revision", 'TTL: -1'],
+    [
+      'locks',
+      'a lock > is granted in order of arrival, and a release wakes only the next waiter',
+      'to be called 10 times',
+    ],
+  ),
+];
