@@ -6,14 +6,19 @@ import { Redis } from 'ioredis';
 const [workload = '', callers, , address = ''] = process.argv.slice(2);
 const secret = process.env.BENCH_SECRET || undefined;
 
-/** @type {() => Promise<(name: string, owner: string) => Promise<unknown>>} */
+/** @type {() => Promise<(name: string, caller: number) => Promise<unknown>>} */
 async function open() {
   if (workload.startsWith('node-client')) {
     const client = await connect({ endpoints: address, secret });
     return (name) => client.withLock(name, () => undefined);
   }
-  const redis = new Redis(`redis://${address}`, secret ? { password: secret } : {});
-  return async (name, owner) => {
+  // A waiting `BLOCK` holds up its connection, so each caller has its own.
+  const dial = () => new Redis(`redis://${address}`, secret ? { password: secret } : {});
+  const connections = Array.from({ length: Number(callers) }, dial);
+  await Promise.all(connections.map((redis) => redis.ping()));
+  return async (name, caller) => {
+    const redis = /** @type {Redis} */ (connections[caller]);
+    const owner = `caller-${caller}`;
     await redis.call('LOCK', 'ACQUIRE', name, owner, 'PX', 15_000, 'BLOCK', 0);
     await redis.call('LOCK', 'RELEASE', name, owner);
   };
@@ -30,7 +35,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   const loops = Array.from({ length: Number(callers) }, async (_, n) => {
     const name = `bench/node-${workload.endsWith('own-lock') ? n : 'all'}`;
     for (let start = performance.now(); start < from + ms; operations++) {
-      await cycle(name, `caller-${n}`);
+      await cycle(name, n);
       const end = performance.now();
       if (end >= from && end < from + ms) times.push(end - start);
       start = end;
