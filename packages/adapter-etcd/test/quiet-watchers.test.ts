@@ -148,6 +148,8 @@ it.each([
   expect(await resume('config/', last)).toEqual([recent]);
   // clientv3 resumes at the revision that was current when it created the watch.
   expect(await resume('last', last)).toEqual([last]);
+  expect(await resume('last', last, { prevKv: true })).toEqual([last]);
+  expect(await resume('changed/a', last + 1, { prevKv: true })).toBe('compacted');
   expect(await resume('changed/', last, { filters: [NO_PUT] })).toEqual([]);
   for (const key of ['changed/', 'changed/a', 'deleted/', 'deleted/a', 'locks/'])
     expect(await resume(key, last), key).toBe('compacted');

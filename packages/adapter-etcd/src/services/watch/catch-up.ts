@@ -68,7 +68,7 @@ export function readStretch(state: StateView, request: StretchRequest): Stretch 
 /** The stretch from a compacted `first` to the kept history. Undefined if events may be lost. */
 export function* readCompacted(
   replica: { readonly state: StateView },
-  { range, first, wantsPuts }: StretchRequest,
+  { range, first, wantsPuts, wantsPrevious }: StretchRequest,
 ): Sliced<Stretch | undefined> {
   const next = replica.state.compactedRevision(ETCD);
   let puts: HistoryReference[] = [];
@@ -83,6 +83,9 @@ export function* readCompacted(
   const changes = puts
     .sort((x, y) => x.sub - y.sub)
     .map((put) => changeOf(replica.state, put, false));
+  // What an update replaced is compacted.
+  const hasUpdate = changes.some(({ record }) => record?.createRevision !== first);
+  if (wantsPrevious && hasUpdate) return undefined;
   return { changes, next, missing: missingOf(changes) };
 }
 
