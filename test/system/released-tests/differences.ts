@@ -1,4 +1,107 @@
 import { CLIENT_DIFFERENCES } from './client-differences.ts';
 import type { Difference } from './verdict.ts';
 
-export const DIFFERENCES: readonly Difference[] = [...CLIENT_DIFFERENCES];
+const REDIS = 'packages/adapter-redis/test';
+
+/** Tests that differ for one reason, each with its error. */
+const alike = (
+  shared: Omit<Difference, 'test' | 'error'>,
+  errors: Readonly<Record<string, string>>,
+): Difference[] => Object.entries(errors).map(([test, error]) => ({ ...shared, test, error }));
+
+const BUDGET_ADVICE = {
+  releases: ['0.5.0'],
+  error: 'was undone: split it, or raise the cluster option transaction-steps',
+  reason: 'corrected result',
+  why: 'The error lacked the next step. It begins as before.',
+} as const;
+
+const ONE_HOLDER = {
+  releases: ['0.6.0'],
+  file: 'test/system/one-holder/one-holder.test.ts',
+  reason: 'rule for late requests',
+} as const;
+
+const afterStall = (request: string): string =>
+  `after a stall ${JSON.stringify(request)} runs only for a client that is still connected`;
+
+export const DIFFERENCES: readonly Difference[] = [
+  ...CLIENT_DIFFERENCES,
+  ...[
+    'answers a read-only script that never ends, alone and behind a write',
+    'lets all scripts of an EXEC share one budget',
+    'refuses a reply of many copies of a large value, in MULTI and alone',
+    'counts the bytes that changes of a large value go through',
+    'spends the budget on patterns that take long to match',
+    'undoes a script that never ends, and goes on',
+  ].map((name) => ({
+    ...BUDGET_ADVICE,
+    file: `${REDIS}/server.test.ts`,
+    test: `the server > ${name}`,
+  })),
+  {
+    ...BUDGET_ADVICE,
+    file: `${REDIS}/scenarios.test.ts`,
+    test: 'a scenario file shows every reply byte for byte > scripts.txt',
+  },
+  {
+    releases: ['0.5.0'],
+    file: `${REDIS}/server.test.ts`,
+    test: 'the server > closes the connection when the outcome is unknown',
+    error: '-ERR the command may or may not have',
+    reason: 'corrected result',
+    why: 'After a hang-up, ioredis sent the write again, and it was applied twice.',
+  },
+  {
+    releases: ['0.5.0'],
+    file: 'packages/client/test/locks.test.ts',
+    test: 'close cancels waits, and releases only after the work has stopped',
+    error: "expected undefined to match object { reason: 'closed' }",
+    reason: 'corrected result',
+    why: 'Work that finished under its lock during `close()` was reported as failed.',
+  },
+  ...alike(
+    {
+      releases: ['0.5.0'],
+      file: 'packages/adapter-zookeeper/test/reading-modes.test.ts',
+      reason: 'corrected result',
+      why: 'As in ZooKeeper, read-only mode begins only after two seconds without a majority.',
+    },
+    {
+      'read-only mode > others are sent away without an answer': "undefined to be 'destroy'",
+      'read-only mode > a session that lives may be read under, with its password':
+        'no answer to the handshake',
+    },
+  ),
+  ...alike(
+    {
+      releases: ['0.5.0'],
+      file: `${REDIS}/late-requests.test.ts`,
+      reason: 'rule for late requests',
+      why: "A closed connection's request is applied, because the hold is older than the request.",
+    },
+    {
+      [afterStall('LOCK RELEASE l A')]: "expected ':-2",
+      [afterStall('LOCK FORCE l')]: "expected ':-2",
+      [afterStall('SET l A XX PX 1 FENCE')]: "expected ':1",
+      [afterStall('MULTI\r\nLOCK FORCE l\r\nEXEC')]: "expected ':-2",
+    },
+  ),
+  ...['reset', 'delay'].map((fault) => ({
+    ...ONE_HOLDER,
+    test: `a request that its caller gave up at a follower > undoes nothing after a ${fault}`,
+    error: '"Redis INCR": "101"',
+    why: 'Counters never conflict, and a plain write applies if its caller gave up unseen.',
+  })),
+  ...[
+    'LOCK RELEASE KEY A',
+    'LOCK FORCE KEY',
+    'SET KEY A XX PX 1 FENCE',
+    'MULTI\r\nLOCK FORCE KEY\r\nEXEC',
+  ].map((line) => ({
+    ...ONE_HOLDER,
+    test: `after a freeze, ${JSON.stringify(line)} runs only for a client that is still connected`,
+    error: 'to be greater than 60000',
+    why: "A closed connection's request is applied, because the hold is older than the request.",
+  })),
+];

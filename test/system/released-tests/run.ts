@@ -1,7 +1,16 @@
 import { relative } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
+import type { TestError } from 'vitest';
 import { startVitest } from 'vitest/node';
 import { fromBuild } from '../../support/from-build.ts';
 import type { Failure } from './verdict.ts';
+
+/** The message shortens long values, so the lines that differ follow it. */
+const textOf = ({ message, diff = '' }: TestError): string =>
+  [
+    message,
+    ...(stripVTControlCharacters(diff).match(/^[+-] (?!Expected|Received).*/gm) ?? []),
+  ].join('\n  ');
 
 /** Runs test files under `root`. Its own configuration would rebuild through the links. */
 export async function runFiles(root: string, files: readonly string[]): Promise<Failure[]> {
@@ -46,8 +55,8 @@ export async function runFiles(root: string, files: readonly string[]): Promise<
     .getUnhandledErrors()
     .map((error) => ({ file: '', test: 'unhandled error', error: (error as Error).message }));
   for (const file of files) {
-    const note = (test: string, errors: readonly { message: string }[] = []): void => {
-      for (const { message } of errors) failures.push({ file, test, error: message });
+    const note = (test: string, errors: readonly TestError[] = []): void => {
+      for (const error of errors) failures.push({ file, test, error: textOf(error) });
     };
     const module = modules.find(({ moduleId }) => relative(root, moduleId) === file);
     note('', module?.errors());
