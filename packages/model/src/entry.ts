@@ -13,7 +13,7 @@ import type { LeaseHandle } from './lease.ts';
 const ENTRY_FORMAT = 1;
 /** From feature level 6: the runs are followed by `unreachable` and `newer`. */
 const ANNOTATED_FORMAT = 2;
-/** From feature level 7: `newer` ends with `departed`. */
+/** From feature level 7: `newer` ends with `runs`. */
 const DEPARTED_FORMAT = 3;
 
 /** Why the entry exists. The kind also tells how leases are treated. */
@@ -53,12 +53,15 @@ export interface Run {
 interface NewerChanges {
   /** The leader had applied this revision. Only expiry lies between it and the late runs. */
   readonly revision: Revision;
-  /** Hashes of the changed keys, without repeats. Those that concern more runs come first. */
+  /** Hashes of changed keys, once for each origin. Those that concern more runs come first. */
   readonly keys: readonly number[];
   /** For each run: how many of the keys concern it. `all` keys do if the leader cannot tell. */
   readonly counts: readonly (number | 'all' | 'not-late')[];
-  /** For each run: its callers have gone. Without this, any change of a listed key conflicts. */
-  readonly departed?: readonly boolean[] | undefined;
+  /**
+   * For each run: where its origin's keys start, and whether its callers have gone. Without this,
+   * the late runs have one origin, and any change of a listed key conflicts.
+   */
+  readonly runs?: readonly { readonly start: number; readonly hasDeparted: boolean }[] | undefined;
 }
 
 /** The unit of the Raft log: what one iteration of the leader's loop proposed. */
@@ -83,7 +86,7 @@ export function encodeEntry(entry: LogEntry): Uint8Array {
   const sizeBytes = estimateBytes(entry);
   const writer = sizeBytes < SHARED_BYTES / 4 ? shared.reset() : new BinaryWriter(sizeBytes);
   const isAnnotated = entry.unreachable !== undefined || entry.newer !== undefined;
-  const annotated = entry.newer?.departed === undefined ? ANNOTATED_FORMAT : DEPARTED_FORMAT;
+  const annotated = entry.newer?.runs === undefined ? ANNOTATED_FORMAT : DEPARTED_FORMAT;
   writer.u8(isAnnotated ? annotated : ENTRY_FORMAT);
   writer.u8(entry.kind).f64(entry.time).f64(entry.wall);
   writer.varint(entry.renewals.length);
@@ -114,7 +117,7 @@ function encodeAnnotations(writer: BinaryWriter, { unreachable = [], newer }: Lo
       typeof count === 'number' ? count + NAMED_COUNTS.length : NAMED_COUNTS.indexOf(count),
     );
   }
-  for (const hasDeparted of newer.departed ?? []) writer.u8(Number(hasDeparted));
+  for (const run of newer.runs ?? []) writer.varint(run.start).u8(Number(run.hasDeparted));
 }
 
 function decodeAnnotations(reader: BinaryReader, entry: LogEntry, format: number): LogEntry {
@@ -132,12 +135,15 @@ function decodeAnnotations(reader: BinaryReader, entry: LogEntry, format: number
   });
   const newer = { revision, keys, counts };
   if (format === ANNOTATED_FORMAT) return { ...entry, unreachable, newer };
-  const departed = entry.runs.map(() => {
+  const runs = counts.map((count) => {
+    const start = reader.varint();
+    if (start + (typeof count === 'number' ? count : 0) > keys.length)
+      throw new BinaryFormatError(`newer keys from ${start} of ${keys.length}`);
     const flags = reader.u8();
     if (flags > 1) throw new UnknownFormatError(`run flags ${flags} are unknown`);
-    return flags === 1;
+    return { start, hasDeparted: flags === 1 };
   });
-  return { ...entry, unreachable, newer: { ...newer, departed } };
+  return { ...entry, unreachable, newer: { ...newer, runs } };
 }
 
 /** The encoding of a run, both in an entry and in a forward frame. */

@@ -19,9 +19,19 @@ it('refuses a run that names more keys than the entry has', () => {
 });
 
 it('stores which runs have lost their callers, and refuses other flags', () => {
-  const entry = { ...plain, unreachable: [], newer: { ...newer, departed: [true, false, false] } };
+  const runs = [0, 1, 0].map((start, at) => ({ start, hasDeparted: at === 0 }));
+  const entry = { ...plain, unreachable: [], newer: { ...newer, runs } };
   const bytes = encodeEntry(entry);
-  expect([...bytes]).toEqual([3, ...encodeEntry({ ...plain, newer }).subarray(1), 1, 0, 0]);
+  expect([...bytes]).toEqual([
+    3,
+    ...encodeEntry({ ...plain, newer }).subarray(1),
+    0,
+    1,
+    1,
+    0,
+    0,
+    0,
+  ]);
   expect(decodeEntry(bytes)).toEqual(entry);
   expect(() => decodeEntry(Uint8Array.from(bytes).fill(2, -1))).toThrow('run flags 2');
 });

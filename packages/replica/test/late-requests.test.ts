@@ -189,3 +189,26 @@ describe('a restarted member that wins the election', () => {
     expect([late.outcome, newer.outcome]).toEqual(['HELD_UP', 'done']);
   });
 });
+
+it('the late writes of all members share an entry, and a departed one still gives way', () => {
+  const { world, time, leader, one, two } = started();
+  const arrival = leader.replica.arrivals.now();
+  time.advance(400);
+  const indexes = [];
+  const outcomes = [];
+  for (const member of [one, two]) {
+    const ended = (outcome) => {
+      outcomes.push(outcome);
+      indexes.push(member.replica.state.appliedIndex);
+    };
+    member.replica.submit(journalCommand('key'), {
+      caller: { isGone: member === two, arrival, countsWait: true },
+      applied: ({ kind }) => ended(kind),
+      failed: ({ code }) => ended(code),
+    });
+  }
+  time.advance(500);
+  expect(outcomes.sort()).toEqual(['HELD_UP', 'done']);
+  expect(indexes[0]).toBe(indexes[1]);
+  for (const { journal } of world.members) expect(journal).toEqual(['key']);
+});

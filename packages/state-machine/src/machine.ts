@@ -484,7 +484,9 @@ class Machine extends StoreReader implements StateMachine {
     if (costlyInvariants.areOn) this.#checkLocks();
     if (revision !== 0 || events.length > 0) {
       const { time, wall } = this.store.meta;
-      this.#sink!.transaction({ revision, time, wall, origin, sequence, events, args, session });
+      const applied = { revision, time, wall, origin, sequence, events, args, session };
+      if (!tx.readOnly) this.#overtaking?.committed(this.#run, tx, applied);
+      this.#sink!.transaction(applied);
     }
     return revision;
   }

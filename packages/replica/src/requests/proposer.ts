@@ -173,7 +173,7 @@ export class Proposer {
       newer &&= {
         ...newer,
         counts: ['not-late', ...newer.counts],
-        departed: newer.departed && [false, ...newer.departed],
+        runs: newer.runs && [{ start: 0, hasDeparted: false }, ...newer.runs],
       };
     }
     invariant(!newer || newer.counts.length === runs.length, 'an entry judges only some runs');

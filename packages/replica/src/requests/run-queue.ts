@@ -110,26 +110,26 @@ export class RunQueue {
 
   /**
    * The runs that may be proposed now. They stay queued until `proposed`. The leader must have
-   * applied all that could have overtaken a late run, so such a run starts an entry.
+   * applied all earlier entries before it can list what has overtaken a late run.
    */
   next(nowMs: number): Batch | undefined {
     if (this.#queue.length === 0) return undefined;
     let runs: readonly Run[] = NONE;
     let late: (Queued | undefined)[] | undefined;
     let waiting: readonly MemberId[] = NONE;
-    let isKnown = this.#options.state().appliedIndex >= this.lastIndex;
+    const isKnown = this.#options.state().appliedIndex >= this.lastIndex;
     let frontierMs = this.#frontierMs;
-    let newestMs = Number.NEGATIVE_INFINITY;
+    let isAlone = true;
     let bytesLeft: number = LIMITS.entryBytesMax;
     let commandsLeft: number = LIMITS.entryCommandsMax;
     for (const queued of this.#queue) {
       const { run, earliestMs, receivedMs, hasDeparted } = queued;
       if (waiting.includes(run.origin)) continue;
       const isLate = hasDeparted || Math.max(frontierMs, receivedMs) - earliestMs > LATE_MS;
-      const isAlone = run.origin === (runs[0] ?? run).origin;
+      const isSame = run.origin === (runs[0] ?? run).origin;
       const isDue = nowMs - receivedMs >= BURST_MS;
-      const mayFollowRetry = hasDeparted && newestMs - earliestMs > LATE_MS;
-      if (isLate && !(isDue && isKnown && isAlone && !mayFollowRetry)) {
+      // The strict rule does not see what other origins change within the entry.
+      if (isLate && !(isDue && isKnown && ((isAlone && isSame) || this.#judgesHolds))) {
         if (isDue && runs.length === 0) break;
         waiting = withItem(waiting, run.origin);
         continue;
@@ -142,12 +142,19 @@ export class RunQueue {
         late[runs.length] = queued;
       }
       runs = withItem(runs, run);
-      isKnown &&= isAlone;
+      isAlone &&= isSame;
       frontierMs = Math.max(frontierMs, receivedMs);
-      if (earliestMs !== NEVER_LATE.earliestMs) newestMs = Math.max(newestMs, earliestMs);
     }
     if (runs.length === 0) return undefined;
     return { runs, frontierMs, newer: late && this.#newer(runs, late, nowMs) };
+  }
+
+  get #isStrict(): boolean {
+    return this.#options.state().option(LATE_REQUESTS_OPTION) === 'strict';
+  }
+
+  get #judgesHolds(): boolean {
+    return this.#options.state().featureLevel >= SINCE.lateHolds && !this.#isStrict;
   }
 
   #newer(
@@ -156,15 +163,24 @@ export class RunQueue {
     nowMs: number,
   ): LogEntry['newer'] {
     probe('late run proposed');
-    const state = this.#options.state();
-    const isStrict = state.option(LATE_REQUESTS_OPTION) === 'strict';
-    const judgesHolds = state.featureLevel >= SINCE.lateHolds && !isStrict;
-    const departed = runs.map((_, at) => late[at]?.hasDeparted === true);
-    const arrivals = runs.map(
-      (_, at): LateRun | undefined =>
-        late[at] && { ...late[at], isStrict: isStrict || departed[at]! },
-    );
-    const since = this.#options.changes.since(runs[0]!.origin, arrivals, nowMs);
-    return { revision: state.revision, ...since, ...(judgesHolds && { departed }) };
+    const { changes, state } = this.#options;
+    const counts = runs.map((): number | 'all' | 'not-late' => 'not-late');
+    const lists = runs.map((_, at) => ({ start: 0, hasDeparted: late[at]?.hasDeparted === true }));
+    let keys: readonly number[] = NONE;
+    for (const origin of new Set(late.flatMap((queued) => queued?.run.origin ?? []))) {
+      const own = Array.from(late, (queued): LateRun | undefined =>
+        queued?.run.origin === origin
+          ? { ...queued, isStrict: this.#isStrict || queued.hasDeparted }
+          : undefined,
+      );
+      const since = changes.since(origin, own, nowMs);
+      for (const [at, count] of since.counts.entries()) {
+        if (count === 'not-late') continue;
+        counts[at] = count;
+        lists[at]!.start = keys.length;
+      }
+      keys = keys.concat(since.keys);
+    }
+    return { revision: state().revision, keys, counts, ...(this.#judgesHolds && { runs: lists }) };
   }
 }

@@ -29,7 +29,7 @@ async function shortRound(main?: string): Promise<string[]> {
     start: () => lockstep(main, { LOCKSTEP_ELECTION_TIMEOUT: '5s' }),
     libraries: LIBRARIES.filter((each) => !each.isLong && testsWithFile(each.file)),
     disturbances: ROUND,
-    firstBurst: 0,
+    firstBurst: 9600,
     patienceMs: 90_000,
     log: console.log,
   });

@@ -74,7 +74,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/run-queue.ts`,
-        find: "state.option(LATE_REQUESTS_OPTION) === 'strict'",
+        find: "this.#options.state().option(LATE_REQUESTS_OPTION) === 'strict'",
         replace: 'true',
       },
     ],
@@ -141,6 +141,19 @@ export const LATE_REQUESTS: readonly Mutant[] = [
         file: `${REPLICA}/loop/peer-input.ts`,
         find: 'if (topic === DEPARTURES)',
         replace: 'if (false)',
+      },
+    ],
+  },
+  {
+    name: 'same-entry-unprotected',
+    title: 'a late command undoes its retry in the same entry',
+    firstSeed,
+    killedBy: LATE_EFFECT,
+    edits: [
+      {
+        file: `${MACHINE}/transaction/late/overtaking.ts`,
+        find: 'listed.has(hash) || isInEntry(hash)',
+        replace: 'listed.has(hash)',
       },
     ],
   },

@@ -1,49 +1,89 @@
-import type { LogEntry, Revision } from '@lockstep/model';
-import type { StateEvent } from '../../contract.ts';
+import type { LogEntry, MemberId, Revision } from '@lockstep/model';
+import type { AppliedTransaction, StateEvent, StateReader } from '../../contract.ts';
 import { type JudgedTransaction, LateJudge, type Newer } from './late-command.ts';
 import { changedKeyOf } from './marks.ts';
+import { HoldChange, protect } from './protection.ts';
+
+/** Stands for more than one origin. */
+const SEVERAL: MemberId = -1;
 
 /** Judges the late runs of one entry. See docs/internals/late-requests.md. */
 export class Overtaking {
-  /** For each run; undefined if it is not late. */
-  readonly #newer: readonly (Newer | undefined)[];
+  /** For each run: what the leader has listed; undefined if it is not late. */
+  readonly #listed: readonly (Newer | undefined)[];
   readonly #departed: readonly boolean[] | undefined;
+  /** The leader cannot list this entry's own changes. These have them, with their origins. */
+  readonly #values = new Map<number, MemberId>();
+  readonly #holds = new Map<number, MemberId>();
   #judge: LateJudge | undefined;
 
   constructor(
-    { revision, keys, counts, departed }: NonNullable<LogEntry['newer']>,
+    { revision, keys, counts, runs }: NonNullable<LogEntry['newer']>,
     afterExpiry: Revision,
   ) {
-    const positions = new Map(keys.map((key, position) => [key, position]));
-    this.#departed = departed;
-    this.#newer = counts.map((count): Newer | undefined =>
-      count === 'not-late'
-        ? undefined
-        : {
-            isEmpty: count === 0 && afterExpiry <= revision,
-            has: (hash) => count === 'all' || (positions.get(hash) ?? count) < count,
-            wasPassedOn: (record) =>
-              record !== undefined &&
-              record.modRevision > revision &&
-              record.modRevision <= afterExpiry,
-          },
-    );
+    const lists = new Map<number, ReadonlyMap<number, number>>();
+    this.#departed = runs?.map(({ hasDeparted }) => hasDeparted);
+    this.#listed = counts.map((count, run): Newer | undefined => {
+      if (count === 'not-late') return undefined;
+      const start = runs?.[run]!.start ?? 0;
+      const positions = lists.get(start) ?? firstPositions(keys.slice(start));
+      lists.set(start, positions);
+      return {
+        isEmpty: count === 0 && afterExpiry <= revision,
+        has: (hash) => count === 'all' || (positions.get(hash) ?? count) < count,
+        wasPassedOn: (record) =>
+          record !== undefined &&
+          record.modRevision > revision &&
+          record.modRevision <= afterExpiry,
+      };
+    });
   }
 
   /** A command of that run starts. The result is its `Transaction.late`. */
   begin(run: number, tx: JudgedTransaction): LateJudge | undefined {
-    const newer = this.#newer[run];
-    this.#judge = newer && this.#departed && new LateJudge(tx, newer, this.#departed[run]!);
+    const [listed, hasDeparted, { origin }] = [this.#listed[run], this.#departed?.[run], tx];
+    this.#judge = undefined;
+    if (listed === undefined || hasDeparted === undefined) return undefined;
+    const isInEntry = (hash: number): boolean =>
+      hasDeparted
+        ? this.#holds.has(hash) || (this.#values.get(hash) ?? origin) !== origin
+        : (this.#holds.get(hash) ?? origin) !== origin;
+    const newer: Newer = {
+      isEmpty: listed.isEmpty && this.#holds.size === 0,
+      has: (hash) => listed.has(hash) || isInEntry(hash),
+      wasPassedOn: listed.wasPassedOn,
+    };
+    this.#judge = new LateJudge(tx, newer, hasDeparted);
     return this.#judge;
   }
 
   /** Whether that command, which has caused these events, must be undone. */
   forbids(run: number, events: readonly StateEvent[]): boolean {
-    const newer = this.#newer[run];
-    if (newer === undefined) return false;
-    return this.#judge?.isForbidden ?? events.some((event) => changesNewerKey(event, newer));
+    const listed = this.#listed[run];
+    if (listed === undefined) return false;
+    return this.#judge?.isForbidden ?? events.some((event) => changesNewerKey(event, listed));
+  }
+
+  /** A command of that run has written. Every member must report the same ones. */
+  committed(run: number, state: StateReader, applied: AppliedTransaction): void {
+    const hasDeparted = this.#departed?.[run];
+    if (hasDeparted === undefined) return;
+    const { origin } = applied;
+    const add = (changes: Map<number, MemberId>, hash: number): void =>
+      void changes.set(hash, (changes.get(hash) ?? origin) === origin ? origin : SEVERAL);
+    protect(state, applied, {
+      value: (hash) => add(this.#values, hash),
+      hold: (hash, change) => {
+        // A caller that has gone relies on no confirmation, but its release can serve a waiter.
+        const isReliedOn = change === HoldChange.Confirmed && !hasDeparted;
+        if (isReliedOn || change === HoldChange.Granted) add(this.#holds, hash);
+      },
+    });
   }
 }
+
+const firstPositions = (keys: readonly number[]): ReadonlyMap<number, number> =>
+  new Map(keys.map((key, position) => [key, position] as const).reverse());
 
 /** The strict rule, which is the only one at feature level 6. */
 function changesNewerKey(event: StateEvent, newer: Newer): boolean {
