@@ -52,14 +52,6 @@ export const DIFFERENCES: readonly Difference[] = [
     reason: 'corrected result',
     why: 'After a hang-up, ioredis sent the write again, and it was applied twice.',
   },
-  {
-    releases: ['0.5.0'],
-    file: 'packages/client/test/locks.test.ts',
-    test: 'close cancels waits, and releases only after the work has stopped',
-    error: "expected undefined to match object { reason: 'closed' }",
-    reason: 'corrected result',
-    why: 'Work that finished under its lock during `close()` was reported as failed.',
-  },
   ...alike(
     {
       releases: ['0.5.0'],
