@@ -213,6 +213,7 @@ const AFTER_LOSS: readonly string[] = [
 
 const afterFailure = (index: number): string[] => [
   `Do this only when all members fail on entry ${index}, and all are stopped.`,
+  'Do it on one member only: two recovered members are two clusters that grant the same locks.',
   '  - From that entry on, each request or expiry that fails is skipped.',
   '  - The rest of the log takes effect, including entries that were not known to be committed.',
 ];

@@ -38,9 +38,10 @@ export async function skippingFailed<T>(
       continue;
     }
     throw new Error(
-      `entry ${from} does not fail here, so nothing was changed; use a member that reported it, ` +
-        'or start the members again; if all still fail, recover without --skip-failed, which ' +
-        'keeps the request',
+      `entry ${from} does not fail here, so nothing was changed; if you have already recovered ` +
+        'a member, start only that one; if this member did not report the entry, it may lack ' +
+        'acknowledged writes, so use one that did; if it did, start the members again, and if ' +
+        'all still fail, recover without --skip-failed, which keeps the request',
     );
   }
 }
