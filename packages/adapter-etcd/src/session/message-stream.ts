@@ -3,7 +3,7 @@ import type { LeaderMonitor } from '../local/leader-monitor.ts';
 import type { RpcCount } from '../local/rpc-counts.ts';
 import type { EtcdServer } from '../local/server.ts';
 import { BackPressure, type RequestFlow } from '../wire/back-pressure.ts';
-import { type Call, type RpcError, type StreamCall } from '../wire/call.ts';
+import type { Call, RpcError, StreamCall } from '../wire/call.ts';
 import type { ClientConnection } from '../wire/connection.ts';
 import { StatusCode } from '../wire/errors.ts';
 import { encodeBytes } from '../wire/rpc.ts';

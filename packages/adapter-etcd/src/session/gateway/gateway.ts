@@ -3,7 +3,7 @@ import { unescape as unescapeUrl } from 'node:querystring';
 import { holdBody, limitBodyStall } from '@lockstep/listener/internal';
 import type { LeaderMonitor } from '../../local/leader-monitor.ts';
 import type { EtcdServer } from '../../local/server.ts';
-import { type Output, type RpcError } from '../../wire/call.ts';
+import type { Output, RpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
 import type { Route } from '../../wire/route.ts';
 import { partsMax, SlicedMessage } from '../../wire/rpc.ts';

@@ -25,7 +25,7 @@ export class Overtaking {
     this.#departed = runs?.map(({ hasDeparted }) => hasDeparted);
     this.#listed = counts.map((count, run): Newer | undefined => {
       if (count === 'not-late') return undefined;
-      const start = runs?.[run]!.start ?? 0;
+      const start = runs?.[run]?.start ?? 0;
       const positions = lists.get(start) ?? firstPositions(keys.slice(start));
       lists.set(start, positions);
       return {
