@@ -15,10 +15,18 @@ export class AddressOrder {
   #known: LookupAddress[] = [];
   #running: Promise<void> | undefined;
 
-  /** `ip` is the address to which a failed session was connected. */
-  failed(ip: string | undefined): void {
+  /**
+   * `ip` is the address to which a failed session was connected. Without one the order rotates,
+   * because Node.js gives only the last address more than 250 ms.
+   */
+  failed(ip: string | undefined = this.#ordered()[0]?.address): void {
     if (ip === undefined) return;
     this.#failed = [...this.#failed.filter((one) => one !== ip), ip].slice(-FAILED_MAX);
+  }
+
+  #ordered(): LookupAddress[] {
+    const rank = ({ address }: LookupAddress): number => this.#failed.indexOf(address);
+    return this.#known.toSorted((a, b) => rank(a) - rank(b));
   }
 
   /** For a socket with `autoSelectFamily`, which tries all addresses. */
@@ -31,10 +39,8 @@ export class AddressOrder {
       .finally(() => {
         this.#running = undefined;
       });
-    const rank = ({ address }: LookupAddress): number => this.#failed.indexOf(address);
-    const ordered = (): LookupAddress[] => this.#known.toSorted((a, b) => rank(a) - rank(b));
     (this.#known.length === 0 ? this.#running : settled(this.#running, LOOKUP_MS_MAX)).then(
-      () => done(null, ordered()),
+      () => done(null, this.#ordered()),
       (error) => done(error, []),
     );
   };

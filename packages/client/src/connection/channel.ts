@@ -106,7 +106,9 @@ function statusIn(headers: http2.IncomingHttpHeaders): Failure | undefined {
   if (Number(http) === 200) return undefined;
   const isPassing = [429, 502, 503, 504].includes(Number(http));
   const details = `the endpoint answered with HTTP status ${http}, not with gRPC`;
-  return { code: isPassing ? status.UNAVAILABLE : status.UNIMPLEMENTED, details };
+  // A proxy can fail after the member has applied the request.
+  const other = Number(http) === 404 ? status.UNIMPLEMENTED : status.UNKNOWN;
+  return { code: isPassing ? status.UNAVAILABLE : other, details };
 }
 
 class Call<Request, Reply> implements Stream<Request> {
