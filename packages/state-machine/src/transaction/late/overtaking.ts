@@ -48,8 +48,11 @@ export class Overtaking {
       hasDeparted
         ? this.#holds.has(hash) || (this.#values.get(hash) ?? origin) !== origin
         : (this.#holds.get(hash) ?? origin) !== origin;
+    const changes = [this.#holds, this.#values];
     const newer: Newer = {
-      isEmpty: listed.isEmpty && this.#holds.size === 0,
+      get isEmpty(): boolean {
+        return listed.isEmpty && !changes.some((one) => [...one.keys()].some(isInEntry));
+      },
       has: (hash) => listed.has(hash) || isInEntry(hash),
       wasPassedOn: listed.wasPassedOn,
     };
