@@ -188,7 +188,7 @@ function tell(event: StateEvent): string {
     case 'lease-ended':
       return `lease ${event.lease.kind}/${event.lease.id} ${event.cause}`;
     case 'door':
-      return `${event.door} says ${event.payload}`;
+      return `${event.door} says ${event.payload?.effect ?? event.payload}`;
     case 'waiter':
       return `waiter ${event.waiter.request} ${event.outcome} ${JSON.stringify(event.result)}`;
   }

@@ -60,6 +60,7 @@ function storeAt(
   dropFormer(execution, key, db);
   const options = { deadline, lease: NO_LEASE, token: 'new' } as const;
   putRecord(execution, db, key, value, options);
+  if (value.kind === 'string') return;
   const keyspace = keyspaceOf(db);
   mark(writing(execution), { keyspace, key, names: [ALL_MEMBERS], effect: 'put', areHolds: false });
 }

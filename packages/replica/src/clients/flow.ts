@@ -67,6 +67,8 @@ export class Flow implements Waiting {
   #inFlight = 0;
   #inFlightMs = 0;
   #unpaidBytes = 0;
+  /** Since when it has had tasks that wait. */
+  #backlogSinceMs: number | undefined;
 
   constructor(client: Client, host: ClientHost) {
     this.client = client;
@@ -189,18 +191,18 @@ export class Flow implements Waiting {
 
   /**
    * For a client that has hung up: what it has just sent should still start. Calls `close` once the
-   * tasks have finished, or after `LATE_MS`. `close` must close this flow.
+   * tasks have finished, or have waited for `LATE_MS`. `close` must close this flow.
    */
   linger(close: () => void): void {
     const { clock } = this.#dispatcher;
-    const timer =
-      this.isHeld &&
-      clock.setTimer?.(LATE_MS, () => {
-        countLate('withdrawn');
-        close();
-      });
-    if (!timer) {
+    const leftMs = this.isHeld ? this.#backlogSinceMs! + LATE_MS - clock.monotonicMs() : 0;
+    const giveUp = (): void => {
+      if (this.isHeld && !this.#isClosed) countLate('withdrawn');
       close();
+    };
+    const timer = leftMs > 0 && clock.setTimer?.(leftMs, giveUp);
+    if (!timer) {
+      giveUp();
       return;
     }
     const last = (): void => {
@@ -316,6 +318,7 @@ export class Flow implements Waiting {
       countWork(outerWork);
       dispatcher.wake();
     }
+    this.#backlogSinceMs = this.backlog === 0 ? undefined : (this.#backlogSinceMs ?? nowMs);
     if (this.backlog === 0) this.#busyMs = 0;
     else this.#wait(this.#awaited!, nowMs);
   }
