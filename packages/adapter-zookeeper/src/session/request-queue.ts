@@ -7,6 +7,7 @@ import { ErrorCode } from '../wire/errors.ts';
 
 export interface Requester {
   readonly isOver: boolean;
+  readonly hasHungUp: boolean;
   /** The request's command is applied, or its read index is reached. */
   settle(pending: Pending, result: unknown): void;
   close(): void;
@@ -69,7 +70,11 @@ export class Pending implements Caller, CommandWaiter, ReadIndexWaiter {
   }
 
   get isGone(): boolean {
-    return this.session.isOver;
+    return this.session.isOver || this.session.hasHungUp;
+  }
+
+  get countsWait(): boolean {
+    return this.session.hasHungUp;
   }
 
   get pipeline(): object {

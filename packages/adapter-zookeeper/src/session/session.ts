@@ -30,6 +30,8 @@ type Phase = 'handshake' | 'opening' | 'open' | 'closing' | 'finished' | 'closed
 
 /** How long a client may keep its side open after the server has closed its own. */
 const LINGER_MS = 5000;
+/** How long the requests of a client that has hung up may wait for the scheduler. */
+const LAST_REQUESTS_MS = 5000;
 /** The memory of a watch or a request, besides its bytes. */
 const OBJECT_BYTES = 250;
 
@@ -65,6 +67,7 @@ export class Session implements Watcher, AclAuthor {
   readonly #dispatcher: Dispatcher;
   /** When `answerUnreadPing` last saw the number of sent frames change. */
   #lastSent = { count: 0, atMs: 0 };
+  hasHungUp = false;
   #linger: Timer | undefined;
 
   constructor(server: Server, wire: Wire) {
@@ -179,7 +182,8 @@ export class Session implements Watcher, AclAuthor {
 
   /** The client has hung up. What it has just sent still starts, unless it is held for long. */
   hungUp(): void {
-    if (this.isOpen) this.flow.linger(() => this.close());
+    this.hasHungUp = true;
+    if (this.isOpen) this.flow.linger(() => this.close(), LAST_REQUESTS_MS);
     else this.close();
   }
 

@@ -191,11 +191,11 @@ export class Flow implements Waiting {
 
   /**
    * For a client that has hung up: what it has just sent should still start. Calls `close` once the
-   * tasks have finished, or have waited for `LATE_MS`. `close` must close this flow.
+   * tasks have finished, or have waited for `limitMs`. `close` must close this flow.
    */
-  linger(close: () => void): void {
+  linger(close: () => void, limitMs: number = LATE_MS): void {
     const { clock } = this.#dispatcher;
-    const leftMs = this.isHeld ? this.#backlogSinceMs! + LATE_MS - clock.monotonicMs() : 0;
+    const leftMs = this.isHeld ? this.#backlogSinceMs! + limitMs - clock.monotonicMs() : 0;
     const giveUp = (): void => {
       if (this.isHeld && !this.#isClosed) countLate('withdrawn');
       close();
