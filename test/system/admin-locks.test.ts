@@ -475,7 +475,9 @@ describe('locks at the admin port', () => {
     const withoutTimes = async () =>
       (await get('locks')).locks.map((lock) => ({ ...lock, leaseMsLeft: undefined }));
     await (await contend.etcd('/kept')).granted;
-    await contend.etcd('/kept').then(({ granted }) => void granted.catch(() => {}));
+    // It waits as a Mutex does. The stop would end a Lock call, whose key may then be cleaned up.
+    const lease = await etcd.grant(3600);
+    await etcd.put(`/kept/${lease.toString(16)}`, '', undefined, lease);
     await until(async () => (await story('etcd', '/kept')).length === 2, 30_000);
     const wanted = (locks) => locks.filter(({ name }) => /^(\/kept|k:)/.test(name));
     const before = wanted(await withoutTimes());
