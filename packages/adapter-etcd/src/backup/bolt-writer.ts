@@ -81,7 +81,9 @@ class BoltTree {
     this.#levels[height] ??= new Level();
     const level = this.#levels[height];
     const bytes = elementBytes(element);
-    if (level.elements.length > 0 && level.bytes + bytes > PAGE_BYTES) this.#flush(height);
+    // With one long key to a branch page, no level would be smaller than the one below it.
+    const least = height === 0 ? 1 : 2;
+    if (level.elements.length >= least && level.bytes + bytes > PAGE_BYTES) this.#flush(height);
     level.elements.push(element);
     level.bytes += bytes;
   }
