@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { MemoryBudget } from '@lockstep/listener';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { AUTH, KV } from '../src/wire/api.ts';
 import { PIPELINE } from '../src/wire/pipeline.ts';
 import { encodeMessage } from '../src/wire/rpc.ts';
@@ -38,6 +39,19 @@ it('sends more large replies than a connection may buffer', async () => {
   const txn = txnOf({ requestRange: { ...KV.range.request.decode(NOTHING), key: b('large') } });
   for (let id = 1; id <= 10; id++) stream.send({ id, txn });
   for (let id = 1; id <= 10; id++) expect((await stream.next()).txn!.length).toBeGreaterThan(1e6);
+  stream.cancel();
+});
+
+it('charges unread replies to the memory that all connections share', async () => {
+  const hold = vi.spyOn(MemoryBudget.prototype, 'hold');
+  onTestFinished(() => hold.mockRestore());
+  const stream = await opened();
+  const txn = txnOf({ requestRange: { ...KV.range.request.decode(NOTHING), key: b('large') } });
+  stream.send({ id: 1, txn });
+  await stream.next();
+  const charge = hold.mock.calls.findIndex(([, bytes]) => bytes > 1e6);
+  expect(charge).not.toBe(-1);
+  await expect.poll(() => hold.mock.contexts[charge].bytes).toBe(0);
   stream.cancel();
 });
 

@@ -51,6 +51,10 @@ export class MessageStream<Q, S> implements StreamCall<Q, S> {
     this.#pressure = new BackPressure(carrier);
   }
 
+  get carrier(): Carrier {
+    return this.#carrier;
+  }
+
   get cancelled(): boolean {
     return this.#carrier.cancelled;
   }

@@ -206,10 +206,14 @@ export class GrpcJsCall implements MethodCall {
     });
   }
 
+  holdResponse(bytes: number): (() => void) | undefined {
+    return this.#context.memory.holdResponse(bytes);
+  }
+
   answer(first: Uint8Array, rest?: readonly Buffer[]): void {
     if (this.cancelled) return;
     const frame = rest === undefined ? first : Buffer.concat([first, ...rest]);
-    const release = this.#context.memory.holdResponse(frame.length);
+    const release = this.holdResponse(frame.length);
     if (release === undefined) {
       this.end(rpcError('TOO_MANY_REQUESTS'));
       return;

@@ -60,8 +60,8 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   #isPaused = false;
   #isAnswered = false;
   #hasHead = false;
-  /** The response is charged to the budget of unread bytes. */
-  #isLarge = false;
+  /** Its responses' part of the budget of unread bytes. */
+  #unreadBytes = 0;
 
   constructor(stream: Http2Stream, headers: Headers, method: Method, peer: Peer) {
     this.#stream = stream;
@@ -149,9 +149,18 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     this.#stream.write(frame);
     if (rest !== undefined) for (const slice of rest) this.#stream.write(slice);
     this.end();
-    if (bytes <= SMALL_RESPONSE_BYTES) return;
-    this.#isLarge = true;
-    this.#peer.shared.unread.hold(this, bytes);
+    if (bytes > SMALL_RESPONSE_BYTES) this.#addUnread(bytes);
+  }
+
+  holdResponse(bytes: number): (() => void) | undefined {
+    if (!this.#stream.hasRoom) return undefined;
+    this.#addUnread(bytes);
+    return () => void (this.cancelled || this.#addUnread(-bytes));
+  }
+
+  #addUnread(bytes: number): void {
+    this.#unreadBytes += bytes;
+    this.#peer.shared.unread.hold(this, this.#unreadBytes);
   }
 
   end(error?: RpcError): void {
@@ -188,7 +197,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
     if (this.#timer !== undefined) clearTimeout(this.#timer);
     this.#keep(-this.#keptBytes);
     this.#leaveUploads?.();
-    if (this.#isLarge) this.#peer.shared.unread.hold(this, 0);
+    if (this.#unreadBytes > 0) this.#peer.shared.unread.hold(this, 0);
     this.#reader.drop();
     this.#hold();
     if (this.#cancelListeners === undefined) return;
@@ -198,7 +207,7 @@ export class GrpcCall implements MethodCall, StreamListener, BudgetHolder {
   giveUp(): void {
     this.connection.callBytes -= this.#heldBytes;
     this.#heldBytes = 0;
-    if (this.#isAnswered) this.#stream.reset(ErrorCode.enhanceYourCalm);
+    if (this.#isAnswered || this.#unreadBytes > 0) this.#stream.reset(ErrorCode.enhanceYourCalm);
     else this.end(rpcError('TOO_MANY_REQUESTS'));
   }
 

@@ -18,7 +18,12 @@ import {
 } from '../../wire/rpc.ts';
 import { refusal } from '../admission.ts';
 import { type Carrier, MessageStream, PREFIX, PREFIX_BYTES } from '../message-stream.ts';
-import { PIPELINE_REQUEST_BYTES_MAX, Pipeline, type UnaryCall } from './pipeline.ts';
+import {
+  PIPELINE_REQUEST_BYTES_MAX,
+  Pipeline,
+  type ResponseMemory,
+  type UnaryCall,
+} from './pipeline.ts';
 import { REFUSALS } from './status.ts';
 
 /** Serves gRPC on connections that the listener accepted. */
@@ -28,7 +33,7 @@ export interface GrpcTransport {
   drain(): void;
 }
 
-export interface MethodCall extends Carrier, UnaryCall {
+export interface MethodCall extends Carrier, UnaryCall, ResponseMemory {
   /** Sends the response headers of a stream. */
   open(): void;
 }
@@ -77,10 +82,14 @@ export class GrpcMethods {
 
   /** The stream itself needs no permission and has no metrics: its transactions do. */
   #addPipeline(txn: Method): void {
+    const server = this.#server;
     const route: Route = {
       kind: 'bidi',
       rpc: PIPELINE,
-      handler: (stream) => void new Pipeline(this.#server, txn, stream),
+      handler(stream) {
+        const memory = (stream as MessageStream<unknown, unknown>).carrier as MethodCall;
+        new Pipeline(server, txn, stream, memory);
+      },
       onLearner: () => false,
       always: false,
     };

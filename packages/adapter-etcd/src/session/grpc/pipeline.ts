@@ -2,12 +2,12 @@
 // Every one runs as a call of KV.Txn, with that call's authorization, limits and metrics.
 import { asBuffer, SINCE } from '@lockstep/model/internal';
 import type { EtcdServer } from '../../local/server.ts';
-import type { Call, RpcError, StreamCall } from '../../wire/call.ts';
+import { type Call, type RpcError, rpcError, type StreamCall } from '../../wire/call.ts';
 import type { ClientConnection } from '../../wire/connection.ts';
 import type { Envelope } from '../../wire/pipeline.ts';
 import { reportLimit } from '../limit-errors.ts';
 import { PREFIX_BYTES } from '../message-stream.ts';
-import { REFUSALS } from './status.ts';
+import { REFUSALS, SMALL_RESPONSE_BYTES } from './status.ts';
 
 export const PIPELINE_REQUEST_BYTES_MAX = 16_384;
 /** The stream is not read while this many transactions have no reply that has left the member. */
@@ -26,6 +26,11 @@ export interface UnaryCall extends Call {
   end(error?: RpcError): void;
 }
 
+export interface ResponseMemory {
+  /** Charges a large response until the returned function is called. Undefined if no room. */
+  holdResponse(bytes: number): (() => void) | undefined;
+}
+
 interface UnaryMethod {
   decode(message: Buffer): unknown;
   run(call: UnaryCall, request: unknown): void;
@@ -34,13 +39,20 @@ interface UnaryMethod {
 export class Pipeline {
   readonly stream: StreamCall<Envelope, Envelope>;
   readonly connection: ClientConnection;
+  readonly memory: ResponseMemory;
   readonly #server: EtcdServer;
   readonly #txn: UnaryMethod;
   /** With the memory that each is charged. */
   readonly #open = new Map<PipelinedCall, number>();
   #isHalfClosed = false;
 
-  constructor(server: EtcdServer, txn: UnaryMethod, stream: StreamCall<Envelope, Envelope>) {
+  constructor(
+    server: EtcdServer,
+    txn: UnaryMethod,
+    stream: StreamCall<Envelope, Envelope>,
+    memory: ResponseMemory,
+  ) {
+    this.memory = memory;
     this.stream = stream;
     this.connection = server.connectionOf(stream);
     this.#server = server;
@@ -131,6 +143,11 @@ class PipelinedCall implements UnaryCall {
 
   answer(frame: Uint8Array, rest?: readonly Buffer[]): void {
     const whole = rest ? Buffer.concat([frame, ...rest]) : frame;
+    if (whole.length > SMALL_RESPONSE_BYTES) {
+      const release = this.#pipeline.memory.holdResponse(whole.length);
+      if (release === undefined) this.end(rpcError('TOO_MANY_REQUESTS'));
+      else this.onCancelled(release);
+    }
     this.#reply({ id: this.#id, txn: whole.subarray(PREFIX_BYTES) });
   }
 
