@@ -187,7 +187,7 @@ export class RedisProxy implements RelayHost {
     this.usage.retry();
     if (this.#relays.size > 0) void this.#resolve().catch(() => undefined);
     else this.#master = undefined;
-    if ((this.#core?.context.quorum.ms ?? 0) > ISOLATED_MS_MAX) {
+    if ((this.#core?.context.quorum.loss.ms ?? 0) > ISOLATED_MS_MAX) {
       for (const relay of [...this.#relays]) relay.fail(NO_QUORUM);
     }
     this.#confirmHold();

@@ -1,6 +1,6 @@
 import type { IsProtected } from '@lockstep/listener';
 import type { ByteString, Clock, Principal } from '@lockstep/model';
-import type { Flow, QuorumLoss, Replica, RequestMeter } from '@lockstep/replica';
+import type { Flow, Replica, RequestMeter } from '@lockstep/replica';
 import type { Tenant, TenantGate } from '@lockstep/tenants';
 import type { ClientIdentity, CommandSpec, Denial } from '../state/command.ts';
 import type { RedlockDetector } from '../state/redlock.ts';
@@ -15,6 +15,7 @@ import type { LockHistory } from './locks/history-view.ts';
 import type { LockInterest, LockNews } from './locks/news.ts';
 import type { Matching } from './pattern-table.ts';
 import type { PubSub, Subscriber, SubscriptionKind } from './pubsub.ts';
+import type { QuorumWatch } from './quorum-watch.ts';
 import type { MasterNews } from './sentinel-master.ts';
 import type { TrackingMode, TrackingTable } from './tracking.ts';
 
@@ -218,7 +219,7 @@ export interface ServerContext {
   /** The port that Sentinels name. Default: `redis`. */
   readonly masterPort?: 'redis' | 'redis-tls' | undefined;
   readonly masterNews: MasterNews;
-  readonly quorum: QuorumLoss;
+  readonly quorum: QuorumWatch;
   readonly startedMs: number;
   readonly runId: ByteString;
   readonly sessions: ReadonlyMap<number, ClientSession>;

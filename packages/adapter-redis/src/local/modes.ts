@@ -1,19 +1,12 @@
 import { type ByteString, LeaseKind, type MemberId } from '@lockstep/model';
-import { hasJoined } from '@lockstep/replica';
-import { ELECTION_TIMEOUT_OPTION, type MemberRecord } from '@lockstep/state-machine';
+import type { MemberRecord } from '@lockstep/state-machine';
 import { sha1 } from '../wire/sha1.ts';
 import type { PortMode } from '../wire/wire.ts';
 import type { ServerContext } from './client-session.ts';
 
-/** Outlasts an election with a split vote, because pools close a connection whose PING fails. */
-const GRACE_ELECTIONS = 3;
-
 /** Whether health checks must fail. As in Redis, a Sentinel passes them without a quorum. */
-export function isCutOff({ replica, quorum }: ServerContext, mode: PortMode): boolean {
-  if (mode === 'sentinel' || replica.inContact) return false;
-  const graceMs = GRACE_ELECTIONS * replica.state.option(ELECTION_TIMEOUT_OPTION);
-  return !hasJoined(replica) || quorum.ms > graceMs;
-}
+export const isCutOff = ({ quorum }: ServerContext, mode: PortMode): boolean =>
+  mode !== 'sentinel' && quorum.isLost;
 
 /** Whether the port serves clients that have not logged in. */
 export const admitsGuests = (server: ServerContext, mode: PortMode): boolean =>

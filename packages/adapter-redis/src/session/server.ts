@@ -19,7 +19,6 @@ import {
   clientsOf,
   type EventSink,
   type LockJournal,
-  quorumLossOf,
   type Replica,
   type RequestMeter,
   type UnqueuedWaiter,
@@ -39,6 +38,7 @@ import { LockNews } from '../local/locks/news.ts';
 import { publishMessage, publishNotification } from '../local/messages.ts';
 import { showCall } from '../local/monitor.ts';
 import { PubSub } from '../local/pubsub.ts';
+import { QuorumWatch } from '../local/quorum-watch.ts';
 import { MasterNews } from '../local/sentinel-master.ts';
 import { initialSettings } from '../local/settings.ts';
 import { TrackingTable } from '../local/tracking.ts';
@@ -158,7 +158,7 @@ export class RedisServer implements EventSink {
       sentinelNoAuth: options.sentinelNoAuth,
       masterPort: options.masterPort,
       masterNews: new MasterNews(),
-      quorum: quorumLossOf(replica, clock),
+      quorum: new QuorumWatch(replica, clock),
       startedMs: clock.monotonicMs(),
       runId: randomHex(random, 20),
       sessions: this.#sessions,

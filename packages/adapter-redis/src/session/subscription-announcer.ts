@@ -103,7 +103,7 @@ export class SubscriptionAnnouncer {
     }
     if (!isEmpty) this.#begin();
     this.#sendSoon();
-    if (Math.min(quorum.ms, nowMs - this.#emptyMs) <= subscriberGraceMs(replica.state)) return;
+    if (Math.min(quorum.loss.ms, nowMs - this.#emptyMs) <= subscriberGraceMs(replica.state)) return;
     // The others will soon stop counting our subscribers, so close them. Sentinel subscribers stay:
     // they are waiting for the failover message.
     for (const one of pubsub.subscribers()) if (one.mode !== 'sentinel') one.destroy();
