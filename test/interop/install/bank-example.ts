@@ -20,6 +20,20 @@ export async function main(): Promise<void> {
   await client.withLocks('a', () => 0);
 }`;
 
+const FAKED = `jest.useFakeTimers();
+const { connect } = require('@lockstep/client');
+const { startTestServer } = require('lockstep-server/testing');
+
+test('fake timers', async () => {
+  const server = await startTestServer();
+  const client = await connect({ endpoints: server.etcd, timeout: 60000 });
+  await client.withLock('a', async () => {
+    await jest.advanceTimersByTimeAsync(3600000);
+    await expect(client.lock('a', { wait: 20 })).rejects.toMatchObject({ code: 'LOCK_BUSY' });
+  });
+  await client.close().then(server.stop);
+});`;
+
 const RUNNERS = [
   // Like Jest, Node.js cannot require an ES module with this flag.
   ['node --no-experimental-require-module --test-reporter=tap bank.test.js', /# pass 1\n/],
@@ -59,6 +73,11 @@ export function testBankExample(parent: string): void {
 
   it.each(isLong ? RUNNERS : RUNNERS.slice(0, 1))('passes %s', async (command, summary) => {
     expect(await shell(command)).toMatch(summary);
+  });
+
+  it.runIf(isLong)("works under Jest's fake timers", async () => {
+    writeFileSync(join(project, 'faked.test.js'), FAKED);
+    expect(await shell('jest --testTimeout=120000 faked.test.js')).toMatch(/Tests: +1 passed/);
   });
 
   it('has types for require and import, and one copy of each class', async () => {

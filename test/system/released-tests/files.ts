@@ -11,8 +11,8 @@ const NAMES: Readonly<Record<string, string>> = {
   'packages/fencing/test': `file-fence-store http http-resource http-transaction memory-fence-store
     object-store sql token token-signer`,
   // Real members.
-  'test/system': `client-faults consul drain four-protocols one-holder/one-holder pipeline quota
-    redis-lock-safety redis-sentinel`,
+  'test/system': `client-faults client-programs consul drain four-protocols one-holder/one-holder
+    pipeline quota redis-lock-safety redis-sentinel`,
   // Third-party libraries, and comparisons with the original servers.
   'test/interop':
     'consul/compare etcd/compare etcd3-client redis redis-bullmq redis-locks zookeeper',

@@ -26,6 +26,7 @@ class RedissonProgram extends Program implements ConnectionListener {
 
   private int copy;
   private boolean holds;
+  private long lockedAt;
   private int turn;
 
   Step open(String recipe, String address, String name, int copy) throws Exception {
@@ -74,12 +75,13 @@ class RedissonProgram extends Program implements ConnectionListener {
   private Step renewal(RLock own, RLock neighbours) {
     return () -> {
       boolean isLost = holds && !own.isHeldByCurrentThread();
-      if (isLost) report("lost-hold", "the read lock has expired");
+      if (isLost) report("lost-hold", "the read lock is gone, " + (System.nanoTime() - lockedAt) / 1_000_000 + " ms after its grant");
       // A restart can stop the watchdog too. That would show much later, and count as a loss at a running node.
       if (isLost || !holds || hasRestarted) {
         holds = false;
         drop(own);
         own.lock();
+        lockedAt = System.nanoTime();
         holds = true;
       }
       use(neighbours, neighbours);
