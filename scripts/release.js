@@ -8,7 +8,7 @@ import { delimiter, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { buildImage } from './image.js';
 import { sbomOf } from './sbom.js';
-import { CHART, ROOT, readManifest } from './workspace.js';
+import { CHART, ROOT, readManifest, wheelArguments } from './workspace.js';
 
 const STEP_MS_MAX = 3_600_000;
 const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
@@ -22,7 +22,12 @@ function run(program, ...args) {
 
 /** @param {string | undefined} base */
 function checkPrerequisites(base) {
-  for (const program of ['buildah', 'helm', join(TOOLS, 'kubernetes', 'bin', 'kube-apiserver')]) {
+  for (const program of [
+    'buildah',
+    'helm',
+    'python3',
+    join(TOOLS, 'kubernetes', 'bin', 'kube-apiserver'),
+  ]) {
     if (spawnSync(program, ['--help'], { timeout: STEP_MS_MAX }).status !== 0) {
       throw new Error(`${program} does not run; see "Make a release" in CONTRIBUTING.md`);
     }
@@ -71,6 +76,7 @@ async function release() {
   const pack = ['pack', '--loglevel=warn', '--pack-destination', DRAFT];
   run('npm', ...pack);
   run('npm', ...pack, '--workspace=packages');
+  run('python3', ...wheelArguments(DRAFT));
   run('helm', 'package', CHART, '--destination', DRAFT);
   const server = join(DRAFT, `${name}-${version}`);
   const tarball = `${server}.tgz`;

@@ -1,8 +1,18 @@
 // Turns the pending changesets into the next version. `changeset version` knows only the workspaces,
-// so this script also updates the root package, the chart, the one changelog and the lock file.
+// so this script also updates the root package, the chart, the Python client, the one changelog and
+// the lock file.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { APP, CHART, ROOT, readManifest, runNode, runNpm, writeManifest } from './workspace.js';
+import {
+  APP,
+  CHART,
+  PYTHON_CLIENT,
+  ROOT,
+  readManifest,
+  runNode,
+  runNpm,
+  writeManifest,
+} from './workspace.js';
 
 const changesets = join(ROOT, '.changeset');
 const entries = readdirSync(changesets)
@@ -27,5 +37,7 @@ writeManifest(ROOT, { ...readManifest(ROOT), version });
 const chart = join(CHART, 'Chart.yaml');
 const CHART_VERSIONS = /(?<=^(?:version|appVersion): ["']?)\d[\w.+-]*/gm;
 writeFileSync(chart, readFileSync(chart, 'utf8').replace(CHART_VERSIONS, version));
+const project = join(PYTHON_CLIENT, 'pyproject.toml');
+writeFileSync(project, readFileSync(project, 'utf8').replace(/(?<=^version = ")[^"]+/m, version));
 runNpm(['install', '--package-lock-only']);
 console.log(`The version is ${version}. Edit CHANGELOG.md for users, commit, and tag v${version}.`);

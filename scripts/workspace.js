@@ -19,6 +19,16 @@ export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 export const APP = join(ROOT, 'apps', 'lockstep');
 export const CONSOLE = join(ROOT, 'apps', 'console');
 export const CHART = join(ROOT, 'deploy', 'helm', 'lockstep');
+export const PYTHON_CLIENT = join(ROOT, 'clients', 'python');
+
+/**
+ * With these arguments, Python builds the client's wheel.
+ * @param {string} into
+ */
+export const wheelArguments = (into) => [
+  ...['-m', 'pip', 'wheel', '--disable-pip-version-check', '--no-deps'],
+  ...['--wheel-dir', into, PYTHON_CLIENT],
+];
 
 /** @type {(path: string) => number} */
 export const changedAt = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;

@@ -87,6 +87,16 @@ it('every library loads, and the client takes a lock from the server', async () 
   expect(output).toBe('true null\n');
 });
 
+it('the wheel installs, and takes a lock from the server', async () => {
+  const wheel = join(DRAFT, `lockstep_client-${VERSION}-py3-none-any.whl`);
+  await run(directory, 'python3', '-m', 'venv', 'venv');
+  await run(directory, 'venv/bin/pip', 'install', '--disable-pip-version-check', wheel);
+  const program = `import lockstep
+with lockstep.connect("127.0.0.1:${cluster.members[0]!.ports.etcd}").lock("job") as hold:
+    print(hold.token > 0)`;
+  expect(await run(directory, 'venv/bin/python', '-c', program)).toBe('True\n');
+});
+
 it("the image's command stores a key as its own user, and stops cleanly", async () => {
   const buildah = buildahIn(directory);
   onTestFinished(async () => void (await buildah('rmi', '--all', '--force')));

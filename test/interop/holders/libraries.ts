@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { spawnTied } from '../../support/processes.ts';
+import { PYTHON, pythonWithClient } from '../../support/python-client.ts';
 import { TOOLS } from '../../support/tools.ts';
 import { Driver } from '../bridge/matrix/driver.ts';
 import { compileJava, here, jars, java, python } from '../bridge/programs.ts';
@@ -36,6 +37,11 @@ const inPython = (name: string): Runner => ({
   file: python(name),
   driver: (drivers) => drivers.run([python(name), here(`${SOURCES}/contenders.py`)], name),
 });
+const pythonClient: Runner = {
+  file: PYTHON,
+  driver: (drivers) =>
+    drivers.run([...pythonWithClient(), here(`${SOURCES}/contenders.py`)], 'lockstep-python'),
+};
 const inJava = (type: string, folder: string): Runner => ({
   file: join(TOOLS, folder),
   java: { type, folder },
@@ -55,6 +61,7 @@ export const LIBRARIES: readonly Library[] = [
   { name: 'clientv3', protocol: 'etcd', ...inGo('holders-etcd') },
   { name: 'jetcd', protocol: 'etcd', ...inJava('WithJetcd', 'jetcd') },
   { name: 'lockstep-client', protocol: 'etcd', ...inNode(lockstepClient) },
+  { name: 'lockstep-python', protocol: 'etcd', ...pythonClient },
   { name: 'Curator', protocol: 'zookeeper', ...inJava('WithCurator', 'zookeeper-java/lib') },
   { name: 'kazoo', protocol: 'zookeeper', ...inPython('kazoo') },
   { name: 'consul-api', protocol: 'consul', ...inGo('holders-consul'), isLong: true },

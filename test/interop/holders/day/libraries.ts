@@ -1,6 +1,7 @@
 // The libraries of the ordinary day, and the programs that are written with each.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { PYTHON, pythonWithClient } from '../../../support/python-client.ts';
 import { TOOLS } from '../../../support/tools.ts';
 import { compileJava, here, jars, java, python } from '../../bridge/programs.ts';
 import type { Protocol } from '../contender.ts';
@@ -41,6 +42,10 @@ const inPython = (environment: string, folder = environment): Runner => ({
     ...[python(environment), here(`${SOURCES}/programs.py`)],
   ],
 });
+const pythonClient: Runner = {
+  file: PYTHON,
+  command: () => [...pythonWithClient(), here(`${SOURCES}/programs.py`)],
+};
 const inJava = (type: string, folder: string): Runner => ({
   file: join(TOOLS, folder),
   async command(directory) {
@@ -76,6 +81,7 @@ export const LIBRARIES: readonly Library[] = [
   library('clientv3', 'etcd', inGo('day-etcd'), often('Put'), seldom('Mutex')),
   long('jetcd', 'etcd', inJava('JetcdProgram', 'jetcd'), seldom('Lock')),
   library('lockstep-client', 'etcd', inNode, seldom('withLock'), seldom('lead')),
+  long('lockstep-python', 'etcd', pythonClient, seldom('lock'), seldom('lead')),
   library(
     'Curator',
     'zookeeper',

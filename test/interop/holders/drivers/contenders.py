@@ -51,8 +51,23 @@ class RedisPy:
             self.client.lock(name).do_release(self.owner)
 
 
-LIBRARIES = {"kazoo": Kazoo, "redis-py": RedisPy}
-contenders: dict[str, Kazoo | RedisPy] = {}
+class Lockstep:
+    def __init__(self, addresses: str) -> None:
+        import lockstep
+
+        # The client gives the first member a third of its timeout.
+        self.client = lockstep.connect(addresses, timeout=3 * LIMIT)
+        self.block = contextlib.ExitStack()
+
+    def acquire(self, name: str) -> None:
+        self.block.enter_context(self.client.lock(name, ttl=LEASE, wait=LIMIT))
+
+    def release(self, name: str) -> None:
+        self.block.close()
+
+
+LIBRARIES = {"kazoo": Kazoo, "redis-py": RedisPy, "lockstep-python": Lockstep}
+contenders: dict[str, Kazoo | RedisPy | Lockstep] = {}
 
 
 def answer(contender: str, call: str, name: str, addresses: str = "") -> None:

@@ -1,5 +1,6 @@
 """The Python programs. ../drivers.ts describes the protocol."""
 
+import contextlib
 import logging
 import os
 import subprocess
@@ -94,7 +95,39 @@ def celery(program: Program) -> Step:
     return step
 
 
-LIBRARIES = {"kazoo": kazoo, "redis-py": redis_py, "Celery": celery}
+def lockstep_python(program: Program) -> Step:
+    import lockstep
+
+    client = lockstep.connect(program.address)
+    if program.recipe == "lock":
+        return locking(lambda: client.lock(program.name))
+
+    def term(hold: lockstep.Hold) -> None:
+        hold.signal.wait()
+        program.report("lost-hold", f"token {hold.token}")
+
+    def campaign() -> None:
+        try:
+            client.lead(program.name, term)
+        except Exception as error:
+            program.report("error", error)
+
+    def wait_for_a_leader() -> None:
+        with contextlib.suppress(lockstep.LockBusyError):
+            while True:
+                locking(lambda: client.lock(program.name, wait=0))()
+                time.sleep(0.5)
+
+    threading.Thread(target=campaign, daemon=True).start()
+    return wait_for_a_leader
+
+
+LIBRARIES = {
+    "kazoo": kazoo,
+    "redis-py": redis_py,
+    "Celery": celery,
+    "lockstep-python": lockstep_python,
+}
 steps: dict[str, Step] = {}
 
 

@@ -1,0 +1,82 @@
+"""What a caller asks for, checked before any request is sent."""
+
+import os
+import re
+import socket
+from collections.abc import Sequence
+from ipaddress import IPv6Address
+from math import inf
+from ssl import SSLContext
+
+ENDPOINT = re.compile(r"(?:(https?)://)?((?:[\w-]{1,63}\b\.?)++|\[[\da-f:.]+\])(?::(\d{1,5}))?/?")
+SECONDS_MAX = 2_147_483
+READER = "lockstep/shared "
+
+
+def seconds(what: str, value: float, least: float, most: float = SECONDS_MAX) -> float:
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        raise TypeError(f"{what} must be a number of seconds, not {value!r}")
+    if not least <= value <= most:
+        raise ValueError(f"{what} must be from {least} to {most} seconds, not {value!r}")
+    return value
+
+
+def text(what: str, value: str) -> str:
+    if not isinstance(value, str):
+        raise TypeError(f"{what} must be a string, not {type(value).__name__}")
+    if not value or re.search("[\ud800-\udfff]", value):
+        raise ValueError(f"{what} must be non-empty, well-formed text")
+    return value
+
+
+def url_of(endpoint: str, has_tls: bool) -> str:
+    if "@" in endpoint:  # The message below would print the secret.
+        raise ValueError("Give the secret as an argument, not in an endpoint")
+    match = ENDPOINT.fullmatch(endpoint.lower())
+    if not match or not 0 < int(port := match[3] or 2379) < 65536:
+        raise ValueError(f"Endpoint {endpoint!r} must be host:port or https://host:port")
+    if match[2].startswith("["):
+        try:
+            IPv6Address(match[2][1:-1])
+        except ValueError as error:
+            raise ValueError(f"Endpoint {endpoint!r} has no valid IPv6 address") from error
+    if has_tls and match[1] == "http":
+        raise ValueError(f"Endpoint {endpoint!r} contradicts the argument tls")
+    return f"{'https' if has_tls else match[1] or 'http'}://{match[2]}:{port}"
+
+
+class Settings:
+    def __init__(
+        self,
+        endpoints: str | Sequence[str],
+        tls: SSLContext | None,
+        secret: str | None,
+        timeout: float,
+        grace: float,
+    ) -> None:
+        if not isinstance(tls, SSLContext | None):
+            raise TypeError("tls must be an SSLContext, as from ssl.create_default_context()")
+        given = endpoints if isinstance(endpoints, Sequence) else text("endpoints", endpoints)
+        joined = given if isinstance(given, str) else ",".join(given)
+        self.urls = [url_of(each, tls is not None) for each in re.findall(r"[^,\s]+", joined)]
+        if not self.urls:
+            raise ValueError("endpoints is empty; give at least one host:port")
+        self.tls = tls
+        self.secret = None if secret is None else text("secret", secret).strip()
+        if self.secret is not None and not re.fullmatch("lst_[0-9a-f]{40}", self.secret):
+            raise ValueError("secret must be as `lockstep tenant add` prints it")
+        self.timeout = seconds("timeout", timeout, 0.1)
+        self.grace = seconds("grace", grace, 0)
+
+
+class Claim:
+    def __init__(
+        self, name: str, value: str | None, ttl: float, margin: float | None, wait: float | None
+    ) -> None:
+        self.name = text("name", name)
+        self.value = f"{socket.gethostname()}:{os.getpid()}" if value is None else value
+        if text("An owner or value", self.value).startswith(READER):
+            raise ValueError(f"An owner or value must not begin with {READER!r}, a reader's mark")
+        self.ttl = seconds("ttl", ttl, 1)
+        self.margin = None if margin is None else seconds("margin", margin, 0.001, ttl - 0.5)
+        self.wait = inf if wait is None else seconds("wait", wait, 0, inf)

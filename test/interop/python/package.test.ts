@@ -1,0 +1,42 @@
+// Installs the Python package outside the checkout, and runs its own tests on that copy.
+import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { PYTHON_CLIENT, wheelArguments } from '../../../scripts/workspace.js';
+import { PYTHON } from '../../support/python-client.ts';
+import { isLong } from '../../support/rounds.ts';
+import { ROOT, run } from '../../support/tarballs.ts';
+import { TOOLS } from '../../support/tools.ts';
+import { testsWithFile } from '../consul/servers.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'lockstep-python-'));
+symlinkSync(join(ROOT, 'apps/lockstep/bin/lockstep.js'), join(directory, 'lockstep'));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+const PIP_INSTALL = ['-m', 'pip', 'install', '--disable-pip-version-check'];
+
+async function pytest(python: string, path: string[], ...files: string[]): Promise<void> {
+  const env = [`PATH=${directory}:${process.env.PATH}`, `PYTHONPATH=${path.join(':')}`];
+  const tests = files.map((file) => join(PYTHON_CLIENT, 'tests', `test_${file}.py`));
+  const command = [python, '-m', 'pytest', '-q', '-pno:cacheprovider', ...tests];
+  const output = await run(directory, 'env', ...env, 'timeout', '300', ...command);
+  expect(output).toMatch(/^\d+ passed(?!.*skipped)/m);
+}
+
+it.runIf(testsWithFile(PYTHON))('the wheel passes the tests', async () => {
+  await run(directory, PYTHON, ...wheelArguments(directory), '--no-build-isolation');
+  const wheel = readdirSync(directory).find((file) => file.endsWith('.whl'))!;
+  const site = join(directory, 'site');
+  await run(directory, PYTHON, ...PIP_INSTALL, '--no-index', '--no-deps', '-t', site, wheel);
+  await pytest(PYTHON, [site], 'client', 'fork');
+  if (isLong) await pytest(PYTHON, [site, join(TOOLS, 'prefork')], 'servers');
+});
+
+it.runIf(isLong)('a git URL installs it with its dependencies', async () => {
+  await run(directory, 'python3', '-m', 'venv', 'venv');
+  const python = join(directory, 'venv/bin/python');
+  const url = `git+file://${ROOT}#subdirectory=clients/python`;
+  await run(directory, python, ...PIP_INSTALL, url, 'pytest');
+  await pytest(python, [], 'client');
+});
