@@ -140,7 +140,9 @@ describe('locks at the admin port', () => {
     expect(history[1].waitedMs).toBeGreaterThan(0);
     expect(history[2].by).toContain('127.0.0.1');
     await live.until(() => live.events.length === 5);
-    expect(live.events).toEqual(history.toReversed());
+    expect(live.events).toEqual(
+      history.toReversed().map(({ identifier, client, ...event }) => event),
+    );
     expect(live.table.size).toBe(0);
     const counted = {
       locks_held: 0,

@@ -10,8 +10,8 @@ import { operatedMember } from './operated-member.ts';
 const brief = ({ holds }: { holds: Hold[] }): string =>
   holds.map(({ holder, end }) => `${holder} ${end?.kind ?? 'held'}`).join(', ');
 
-async function open() {
-  const member = await operatedMember([], {}, 5);
+async function open(level = 5) {
+  const member = await operatedMember([], {}, level);
   const say = (line: string) => member.redis(...line.split(' '));
   const history = async (line: string) => brief(await member.json('history', ...line.split(' ')));
   const now = (): string => `@${member.clock.wallMs() / 1000}`;
@@ -160,8 +160,8 @@ it('ends a hold when a bridge takes it over or gives it back', async () => {
   ]);
 });
 
-it.each([1, 2])('pages through the same holds as a plain filter: seed %i', async (seed) => {
-  const { say, pass, bury, clock, get } = await open();
+it.each([1, 2, 3])('pages through the same holds as a plain filter: seed %i', async (seed) => {
+  const { say, pass, bury, clock, get } = await open(seed === 1 ? 6 : 7);
   let state = seed;
   const pick = (count: number): number => {
     state = (state * 48271) % 2147483647;
@@ -387,4 +387,71 @@ it("prints only the events around a named lock's losses", async () => {
   expect(out).toMatch(/granted.*\n.*the cause\n.*forced.*\nLeft out \d+ of/);
   expect(out).not.toContain('unrelated');
   expect((await run('history')).out).toContain('unrelated');
+});
+
+it.each([5, 7])('records a clean `withLocks` as released at level %i', async (level) => {
+  const { ports, get, etcd } = await open(level);
+  const client = await connectClient({ endpoints: `127.0.0.1:${ports.etcd}` });
+  await client.withLocks(['a', 'b'], () => {});
+  await client.close();
+  // The client of 0.6.0 revokes the lease. A lease that also has other keys is a session.
+  for (const hasData of [false, true]) {
+    const lease = await etcd.grant(60);
+    for (const name of 'cd') await etcd.put(`${name}/${lease.toString(16)}`, '', undefined, lease);
+    if (hasData) await etcd.put('data', '', undefined, lease);
+    await etcd.revoke(lease);
+  }
+  expect((await get('history')).holds.map(({ end }) => end.kind).join(' ')).toBe(
+    'released released released released session-closed session-closed',
+  );
+});
+
+it.each(['', '--lost ', '--holder 127.0.0.1 '])('pages by time: %s', async (flag) => {
+  const { say, pass, bury, json } = await open(7);
+  const page = (more = '') => json(...`history n:* ${flag}--limit 2${more}`.split(' '));
+  await say('LOCK ACQUIRE n:1 long PX 1000');
+  await say('LOCK ACQUIRE n:2 longer PX 9000');
+  for (const who of 'abc') {
+    await bury();
+    await say(`LOCK ACQUIRE n:3 ${who} PX 100`);
+    pass(200);
+  }
+  pass(1000);
+  const first = await page();
+  expect(brief(first)).toBe('long expired, c expired');
+  // A hold that ends between two pages is not skipped.
+  pass(9000);
+  const second = await page(` --before ${first.next}`);
+  expect(brief(second)).toBe('a expired, b expired');
+  expect(brief(await page(` --before ${second.next}`))).toBe('longer expired');
+});
+
+it('continues from a cursor of 0.6.0', async () => {
+  const { say, get, raise } = await open(6);
+  for (const who of 'abc') await say(`LOCK ACQUIRE ${who} ${who} PX 9000`);
+  await say('LOCK RELEASE a a');
+  const { next } = await get('history?limit=1');
+  expect(next).toMatch(/^\d+-\d+-\d+$/);
+  await raise(7);
+  expect(brief(await get(`history?before=${next}`))).toBe('a released, b held');
+});
+
+it('names past holders in `inspect`', async () => {
+  const { ports, run } = await open(7);
+  const client = await connectClient({ endpoints: `127.0.0.1:${ports.etcd}` });
+  await client.withLock('n', () => {});
+  await client.close();
+  expect((await run('inspect', 'n')).out).toMatch(new RegExp(`released .*${process.pid}.* \\(`));
+});
+
+it('takes times as operators type them, and names the zone that it assumed', async () => {
+  const { say, run, clock } = await open();
+  await say('SET n ann NX PX 9000');
+  const { out, err } = await run(
+    'history',
+    '--at',
+    new Date(clock.wallMs()).toLocaleDateString('sv'),
+  );
+  expect(out).toContain('ann');
+  expect(err).toContain(`time zone ${Intl.DateTimeFormat().resolvedOptions().timeZone}`);
 });

@@ -183,6 +183,9 @@ export interface LockEvent extends LockId {
   /** Milliseconds since 1970. */
   readonly at: number;
   readonly owner: string;
+  /** In `/api/lock`, if this member has them from the grant. */
+  readonly identifier?: string;
+  readonly client?: ClientIdentity;
   readonly token?: number;
   readonly waitedMs?: number;
   readonly heldMs?: number;

@@ -2,6 +2,7 @@ import { performance } from 'node:perf_hooks';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { paced } from '@lockstep/listener/internal';
 import { runWhole, type Sliced } from '@lockstep/model';
+import { Digests, KEY_FILE } from './digests.ts';
 import { memoryFiles } from './files.ts';
 import { BEGINNING, gapsBetween, joined, type Point, type Span } from './gaps.ts';
 import { Cursor, type JournalRecord, Kind } from './record.ts';
@@ -76,6 +77,7 @@ const overlap = (a?: readonly number[], b?: readonly number[]): boolean =>
 export class Journal {
   readonly #options: JournalOptions;
   readonly #store: SegmentStore;
+  readonly #digests = new Digests();
   #open!: OpenSegment;
   #previous: Buffer = Buffer.alloc(0);
   /** The records are complete up to here. */
@@ -112,7 +114,7 @@ export class Journal {
     try {
       const isLoaded = await within(
         OPEN_WAIT_MS,
-        journal.#store.load().then(() => true),
+        Promise.all([journal.#store.load(), journal.#digests.load(options.files)]),
       );
       if (!isLoaded) throw new Error('its directory does not answer');
       return journal;
@@ -141,8 +143,14 @@ export class Journal {
   append(record: JournalRecord): boolean {
     if (record.position <= this.#replayedUntil && record.kind !== Kind.Event) return false;
     if (this.#open.isFull) this.#rotate();
-    this.#open.cursor.write(record);
+    if (record.valueUse === undefined) this.#open.cursor.write(record);
+    else this.#digests.write(this.#open.cursor, record);
     return true;
+  }
+
+  /** What this journal stores for a value whose use is unknown. */
+  digestOf(value: string): string {
+    return this.#digests.of(value);
   }
 
   /** All changes up to this revision have been appended. */
@@ -157,6 +165,7 @@ export class Journal {
     if (this.#open === undefined) return;
     this.#nextFlush ??= this.#enqueue(async () => {
       this.#nextFlush = undefined;
+      this.#digests.settle(this.#open.cursor);
       this.#open.commit({ ...this.#reached });
       await this.#write(this.#open);
     }).then(async () => {
@@ -190,6 +199,7 @@ export class Journal {
 
   /** Returns the gap that remains if the search runs out of time. */
   async scan(scan: Scan): Promise<Span[]> {
+    this.#digests.settle(this.#open.cursor);
     const { number, records } = this.#open;
     if (!(await this.#inTurn(() => paced(visitAll(records, scan))))) return [];
     for (let below = number; ; ) {
@@ -207,6 +217,7 @@ export class Journal {
 
   /** Searches the two newest segments, which are in memory. */
   scanNewest(scan: Pick<Scan, 'visit' | 'hashes'>): void {
+    this.#digests.settle(this.#open.cursor);
     if (runWhole(visitAll(this.#open.records, scan))) runWhole(visitAll(this.#previous, scan));
   }
 
@@ -313,6 +324,7 @@ export class Journal {
 
   #finish(): void {
     const [open, store] = [this.#open, this.#store];
+    this.#digests.settle(this.#open.cursor);
     open.commit(this.reached);
     const { records, number, span } = open;
     this.#previous = records;
@@ -355,6 +367,7 @@ export class Journal {
         return files.write(name, 0, records);
       });
       if (summary !== undefined) await files.write(name, records.length, summary);
+      await this.#digests.save(files);
       this.#writeError = undefined;
     } catch (error) {
       this.#writeError = error as Error;
@@ -369,6 +382,7 @@ export class Journal {
     void this.#enqueue(async () => {
       const open = this.#open;
       const names = await this.#store.checkFiles();
+      this.#digests.isSaved &&= names.has(KEY_FILE);
       if (!names.has(fileOf({ first: open.number, last: open.number }))) open.written = 0;
     });
   }

@@ -46,6 +46,11 @@ export interface JournalRecord {
   readonly protocol: string;
   readonly key: string;
   readonly owner: string;
+  /**
+   * Set if the owner is the key's value. Unless its use has shown a lock, a digest is stored. The
+   * records of such a hold can differ in their owner, so only key and token identify it.
+   */
+  readonly valueUse?: 'lock' | 'unknown' | undefined;
   readonly tenantName: string;
   /** At most four texts, which depend on the kind. */
   readonly details: readonly string[];
@@ -73,6 +78,8 @@ export const RECORD_BYTES_MAX = 65_535;
 const TEXT_LENGTH_MAX = 2000;
 export const NAME_LENGTH_MAX = 1100;
 const VALUE_LENGTH_MAX = 100;
+const IS_VALUE = 2;
+const IS_DIGEST = 4;
 const NO_MS = 0xffff_ffff;
 const SEPARATOR = 0xfe;
 const ESCAPE = 0xff;
@@ -108,6 +115,8 @@ const unescaped = (text: string): string =>
 /** Reads and writes the record at `offset`. */
 export class Cursor {
   offset = 0;
+  /** Where `write` has put the owner. */
+  ownerOffset = 0;
   readonly bytes: Buffer;
   readonly #view: DataView;
 
@@ -126,6 +135,11 @@ export class Cursor {
 
   get isBridged(): boolean {
     return (this.bytes[this.offset + 3]! & 1) === 1;
+  }
+
+  get valueUse(): JournalRecord['valueUse'] {
+    const flags = this.bytes[this.offset + 3]!;
+    return flags & IS_DIGEST ? 'unknown' : flags & IS_VALUE ? 'lock' : undefined;
   }
 
   get tenant(): number {
@@ -195,27 +209,30 @@ export class Cursor {
       protocol,
       key,
       owner,
+      valueUse: this.valueUse,
       tenantName,
       details,
     };
   }
 
   /** Needs room for `RECORD_BYTES_MAX`. Moves on to the end of the record. */
-  write(record: JournalRecord): void {
+  write(record: JournalRecord, owner = record.owner): void {
     const { bytes, offset } = this;
     const view = this.#view;
-    const { ms, details } = record;
+    const { ms, details, valueUse } = record;
     this.offset += HEAD_BYTES;
     this.#writeText(record.protocol);
     const hash = this.#writeEscaped(storedName(record.key));
-    this.#writeText(storedValue(record.owner));
+    this.ownerOffset = this.offset;
+    this.#writeText(storedValue(owner));
     this.#writeText(record.tenantName);
     for (let i = 0; i < details.length; i++) this.#writeText(details[i]!);
     let end = this.offset;
     while (end > offset + HEAD_BYTES && bytes[end - 1] === SEPARATOR) end--;
     view.setUint16(offset, end - offset, true);
     bytes[offset + 2] = record.kind;
-    bytes[offset + 3] = record.isBridged ? 1 : 0;
+    const use = valueUse === undefined ? 0 : valueUse === 'lock' ? IS_VALUE : IS_VALUE | IS_DIGEST;
+    bytes[offset + 3] = use | (record.isBridged ? 1 : 0);
     view.setUint32(offset + 4, record.tenant, true);
     view.setFloat64(offset + 8, record.position, true);
     view.setFloat64(offset + 16, record.at, true);

@@ -85,6 +85,16 @@ it('returns any text and number as it was given', async () => {
   expect(await (await open(files, 2)).read('\u0103job')).toMatchObject([given]);
 });
 
+it('matches its digests after a restart, and no other journal does', async () => {
+  const { add, journal, files } = await open();
+  add('code', { owner: '123456', valueUse: 'unknown' });
+  await journal.flush();
+  const again = await open(files, 2);
+  const [{ owner }] = await again.read('code');
+  expect(owner).toBe(again.journal.digestOf('123456'));
+  expect(owner).not.toBe((await open()).journal.digestOf('123456'));
+});
+
 it('records nothing twice when the log is replayed after a kill', async () => {
   const first = await open();
   await first.fill(1000);

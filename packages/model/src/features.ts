@@ -96,6 +96,8 @@ export const FEATURES = {
   redisStreamCount: [7, "A stream's count of added entries is exact, and ends at 2^53 - 1."],
   redisAclRules: [7, 'ACL rules can name `acl` and its subcommands.'],
   numberedContenders: [7, 'A bridge queues the etcd keys `NAME/LEASE-NUMBER`.'],
+  historyDigests: [7, 'The lock history has a digest of a value that may not be a lock owner.'],
+  historyByTime: [7, "The lock history's pages go by time."],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

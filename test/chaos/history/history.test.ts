@@ -196,7 +196,7 @@ it('fills a gap from a peer, follows, names what remains, and shows what a resto
   });
   for (const who of ['ann', 'bob', 'cid']) {
     await redis.call('DEL', 'late');
-    await redis.call('SET', 'late', who, 'NX', 'PX', 600_000);
+    await redis.call('SET', 'late', who, 'NX', 'PX', 600_000, 'FENCE');
     await until(() => printed.includes(`: ${who},`), PATIENCE_MS);
   }
   const lines = [...printed.matchAll(/(\w+) +late \(redis\): (\w+)/g)].map(

@@ -1,7 +1,7 @@
 import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
 import type { HistoryFlags } from '../commands/history.ts';
 import { adminOption, outputOption, protocolOption } from './shared-flags.ts';
-import { timeOf } from './time.ts';
+import { printAssumed, type TypedTime, typedTimeOf } from './time.ts';
 import { wholeNumber } from './values.ts';
 
 /** An unset shell variable must not select everything. */
@@ -10,16 +10,18 @@ function someText(text: string): string {
   return text;
 }
 
+type Times = Partial<Record<'at' | 'since' | 'until', TypedTime>>;
+
 export function declareHistory(program: Command): void {
   const time = (flag: string, doc: string): Flag =>
-    new Flag(`${flag} <time>`, doc).argParser((text) => Math.max(0, timeOf(text)));
+    new Flag(`${flag} <time>`, doc).argParser((text) => typedTimeOf(text, flag === '--until'));
   program
     .command('history')
-    .argument('[name]', 'The lock. Defaults to all.', someText)
+    .argument('[name]', "The lock, or a prefix such as 'job:*'. Defaults to all.", someText)
     .description('Show who held a lock and how each hold ended, beside the events of the cluster.')
     .addOption(adminOption())
     .addOption(
-      time('--at', "Only holds at this time, such as '2026-03-01 03:12Z'.").conflicts([
+      time('--at', "Only holds at this time, such as 5m, 03:12 or '2026-03-01 03:12Z'.").conflicts([
         'since',
         'until',
       ]),
@@ -52,8 +54,14 @@ export function declareHistory(program: Command): void {
       ]),
     )
     .addOption(outputOption())
-    .action(async (name: string | undefined, flags: HistoryFlags) => {
+    .action(async (name: string | undefined, given: Omit<HistoryFlags, keyof Times> & Times) => {
+      const { at, since, until, ...flags } = given;
+      printAssumed(at, since, until);
+      const range = { since: (since ?? at)?.from, until: (until ?? at)?.until };
       const { showHistory } = await import('../commands/history.ts');
-      await showHistory(name, flags);
+      await showHistory(name, {
+        ...flags,
+        ...(at && at.from === at.until ? { at: at.from } : range),
+      });
     });
 }

@@ -1,5 +1,6 @@
 import type { WallTimeMs } from '@lockstep/model';
 import { InvalidArgumentError } from 'commander';
+import { parseDuration } from '../settings/option-value.ts';
 
 const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
 const WEEKDAY = '(?:[a-z]{3},? )?';
@@ -42,4 +43,52 @@ export function timeOf(text: string): WallTimeMs {
     throw new InvalidArgumentError('there is no such date or time');
   }
   return wall;
+}
+
+/** A time as an operator types it. */
+export interface TypedTime {
+  readonly from: WallTimeMs;
+  /** It differs for a bare date, which is a whole day. */
+  readonly until: WallTimeMs;
+  /** What was assumed, to be printed. */
+  readonly note?: string;
+}
+
+const LOCAL = new RegExp(`^(?:${DATE})?(?:(?:^|[t _])${CLOCK} ?${ZONE})?$`);
+const DAY_MS = 86_400_000;
+
+/**
+ * Also takes a duration before now, and leaves out date, time or zone. A time without a date is
+ * the last such time, unless it ends a range.
+ */
+export function typedTimeOf(text: string, endsRange = false, nowMs = Date.now()): TypedTime {
+  const plain = text.trim().toLowerCase().replace(/\s+/g, ' ');
+  const instant = (at: number): TypedTime => ({ from: Math.max(0, at), until: Math.max(0, at) });
+  const agoMs = /[a-z]$/.test(plain) ? parseDuration(plain.replace(/^-| ago$/g, '')) : undefined;
+  if (agoMs !== undefined) return instant(Math.round(nowMs - agoMs));
+  const { year, hour, zone } = LOCAL.exec(plain)?.groups ?? {};
+  if (!year && !hour && !/\d{4}.*:|:.*\d{4}|^@/.test(plain))
+    throw new InvalidArgumentError("accepts 5m, 12:11, 2026-03-01 or '2026-03-01 12:11Z'");
+  if (year ? zone : !hour) return instant(timeOf(text));
+  // It is checked and read as UTC, and then moved to the local zone.
+  const given = `${year ? '' : '1970-01-02 '}${plain}${hour ? '' : ' 0:00'}`;
+  const utc = timeOf(zone ? given : `${given}z`);
+  const on = (days: number): number =>
+    zone
+      ? utc + days * DAY_MS
+      : Date.parse(new Date(utc + days * DAY_MS).toISOString().slice(0, -1));
+  let days = year ? 0 : Math.floor(nowMs / DAY_MS) + 1;
+  const latest = endsRange ? new Date(nowMs).setHours(23, 59, 59, 999) : nowMs;
+  while (!year && on(days) > latest) days--;
+  const from = Math.max(0, on(days));
+  const assumed = zone
+    ? ''
+    : ` in the time zone ${Intl.DateTimeFormat().resolvedOptions().timeZone}`;
+  const note = `'${text}'${assumed} ${hour ? 'is' : 'begins at'} ${new Date(from).toISOString()}`;
+  return { from, until: hour ? from : Math.max(0, on(1) - 1), note };
+}
+
+/** Says what was assumed, on standard error. */
+export function printAssumed(...times: readonly (TypedTime | undefined)[]): void {
+  for (const time of times) if (time?.note) console.error(`lockstep: ${time.note}`);
 }

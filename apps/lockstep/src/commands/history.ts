@@ -19,8 +19,8 @@ export interface HistoryFlags {
   readonly json?: boolean;
   readonly protocol?: string;
   readonly at?: number;
-  readonly since?: number;
-  readonly until?: number;
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
   readonly token?: number;
   readonly holder?: string;
   readonly before?: string;
@@ -33,9 +33,10 @@ type Ask = (more?: Record<string, number>) => Promise<History>;
 
 export async function showHistory(name: string | undefined, flags: HistoryFlags): Promise<void> {
   const { admin, json, protocol, at, since, until, token, holder, lost, limit, before } = flags;
-  const query = { name, protocol, at, since, until, token, holder, lost: lost && 1, limit, before };
+  const locks = name?.endsWith('*') ? { prefix: name.slice(0, -1) } : { name };
+  const query = { protocol, at, since, until, token, holder, lost: lost && 1, limit, before };
   const ask: Ask = (more) =>
-    askAny<History>(admin, pathWith('/api/history', { ...query, ...more }));
+    askAny<History>(admin, pathWith('/api/history', { ...locks, ...query, ...more }));
   if (flags.follow) exitWhenOutputCloses();
   const first = await ask();
   const start = at ?? since ?? 0;

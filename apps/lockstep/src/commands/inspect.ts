@@ -4,7 +4,7 @@ import { askAny, pathWith } from '../client/admin-client.ts';
 import { formatMs, printJson, shellWord } from '../client/output.ts';
 import { suggested } from '../client/suggested-command.ts';
 import { cut, printTable } from '../client/table.ts';
-import { CLIENT_COLUMN, warnOfMissing, whoText } from '../client/who.ts';
+import { addressOf, CLIENT_COLUMN, warnOfMissing, whoText } from '../client/who.ts';
 import { formatLeft } from './locks.ts';
 
 /** Prints the holders, the queue and the history of a lock, in each protocol that knows it. */
@@ -107,17 +107,20 @@ function partyRow(
   ];
 }
 
-function eventRow({ at, kind, owner, token, waitedMs, heldMs, by, reason }: LockEvent): string[] {
+function eventRow(event: LockEvent): string[] {
+  const { at, kind, owner, identifier, client, token, waitedMs, heldMs, by, reason } = event;
+  const name = identifier ?? client?.name ?? owner;
   const details = [
     waitedMs !== undefined && `waited ${formatMs(waitedMs)}`,
     heldMs !== undefined && `held ${formatMs(heldMs)}`,
+    kind === 'granted' && client && `from ${addressOf(client)}`,
     by && `by ${by}`,
     reason && `reason: ${reason}`,
   ];
   return [
     new Date(at).toISOString(),
     kind,
-    owner,
+    name === owner ? owner : `${name} (${owner})`,
     String(token ?? '-'),
     details.filter(Boolean).join(', '),
   ];

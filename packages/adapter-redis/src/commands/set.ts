@@ -3,6 +3,7 @@ import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { admitToken, keyFence, parseToken } from '../state/fence.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
+import { noteUseAsLock } from '../state/locks/value-use.ts';
 import { reportRefusedOwner } from '../state/redlock.ts';
 import type { RedisRecord } from '../state/value.ts';
 import {
@@ -127,7 +128,7 @@ function set(execution: Execution, argv: readonly ByteString[]): Reply {
   if (needsHolder(options.condition)) renewIfBridged(execution, key, argv[2]!);
   const kept = options.keepTtl ? keptExpiry(record) : expiry;
   const isClaimed = claims(execution, record, argv[2]!, options.condition?.kind === 'NX', kept);
-  const token = applySet(execution, key, argv[2]!, kept, isClaimed);
+  const token = applySet(execution, key, argv[2]!, kept, isClaimed, options.fence);
   if (options.get) return old;
   return options.fence ? token : OK;
 }
@@ -172,8 +173,10 @@ function applySet(
   text: ByteString,
   expiry: Expiry | undefined,
   isClaimed = false,
+  wantsToken = false,
 ): number | null {
   const record = replaceText(execution, key, text, expiry?.past ? undefined : expiry, isClaimed);
+  if (wantsToken) noteUseAsLock(record);
   execution.notify('$', 'set', key);
   if (expiry === undefined) return record.token;
   execution.notify('g', 'expire', key);

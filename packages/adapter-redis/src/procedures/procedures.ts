@@ -33,6 +33,7 @@ import {
 import { lockDelay, loseSessionLocks } from '../state/lock-delay.ts';
 import { connectionLease, sessionLockTtl } from '../state/lock-session.ts';
 import { redisPlaces } from '../state/locks/bridge.ts';
+import { lockPrefixes } from '../state/locks/value-use.ts';
 import { notifyKeyspaceEvents, REDIS_PROTOCOL } from '../state/notification.ts';
 import {
   announceSubscriptions,
@@ -238,6 +239,7 @@ export const redisExtension: Extension = {
     reportedVersion,
     idleTimeout,
     futureTokens,
+    lockPrefixes,
   ],
   places: redisPlaces,
   leaseKinds: [

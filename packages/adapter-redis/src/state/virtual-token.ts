@@ -4,6 +4,7 @@ import { type ClusterOption, isClosed, type StateReader, withValue } from '@lock
 import { type CommandSpec, type Execution, hasFlag } from './command.ts';
 import { keysOf } from './command-keys.ts';
 import { keyspaceOf } from './keyspaces.ts';
+import { noteUseAsLock } from './locks/value-use.ts';
 import type { RedisRecord } from './value.ts';
 
 /** Lets any client library read a token with a plain GET. */
@@ -29,6 +30,7 @@ export function virtualRecord(
 ): RedisRecord | undefined {
   const record = reader.get(keyspaceOf(db), lock);
   if (record === undefined || isClosed(reader, keyspaceOf(db), lock)) return undefined;
+  noteUseAsLock(record);
   const { absolute } = record.value;
   const value = { kind: 'string', text: String(record.token) } as const;
   return withValue(record, absolute === undefined ? value : { ...value, absolute });

@@ -46,8 +46,8 @@ export interface HistoryGap {
 }
 
 /**
- * `GET /api/history?name=&protocol=&at=&since=&until=&token=&holder=&lost=1&limit=`: the newest
- * `limit` holds that match, oldest first, with the events and gaps of the same time.
+ * `GET /api/history?name=&prefix=&protocol=&at=&since=&until=&token=&holder=&lost=1&limit=`: the
+ * newest `limit` holds that match, oldest first, with the events and gaps of the same time.
  */
 export interface History {
   /** The time of the answer. */
@@ -59,7 +59,7 @@ export interface History {
   readonly gaps: readonly HistoryGap[];
   /** Older holds match too. */
   readonly more: boolean;
-  /** With `more`: pass it as `before` for the holds with the next lower tokens. */
+  /** With `more`: pass it as `before` for the next older holds. */
   readonly next?: string;
   readonly missing: readonly MissingMember[];
 }

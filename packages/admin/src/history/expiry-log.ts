@@ -35,13 +35,14 @@ export class ExpiryLog {
     this.#log = log;
   }
 
-  add(end: JournalRecord): void {
+  /** `mayBeData`: nothing shows that it was a lock, so its name may be a session id. */
+  add(end: JournalRecord, mayBeData: boolean): void {
     const lines = this.#linesByTenant.get(end.tenant) ?? 0;
     if (lines >= LINES_PER_TENANT || this.#lines >= LINES_MAX) this.#skipped++;
     else {
       this.#lines++;
       this.#linesByTenant.set(end.tenant, lines + 1);
-      this.#describe(end).then(this.#log, () => this.#skipped++);
+      this.#describe(end, mayBeData).then(this.#log, () => this.#skipped++);
     }
   }
 
@@ -57,7 +58,10 @@ export class ExpiryLog {
     this.#skipped = 0;
   }
 
-  async #describe({ protocol, key, owner, token }: JournalRecord): Promise<string> {
+  async #describe(
+    { protocol, key, owner, token }: JournalRecord,
+    mayBeData: boolean,
+  ): Promise<string> {
     const hash = hashOf(storedName(key));
     let grant: JournalRecord | undefined;
     await this.#monitor.journal.scan({
@@ -67,7 +71,8 @@ export class ExpiryLog {
         if (cursor.hash !== hash || cursor.token !== token || cursor.kind !== Kind.Granted)
           return true;
         const record = cursor.read();
-        if (record.owner === storedValue(owner) && !record.isBridged) grant = record;
+        if ((record.valueUse || record.owner === storedValue(owner)) && !record.isBridged)
+          grant = record;
         return grant === undefined;
       },
     });
@@ -78,6 +83,7 @@ export class ExpiryLog {
     const who = [label, address].filter(Boolean).join(', ');
     const name = quoted(this.#monitor.sourceOf(protocol)!.nameOf(key));
     const holder = who ? `Its holder was ${who}.` : 'The lock history has its holder.';
-    return printable(`Lock ${name} (${protocol}, token ${token}) expired. ${holder}`);
+    const subject = mayBeData ? 'A key that may be a lock' : `Lock ${name}`;
+    return printable(`${subject} (${protocol}, token ${token}) expired. ${holder}`);
   }
 }

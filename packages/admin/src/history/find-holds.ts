@@ -13,8 +13,17 @@ import {
 import { keyBytes } from '@lockstep/replica';
 import { undoneUntil } from '@lockstep/state-machine/internal';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
-import { type Candidate, candidateAt, idOf, isBefore, newestFirst } from './candidates.ts';
 import {
+  type Candidate,
+  candidateAt,
+  idOf,
+  isBefore,
+  newestFirst,
+  rankedBy,
+  rankOf,
+} from './candidates.ts';
+import {
+  digestOf,
   FOREVER,
   hashesOf,
   isAskedHolder,
@@ -43,7 +52,7 @@ export interface Found {
 export async function findHolds(monitor: LockMonitor, question: Question): Promise<Found> {
   const { journal } = monitor;
   const search = async (): Promise<Found> => {
-    const scan = new HoldScan(monitor, question);
+    const scan = new HoldScan(monitor, { ...question, digest: digestOf(monitor, question.holder) });
     return scan.result(await journal.scan(scan));
   };
   const known = journal.unreadable;
@@ -62,8 +71,8 @@ class HoldScan {
   readonly #hashes: readonly number[] | undefined;
   readonly #holderBytes: string;
   readonly #found = new Map<number, Candidate>();
-  /** Ends that match if their grant does. Those with a candidate also match without a grant. */
-  readonly #pending = new Map<number, { token: number; candidate: Candidate | undefined }>();
+  /** Ends that match if their grant does. `matches`: it needs no grant to show its holder. */
+  readonly #pending = new Map<number, { candidate: Candidate; matches: boolean }>();
   /** Ends that rule their hold out. */
   readonly #excluded = new Set<number>();
   readonly #flushed = new Set<number>();
@@ -72,8 +81,8 @@ class HoldScan {
   #tokenMax = FOREVER;
   /** The newest position that is not too late. A leader's clock may have been ahead before it. */
   #newestInTime = 0;
-  /** Enough holds with at least this token have been found. */
-  #tokenMin = 0;
+  /** Enough holds with at least this rank have been found. */
+  #rankMin = 0;
   #lookBack = 0;
   /** Whether every end has been seen since grants without one became possible. */
   #seeksUnended = false;
@@ -98,14 +107,14 @@ class HoldScan {
   }
 
   readonly wants = (index: SegmentIndex): boolean => {
-    const { since, after, token, lost } = this.#question;
+    const { since, after, before, token, lost } = this.#question;
     const { lastAt, lastPosition, lowestToken, hasLosses } = index.bounds;
     if (this.#newestInTime === 0) this.#tokenMax = Math.min(this.#tokenMax, this.#tooLate);
     const isEarlier = lastAt < since || lastPosition <= after;
-    if (lastPosition < this.#tokenMin) return false;
+    if (lastPosition < this.#rankMin) return this.#mayHavePending(index);
     const needsFlushes = lost || (!this.#seeksUnended && since + after > 0);
     if (!isEarlier && needsFlushes && index.mayHave(Topic.Kind, Kind.Cleared)) return true;
-    if (lowestToken > (this.#question.before?.[0] ?? FOREVER)) return false;
+    if (before !== undefined && lowestToken > rankOf(before)) return false;
     if (lowestToken > this.#tokenMax || (token !== undefined && !index.mayHaveToken(token)))
       return false;
     if (this.#hashes?.some((hash) => index.mayHave(Topic.Lock, hash)) === false) return false;
@@ -121,9 +130,14 @@ class HoldScan {
       this.#flushed.clear();
     }
     if (!isEarlier && hasLosses) return true;
-    for (const one of this.#pending.values()) if (index.mayHaveToken(one.token)) return true;
-    return false;
+    return this.#mayHavePending(index);
   };
+
+  #mayHavePending(index: SegmentIndex): boolean {
+    for (const { candidate } of this.#pending.values())
+      if (rankOf(candidate) >= this.#rankMin && index.mayHaveToken(candidate[0])) return true;
+    return false;
+  }
 
   readonly visit = (cursor: Cursor): boolean => {
     const question = this.#question;
@@ -138,18 +152,18 @@ class HoldScan {
     this.#tokenMax = Math.max(this.#tokenMax, this.#newestInTime);
     if ((question.token ?? token) !== token) return true;
     if (cursor.isBridged || !isInScope(question, cursor)) return true;
-    // A token is never above the revision of its record.
-    if (token < this.#tokenMin) return cursor.position >= this.#tokenMin;
-    const candidate = candidateAt(cursor);
-    if (!isBefore(candidate, question.before)) return true;
+    // A rank is never above the revision of its record.
+    if (cursor.position < this.#rankMin && this.#pending.size === 0) return false;
+    if (question.before !== undefined && token > rankOf(question.before)) return true;
+    const candidate = rankedBy(question, candidateAt(cursor), cursor);
     if (isEnd(kind)) this.#end(cursor, candidate);
     else this.#grant(cursor, candidate);
     return true;
   };
 
   result(unsearched: readonly Span[]): Found {
-    for (const { candidate } of this.#pending.values()) {
-      if (candidate && candidate[0] <= this.#tokenMax) this.#add(candidate);
+    for (const { candidate, matches } of this.#pending.values()) {
+      if (matches && candidate[0] <= this.#tokenMax) this.#add(candidate);
     }
     const candidates = [...this.#found.values()];
     const unfinished = this.#unfinished ? [this.#unfinished] : [];
@@ -157,26 +171,32 @@ class HoldScan {
   }
 
   #end(cursor: Cursor, candidate: Candidate): void {
-    const { until, lost, holder } = this.#question;
+    const { until, lost, holder, before, rankedUntil = FOREVER } = this.#question;
     const { token } = cursor;
     if (token > this.#tokenMax) return;
-    if (this.#isEarlier(cursor) || (lost && !isLoss(cursor.kind))) {
+    const isShown = !isBefore(candidate, before);
+    if (isShown || this.#isEarlier(cursor) || (lost && !isLoss(cursor.kind))) {
       if (this.#excluded.size < UNPAIRED_MAX) this.#excluded.add(idOf(candidate));
       return;
     }
+    const isRanked = Math.floor(cursor.position) <= rankedUntil;
+    if (isRanked && rankOf(candidate) < this.#rankMin) return;
     const matches = this.#matches(cursor);
-    if (matches && cursor.at <= until) this.#add(candidate);
+    if (matches && isRanked && cursor.at <= until) this.#add(candidate);
     else if (!matches && holder === undefined) return;
     else if (this.#pending.size >= UNPAIRED_MAX) this.#add(candidate);
-    else this.#pending.set(idOf(candidate), { token, candidate: matches ? candidate : undefined });
+    else this.#pending.set(idOf(candidate), { candidate, matches });
   }
 
   #grant(cursor: Cursor, candidate: Candidate): void {
     const id = idOf(candidate);
+    const end = this.#pending.get(id);
     const [isPending, isExcluded] = [this.#pending.delete(id), this.#excluded.delete(id)];
     if (cursor.at > this.#question.until) return;
     const isInTime = isPending || (!isExcluded && this.#matchesWithoutEnd(cursor));
-    if (isInTime && this.#matches(cursor)) this.#add(candidate);
+    const ranked = end?.candidate[3] === undefined ? candidate : end.candidate;
+    if (!isInTime || rankOf(ranked) < this.#rankMin) return;
+    if (end?.matches || this.#matches(cursor)) this.#add(ranked);
   }
 
   #matchesWithoutEnd(cursor: Cursor): boolean {
@@ -191,26 +211,25 @@ class HoldScan {
 
   #matches(cursor: Cursor): boolean {
     const question = this.#question;
-    if (!cursor.includes(this.#holderBytes || (question.protocol ?? ''))) return false;
+    const { digest, protocol = '' } = question;
+    const hasDigest = digest && cursor.valueUse === 'unknown' && cursor.includes(digest);
+    if (!hasDigest && !cursor.includes(this.#holderBytes || protocol)) return false;
     const record = cursor.read();
-    if (!isAskedLock(question, record)) return false;
-    if (isEnd(record.kind)) return isAskedHolder(question, record.owner);
-    return isAskedHolder(
-      question,
-      record.owner,
-      record.details[GRANT.identifier],
-      clientOf(record),
-    );
+    if (!isAskedLock(this.#monitor, question, record)) return false;
+    if (isEnd(record.kind)) return isAskedHolder(question, record);
+    return isAskedHolder(question, record, record.details[GRANT.identifier], clientOf(record));
   }
 
-  /** Keeps the highest tokens: one more than the limit, to show that there are more. */
+  /** Keeps the highest ranks: one more than the limit, to show that there are more. */
   #add(candidate: Candidate): void {
-    const { limit } = this.#question;
-    if (candidate[0] < this.#tokenMin) return;
+    const { limit, before } = this.#question;
+    const known = this.#found.get(idOf(candidate));
+    if (rankOf(candidate) < (known ? rankOf(known) : this.#rankMin)) return;
+    if (!isBefore(candidate, before)) return;
     if (this.#found.set(idOf(candidate), candidate).size <= 1.1 * limit + 1) return;
     const sorted = [...this.#found.values()].sort(newestFirst);
     for (const one of sorted.slice(limit + 1)) this.#found.delete(idOf(one));
-    this.#tokenMin = sorted[limit]![0];
+    this.#rankMin = rankOf(sorted[limit]!);
   }
 
   #isEarlier({ at, position }: Cursor): boolean {

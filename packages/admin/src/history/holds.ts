@@ -25,12 +25,13 @@ import {
   partyIdOf,
   recordIdOf,
   withFlushedEnds,
+  withOneOwner,
 } from './records.ts';
 
 /** What is known of one hold. */
 export interface Parts {
   /** Any of its records, or one that describes a present holder. */
-  readonly party: JournalRecord;
+  party: JournalRecord;
   grant?: JournalRecord;
   renewal?: JournalRecord | undefined;
   end?: JournalRecord;
@@ -44,7 +45,7 @@ export function* pairRecords(
   gaps: readonly Span[],
 ): Sliced<Parts[]> {
   const distinct = new Map<string, JournalRecord>();
-  for (const record of lists.flat()) {
+  for (const record of withOneOwner(lists.flat())) {
     if (!isContent(record.kind)) continue;
     const id = recordIdOf(record);
     const hasClient = record.kind === Kind.Granted && record.details[GRANT.client];
@@ -86,18 +87,23 @@ export function presentHolders(
   const { time, revision } = monitor.replica.state;
   if (source.inspector.summary(key, time, true)?.closed) return [];
   const tenant = monitor.tenantOf(source, key);
-  return monitor.parties(source, key, time, 0)[0].map(({ owner, token = 0, identifier = '' }) => ({
-    ...BLANK,
-    kind: Kind.Granted,
-    tenant: tenant?.id ?? 0,
-    tenantName: tenant?.name ?? '',
-    position: revision + 0.5,
-    protocol: source.protocol,
-    key: storedName(key),
-    owner: storedValue(owner),
-    token,
-    details: [storedValue(identifier)],
-  }));
+  const { hasDigests } = monitor.recorder;
+  return monitor
+    .parties(source, key, time, 0)[0]
+    .map(({ owner, token = 0, identifier = '', valueUse }) => ({
+      ...BLANK,
+      kind: Kind.Granted,
+      tenant: tenant?.id ?? 0,
+      tenantName: tenant?.name ?? '',
+      position: revision + 0.5,
+      protocol: source.protocol,
+      key: storedName(key),
+      owner:
+        hasDigests && valueUse === 'unknown' ? monitor.journal.digestOf(owner) : storedValue(owner),
+      valueUse: hasDigests ? valueUse : undefined,
+      token,
+      details: [storedValue(identifier)],
+    }));
 }
 
 const END_KINDS: Partial<Record<Kind, HoldEnd['kind']>> = {
@@ -115,7 +121,10 @@ function recordedEnd(
 ): HoldEnd {
   const last = renewal ?? grant;
   // The renewal of a shared lock does not say which holder sent it.
-  const isLast = last?.owner === end.owner && !hasGapBetween(gaps, last.position, end.position);
+  const isLast =
+    last !== undefined &&
+    partyIdOf(last) === partyIdOf(end) &&
+    !hasGapBetween(gaps, last.position, end.position);
   const lastRenewedAt = Number(end.details[END.renewedAt]) || (isLast ? last.at : undefined);
   return {
     ...endingOf(end),
@@ -167,7 +176,7 @@ export function holdOf(
   if (lost && (end === undefined || end.kind === 'released' || end.kind === 'unknown'))
     return undefined;
   if ((parts.end ?? party).position <= after) return undefined;
-  if (!isAskedHolder(question, owner, identifier, client)) return undefined;
+  if (!isAskedHolder(question, party, identifier, client)) return undefined;
   return {
     protocol,
     name: monitor.sourceOf(protocol)?.nameOf(key) ?? key,

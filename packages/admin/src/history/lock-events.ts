@@ -1,4 +1,5 @@
 // The newest events of one lock in this member's journal, for `/api/lock` and for `LOCK HISTORY`.
+
 import { performance } from 'node:perf_hooks';
 import {
   type Cursor,
@@ -15,17 +16,20 @@ import type { ByteString } from '@lockstep/model';
 import type { LockJournal, RecordedLockEvent } from '@lockstep/replica';
 import type { LockDetail } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
-import type { LockSource } from '../locks/lock-source.ts';
+import { type LockSource, ownerText } from '../locks/lock-source.ts';
 import { historyStart, type TenantCaller } from '../tenants/tenant-scope.ts';
 import { reasonText } from './gap-reasons.ts';
+import { presentHolders } from './holds.ts';
 import {
   addOlder,
   clearedHash,
+  clientOf,
   endingOf,
   GRANT,
   partyIdOf,
   recordIdOf,
   withFlushedEnds,
+  withOneOwner,
 } from './records.ts';
 
 const EVENTS_MAX = 100;
@@ -51,6 +55,7 @@ class EventScan {
   readonly #accepts: Filter;
   readonly #limit: number;
   readonly #withRenewals: boolean;
+  readonly #holders: () => JournalRecord[];
   readonly #seen = new Set<string>();
 
   constructor(
@@ -68,6 +73,7 @@ class EventScan {
     this.#hashes = [hashOf(this.#key), clearedHash(this.#keyspace)];
     this.hashes = new Set(this.#hashes);
     this.#accepts = accepts;
+    this.#holders = () => presentHolders(monitor, source, key);
     this.#limit = limit;
     this.#withRenewals = withRenewals;
   }
@@ -105,9 +111,12 @@ class EventScan {
   /** Oldest first. */
   events(): JournalRecord[] {
     const gaps = this.#monitor.journal.gaps({ hashes: this.#hashes });
-    return withFlushedEnds(this.records.toReversed(), () => this.#keyspace, gaps).filter(
-      ({ kind }) => kind !== Kind.Dissolved,
-    );
+    const holders = this.records.some(({ valueUse }) => valueUse) ? this.#holders() : [];
+    return withFlushedEnds(
+      withOneOwner(this.records.toReversed(), holders),
+      () => this.#keyspace,
+      gaps,
+    ).filter(({ kind }) => kind !== Kind.Dissolved);
   }
 
   /** A gap that may hide events after a revision. The history's beginning is not one. */
@@ -147,22 +156,31 @@ export async function lockEvents(
   const accepts: Filter = (one) => !one.isBridged && one.position > start && (isOwn?.(one) ?? true);
   const scan = new EventScan(monitor, source, key, EVENTS_MAX, false, accepts);
   await scan.run(caller?.rights().id, isCancelled);
-  const history = scan
-    .events()
+  const records = scan.events();
+  const grants = new Map(
+    records.filter(({ kind }) => kind === Kind.Granted).map((one) => [partyIdOf(one), one]),
+  );
+  const history = records
     .slice(-EVENTS_MAX)
     .reverse()
-    .flatMap((record) => {
+    .map((record) => {
       const { kind, token, ms } = record;
-      return (
-        source.event({
-          ...record,
-          key,
-          source: source.number,
-          kind: isEnd(kind) ? endingOf(record) : kind === Kind.Queued ? 'queued' : 'granted',
-          token: token || undefined,
-          ms: ms < 0 ? undefined : ms,
-        }) ?? []
-      );
+      const event = source.event({
+        ...record,
+        key,
+        source: source.number,
+        kind: isEnd(kind) ? endingOf(record) : kind === Kind.Queued ? 'queued' : 'granted',
+        token: token || undefined,
+        ms: ms < 0 ? undefined : ms,
+      })!;
+      const grant = grants.get(partyIdOf(record));
+      const [identifier, client] = [grant?.details[GRANT.identifier], grant && clientOf(grant)];
+      const isShown = client && (caller === undefined || client.tenant === caller.rights().name);
+      return {
+        ...event,
+        ...(identifier && { identifier: ownerText(identifier) }),
+        ...(isShown && { client }),
+      };
     });
   const gap = scan.gapAfter(start);
   return { history, ...(gap && { historyGap: reasonText(gap.reason) }) };
@@ -223,6 +241,7 @@ export function adapterJournal(monitor: LockMonitor, source: LockSource): LockJo
   }
   return {
     counts: source.recorded,
+    conceal: (value) => (monitor.recorder.hasDigests ? journal.digestOf(value) : value),
     newest: (key, limit) => events(key, limit, [], 0),
     read(key, limit, isCancelled, done) {
       const [scan, owner] = scanOf(key, limit);

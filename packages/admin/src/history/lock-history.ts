@@ -43,7 +43,7 @@ export class LockHistory implements ApiRoute {
     cluster.clients?.follow(locks);
     this.#search = new HistorySearch(locks, cluster.clients?.calls);
     const expiries = new ExpiryLog(locks, log);
-    recorder.onExpiry = (record) => expiries.add(record);
+    recorder.onExpiry = (record, mayBeData) => expiries.add(record, mayBeData);
     const record = (event: Omit<ClusterEvent, 'sequence'>): void =>
       recordEvent(journal, cluster.nameOf(replica.member), event);
     // If all members were killed at once, none of them has recorded a loss of quorum.

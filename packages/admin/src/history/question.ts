@@ -1,5 +1,6 @@
 import { hashOf, type JournalRecord, storedName, storedValue } from '@lockstep/journal/internal';
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { keyBytes, keyText } from '@lockstep/replica';
 import { TENANTS } from '@lockstep/tenants/internal';
 import { addressOf } from '../clients/identity.ts';
@@ -13,20 +14,28 @@ import type { Candidate } from './candidates.ts';
 export const FOREVER = Number.MAX_SAFE_INTEGER;
 const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 1000;
-const PARAMETERS = 'name protocol at since until after before token holder lost limit'.split(' ');
+const PARAMETERS = 'name prefix protocol at since until after before token holder lost limit'.split(
+  ' ',
+);
 
 /** A request for history, as members pass it to each other. */
 export interface Question {
   /** What the name stands for in each protocol. Absent for all locks. */
   readonly locks: readonly { readonly protocol: string; readonly key: ByteString }[] | undefined;
+  /** By protocol: what a lock's name must begin with, in any of these spellings. */
+  readonly prefixes?: Readonly<Record<string, readonly string[]>> | undefined;
   readonly protocol: string | undefined;
   readonly since: number;
   readonly until: number;
   /** Only holds that began or ended after this revision. */
   readonly after: number;
   readonly before: Candidate | undefined;
+  /** Absent if pages go by token. Later records do not move a hold to a page that has been read. */
+  readonly rankedUntil?: number | undefined;
   readonly token: number | undefined;
   readonly holder: string | undefined;
+  /** The digest of `holder`. Each member has its own. */
+  readonly digest?: string | undefined;
   readonly lost: boolean;
   readonly limit: number;
   /** A tenant reads only what was recorded for these owners after the tenant was added. */
@@ -58,8 +67,12 @@ export function questionOf(monitor: LockMonitor, { query, tenant }: ApiCall): Qu
   if (limit < 1 || limit > LIMIT_MAX) throw new ApiError(400, `limit must be 1 to ${LIMIT_MAX}`);
   if (!['0', '1', 'false', 'true'].includes(lost)) throw new ApiError(400, 'lost must be 0 or 1');
   const [before, holder] = [text('before'), text('holder')];
-  if (before !== undefined && !/^\d{1,16}(-\d{1,10}){2}$/.test(before))
+  if (before !== undefined && !/^\d{1,16}(-\d{1,10}){2}(-\d{1,16}-\d{1,16})?$/.test(before))
     throw new ApiError(400, 'before is not a cursor', 'pass the one from the previous answer');
+  const cursor = before?.split('-').map(Number);
+  const isByTime = monitor.replica.state.featureLevel >= SINCE.historyByTime;
+  const prefix = text('prefix');
+  if (prefix && name) throw new ApiError(400, 'name cannot be combined with prefix');
   const sources = protocol === undefined ? monitor.sources : [requireSource(monitor, protocol)];
   const locks =
     name === undefined
@@ -70,13 +83,24 @@ export function questionOf(monitor: LockMonitor, { query, tenant }: ApiCall): Qu
   const rights = tenant?.rights();
   return {
     locks: locks?.map(({ source, key }) => ({ protocol: source.protocol, key })),
+    prefixes:
+      prefix === undefined
+        ? undefined
+        : Object.fromEntries(
+            sources.map((one) => [
+              one.protocol,
+              [prefix, (monitor.homeOf(tenant, one) ?? '') + prefix],
+            ]),
+          ),
     protocol,
     since,
     until,
     after: number('after') ?? 0,
     token: number('token'),
-    before: before?.split('-').map(Number) as Candidate | undefined,
+    before: cursor?.slice(0, 4) as Candidate | undefined,
+    rankedUntil: cursor ? cursor[4] : isByTime ? FOREVER : undefined,
     holder: holder && keyText(storedValue(keyBytes(holder))),
+    digest: digestOf(monitor, holder),
     lost: lost === '1' || lost === 'true',
     limit,
     tenant: rights && {
@@ -89,6 +113,9 @@ export function questionOf(monitor: LockMonitor, { query, tenant }: ApiCall): Qu
   };
 }
 
+export const digestOf = ({ journal }: LockMonitor, holder?: string): string | undefined =>
+  holder && journal.digestOf(keyBytes(holder));
+
 export const hashesOf = ({ locks }: Question): number[] | undefined =>
   locks && [...new Set(locks.map(({ key }) => hashOf(storedName(key))))];
 
@@ -98,7 +125,15 @@ export const isInScope = (
 ): boolean =>
   tenant === undefined || (tenant.owners.includes(record.tenant) && record.position > tenant.start);
 
-export function isAskedLock({ locks, protocol }: Question, record: JournalRecord): boolean {
+export function isAskedLock(
+  monitor: LockMonitor,
+  { locks, prefixes, protocol }: Question,
+  record: JournalRecord,
+): boolean {
+  if (prefixes !== undefined) {
+    const name = monitor.sourceOf(record.protocol)?.nameOf(record.key) ?? '';
+    return prefixes[record.protocol]?.some((one) => name.startsWith(one)) ?? false;
+  }
   if (locks === undefined) return (protocol ?? record.protocol) === record.protocol;
   return locks.some(
     (one) => one.protocol === record.protocol && storedName(one.key) === record.key,
@@ -106,12 +141,14 @@ export function isAskedLock({ locks, protocol }: Question, record: JournalRecord
 }
 
 export function isAskedHolder(
-  { holder: wanted, tenant }: Question,
-  holder: ByteString,
+  { holder: wanted, digest, tenant }: Question,
+  { owner, valueUse }: JournalRecord,
   identifier: ByteString = '',
   client?: Hold['client'],
 ): boolean {
   if (wanted === undefined) return true;
+  if (owner === digest || owner === wanted) return true;
+  const holder = valueUse === 'unknown' ? '' : owner;
   const isShown = client !== undefined && (tenant === undefined || client.tenant === tenant.name);
   const names = isShown ? [addressOf(client), client.user, client.name] : [];
   return [keyText(holder), keyText(identifier), ...names].some((text) => text?.includes(wanted));

@@ -14,7 +14,7 @@ import {
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { type Candidate, candidateAt, idOf } from './candidates.ts';
 import { SEARCH_MS } from './find-holds.ts';
-import { FOREVER, hashesOf, isAskedLock, isInScope, type Question } from './question.ts';
+import { digestOf, FOREVER, hashesOf, isAskedLock, isInScope, type Question } from './question.ts';
 import { addOlder, END } from './records.ts';
 
 /** An owner may rejoin a shared lock, so a candidate may have any number of records. */
@@ -36,9 +36,11 @@ export interface Read {
 }
 
 export async function readHolds(
-  { journal }: LockMonitor,
+  monitor: LockMonitor,
   { question, candidates, withFlushes }: Wanted,
 ): Promise<Read> {
+  const { journal } = monitor;
+  const digest = digestOf(monitor, question.holder);
   const ids = new Set(candidates.map(([token, hash]) => holdIdOf(hash, token)));
   const parties = new Set(candidates.map(idOf));
   const hashes = new Set(candidates.map(([, hash]) => hash));
@@ -58,17 +60,23 @@ export async function readHolds(
     );
   }
 
+  /** A hold that spans an upgrade or a new bridge has records with and without a `valueUse`. */
+  const isParty = (cursor: Cursor): boolean =>
+    cursor.valueUse !== undefined ||
+    parties.has(idOf(candidateAt(cursor))) ||
+    parties.has(idOf([cursor.token, cursor.hash, 0]));
+
   function visit(cursor: Cursor): boolean {
     const { kind, hash } = cursor;
     if (kind === Kind.Cleared && withFlushes) addOlder(records, cursor.read());
     if (kind <= Kind.Queued || cursor.isBridged) return true;
     const { holdId } = cursor;
     if (!ids.has(holdId) || !isInScope(question, cursor) || kind === Kind.Shortened) return true;
-    const isWanted =
-      kind === Kind.Extended ? expired.delete(holdId) : parties.has(idOf(candidateAt(cursor)));
+    const isWanted = kind === Kind.Extended ? expired.delete(holdId) : isParty(cursor);
     if (!isWanted) return true;
-    const record = cursor.read();
-    if (!isAskedLock(question, record)) return true;
+    let record = cursor.read();
+    if (record.owner === digest) record = { ...record, owner: question.digest ?? digest };
+    if (!isAskedLock(monitor, question, record)) return true;
     if (kind === Kind.Expired && !record.details[END.renewedAt]) expired.set(holdId, hash);
     else if (!isEnd(kind)) expired.delete(holdId);
     bytes += cursor.size;

@@ -6,6 +6,7 @@ import {
   storedValue,
 } from '@lockstep/journal/internal';
 import { type ByteString, LeaseKind, type Token } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { LockEnding, Replica } from '@lockstep/replica';
 import type { AppliedTransaction, LeaseEndedEvent } from '@lockstep/state-machine';
 import { lastRenewalOf } from '@lockstep/state-machine/internal';
@@ -28,12 +29,14 @@ interface Source {
 /** Turns the inspectors' reports into records. It runs during apply, and keeps nothing per lock. */
 export class Recorder {
   readonly wallTimes = new WallTimes();
-  onExpiry: ((record: JournalRecord) => void) | undefined;
+  onExpiry: ((record: JournalRecord, mayBeData: boolean) => void) | undefined;
   readonly #journal: Journal;
   readonly #replica: Replica;
   readonly #tenantOf: (source: number, key: ByteString) => Tenant | undefined;
   #transaction: AppliedTransaction | undefined;
   #leaseEnd: LeaseEndedEvent | undefined;
+  /** The keys of that lease. It is empty if all are named after the lease, as those of locks are. */
+  #leaseKeys: ByteString[] | undefined;
 
   constructor(
     journal: Journal,
@@ -46,10 +49,15 @@ export class Recorder {
     this.wallTimes.note(replica.state.time, replica.state.wall);
   }
 
+  get hasDigests(): boolean {
+    return this.#replica.state.featureLevel >= SINCE.historyDigests;
+  }
+
   /** Call it before the inspectors see a transaction, and with undefined after them. */
   follow(transaction: AppliedTransaction | undefined, leaseEnd?: LeaseEndedEvent): void {
     this.#transaction = transaction;
     this.#leaseEnd = leaseEnd;
+    this.#leaseKeys = undefined;
     if (transaction !== undefined) this.wallTimes.note(transaction.time, transaction.wall);
   }
 
@@ -62,6 +70,7 @@ export class Recorder {
     token: Token = 0,
     ms = -1,
     details = NO_DETAILS,
+    valueUse?: JournalRecord['valueUse'],
   ): void {
     const tenant = this.#tenantOf(source.number, key);
     const record: JournalRecord = {
@@ -75,11 +84,13 @@ export class Recorder {
       protocol: source.protocol,
       key,
       owner,
+      valueUse: valueUse && !isBridged && this.hasDigests ? valueUse : undefined,
       tenantName: tenant?.name ?? '',
       details,
     };
     const isNew = this.#journal.append(record);
-    if (kind === Kind.Expired && isNew && !isBridged) this.onExpiry?.(record);
+    if (kind === Kind.Expired && isNew && !isBridged)
+      this.onExpiry?.(record, valueUse === 'unknown');
   }
 
   /** The `details` of a grant. */
@@ -117,6 +128,7 @@ export class Recorder {
     token: Token,
     heldMs: number | undefined,
     { kind: reported, cause = '', by = '', reason = '' }: LockEnding,
+    valueUse?: JournalRecord['valueUse'],
   ): void {
     const leaseEnd = this.#leaseEnd;
     let kind: Kind = reported === 'released' ? Kind.Released : Kind.Expired;
@@ -128,7 +140,7 @@ export class Recorder {
       kind = this.#isOwnLease(leaseEnd, key) ? Kind.Released : Kind.SessionClosed;
     const details =
       cause || by || reason || renewedAt ? [cause, by, reason, renewedAt] : NO_DETAILS;
-    this.append(kind, source, isBridged, key, owner, token, heldMs, details);
+    this.append(kind, source, isBridged, key, owner, token, heldMs, details, valueUse);
   }
 
   cleared(keyspace: number, { cause = '', by = '', reason = '' }: LockEnding): void {
@@ -143,15 +155,19 @@ export class Recorder {
     });
   }
 
-  /** Many etcd clients give each hold its own lease, and release the lock by revoking that. */
+  /** Many etcd clients give each hold its own lease, and release its locks by revoking that. */
   #isOwnLease({ lease }: LeaseEndedEvent, key: ByteString): boolean {
     if (lease.kind !== LeaseKind.Etcd) return false;
-    const keys: ByteString[] = [];
-    for (const event of this.#transaction!.events) {
-      if (event.kind !== 'change' || event.previous?.lease !== lease.handle) continue;
-      if (keys.push(event.key) > OWN_KEYS_MAX) return false;
+    if (this.#leaseKeys === undefined) {
+      const keys: ByteString[] = [];
+      for (const event of this.#transaction!.events)
+        if (event.kind === 'change' && event.previous?.lease === lease.handle) keys.push(event.key);
+      if (keys.length === 1) return true;
+      const suffix = `/${lease.id.toString(16)}`;
+      this.#leaseKeys = keys.every((one) => one.endsWith(suffix)) ? [] : keys;
     }
-    return keys.length === 1 || keys.every((one) => one.startsWith(`${key}/`));
+    const keys = this.#leaseKeys;
+    return keys.length <= OWN_KEYS_MAX && keys.every((one) => one.startsWith(`${key}/`));
   }
 
   get #position(): number {

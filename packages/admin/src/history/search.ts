@@ -22,9 +22,10 @@ import { candidateOf, idOf, isBefore, newestFirst } from './candidates.ts';
 import { type Found, findHolds, SEARCH_MS } from './find-holds.ts';
 import { reasonText } from './gap-reasons.ts';
 import { holdOf, type Parts, pairRecords, presentHolders } from './holds.ts';
-import { FOREVER, isAskedHolder, isInScope, type Question } from './question.ts';
+import { Page } from './page.ts';
+import { FOREVER, isAskedHolder, isAskedLock, isInScope, type Question } from './question.ts';
 import { type Read, readHolds, type Wanted } from './read-holds.ts';
-import { GRANT, lockIdOf, partyIdOf } from './records.ts';
+import { GRANT, lockIdOf, partyIdOf, valueIdOf, withOneOwner } from './records.ts';
 import { mergeTimelines, type Period, readTimeline, type Timeline } from './timeline.ts';
 
 /** Events this close to a hold may explain it. */
@@ -75,14 +76,12 @@ export class HistorySearch {
     const monitor = this.#monitor;
     // Holds have the leader's time, so a poll selects them by revision alone.
     const question = asked.after > 0 ? { ...asked, since: 0 } : asked;
-    const { limit } = question;
     const { revision } = monitor.replica.state;
     const found = await this.#find(question);
     const recorded = found.answers.flatMap(({ candidates }) => candidates);
     const present = await paced(this.#present(question, found.answers));
-    const ranked = [...recorded, ...present.map(candidateOf)].sort(newestFirst);
-    const distinct = [...new Map(ranked.map((one) => [idOf(one), one])).values()];
-    const candidates = distinct.slice(0, limit);
+    const page = new Page(question, [...recorded, ...present.map(candidateOf)]);
+    const { candidates, more } = page;
     const read = await this.#read({ question, candidates });
 
     // A member fills a gap only if it took part in both steps.
@@ -99,11 +98,12 @@ export class HistorySearch {
     const parts = await this.#complete(question, read.answers, held, gaps);
     const matching = await paced(
       mapSliced(parts, (one) =>
-        this.#shows(tenant, one.party) ? holdOf(monitor, question, one, gaps) : undefined,
+        page.has(one) && isAskedLock(monitor, question, one.party) && this.#shows(tenant, one.party)
+          ? holdOf(monitor, question, one, gaps)
+          : undefined,
       ),
     );
     const holds = matching.sort((a, b) => startOf(a) - startOf(b) || a.token - b.token);
-    const more = distinct.length > limit;
 
     const period = tenant === undefined ? eventPeriod(asked, holds, more) : undefined;
     const timelines = period && (await this.#timeline(period));
@@ -122,7 +122,7 @@ export class HistorySearch {
       events: timeline.events,
       gaps: [...named, ...timeline.gaps.filter(isUnnamed)],
       more,
-      ...(more && { next: candidates.at(-1)!.join('-') }),
+      ...(more && { next: page.next(revision) }),
       missing: [
         ...new Map<string, MissingMember>(missing.map((one) => [one.member, one])).values(),
       ],
@@ -162,10 +162,11 @@ export class HistorySearch {
             one.token > tokenMax ||
             !isBefore(candidateOf(one), question.before) ||
             (token ?? one.token) !== one.token ||
+            !isAskedLock(monitor, question, one) ||
             !isInScope(question, one)
           )
             continue;
-          if (isAskedHolder(question, one.owner, one.details[GRANT.identifier])) holders.push(one);
+          if (isAskedHolder(question, one, one.details[GRANT.identifier])) holders.push(one);
         }
         if (holders.length > 2 * limit)
           holders = holders
@@ -189,7 +190,7 @@ export class HistorySearch {
     const { revision } = monitor.replica.state;
     const held = await paced(this.#stillHeld(question, holds));
     const isHeld = ({ party }: Parts): boolean =>
-      party.position > revision + 0.5 || held.has(partyIdOf(party));
+      party.position > revision + 0.5 || held.has(partyIdOf(party)) || held.has(valueIdOf(party));
     const over = holds.filter((one) => one.end === undefined && !isHeld(one));
     if (over.length > 0) {
       // A flush has ended them, or they have ended since the records were read.
@@ -206,14 +207,19 @@ export class HistorySearch {
     // A key that is stored in part cannot be looked up.
     const isCut = ({ party }: Parts): boolean =>
       !question.locks && party.key.length === NAME_LENGTH_MAX;
-    for (const one of holds) one.isHeld = isHeld(one) || isCut(one);
-    const last = new Map(holds.map((one) => [partyIdOf(one.party), one.end?.position ?? FOREVER]));
+    const last = new Map<string, number>();
+    for (const one of holds) {
+      one.isHeld = isHeld(one) || isCut(one);
+      const holder = held.get(valueIdOf(one.party));
+      if (holder !== undefined) one.party = withOneOwner([one.party], [holder])[0]!;
+      last.set(partyIdOf(one.party), one.end?.position ?? FOREVER);
+    }
     const unrecorded = present.filter((one) => (last.get(partyIdOf(one)) ?? 0) < one.position);
     return [...holds, ...unrecorded.map((party) => ({ party, isHeld: true }))];
   }
 
-  *#stillHeld({ locks }: Question, holds: readonly Parts[]): Sliced<Set<string>> {
-    const held = new Set<string>();
+  *#stillHeld({ locks }: Question, holds: readonly Parts[]): Sliced<Map<string, JournalRecord>> {
+    const held = new Map<string, JournalRecord>();
     const open = holds.filter(({ end }) => end === undefined);
     for (const { protocol, key } of new Map(
       open.map(({ party }) => [lockIdOf(party), party]),
@@ -221,7 +227,7 @@ export class HistorySearch {
       const source = this.#monitor.sourceOf(protocol);
       const whole = locks?.find((one) => storedName(one.key) === key)?.key ?? key;
       for (const one of source ? presentHolders(this.#monitor, source, whole) : [])
-        held.add(partyIdOf(one));
+        held.set(partyIdOf(one), one);
       yield;
     }
     return held;

@@ -164,7 +164,7 @@ export class LockMonitor {
    */
   keyFor(tenant: TenantCaller | undefined, source: LockSource, name: string): ByteString {
     const listed = source.keyOf(name);
-    const home = this.#homeOf(tenant, source);
+    const home = this.homeOf(tenant, source);
     if (home === undefined || this.shows(tenant, source, listed)) return listed;
     const own = source.keyOf(home + name);
     return this.shows(tenant, source, own) ? own : listed;
@@ -182,12 +182,12 @@ export class LockMonitor {
 
   /** A listed name as the tenant's clients spell it, if that differs. */
   ownName(tenant: TenantCaller | undefined, source: LockSource, name: string): string | undefined {
-    const home = this.#homeOf(tenant, source);
+    const home = this.homeOf(tenant, source);
     return home !== undefined && name.startsWith(home) ? name.slice(home.length) : undefined;
   }
 
   /** What listings put before the names that a tenant's clients use. */
-  #homeOf(tenant: TenantCaller | undefined, source: LockSource): string | undefined {
+  homeOf(tenant: TenantCaller | undefined, source: LockSource): string | undefined {
     const rule = this.#adapters[source.number]?.extension?.places?.[0]?.keyspace.tenants;
     if (tenant === undefined || typeof rule !== 'object') return undefined;
     const rights = tenant.rights();

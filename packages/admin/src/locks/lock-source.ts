@@ -79,26 +79,58 @@ export class LockSource implements LockObserver {
     waitedMs: number | undefined,
     identifier = this.identifierOf?.(key),
     address?: ByteString,
+    valueUse?: LockParty['valueUse'],
   ): void {
     const isHidden = this.isHidden(key);
     if (isHidden && !this.recordsBridged) return;
     const author = isHidden ? undefined : this.authors?.granted(key, owner, waitedMs);
     const details = this.#recorder.describe(author, identifier, address);
-    this.#recorder.append(Kind.Granted, this, isHidden, key, owner, token, waitedMs, details);
+    this.#recorder.append(
+      Kind.Granted,
+      this,
+      isHidden,
+      key,
+      owner,
+      token,
+      waitedMs,
+      details,
+      valueUse,
+    );
     this.recorded.grants++;
     if (isHidden) return;
     this.statistics.granted(waitedMs);
     this.#log.append(this.number, key, 'granted', owner, token, waitedMs);
   }
 
-  renewed(key: ByteString, owner: ByteString, token: Token, isShortened: boolean): void {
+  renewed(
+    key: ByteString,
+    owner: ByteString,
+    token: Token,
+    isShortened: boolean,
+    valueUse?: LockParty['valueUse'],
+  ): void {
     const kind = isShortened ? Kind.Shortened : Kind.Extended;
-    this.#recorder.append(kind, this, this.isHidden(key), key, owner, token);
+    this.#recorder.append(
+      kind,
+      this,
+      this.isHidden(key),
+      key,
+      owner,
+      token,
+      -1,
+      undefined,
+      valueUse,
+    );
     this.recorded.renewals++;
   }
 
-  dissolved(key: ByteString, owner: ByteString, token: Token): void {
-    this.#recorder.append(Kind.Dissolved, this, false, key, owner, token);
+  dissolved(
+    key: ByteString,
+    owner: ByteString,
+    token: Token,
+    valueUse?: LockParty['valueUse'],
+  ): void {
+    this.#recorder.append(Kind.Dissolved, this, false, key, owner, token, -1, undefined, valueUse);
   }
 
   queued(key: ByteString, owner: ByteString, token: Token | undefined): void {
@@ -114,10 +146,11 @@ export class LockSource implements LockObserver {
     token: Token,
     heldMs: number | undefined,
     ending: LockEnding,
+    valueUse?: LockParty['valueUse'],
   ): void {
     const isHidden = this.isHidden(key);
     if (isHidden && !this.recordsBridged) return;
-    this.#recorder.ended(this, isHidden, key, owner, token, heldMs, ending);
+    this.#recorder.ended(this, isHidden, key, owner, token, heldMs, ending, valueUse);
     if (ending.cause === 'unlock') this.recorded.unlocks++;
     else if (ending.cause === 'disconnect') this.recorded.disconnects++;
     else if (ending.kind === 'expired') this.recorded.expiries++;

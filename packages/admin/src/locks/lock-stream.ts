@@ -7,7 +7,7 @@ import { countBytes, inFlow, runFor } from '../clients/admin-client.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { viewForTenant } from '../tenants/monitoring.ts';
-import { historyStart } from '../tenants/tenant-scope.ts';
+import { rightsStart } from '../tenants/tenant-scope.ts';
 import { takeUpgrade } from '../upgrade.ts';
 import {
   type ChangeBatch,
@@ -125,7 +125,7 @@ export class LockStream implements ApiRoute {
     const resumed =
       since !== undefined &&
       !all &&
-      since >= historyStart(replica.state, tenant) &&
+      since >= rightsStart(replica.state, tenant) &&
       log.isCompleteAfter(since);
     const revision = resumed ? since : replica.state.revision;
     client.cursor = resumed ? log.recent.firstAfter(since) : log.recent.end;

@@ -46,6 +46,10 @@ export function historyStart(state: StateReader, tenant: TenantCaller | undefine
   return rights?.database === undefined ? 0 : state.get(TENANTS, rights.name)!.createRevision;
 }
 
+/** A stream's events have values, so it cannot resume from before the tenant's present rights. */
+export const rightsStart = (state: StateReader, tenant: TenantCaller | undefined): number =>
+  tenant === undefined ? 0 : (state.get(TENANTS, tenant.rights().name)?.modRevision ?? Infinity);
+
 /** A lock under a shared prefix may be held by a client that is not the tenant's. */
 export function ownClients(tenant: TenantCaller | undefined, found: Identified): Identified {
   if (tenant === undefined) return found;

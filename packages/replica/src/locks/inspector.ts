@@ -71,6 +71,11 @@ export interface LockParty {
   readonly uncertain?: boolean;
   /** A candidate of an election, which goes on working while it waits. */
   readonly isCandidate?: boolean;
+  /**
+   * Set if the owner is a key's value, which programs also use for secrets. It says what the key's
+   * use has shown so far. The history keeps only a digest of an `unknown` one.
+   */
+  readonly valueUse?: 'lock' | 'unknown' | undefined;
 }
 
 /** Receives an inspector's reports during `applied`. A time is undefined when it is not known. */
@@ -85,9 +90,16 @@ export interface LockObserver {
     waitedMs: number | undefined,
     identifier?: ByteString,
     address?: ByteString,
+    valueUse?: LockParty['valueUse'],
   ): void;
   /** A write has set the lock's lifetime again. Renewals of a lease are not reported. */
-  renewed?(key: ByteString, owner: ByteString, token: Token, isShortened: boolean): void;
+  renewed?(
+    key: ByteString,
+    owner: ByteString,
+    token: Token,
+    isShortened: boolean,
+    valueUse?: LockParty['valueUse'],
+  ): void;
   queued(key: ByteString, owner: ByteString, token: Token | undefined): void;
   ended(
     key: ByteString,
@@ -95,9 +107,15 @@ export interface LockObserver {
     token: Token,
     heldMs: number | undefined,
     ending: LockEnding,
+    valueUse?: LockParty['valueUse'],
   ): void;
   /** The holder keeps its record, but that is no longer this lock. */
-  dissolved?(key: ByteString, owner: ByteString, token: Token): void;
+  dissolved?(
+    key: ByteString,
+    owner: ByteString,
+    token: Token,
+    valueUse?: LockParty['valueUse'],
+  ): void;
   /** The summary changed in something other than its time left. */
   changed(key: ByteString): void;
   /**

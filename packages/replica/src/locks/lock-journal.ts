@@ -26,6 +26,8 @@ export interface LockJournal {
     isCancelled: () => boolean,
     done: (events: () => RecordedLockEvent[]) => void,
   ): void;
+  /** What the history shows in place of a value that may be a secret. */
+  conceal?(value: ByteString): ByteString;
   /** Only the events that are still in memory. */
   newest(key: ByteString, limit: number): RecordedLockEvent[];
 }

@@ -1,5 +1,6 @@
 import type { LockDetail } from '@lockstep/admin/api';
 import type { VNode } from 'preact';
+import { nameOf } from '../../text/client.ts';
 import { lockEventFacts } from '../../text/lock-event.ts';
 import { ClippedText } from '../../widgets/clipped-text.tsx';
 import { LockEventBadge } from '../../widgets/lock-event-badge.tsx';
@@ -18,7 +19,9 @@ export const LockHistory = ({ detail }: { readonly detail: LockDetail }): VNode 
         <li key={index}>
           <LockEventBadge kind={event.kind} />
           <span class="mono">
-            <ClippedText value={event.owner} />
+            <ClippedText
+              value={[...new Set([nameOf(event) ?? event.owner, event.owner])].join(' · ')}
+            />
           </span>
           <Time at={event.at} />
           <span class="muted small event-facts">

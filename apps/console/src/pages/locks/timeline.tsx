@@ -13,7 +13,12 @@ const HOLDS_MAX = 12;
 const WAITERS_MAX = 5;
 
 /** Removes the timeline's parameters from the route. */
-export const NO_TIMELINE = { past: undefined, until: undefined, lost: undefined };
+export const NO_TIMELINE = {
+  past: undefined,
+  until: undefined,
+  lost: undefined,
+  before: undefined,
+};
 
 /** As a `datetime-local` input wants it. */
 function localTime(ms: string | undefined): string {
@@ -23,7 +28,7 @@ function localTime(ms: string | undefined): string {
 }
 
 const showUntil = (time: string | number): void =>
-  setParams({ until: new Date(time).getTime() || undefined }, 'push');
+  setParams({ until: new Date(time).getTime() || undefined, before: undefined }, 'push');
 
 interface Props {
   /** Without these, it shows the holds of all protocols or names. */
@@ -34,11 +39,10 @@ interface Props {
 
 /** The journal's newest holds, up to a time that the user can choose. */
 export function Timeline({ protocol, name, waiters = [] }: Props): VNode {
-  const { until, lost } = useRoute().params;
-  const path = withQuery('history', { protocol, name, until, lost, limit: HOLDS_MAX });
+  const { until, lost, before } = useRoute().params;
+  const locks = !protocol && name?.endsWith('*') ? { prefix: name.slice(0, -1) } : { name };
+  const path = withQuery('history', { protocol, ...locks, until, lost, before, limit: HOLDS_MAX });
   const { data: history, error } = useResource<History>(path, { everyMs: REFRESH_MS });
-  const oldest = history?.more ? history.holds[0] : undefined;
-  const oldestAt = oldest?.grantedAt ?? oldest?.end?.at;
   return (
     <section aria-label="Timeline">
       <div class="section-header">
@@ -59,12 +63,16 @@ export function Timeline({ protocol, name, waiters = [] }: Props): VNode {
             onKeyDown={({ key, currentTarget }) => key === 'Enter' && currentTarget.blur()}
           />
         </label>
-        {oldestAt !== undefined && (
-          <button type="button" class="button" onClick={() => showUntil(oldestAt - 1)}>
+        {history?.next !== undefined && (
+          <button
+            type="button"
+            class="button"
+            onClick={() => setParams({ before: history.next }, 'push')}
+          >
             Earlier
           </button>
         )}
-        {until !== undefined && (
+        {(until ?? before) !== undefined && (
           <button type="button" class="button" onClick={() => showUntil('')}>
             Now
           </button>
@@ -76,7 +84,7 @@ export function Timeline({ protocol, name, waiters = [] }: Props): VNode {
       {history && (
         <TimelineChart
           history={history}
-          waiters={until || lost ? [] : waiters.slice(0, WAITERS_MAX)}
+          waiters={until || lost || before ? [] : waiters.slice(0, WAITERS_MAX)}
           namesLocks={protocol === undefined}
         />
       )}

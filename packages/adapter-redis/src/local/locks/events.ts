@@ -5,6 +5,7 @@ import {
   EXPIRED,
   type LockEnding,
   type LockObserver,
+  type LockParty,
   RELEASED,
 } from '@lockstep/replica';
 import {
@@ -23,10 +24,11 @@ import {
   redissonHolders,
   splitLockKey,
 } from '../../state/locks/recognize.ts';
+import { noteUseAsLock, valueUseOf } from '../../state/locks/value-use.ts';
 import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
 import type { RedisRecord } from '../../state/value.ts';
 import { isShortened, keepsToken, wasLock } from './change.ts';
-import { type Loss, lossOf } from './removal.ts';
+import { checksOwner, type Loss, lossOf } from './removal.ts';
 import { RevisionClock } from './revision-clock.ts';
 
 const forced = (cause: string, reason: string): LockEnding => ({ kind: 'forced', cause, reason });
@@ -106,8 +108,9 @@ export class LockEvents {
     }
     if (wasHeld) this.#end(key, ownersOf(previous!, event.previousNote), event, transaction);
     if (record !== undefined && isClientLock(record)) {
+      const use = valueUseOf(this.#state, event.key, record, false);
       for (const owner of ownersOf(record, undefined)) {
-        this.#observer.granted(key, owner, record.token, undefined);
+        this.#observer.granted(key, owner, record.token, undefined, undefined, undefined, use);
       }
       return;
     }
@@ -136,7 +139,7 @@ export class LockEvents {
     if (note === undefined && !isClientLock(record) && !isEmptied) {
       this.#renewed(key, event, transaction);
       for (const owner of ownersOf(previous, note))
-        this.#observer.dissolved?.(key, owner, previous.token);
+        this.#observer.dissolved?.(key, owner, previous.token, this.#useOf(event));
       this.#observer.changed(key);
       return;
     }
@@ -168,8 +171,16 @@ export class LockEvents {
   #renewed(key: string, event: ChangeEvent, transaction: AppliedTransaction): void {
     const previous = event.previous as RedisRecord;
     const [owner] = ownersOf(previous, undefined);
-    if (owner)
-      this.#observer.renewed?.(key, owner, previous.token, isShortened(event, owner, transaction));
+    if (!owner) return;
+    let use = this.#useOf(event);
+    if (use === 'unknown' && checksOwner(transaction, event, owner)) use = 'lock';
+    if (use === 'lock') noteUseAsLock(event.record as RedisRecord);
+    const isShorter = isShortened(event, owner, transaction);
+    this.#observer.renewed?.(key, owner, previous.token, isShorter, use);
+  }
+
+  #useOf({ key, previous, previousNote }: ChangeEvent): LockParty['valueUse'] {
+    return valueUseOf(this.#state, key, previous as RedisRecord, previousNote !== undefined);
   }
 
   #end(
@@ -193,7 +204,13 @@ export class LockEvents {
     for (const owner of owners) {
       const loss = expired?.has(owner) ? 'expire' : lossOf(transaction, event, owner);
       const ending = loss === 'unlock' ? commonEnding(transaction)! : ENDINGS[loss];
-      this.#observer.ended(key, owner, token, isShared ? undefined : heldMs, ending);
+      let use = this.#useOf(event);
+      if (use === 'unknown' && loss === 'release') {
+        // A single command that deletes the key is a `release` only if it checks the owner.
+        const isPlain = event.record === undefined && 'argv' in (transaction.args as object);
+        if (isPlain || checksOwner(transaction, event, owner)) use = 'lock';
+      }
+      this.#observer.ended(key, owner, token, isShared ? undefined : heldMs, ending, use);
     }
   }
 }

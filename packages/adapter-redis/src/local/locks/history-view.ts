@@ -8,6 +8,7 @@ import type { LockJournal, RecordedLockEvent } from '@lockstep/replica';
 import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';
 import { isClientLock, lockKey } from '../../state/locks/recognize.ts';
+import { hasLockPrefix } from '../../state/locks/value-use.ts';
 import { ownerOf, type RedisRecord } from '../../state/value.ts';
 import { isShortened, keepsToken, newOwnerOf, takerOf, wasLock } from './change.ts';
 import { lossOf, type Removal } from './removal.ts';
@@ -194,7 +195,8 @@ export class LockHistory {
       if (isRepeated && one.name === 'flush') found.pop();
       if (!isRepeated || one.name !== 'extend') found.push(one);
     }
-    return found;
+    const conceal = hasLockPrefix(state, key) ? undefined : this.#journal?.conceal;
+    return conceal ? found.map((one) => ({ ...one, owner: conceal(one.owner) })) : found;
   }
 
   #add(

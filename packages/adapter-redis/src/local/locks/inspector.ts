@@ -26,6 +26,7 @@ import {
   redissonHolders,
   splitLockKey,
 } from '../../state/locks/recognize.ts';
+import { valueUseOf } from '../../state/locks/value-use.ts';
 import type { ScanIndex } from '../../state/scan.ts';
 import type { RedisRecord } from '../../state/value.ts';
 import { LockEvents } from './events.ts';
@@ -131,13 +132,15 @@ class RedisLockInspector implements LockInspector {
         .filter(({ deadline }) => deadline > this.#state.time)
         .map((one) => ({ ...one, token, leaseMsLeft: Math.max(0, one.deadline - clusterMs) }));
     }
-    const { value, lease } = this.#state.get(keyspaceOf(db), key)!;
+    const record = this.#state.get(keyspaceOf(db), key)!;
+    const { value, lease } = record;
     const readers = value.kind === 'string' ? [] : redissonHolders(value);
     if (readers.length > 1) return readers.map((one) => ({ owner: one, token, leaseMsLeft }));
     const ageMs = note ? clusterMs - note.acquiredAt : this.#events.clock.ageOf(token, clusterMs);
     const { id, handle: leaseHandle, ttlMs: leaseTtlMs } = this.#state.lease(lease) ?? {};
     const identifier = (note && decodeLockDetails(note.meta).meta) || undefined;
-    const holder = { owner, token, ageMs, identifier };
+    const valueUse = valueUseOf(this.#state, key, record, note !== undefined);
+    const holder = { owner, token, ageMs, identifier, valueUse };
     return [{ ...holder, lease: id?.toString(), leaseMsLeft, leaseHandle, leaseTtlMs }];
   }
 

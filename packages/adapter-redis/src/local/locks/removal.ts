@@ -42,6 +42,25 @@ export function lossOf(
   return removalOf(transaction, { key, owner, token: previous!.token, isReplaced: !!record });
 }
 
+/**
+ * Whether the request deleted or renewed the key only if it had this owner. WATCH, and a SET of the
+ * same value, are also how programs update a session.
+ */
+export function checksOwner(
+  { args }: AppliedTransaction,
+  { key, record, previous }: ChangeEvent,
+  owner: ByteString,
+): boolean {
+  const { token } = previous!;
+  if (typeof args !== 'object' || args === null || (record && record.token !== token)) return false;
+  const commands = 'argv' in args ? [args.argv as Words] : (commandsByKey(args).get(key) ?? []);
+  return commands.some((argv) => {
+    if (argv === WATCHED) return false;
+    if (/^p?(set|expire)/i.test(argv[0]!)) return argv.slice(3).some(isEquality);
+    return removalBy(argv, { key, owner, token, isReplaced: false }) === 'release';
+  });
+}
+
 function removalOf(transaction: AppliedTransaction, lock: RemovedLock): Removal {
   const { args, events } = transaction;
   if (events.length > 1 && search(transaction).forced?.get(lock.key) === lock.token) return 'force';

@@ -1,0 +1,59 @@
+// Keyed digests stand in for values that may be secrets. Most locks are released before their grant
+// reaches the disk, and the release has the owner. So a grant's digest is computed only when needed.
+import { hash, randomBytes } from 'node:crypto';
+import type { JournalFiles } from './files.ts';
+import { type Cursor, type JournalRecord, Kind, storedValue } from './record.ts';
+
+export const KEY_FILE = 'key';
+/** In a grant whose release has the owner. It is as long as a digest. */
+const NO_DIGEST = 'digest:---------';
+const DEFERRED_MAX = 1024;
+
+export class Digests {
+  /** Whether the key's file is up to date. */
+  isSaved = false;
+  #isUsed = false;
+  #key = randomBytes(16).toString('hex');
+  /** By token. */
+  readonly #deferred = new Map<number, { grant: JournalRecord; offset: number }>();
+
+  /** With a new key, `of` no longer matches the older digests. */
+  async load(files: JournalFiles): Promise<void> {
+    const stored = await files.read(KEY_FILE, 0, Buffer.alloc(64)).then(String, () => '');
+    this.isSaved = /^[\da-f]{32}$/.test(stored);
+    if (this.isSaved) this.#key = stored;
+  }
+
+  async save(files: JournalFiles): Promise<void> {
+    if (this.isSaved || !this.#isUsed) return;
+    await files.write(KEY_FILE, 0, Buffer.from(this.#key));
+    this.isSaved = true;
+  }
+
+  of(value: string): string {
+    return `digest:${hash('sha256', this.#key + storedValue(value), 'base64url').slice(0, 9)}`;
+  }
+
+  /** Writes a record that has a `valueUse`. */
+  write(cursor: Cursor, record: JournalRecord): void {
+    const { kind, key, token } = record;
+    const deferred = this.#deferred;
+    if (record.valueUse === 'lock') {
+      if (kind === Kind.Released && deferred.get(token)?.grant.key === key) deferred.delete(token);
+      cursor.write(record);
+      return;
+    }
+    this.#isUsed = true;
+    const isDeferred =
+      kind === Kind.Granted && deferred.size < DEFERRED_MAX && !deferred.has(token);
+    cursor.write(record, isDeferred ? NO_DIGEST : this.of(record.owner));
+    if (isDeferred) deferred.set(token, { grant: record, offset: cursor.ownerOffset });
+  }
+
+  /** Call it before anything reads the records. */
+  settle({ bytes }: Cursor): void {
+    for (const { grant, offset } of this.#deferred.values())
+      bytes.write(this.of(grant.owner), offset, 'latin1');
+    this.#deferred.clear();
+  }
+}
