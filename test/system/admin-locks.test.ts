@@ -312,6 +312,13 @@ describe('locks at the admin port', () => {
     ]);
   });
 
+  it.each([[['NX']], [[]]])('shows no code in LOCK HISTORY: %j', async (condition) => {
+    await redis.call('SET', `code:${condition}`, 'SECRET', 'EX', 600, ...condition);
+    await redis.call('GETDEL', `code:${condition}`);
+    const events = await redis.call('LOCK', 'HISTORY', `code:${condition}`);
+    expect(String(events).match(/SECRET|digest/g)).toEqual(['digest', 'digest']);
+  });
+
   it('tells expiry, disconnects and strangers from a release', async () => {
     const live = await stream(admin, 'prefix=end:');
     const leaving = await newRedis();

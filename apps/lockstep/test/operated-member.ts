@@ -11,7 +11,12 @@ import { lockstep, lockstepJson } from './run-command.ts';
 const extensions = ADAPTERS.map(({ adapter }) => adapter.extension);
 
 /** `awaited` stands for the Redis locks that clients wait for outside a queue. */
-export async function operatedMember(awaited: readonly string[] = [], more = {}, level = 4) {
+export async function operatedMember(
+  awaited: readonly string[] = [],
+  more = {},
+  level = 4,
+  bytesMax = 2 ** 23,
+) {
   const member = await bridgedMember(level);
   const { replica, clock } = member;
   const cluster = new ClusterMonitor({
@@ -20,7 +25,7 @@ export async function operatedMember(awaited: readonly string[] = [], more = {},
     bridges: { extensions, access: () => ({}) },
   });
   const files = memoryFiles();
-  const journal = new Journal({ files, bytesMax: 2 ** 23, retentionMs: Infinity, origin: '' });
+  const journal = new Journal({ files, bytesMax, retentionMs: Infinity, origin: '' });
   const logged: string[] = [];
   const context = {
     replica,

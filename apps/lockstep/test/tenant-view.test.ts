@@ -109,7 +109,7 @@ describe('a tenant at the admin port', () => {
       expect(text, path).not.toMatch(/\bother\b[/:"]/);
     }
     const reads =
-      'bridges clients cluster history key key/history keys leases lock locks protocols stream tenants watch';
+      'bridges changes clients cluster history key key/history keys leases lock locks protocols rollback stream tenants watch';
     const paths = [
       ...reads.split(' ').map((name) => `/api/${name}`),
       '/livez',
@@ -119,6 +119,7 @@ describe('a tenant at the admin port', () => {
     expect(open.sort()).toEqual([
       ...paths.map((path) => `GET ${path}`),
       'POST /api/key',
+      'POST /api/rollback',
       'POST /api/unlock',
     ]);
   });

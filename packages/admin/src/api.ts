@@ -3,6 +3,7 @@
 import type { BackupView } from './backup/api.ts';
 
 export type * from './backup/api.ts';
+export type * from './changes/api.ts';
 export type * from './deprecated.ts';
 export type * from './history/api.ts';
 export type * from './tenants/api.ts';
@@ -299,6 +300,8 @@ export type KeyChange = {
 );
 
 export interface KeyChangeReply {
+  /** A tenant's reason is kept only for a tracked key. */
+  readonly reasonDropped?: true;
   readonly revision: number;
   /** False when a delete found no such key. */
   readonly changed: boolean;

@@ -1,5 +1,5 @@
 // Keyed digests stand in for values that may be secrets. Most locks are released before their grant
-// reaches the disk, and the release has the owner. So a grant's digest is computed only when needed.
+// reaches the disk, and the release has the owner. So a grant's digest is computed late.
 import { hash, randomBytes } from 'node:crypto';
 import type { JournalFiles } from './files.ts';
 import { type Cursor, type JournalRecord, Kind, storedValue } from './record.ts';

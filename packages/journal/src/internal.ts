@@ -15,6 +15,7 @@ export {
   NAME_LENGTH_MAX,
   storedName,
   storedValue,
+  TEXT_LENGTH_MAX,
 } from './record.ts';
 export { type SegmentIndex, Topic } from './segment-index.ts';
 export { within } from './within.ts';

@@ -5,8 +5,14 @@ import { runWhole, type Sliced } from '@lockstep/model';
 import { Digests, KEY_FILE } from './digests.ts';
 import { memoryFiles } from './files.ts';
 import { BEGINNING, gapsBetween, joined, type Point, type Span } from './gaps.ts';
-import { Cursor, type JournalRecord, Kind } from './record.ts';
-import { encodeSummary, OpenSegment, recoverSummary, summaryOf } from './segment.ts';
+import { Cursor, isChange, type JournalRecord, Kind } from './record.ts';
+import {
+  encodeSummary,
+  OpenSegment,
+  type RemovedChanges,
+  recoverSummary,
+  summaryOf,
+} from './segment.ts';
 import type { SegmentIndex } from './segment-index.ts';
 import {
   FILE_BYTES_MAX,
@@ -33,6 +39,8 @@ export interface Scan {
   readonly isOwnOnly?: boolean;
   /** Visits only flushes, and the records of locks with these hashes. */
   readonly hashes?: ReadonlySet<number> | undefined;
+  /** Visits the changes of tracked keys instead of the other records. */
+  readonly ofChanges?: boolean;
   /** As `performance.now()`. */
   readonly deadlineMs: number;
   /** Whether to read a finished segment. */
@@ -52,10 +60,10 @@ const IN_MEMORY = { bytesMax: 8 * 1024 * 1024, retentionMs: Infinity, origin: ''
 
 function* visitAll(
   records: Buffer,
-  { visit, hashes }: Pick<Scan, 'visit' | 'hashes'>,
+  { visit, hashes, ofChanges }: Pick<Scan, 'visit' | 'hashes' | 'ofChanges'>,
 ): Sliced<boolean> {
   const cursor = new Cursor(records);
-  const offsets = cursor.offsets(hashes);
+  const offsets = cursor.offsets(hashes, ofChanges ? isChange : undefined);
   const visitStep = (from: number): boolean => {
     for (let i = from; i >= 0 && i > from - 256; i--) {
       cursor.offset = offsets[i]!;
@@ -265,6 +273,15 @@ export class Journal {
         reason: 'thinned',
       })),
     ];
+  }
+
+  /** The revisions that no file of this cluster covers. */
+  uncovered(): Span[] {
+    return this.gaps({ isOwnOnly: true }).filter(({ reason }) => reason !== 'thinned');
+  }
+
+  removedChanges(): RemovedChanges[] {
+    return this.#segments(true).flatMap((one) => one.removedChanges ?? []);
   }
 
   #segments(isOwnOnly = false): Segment[] {

@@ -22,11 +22,16 @@ export const Kind = {
   Forced: 11,
   /** The key stopped being this lock, although its holder kept it. */
   Dissolved: 12,
+  /** A key under a tracked prefix changed. */
+  Changed: 13,
+  /** What did not fit into the `Changed` record that follows. */
+  ChangePart: 14,
 } as const;
 export type Kind = (typeof Kind)[keyof typeof Kind];
 
-/** False for the records that frame a file, and for the kinds of later releases. */
+/** False for the records that frame a file, for changes, and for the kinds of later releases. */
 export const isContent = (kind: Kind): boolean => kind > Kind.Commit && kind <= Kind.Dissolved;
+export const isChange = (kind: Kind): boolean => kind === Kind.Changed || kind === Kind.ChangePart;
 export const isEnd = (kind: Kind): boolean => kind >= Kind.Released && kind <= Kind.Dissolved;
 export const isLoss = (kind: Kind): boolean => kind > Kind.Released && kind <= Kind.Forced;
 
@@ -75,7 +80,7 @@ export const HEAD_BYTES = 40;
 export const HASH_OFFSET = 36;
 export const RECORD_BYTES_MAX = 65_535;
 /** Eight texts of this length fit into a record, even if every character is escaped. */
-const TEXT_LENGTH_MAX = 2000;
+export const TEXT_LENGTH_MAX = 2000;
 export const NAME_LENGTH_MAX = 1100;
 const VALUE_LENGTH_MAX = 100;
 const IS_VALUE = 2;
@@ -158,6 +163,11 @@ export class Cursor {
     return this.#view.getFloat64(this.offset + 24, true);
   }
 
+  get ms(): number {
+    const stored = this.#view.getUint32(this.offset + 32, true);
+    return stored === NO_MS ? -1 : stored;
+  }
+
   get hash(): number {
     return this.#view.getUint32(this.offset + HASH_OFFSET, true);
   }
@@ -191,13 +201,11 @@ export class Cursor {
   }
 
   read(): JournalRecord {
-    const { offset, kind, isBridged, tenant, position, at, token } = this;
+    const { kind, isBridged, tenant, position, at, token, ms } = this;
     const joined = this.#texts;
     const parts = joined.split('\xfe');
     const texts = joined.includes('\xff') ? parts.map(unescaped) : parts;
     const [protocol = '', key = '', owner = '', tenantName = '', ...details] = texts;
-    const stored = this.#view.getUint32(offset + 32, true);
-    const ms = stored === NO_MS ? -1 : stored;
     return {
       kind,
       isBridged,
@@ -273,12 +281,12 @@ export class Cursor {
   }
 
   /** Where the records begin, without those that frame the file. The bytes must be verified. */
-  offsets(hashes?: ReadonlySet<number>): number[] {
+  offsets(hashes?: ReadonlySet<number>, isWanted = isContent): number[] {
     const offsets: number[] = [];
     const { length } = this.bytes;
     for (this.offset = 0; this.offset < length; this.offset += this.size) {
       const { kind } = this;
-      if (!isContent(kind)) continue;
+      if (!isWanted(kind)) continue;
       if (kind === Kind.Cleared || (hashes?.has(this.hash) ?? true)) offsets.push(this.offset);
     }
     return offsets;

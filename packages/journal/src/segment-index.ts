@@ -1,8 +1,8 @@
 // What stays in memory of a segment, so that a search reads only the files that may match.
-import { Cursor, isContent, isLoss, Kind } from './record.ts';
+import { Cursor, isChange, isContent, isLoss, Kind } from './record.ts';
 
 /** What a value in the Bloom filter stands for. Renewals are apart, as most searches skip them. */
-export const Topic = { Lock: 1, Renewal: 2, Token: 3, Kind: 4 } as const;
+export const Topic = { Lock: 1, Renewal: 2, Token: 3, Kind: 4, Change: 5 } as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];
 
 const FILTER_BYTES_MAX = 32 * 1024;
@@ -17,6 +17,15 @@ export interface Bounds {
   readonly lastPosition: number;
   readonly lowestToken: number;
   readonly hasLosses: boolean;
+  /** Absent if it has no changes of tracked keys. The other bounds leave those out. */
+  readonly changes?: Readonly<ChangeBounds>;
+}
+
+interface ChangeBounds {
+  bytes: number;
+  firstPosition: number;
+  lastPosition: number;
+  lastAt: number;
 }
 
 function bitOf(topic: Topic, value: number, probe: number, filter: Uint8Array): number {
@@ -55,6 +64,7 @@ const NONE = Number.MAX_SAFE_INTEGER;
 class IndexBuilder {
   readonly filter = new Uint8Array(FILTER_BYTES_MAX);
   bits = 0;
+  changes: ChangeBounds | undefined;
   readonly bounds = {
     firstAt: NONE,
     lastAt: 0,
@@ -80,6 +90,15 @@ class IndexBuilder {
     if (isLoss(kind)) bounds.hasLosses = true;
   }
 
+  addChange({ size, at, position, hash }: Cursor): void {
+    this.changes ??= { bytes: 0, firstPosition: position, lastPosition: 0, lastAt: 0 };
+    const { changes } = this;
+    changes.bytes += size;
+    changes.lastPosition = Math.max(changes.lastPosition, position);
+    changes.lastAt = Math.max(changes.lastAt, at);
+    this.#set(Topic.Change, hash);
+  }
+
   #set(topic: Topic, value: number): void {
     const { filter } = this;
     for (let probe = 0; probe < PROBES; probe++) {
@@ -94,10 +113,12 @@ class IndexBuilder {
 export function indexOf(records: Buffer): SegmentIndex {
   const builder = new IndexBuilder();
   const cursor = new Cursor(records);
-  for (const end = records.length; cursor.offset < end; cursor.offset += cursor.size)
-    builder.add(cursor);
-  const { bounds, filter, bits } = builder;
-  return new SegmentIndex(bounds, folded(filter, bits));
+  for (const end = records.length; cursor.offset < end; cursor.offset += cursor.size) {
+    if (isChange(cursor.kind)) builder.addChange(cursor);
+    else builder.add(cursor);
+  }
+  const { bounds, filter, bits, changes } = builder;
+  return new SegmentIndex({ ...bounds, ...(changes && { changes }) }, folded(filter, bits));
 }
 
 /** Halves a filter, in which so many bits are set, while it stays sparse. */

@@ -1,4 +1,5 @@
 // The finished segments: finding them at the start, reading them, and keeping them within bounds.
+
 import { crc32 } from 'node:zlib';
 import { paced } from '@lockstep/listener/internal';
 import type { JournalFiles } from './files.ts';
@@ -12,6 +13,7 @@ import {
   summaryOf,
 } from './segment.ts';
 import { allRemoved, thin } from './thin.ts';
+import { thinChanges } from './thin-changes.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -22,6 +24,8 @@ const RESERVED_BYTES = 256 * MIB;
 /** So many neighbours are merged into one segment of half the size. */
 const MERGED = 4;
 const SPANS_MAX = 64;
+/** Changes of tracked keys are thinned only while they take more than this share of the room. */
+const CHANGES_SHARE = 1 / 8;
 
 export interface JournalOptions {
   readonly files: JournalFiles;
@@ -61,6 +65,9 @@ export const fileOf = ({ first, last }: Numbers): string =>
 
 const endOf = ({ covered, index }: Segment): number =>
   Math.max(covered.at(-1)!.until.at, index.bounds.lastAt);
+
+const changeBytesOf = (segments: readonly Segment[]): number =>
+  segments.reduce((sum, { index }) => sum + (index.bounds.changes?.bytes ?? 0), 0);
 
 export class SegmentStore {
   /** Oldest first. */
@@ -227,10 +234,13 @@ export class SegmentStore {
     for (let spared = 0; end > MERGED && spared < this.#budget / 4; ) {
       spared += this.#cost(segments[--end]!);
     }
+    const { segmentBytes } = this;
+    const keepsChanges = changeBytesOf(segments) <= this.#budget * CHANGES_SHARE;
     let [busiest, highest]: [Segment[] | undefined, number] = [undefined, 0];
     for (let at = 0; at + MERGED <= end; at++) {
       const run = segments.slice(at, at + MERGED);
       if (run.some((one) => one.records || one.origin !== run[0]!.origin)) continue;
+      if (keepsChanges && changeBytesOf(run) > segmentBytes) continue;
       const ms = Math.max(1, endOf(run.at(-1)!) - run[0]!.covered[0]!.from.at);
       const rate = run.reduce((sum, one) => sum + this.#cost(one), 0) / ms;
       if (rate > highest) [busiest, highest] = [run, rate];
@@ -246,15 +256,22 @@ export class SegmentStore {
         return one.readError ? Promise.reject(one.readError) : this.remove([one]);
       end += one.recordBytes;
     }
-    const [kept, removed] = await paced(thin(all, this.segmentBytes / 2));
+    const { segmentBytes } = this;
+    const changeRoom = changeBytesOf(run) > segmentBytes ? segmentBytes / 2 : Infinity;
+    const earlier = run.flatMap((one) => one.removedChanges ?? []);
+    const [changes, removedChanges] = await paced(thinChanges(all, changeRoom, earlier));
+    const room = Math.min(segmentBytes / 2, segmentBytes - changes.length);
+    const [kept, removed] = await paced(thin(all, room));
     const { from, reason } = run[0]!.covered[0]!;
     const records = Buffer.concat([
       new OpenSegment(0, 0, run[0]!.origin, from, reason).records,
       kept,
+      changes,
     ]);
     const summary = summaryOf(records, {
       origin: run[0]!.origin,
       covered: joined(run.flatMap(({ covered }) => covered)).slice(-SPANS_MAX),
+      removedChanges,
       removed: allRemoved([removed, ...run.map((one) => one.removed)]),
     });
     const merged = { ...summary, first: run[0]!.first, last: run.at(-1)!.last };

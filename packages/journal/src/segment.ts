@@ -13,11 +13,17 @@ export interface Removed {
   readonly tenants?: readonly number[] | undefined;
 }
 
+/** When changes were removed to make room. Each of their keys begins with one of the prefixes. */
+export interface RemovedChanges extends Span {
+  readonly prefixes: readonly string[];
+}
+
 export interface Contents {
   /** The cluster and data directory that wrote it. */
   readonly origin: string;
   readonly covered: readonly Span[];
   readonly removed?: Removed | undefined;
+  readonly removedChanges?: RemovedChanges | undefined;
 }
 
 export interface Summary extends Contents {

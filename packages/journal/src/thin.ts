@@ -2,7 +2,7 @@
 // equally between tenants, then between names of different lengths, and then down the tree of the
 // names' prefixes. So a busy lock and a flood of generated names each compete as one branch.
 import type { Sliced } from '@lockstep/model';
-import { Cursor, isLoss, Kind } from './record.ts';
+import { Cursor, isContent, isLoss, Kind } from './record.ts';
 import type { Removed } from './segment.ts';
 
 const LISTED_MAX = 256;
@@ -60,9 +60,13 @@ function* share(groups: readonly Group[], depth: number, room: number): Sliced<n
 }
 
 /** Returns at most `room` bytes of the records, in their order. */
-export function* thin(records: Buffer, room: number): Sliced<[Buffer, Removed | undefined]> {
+export function* thin(
+  records: Buffer,
+  room: number,
+  isWanted = isContent,
+): Sliced<[Buffer, Removed | undefined]> {
   const cursor = new Cursor(records);
-  const offsets = cursor.offsets();
+  const offsets = cursor.offsets(undefined, isWanted);
   const groups = new Map<number, Group>();
   const groupOf = new Array<Group | undefined>(offsets.length);
   const losses = new Map<number, Kind>();

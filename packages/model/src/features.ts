@@ -97,6 +97,10 @@ export const FEATURES = {
   redisAclRules: [7, 'ACL rules can name `acl` and its subcommands.'],
   numberedContenders: [7, 'A bridge queues the etcd keys `NAME/LEASE-NUMBER`.'],
   historyDigests: [7, 'The lock history has a digest of a value that may not be a lock owner.'],
+  trackedPrefixes: [
+    7,
+    'The journal has the changes under tracked prefixes, for `lockstep rollback`.',
+  ],
   historyByTime: [7, "The lock history's pages go by time."],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 

@@ -20,7 +20,16 @@ export type { Flow, Task } from './clients/flow.ts';
 export * from './contract.ts';
 export * from './deprecated.ts';
 export type { CreateEngine, Engine } from './engine.ts';
-export type { KeyContent, KeyRefusal, KeyStore, KeyWrite, LeaseName } from './key-store.ts';
+export type {
+  KeyContent,
+  KeyRefusal,
+  KeyStore,
+  KeyWrite,
+  LeaseName,
+  Setting,
+  Settings,
+  SettingWrite,
+} from './key-store.ts';
 export * from './locks/inspector.ts';
 export { keyBytes, keyText } from './locks/key-text.ts';
 export type * from './locks/lock-journal.ts';

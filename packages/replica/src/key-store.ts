@@ -29,6 +29,43 @@ export interface KeyStore {
   encode(state: StateView, change: KeyWrite): Uint8Array | KeyRefusal;
   /** Interprets the result of the command from `encode`. */
   outcomeOf(result: unknown): 'changed' | 'absent' | 'conflict' | KeyRefusal;
+  /** Without it, no prefix of this store can be tracked. */
+  readonly settings?: Settings;
+}
+
+/** A store's keys as `lockstep changes` records them and `lockstep rollback` restores them. */
+export interface Settings {
+  /** The key that a record belongs to. Defaults to the record's own key. */
+  keyOf?(recordKey: ByteString): ByteString;
+  /** `get` has the records from before or after a transaction. Undefined if the key is absent. */
+  read(
+    get: (recordKey: ByteString) => LiveRecord | undefined,
+    key: ByteString,
+  ): Setting | undefined;
+  /** One transaction for all the writes, in their order. `outcomeOf` interprets its result. */
+  encode(writes: readonly SettingWrite[]): Uint8Array;
+}
+
+export interface Setting {
+  /** Undefined if it cannot be restored. */
+  readonly value: Uint8Array | undefined;
+  /** What else a write sets, in words, such as `flags 7`. Empty for an ordinary value. */
+  readonly form: string;
+  /** What a deleted key needs to get its access rules back. It is never shown. */
+  readonly access?: Uint8Array | undefined;
+  /** It ends by itself: with a lease, a session or a TTL. */
+  readonly isLeased: boolean;
+  readonly modRevision: Revision;
+  /** In a tree: how many keys must be deleted before this one. */
+  readonly children?: number;
+}
+
+export interface SettingWrite extends Pick<Setting, 'form' | 'access'> {
+  readonly key: ByteString;
+  /** Undefined deletes the key. */
+  readonly value: Uint8Array | undefined;
+  /** As in `KeyWrite`. */
+  readonly ifRevision: Revision;
 }
 
 export interface KeyContent {

@@ -7,6 +7,7 @@ export { MEMORY_COST } from './records/memory-cost.ts';
 export { failedStepOf } from './steps.ts';
 export { compactAutomatically, compactedChanges } from './store/history-room.ts';
 export { LATE_REQUESTS_OPTION } from './store/option-table.ts';
+export { changesTracking, encodeTrack, TRACKED_MAX, trackedOf } from './system/tracked.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';
 export {

@@ -137,6 +137,7 @@ export function adminContents(
       }),
       tenantFindingsRoute(replica, ADAPTER_PORTS.clock),
       member.history,
+      ...member.history.changeRoutes,
       ...lockRoutes(monitor, waits),
       new LockStream({ monitor, cluster: member.monitor }),
       ...adapters.flatMap((one) => one.routes?.(member) ?? []),

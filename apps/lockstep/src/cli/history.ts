@@ -5,7 +5,7 @@ import { printAssumed, type TypedTime, typedTimeOf } from './time.ts';
 import { wholeNumber } from './values.ts';
 
 /** An unset shell variable must not select everything. */
-function someText(text: string): string {
+export function someText(text: string): string {
   if (text === '') throw new InvalidArgumentError('cannot be empty');
   return text;
 }

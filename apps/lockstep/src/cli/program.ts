@@ -9,6 +9,7 @@ import { declareRecover, declareSnapshot } from './backup.ts';
 import { declareBootstrap } from './bootstrap.ts';
 import { declareBridge } from './bridge.ts';
 import { declareCerts } from './certs.ts';
+import { declareChanges } from './changes.ts';
 import { declareClients } from './clients.ts';
 import { declareCluster } from './cluster.ts';
 import { declareCompletion } from './completion.ts';
@@ -31,7 +32,7 @@ import { declareUpgrade } from './upgrade.ts';
 const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   'Run:': [declareInit, declareServe, declareBootstrap, declareDemo, declareConfig, declareCerts],
   'Locks:': [declareLocks, declareHistory, declareBridge, declareElect, declareFence],
-  'Keys:': [declareKeys],
+  'Keys:': [declareKeys, declareChanges],
   'Cluster:': [declareCluster, declareClients, declareMember, declareUpgrade],
   'Tenants:': [declareTenant, declareAuth],
   'Backup and migration:': [declareBackup, declareSnapshot, declareRecover, declareImport],

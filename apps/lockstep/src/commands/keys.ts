@@ -102,16 +102,19 @@ export async function deleteKey(key: string, options: ChangeOptions): Promise<vo
   printResult(options.json, reply, line);
 }
 
-function change(
+async function change(
   key: string,
   action: object,
   { admin, protocol, ifRevision, reason }: ChangeOptions,
 ): Promise<KeyChangeReply> {
-  return sendAny<KeyChangeReply>(admin, '/api/key', {
+  const reply = await sendAny<KeyChangeReply>(admin, '/api/key', {
     ...action,
     protocol,
     key,
     ifRevision,
     reason,
   });
+  if (reply.reasonDropped)
+    console.error('lockstep: the reason was not kept; ask an administrator to track this prefix');
+  return reply;
 }

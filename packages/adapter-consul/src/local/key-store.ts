@@ -3,7 +3,7 @@ import { SINCE } from '@lockstep/model/internal';
 import type { KeyStore, LeaseName } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { encodeTxn, NEVER_OUTDATED } from '../procedures/txn.ts';
-import { ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import { ENTRIES, type Entry, KEY_BYTES_MAX } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { type Operation, operation } from '../state/operation.ts';
 import { CHECK_LEASE } from '../state/services/records.ts';
@@ -14,6 +14,11 @@ export const nameSession = (lease: Lease): LeaseName => ({
   id: utf8Text(lease.payload),
   kind: lease.kind === CHECK_LEASE ? 'check' : 'session',
 });
+
+const FLAGS = 'flags ';
+
+const checkOf = (key: string, index: number): Operation =>
+  operation(index === 0 ? 'check-not-exists' : 'check-index', key, { index });
 
 export const consulKeyStore: KeyStore = {
   name: 'consul',
@@ -42,14 +47,30 @@ export const consulKeyStore: KeyStore = {
     if (value !== undefined && value.length > BODY_BYTES_MAX) {
       return { refused: `a Consul value has at most ${BODY_BYTES_MAX} bytes` };
     }
-    const operations: Operation[] = [];
-    if (index !== undefined) {
-      operations.push(operation(index === 0 ? 'check-not-exists' : 'check-index', key, { index }));
-    }
+    const operations: Operation[] = index === undefined ? [] : [checkOf(key, index)];
     const flags = state.get(ENTRIES, key)?.value.flags ?? 0n;
     if (value === undefined) operations.push(operation('get', key), operation('delete', key));
     else operations.push(operation('set', key, { value, flags }));
     return encodeTxn({ seen: NEVER_OUTDATED, operations });
+  },
+
+  settings: {
+    read(get, key) {
+      const record = get(key);
+      if (record === undefined) return undefined;
+      const { value, flags, session } = record.value as Entry;
+      const form = flags === 0n ? '' : FLAGS + flags;
+      return { value, form, isLeased: session !== '', modRevision: record.modRevision };
+    },
+    encode(writes) {
+      const operations = writes.flatMap(({ key, value, form, ifRevision }) => [
+        checkOf(key, ifRevision),
+        value === undefined
+          ? operation('delete', key)
+          : operation('set', key, { value, flags: BigInt(form.slice(FLAGS.length)) }),
+      ]);
+      return encodeTxn({ seen: NEVER_OUTDATED, operations });
+    },
   },
 
   outcomeOf(result) {

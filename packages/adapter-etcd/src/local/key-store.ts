@@ -24,7 +24,7 @@ function contentOf(record: LiveRecord): KeyContent {
   return { value: valueBytes(value), createRevision, modRevision, lease, deadline, facts };
 }
 
-function operationOf(key: Buffer, { value, keepsLease }: KeyWrite): RequestOp {
+function operationOf(key: Buffer, { value, keepsLease = false }: Partial<KeyWrite>): RequestOp {
   if (value === undefined)
     return { requestDeleteRange: { key, rangeEnd: NO_BYTES, prevKv: false } };
   const flags = { prevKv: false, ignoreValue: false, ignoreLease: keepsLease };
@@ -55,6 +55,27 @@ export const etcdKeyStore: KeyStore = {
     writeTxn(writer, { compare, success: [operationOf(key, write)], failure: [] });
     if (writer.length <= LIMITS.commandBytesMaxEtcd) return writer.take();
     return { refused: `key and value exceed ${LIMITS.commandBytesMaxEtcd} bytes` };
+  },
+  settings: {
+    read(get, key) {
+      const record = get(key);
+      if (record === undefined) return undefined;
+      const { value, lease, modRevision } = record;
+      return {
+        value: valueBytes(value as EtcdValue),
+        form: '',
+        isLeased: lease !== 0,
+        modRevision,
+      };
+    },
+    encode(writes) {
+      const writer = writeCommandHead(new BinaryWriter(256), ProcedureId.Txn, 1, MEMBER);
+      const keys = writes.map(({ key }) => Buffer.from(key, 'latin1'));
+      const compare = writes.flatMap(({ ifRevision }, at) => comparisonsOf(keys[at]!, ifRevision));
+      const success = writes.map((write, at) => operationOf(keys[at]!, write));
+      writeTxn(writer, { compare, success, failure: [] });
+      return writer.take();
+    },
   },
   outcomeOf(result) {
     const txn = result as TxnResult | Failure;

@@ -17,6 +17,7 @@ import { type Collection, type CollectionKind, sizeOf } from '../state/value.ts'
 import { isError, type Reply } from '../wire/reply.ts';
 import { encodeTransaction } from './encoding.ts';
 import { CommandExecution, runCommand } from './execution.ts';
+import { settingsOf } from './key-settings.ts';
 
 /** Roughly how many elements a preview shows. */
 const SHOWN = '100';
@@ -83,12 +84,13 @@ function keyStoreOf(db: number): KeyStore {
       if (command.length <= LIMITS.commandBytesMaxRedis) return command;
       return { refused: `key and value exceed ${LIMITS.commandBytesMaxRedis} bytes` };
     },
+    settings: settingsOf(db),
     outcomeOf(result) {
       const replies = result as Reply;
-      const reply: Reply = Array.isArray(replies) ? replies[0] : replies;
+      const reply: Reply = Array.isArray(replies) ? (replies.find(isError) ?? replies[0]) : replies;
       if (isError(reply)) return { refused: reply.text };
       if (!Array.isArray(replies)) return 'conflict';
-      return reply === 0 ? 'absent' : 'changed';
+      return reply === 0 && replies.length === 1 ? 'absent' : 'changed';
     },
   };
 }

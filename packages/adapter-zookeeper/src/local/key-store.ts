@@ -17,6 +17,7 @@ import {
 import { ErrorCode } from '../wire/errors.ts';
 import { Permission } from '../wire/opcodes.ts';
 import { isValidPath, parentPath } from '../wire/paths.ts';
+import { zookeeperSettings } from './key-settings.ts';
 
 const MODES = ['persistent', 'ephemeral', 'container', 'ttl'] as const;
 const PERMISSION_LETTERS = [
@@ -84,6 +85,7 @@ export const zookeeperKeyStore: KeyStore = {
     }
   },
   candidates: pathsBelow,
+  settings: zookeeperSettings,
   read(state, path) {
     const node = findNode(state, path);
     if (node === undefined) return undefined;

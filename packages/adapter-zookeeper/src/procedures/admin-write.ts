@@ -1,6 +1,7 @@
 import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { Procedure } from '@lockstep/state-machine';
+import type { Acl } from '../state/acl.ts';
 import { callerChange, createWithParents } from '../state/admin-change.ts';
 import { admitCreate } from '../state/locks/bridge-claims.ts';
 import { findNode, NodeMode, nodeKey } from '../state/tree.ts';
@@ -20,14 +21,20 @@ const HAS_DATA = 1;
 const HAS_ZXID = 2;
 const PERSISTENT = { node: NodeMode.Persistent, parents: NodeMode.Persistent };
 
-function applyWrite(change: TreeChange, { path, data }: AdminWrite): number {
+/** `acl` is for a node that it creates. */
+export function applyWrite(
+  change: TreeChange,
+  path: ByteString,
+  data: Uint8Array | null | undefined,
+  acl?: Acl,
+): number {
   const target = { path, refusal: ErrorCode.Ok, version: -1 };
   if (data === undefined) return change.apply({ kind: 'delete', ...target }).error;
   if (change.find(nodeKey(path)) !== undefined)
     return change.apply({ kind: 'setData', ...target, data }).error;
   const node = { mode: NodeMode.Persistent, sequential: false, nameable: true, ttlMs: 0, acl: [] };
   admitCreate(change, { kind: 'create', ...target, ...node, data });
-  return createWithParents(change, path, data, PERSISTENT);
+  return createWithParents(change, path, data, PERSISTENT, acl);
 }
 
 /** Its result is an `ErrorCode`. */
@@ -51,7 +58,7 @@ export const adminWrite: Procedure<AdminWrite, number> = {
     const mzxid = findNode(tx, path)?.mzxid ?? 0;
     if (ifZxid !== undefined && ifZxid !== mzxid) return ErrorCode.BadVersion;
     const change = callerChange(tx);
-    const error = applyWrite(change, write);
+    const error = applyWrite(change, path, data);
     if (error === ErrorCode.Ok) change.commit();
     return error;
   },

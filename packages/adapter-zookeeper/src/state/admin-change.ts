@@ -30,6 +30,7 @@ export function createWithParents(
   path: ByteString,
   data: Uint8Array | null,
   modes: { readonly node: NodeMode; readonly parents: NodeMode },
+  ownAcl?: Acl,
 ): number {
   const missing = [path];
   let above = parentPath(path);
@@ -37,7 +38,10 @@ export function createWithParents(
   const acl: Acl = change.find(nodeKey(above))?.acl ?? OPEN_ACL;
   const node = { sequential: false, nameable: true, ttlMs: 0, acl };
   for (const one of missing.reverse()) {
-    const own = one === path ? { data, mode: modes.node } : { data: null, mode: modes.parents };
+    const own =
+      one === path
+        ? { data, mode: modes.node, acl: ownAcl ?? acl }
+        : { data: null, mode: modes.parents };
     const { error } = change.apply({
       kind: 'create',
       refusal: ErrorCode.Ok,

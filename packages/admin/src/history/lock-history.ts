@@ -1,6 +1,7 @@
 import { within } from '@lockstep/journal/internal';
 import { caughtUp, type LockJournal } from '@lockstep/replica';
 import type { Alarm, ClusterEvent } from '../api.ts';
+import { changeRoutes } from '../changes/routes.ts';
 import type { ClusterMonitor } from '../cluster-monitor.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
@@ -32,6 +33,8 @@ export class LockHistory implements ApiRoute {
   readonly path = '/api/history';
   readonly tenants = true;
   readonly locks: LockMonitor;
+  /** The routes for the changes of tracked keys, which are in the same journal. */
+  readonly changeRoutes: readonly ApiRoute[];
   readonly #cluster: ClusterMonitor;
   readonly #search: HistorySearch;
   readonly #answers = new OneAtATime();
@@ -42,6 +45,7 @@ export class LockHistory implements ApiRoute {
     this.#cluster = cluster;
     cluster.clients?.follow(locks);
     this.#search = new HistorySearch(locks, cluster.clients?.calls);
+    this.changeRoutes = changeRoutes(locks, cluster);
     const expiries = new ExpiryLog(locks, log);
     recorder.onExpiry = (record, mayBeData) => expiries.add(record, mayBeData);
     const record = (event: Omit<ClusterEvent, 'sequence'>): void =>

@@ -35,7 +35,7 @@ export class Recorder {
   readonly #tenantOf: (source: number, key: ByteString) => Tenant | undefined;
   #transaction: AppliedTransaction | undefined;
   #leaseEnd: LeaseEndedEvent | undefined;
-  /** The keys of that lease. It is empty if all are named after the lease, as those of locks are. */
+  /** The keys of that lease. Empty if all are named after the lease, as those of locks are. */
   #leaseKeys: ByteString[] | undefined;
 
   constructor(

@@ -16,19 +16,14 @@ import type {
   KeyRecord,
   ProtocolList,
 } from '../api.ts';
+import { trackedSince } from '../changes/search.ts';
 import { clientOf } from '../clients/admin-client.ts';
 import { inSlices, wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
-import {
-  chrootOf,
-  mayReadKey,
-  mayUseKey,
-  spaceOf,
-  type TenantCaller,
-} from '../tenants/tenant-scope.ts';
-import { mayNotChange, submitAsCaller } from '../tenants/tenant-writes.ts';
+import { chrootOf, mayReadKey, spaceOf } from '../tenants/tenant-scope.ts';
 import { parseBytes } from './json-bytes.ts';
+import { checkWritable, storeNamed, submitWrite } from './key-access.ts';
 import { listKeys } from './key-listing.ts';
 import { checkRevision, readAt, recordOf } from './key-records.ts';
 import { KeyWatch } from './key-watch.ts';
@@ -88,18 +83,6 @@ function readableKey({ query, tenant }: ApiCall, store: KeyStore, { state }: Rep
   if (mayReadKey(tenant, store, own) && store.read(state, own) !== undefined) return own;
   throw new ApiError(403, `tenant ${tenant!.rights().name} does not own this key`);
 }
-
-/** Apply checks again, but its answer could show whether another tenant's key exists. */
-function checkWritable(tenant: TenantCaller, store: KeyStore, key: ByteString): void {
-  const [rights, space] = [tenant.rights(), spaceOf(store)];
-  if (store.enforcesTenants && mayUseKey(rights, 'write', store, key)) return;
-  const database = space?.lastDatabase && rights.database;
-  const hint = database ? `use --protocol ${space.name}/${database}` : undefined;
-  throw mayNotChange(tenant, `this ${store.name} key`, hint);
-}
-
-const databaseOf = ({ keyspace: { tenants } }: KeyStore): number | undefined =>
-  tenants === 'shared' ? undefined : tenants?.database;
 
 function pageLimit({ query }: ApiCall): number {
   return Math.min(wholeNumber('limit', query.get('limit')) || PAGE_ENTRIES, PAGE_ENTRIES_MAX);
@@ -224,29 +207,16 @@ class Keys {
     const write = await this.#writeOf(store, key, body);
     const command = store.encode(this.#replica.state, { ...write, byTenant: !!tenant });
     if ('refused' in command) throw new ApiError(400, command.refused);
-    const applied = await submitAsCaller(
-      this.#replica,
-      call,
-      `${body.action} ${store.name}`,
-      command,
-    );
-    if (applied.kind === 'void') {
-      if (applied.reason === 'bridged') {
-        throw new ApiError(409, 'the key belongs to a bridged lock', 'use `lockstep unlock`');
-      }
-      if (applied.reason !== 'no-space') throw new ApiError(503, `not applied: ${applied.reason}`);
-      throw new ApiError(507, 'the store is full', 'delete keys or compact');
-    }
-    const outcome = store.outcomeOf(applied.result);
+    const [outcome, revision] = await submitWrite(this.#replica, call, store, body.action, command);
     if (outcome === 'conflict') {
       throw new ApiError(409, `'${keyText(key)}' has changed meanwhile`, 'read it again');
     }
-    if (typeof outcome === 'object') throw new ApiError(422, outcome.refused);
     const changed = outcome === 'changed';
     const reason = typeof body.reason === 'string' ? body.reason : undefined;
     const action = body.action === 'rollback' ? 'roll back' : body.action;
     if (changed) audit({ action: `${action} ${store.name} key`, subject: keyText(key), reason });
-    return { revision: applied.revision || this.#replica.state.revision, changed };
+    const isDropped = tenant && reason && !trackedSince(this.#replica.state, store, key);
+    return { revision, changed, ...(isDropped && { reasonDropped: true }) };
   }
 
   async #writeOf(store: KeyStore, key: ByteString, body: ApiCall['body']): Promise<KeyWrite> {
@@ -271,14 +241,9 @@ class Keys {
     return { key, value: former.value, ifRevision: unchanged, keepsLease };
   }
 
-  #store(name: unknown, { tenant }: ApiCall): KeyStore {
+  #store(name: unknown, call: ApiCall): KeyStore {
     const stores = this.#adapters.flatMap(({ keys = [] }) => keys);
-    const store = name ? stores.find((one) => one.name === name) : stores[0];
-    // A tenant's clients see its database as database 0.
-    const own = store && databaseOf(store) === 0 && tenant?.rights().database;
-    if (store !== undefined) return (own && stores.find((one) => databaseOf(one) === own)) || store;
-    const names = this.protocols(true).protocols.map((one) => one.name);
-    throw new ApiError(400, `there is no protocol '${name}'`, `use one of ${names.join(', ')}`);
+    return storeNamed(stores, name, call);
   }
 }
 

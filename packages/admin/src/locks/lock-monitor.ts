@@ -30,8 +30,10 @@ import {
   type PlaceKind,
   type Use,
 } from '@lockstep/state-machine';
+import { changesTracking } from '@lockstep/state-machine/internal';
 import { type Tenant, tenantsOf } from '@lockstep/tenants';
 import type { Metric } from 'prom-client';
+import { ChangeRecorder } from '../changes/recorder.ts';
 import { type Authors, LockAuthors } from '../clients/authors.ts';
 import { type Identify, identifyNone } from '../clients/identify.ts';
 import { Recorder } from '../history/recorder.ts';
@@ -61,6 +63,7 @@ export class LockMonitor {
   readonly log: LockLog;
   readonly journal: Journal;
   readonly recorder: Recorder;
+  readonly changes: ChangeRecorder;
   /** Searches for one lock's events, in one line for each tenant. */
   readonly searches = new OneAtATime();
   readonly sources: readonly LockSource[];
@@ -80,7 +83,8 @@ export class LockMonitor {
   /** With a `journal`, call it as soon as the replica has opened, before the log is replayed. */
   constructor(
     replica: Replica,
-    adapters: readonly (Pick<Adapter<never>, 'listLocks' | 'inspectLocks'> & BridgedAdapter)[],
+    adapters: readonly (Pick<Adapter<never>, 'listLocks' | 'inspectLocks' | 'keys'> &
+      BridgedAdapter)[],
     journal?: Journal,
   ) {
     this.replica = replica;
@@ -94,6 +98,8 @@ export class LockMonitor {
     this.recorder = new Recorder(this.journal, replica, (at, key) =>
       this.tenantOf(this.sources[at]!, key),
     );
+    const stores = adapters.flatMap(({ keys = [] }) => keys);
+    this.changes = new ChangeRecorder(replica, this.journal, stores);
     const own = adapters.map((adapter, at) => {
       const inspect = adapter.inspectLocks ?? listedLocks(adapter);
       return new LockSource(adapter.name, at, inspect, this.log, this.recorder, replica.state);
@@ -362,6 +368,8 @@ export class LockMonitor {
     if (this.log.interruptions !== interruptions) this.#dissolveAdopted(transaction, end);
     this.#authors?.follow(undefined);
     this.recorder.follow(undefined);
+    if (changesTracking(transaction)) this.changes.reload();
+    if (this.changes.isOn) this.changes.applied(transaction);
     if (this.#waiting === undefined) this.journal.advance(transaction.revision, transaction.wall);
   }
 
@@ -380,6 +388,7 @@ export class LockMonitor {
 
   #load(isAtOnce = false): void {
     const load = ++this.#loads;
+    this.changes.reload();
     const inspectors = this.sources.map(({ inspector }) => inspector);
     for (const source of this.sources) {
       source.representatives = inspectors.filter(

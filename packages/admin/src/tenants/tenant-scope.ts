@@ -2,7 +2,7 @@
 import type { ByteString, Principal } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
 import type { NameSpace, StateReader, Use } from '@lockstep/state-machine';
-import type { Tenant } from '@lockstep/tenants';
+import { type Tenant, tenantsOf } from '@lockstep/tenants';
 import { TENANTS } from '@lockstep/tenants/internal';
 import type { Identified } from '../clients/identify.ts';
 
@@ -22,6 +22,12 @@ export function spaceOf({ keyspace: { tenants } }: KeyStore): NameSpace | undefi
 export function mayUseKey(tenant: Tenant, use: Use, store: KeyStore, key: ByteString): boolean {
   const rule = store.keyspace.tenants;
   return typeof rule === 'object' && tenant.may(use, rule.space, key, rule.database);
+}
+
+/** The id of the tenant that owns the key now, or 0. */
+export function ownerOfKey(state: StateReader, store: KeyStore, key: ByteString): number {
+  const rule = store.keyspace.tenants;
+  return typeof rule === 'object' ? tenantsOf(state).ownerOf(rule.space, key, rule.database) : 0;
 }
 
 export function mayReadKey(

@@ -1,9 +1,11 @@
 // A tenant's commands carry its principal, so apply checks them like those of its other clients.
+
 import { decodeCommand, encodeCommand } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { type Replica, submitted } from '@lockstep/replica';
 import { type CommandOutcome, TENANT_FULL } from '@lockstep/state-machine';
-import { clientOf } from '../clients/admin-client.ts';
+import { reasonOf } from '../audit.ts';
+import { AdminCaller } from '../clients/admin-caller.ts';
 import { requireLevel } from '../feature-level.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantCaller } from './tenant-scope.ts';
@@ -17,20 +19,16 @@ export const mayNotChange = (
 /** Submits with the caller's rights. A tenant's command waits for the scheduler, as that `kind`. */
 export async function submitAsCaller(
   replica: Replica,
-  { tenant, request: { socket } }: ApiCall,
+  { tenant, request, body }: ApiCall,
   kind: string,
   command: Uint8Array,
 ): Promise<CommandOutcome> {
-  const caller = {
-    get isGone(): boolean {
-      return socket.destroyed;
-    },
-  };
+  const caller = new AdminCaller(request, reasonOf(body.reason));
   if (tenant === undefined) return submitted(replica, command, caller);
   requireLevel(replica.state, SINCE.tenantWrites);
   if (tenant.principal === undefined) throw mayNotChange(tenant, 'anything');
   const own = encodeCommand({ ...decodeCommand(command), principal: tenant.principal });
-  const flow = clientOf(socket)!.newFlow();
+  const flow = caller.client!.newFlow();
   // If the connection closes first, the flow drops the command and the request with it.
   const outcome = await new Promise<CommandOutcome>((applied, failed) =>
     flow.write(`admin ${kind}`, own.length, () => flow.submit(own, { applied, failed, caller })),

@@ -23,6 +23,7 @@ import { MEMBERSHIP_PROCEDURES } from './membership.ts';
 import { setMemoryLimit } from './memory-limit.ts';
 import { hintPeerAddress } from './peer-address-hint.ts';
 import { restoredProcedure } from './restored.ts';
+import { trackProcedure } from './tracked.ts';
 import { recordUndoneProcedure } from './undone.ts';
 
 const RELEASE_WAITER = ProcedureFamily.System + 2;
@@ -214,5 +215,6 @@ export function systemProcedures(ring: HashRing): AnyProcedure[] {
     importProcedure,
     setMemoryLimit,
     hintPeerAddress,
+    trackProcedure,
   ];
 }

@@ -1,0 +1,204 @@
+// The changes that match a question, in this member's journal.
+import {
+  BEGINNING,
+  type Cursor,
+  hashOf,
+  type JournalRecord,
+  Kind,
+  type SegmentIndex,
+  type Span,
+  storedName,
+  Topic,
+} from '@lockstep/journal/internal';
+import type { ByteString } from '@lockstep/model';
+import { tenantsOf } from '@lockstep/tenants';
+import { TENANTS } from '@lockstep/tenants/internal';
+import { SEARCH_MS } from '../history/find-holds.ts';
+import { FOREVER } from '../history/question.ts';
+import { hasGapBetween } from '../history/records.ts';
+import type { LockMonitor } from '../locks/lock-monitor.ts';
+import { mayUseKey, ownerOfKey } from '../tenants/tenant-scope.ts';
+import { ALL_KEYS, CHANGE } from './format.ts';
+
+const BYTES_MAX = 1024 * 1024;
+
+/** Names a change: its revision, and its place among the changes of that revision. */
+export type Place = readonly [revision: number, index: number];
+export const newestFirst = (a: Place, b: Place): number => b[0] - a[0] || b[1] - a[1];
+export const placeOf = ({ position, ms }: Pick<JournalRecord, 'position' | 'ms'>): Place => [
+  position,
+  ms,
+];
+
+export interface Scope {
+  readonly protocol: string;
+  readonly name: ByteString;
+  readonly isPrefix: boolean;
+  /** The id of the tenant that asks. */
+  readonly tenant: number | undefined;
+}
+
+export interface ChangeQuestion extends Scope {
+  /** Only changes after this revision, and from this time on. */
+  readonly after: number;
+  readonly since: number;
+  readonly before: Place;
+  readonly limit: number;
+  /** Also reads files without the key, to notice a transaction of which only a part is left. */
+  readonly isThorough: boolean;
+}
+
+export interface FoundChange extends JournalRecord {
+  /** In base64. */
+  readonly sides: string;
+}
+
+export interface FoundChanges {
+  /** Newest first. */
+  readonly changes: readonly FoundChange[];
+  /** Older changes match too. */
+  readonly more: boolean;
+  readonly gaps: readonly Span[];
+}
+
+export async function readChanges(
+  monitor: LockMonitor,
+  question: ChangeQuestion,
+): Promise<FoundChanges> {
+  const { journal } = monitor;
+  const { name, isPrefix } = question;
+  monitor.advance();
+  const behind = {
+    from: journal.reached,
+    until: { revision: FOREVER, at: FOREVER },
+    reason: 'behind',
+  };
+  const scan = new ChangeScan(monitor, question);
+  const unsearched = await journal.scan(scan);
+  if (!scan.more) scan.endTransaction();
+  const removed = journal.removedChanges();
+  const gaps = [
+    ...journal.uncovered(),
+    ...removed.filter(({ prefixes }) =>
+      prefixes.some((one) => name.startsWith(one) || (isPrefix && one.startsWith(name))),
+    ),
+    // Thinning leaves parts of transactions too, but it says which keys it has removed.
+    ...scan.partial.filter(
+      ({ from, until }) => !hasGapBetween(removed, from.revision, until.revision),
+    ),
+    ...scan.gaps,
+    ...unsearched,
+    behind,
+  ];
+  return { changes: scan.changes, more: scan.more, gaps };
+}
+
+const spanAt = ({ position, at }: Pick<JournalRecord, 'position' | 'at'>): Span => ({
+  from: { revision: position - 1, at },
+  until: { revision: position, at },
+  reason: 'lost',
+});
+
+class ChangeScan {
+  readonly ofChanges = true;
+  readonly isOwnOnly = true;
+  readonly deadlineMs = performance.now() + SEARCH_MS;
+  readonly changes: FoundChange[] = [];
+  readonly gaps: Span[] = [];
+  /** Transactions that began in a file that is gone. */
+  readonly partial: Span[] = [];
+  more = false;
+  readonly #monitor: LockMonitor;
+  readonly #question: ChangeQuestion;
+  readonly #hashes: readonly number[] | undefined;
+  /** A replay of the log, or a merge during the search, can repeat records. */
+  #last: Place = [FOREVER, 0];
+  #transaction = { position: 0, at: 0, unseen: 0 };
+  /** The change whose parts come next. */
+  #open: { readonly head: JournalRecord; sides: ByteString } | undefined;
+  #bytes = 0;
+
+  constructor(monitor: LockMonitor, question: ChangeQuestion) {
+    this.#monitor = monitor;
+    this.#question = question;
+    this.#hashes = question.isPrefix
+      ? undefined
+      : [storedName(question.name), ALL_KEYS].map(hashOf);
+  }
+
+  readonly wants = (index: SegmentIndex): boolean => {
+    const { after, since, before, isThorough } = this.#question;
+    const { changes } = index.bounds;
+    if (changes === undefined || changes.lastAt < since) return false;
+    if (changes.lastPosition <= after || changes.firstPosition > before[0]) return false;
+    return isThorough || (this.#hashes?.some((hash) => index.mayHave(Topic.Change, hash)) ?? true);
+  };
+
+  readonly visit = (cursor: Cursor): boolean => {
+    const { after, since, before, limit } = this.#question;
+    const { position, at, token } = cursor;
+    if (position <= after) return false;
+    if (position > before[0] || at < since) return true;
+    const place = placeOf(cursor);
+    const order = newestFirst(place, this.#last);
+    if (cursor.kind === Kind.ChangePart) {
+      if (order === 0 && token === this.#open?.sides.length)
+        this.#open.sides += cursor.read().details.join('');
+      return true;
+    }
+    if (order <= 0) return true;
+    this.#last = place;
+    this.#endChange();
+    if (position !== this.#transaction.position) {
+      this.endTransaction();
+      this.#transaction = { position, at, unseen: token };
+    }
+    this.#transaction.unseen--;
+    if (newestFirst(place, before) <= 0 || this.#hashes?.includes(cursor.hash) === false)
+      return true;
+    const head = cursor.read();
+    if (!this.#matches(head)) return true;
+    this.more = this.changes.length >= limit || this.#bytes >= BYTES_MAX;
+    if (!this.more) this.#open = { head, sides: head.details[CHANGE.sides] ?? '' };
+    return !this.more;
+  };
+
+  endTransaction(): void {
+    this.#endChange();
+    if (this.#question.isThorough && this.#transaction.unseen > 0)
+      this.partial.push(spanAt(this.#transaction));
+  }
+
+  #endChange(): void {
+    if (this.#open === undefined) return;
+    const { head, sides } = this.#open;
+    this.#open = undefined;
+    if (sides.length !== Number(head.details[CHANGE.length])) this.gaps.push(spanAt(head));
+    else {
+      this.changes.push({
+        ...head,
+        details: head.details.slice(0, CHANGE.sides),
+        sides: btoa(sides),
+      });
+      this.#bytes += head.key.length + sides.length;
+    }
+  }
+
+  #matches(record: JournalRecord): boolean {
+    const { protocol, name, isPrefix, tenant } = this.#question;
+    const { key } = record;
+    const isAsked =
+      key === ALL_KEYS || (isPrefix ? key.startsWith(name) : key === storedName(name));
+    if (record.protocol !== protocol || !isAsked) return false;
+    if (tenant === undefined) return true;
+    const { state } = this.#monitor.replica;
+    const rights = tenantsOf(state).byId(tenant);
+    const store = this.#monitor.changes.stores.find((one) => one.name === protocol)!;
+    if (!rights || (key !== ALL_KEYS && !mayUseKey(rights, 'read', store, key))) return false;
+    const start = state.get(TENANTS, rights.name)!.createRevision;
+    if (record.position > start && record.tenant === ownerOfKey(state, store, key)) return true;
+    if (!this.gaps.some(({ reason }) => reason === 'foreign'))
+      this.gaps.push({ ...spanAt(record), from: BEGINNING, reason: 'foreign' });
+    return false;
+  }
+}

@@ -1,0 +1,211 @@
+import { LIMITS } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
+import { caughtUp, type KeyStore, keyBytes, keyText, submitted } from '@lockstep/replica';
+import { encodeTrack, TRACKED_MAX, trackedOf } from '@lockstep/state-machine/internal';
+import { reasonOf } from '../audit.ts';
+import type { ClusterMonitor } from '../cluster-monitor.ts';
+import { requireLevel } from '../feature-level.ts';
+import { reasonText } from '../history/gap-reasons.ts';
+import { FOREVER } from '../history/question.ts';
+import { clientOf } from '../history/records.ts';
+import { checkWritable, storeNamed, submitWrite } from '../keys/key-access.ts';
+import type { LockMonitor } from '../locks/lock-monitor.ts';
+import { OneAtATime } from '../one-at-a-time.ts';
+import { wholeNumber } from '../replica-calls.ts';
+import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
+import { sendHeaders, sendSliced } from '../send.ts';
+import { mayReadKey, spaceOf } from '../tenants/tenant-scope.ts';
+import type { ChangeList, RollbackPlan, SettingChange, TrackedList } from './api.ts';
+import { ALL_KEYS, CHANGE, decodeSides, shownSides } from './format.ts';
+import type { FoundChange, Scope } from './read-changes.ts';
+import { planRollback, tooLarge } from './rollback.ts';
+import { changeSearch, type SearchChanges, trackedSince } from './search.ts';
+
+const LIMIT_DEFAULT = 100;
+const LIMIT_MAX = 1000;
+/** Shorter than the part of a long key that the journal keeps. */
+const PREFIX_BYTES_MAX = 1024;
+
+type Fields = ApiCall['body'];
+
+export function changeRoutes(monitor: LockMonitor, cluster: ClusterMonitor): ApiRoute[] {
+  const changes = new Changes(monitor, cluster);
+  const line = new OneAtATime();
+  const search = (
+    method: ApiRoute['method'],
+    path: string,
+    answer: (call: ApiCall, fields: Fields) => Promise<object>,
+  ): ApiRoute => ({
+    method,
+    path,
+    tenants: true,
+    answer: (call) =>
+      line.run(call.tenant, async () => {
+        if (call.response.destroyed) return undefined;
+        await caughtUp(monitor.replica);
+        await monitor.loaded();
+        const fields = method === 'GET' ? Object.fromEntries(call.query) : call.body;
+        return sendSliced(call.response, await answer(call, fields));
+      }),
+  });
+  return [
+    { method: 'GET', path: '/api/tracked', answer: () => changes.tracked() },
+    { method: 'POST', path: '/api/tracked', answer: (call) => changes.track(call) },
+    search('GET', '/api/changes', (call, fields) => changes.list(call, fields)),
+    search('GET', '/api/rollback', (call, fields) => changes.rollBack(call, fields, false)),
+    search('POST', '/api/rollback', (call, fields) => changes.rollBack(call, fields, true)),
+  ];
+}
+
+function changeOf(found: FoundChange, { tenant }: ApiCall): SettingChange {
+  const { key, position: revision, at, owner: member, details } = found;
+  const [client, reason] = [clientOf(found), details[CHANGE.reason]];
+  const isShown = client && (tenant === undefined || client.tenant === tenant.rights().name);
+  return {
+    key: keyText(key),
+    revision,
+    at,
+    ...(key === ALL_KEYS && { flushed: true }),
+    ...shownSides(decodeSides(found.sides)),
+    ...(member && { member }),
+    ...(isShown && { client }),
+    ...(reason && { reason }),
+  };
+}
+
+class Changes {
+  readonly #monitor: LockMonitor;
+  readonly #cluster: ClusterMonitor;
+  readonly #search: SearchChanges;
+
+  constructor(monitor: LockMonitor, cluster: ClusterMonitor) {
+    this.#monitor = monitor;
+    this.#cluster = cluster;
+    this.#search = changeSearch(monitor, cluster.clients?.calls);
+  }
+
+  async tracked(): Promise<TrackedList> {
+    const { replica, changes } = this.#monitor;
+    await caughtUp(replica);
+    const tracked = trackedOf(replica.state).map(({ keyspace, prefix, ...since }) => ({
+      protocol: changes.stores.find((one) => one.keyspace.id === keyspace)?.name ?? `${keyspace}`,
+      prefix: keyText(prefix),
+      ...since,
+    }));
+    return { tracked };
+  }
+
+  async track(call: ApiCall): Promise<TrackedList> {
+    const { replica } = this.#monitor;
+    const { remove: removes = false, reason } = call.body;
+    const [store, { name: prefix, isPrefix }] = this.#scopeOf(call, call.body);
+    if (!isPrefix || typeof removes !== 'boolean')
+      throw new ApiError(400, 'give a prefix, and true or false for remove');
+    if (!store.settings) throw new ApiError(400, `${store.name} cannot be tracked`);
+    if (spaceOf(store)?.isTree && !prefix.startsWith('/'))
+      throw new ApiError(400, `a ${store.name} prefix begins with a slash`);
+    requireLevel(replica.state, SINCE.trackedPrefixes);
+    const outcome = await submitted(
+      replica,
+      encodeTrack({ keyspace: store.keyspace.id, prefix, removes }),
+    );
+    if (outcome.kind === 'void') throw new ApiError(503, `not applied: ${outcome.reason}`);
+    if (outcome.result === 'full')
+      throw new ApiError(
+        409,
+        `${TRACKED_MAX} prefixes are tracked`,
+        'replace some by a shorter one',
+      );
+    if (outcome.result === 'changed') {
+      const action = `${removes ? 'stop tracking' : 'track'} ${store.name} prefix`;
+      call.audit({ action, subject: keyText(prefix), reason: reasonOf(reason) });
+    } else if (removes) throw notTracked(store, prefix);
+    return this.tracked();
+  }
+
+  async list(call: ApiCall, fields: Fields): Promise<ChangeList> {
+    const { state } = this.#monitor.replica;
+    const [store, scope] = this.#scopeOf(call, fields);
+    const limit = wholeNumber('limit', fields.limit) ?? LIMIT_DEFAULT;
+    if (limit < 1 || limit > LIMIT_MAX) throw new ApiError(400, `limit must be 1 to ${LIMIT_MAX}`);
+    const since = wholeNumber('since', fields.since) ?? 0;
+    const cursor = /^(\d{1,16})-(\d{1,16})$/.exec(
+      String(fields.before || `${state.revision}-${FOREVER}`),
+    );
+    if (cursor === null || Number(cursor[1]) > state.revision)
+      throw new ApiError(400, 'before is not a cursor', 'pass the one from the previous answer');
+    const before = [Number(cursor[1]), Number(cursor[2])] as const;
+    sendHeaders(call.response);
+    const question = { ...scope, after: 0, since, before, limit, isThorough: scope.isPrefix };
+    const { changes, gaps, next, missing } = await this.#search(store, question);
+    return {
+      tracked: trackedSince(state, store, scope.name) !== undefined,
+      changes: changes
+        .filter(({ key }) => key === ALL_KEYS || mayReadKey(call.tenant, store, key))
+        .map((one) => changeOf(one, call)),
+      gaps: gaps.map(({ from, until, reason }) => ({
+        from: from.at,
+        until: Math.min(until.at, state.wall),
+        reason: reasonText(reason),
+      })),
+      ...(next && { next: next.join('-') }),
+      missing,
+    };
+  }
+
+  async rollBack(call: ApiCall, fields: Fields, applies: boolean): Promise<RollbackPlan> {
+    const { replica } = this.#monitor;
+    const [store, scope] = this.#scopeOf(call, fields);
+    const [toRevision, toTime, ifRevision] = ['toRevision', 'toTime', 'ifRevision'].map((name) =>
+      wholeNumber(name, fields[name]),
+    );
+    if ((toRevision === undefined) === (toTime === undefined))
+      throw new ApiError(400, 'give either toRevision or toTime');
+    if (applies && ifRevision === undefined)
+      throw new ApiError(400, 'ifRevision is missing', 'pass the revision from GET /api/rollback');
+    const { revision: now } = replica.state;
+    if (Math.max(toRevision ?? 0, ifRevision ?? 0) > now)
+      throw new ApiError(400, `that revision is in the future; it is ${now} now`);
+    if ((toTime ?? 0) > this.#cluster.wallMs)
+      throw new ApiError(400, 'that time is in the future', 'check the date and zone');
+    if (!trackedSince(replica.state, store, scope.name)) throw notTracked(store, scope.name);
+    const target = { ...scope, after: toRevision ?? 0, since: (toTime ?? -1) + 1, ifRevision };
+    const [plan, writes] = await planRollback(replica, this.#search, store, target);
+    if (writes.length === 0) return plan;
+    if (call.tenant) for (const { key } of writes) checkWritable(call.tenant, store, key);
+    const command = store.settings!.encode(writes);
+    if (command.length > LIMITS.commandBytesMaxEtcd) throw tooLarge();
+    if (!applies) return plan;
+    const [outcome, revision] = await submitWrite(replica, call, store, 'rollback', command);
+    if (outcome !== 'changed')
+      throw new ApiError(409, 'a key has changed meanwhile', 'nothing was changed; try again');
+    const action = `roll back ${store.name} ${scope.isPrefix ? 'prefix' : 'key'}`;
+    call.audit({ action, subject: keyText(scope.name), reason: reasonOf(fields.reason) });
+    return { ...plan, revision };
+  }
+
+  #scopeOf(call: ApiCall, { protocol, key, prefix }: Fields): [KeyStore, Scope] {
+    const store = storeNamed(this.#monitor.changes.stores, protocol, call);
+    const isPrefix = prefix !== undefined;
+    const given = isPrefix ? prefix : key;
+    if (typeof given !== 'string' || (isPrefix && key !== undefined))
+      throw new ApiError(400, 'give either a key or a prefix');
+    const name = keyBytes(given);
+    if (isPrefix && name.length > PREFIX_BYTES_MAX)
+      throw new ApiError(400, `a prefix has at most ${PREFIX_BYTES_MAX} bytes`);
+    const rights = call.tenant?.rights();
+    if (!mayReadKey(call.tenant, store, name))
+      throw new ApiError(
+        403,
+        `tenant ${rights!.name} may not read this ${store.name} key or prefix`,
+      );
+    return [store, { protocol: store.name, name, isPrefix, tenant: rights?.id }];
+  }
+}
+
+const notTracked = (store: KeyStore, name: string): ApiError =>
+  new ApiError(
+    404,
+    `'${keyText(name)}' is not tracked in ${store.name}`,
+    '`lockstep track` lists the prefixes; check --protocol',
+  );
