@@ -29,7 +29,8 @@ export const hasClients =
 /** The commands under "Try it", each with the output that the README shows for it. */
 function readExample(): { command: string; output: string }[] {
   const readme = readFileSync(join(ROOT, 'README.md'), 'utf8');
-  const block = /^## Try it\n.*?^```sh\n(.*?)^```/ms.exec(readme)?.[1] ?? '';
+  const section = /^## Try it\n.*?^## /ms.exec(readme)?.[0] ?? '';
+  const block = [...section.matchAll(/^```sh\n(.*?)^```/gms)].map(([, lines]) => lines).join('');
   const steps: { command: string; output: string }[] = [];
   for (const line of block.split('\n')) {
     if (line.startsWith(OUTPUT)) steps.at(-1)!.output += `${line.slice(OUTPUT.length)}\n`;
