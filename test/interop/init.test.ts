@@ -4,12 +4,13 @@ import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { promisify, stripVTControlCharacters } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MAIN, Member, type MemberPorts } from '../support/cluster.ts';
 import { withoutNodeNotes } from '../support/node-notes.ts';
 import { freePortRange } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
+import { shownOutput } from '../support/shown-output.ts';
 import { testsWith } from '../support/tools.ts';
 import { until } from '../support/until.ts';
 import { CONSUL, clientEnvironment, testsWithFile } from './consul/servers.ts';
@@ -62,6 +63,19 @@ beforeAll(async () => {
 afterAll(async () => {
   await Promise.all(members.map((member) => member.stop()));
   rmSync(root, { recursive: true, force: true });
+});
+
+it('status prints what the manual shows, but for numbers and for which member leads', async () => {
+  const page = new URL('../../docs/operations/cluster.md', import.meta.url);
+  const shapeOf = (text: string) =>
+    stripVTControlCharacters(text)
+      .replace(/\b[\da-f]{8,}\b|\d[\d.]*(-dev| (bytes|B|[KMG]iB))?/g, '0')
+      .replace(/([ ─])\1+/g, '$1')
+      .trim()
+      .split('\n')
+      .sort();
+  const status = () => shell(`${ADMIN} lockstep status`).then(shapeOf);
+  await expect.poll(status, { timeout: 60_000 }).toEqual(shapeOf(shownOutput(page, 'state hash')));
 });
 
 describe('a lock over TLS fences its former holder', () => {

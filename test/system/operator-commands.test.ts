@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { copyFileSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { stripVTControlCharacters } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { lockstep, lockstepJson } from '../../apps/lockstep/test/run-command.ts';
 import { TestAuthority } from '../support/certificates.ts';
@@ -14,7 +15,9 @@ import { freePorts } from '../support/ports.ts';
 import { memberEnvironment, spawnTied } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
 import { isLong } from '../support/rounds.ts';
+import { shownOutput } from '../support/shown-output.ts';
 
+const PAGE = new URL('../../docs/operations/troubleshooting.md', import.meta.url);
 const [authority, foreign] = [new TestAuthority(), new TestAuthority()];
 const fileOf = (name: string) => join(authority.directory, name);
 const eventually = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 250 });
@@ -58,6 +61,7 @@ it('doctor finds nothing in a healthy cluster', () =>
   eventually(async () => {
     const { out, code } = await lockstep('doctor');
     expect([withoutNodeNotes(out), code]).toEqual(['Checked n1, n2, n3: no problems found.\n', 0]);
+    expect(out).toContain(shownOutput(PAGE, 'Checked'));
   }));
 
 describe('locks', () => {
@@ -219,6 +223,7 @@ describe('doctor diagnoses', () => {
     await eventually(async () => {
       const { out, code } = await lockstep('doctor');
       expect(out).toMatch(/No quorum: n1 reaches 1 of 3.*\n.*Start or reconnect n2, n3/);
+      expect(stripVTControlCharacters(out)).toContain(shownOutput(PAGE, 'No quorum'));
       expect(code).toBe(1);
     });
     await expect(lockstep('put', 'a', 'b')).rejects.toThrow(/^the cluster has no quorum: n1/);
