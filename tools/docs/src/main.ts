@@ -7,13 +7,7 @@ import { nodeClock, nodeScheduler } from 'lockstep/dist/member/node-ports.js';
 import { commandsPage } from './commands.ts';
 import { render } from './markdown.ts';
 import { metricsPage } from './metrics.ts';
-import {
-  clusterOptionsPage,
-  errorsPage,
-  exitCodesPage,
-  featuresPage,
-  flagsPage,
-} from './tables.ts';
+import { clusterOptionsPage, errorsPage, exitCodesPage, flagsPage } from './tables.ts';
 
 const REFERENCE = new URL('../../../docs/reference/', import.meta.url);
 const { check } = parseArgs({ options: { check: { type: 'boolean' } } }).values;
@@ -33,7 +27,6 @@ const pages = [
   await commandsPage(),
   flagsPage(),
   clusterOptionsPage(replica.state),
-  featuresPage(),
   errorsPage(),
   exitCodesPage(),
   await metricsPage(replica),

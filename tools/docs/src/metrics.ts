@@ -12,6 +12,8 @@ import type { Replica } from '@lockstep/replica';
 import { nodeClock, nodeRandom, nodeScheduler } from 'lockstep/dist/member/node-ports.js';
 import { code, type Page, table } from './markdown.ts';
 
+const AS_IN_ETCD = 'As in etcd.';
+
 export async function metricsPage(replica: Replica): Promise<Page> {
   return {
     file: 'metrics.md',
@@ -37,9 +39,13 @@ export async function metricsPage(replica: Replica): Promise<Page> {
 function seriesTable(text: string): string {
   const rows = [...text.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\w+)$/gm)]
     .filter(([, name]) => !/^(process|nodejs)_/.test(name!))
-    .map(([, name, help, type]) => [code(name!), type!, help === name ? 'As in etcd.' : help!])
+    .map(([, name, help, type]) => [code(name!), type!, help === name ? AS_IN_ETCD : help!])
     .sort(([a], [b]) => (a! < b! ? -1 : 1));
   if (rows.length === 0) throw new Error(`found no metrics in: ${text.slice(0, 200)}`);
+  if (rows.every(([, , help]) => help === AS_IN_ETCD)) {
+    const list = rows.map(([name]) => `- ${name}`).join('\n');
+    return `These have the same types and meanings as in etcd:\n\n${list}`;
+  }
   return table(['Metric', 'Type', 'Description'], rows);
 }
 

@@ -1,5 +1,4 @@
 import { ERRORS } from '@lockstep/model';
-import { FEATURES } from '@lockstep/model/internal';
 import { acceptedValues, type StateView } from '@lockstep/state-machine';
 import { EXIT_CODES } from 'lockstep/dist/exit-code.js';
 import { accepted } from 'lockstep/dist/settings/option-value.js';
@@ -8,12 +7,21 @@ import { code, type Page, table } from './markdown.ts';
 
 const withoutVerb = (range: string): string => range.replace(/^accepts /, '');
 
+/** Phrases that many flags share, each with the sentence that replaces it above the tables. */
+const SHARED_FORMS = [
+  [' with port 0 to 65535', 'A port is 0 to 65535.'],
+  [', as 100ms or 1s', 'Write a duration as `100ms` or `1s`.'],
+  [', also as 4MB or 4MiB', 'Write a size in bytes, or as `4MB` or `4MiB`.'],
+  ['; the flag alone means true', 'A boolean flag without a value means true.'],
+] as const;
+
 export function flagsPage(): Page {
   const groups: { title: string; rows: string[][] }[] = [];
   for (const { name, type, default: value, doc } of OPTIONS as readonly Option[]) {
     const title = HEADINGS[name];
     if (title !== undefined) groups.push({ title: title.replace(/:$/, ''), rows: [] });
-    groups.at(-1)!.rows.push([code(`--${name}`), code(value), doc, withoutVerb(accepted(type))]);
+    const range = SHARED_FORMS.reduce((text, [form]) => text.replace(form, ''), accepted(type));
+    groups.at(-1)!.rows.push([code(`--${name}`), code(value), doc, withoutVerb(range)]);
   }
   const head = ['Flag', 'Default', 'Description', 'Accepts'];
   return {
@@ -24,6 +32,7 @@ export function flagsPage(): Page {
       'Each flag is also a variable (`--listen-etcd` is ' +
         '`LOCKSTEP_LISTEN_ETCD`) and a key of the\n' +
         '`--config` file. See [Configuration](../operations/configuration.md).',
+      SHARED_FORMS.map(([, sentence]) => sentence).join('\n'),
       ...groups.flatMap(({ title, rows }) => [`## ${title}`, table(head, rows)]),
     ],
   };
@@ -52,19 +61,6 @@ export function clusterOptionsPage(state: StateView): Page {
   };
 }
 
-export function featuresPage(): Page {
-  const rows = Object.entries(FEATURES).map(([name, [level, change]]) => [
-    `${level}`,
-    code(name),
-    change,
-  ]);
-  return {
-    file: 'feature-levels.md',
-    source: 'packages/model/src/features.ts',
-    blocks: ['# What each feature level changed', table(['Level', 'Feature', 'Change'], rows)],
-  };
-}
-
 export function errorsPage(): Page {
   const rows = Object.entries(ERRORS).map(([name, { outcome, message, hint }]) => [
     code(name),
@@ -77,8 +73,8 @@ export function errorsPage(): Page {
     blocks: [
       '# Errors',
       'These errors appear in logs, command output and the admin API. ' +
-        'Clients of etcd, ZooKeeper and\n' +
-        "Redis get their protocol's equivalent. `failed` means that " +
+        'Clients get\n' +
+        "[their protocol's equivalent](../guides/errors-and-retries.md). `failed` means that " +
         'the request had no effect, and\n' +
         '`unknown` that it may still be applied.',
       table(['Code', 'Outcome', 'Message', 'What to do'], rows),
