@@ -64,6 +64,19 @@ it('doctor finds nothing in a healthy cluster', () =>
     expect(out).toContain(shownOutput(PAGE, 'Checked'));
   }));
 
+// Other events of the cluster can come between these lines.
+async function expectHistoryAsShown(): Promise<void> {
+  const page = new URL('../../docs/operations/history.md', import.meta.url);
+  const linesOf = (text: string) => text.replace(/\d[\d.]*/g, '0').match(/.* nightly .*/g);
+  const { out } = await lockstep('history', 'nightly', '--lost');
+  expect(linesOf(stripVTControlCharacters(out))).toEqual(linesOf(shownOutput(page, ' nightly ')));
+}
+
+it('history prints an expired hold as the manual shows it', async () => {
+  await redis.call('LOCK', 'ACQUIRE', 'nightly', 'worker-7', 'PX', '500');
+  await eventually(expectHistoryAsShown);
+});
+
 describe('locks', () => {
   it('finds a stuck lock and frees it for its waiter', async () => {
     const watch = start('locks', 'jobs/', '--watch');
