@@ -283,6 +283,56 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     expect(Buffer.from(kvs[0]!.value).toString()).toBe('{"size":10,"name":"main"}');
   });
 
+  it('shows who changed a tracked key, and edits it unless it has changed meanwhile', async () => {
+    const headers = { 'content-type': 'application/json', authorization: `Bearer ${TOKEN}` };
+    const body = JSON.stringify({ protocol: 'redis', prefix: 'site:' });
+    await fetch(`${consoleOf(member)}api/tracked`, { method: 'POST', headers, body });
+    const redis = await Redis.open(cluster.members.find((one) => one !== member)!.ports.redis);
+    onTestFinished(() => redis.close());
+    await redis.call('CLIENT', 'SETNAME', '<u>deploy</u>');
+    await redis.call('SET', 'site:banner', '</textarea><img src=x>');
+    await visit('keys?protocol=redis&key=site:banner');
+    const versions = details().getByLabel('Versions');
+    await expectText(
+      versions,
+      /\d:\d\d.* created by 127.0.0.1:\d+ · .*<u>deploy<\/u>.*<img src=x>/s,
+    );
+
+    await button('Edit…').click();
+    await dialog().getByLabel('New value').fill('lost');
+    await redis.call('SET', 'site:banner', 'one\r\n<i>two</i>');
+    await expectText(versions, '<i>two</i>');
+    await confirm('too late');
+    await expectText(dialog(), 'has changed meanwhile');
+    await button('Cancel').click();
+
+    await button('Edit…').click();
+    await dialog().getByLabel('New value').fill('one\n<i>three</i>');
+    await confirm('<u>typo</u>');
+    await expectText(versions, /changed by .*console login.*<u>typo<\/u>.*<i>three<\/i>/s);
+    expect(await redis.call('GET', 'site:banner')).toBe('one\r\n<i>three</i>');
+    expect(await page.locator('main :is(i, u, img)').count()).toBe(0);
+  });
+
+  it('keeps a token of 13 digits within its column, beside the panel', async () => {
+    await callRedis(member, 'LOCK', 'ACQUIRE', 'wide', 'worker-'.repeat(9), 'EX', 3600);
+    await visit('locks?protocol=redis&name=wide');
+    await expectText(row('wide'), 'worker-');
+    for (const width of [1920, 1440, 1280]) {
+      await page.setViewportSize({ width, height: 720 });
+      const overflow = await row('wide')
+        .locator('.token')
+        .evaluate((cell) => {
+          cell.firstChild!.nodeValue = '8888888888888';
+          const text = new Range();
+          text.selectNodeContents(cell);
+          return text.getBoundingClientRect().width - cell.getBoundingClientRect().width;
+        });
+      expect(overflow).toBeLessThanOrEqual(0);
+    }
+    await button('Close').click();
+  });
+
   it('shows a tenant only its own locks and quota, and the administrator all tenants', async () => {
     const headers = { 'content-type': 'application/json', authorization: `Bearer ${TOKEN}` };
     const add = async (name: string) => {

@@ -5,11 +5,14 @@ import { withQuery } from '../../client/requests.ts';
 import type { Protocol } from '../../state/protocols.ts';
 import { useResource } from '../../state/resource.ts';
 import { setParams } from '../../state/route.ts';
+import { ChangeButton } from '../../widgets/change-button.tsx';
 import { Countdown } from '../../widgets/countdown.tsx';
 import { Icon } from '../../widgets/icon.tsx';
 import { Panel } from '../../widgets/panel.tsx';
 import { Failure, Loading } from '../../widgets/placeholder.tsx';
 import { Text } from '../../widgets/text.tsx';
+import { EditDialog, isEditable } from './edit-dialog.tsx';
+import { KeyChanges } from './key-changes.tsx';
 import { KeyHistory } from './key-history.tsx';
 import { ValueView } from './value-view.tsx';
 
@@ -53,6 +56,7 @@ export function KeyPanel(props: { readonly protocol: Protocol; readonly name: st
   const { name: protocol, history } = props.protocol;
   const key = props.name;
   const [changes, setChanges] = useState(0);
+  const [edited, edit] = useState<KeyRecord>();
   const refresh = { everyMs: REFRESH_MS, version: changes };
   const path = withQuery('key', { protocol, key });
   const { data: record, error, receivedAt } = useResource<KeyRecord>(path, refresh);
@@ -68,7 +72,28 @@ export function KeyPanel(props: { readonly protocol: Protocol; readonly name: st
         </div>
       )}
       {record && <Facts record={record} at={receivedAt} />}
-      {record && <ValueView value={record.value} />}
+      {record && (
+        <ValueView value={record.value}>
+          {isEditable(record) && <ChangeButton onClick={() => edit(record)}>Edit…</ChangeButton>}
+        </ValueView>
+      )}
+      {edited && (
+        <EditDialog
+          protocol={protocol}
+          record={edited}
+          onClose={() => {
+            edit(undefined);
+            setChanges(changes + 1);
+          }}
+        />
+      )}
+      {(record || isMissing) && (
+        <KeyChanges
+          protocol={protocol}
+          name={record?.key ?? key}
+          modRevision={record?.modRevision}
+        />
+      )}
       {history && (record || isMissing) && (
         <KeyHistory
           protocol={protocol}

@@ -1,5 +1,5 @@
 import type { Bytes } from '@lockstep/admin/api';
-import type { VNode } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { plural } from '../../text/format.ts';
 import { bytesOf, hexDump, indentJson } from '../../text/value.ts';
@@ -12,7 +12,13 @@ const STEP = 32_768;
 
 type Form = 'JSON' | 'Text' | 'Hex';
 
-export function ValueView({ value }: { readonly value: Bytes }): VNode {
+export function ValueView({
+  value,
+  children,
+}: {
+  readonly value: Bytes;
+  readonly children: ComponentChildren;
+}): VNode {
   const text = 'text' in value ? value.text : undefined;
   const encoded = 'text' in value ? value.text : value.base64;
   const bytes = useMemo(() => bytesOf(value), [text, encoded]);
@@ -44,6 +50,7 @@ export function ValueView({ value }: { readonly value: Bytes }): VNode {
           value={form}
           onChange={choose}
         />
+        {children}
       </div>
       <pre class={form === 'Hex' ? 'value' : 'value wrapped'}>
         {bytes.length === 0 ? <span class="muted">The value is empty.</span> : shown}
