@@ -351,6 +351,15 @@ describe('containers and TTL nodes', () => {
     expect(childrenOf('/')).toEqual(['unused', 'zookeeper']);
   });
 
+  test('one round removes all that is due, however much a minute has added', () => {
+    for (let order = 0; order < 10_200; order++) {
+      client.ask(OpCode.CreateTtl, body.createTtl(`/${order}`, 1000));
+    }
+    world.time.advance(65_000);
+    client = world.connect();
+    expect(statOf('/').numChildren).toBe(1);
+  });
+
   test('a TTL node goes when unchanged for its TTL', () => {
     expect(errorOf(OpCode.CreateTtl, body.createTtl('/t', 90_000))).toBe(0);
     expect(errorOf(OpCode.CreateTtl, body.createTtl('/u', 0))).toBe(-8);

@@ -46,6 +46,8 @@ export interface Spike {
 }
 
 const SPIKES_MAX = 160;
+/** A script can put an id into its error's code. */
+const ERROR_CODES_MAX = 128;
 /** The limits at which Redis truncates a SLOWLOG entry. */
 const ARGUMENTS_MAX = 32;
 const ARGUMENT_BYTES_MAX = 128;
@@ -131,6 +133,7 @@ export class CommandLog {
   #countError(error: ByteString): void {
     const code = error.split(' ', 1)[0]!;
     if (!/^[A-Z][A-Z0-9_]{1,19}$/.test(code)) return;
+    if (this.errors.size >= ERROR_CODES_MAX && !this.errors.has(code)) return;
     this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
   }
 

@@ -3,7 +3,6 @@ import { type Replica, readIndex } from '@lockstep/replica';
 import { reapCommand } from '../procedures/changes.ts';
 import { childrenIndex, findNode, NodeMode } from '../state/tree.ts';
 
-const ROUND_MAX = 10_000;
 /** A batch ends at either limit. The next one waits until its commands are applied. */
 const BATCH_COMMANDS_MAX = 100;
 const BATCH_VISITS_MAX = 2000;
@@ -44,8 +43,10 @@ export class Reaper {
 
   #round(now: ClusterTimeMs): void {
     if (this.#paths !== undefined) return;
-    this.#paths = childrenIndex(this.#replica.state).reapable()[Symbol.iterator]();
-    this.#batch(now, ROUND_MAX);
+    const paths = childrenIndex(this.#replica.state).reapable();
+    this.#paths = paths.values();
+    // With a fixed limit, the parents of locks with unique names would add up until writes fail.
+    this.#batch(now, paths.size);
   }
 
   #batch(now: ClusterTimeMs, left: number): void {

@@ -99,7 +99,7 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
   }
 
   /** Paths of the container and TTL nodes. */
-  reapable(): Iterable<ByteString> {
+  reapable(): ReadonlySet<ByteString> {
     return this.#reapable;
   }
 
