@@ -1,6 +1,7 @@
 import type { Server as HttpServer } from 'node:http';
 import type { Socket } from 'node:net';
 import { type Credentials, type Listener, listenAll } from '@lockstep/listener';
+import { onDismissal } from '@lockstep/listener/internal';
 import type { LockstepError } from '@lockstep/model';
 import type { ClientCounts, Replica } from '@lockstep/replica';
 import { type JwtOptions, JwtTokens } from './local/auth/jwt-tokens.ts';
@@ -17,6 +18,7 @@ import { createShared, type Shared } from './session/grpc/peer.ts';
 import { GrpcServer } from './session/grpc-server.ts';
 import { createHttpServer, type MetricsSource } from './session/http.ts';
 import { type EtcdPorts, rpcError } from './wire/call.ts';
+import type { ClientConnection } from './wire/connection.ts';
 
 export interface EtcdAddress {
   readonly address: string;
@@ -175,7 +177,7 @@ class Connections {
       socket.once('close', () => this.#silent.delete(socket));
       detectProtocol(socket, (protocol) => {
         this.#silent.delete(socket);
-        if (protocol === 'http2') this.#grpc.accept(socket, connection);
+        if (protocol === 'http2') this.#acceptGrpc(socket, connection);
         else this.#servers[protocol].emit('connection', socket);
       });
     };
@@ -197,6 +199,14 @@ class Connections {
     listenAll([...clients, ...metrics], (error, listener) => {
       this.#listener = listener;
       done(error, listener?.port ?? 0);
+    });
+  }
+
+  #acceptGrpc(socket: Socket, connection: ClientConnection): void {
+    const drain = this.#grpc.accept(socket, connection);
+    onDismissal(socket, () => {
+      drain();
+      for (const stream of connection.streams ?? []) stream.end(rpcError('SERVER_STOPPED'));
     });
   }
 

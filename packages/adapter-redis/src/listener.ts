@@ -13,7 +13,7 @@ import {
   type SecureAddress,
   SocketOutput,
 } from '@lockstep/listener';
-import { closeWhenVanished } from '@lockstep/listener/internal';
+import { closeWhenVanished, onDismissal } from '@lockstep/listener/internal';
 import {
   type Clock,
   type LockstepError,
@@ -207,6 +207,7 @@ function attach(
     return;
   }
   closeWhenVanished(socket, 1000 * Number(core.context.settings.get('tcp-keepalive')));
+  if (server === core) onDismissal(socket, () => session.end());
   socket.on('data', (chunk) => session.receive(chunk));
   // A client that has half-closed may still be reading.
   socket.allowHalfOpen = true;

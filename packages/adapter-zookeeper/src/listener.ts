@@ -12,6 +12,7 @@ import {
   type SecureAddress,
   SocketOutput,
 } from '@lockstep/listener';
+import { onDismissal } from '@lockstep/listener/internal';
 import type { LockstepError, Scheduler } from '@lockstep/model';
 import { startAdminServers } from './admin/admin-server.ts';
 import { ZookeeperServer } from './core.ts';
@@ -129,6 +130,7 @@ function attach(server: Server, socket: Socket, clientAuth: ClientAuth): void {
     socket.destroy();
     return;
   }
+  onDismissal(socket, () => session.drain());
   socket.on('data', (chunk) => session.receive(chunk));
   socket.on('drain', () => session.drained());
   // A socket error is handled like any other disconnect.

@@ -1,9 +1,10 @@
 // Unfinished TLS handshakes cost an unauthenticated client nothing, so they are limited.
 import type { Socket } from 'node:net';
 import type { Server } from 'node:tls';
+import { HandshakeQueue } from './handshake-queue.ts';
 import { countRefusal } from './limit-refusals.ts';
 
-/** Counted from the connect. Node.js's own timeout restarts with every byte and closes nothing. */
+/** Without the time in the queue. Node.js's timeout restarts with each byte and closes nothing. */
 const HANDSHAKE_MS_MAX = 10_000;
 /** How many of the oldest handshakes are candidates for eviction. */
 const CANDIDATES_MAX = 64;
@@ -25,6 +26,11 @@ export class HandshakePool {
 
   constructor(sizeMax: number = Number.POSITIVE_INFINITY) {
     this.#sizeMax = sizeMax;
+  }
+
+  /** A queue would overflow a small pool, and so evict clients that the kernel lets wait. */
+  get fitsQueue(): boolean {
+    return this.#sizeMax === Number.POSITIVE_INFINITY;
   }
 
   add(handshake: Handshake): void {
@@ -59,7 +65,10 @@ export class HandshakePool {
   }
 }
 
-/** Ends handshakes that time out, are evicted, or are unfinished when the server closes. */
+/**
+ * Queues handshakes, and ends those that time out, are evicted, or are unfinished when the server
+ * closes. Node.js's own listener, which starts a handshake, must be the last for `connection`.
+ */
 export function watchHandshakes(
   server: Server,
   poolOf: () => HandshakePool,
@@ -70,7 +79,10 @@ export function watchHandshakes(
   const nameOf = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
     `${localAddress} ${remoteAddress} ${remotePort}`;
   const shaking = new Map<string, { socket: Socket; end(step: 'done' | 'failed'): void }>();
-  server.prependListener('connection', (socket: Socket) => {
+  const queue = new HandshakeQueue();
+  const startTls = server.listeners('connection').at(-1) as (socket: Socket) => void;
+  server.off('connection', startTls);
+  server.on('connection', (socket: Socket) => {
     const [name, pool] = [nameOf(socket), poolOf()];
     const handshake: Handshake = {
       address: socket.remoteAddress ?? 'a client',
@@ -81,7 +93,8 @@ export function watchHandshakes(
       },
     };
     const late = `its TLS handshake took more than ${HANDSHAKE_MS_MAX / 1000} s`;
-    const timer = setTimeout(() => handshake.abort(late), HANDSHAKE_MS_MAX).unref();
+    const arm = (ms: number) => setTimeout(() => handshake.abort(late), ms).unref();
+    let timer = arm(HANDSHAKE_MS_MAX);
     let hasEnded = false;
     const end = (step: 'done' | 'failed'): void => {
       if (hasEnded) return;
@@ -94,6 +107,18 @@ export function watchHandshakes(
     shaking.set(name, { socket, end });
     onHandshake?.('begun');
     socket.once('close', () => end('failed'));
+    if (pool.fitsQueue) {
+      const acceptedMs = performance.now();
+      let usedMs = 0;
+      const onQueued = (): void => {
+        usedMs = performance.now() - acceptedMs;
+        clearTimeout(timer);
+      };
+      queue.add(socket, onQueued, () => {
+        timer = arm(Math.max(1, Math.ceil(HANDSHAKE_MS_MAX - usedMs)));
+        startTls.call(server, socket);
+      });
+    } else startTls.call(server, socket);
     pool.add(handshake);
   });
   server.prependListener('secureConnection', (socket) => shaking.get(nameOf(socket))?.end('done'));

@@ -12,7 +12,7 @@ import {
   serveStartupProbes,
 } from '@lockstep/admin';
 import { AcceptFirst, observeAccepts, restrictTrust } from '@lockstep/listener';
-import { countRefusal, observeLimitRefusals } from '@lockstep/listener/internal';
+import { countRefusal, dismissCrowd, observeLimitRefusals } from '@lockstep/listener/internal';
 import { type FileError, LockstepError } from '@lockstep/model';
 import { lateOutcomes } from '@lockstep/model/internal';
 import { createRaft } from '@lockstep/raft';
@@ -261,6 +261,11 @@ export async function serve(
       servers: open,
       duties: [...background, seeding, authentication, membership, openness, space, monitor],
       replica,
+      dismissCrowd(done) {
+        const hasOthers = replica.inContact && replica.state.members().length > 1;
+        if (hasOthers) dismissCrowd(nodeClock, done);
+        else done();
+      },
       release,
     },
     log,

@@ -17,6 +17,8 @@ export interface Stoppable {
   /** Background work, stopped before the replica. */
   readonly duties: readonly Closable[];
   readonly replica: Closable & { handOver(done: () => void): void };
+  /** Sends a large number of clients to other members, gradually and within a time limit. */
+  dismissCrowd(done: () => void): void;
   /** Unlocks the data directory. */
   release(): Promise<void>;
 }
@@ -27,8 +29,8 @@ const DRAIN_MS_MAX = 1000;
 
 /**
  * Orderly shutdown. Leadership is transferred first, so that other members' clients do not wait for
- * an election timeout. Then the ports drain and close, the replica closes, and the directory is
- * unlocked. A second signal of the same kind exits at once.
+ * an election timeout. Then a crowd is dismissed, the ports drain and close, the replica closes, and
+ * the directory is unlocked. A second signal of the same kind exits at once.
  */
 export function stopOnSignal(parts: Stoppable, log: Logger): void {
   let first: string | undefined;
@@ -39,7 +41,7 @@ export function stopOnSignal(parts: Stoppable, log: Logger): void {
     if (first !== undefined) return;
     first = signal;
     log.info(`${signal}: stopping`);
-    setTimeout(() => {
+    const giveUp = (): void => {
       log.warn(
         `Shutdown took more than ${SHUTDOWN_MS_MAX} ms. Exiting; the next start replays the log.`,
       );
@@ -49,15 +51,23 @@ export function stopOnSignal(parts: Stoppable, log: Logger): void {
         process.kill(process.pid, 'SIGKILL');
       }
       process.exit(1);
-    }, SHUTDOWN_MS_MAX).unref();
-    void shutDown(parts).then(() => process.exit(0));
+    };
+    void shutDown(parts, giveUp).then(() => process.exit(0));
   };
   onStop(stop);
 }
 
-async function shutDown({ servers, duties, replica, release }: Stoppable): Promise<void> {
+async function shutDown(parts: Stoppable, giveUp: () => void): Promise<void> {
+  const { servers, duties, replica, release } = parts;
+  const limit = setTimeout(giveUp, SHUTDOWN_MS_MAX).unref();
+  const endMs = performance.now() + SHUTDOWN_MS_MAX;
   for (const server of servers) server.markStopping?.();
   await new Promise<void>((done) => replica.handOver(done));
+  // The dismissal has a limit of its own.
+  const leftMs = Math.max(1, endMs - performance.now());
+  clearTimeout(limit);
+  await new Promise<void>((done) => parts.dismissCrowd(done));
+  setTimeout(giveUp, leftMs).unref();
   const late = new Promise<void>((resolve) => setTimeout(resolve, DRAIN_MS_MAX).unref());
   await Promise.race([Promise.all(servers.map(drain)), late]);
   for (const part of [...servers, ...duties, replica]) {

@@ -262,6 +262,7 @@ export class BlockingQueries {
     this.#count(tenant, 1);
     if (read.prefixes !== undefined) call.slot?.leave();
     call.onAbandoned = () => this.#end(query);
+    call.answerEarly = () => this.#timeOut(query);
     this.flowOf(call).client.watches++;
     this.#open.add(query);
     this.#asleep.of(read.keyspace).add(query);
@@ -280,6 +281,7 @@ export class BlockingQueries {
     if (!this.#open.delete(query)) return;
     this.#count(query.tenant, -1);
     query.timer.cancel();
+    query.call.answerEarly = undefined;
     this.flowOf(query.call).client.watches--;
     this.#woken.delete(query);
     this.#asleep.of(query.read.keyspace).delete(query);

@@ -35,6 +35,8 @@ export class HttpConnection implements Connection {
   /** Whose its latest request was. `mixed`: an earlier client's request was still open. */
   identity: 'anonymous' | 'exempt' | 'tenant' | 'mixed' = 'anonymous';
   userAgent: string | undefined;
+  /** Its next reply closes it. */
+  isDismissed = false;
   readonly socket: Socket;
   /** Set once the socket's own parser has failed at a raw target. */
   relay: Relay | undefined;
@@ -88,6 +90,7 @@ export class HttpCall implements Call {
   query: Query = NO_QUERY;
   body = EMPTY_BYTES;
   onAbandoned: (() => void) | undefined = undefined;
+  answerEarly: Call['answerEarly'] = undefined;
   /** This call's share of REQUESTS_BYTES_MAX. */
   heldBytes = 0;
   begun = NOT_TIMED;

@@ -1,6 +1,6 @@
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
-import { clientOn, countRefusal } from '@lockstep/listener/internal';
+import { clientOn, countRefusal, onDismissal } from '@lockstep/listener/internal';
 import { type Clock, EMPTY_BYTES } from '@lockstep/model';
 import { type Clients, NOT_TIMED, type Replica, type RequestMeter } from '@lockstep/replica';
 import { type Call, type Permit, type Reply, textReply } from '../wire/call.ts';
@@ -96,6 +96,10 @@ export class HttpFront implements CallHost {
     if (socket.destroyed) return;
     const connection = new HttpConnection(socket, this.#clients);
     this.#connections.set(socket, connection);
+    onDismissal(socket, () => {
+      connection.isDismissed = true;
+      for (const call of connection.calls) call.answerEarly?.();
+    });
     socket.once('close', () => {
       this.#connections.delete(socket);
       this.#sender.forget(socket);
@@ -183,7 +187,7 @@ export class HttpFront implements CallHost {
     if (reply.status === 413)
       countRefusal('request-size', clientOn('consul', call.connection.host));
     if (call.isAbandoned) return;
-    if (this.isDraining) call.response.shouldKeepAlive = false;
+    if (this.isDraining || call.connection.isDismissed) call.response.shouldKeepAlive = false;
     const laidOut = call.query.has('pretty') ? pretty(reply) : reply;
     const cors = this.#access.corsHeaders(call.request);
     const isFailedRead =

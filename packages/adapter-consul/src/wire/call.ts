@@ -23,6 +23,8 @@ export interface Call {
   readonly isAbandoned: boolean;
   /** Called if the client closes its connection before the reply. */
   onAbandoned: (() => void) | undefined;
+  /** Ends the wait of a blocking query. */
+  answerEarly?: (() => void) | undefined;
   /** Call at most once. */
   reply(reply: Reply): void;
   /** A tenant's credential, which confines the call. Default: none. */

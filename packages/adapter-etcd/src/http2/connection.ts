@@ -120,7 +120,8 @@ export class Http2Connection implements BudgetHolder {
    * first GOAWAY arrives, so a second GOAWAY names the last stream.
    */
   drain(): void {
-    if (this.#isOver) return;
+    // A later GOAWAY must not name a higher stream.
+    if (this.#isOver || this.#streams.isClosed) return;
     this.#goAway(WINDOW_BYTES_MAX, ErrorCode.noError);
     this.#output.control(frame(FrameType.ping, 0, 0, Buffer.from(DRAINING)));
     setTimeout(() => this.#closeStreams(), HTTP2_LIMITS.farewellMsMax).unref();

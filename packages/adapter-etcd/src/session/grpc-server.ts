@@ -20,7 +20,7 @@ export class GrpcServer implements GrpcTransport {
     this.#shared = shared;
   }
 
-  accept(socket: Socket, client: ClientConnection): void {
+  accept(socket: Socket, client: ClientConnection): () => void {
     const peer = new Peer(socket, client, this.#shared);
     const open = (stream: Http2Stream, headers: Headers): StreamListener =>
       this.#open(stream, headers, peer);
@@ -28,6 +28,7 @@ export class GrpcServer implements GrpcTransport {
     this.#connections.add(connection);
     socket.once('close', () => this.#connections.delete(connection));
     if (this.#methods.isDraining) connection.drain();
+    return () => connection.drain();
   }
 
   drain(): void {

@@ -42,8 +42,9 @@ export class MessageStream<Q, S> implements StreamCall<Q, S> {
     count.started += 1;
     this.#open = open;
     open.add(this);
+    carrier.connection.streams = (carrier.connection.streams ?? new Set()).add(this);
     this.onCancelled(() => {
-      open.delete(this);
+      this.#forget();
       if (this.#ended) return;
       this.#ended = true;
       count.ended(StatusCode.Cancelled);
@@ -53,6 +54,11 @@ export class MessageStream<Q, S> implements StreamCall<Q, S> {
 
   get carrier(): Carrier {
     return this.#carrier;
+  }
+
+  #forget(): void {
+    this.#open.delete(this);
+    this.connection.streams?.delete(this);
   }
 
   get cancelled(): boolean {
@@ -126,7 +132,7 @@ export class MessageStream<Q, S> implements StreamCall<Q, S> {
   end(error?: RpcError): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#open.delete(this);
+    this.#forget();
     this.#count.ended(error?.code);
     this.#carrier.end(error);
   }

@@ -1,5 +1,6 @@
 import { ANONYMOUS, type ByteString, type LeaseHandle, type Principal } from '@lockstep/model';
 import type { Client, Flow, Task } from '@lockstep/replica';
+import type { RpcError } from './call.ts';
 import { FairGate } from './fair-gate.ts';
 
 /** Large replies that are being made for one connection, or that its client has not read. */
@@ -31,6 +32,8 @@ export class ClientConnection {
   callBytes = 0;
   /** What its HTTP/2 connection buffers. */
   bufferedBytes: (() => number) | undefined;
+  /** Its open streams, so that a dismissal can end them. */
+  streams: Set<{ end(error?: RpcError): void }> | undefined;
   #reads: Flow | undefined;
   #longWork: Flow | undefined;
   #writes: Flow | undefined;

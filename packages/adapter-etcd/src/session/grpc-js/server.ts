@@ -42,7 +42,7 @@ export class GrpcJsServer implements GrpcTransport {
     this.#shared = shared;
   }
 
-  accept(socket: Socket, client: ClientConnection): void {
+  accept(socket: Socket, client: ClientConnection): () => void {
     const memory = new ConnectionMemory(socket, this.#shared);
     client.bufferedBytes = () => memory.bytes;
     const server = this.#createServer({ peer: new Peer(socket, client, this.#shared), memory });
@@ -56,6 +56,7 @@ export class GrpcJsServer implements GrpcTransport {
     });
     injector.injectConnection(socket);
     if (this.#methods.isDraining) injector.drain(NO_DEADLINE_MS);
+    return () => injector.drain(NO_DEADLINE_MS);
   }
 
   drain(): void {

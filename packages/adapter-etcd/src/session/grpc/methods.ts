@@ -28,7 +28,8 @@ import { REFUSALS } from './status.ts';
 
 /** Serves gRPC on connections that the listener accepted. */
 export interface GrpcTransport {
-  accept(socket: Socket, connection: ClientConnection): void;
+  /** Returns a function that drains only this connection. */
+  accept(socket: Socket, connection: ClientConnection): () => void;
   /** Refuses new streams. A connection closes when its calls are answered. */
   drain(): void;
 }
