@@ -4,7 +4,7 @@ import { previousBuild, RELEASES } from '../../support/previous-build.ts';
 import { Nodes, type Product } from './nodes.ts';
 import { lockstep, type Service } from './service.ts';
 
-function refuse(message: string): never {
+export function refuse(message: string): never {
   console.error(message);
   process.exit(2);
 }
@@ -35,11 +35,16 @@ export function starter(
   if (server === 'lockstep') return lockstep;
   const original = originals.get(server);
   if (original !== undefined) return async () => Nodes.start(await original());
+  const main = releasedMain(server, [...originals.keys()]);
+  return () => lockstep(main);
+}
+
+export function releasedMain(server: string, others: readonly string[] = []): string {
   const release = RELEASES.find(({ version }) => version === server);
   if (release === undefined) {
-    refuse(`--server takes lockstep, a release's version, or one of ${[...originals.keys()]}.`);
+    refuse(`--server takes ${['lockstep', ...others].join(', ')} or a release's version.`);
   }
   const { main, missing } = previousBuild(release);
   if (missing !== undefined) refuse(missing);
-  return () => lockstep(main);
+  return main;
 }
