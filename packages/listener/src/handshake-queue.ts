@@ -7,11 +7,11 @@ const STARTS_PER_ITERATION = 4;
 const READ_AHEAD_BYTES_MAX = 16 * 1024;
 
 /**
- * Starts a port's TLS handshakes in order, a few per iteration of the event loop. A crowd waits
+ * Starts a port's TLS handshakes, a few per iteration of the event loop. A crowd waits
  * here and not in the kernel's accept queue, because here a client that gives up costs nothing.
  */
 export class HandshakeQueue {
-  readonly #starts = new Set<() => void>();
+  readonly #starts: (() => void)[] = [];
   readonly #scheduler = new AcceptFirst({
     clock: { monotonicMs: () => performance.now() },
     scheduler: { post: (callback) => void setImmediate(callback) },
@@ -22,15 +22,19 @@ export class HandshakeQueue {
   add(socket: Socket, onQueued: () => void, onTurn: () => void): void {
     const chunks: Buffer[] = [];
     const drop = (): void => {
-      this.#starts.delete(start);
+      const at = this.#starts.indexOf(start);
+      if (at >= 0) this.#starts.splice(at, 1);
       socket.destroy();
     };
     const read = (chunk: Buffer): void => {
       if (socket.bytesRead >= READ_AHEAD_BYTES_MAX) socket.pause();
       if (chunks.push(chunk) > 1) return;
       onQueued();
-      this.#starts.add(start);
-      this.#post();
+      // If the client has left already, only the next iteration reads that.
+      setImmediate(() => {
+        if (!socket.destroyed) this.#starts.push(start);
+        this.#post();
+      });
     };
     const start = (): void => {
       if (socket.destroyed) return;
@@ -43,15 +47,13 @@ export class HandshakeQueue {
   }
 
   #post(): void {
-    if (this.#isPosted || this.#starts.size === 0) return;
+    if (this.#isPosted || this.#starts.length === 0) return;
     this.#isPosted = true;
     this.#scheduler.post(() => {
       this.#isPosted = false;
-      let left = STARTS_PER_ITERATION;
-      for (const start of this.#starts) {
-        if (left-- === 0) break;
-        this.#starts.delete(start);
-        start();
+      // In a long queue the oldest clients are about to give up, so the newest get half the turns.
+      for (let turn = 0; turn < STARTS_PER_ITERATION; turn++) {
+        (turn % 2 === 0 ? this.#starts.shift() : this.#starts.pop())?.();
       }
       this.#post();
     });

@@ -57,7 +57,7 @@ it('spends no handshake on a client that gave up while it waited', async () => {
   await Promise.all(
     crowd.map((socket) => new Promise((closed) => socket.end(hello).on('close', closed))),
   );
-  expect(answered()).toBeLessThan(CROWD / 2);
+  expect(answered()).toBe(0);
 });
 
 it.each([

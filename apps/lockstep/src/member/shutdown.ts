@@ -29,8 +29,8 @@ const DRAIN_MS_MAX = 1000;
 
 /**
  * Orderly shutdown. Leadership is transferred first, so that other members' clients do not wait for
- * an election timeout. Then a crowd is dismissed, the ports drain and close, the replica closes, and
- * the directory is unlocked. A second signal of the same kind exits at once.
+ * an election timeout. Then a crowd is dismissed, the ports drain and close, the replica closes,
+ * and the directory is unlocked. A second signal of the same kind exits at once.
  */
 export function stopOnSignal(parts: Stoppable, log: Logger): void {
   let first: string | undefined;
