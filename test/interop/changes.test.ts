@@ -85,5 +85,10 @@ zk.stop()`,
       "print(zk.get('/app/a')[0], zk.get('/app/b')[0], zk.get_acls('/app/b')[0][0].id.scheme)";
     expect(await kazoo(read)).toBe("b'good' None digest\n");
     expect(await consul('get -detailed app/a')).toMatch(/Flags +7\n.*Value +good/s);
+
+    await kazoo("zk.delete('/app/b'); zk.ensure_path('/app/b')");
+    await expect(lockstep(`rollback ${scopes[1]} --to ${header.revision} --yes`)).rejects.toThrow(
+      'another ACL',
+    );
   },
 );

@@ -51,17 +51,20 @@ describe.each(['etcd', 'zookeeper', 'redis', 'redis/3', 'consul'])('in %s', (pro
   });
 
   it('writes nothing if a key changes after the plan, or just before the write', async () => {
-    const { run, post, start, state, values, replica } = await open(protocol);
+    const { run, post, start, json, values, replica } = await open(protocol);
     await run('put /c/a bad');
-    const rollBack = (ifRevision: number) =>
-      post('rollback', { prefix: '/c/', toRevision: start, ifRevision });
+    const plan = async () => (await json(`rollback /c/ --to ${start} --dry-run`)).id;
+    const rollBack = (ifPlan: string) =>
+      post('rollback', { prefix: '/c/', toRevision: start, ifPlan });
+    const outdated = await plan();
     await run('put /c/b new');
-    expect((await rollBack(state.revision - 1)).error).toBe("'/c/b' has changed meanwhile");
+    expect((await rollBack(outdated)).error).toContain('changed meanwhile');
+    const current = await plan();
     vi.spyOn(replica, 'submit').mockImplementationOnce((...rollback) => {
       void run('put /c/a newer').then(() => replica.submit(...rollback));
       return 0;
     });
-    expect((await rollBack(state.revision)).error).toContain('changed meanwhile');
+    expect((await rollBack(current)).error).toContain('changed meanwhile');
     expect(await values()).toBe('/c/a=newer /c/b=new');
   });
 
@@ -98,8 +101,8 @@ it('restores a Redis hash, and refuses what it has not kept', async () => {
   for (const item of 'ab') await redis('RPUSH', '/c/list', item);
   await expect(undo()).rejects.toThrow("'/c/list' was not kept");
   await redis('FLUSHDB');
-  expect(await run('changes /c/a')).toContain('was flushed');
-  await expect(run(`rollback /c/a --to ${start} --yes`)).rejects.toThrow('was flushed');
+  expect(await run('changes /c/a')).toContain('too much to record');
+  await expect(run(`rollback /c/a --to ${start} --yes`)).rejects.toThrow('too much to record');
 });
 
 it('refuses to go back over a time without tracking', async () => {
@@ -207,4 +210,62 @@ it("prints clients' text as text", async () => {
 it('tracks nothing at level 6', async () => {
   const { run } = await operatedMember([], {}, 6);
   await expect(run('track', '/c/')).rejects.toThrow('level 7');
+});
+
+it('does not write a key that the plan had left alone', async () => {
+  const { json, post, etcd, start, values } = await open();
+  const lease = await etcd.grant(600);
+  await etcd.put('/c/a', 'leased', undefined, lease);
+  await etcd.put('/c/b', 'new');
+  const { id: ifPlan } = await json(`rollback /c/ --to ${start} --dry-run`);
+  await etcd.revoke(lease);
+  expect((await post('rollback', { prefix: '/c/', toRevision: start, ifPlan })).error).toContain(
+    'meanwhile',
+  );
+  expect(await values()).toBe('/c/b=new');
+});
+
+it('takes no lock without a lease for a setting', async () => {
+  const { command, get, redis, consul, contenders } = await open();
+  const scopes = Object.entries({ etcd: 'job', zookeeper: '/job/', redis: 'job', consul: 'job' });
+  for (const [protocol, prefix] of scopes) await command('track', prefix, '--protocol', protocol);
+  await command('option', 'redis-lock-prefixes', 'job:');
+  await redis('SETNX', 'job:1', 'me');
+  await consul('PUT kv/jobs/.lock?flags=16210313421097356768', { Limit: 2, Holders: {} });
+  await (await contenders.redis()).release();
+  await contenders.etcd();
+  for (const [protocol, prefix] of scopes)
+    expect((await get(`changes?protocol=${protocol}&prefix=${prefix}`)).changes).toEqual([]);
+});
+
+it('keeps only the author of a huge transaction, and still rolls back other keys', async () => {
+  const { run, redis, start } = await open('redis', 2 ** 30);
+  const keys = Array.from({ length: 20 }, (_, i) => `/c/big/${i}`);
+  for (const key of keys) await redis('SETRANGE', key, 1_000_000, 'x');
+  await redis('DEL', ...keys);
+  await run('put /c/a bad');
+  expect(await run('changes /c/big/1 --limit 1')).toMatch(/127\.0\.0\.1.*\n.*too much to record/);
+  await expect(run(`rollback /c/ --to ${start}`)).rejects.toThrow('too much to record');
+  expect(await run(`rollback /c/a --to ${start} --yes`)).toContain('Rolled back 1 key');
+});
+
+it('creates no parent of a znode that it has not recorded', async () => {
+  const { run, json } = await open('zookeeper');
+  const { revision } = await json('put /c parent');
+  for (const line of ['del /c/a', 'del /c']) await run(line);
+  await expect(run(`rollback /c/a --to ${revision}`)).rejects.toThrow("parent '/c' does not exist");
+  await run(`rollback /c/ --to ${revision} --yes`);
+  expect((await json('get /c')).value.text).toBe('parent');
+});
+
+it('goes back to a state that existed, although the clock went back', async () => {
+  const { run, clock, pass, values } = await open();
+  const target = clock.wallMs() + 1000;
+  const ahead = vi.spyOn(clock, 'wallMs').mockReturnValue(target + 1000);
+  await run('put /c/a bad');
+  ahead.mockRestore();
+  await run('put /c/b later');
+  pass(3000);
+  await run(`rollback /c/ --to @${target / 1000} --yes`);
+  expect(await values()).toBe('/c/a=old');
 });

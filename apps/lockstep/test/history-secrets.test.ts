@@ -23,7 +23,7 @@ async function open(level = 7) {
 
 it.each([
   'GETDEL reset:1',
-  'GET reset:1',
+  'FENCE reset:1 wrong; GUARD reset:1 1 DEL x',
   'PEXPIRE reset:1 800',
   'PEXPIRE reset:1 90000',
   'SET reset:1 SECRET PX 900',
@@ -85,4 +85,16 @@ it('stores what 0.6.0 does at level 6, and has one hold across the upgrade', asy
     expect((await get(`history?${query}`)).holds).toMatchObject([
       { client: {}, end: { kind: 'forced' } },
     ]);
+});
+
+it('writes no more for a lock cycle than at level 6', async () => {
+  const owner = 'o'.repeat(32);
+  const sizes: number[] = [];
+  for (const level of [6, 7]) {
+    const { say, stored } = await open(level);
+    const { length } = await stored();
+    for (let i = 0; i < 10; i++) await say(`SET n ${owner} NX PX 900; DELIFEQ n ${owner}`);
+    sizes.push((await stored()).length - length);
+  }
+  expect(sizes[1]).toBeLessThanOrEqual(sizes[0]!);
 });

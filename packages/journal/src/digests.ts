@@ -19,7 +19,8 @@ export class Digests {
 
   /** With a new key, `of` no longer matches the older digests. */
   async load(files: JournalFiles): Promise<void> {
-    const stored = await files.read(KEY_FILE, 0, Buffer.alloc(64)).then(String, () => '');
+    if (!(await files.list()).includes(KEY_FILE)) return;
+    const stored = String(await files.read(KEY_FILE, 0, Buffer.alloc(64)));
     this.isSaved = /^[\da-f]{32}$/.test(stored);
     if (this.isSaved) this.#key = stored;
   }

@@ -45,6 +45,8 @@ export interface Scan {
   readonly deadlineMs: number;
   /** Whether to read a finished segment. */
   wants(index: SegmentIndex): boolean;
+  /** A wanted segment, which covers these spans, could not be read. */
+  unreadable?(covered: readonly Span[]): void;
   /** Returns false to end the search. The cursor is valid only during the call. */
   visit(cursor: Cursor): boolean;
 }
@@ -309,8 +311,11 @@ export class Journal {
     });
     const read = await within(READ_WAIT_MS, reading);
     if (read === undefined) return 'late';
-    if (read.records === undefined)
-      return this.#store.segments.includes(segment) ? 'next' : 'merged';
+    if (read.records === undefined) {
+      if (!this.#store.segments.includes(segment)) return 'merged';
+      scan.unreadable?.(segment.covered);
+      return 'next';
+    }
     return (await paced(visitAll(read.records, scan))) ? 'next' : 'done';
   }
 
@@ -379,12 +384,12 @@ export class Journal {
     const name = fileOf({ first: number, last: number });
     open.written = records.length;
     try {
+      await this.#digests.save(files);
       await files.write(name, written, records.subarray(written)).catch((error) => {
         if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
         return files.write(name, 0, records);
       });
       if (summary !== undefined) await files.write(name, records.length, summary);
-      await this.#digests.save(files);
       this.#writeError = undefined;
     } catch (error) {
       this.#writeError = error as Error;

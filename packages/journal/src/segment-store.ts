@@ -89,6 +89,11 @@ export class SegmentStore {
     return Math.floor(Math.min(MIB, Math.max(16 * KIB, this.#budget / 64)));
   }
 
+  /** The rest of a merged segment is for locks and events. */
+  get #mergedChangesMax(): number {
+    return (this.segmentBytes * 7) / 8;
+  }
+
   /** True if records arrive faster than pruning removes them. */
   get isOverrun(): boolean {
     if (this.#pruning === undefined) return false;
@@ -234,13 +239,12 @@ export class SegmentStore {
     for (let spared = 0; end > MERGED && spared < this.#budget / 4; ) {
       spared += this.#cost(segments[--end]!);
     }
-    const { segmentBytes } = this;
     const keepsChanges = changeBytesOf(segments) <= this.#budget * CHANGES_SHARE;
     let [busiest, highest]: [Segment[] | undefined, number] = [undefined, 0];
     for (let at = 0; at + MERGED <= end; at++) {
       const run = segments.slice(at, at + MERGED);
       if (run.some((one) => one.records || one.origin !== run[0]!.origin)) continue;
-      if (keepsChanges && changeBytesOf(run) > segmentBytes) continue;
+      if (keepsChanges && changeBytesOf(run) > this.#mergedChangesMax) continue;
       const ms = Math.max(1, endOf(run.at(-1)!) - run[0]!.covered[0]!.from.at);
       const rate = run.reduce((sum, one) => sum + this.#cost(one), 0) / ms;
       if (rate > highest) [busiest, highest] = [run, rate];
@@ -257,7 +261,7 @@ export class SegmentStore {
       end += one.recordBytes;
     }
     const { segmentBytes } = this;
-    const changeRoom = changeBytesOf(run) > segmentBytes ? segmentBytes / 2 : Infinity;
+    const changeRoom = changeBytesOf(run) > this.#mergedChangesMax ? segmentBytes / 2 : Infinity;
     const earlier = run.flatMap((one) => one.removedChanges ?? []);
     const [changes, removedChanges] = await paced(thinChanges(all, changeRoom, earlier));
     const room = Math.min(segmentBytes / 2, segmentBytes - changes.length);

@@ -41,6 +41,7 @@ export interface Settings {
   read(
     get: (recordKey: ByteString) => LiveRecord | undefined,
     key: ByteString,
+    state: StateView,
   ): Setting | undefined;
   /** One transaction for all the writes, in their order. `outcomeOf` interprets its result. */
   encode(writes: readonly SettingWrite[]): Uint8Array;
@@ -53,7 +54,7 @@ export interface Setting {
   readonly form: string;
   /** What a deleted key needs to get its access rules back. It is never shown. */
   readonly access?: Uint8Array | undefined;
-  /** It ends by itself: with a lease, a session or a TTL. */
+  /** It is no setting: it has a lease, a session or a TTL, or it is part of a lock. */
   readonly isLeased: boolean;
   readonly modRevision: Revision;
   /** In a tree: how many keys must be deleted before this one. */

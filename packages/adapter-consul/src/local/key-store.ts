@@ -4,7 +4,9 @@ import type { KeyStore, LeaseName } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { encodeTxn, NEVER_OUTDATED } from '../procedures/txn.ts';
 import { ENTRIES, type Entry, KEY_BYTES_MAX } from '../state/keyspaces.ts';
+import { LOCK_FLAGS } from '../state/locks/bridge.ts';
 import { holdOf } from '../state/locks/recognize.ts';
+import { SEMAPHORE_FLAGS } from '../state/locks/unserved-claims.ts';
 import { type Operation, operation } from '../state/operation.ts';
 import { CHECK_LEASE } from '../state/services/records.ts';
 import type { Evaluation } from '../state/verbs.ts';
@@ -60,7 +62,9 @@ export const consulKeyStore: KeyStore = {
       if (record === undefined) return undefined;
       const { value, flags, session } = record.value as Entry;
       const form = flags === 0n ? '' : FLAGS + flags;
-      return { value, form, isLeased: session !== '', modRevision: record.modRevision };
+      // A semaphore's list of holders has no session.
+      const isLeased = session !== '' || flags === LOCK_FLAGS || flags === SEMAPHORE_FLAGS;
+      return { value, form, isLeased, modRevision: record.modRevision };
     },
     encode(writes) {
       const operations = writes.flatMap(({ key, value, form, ifRevision }) => [

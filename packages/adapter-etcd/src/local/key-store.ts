@@ -1,11 +1,12 @@
 import { BinaryWriter, LIMITS, writeCommandHead } from '@lockstep/model';
 import type { KeyContent, KeyStore, KeyWrite, LeaseName } from '@lockstep/replica';
-import type { Lease, LiveRecord } from '@lockstep/state-machine';
+import { type Lease, type LiveRecord, lockPlaceAt } from '@lockstep/state-machine';
 import type { Compare, RequestOp } from '../gen/rpc.ts';
 import { type Failure, ProcedureId } from '../procedures/outcome.ts';
 import type { TxnResult } from '../procedures/txn.ts';
 import { MEMBER } from '../state/auth/records.ts';
 import { ETCD, type EtcdValue, valueBytes, valueLeaseId } from '../state/keyspace.ts';
+import { MIRROR } from '../state/locks/bridge-claims.ts';
 import { CompareResult, CompareTarget, writeTxn } from '../state/operation.ts';
 import { ETCD_ERRORS } from '../wire/errors.ts';
 
@@ -57,14 +58,17 @@ export const etcdKeyStore: KeyStore = {
     return { refused: `key and value exceed ${LIMITS.commandBytesMaxEtcd} bytes` };
   },
   settings: {
-    read(get, key) {
+    read(get, key, state) {
       const record = get(key);
       if (record === undefined) return undefined;
       const { value, lease, modRevision } = record;
+      const slash = key.lastIndexOf('/');
+      const isMirror =
+        key.startsWith(MIRROR, slash + 1) && !!lockPlaceAt(state, ETCD, key.slice(0, slash));
       return {
         value: valueBytes(value as EtcdValue),
         form: '',
-        isLeased: lease !== 0,
+        isLeased: lease !== 0 || isMirror,
         modRevision,
       };
     },

@@ -2,6 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import { FENCED_WRITE } from '@lockstep/state-machine';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { admitToken, heldLock, namedFence, parseToken, raisesFence } from '../state/fence.ts';
+import { noteUseAsLock } from '../state/locks/value-use.ts';
 import { REDIS_PROTOCOL } from '../state/notification.ts';
 import { writing } from '../values/access.ts';
 import { CommandError } from '../wire/errors.ts';
@@ -36,7 +37,9 @@ function guard(execution: Execution, argv: readonly ByteString[]): Reply {
 }
 
 function requireHeld(execution: Execution, key: ByteString, token: number): void {
-  const current = heldLock(execution, key)?.token;
+  const record = heldLock(execution, key);
+  const current = record?.token;
+  if (current === token) noteUseAsLock(record);
   if (current === token) return;
   execution.tx?.emit(FENCED_WRITE, REDIS_PROTOCOL);
   const shown = current ?? 'none';

@@ -1,9 +1,16 @@
 // Strings and small hashes can be restored. Of other types, only the fact of a change is recorded.
+
 import { BinaryWriter, type ByteString, fromByteString, toByteString } from '@lockstep/model';
 import type { Settings, SettingWrite } from '@lockstep/replica';
+import { lockPlaceAt } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';
+import { keyspaceOf } from '../state/keyspaces.ts';
+import { hasLockPrefix } from '../state/locks/value-use.ts';
 import type { RedisValue } from '../state/value.ts';
 import { encodeTransaction } from './encoding.ts';
+
+/** Programs also write their defaults that way. */
+const CLAIMED = 'set with NX: it may be a lock';
 
 /** A hash has a line for each field: a JSON array of name and value, one character to a byte. */
 function bytesOf(value: RedisValue): Uint8Array | undefined {
@@ -18,6 +25,11 @@ function commandsOf({ key, value, form }: SettingWrite): ByteString[][] {
   if (value === undefined) return [['DEL', key]];
   const text = toByteString(value);
   if (form === '') return [['SET', key, text]];
+  if (form === CLAIMED)
+    return [
+      ['DEL', key],
+      ['SETNX', key, text],
+    ];
   const fields = text.split('\n').flatMap((line): ByteString[] => JSON.parse(line));
   return [
     ['DEL', key],
@@ -26,14 +38,19 @@ function commandsOf({ key, value, form }: SettingWrite): ByteString[][] {
 }
 
 export const settingsOf = (db: number): Settings => ({
-  read(get, key) {
+  read(get, key, state) {
     const record = get(key);
     if (record === undefined) return undefined;
     const value = record.value as RedisValue;
-    const isLeased = record.lease !== 0 || record.deadline !== 0;
+    const form = value.kind !== 'string' ? value.kind : value.claimed ? CLAIMED : '';
+    const isLeased =
+      record.lease !== 0 ||
+      record.deadline !== 0 ||
+      (form === CLAIMED && hasLockPrefix(state, key)) ||
+      lockPlaceAt(state, keyspaceOf(db), key) !== undefined;
     return {
       value: isLeased ? undefined : bytesOf(value),
-      form: value.kind === 'string' ? '' : value.kind,
+      form,
       isLeased,
       modRevision: record.modRevision,
     };

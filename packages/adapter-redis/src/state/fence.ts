@@ -10,7 +10,6 @@ import { CommandError, NOT_AN_INTEGER } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import type { Execution } from './command.ts';
 import { keyspaceOf } from './keyspaces.ts';
-import { noteUseAsLock } from './locks/value-use.ts';
 import { REDIS_PROTOCOL } from './notification.ts';
 import type { RedisRecord } from './value.ts';
 
@@ -24,9 +23,7 @@ export function parseToken(text: ByteString): Token {
 /** The record of a lock, unless it is free or closed. */
 export function heldLock(execution: Execution, key: ByteString): RedisRecord | undefined {
   const { reader, db } = execution;
-  const record = isClosed(reader, keyspaceOf(db), key) ? undefined : execution.get(key);
-  noteUseAsLock(record);
-  return record;
+  return isClosed(reader, keyspaceOf(db), key) ? undefined : execution.get(key);
 }
 
 /** The fence resource of a key, for SET … IFTOKEN. GUARD HIGH takes its resource as an argument. */

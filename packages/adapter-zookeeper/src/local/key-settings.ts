@@ -2,6 +2,7 @@ import { BinaryReader, BinaryWriter, EMPTY_BYTES, fromByteString } from '@lockst
 import type { Settings } from '@lockstep/replica';
 import { rollbackCommand } from '../procedures/rollback.ts';
 import { OPEN_ACL, readAcl, writeAcl } from '../state/acl.ts';
+import { isMirrorName } from '../state/locks/bridge-recipes.ts';
 import { type DataValue, dataKey, NodeMode, type NodeValue, nodeKey } from '../state/tree.ts';
 
 /** Clients can tell it from empty data. */
@@ -20,7 +21,7 @@ export const zookeeperSettings: Settings = {
       value: typeof data === 'string' ? fromByteString(data) : (data ?? EMPTY_BYTES),
       form: data === null ? NO_DATA : '',
       access: access.take(),
-      isLeased: node.mode !== NodeMode.Persistent,
+      isLeased: node.mode !== NodeMode.Persistent || isMirrorName(path),
       modRevision: node.mzxid,
       children: node.children,
     };

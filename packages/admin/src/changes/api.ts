@@ -29,8 +29,8 @@ export interface SettingDifference {
 export interface SettingChange extends SettingDifference {
   readonly revision: number;
   readonly at: number;
-  /** The whole database was flushed. The key is empty, and no values were kept. */
-  readonly flushed?: true;
+  /** A flush, or a transaction that was too large to keep. The key is empty. */
+  readonly bulk?: true;
   /** The member that served the client. Only its journal has `client` and `reason`. */
   readonly member?: string;
   readonly client?: ClientIdentity;
@@ -51,11 +51,13 @@ export interface ChangeList {
 
 /**
  * `GET /api/rollback?protocol=&key=&prefix=&toRevision=&toTime=` changes nothing. A `POST` of the
- * same fields, with the plan's `revision` as `ifRevision`, applies it and returns the new revision.
+ * same fields, with the plan's `id` as `ifPlan`, applies it and returns the new revision.
  */
 export interface RollbackPlan {
+  /** It differs if the plan does, or if one of its keys is written. */
+  readonly id: string;
   readonly revision: number;
   readonly steps: readonly SettingDifference[];
-  /** Keys that have or had a lease, and the parents of keys that stay. */
+  /** Locks, keys that have or had a lease, and the parents of keys that stay. */
   readonly leftAlone: readonly string[];
 }

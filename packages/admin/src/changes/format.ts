@@ -1,4 +1,5 @@
 // A change as records of the journal. It is described in docs/internals/formats.md.
+
 import {
   type Journal,
   type JournalRecord,
@@ -12,14 +13,18 @@ import {
   EMPTY_BYTES,
   toByteString,
 } from '@lockstep/model';
-import type { Setting } from '@lockstep/replica';
+import type { KeyStore, Setting } from '@lockstep/replica';
 import { bytesOf } from '../keys/json-bytes.ts';
+import { spaceOf } from '../tenants/tenant-scope.ts';
 import type { SettingValue } from './api.ts';
 
 /** The `details` of a change. `client` is in the same place as in a grant. */
 export const CHANGE = { length: 0, reason: 1, client: 2, sides: 3 } as const;
-/** The key of a flush. It is a prefix of all keys. */
+/** The key of a flush or of too large a transaction. In place of sides, it has the keys' prefix. */
 export const ALL_KEYS = '';
+
+/** Shorter than the part of a long key that the journal keeps. */
+export const PREFIX_BYTES_MAX = 1024;
 
 const VALUE_BYTES_MAX = 1024 * 1024;
 const EXISTS = 1;
@@ -28,6 +33,10 @@ const IS_LEASED = 4;
 
 export type Side = Pick<Setting, 'value' | 'form' | 'access' | 'isLeased'> | undefined;
 export type Sides = readonly [before: Side, after: Side];
+
+/** In a tree, `/a/` includes the node `/a`, whose access rules protect the others. */
+export const isUnder = (store: KeyStore, prefix: ByteString, key: ByteString): boolean =>
+  key.startsWith(prefix) || (spaceOf(store)?.isTree === true && prefix === `${key}/`);
 
 export function encodeSides(sides: Sides): ByteString {
   const writer = new BinaryWriter(256);

@@ -18,7 +18,7 @@ import { FOREVER } from '../history/question.ts';
 import { hasGapBetween } from '../history/records.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { mayUseKey, ownerOfKey } from '../tenants/tenant-scope.ts';
-import { ALL_KEYS, CHANGE } from './format.ts';
+import { ALL_KEYS, CHANGE, isUnder } from './format.ts';
 
 const BYTES_MAX = 1024 * 1024;
 
@@ -66,7 +66,6 @@ export async function readChanges(
   question: ChangeQuestion,
 ): Promise<FoundChanges> {
   const { journal } = monitor;
-  const { name, isPrefix } = question;
   monitor.advance();
   const behind = {
     from: journal.reached,
@@ -77,21 +76,29 @@ export async function readChanges(
   const unsearched = await journal.scan(scan);
   if (!scan.more) scan.endTransaction();
   const removed = journal.removedChanges();
+  const uncovered = journal.uncovered();
   const gaps = [
-    ...journal.uncovered(),
-    ...removed.filter(({ prefixes }) =>
-      prefixes.some((one) => name.startsWith(one) || (isPrefix && one.startsWith(name))),
-    ),
+    ...uncovered,
+    ...removed.filter(({ prefixes }) => prefixes.some((one) => overlaps(question, one))),
     // Thinning leaves parts of transactions too, but it says which keys it has removed.
     ...scan.partial.filter(
-      ({ from, until }) => !hasGapBetween(removed, from.revision, until.revision),
+      ({ from, until }) =>
+        !hasGapBetween(removed, from.revision, until.revision) ||
+        uncovered.some((one) => one.until.revision === from.revision),
     ),
     ...scan.gaps,
+    // Another search may have read the file since.
+    ...scan.unread.filter(
+      ({ from, until }) => !hasGapBetween(uncovered, from.revision, until.revision),
+    ),
     ...unsearched,
     behind,
   ];
   return { changes: scan.changes, more: scan.more, gaps };
 }
+
+const overlaps = ({ name, isPrefix }: Scope, prefix: ByteString): boolean =>
+  name.startsWith(prefix) || (isPrefix && prefix.startsWith(name));
 
 const spanAt = ({ position, at }: Pick<JournalRecord, 'position' | 'at'>): Span => ({
   from: { revision: position - 1, at },
@@ -107,6 +114,7 @@ class ChangeScan {
   readonly gaps: Span[] = [];
   /** Transactions that began in a file that is gone. */
   readonly partial: Span[] = [];
+  readonly unread: Span[] = [];
   more = false;
   readonly #monitor: LockMonitor;
   readonly #question: ChangeQuestion;
@@ -163,6 +171,10 @@ class ChangeScan {
     return !this.more;
   };
 
+  unreadable(covered: readonly Span[]): void {
+    for (const span of covered) this.unread.push({ ...span, reason: 'lost' });
+  }
+
   endTransaction(): void {
     this.#endChange();
     if (this.#question.isThorough && this.#transaction.unseen > 0)
@@ -187,13 +199,13 @@ class ChangeScan {
   #matches(record: JournalRecord): boolean {
     const { protocol, name, isPrefix, tenant } = this.#question;
     const { key } = record;
-    const isAsked =
-      key === ALL_KEYS || (isPrefix ? key.startsWith(name) : key === storedName(name));
+    const store = this.#monitor.changes.stores.find((one) => one.name === protocol)!;
+    let isAsked = isPrefix ? isUnder(store, name, key) : key === storedName(name);
+    if (key === ALL_KEYS) isAsked = overlaps(this.#question, record.details[CHANGE.sides] ?? '');
     if (record.protocol !== protocol || !isAsked) return false;
     if (tenant === undefined) return true;
     const { state } = this.#monitor.replica;
     const rights = tenantsOf(state).byId(tenant);
-    const store = this.#monitor.changes.stores.find((one) => one.name === protocol)!;
     if (!rights || (key !== ALL_KEYS && !mayUseKey(rights, 'read', store, key))) return false;
     const start = state.get(TENANTS, rights.name)!.createRevision;
     if (record.position > start && record.tenant === ownerOfKey(state, store, key)) return true;

@@ -7,10 +7,21 @@ import { AdminCaller } from '../clients/admin-caller.ts';
 import { identityOf } from '../clients/identity.ts';
 import { encodeClient } from '../history/records.ts';
 import { ownerOfKey } from '../tenants/tenant-scope.ts';
-import { ALL_KEYS, appendChange, encodeSides, type Sides } from './format.ts';
+import { ALL_KEYS, appendChange, encodeSides, isUnder, PREFIX_BYTES_MAX } from './format.ts';
 
 const REASON_LENGTH_MAX = 500;
 const HELLO_SEQUENCE = 1;
+/** Bounds the work in apply, and stays below what the journal buffers. All members must agree. */
+const TRANSACTION_BYTES_MAX = 6 * 1024 * 1024;
+const RECORD_COST = 500;
+
+type Change = readonly [store: KeyStore, key: ByteString, sides: ByteString];
+
+function commonPrefix(a: ByteString, b: ByteString): ByteString {
+  let length = 0;
+  while (length < Math.min(a.length, PREFIX_BYTES_MAX) && a[length] === b[length]) length++;
+  return a.slice(0, length);
+}
 
 interface TrackedStore {
   readonly store: KeyStore;
@@ -47,7 +58,7 @@ export class ChangeRecorder {
 
   /** Call it last, so that the file that covers a revision has its last change. */
   applied(transaction: AppliedTransaction): void {
-    const changes: [KeyStore, ByteString, Sides][] = [];
+    const changes: Change[] = [];
     let touched: Map<KeyStore, NameMap<ChangeEvent>> | undefined;
     for (const event of transaction.events) {
       if (event.kind !== 'change' && event.kind !== 'clear') continue;
@@ -55,42 +66,46 @@ export class ChangeRecorder {
       if (tracked === undefined) continue;
       const { store, prefixes } = tracked;
       if (event.kind === 'clear') {
-        changes.push([store, ALL_KEYS, [undefined, undefined]]);
+        changes.push([store, ALL_KEYS, '']);
         continue;
       }
       const key = store.settings!.keyOf?.(event.key) ?? event.key;
-      if (key === ALL_KEYS || !prefixes.some((prefix) => key.startsWith(prefix))) continue;
+      if (key === ALL_KEYS || !prefixes.some((prefix) => isUnder(store, prefix, key))) continue;
       touched ??= new Map();
       const first = touched.get(store) ?? new NameMap<ChangeEvent>();
       touched.set(store, first);
       if (!first.has(event.key)) first.set(event.key, event);
     }
     for (const [store, first] of touched ?? [])
-      for (const [key, sides] of this.#differences(store, first)) changes.push([store, key, sides]);
+      for (const one of this.#differences(store, first, TRANSACTION_BYTES_MAX / touched!.size))
+        changes.push(one);
     if (changes.length > 0) this.#append(transaction, changes);
   }
 
   /** `first` has each record's first event. Keys with a lease are locks or sessions. */
-  *#differences(
-    { keyspace, settings }: KeyStore,
-    first: NameMap<ChangeEvent>,
-  ): Iterable<[ByteString, Sides]> {
-    const present = (key: ByteString) => this.#replica.state.get(keyspace, key);
+  #differences(store: KeyStore, first: NameMap<ChangeEvent>, bytesMax: number): Change[] {
+    const { state } = this.#replica;
+    const { keyspace, settings } = store;
+    const changes: Change[] = [];
+    let bytes = 0;
+    const present = (key: ByteString) => state.get(keyspace, key);
     const former = (key: ByteString) => (first.has(key) ? first.get(key)!.previous : present(key));
     const keys = [...first.values()].map(({ key }) => settings!.keyOf?.(key) ?? key).sort();
     for (const [at, key] of keys.entries()) {
       if (key === keys[at - 1]) continue;
-      const [before, after] = [settings!.read(former, key), settings!.read(present, key)];
+      const [before, after] = [former, present].map((get) => settings!.read(get, key, state));
       if (before?.isLeased !== false && after?.isLeased !== false) continue;
-      if (before?.modRevision !== after?.modRevision || before?.isLeased !== after?.isLeased)
-        yield [key, [before, after]];
+      if (before?.modRevision === after?.modRevision && before?.isLeased === after?.isLeased)
+        continue;
+      const sides = encodeSides([before, after]);
+      bytes += RECORD_COST + key.length + sides.length;
+      if (bytes > bytesMax) return [[store, ALL_KEYS, commonPrefix(keys[0]!, keys.at(-1)!)]];
+      changes.push([store, key, sides]);
     }
+    return changes;
   }
 
-  #append(
-    transaction: AppliedTransaction,
-    changes: readonly [KeyStore, ByteString, Sides][],
-  ): void {
+  #append(transaction: AppliedTransaction, changes: readonly Change[]): void {
     const { state } = this.#replica;
     const { origin, revision: position, wall: at } = transaction;
     const [client, reason] = this.#authorOf(transaction) ?? ['', ''];
@@ -99,7 +114,7 @@ export class ChangeRecorder {
     for (const [index, [store, key, sides]] of changes.entries()) {
       const tenant = ownerOfKey(state, store, key);
       const head = { ...shared, ms: index, protocol: store.name, key, tenant };
-      appendChange(this.#journal, head, encodeSides(sides), reason, client);
+      appendChange(this.#journal, head, sides, reason, client);
     }
     // A replay of the log restores everything but the author.
     if (client === '' || this.#isFlushDue) return;

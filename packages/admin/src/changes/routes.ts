@@ -16,15 +16,13 @@ import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
 import { mayReadKey, spaceOf } from '../tenants/tenant-scope.ts';
 import type { ChangeList, RollbackPlan, SettingChange, TrackedList } from './api.ts';
-import { ALL_KEYS, CHANGE, decodeSides, shownSides } from './format.ts';
+import { ALL_KEYS, CHANGE, decodeSides, PREFIX_BYTES_MAX, shownSides } from './format.ts';
 import type { FoundChange, Scope } from './read-changes.ts';
 import { planRollback, tooLarge } from './rollback.ts';
 import { changeSearch, type SearchChanges, trackedSince } from './search.ts';
 
 const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 1000;
-/** Shorter than the part of a long key that the journal keeps. */
-const PREFIX_BYTES_MAX = 1024;
 
 type Fields = ApiCall['body'];
 
@@ -65,8 +63,7 @@ function changeOf(found: FoundChange, { tenant }: ApiCall): SettingChange {
     key: keyText(key),
     revision,
     at,
-    ...(key === ALL_KEYS && { flushed: true }),
-    ...shownSides(decodeSides(found.sides)),
+    ...(key === ALL_KEYS ? { bulk: true } : shownSides(decodeSides(found.sides))),
     ...(member && { member }),
     ...(isShown && { client }),
     ...(reason && { reason }),
@@ -156,29 +153,29 @@ class Changes {
   async rollBack(call: ApiCall, fields: Fields, applies: boolean): Promise<RollbackPlan> {
     const { replica } = this.#monitor;
     const [store, scope] = this.#scopeOf(call, fields);
-    const [toRevision, toTime, ifRevision] = ['toRevision', 'toTime', 'ifRevision'].map((name) =>
+    const [toRevision, toTime] = ['toRevision', 'toTime'].map((name) =>
       wholeNumber(name, fields[name]),
     );
     if ((toRevision === undefined) === (toTime === undefined))
       throw new ApiError(400, 'give either toRevision or toTime');
-    if (applies && ifRevision === undefined)
-      throw new ApiError(400, 'ifRevision is missing', 'pass the revision from GET /api/rollback');
+    if (applies && typeof fields.ifPlan !== 'string')
+      throw new ApiError(400, 'ifPlan is missing', 'pass the id from GET /api/rollback');
     const { revision: now } = replica.state;
-    if (Math.max(toRevision ?? 0, ifRevision ?? 0) > now)
+    if ((toRevision ?? 0) > now)
       throw new ApiError(400, `that revision is in the future; it is ${now} now`);
     if ((toTime ?? 0) > this.#cluster.wallMs)
       throw new ApiError(400, 'that time is in the future', 'check the date and zone');
     if (!trackedSince(replica.state, store, scope.name)) throw notTracked(store, scope.name);
-    const target = { ...scope, after: toRevision ?? 0, since: (toTime ?? -1) + 1, ifRevision };
+    const target = { ...scope, after: toRevision ?? 0, since: (toTime ?? -1) + 1 };
     const [plan, writes] = await planRollback(replica, this.#search, store, target);
+    if (applies && fields.ifPlan !== plan.id) throw changedMeanwhile();
     if (writes.length === 0) return plan;
     if (call.tenant) for (const { key } of writes) checkWritable(call.tenant, store, key);
     const command = store.settings!.encode(writes);
     if (command.length > LIMITS.commandBytesMaxEtcd) throw tooLarge();
     if (!applies) return plan;
     const [outcome, revision] = await submitWrite(replica, call, store, 'rollback', command);
-    if (outcome !== 'changed')
-      throw new ApiError(409, 'a key has changed meanwhile', 'nothing was changed; try again');
+    if (outcome !== 'changed') throw changedMeanwhile();
     const action = `roll back ${store.name} ${scope.isPrefix ? 'prefix' : 'key'}`;
     call.audit({ action, subject: keyText(scope.name), reason: reasonOf(fields.reason) });
     return { ...plan, revision };
@@ -202,6 +199,9 @@ class Changes {
     return [store, { protocol: store.name, name, isPrefix, tenant: rights?.id }];
   }
 }
+
+const changedMeanwhile = (): ApiError =>
+  new ApiError(409, 'a key has changed meanwhile', 'nothing was rolled back; try again');
 
 const notTracked = (store: KeyStore, name: string): ApiError =>
   new ApiError(

@@ -23,10 +23,10 @@ function Version({
   readonly change: SettingChange;
   readonly isNewest: boolean;
 }): VNode {
-  const { revision, at, client, reason, before, after, flushed } = change;
+  const { revision, at, client, reason, before, after, bulk } = change;
   const [isOpen, setOpen] = useState(isNewest);
   const [older, newer] = [bytesIn(before), bytesIn(after)];
-  const verb = flushed ? 'flushed' : !before ? 'created' : after ? 'changed' : 'deleted';
+  const verb = bulk ? 'changed in bulk' : !before ? 'created' : after ? 'changed' : 'deleted';
   const author = client ? [addressOf(client), ...namesOf(client)].join(' · ') : 'an unknown client';
   return (
     <li>
@@ -37,7 +37,7 @@ function Version({
             <Text value={`Revision ${revision}${reason ? ` · ${reason}` : ''}`} />
           </span>
         </summary>
-        {older && newer && !flushed ? (
+        {older && newer && !bulk ? (
           isOpen && <DiffView before={older} after={newer} />
         ) : (
           <p class="muted">The value was not kept.</p>

@@ -9,7 +9,7 @@ const EDITS_MAX = 1000;
 function linesOf(side: SettingValue | undefined): string[] {
   if (side === undefined) return [];
   const { value, form, leased } = side;
-  const absent = leased ? '(has a lease or TTL)' : '(value not kept)';
+  const absent = leased ? '(has a lease, or is a lock)' : '(value not kept)';
   return [...(form ? [`(${form})`] : []), ...(value ? textOf(value).split('\n') : [absent])];
 }
 

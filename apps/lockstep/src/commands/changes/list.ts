@@ -44,7 +44,7 @@ export async function listChanges(
     );
   for (const [at, change] of [...changes.entries()].reverse()) {
     if (change.revision !== changes[at + 1]?.revision) console.log(printable(heading(change)));
-    if (change.flushed) console.log('  The database was flushed.');
+    if (change.bulk) console.log('  A flush or a large transaction changed too much to record.');
     else printDifference(change);
   }
   const [newest] = changes;
@@ -54,7 +54,7 @@ export async function listChanges(
     console.log(
       printable(`'${name}' is not under a tracked prefix of ${protocol ?? 'etcd'}. ${step}`),
     );
-  } else if (newest && !newest.flushed && before === undefined) {
+  } else if (newest && !newest.bulk && before === undefined) {
     const words = [
       protocol && `--protocol ${protocol}`,
       flags.prefix && '--prefix',

@@ -35,11 +35,11 @@ export async function rollBack(
     pathWith('/api/rollback', { ...scope, ...target }),
     PLAN_MS_MAX,
   );
-  const { steps, leftAlone, revision: ifRevision } = plan;
+  const { steps, leftAlone, id: ifPlan } = plan;
   if (!json) {
     steps.forEach(printDifference);
     for (const key of leftAlone)
-      console.log(printable(`  ${key} is left alone, because of a lease or a child that stays`));
+      console.log(printable(`  ${key} is left alone, because of a lease, a lock or a child`));
   }
   if (steps.length === 0)
     return printResult(json, plan, `Nothing to roll back.${scope.key ? ` ${PREFIX_HINT}` : ''}`);
@@ -49,7 +49,7 @@ export async function rollBack(
   const done = await sendAny<RollbackPlan>(admin, '/api/rollback', {
     ...scope,
     ...target,
-    ifRevision,
+    ifPlan,
     reason,
   });
   printResult(json, done, `Rolled back ${keys} at revision ${done.revision}.`);

@@ -26,6 +26,7 @@ import {
   lockClientId,
   openConnectionLease,
 } from '../../state/lock-session.ts';
+import { noteUseAsLock } from '../../state/locks/value-use.ts';
 import {
   audit,
   type ForcedEvent,
@@ -247,9 +248,9 @@ function token(at: number) {
     const record = heldLock(execution, argv[at]!);
     if (record === undefined) return null;
     const owner = argv[at + 1];
-    return owner === undefined || isHeldBy(execution, argv[at]!, record, owner)
-      ? record.token
-      : null;
+    if (owner !== undefined && !isHeldBy(execution, argv[at]!, record, owner)) return null;
+    noteUseAsLock(record);
+    return record.token;
   };
 }
 
