@@ -1,5 +1,5 @@
 import { encodeSetOption } from '@lockstep/state-machine';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';
 import { operatedMember } from './operated-member.ts';
 
@@ -95,4 +95,29 @@ describe('the alarm for a long hold', () => {
     member.pass(40_000);
     expect(alarms(member)).toMatchObject([{ reason: expect.stringContaining("'report'") }]);
   });
+});
+
+it('notes one name in two protocols, with a command that bridges it', async () => {
+  const member = await operatedMember();
+  const doctor = async () => {
+    const { out, code } = await member.run('doctor');
+    return { code, command: /^note .*'stock'.* lockstep (bridge .*?) --admin/m.exec(out)?.[1] };
+  };
+  const zookeeper = await ZooKeeper.open(member.ports.zookeeper);
+  onTestFinished(() => zookeeper.close());
+  for (const path of ['/locks', '/locks/stock'])
+    await zookeeper.call(Op.create, body.create(path, ''));
+  await zookeeper.call(Op.create, body.create(`/locks/stock/${'a'.repeat(32)}__lock__`, '', 3));
+  const before = await doctor();
+  expect(before.command).toBeUndefined();
+
+  const take = () => member.redis('LOCK', 'ACQUIRE', 'stock', 'me', 'EX', 3600);
+  await member.redis('SELECT', 3);
+  await take();
+  const command = "bridge add 'stock' --redis 'stock' --redis-db 3 --zookeeper '/locks/stock'";
+  expect(await doctor()).toEqual({ code: before.code, command });
+
+  await member.redis('LOCK', 'RELEASE', 'stock', 'me');
+  await member.run(...command.replaceAll("'", '').split(' '));
+  expect([await take(), await doctor()]).toEqual([null, before]);
 });

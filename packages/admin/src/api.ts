@@ -403,6 +403,8 @@ export interface BridgeFindings {
   readonly findings: readonly Alarm[];
   /** False if a limit truncated the search or the list. */
   readonly complete: boolean;
+  /** Names that are held in several protocols, each with the command that bridges it. */
+  readonly hints?: readonly { readonly text: string; readonly command: string }[];
 }
 
 /** `GET /api/tenants/findings`: the names that this member refused to tenants in the last day. */

@@ -115,6 +115,18 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     await button('Close').click();
   });
 
+  it('mentions a name that two protocols hold, with the command that bridges it', async () => {
+    const name = 'lock:jobs/billing';
+    await callRedis(member, 'LOCK', 'ACQUIRE', name, 'me', 'EX', 3600);
+    await page.reload();
+    await expectText(
+      page.getByLabel('Unbridged lock'),
+      `lockstep bridge add 'jobs/billing' --etcd '/jobs/billing' --redis '${name}'`,
+    );
+    await callRedis(member, 'LOCK', 'RELEASE', name, 'me');
+    await page.reload();
+  });
+
   it('offers the protocol of a bridged lock in the filter', async () => {
     const headers = { 'content-type': 'application/json', authorization: `Bearer ${TOKEN}` };
     const body = JSON.stringify({ action: 'add', name: 'spanning' });

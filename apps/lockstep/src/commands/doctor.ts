@@ -44,7 +44,8 @@ export async function runDoctor({ admin, guessed, json, dataDir }: DoctorOptions
     ...new Set(observations.flatMap(({ status }) => status?.self.name ?? [])),
   ].sort();
   const health = findings[0]?.level ?? 'ok';
-  const notes = notesOn(observations);
+  const hints = (bridges.hints ?? []).map(({ text, command }) => `${text}: ${suggested(command)}`);
+  const notes = [...notesOn(observations), ...hints];
   if (json) {
     printJson({ health, checked, findings, notes, ...(!bridges.complete && { partial: true }) });
   } else {

@@ -40,8 +40,11 @@ export function bridgeFindingsRoute(
 
   function* search(): Sliced<BridgeFindings> {
     const stored = yield* storedFindings(locks, kinds, monitor);
-    const { findings, isComplete } = yield* surveyLocks(locks, kinds, FINDINGS_MAX + 1);
-    return limited([...refusals(), ...stored, ...findings], isComplete);
+    const { findings, hints, isComplete } = yield* surveyLocks(locks, kinds, FINDINGS_MAX + 1);
+    return {
+      ...limited([...refusals(), ...stored, ...findings], isComplete),
+      ...(hints.length > 0 && { hints: hints.slice(0, FINDINGS_MAX) }),
+    };
   }
 
   async function answer({ query, response }: ApiCall): Promise<BridgeFindings> {

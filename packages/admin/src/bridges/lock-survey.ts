@@ -7,6 +7,7 @@ import { BRIDGE } from '../locks/bridge-inspector.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import type { LockSource } from '../locks/lock-source.ts';
 import { warning } from './alarms.ts';
+import { type BridgeHint, bareName, hintFor, type PlacedLock } from './hints.ts';
 import { eachBinding, excerpt, type PlaceKinds, placesText, quoted } from './places.ts';
 
 /** Limits the names kept for comparison. The largest protocol comes last, and adds none. */
@@ -68,6 +69,7 @@ const heldText = ({ source, key }: Held): string =>
 export interface LockSurvey {
   /** At most `limit` of each kind. */
   readonly findings: Alarm[];
+  readonly hints: BridgeHint[];
   /** False if there were too many names to compare them all. */
   readonly isComplete: boolean;
 }
@@ -88,10 +90,21 @@ export function* surveyLocks(
     .map(({ source }) => source);
   const isHeld = ({ source, key }: Held): boolean =>
     source.lock(key, replica.state.time, false) !== undefined;
+  const kindsByName = new Map([...kinds.values()].map((kind) => [kind.name, kind]));
   const names = new Map<ByteString, Held>();
   const misses = new Map<string, Alarm>();
   const doubles: Alarm[] = [];
+  const groups = new Map<string, (Held & PlacedLock)[]>();
   let isComplete = true;
+
+  /** By tenant too, because a bridge cannot join two tenants' locks. */
+  function group(lock: Held & PlacedLock): void {
+    const id = `${monitor.tenantOf(lock.source, lock.key)?.name} ${bareName(lock.location)}`;
+    const others = groups.get(id);
+    if (others === undefined) {
+      if (lock.source !== sources.at(-1) && groups.size < NAMES_MAX) groups.set(id, [lock]);
+    } else if (others.at(-1)!.source !== lock.source && isHeld(lock)) others.push(lock);
+  }
 
   function look(lock: Held): void {
     const { source, key } = lock;
@@ -105,6 +118,8 @@ export function* surveyLocks(
       misses.set(id, nearMiss(kinds, lock, binding));
       return;
     }
+    const kind = place ? kinds.get(place.keyspace) : kindsByName.get(source.protocol);
+    if (kind !== undefined) group({ source, key, kind, location });
     const name = plainName(location);
     const other = names.get(name);
     if (other !== undefined) {
@@ -123,8 +138,14 @@ export function* surveyLocks(
       yield key === undefined ? undefined : void look({ source, key });
     }
   }
+  const hints: BridgeHint[] = [];
+  for (const locks of groups.values()) {
+    const hint = locks.length > 1 && hintFor(locks.filter(isHeld));
+    if (hint && hints.push(hint) >= limit) break;
+    yield;
+  }
   const strays = yield* strayLocks(monitor, limit);
-  return { findings: [...misses.values(), ...strays, ...doubles], isComplete };
+  return { findings: [...misses.values(), ...strays, ...doubles], hints, isComplete };
 }
 
 /** Under `jobs/*`, a client that adds a slash to `jobs/7` gets a bridged lock of its own. */

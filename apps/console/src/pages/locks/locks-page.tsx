@@ -10,6 +10,7 @@ import { Panel } from '../../widgets/panel.tsx';
 import { ProtocolFilter } from '../../widgets/protocol-filter.tsx';
 import { RowList } from '../../widgets/row-list.tsx';
 import { SearchBox } from '../../widgets/search-box.tsx';
+import { BridgeHint } from './bridge-hint.tsx';
 import { lockColumns } from './lock-columns.tsx';
 import { LockPanel } from './lock-panel.tsx';
 import { NoLocks } from './no-locks.tsx';
@@ -61,6 +62,7 @@ export function LocksPage(): VNode {
             </p>
           )}
         </header>
+        <BridgeHint protocols={locks.protocols.size} />
         <div class="toolbar">
           <SearchBox label="Name, holder or token" />
           <ProtocolFilter seen={locks.protocols} />

@@ -21,6 +21,7 @@ export async function bridgeFindings(
   );
   return {
     findings: reports.flatMap(({ findings }) => findings),
+    hints: reports.flatMap(({ hints = [] }) => hints),
     complete: reports.every(({ complete }) => complete),
   };
 }
@@ -40,7 +41,7 @@ async function askCluster(members: readonly Observation[]): Promise<BridgeFindin
     .map((answer) => answer?.findings ?? [])
     .sort((a, b) => b.length - a.length);
   const others = search?.findings.filter(({ id }) => id !== REFUSED) ?? failures.slice(0, 1);
-  return { findings: [...refused, ...others], complete: search?.complete ?? true };
+  return { complete: true, ...search, findings: [...refused, ...others] };
 }
 
 function unchecked(address: string, { message }: AdminFailure): Alarm {

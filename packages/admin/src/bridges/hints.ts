@@ -1,0 +1,41 @@
+// The hint for a name that is held in several protocols, with the command that bridges it.
+import type { ByteString } from '@lockstep/model';
+import type { PlaceKind } from '@lockstep/state-machine';
+import type { BridgeFindings } from '../api.ts';
+import { excerpt, isPattern, protocolOf, quoted } from './places.ts';
+
+export type BridgeHint = NonNullable<BridgeFindings['hints']>[number];
+
+export interface PlacedLock {
+  readonly kind: PlaceKind;
+  readonly location: ByteString;
+}
+
+/** Also strips what libraries add: `/locks/job`, `lock:job` and `job/lock` all become `job`. */
+export const bareName = (location: ByteString): ByteString =>
+  location.replace(/^\/?(locks?[/:])?|\/(\.?lock)?$/g, '');
+
+function flagsOf(name: ByteString, { kind, location }: PlacedLock): string[] {
+  if (kind.defaultLocation?.(name) === location) return [];
+  // `bridge add` drops the final slash of an etcd prefix.
+  const slash = location.endsWith('/') && kind.form === 'queue' ? '/' : '';
+  const flag = `--${protocolOf(kind)}`;
+  const database = /\/(\d+)$/.exec(kind.name)?.[1];
+  const place = `${flag} ${quoted(location + (kind.suffix ?? slash))}`;
+  return database === undefined ? [place] : [place, `${flag}-db ${database}`];
+}
+
+/** `locks` have one bare name, and each another protocol. */
+export function hintFor(locks: readonly PlacedLock[]): BridgeHint | undefined {
+  const name = bareName(locks[0]?.location ?? '');
+  // A final star would bridge other locks too.
+  if (locks.length < 2 || name === '' || isPattern(name)) return undefined;
+  const protocols = locks.map(({ kind }) => protocolOf(kind)).sort();
+  const flags = locks.flatMap((lock) => flagsOf(name, lock)).sort();
+  return {
+    text:
+      `The name ${excerpt(name)} is held in ${protocols.join(' and ')} at once. If that is meant ` +
+      'to be one lock, bridge it while at most one protocol uses it',
+    command: ['lockstep bridge add', quoted(name), ...flags].join(' '),
+  };
+}
