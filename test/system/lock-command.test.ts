@@ -2,6 +2,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
+import { connect as connectClient } from '@lockstep/client';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
@@ -232,5 +233,53 @@ describe.runIf(process.platform === 'linux')('lockstep lock', () => {
     const words = [MAIN, 'lock', '--redis', portsOf(leader), 'absent', '--', 'no-such-command'];
     expect(spawnSync(process.execPath, words).status).toBe(127);
     expect(await redis.call('EXISTS', 'absent')).toBe(0);
+  });
+});
+
+describe.runIf(process.platform === 'linux')('lockstep lock --endpoints', () => {
+  const etcdOf = ({ ports }: Member) => `127.0.0.1:${ports.etcd}`;
+  const lockAt = (member: Member, ...words: string[]) =>
+    watch(spawn(process.execPath, [MAIN, 'lock', '--endpoints', etcdOf(member), ...words]));
+  async function openClient() {
+    const client = await connectClient({ endpoints: etcdOf(leader), timeout: 60_000, grace: 0 });
+    onTestFinished(() => client.close());
+    return client;
+  }
+
+  it("waits for the client's lock, which the variable alone does not select", async () => {
+    const client = await openClient();
+    const hold = await client.lock('same', { ttl: 120_000 });
+    const waiter = lockAt(leader, 'same', '--', 'sh', '-c', 'echo $LOCKSTEP_TOKEN; exit 7');
+    expect(await lockAt(leader, '--wait', '100ms', 'same', 'true').exit).toBe(75);
+    const variables = { LOCKSTEP_ENDPOINTS: etcdOf(leader), LOCKSTEP_REDIS: portsOf(leader) };
+    const words = [MAIN, 'lock', '--wait', '30s', 'same', 'true'];
+    const released = watch(
+      spawn(process.execPath, words, { env: { ...process.env, ...variables } }),
+    );
+    expect([await released.exit, waiter.output]).toEqual([0, '']);
+    await hold.release();
+    expect((await waiter.prints(/^(\d+)$/m))[0]).toBeGreaterThan(hold.token);
+    expect([await waiter.exit, await client.leader('same')]).toEqual([7, null]);
+  });
+
+  it('holds without a command until it is interrupted', async () => {
+    const [client, run] = [await openClient(), lockAt(leader, 'kept')];
+    expect(await run.prints(/token (\d+);/)).toEqual([(await client.leader('kept'))?.token]);
+    run.child.kill('SIGINT');
+    expect([await run.exit, await client.leader('kept')]).toEqual([0, null]);
+  });
+
+  it('ends the command before the next holder when its member is paused', async () => {
+    const run = lockAt(follower, 'paused', 'sh', '-c', STUBBORN);
+    const pids = await run.prints(PIDS);
+    follower.signal('SIGSTOP');
+    await (await openClient()).lock('paused');
+    expect([pids.filter(isRunning), await run.exit]).toEqual([[], 76]);
+  });
+
+  it.each(['--db=1', '--ttl=500ms'])('refuses %s', async (flag) => {
+    const run = lockAt(leader, flag, 'refused', 'true');
+    await run.prints(new RegExp(flag.split('=')[0]!));
+    expect(await run.exit).toBe(2);
   });
 });

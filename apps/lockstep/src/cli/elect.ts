@@ -1,12 +1,14 @@
 import { LockstepError } from '@lockstep/model';
 import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
 import { DEFAULT_ETCD } from '../client/default-addresses.ts';
-import type { ElectFlags, EtcdFlags } from '../commands/elect.ts';
+import type { EtcdFlags } from '../client/etcd-client.ts';
+import type { ElectFlags } from '../commands/elect.ts';
 import { type OutputFlags, outputOption } from './shared-flags.ts';
 import { durationOf } from './values.ts';
 
 const USAGE = 'write lockstep elect [options] NAME -- COMMAND';
-const TTL_MS_MAX = 24 * 3_600_000;
+
+export const isEtcdTtl = (ms: number): boolean => ms >= 1000 && ms <= 24 * 3_600_000;
 
 export function declareElect(program: Command): void {
   addEtcdFlags(program.command('elect <name> <command...>'))
@@ -43,7 +45,7 @@ and exits with the command's code, or 128 + its signal.`,
     .summary("Ask an election's leader to step down.")
     .description(
       'Ask the leader of an election to stop its work and resign. Only `lockstep elect` and ' +
-        '@lockstep/client follow the request. Exits with 1 if there is no leader.',
+        "Lockstep's own clients follow the request. Exits with 1 if there is no leader.",
     )
     .addOption(outputOption())
     .action(async (name: string, flags: EtcdFlags & OutputFlags) => {
@@ -63,13 +65,13 @@ function addEtcdFlags(command: Command): Command {
     .option('--password <text>', 'Password of --user. [LOCKSTEP_ETCD_PASSWORD]');
 }
 
-function checkedName(name: string): string {
+export function checkedName(name: string): string {
   if (name !== '') return name;
   throw new LockstepError('INVALID_OPTION', 'name', "''", 'it must not be empty');
 }
 
 function timeToLive(text: string): number {
   const ms = durationOf(text);
-  if (ms >= 1000 && ms <= TTL_MS_MAX) return ms;
+  if (isEtcdTtl(ms)) return ms;
   throw new InvalidArgumentError('accepts 1s to 24h');
 }

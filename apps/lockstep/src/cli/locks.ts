@@ -1,6 +1,7 @@
 import { LockstepError } from '@lockstep/model';
 import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
 import type { RedisAddress } from '../client/redis-member.ts';
+import { checkedName, isEtcdTtl } from './elect.ts';
 import { repeatable } from './repeated-flags.ts';
 import {
   type AdminFlags,
@@ -29,9 +30,18 @@ If the lock cannot be renewed, the command and its children get SIGTERM and then
 lease can have ended. The exit code is the command's, or 128 + its signal, or 75 when --wait ran
 out, or 76 when the lock was lost.
 
+With --endpoints, --ttl is 1s to 24h, and --user and --password name an etcd user.
 A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with TENANT/.`,
     )
     .passThroughOptions()
+    .addOption(
+      // It has no default, so LOCKSTEP_ENDPOINTS cannot move a script to another lock.
+      new Flag(
+        '--endpoints <host:port,…>',
+        'Take the etcd lock at these addresses, as the Node.js and Python clients do. ' +
+          'Without this flag, the lock is a Redis key.',
+      ).conflicts(['redis', 'db']),
+    )
     .addOption(redisOption())
     .option('--user <name>', 'Redis ACL user. Defaults to the default user.')
     .addOption(passwordOption())
@@ -54,6 +64,7 @@ A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with
         name: string,
         command: string[],
         flags: {
+          endpoints?: string;
           redis: RedisAddress[];
           user?: string;
           password?: string;
@@ -66,6 +77,13 @@ A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with
         const words = command[0] === '--' ? command.slice(1) : command;
         if (words === command && command[0]?.startsWith('-')) {
           throw new LockstepError('INVALID_OPTION', 'lock', `'${command[0]}'`, OPTIONS_FIRST);
+        }
+        const { endpoints, ttl } = flags;
+        if (endpoints !== undefined) {
+          const why = 'with --endpoints it accepts 1s to 24h';
+          if (!isEtcdTtl(ttl)) throw new LockstepError('INVALID_OPTION', '--ttl', `${ttl}ms`, why);
+          const { runUnderEtcdLock } = await import('../commands/etcd-lock/lock.ts');
+          process.exit(await runUnderEtcdLock(checkedName(name), words, { ...flags, endpoints }));
         }
         const { runLocked } = await import('../commands/lock.ts');
         const { tenantSecretSource } = await import('../client/credentials.ts');
