@@ -1,4 +1,4 @@
-// How the files of each language's page become four commands.
+// How each language's examples become three commands.
 import { execFile } from 'node:child_process';
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,11 +6,11 @@ import { promisify } from 'node:util';
 import { JVM_FLAGS } from '../../support/java.ts';
 import { TOOLS } from '../../support/tools.ts';
 
-export const PROTOCOLS = ['redis', 'etcd', 'zookeeper', 'consul'] as const;
+export const PROTOCOLS = ['redis', 'zookeeper', 'consul'] as const;
 export type Protocol = (typeof PROTOCOLS)[number];
 
 export interface Language {
-  /** Names the page and its code blocks. */
+  /** Names the folder. */
   readonly name: string;
   build(directory: string): Promise<void>;
   /** Runs in the directory of the files. */
@@ -19,7 +19,7 @@ export interface Language {
 
 const run = promisify(execFile);
 
-const VENVS = { redis: 'redis-py', etcd: 'etcd3-py', zookeeper: 'kazoo', consul: 'py-consul' };
+const VENVS = { redis: 'redis-py', zookeeper: 'kazoo', consul: 'py-consul' };
 
 const python: Language = {
   name: 'python',
@@ -30,7 +30,7 @@ const python: Language = {
   ],
 };
 
-const go: Language = {
+export const go: Language = {
   name: 'go',
   async build(cwd) {
     for (const file of ['go.mod', 'go.sum']) {
@@ -44,7 +44,6 @@ const go: Language = {
 
 const JAVA = {
   redis: { main: 'WithRedis', jars: 'redisson' },
-  etcd: { main: 'WithEtcd', jars: 'jetcd' },
   zookeeper: { main: 'WithZooKeeper', jars: 'zookeeper-java/lib' },
   consul: { main: 'WithConsul', jars: 'consul-java' },
 };

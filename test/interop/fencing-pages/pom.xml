@@ -1,4 +1,4 @@
-<!-- The Consul client of docs/guides/fencing-java.md; .ci/install-clients copies it beside the other tools. -->
+<!-- The Consul client of examples/existing-locks/java; .ci/install-clients copies it beside the other tools. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>lockstep</groupId>

@@ -1,4 +1,4 @@
-// The libraries of docs/guides/fencing-go.md. The test takes the programs from that page.
+// The libraries of docs/guides/fencing-go.md and examples/existing-locks/go.
 module shop
 
 go 1.26.8
