@@ -14,8 +14,9 @@ export class Digests {
   isSaved = false;
   #isUsed = false;
   #key = randomBytes(16).toString('hex');
-  /** By token. */
-  readonly #deferred = new Map<number, { grant: JournalRecord; offset: number }>();
+  /** By the low bits of the token. A Map would allocate for each lock. */
+  readonly #deferred = new Array<JournalRecord | undefined>(DEFERRED_MAX).fill(undefined);
+  readonly #offsets = new Int32Array(DEFERRED_MAX);
 
   /** With a new key, `of` no longer matches the older digests. */
   async load(files: JournalFiles): Promise<void> {
@@ -38,23 +39,28 @@ export class Digests {
   /** Writes a record that has a `valueUse`. */
   write(cursor: Cursor, record: JournalRecord): void {
     const { kind, key, token } = record;
-    const deferred = this.#deferred;
+    const slot = token & (DEFERRED_MAX - 1);
+    const grant = this.#deferred[slot];
     if (record.valueUse === 'lock') {
-      if (kind === Kind.Released && deferred.get(token)?.grant.key === key) deferred.delete(token);
+      if (kind === Kind.Released && grant?.token === token && grant.key === key)
+        this.#deferred[slot] = undefined;
       cursor.write(record);
       return;
     }
     this.#isUsed = true;
-    const isDeferred =
-      kind === Kind.Granted && deferred.size < DEFERRED_MAX && !deferred.has(token);
+    const isDeferred = kind === Kind.Granted && grant === undefined;
     cursor.write(record, isDeferred ? NO_DIGEST : this.of(record.owner));
-    if (isDeferred) deferred.set(token, { grant: record, offset: cursor.ownerOffset });
+    if (!isDeferred) return;
+    this.#deferred[slot] = record;
+    this.#offsets[slot] = cursor.ownerOffset;
   }
 
   /** Call it before anything reads the records. */
   settle({ bytes }: Cursor): void {
-    for (const { grant, offset } of this.#deferred.values())
-      bytes.write(this.of(grant.owner), offset, 'latin1');
-    this.#deferred.clear();
+    if (!this.#isUsed) return;
+    this.#deferred.forEach((grant, slot) => {
+      if (grant) bytes.write(this.of(grant.owner), this.#offsets[slot]!, 'latin1');
+    });
+    this.#deferred.fill(undefined);
   }
 }
