@@ -37,6 +37,7 @@ import type { RedisServer } from './server.ts';
 import type { Session } from './session.ts';
 import type { SessionLease } from './session-lease.ts';
 import { listKeysInSlices, needsSlicedKeys } from './tenant-keys.ts';
+import { waitsForJobs } from './wait-table.ts';
 
 /** The parts of a session that its commands use. */
 interface Parts {
@@ -294,6 +295,10 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
   }
 
   #write(spec: SessionCommand, request: Request, size: number): boolean {
+    if (waitsForJobs(spec) && spec.blocks?.(request.argv()) === true) {
+      this.#core.waits.hasWorkers = true;
+      if (this.#core.waits.withholds(spec)) return false;
+    }
     if (this.#reading > 0 || !this.#session.maySubmit(kindOf(spec, request), size)) {
       if (this.#heldWait === undefined && spec.blocks?.(request.argv()) === true) {
         const submittedMs = this.#session.server.clock.monotonicMs();

@@ -87,6 +87,8 @@ const REFRESH_MS = 5_000;
 /** Level of redis.log. */
 const WARNING = 3;
 
+const WORKER_GRACE_MS = 400;
+
 /** The Redis server without its sockets: sessions, subscriptions, watches and waits. */
 export class RedisServer implements EventSink {
   readonly context: ServerContext;
@@ -124,6 +126,7 @@ export class RedisServer implements EventSink {
   #lastConnection = 0;
   #refresh: Timer | undefined;
   #beat: Timer | undefined;
+  #grace: Timer | undefined;
 
   constructor(options: RedisServerSettings) {
     this.#options = options;
@@ -256,14 +259,21 @@ export class RedisServer implements EventSink {
     return this.#applying !== 0 && this.#applying === sequence;
   }
 
+  /** A worker records its job over a second connection, so that one must outlast the wait. */
   drain(): void {
-    for (const session of [...this.#sessions.values()]) session.end();
+    const end = (): void => {
+      for (const session of [...this.#sessions.values()]) session.end();
+    };
+    this.waits.stopTakingJobs();
+    if (this.waits.hasWorkers) this.#grace ??= this.context.clock.setTimer(WORKER_GRACE_MS, end);
+    else end();
   }
 
   close(): void {
     this.announcer.close();
     this.#refresh?.cancel();
     this.#beat?.cancel();
+    this.#grace?.cancel();
     for (const session of [...this.#sessions.values()]) session.destroy();
     this.context.pause.end();
     this.#unsubscribe();

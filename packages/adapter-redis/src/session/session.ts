@@ -405,7 +405,9 @@ export class Session implements ClientSession, Consumer {
   }
 
   end(): void {
-    this.#replies.end();
+    const call = this.#dispatcher.queued;
+    if (call?.hasWaited && this.#core.waits.withholds(call.spec)) this.destroy();
+    else this.#replies.end();
   }
 
   destroy(): void {

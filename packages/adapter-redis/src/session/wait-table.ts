@@ -33,11 +33,18 @@ const REPLACED = error(
 /** Blocking commands never wrap another command, so this resolver is not called. */
 const NO_WRAPPERS = () => UNBLOCKED;
 
+/** Blocking pops and stream reads. */
+export const waitsForJobs = ({ waitMs, name }: Call['spec']): boolean =>
+  waitMs !== undefined && !name.startsWith('lock|');
+
 /**
  * This member's blocked commands by sequence number, to route waiter events to connections. If the
  * client disconnects, its waiter is removed, or what it was granted meanwhile is given back.
  */
 export class WaitTable {
+  /** A client of this member has waited for a job. */
+  hasWorkers = false;
+  #isStopping = false;
   readonly #waits = new Map<Sequence, Wait>();
   readonly #replica: Replica;
   readonly #encoder: BinaryWriter;
@@ -55,7 +62,17 @@ export class WaitTable {
       session,
       unserved: call.spec.unserved ?? null,
     });
-    if (call.isGone) this.#replica.submit(encodeReleaseWaiter(call.sequence));
+    if (call.isGone || this.withholds(call.spec)) this.abandon(call);
+  }
+
+  /** Leaves new jobs to the workers of other members. The waits end with their connections. */
+  stopTakingJobs(): void {
+    this.#isStopping = true;
+    for (const { call } of this.#waits.values()) if (this.withholds(call.spec)) this.abandon(call);
+  }
+
+  withholds(spec: Call['spec']): boolean {
+    return this.#isStopping && waitsForJobs(spec);
   }
 
   has(call: Call | undefined): call is LoggedCall {
@@ -110,6 +127,7 @@ export class WaitTable {
     this.#waits.delete(waiter.request);
     const { call, session, unserved } = wait;
     const argv = call.argv ?? [];
+    if (outcome !== 'served' && this.withholds(call.spec)) return;
     if (call.isGone) {
       if (outcome === 'served') this.giveBack(call, session, result);
     } else if (isPassedOver && !wait.isLeaving) session.requeue(call);
