@@ -4,6 +4,9 @@ import asyncio
 import gc
 import pickle
 import signal
+import socket
+import subprocess
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -121,3 +124,32 @@ def test_lock_names_a_bad_argument(client, argument):
     refused = pytest.raises((TypeError, ValueError), match=next(iter(argument)))
     with refused, client.lock(**{"name": "job", **argument}):
         pass
+
+
+def test_a_dns_outage_costs_no_hold(lockstep_server, monkeypatch):
+    def fail(*_, **__):
+        raise socket.gaierror("no DNS")
+
+    endpoint = lockstep_server.etcd.replace("127.0.0.1", "localhost")
+    with lockstep.connect(endpoint, timeout=60) as client:
+        lockstep_server.disconnect()
+        lockstep_server.reconnect()
+        with monkeypatch.context() as patch:
+            patch.setattr(socket, "getaddrinfo", fail)
+            with client.lock("named") as hold:
+                assert hold.token > 0
+
+
+WORKER = """
+import sys, threading, lockstep
+def work():
+    threading.main_thread().join()
+    with lockstep.connect(sys.argv[1], timeout=60) as client, client.lock("worker"):
+        print("held")
+threading.Thread(target=work).start()
+"""
+
+
+def test_a_worker_outlives_the_main_thread(lockstep_server):
+    endpoint = lockstep_server.etcd.replace("127.0.0.1", "localhost")
+    assert subprocess.check_output([sys.executable, "-c", WORKER, endpoint]) == b"held\n"

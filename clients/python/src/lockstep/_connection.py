@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 
 from ._arguments import Settings
 from ._errors import ClientError, RefusedError, UnreachableError
-from ._session import FAILURES, Json, Session
+from ._resolver import Name
+from ._session import FAILURES, Json, Session, had_no_effect
 
 ATTEMPT = 2.0
 # A member that was only slow may still answer for this long after the client has moved on.
@@ -31,7 +32,8 @@ class Answer(NamedTuple):
 class Connection:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
-        self._session = Session(settings, 0)
+        self._names = [Name() for _ in settings.urls]
+        self._session = Session(settings, self._names, 0)
         # Each path has its own limit, so that renewals do not queue behind new locks.
         self._turns = defaultdict[str, asyncio.Semaphore](lambda: asyncio.Semaphore(CALLS_MAX))
         self._tasks: set[asyncio.Task[None]] = set()
@@ -47,7 +49,7 @@ class Connection:
 
     async def call(self, path: str, request: Json, patience: float = ATTEMPT) -> Answer:
         since, timeout = monotonic(), self.settings.timeout
-        patience, attempts = min(patience, timeout / 3), 0
+        patience, attempts, refusals = min(patience, timeout / 3), 0, 0
         async with self._turns[path]:
             # Time spent queued behind requests that the cluster answered does not count.
             give_up_at = max(since, self._answered_at) + timeout
@@ -61,13 +63,14 @@ class Connection:
                     self._failures.setdefault(session.url, "no answer in time")
                     patience *= 1.5
                 except FAILURES as error:
+                    refusals += had_no_effect(error)
                     self._failures[session.url] = " ".join(str(error).split())[:300]
                 else:
                     if path == "kv/txn":
                         self._check_revision(session, int(reply["header"]["revision"]), least)
                     self._answered_at = monotonic()
                     self._failures.clear()
-                    return Answer(reply, sent_at, attempts > 1)
+                    return Answer(reply, sent_at, attempts - refusals > 1)
                 self._move_on(session)
                 await asyncio.sleep(min(0.01 * attempts**2, PAUSE))
         raise self.unreachable()
@@ -125,7 +128,7 @@ class Connection:
 
     def _move_on(self, failed: Session) -> None:
         if failed is self._session:
-            self._session = Session(self.settings, failed.number + 1)
+            self._session = Session(self.settings, self._names, failed.number + 1)
             self.spawn(self._retire(failed))
 
     async def _retire(self, session: Session) -> None:

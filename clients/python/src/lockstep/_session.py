@@ -9,12 +9,14 @@ import aiohttp
 
 from ._arguments import Settings
 from ._errors import RefusedError
+from ._resolver import Name, Resolver
 
 Json = dict[str, Any]
 
 # gRPC's CANCELLED, DEADLINE_EXCEEDED, INTERNAL and UNAVAILABLE.
 TRANSIENT_CODES = (1, 4, 13, 14)
 TRANSIENT_TEXT = re.compile("(: too many requests|for learner|context deadline exceeded)$")
+NOT_STARTED = (": no leader", "for learner")
 NO_LOGIN = ("invalid auth token", "user name is empty")
 # After these, another member or a later attempt may succeed.
 FAILURES = (OSError, aiohttp.ClientError)
@@ -38,23 +40,16 @@ def reply_of(line: bytes, status: int) -> Json:
     raise ConnectionError(f"not an etcd reply: HTTP {status} {line[:100]!r}")
 
 
-class Resolver(aiohttp.ThreadedResolver):
-    """Starts with another address of a name in each round, because a frozen member accepts."""
-
-    round = 0
-
-    async def resolve(self, *args: Any, **kwargs: Any) -> list[aiohttp.abc.ResolveResult]:
-        found = sorted(await super().resolve(*args, **kwargs), key=lambda each: each["host"])
-        first = self.round % (len(found) or 1)
-        return found[first:] + found[:first]
+def had_no_effect(error: Exception) -> bool:
+    return isinstance(error, aiohttp.ClientConnectorError) or str(error).endswith(NOT_STARTED)
 
 
 class Session:
     """Each failover makes a new session, because a dead connection looks open for minutes."""
 
-    def __init__(self, settings: Settings, number: int) -> None:
-        resolver = Resolver()
-        resolver.round, index = divmod(number, len(settings.urls))
+    def __init__(self, settings: Settings, names: Sequence[Name], number: int) -> None:
+        turn, index = divmod(number, len(settings.urls))
+        resolver = Resolver(names[index], turn)
         self.number, self.url = number, settings.urls[index]
         # A member without a leader then refuses requests, instead of stalling them.
         headers = {"Grpc-Metadata-hasleader": "true", "User-Agent": "lockstep-client-python"}

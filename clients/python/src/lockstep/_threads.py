@@ -100,6 +100,9 @@ class Client(BaseClient):
             with self._ending(tenure) as must_wait:
                 if must_wait:
                     tenure.left.result()
+                elif tenure in self._callers and not tenure.is_inherited:
+                    # After Ctrl-C the process may exit, and leave its key in the queue.
+                    futures.wait([tenure.left], 1)
 
 
 connect = Client
