@@ -15,6 +15,12 @@ export interface PlacedLock {
 export const bareName = (location: ByteString): ByteString =>
   location.replace(/^\/?(locks?[/:])?|\/(\.?lock)?$/g, '');
 
+const PYTHON_ETCD3 =
+  "A bridge refuses python-etcd3's lock, so replace that one (docs/guides/fencing-python.md). ";
+
+const mayBePythonEtcd3 = ({ kind, location }: PlacedLock): boolean =>
+  protocolOf(kind) === 'etcd' && location.startsWith('/locks/');
+
 function flagsOf(name: ByteString, { kind, location }: PlacedLock): string[] {
   if (kind.defaultLocation?.(name) === location) return [];
   // `bridge add` drops the final slash of an etcd prefix.
@@ -32,10 +38,11 @@ export function hintFor(locks: readonly PlacedLock[]): BridgeHint | undefined {
   if (locks.length < 2 || name === '' || isPattern(name)) return undefined;
   const protocols = locks.map(({ kind }) => protocolOf(kind)).sort();
   const flags = locks.flatMap((lock) => flagsOf(name, lock)).sort();
+  const caveat = locks.some(mayBePythonEtcd3) ? PYTHON_ETCD3 : '';
   return {
     text:
-      `The name ${excerpt(name)} is held in ${protocols.join(' and ')} at once. If that is meant ` +
-      'to be one lock, bridge it while at most one protocol uses it',
+      `The name ${excerpt(name)} is held in ${protocols.join(' and ')} at once. ${caveat}` +
+      'If that is meant to be one lock, bridge it while at most one protocol uses it',
     command: ['lockstep bridge add', quoted(name), ...flags].join(' '),
   };
 }

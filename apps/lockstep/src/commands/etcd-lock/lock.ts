@@ -1,12 +1,15 @@
 // `lockstep lock --endpoints`: the lock that `@lockstep/client` and etcd's recipe take.
 import { once } from 'node:events';
-import { type Hold, LockBusyError } from '@lockstep/client';
+import { type Hold, LockBusyError, UnreachableError } from '@lockstep/client';
 import { printable } from '@lockstep/model';
 import { connectWith, type EtcdFlags } from '../../client/etcd-client.ts';
 import { EXIT_CODES } from '../../exit-code.ts';
 import { catchSignals, exitCodeFor } from '../job.ts';
 import { checkProcessControl } from '../process-tree.ts';
 import { HeldJob, marginOf } from './held-job.ts';
+
+/** Each lasts for the client's timeout, so together as long as the Redis lock waits for a quorum. */
+const OUTAGES_MAX = 3;
 
 const say = (text: string): void => console.error(`lockstep lock: ${printable(text)}`);
 
@@ -24,7 +27,8 @@ export async function runUnderEtcdLock(
   let hold: Hold | undefined;
   catchSignals((caught) => (running ? running.job.forward(caught) : interruption.abort(caught)));
   try {
-    hold = await client.lock(name, { ttl, margin: marginOf(ttl), wait: wait || Infinity, signal });
+    const options = { ttl, margin: marginOf(ttl), signal };
+    hold = await acquire(wait || Infinity, (wait) => client.lock(name, { ...options, wait }));
     if (command.length === 0) return await keep(hold, signal);
     running = new HeldJob(hold, command, ttl, say);
     return (await running.run()) ?? EXIT_CODES.lost.code;
@@ -36,6 +40,18 @@ export async function runUnderEtcdLock(
   } finally {
     await hold?.release();
     await client.close();
+  }
+}
+
+async function acquire(waitMs: number, lock: (waitMs: number) => Promise<Hold>): Promise<Hold> {
+  const endMs = performance.now() + waitMs;
+  for (let outages = 1; ; outages++) {
+    try {
+      return await lock(Math.max(1, Math.ceil(endMs - performance.now())));
+    } catch (error) {
+      const hasTime = outages < OUTAGES_MAX && performance.now() < endMs;
+      if (!(error instanceof UnreachableError && hasTime)) throw error;
+    }
   }
 }
 
