@@ -43,10 +43,15 @@ func pace(start time.Time, beat time.Duration, step func(n int)) {
 	}
 }
 
+// Workers join over a minute and a half, while the members' code is being compiled.
+func joining(start time.Time, worker, workers int) time.Time {
+	return start.Add(time.Duration(90*worker/workers) * time.Second)
+}
+
 func load(p protocol, member int, start time.Time) {
 	hold := p.locker(member)
 	for worker := range p.workers {
-		go pace(start, holdBeat, func(n int) {
+		go pace(joining(start, worker, p.workers), holdBeat, func(n int) {
 			began := time.Now()
 			if failed(p.name+" hold", hold(fmt.Sprintf("orders/%d-%d-%d", n, member, worker))) {
 				return
@@ -58,7 +63,7 @@ func load(p protocol, member int, start time.Time) {
 		})
 	}
 	for i := range visitors {
-		go pace(start.Add(time.Duration(i%2)*holdBeat+holdBeat/2), visitBeat, func(int) {
+		go pace(joining(start, i+1, visitors).Add(time.Duration(i%2)*holdBeat+holdBeat/2), visitBeat, func(int) {
 			if !failed(p.name+" visit", p.visit(member)) {
 				tally.Lock()
 				defer tally.Unlock()
