@@ -7,6 +7,8 @@ import { isLong } from '../support/rounds.ts';
 import { startSecureCluster } from '../support/secure-cluster.ts';
 import { handshake } from '../support/zookeeper.ts';
 
+const PING = Buffer.from('00000008fffffffe0000000b', 'hex');
+
 it.runIf(isLong)(
   'a stopping member dismisses clients of each protocol while it serves the rest',
   async () => {
@@ -20,6 +22,7 @@ it.runIf(isLong)(
     }
     async function open([port]: number[], request: string | Buffer): Promise<TLSSocket> {
       const socket = connect({ host: '127.0.0.1', port, secureContext }).on('error', () => {});
+      socket.setMaxListeners(0);
       await ask(socket, request);
       return socket;
     }
@@ -40,13 +43,12 @@ it.runIf(isLong)(
     );
     const consul = await open(ports.consul, get(''));
     const query = ask(consul, get('?index=999999'));
-    const early = [
-      etcd,
-      consul,
-      await redis(),
-      await open(ports.zookeeper, handshake(40_000, undefined)),
-    ];
-    for (let i = 0; i < 1000; i++) await redis();
+    const zookeeper = await open(ports.zookeeper, handshake(40_000, undefined));
+    const early = [etcd, consul, await redis(), zookeeper];
+    for (let i = 0; i < 20; i++) {
+      await Promise.all([ask(zookeeper, PING), ...Array.from({ length: 50 }, redis)]);
+    }
+    expect(early.map(({ destroyed }) => destroyed)).not.toContain(true);
 
     const stopped = cluster.members[0]!.stop('SIGTERM');
     await Promise.all(early.map((connection) => once(connection, 'close')));

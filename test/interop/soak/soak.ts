@@ -49,7 +49,7 @@ export async function soak(minutes: number, main: string, save: (run: Run) => vo
       else if (report.kind === 'noticed' || !are('running')) fault(report.text);
     }
   } catch (error) {
-    fault(error);
+    run.faults.push(`stopped in minute ${now().toFixed(1)}: ${error}`);
   }
   clients.kill();
   save(run);
