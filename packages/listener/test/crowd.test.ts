@@ -46,8 +46,10 @@ async function gather() {
 it('serves a connected client between the handshakes of a crowd', async () => {
   const { crowd, holder, hello, answered } = await gather();
   for (const socket of crowd) socket.write(hello);
-  holder.write('renew');
-  await once(holder, 'data');
+  for (let round = 0; round < 2; round++) {
+    holder.write('renew');
+    await once(holder, 'data');
+  }
   expect(answered()).toBeLessThan(CROWD / 2);
   await expect.poll(answered).toBe(CROWD);
 });
