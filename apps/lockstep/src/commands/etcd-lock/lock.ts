@@ -8,7 +8,7 @@ import { catchSignals, exitCodeFor } from '../job.ts';
 import { checkProcessControl } from '../process-tree.ts';
 import { HeldJob, marginOf } from './held-job.ts';
 
-/** Each lasts for the client's timeout, so together as long as the Redis lock waits for a quorum. */
+/** Each lasts for the client's timeout. Together they match the Redis lock's 30 s. */
 const OUTAGES_MAX = 3;
 
 const say = (text: string): void => console.error(`lockstep lock: ${printable(text)}`);
