@@ -87,6 +87,7 @@ it('leaves keys with a lease alone', async () => {
   await etcd.put('/c/b', 'new');
   expect(await run('changes /c/')).not.toMatch(/\/c\/lock|leased/);
   expect(await run(`rollback /c/ --to ${start} --yes`)).toContain('/c/a is left alone');
+  await expect(run(`rollback /c/a --to ${start}`)).rejects.toThrow('remove the lease');
   expect(await values()).toBe('/c/a=leased /c/lock=leased');
 });
 

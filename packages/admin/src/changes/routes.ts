@@ -207,5 +207,5 @@ const notTracked = (store: KeyStore, name: string): ApiError =>
   new ApiError(
     404,
     `'${keyText(name)}' is not tracked in ${store.name}`,
-    '`lockstep track` lists the prefixes; check --protocol',
+    '`lockstep track` lists the prefixes; check --protocol, and a final slash',
   );

@@ -23,6 +23,6 @@ export function printDifference({ key, before, after }: SettingDifference): void
   ) ?? [...removed.map((line) => `-${line}`), ...added.map((line) => `+${line}`)];
   const same = after?.value ? ' (same value)' : ' (value not kept)';
   const note = !before ? ' (created)' : !after ? ' (deleted)' : lines.length === 0 ? same : '';
-  const indented = lines.map((line) => `    ${line[0]} ${line.slice(1)}`);
+  const indented = lines.map((line) => `    ${line[0]} ${line.slice(1).replace(/ $/, '\\x20')}`);
   console.log([`  ${key}${note}`, ...indented].map(printable).join('\n'));
 }

@@ -18,9 +18,9 @@ export interface RollbackFlags extends ScopeFlags {
 async function confirm(question: string, json: boolean | undefined): Promise<void> {
   if (json || !process.stdin.isTTY) throw new Error('nothing was changed; add --yes to roll back');
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  const answer = await terminal.question(`${question} [y/N] `).catch(() => '');
+  const answer = await terminal.question(`${question} [y/N] `).catch(() => console.error());
   terminal.close();
-  if (!/^y(es)?$/i.test(answer.trim())) throw new Error('nothing was changed');
+  if (!/^y(es)?$/i.test(answer?.trim() ?? '')) throw new Error('nothing was changed');
 }
 
 export async function rollBack(
@@ -41,8 +41,12 @@ export async function rollBack(
     for (const key of leftAlone)
       console.log(printable(`  ${key} is left alone, because of a lease, a lock or a child`));
   }
-  if (steps.length === 0)
-    return printResult(json, plan, `Nothing to roll back.${scope.key ? ` ${PREFIX_HINT}` : ''}`);
+  if (steps.length === 0) {
+    if (scope.key && leftAlone.length > 0)
+      throw new Error('nothing was changed; remove the lease, lock or child, and try again');
+    const hint = scope.key ? ` Check the name. ${PREFIX_HINT}` : '';
+    return printResult(json, plan, `Nothing to roll back.${hint}`);
+  }
   if (flags.dryRun) return json ? printJson(plan) : undefined;
   const keys = steps.length === 1 ? '1 key' : `${steps.length} keys`;
   if (!flags.yes) await confirm(`Roll back ${keys}?`, json);
