@@ -79,12 +79,14 @@ export const DIFFERENCES: readonly Difference[] = [
       [afterStall('MULTI\r\nLOCK FORCE l\r\nEXEC')]: "expected ':-2",
     },
   ),
-  ...['reset', 'delay'].map((fault) => ({
-    ...ONE_HOLDER,
-    test: `a request that its caller gave up at a follower > undoes nothing after a ${fault}`,
-    error: '"Redis INCR": "101"',
-    why: 'Counters never conflict, and a plain write applies if its caller gave up unseen.',
-  })),
+  ...['leader', 'follower'].flatMap((role) =>
+    ['reset', 'delay', 'freeze'].map((fault) => ({
+      ...ONE_HOLDER,
+      test: `a request that its caller gave up at a ${role} > undoes nothing after a ${fault}`,
+      error: '"Redis INCR": "101"',
+      why: 'Counters never conflict, and a plain write applies if its caller gave up unseen.',
+    })),
+  ),
   ...[
     'LOCK RELEASE KEY A',
     'LOCK FORCE KEY',
