@@ -228,6 +228,15 @@ describe.runIf(canRun)('beside a plain cluster', () => {
     }
   });
 
+  it('a change is undone as `changes` says', async () => {
+    const redis = `redis-cli -p ${port(PLAIN.redis)}`;
+    await run(`lockstep track --protocol redis setting: ${admin()}`);
+    for (const value of ['good', 'bad']) await run(`${redis} SET setting:a ${value}`);
+    const printed = await run(`lockstep changes --protocol redis setting:a ${admin()}`);
+    await run(`${one(printed, /last change: (.*)/)} --yes`);
+    expect(await run(`${redis} GET setting:a`)).toContain('good');
+  });
+
   it('a new member starts and is promoted as `member add` says', async () => {
     const printed = await run(`lockstep member add p2 --peer ${at(SPARE)} ${admin()}`);
     const serve = one(printed.replace(/\\\n +/g, ''), /(lockstep serve .*)/);

@@ -47,6 +47,9 @@ function captureWarnings(): string[] {
 it('a repeated option is a list if its help says so, or else keeps the last value and warns', () => {
   const warnings = captureWarnings();
   const lists: string[] = [];
+  // A time such as `2s` is relative, and each value is parsed twice.
+  vi.setSystemTime(Date.now());
+  onTestFinished(() => void vi.useRealTimers());
   for (const path of allCommands().keys()) {
     const command = allCommands().get(path)!;
     for (const option of command.options.filter((one) => one.required || one.optional)) {
