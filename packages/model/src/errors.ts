@@ -16,7 +16,7 @@ export const ERRORS = {
   UNKNOWN_OUTCOME: {
     outcome: 'unknown',
     message: 'the request timed out; the command may or may not have been applied',
-    hint: 'read the state back before retrying anything that must not happen twice',
+    hint: 'repeat it only if it is safe to run twice, because it may still be applied later',
   },
   HELD_UP: {
     outcome: 'failed',

@@ -90,7 +90,7 @@ export function invalidExpire(name: ByteString): ByteString {
 
 /** Libraries send a command again after a hang-up, TRYAGAIN or CLUSTERDOWN, but not after ERR. */
 export const OUTCOME_UNKNOWN = error(
-  'ERR the command may or may not have been applied: read the state back before you repeat it',
+  'ERR the command may or may not have been applied: repeat it only if it is safe to run twice',
 );
 export const NO_LEADER = error('CLUSTERDOWN No leader');
 
