@@ -70,7 +70,8 @@ describe('several addresses', () => {
       await member({ '/api/unlock': route }),
     ];
     const unlocked = lockstep('unlock', 'job', '--force', '--admin', admin.join());
-    if (repeats === 0) await expect(unlocked).rejects.toThrow('may or may not have been applied');
+    const unknown = /may or may not have been applied.*only if it is safe to run twice/;
+    if (repeats === 0) await expect(unlocked).rejects.toThrow(unknown);
     else expect((await unlocked).out).toContain('released');
     expect(received).toBe(1 + repeats);
   });

@@ -63,7 +63,8 @@ export class UnknownOutcomeError extends ClientError {
   constructor(failure: string) {
     super(
       `The commit was not answered (${failure}). It may have been applied, ` +
-        'or may be applied until the hold is released. Read the keys before you repeat it.',
+        'or may be applied until the hold is released. ' +
+        'To learn the outcome, read the keys after the hold has ended.',
     );
   }
 }

@@ -114,9 +114,9 @@ describe('a lost reply', () => {
     const hold = await client.lock('unknown', LONG);
     const read = async () => (await member.server.call(KV.range, { key: b('counter') })).kvs;
     const lost = loseReply(wire, 'counter', async () => (await read()).length > 0);
-    await expect(hold.commit([{ put: 'counter', value: '1' }])).rejects.toThrow(
-      UnknownOutcomeError,
-    );
+    const commit = hold.commit([{ put: 'counter', value: '1' }]);
+    await expect(commit).rejects.toThrow(UnknownOutcomeError);
+    await expect(commit).rejects.toThrow('read the keys after the hold has ended');
     await lost;
     await hold.commit([]);
     expect(await read()).toMatchObject([{ version: 1 }]);

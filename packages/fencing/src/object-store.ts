@@ -19,7 +19,10 @@ export class UnknownOutcomeError extends Error {
   readonly code = 'UNKNOWN_OUTCOME';
 
   constructor(key: string, options?: ErrorOptions) {
-    super(`The change to '${key}' may have been stored. Read the object before you retry`, options);
+    super(
+      `The change to '${key}' may have been stored. Repeat it only if it is safe to run twice`,
+      options,
+    );
   }
 }
 

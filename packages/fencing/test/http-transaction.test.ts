@@ -63,6 +63,7 @@ describe.each(EXPRESS)('%s', (_, express) => {
     );
     const failed = await send(`/stock?book=${UNKNOWN_BOOK}`, 9);
     expect(failed).toMatchObject({ status: 503, headers: { 'x-before': 'kept' } });
+    expect(failed.text).toContain('only if it is safe to run twice');
     expect(failed.headers.location).toBeUndefined();
     expect((await send('/stock?book=1', 8)).status).toBe(412);
     const sold = { status: 201, text: 'sold', headers: { location: '/sale' } };

@@ -84,7 +84,10 @@ it('reports an unknown outcome when the record of its write may be gone', async 
   state.loseAnswer = () => {
     state.body = JSON.stringify(stored());
   };
-  await expect(sell(2)).rejects.toMatchObject({ code: 'UNKNOWN_OUTCOME' });
+  await expect(sell(2)).rejects.toMatchObject({
+    code: 'UNKNOWN_OUTCOME',
+    message: expect.stringContaining('only if it is safe to run twice'),
+  });
   expect(stored().books).toBe(100 - 34);
 });
 

@@ -56,7 +56,12 @@ export function ConfirmDialog({ title, action, onConfirm, onClose, children }: P
           </small>
         </label>
         {error && <Failure error={error} />}
-        {error?.outcomeUnknown && <p>The change may have been applied. Check before you retry.</p>}
+        {error?.outcomeUnknown && (
+          <p>
+            The change may have been applied, or may still be. Repeat it only if it is safe to run
+            twice.
+          </p>
+        )}
         <footer>
           <button type="button" class="button" onClick={onClose}>
             Cancel

@@ -2,6 +2,7 @@
 // to one member, and to a second one only if the first certainly did not apply it.
 import type { IncomingMessage } from 'node:http';
 import type { ClusterStatus, LockTable, MemberTable, OptionTable } from '@lockstep/admin';
+import { ERRORS } from '@lockstep/model';
 import {
   AdminFailure,
   FAILURE_KINDS,
@@ -229,10 +230,11 @@ async function readJson<T>(
 }
 
 function unknownOutcome({ kind, address, status, message }: AdminFailure): AdminFailure {
+  const { hint } = ERRORS.UNKNOWN_OUTCOME;
   // Drop the TLS advice for a closed connection: the probe has just shown that TLS works.
-  const cause = status === undefined ? message.split(',')[0] : message;
+  const cause = status === undefined ? message.split(',')[0] : message.replace(`; ${hint}`, '');
   const why = `the change may or may not have been applied (${address}: ${cause})`;
-  return new AdminFailure(kind, address, `${why}; check before you repeat it`, false, status);
+  return new AdminFailure(kind, address, `${why}; ${hint}`, false, status);
 }
 
 /** One failure for all addresses, with the most informative cause first. */
