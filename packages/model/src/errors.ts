@@ -178,7 +178,7 @@ export const ERRORS = {
   MEMBER_HAS_OTHER_DIRECTORY: {
     outcome: 'failed',
     message: 'this member has run with another data directory and could vote twice',
-    hint: `if that directory is lost, ${REPLACE}`,
+    hint: `check its volume and --data-dir; if that directory is lost, ${REPLACE}`,
   },
   DATA_DIRECTORY_OUTDATED: {
     outcome: 'failed',

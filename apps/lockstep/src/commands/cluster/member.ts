@@ -75,6 +75,9 @@ export async function addMember(
     'Add --listen-etcd, --listen-zookeeper, --listen-redis and --listen-admin for remote clients;',
     'otherwise they are on 127.0.0.1 and the standard ports.',
     '',
+    `If ${name} was a member at this address before, start it with its old settings instead.`,
+    'Give it an empty data directory, and add --initial-cluster-state existing.',
+    '',
     learner
       ? `When it has caught up: ${suggested(`lockstep member promote ${name}`)}`
       : 'It is promoted automatically when it has caught up.',
