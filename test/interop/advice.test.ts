@@ -239,7 +239,7 @@ describe.runIf(canRun)('beside a plain cluster', () => {
 
   it('a new member starts and is promoted as `member add` says', async () => {
     const printed = await run(`lockstep member add p2 --peer ${at(SPARE)} ${admin()}`);
-    expect(printed).toContain('start it with its old settings instead');
+    expect(printed).toContain('start it with its old settings');
     const serve = one(printed.replace(/\\\n +/g, ''), /(lockstep serve .*)/);
     const joined = await start(`${serve.replace('DIR', 'p2')} ${CLOSED}`);
     await expect.poll(() => run(one(printed, /caught up: (.*)/))).toContain('p2');

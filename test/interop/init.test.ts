@@ -78,6 +78,11 @@ it('status prints what the manual shows, but for numbers and for which member le
   await expect.poll(status, { timeout: 60_000 }).toEqual(shapeOf(shownOutput(page, 'state hash')));
 });
 
+it('member list shows the ZooKeeper and Redis ports, which serve only TLS', async () => {
+  const list = () => shell(`${ADMIN} lockstep member list`);
+  await expect.poll(list).toMatch(/n1 .*:\d+ \(TLS\).*:\d+ \(TLS\)/);
+});
+
 describe('a lock over TLS fences its former holder', () => {
   let last = 0;
   /** All protocols take their tokens from one counter. */

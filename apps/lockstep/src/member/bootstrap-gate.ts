@@ -20,6 +20,8 @@ export const RESTORE_OR_BOOTSTRAP: string =
   "mount the member's volume, or stop the member and use `lockstep snapshot restore`; for an " +
   'empty cluster, with higher fencing tokens than any earlier one, run `lockstep bootstrap`';
 
+const REPLACE = 'if only this member has lost its disk, start the others and replace it';
+
 const ONLY_JOINS =
   'this member only joins a cluster; to form one, start it with --initial-cluster-state new';
 
@@ -57,7 +59,7 @@ export class BootstrapGate {
     if (this.floor !== undefined) return true;
     const objection = await this.#objection();
     if (objection === undefined || this.floor !== undefined) return true;
-    this.#wait(`forms no cluster: ${objection}`, RESTORE_OR_BOOTSTRAP);
+    this.#wait(`forms no cluster: ${objection}`, `${REPLACE}; otherwise ${RESTORE_OR_BOOTSTRAP}`);
     return false;
   }
 

@@ -8,6 +8,7 @@ import { type Cell, green, printTable } from '../../client/table.ts';
 import { accepted, checkValue, formatAddress, parseAddress } from '../../settings/option-value.ts';
 import { PROTOCOLS } from '../../settings/options.ts';
 import { awaitCatchUp } from './catch-up.ts';
+import { addressCell } from './status.ts';
 
 export interface ChangeFlags {
   readonly admin: readonly string[];
@@ -31,7 +32,7 @@ export async function printMembers(addresses: readonly string[], json: boolean):
       nameOf(member),
       partOf(member),
       member.peerAddress,
-      ...ports.map((port) => member.addresses[port] ?? '-'),
+      ...ports.map((port) => addressCell(member, port)),
     ]),
   );
 }
@@ -65,7 +66,10 @@ export async function addMember(
     .map((member) => `${member.name}=${member.peerAddress}`)
     .join(',');
   const lines = [
-    `${name} is added as ${learner ? 'learner' : 'future voter'} ${added?.etcdId}. Start it with:`,
+    `${name} is added as ${learner ? 'learner' : 'future voter'} ${added?.etcdId}.`,
+    '',
+    `If ${name} was a member at this address before, start it with its old settings, an empty data`,
+    'directory and --initial-cluster-state existing. Otherwise start it with:',
     '',
     `  lockstep serve --name ${name} --data-dir DIR --listen-peer ${peerAddress} \\`,
     `    --initial-cluster ${cluster} \\`,
@@ -74,9 +78,6 @@ export async function addMember(
     '',
     'Add --listen-etcd, --listen-zookeeper, --listen-redis and --listen-admin for remote clients;',
     'otherwise they are on 127.0.0.1 and the standard ports.',
-    '',
-    `If ${name} was a member at this address before, start it with its old settings instead.`,
-    'Give it an empty data directory, and add --initial-cluster-state existing.',
     '',
     learner
       ? `When it has caught up: ${suggested(`lockstep member promote ${name}`)}`

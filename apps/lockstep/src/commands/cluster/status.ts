@@ -105,7 +105,10 @@ function statusRow(row: MemberStatus, version: string, part: string): Cell[] {
   ];
 }
 
-function addressCell({ addresses }: MemberStatus, protocol: string): string {
+export function addressCell(
+  { addresses }: Pick<MemberStatus, 'addresses'>,
+  protocol: string,
+): string {
   const tls = addresses[`${protocol}-tls`];
   return [addresses[protocol], tls && `${tls} (TLS)`].filter(Boolean).join(', ') || '-';
 }
