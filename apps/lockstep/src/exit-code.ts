@@ -18,7 +18,8 @@ export const EXIT_CODES = {
     code: 3,
     command: 'serve',
     meaning:
-      'The member was removed, or its directory is not the current one. Follow its message before you restart it.',
+      'The member was removed, or its directory is not the current one. ' +
+      'Follow its message before you restart it.',
   },
   warning: { code: 4, command: 'doctor', meaning: 'There are warnings, but no errors.' },
   fatal: {

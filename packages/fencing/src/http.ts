@@ -194,7 +194,7 @@ function refuseForStore(
   const why =
     held === undefined
       ? 'The fencing token cannot be checked now'
-      : 'The commit failed or was not confirmed. Repeat the request only if it is safe to run twice';
+      : 'The commit failed or was not confirmed. Repeat it only if it is safe to run twice';
   refuse(response, 503, why);
 }
 

@@ -69,7 +69,8 @@ export async function recoverMember(flags: RecoverFlags): Promise<void> {
   if (!existsSync(join(dataDir, 'identity.json'))) {
     if (existsSync(join(dataDir, 'lock'))) refuseIncomplete(dataDir);
     const why =
-      'it holds no member that this user can see; check that its volume is mounted, and under systemd, run this as root';
+      'it holds no member that this user can see; check that its volume is mounted, ' +
+      'and under systemd, run this as root';
     throw new LockstepError('INVALID_OPTION', '--data-dir', dataDir, why);
   }
   await whileLocked(dataDir, () => recoverLocked(flags));

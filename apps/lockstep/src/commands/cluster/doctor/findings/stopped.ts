@@ -8,7 +8,8 @@ import { failureAlarm, readFailure } from '../../../../member/apply-failure.ts';
 export function stoppedFindings(dataDir: string): Alarm[] {
   if (!existsSync(join(dataDir, 'identity.json'))) {
     const why =
-      'it holds no member that this user can see; check that its volume is mounted, and under systemd, run this as root';
+      'it holds no member that this user can see; check that its volume is mounted, ' +
+      'and under systemd, run this as root';
     throw new LockstepError('INVALID_OPTION', '--data-dir', dataDir, why);
   }
   const failure = readFailure(dataDir);
