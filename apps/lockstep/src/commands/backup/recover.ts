@@ -34,6 +34,7 @@ import { nodeClock, nodeScheduler } from '../../member/node-ports.ts';
 import { formerIdentityFile } from '../../member/retired-clusters.ts';
 import { describeFloor, OLD_HOLDERS, plannedFloor } from '../../member/revision-floor.ts';
 import { describeSkipped, type Skips, skippingFailed } from '../../member/skip-failed.ts';
+import { noMemberIn } from '../no-member.ts';
 import { replaceFile } from '../replace-file.ts';
 
 export interface RecoverFlags {
@@ -68,10 +69,7 @@ export async function recoverMember(flags: RecoverFlags): Promise<void> {
   }
   if (!existsSync(join(dataDir, 'identity.json'))) {
     if (existsSync(join(dataDir, 'lock'))) refuseIncomplete(dataDir);
-    const why =
-      'it holds no member that this user can see; check that its volume is mounted, ' +
-      'and under systemd, run this as root';
-    throw new LockstepError('INVALID_OPTION', '--data-dir', dataDir, why);
+    throw noMemberIn(dataDir);
   }
   await whileLocked(dataDir, () => recoverLocked(flags));
 }
