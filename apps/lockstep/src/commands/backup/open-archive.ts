@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, extname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -19,6 +19,7 @@ import { createStateMachine } from '@lockstep/state-machine';
 import { LevelCheckpointDirectory } from '@lockstep/storage';
 import { EXTENSIONS } from '../../adapters/registry.ts';
 import { onInterrupt } from '../../client/interrupt.ts';
+import { removeTree } from '../../client/remove-tree.ts';
 import { noteProgress, stallLimitMs, unwatched } from '../../client/stall-limit.ts';
 import { nodeClock } from '../../member/node-ports.ts';
 import { expandHome } from '../../settings/text-file.ts';
@@ -143,7 +144,7 @@ async function build<T>(
 
 async function inScratchDirectory<T>(use: (options: ScratchOptions) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-restore-'));
-  const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  const remove = (): void => removeTree(directory);
   const dismiss = onInterrupt(remove);
   try {
     return await use({

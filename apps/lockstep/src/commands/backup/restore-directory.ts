@@ -1,6 +1,6 @@
 // A data directory may be a mount point, so a restore cannot build it elsewhere and rename it.
 // Instead, a marker keeps members out until the identity file is written.
-import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LockstepError } from '@lockstep/model';
 import {
@@ -10,14 +10,14 @@ import {
   syncName,
 } from '@lockstep/storage/internal';
 import { onInterrupt } from '../../client/interrupt.ts';
+import { removeTree } from '../../client/remove-tree.ts';
 import { whileLocked } from '../../member/locked-directory.ts';
 import { inheritOwner } from '../../member/ownership.ts';
 
 export const CHECKPOINT = 'image-1';
 export const LOG = 'wal';
 
-const remove = (...path: string[]): void =>
-  rmSync(join(...path), { recursive: true, force: true, maxRetries: 5 });
+const remove = (...path: string[]): void => removeTree(join(...path));
 
 /** A restore overwrites only what an unfinished restore has left. */
 export function refuseOccupied(directory: string): void {

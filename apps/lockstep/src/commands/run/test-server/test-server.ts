@@ -1,6 +1,6 @@
 // `lockstep demo --test`: an ordinary member in this process, and controls around it. The member
 // itself knows nothing of them, so no setting can turn them on in production.
-import { fstatSync, mkdtempSync, rmSync } from 'node:fs';
+import { fstatSync, mkdtempSync } from 'node:fs';
 import { createServer, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { createRaft } from '@lockstep/raft';
 import { caughtUp, submitted } from '@lockstep/replica';
 import { encodeAdvanceRevision, revisionFloor } from '@lockstep/state-machine';
 import { ADAPTERS } from '../../../adapters/registry.ts';
+import { removeTree } from '../../../client/remove-tree.ts';
 import { watchForStall } from '../../../client/stall-limit.ts';
 import { parseAddress } from '../../../settings/option-value.ts';
 import { PROTOCOLS } from '../../../settings/options.ts';
@@ -26,7 +27,7 @@ export async function runTestServer(): Promise<void> {
   exitWithCaller();
   const started = watchForStall('a disk or mount does not answer; check TMPDIR');
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-server-'));
-  process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
+  process.on('exit', () => removeTree(directory));
   const flags: Record<string, string> = {
     'data-dir': join(directory, 'data'),
     'log-level': 'error',
