@@ -209,6 +209,11 @@ class Machine extends StoreReader implements StateMachine {
     return hashText((a + meta.a) | 0, (b + meta.b) | 0);
   }
 
+  hasWaitersOf(member: MemberId): boolean {
+    for (const { origin } of this.store.queues.byId.values()) if (origin === member) return true;
+    return false;
+  }
+
   lastSequence(member: MemberId, incarnation: Incarnation): Sequence {
     const row = this.store.duplicates.rows.get(member);
     return row?.incarnation === incarnation ? row.lastSequence : 0;

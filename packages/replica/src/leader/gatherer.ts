@@ -1,21 +1,13 @@
-import {
-  LeaseKind,
-  type MemberId,
-  NO_MEMBER,
-  probe,
-  type RenewalGroup,
-  type Timer,
-} from '@lockstep/model';
-import { NONE, SINCE, withItem } from '@lockstep/model/internal';
+import { type MemberId, NO_MEMBER, probe, type RenewalGroup, type Timer } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
-import type { Arrivals } from '../clients/arrivals.ts';
-import type { Consensus, Data, Host, Peers, Requests } from '../host.ts';
-import type { Contact } from '../membership/contact.ts';
+import type { Data, Requests } from '../host.ts';
 import { DEPARTURES, encodeDepartures as encode } from '../requests/departures.ts';
 import type { Withdrawal } from '../requests/forwarder.ts';
 import type { EntryTimes, Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { tickDue } from './leadership.ts';
+import { Reachability, type ReachabilityHost } from './reachability.ts';
 
 /** Keeps a forwarded run well below the frame limit. */
 const FORWARD_RUN_BYTES_MAX = 2 * 1024 * 1024;
@@ -25,12 +17,8 @@ const FORWARD_RUN_COMMANDS_MAX = 10_000;
 const LARGE_ENTRY_COMMANDS = 16;
 /** Limits the wait for a large entry's commit, since a majority may be far away. */
 const ENTRY_WAIT_MS_MAX = 5;
-/** Followers do not hear each other, so a new leader gives them this long to answer. */
-const FIRST_ANSWER_MS = 100;
 
-interface GathererHost extends Host, Peers, Consensus, Requests, Pick<Data, 'machine' | 'writer'> {
-  readonly contact: Contact;
-  readonly arrivals: Arrivals;
+interface GathererHost extends ReachabilityHost, Requests, Pick<Data, 'writer'> {
   readonly clusterClock: ClusterClock;
   readonly proposer: Proposer;
   readonly duties: { begin(): void };
@@ -38,6 +26,7 @@ interface GathererHost extends Host, Peers, Consensus, Requests, Pick<Data, 'mac
 
 /** Proposes an iteration's commands and renewals, or forwards them to the leader. */
 export class Gatherer {
+  readonly reachability: Reachability;
   readonly #host: GathererHost;
   readonly #proposer: Proposer;
   readonly #times = (): EntryTimes => this.#host.leaderTimes;
@@ -46,9 +35,9 @@ export class Gatherer {
   #deferralTimer: Timer | undefined;
   #wasLeader = false;
   #ledTerm = 0;
-  #electedMs = 0;
 
   constructor(host: GathererHost) {
+    this.reachability = new Reachability(host);
     this.#host = host;
     this.#proposer = host.proposer;
   }
@@ -60,7 +49,7 @@ export class Gatherer {
     if (leads) this.#proposer.enterTerm(term);
     if (leads && term !== this.#ledTerm) {
       this.#ledTerm = term;
-      this.#electedMs = nowMs;
+      this.reachability.elected(nowMs);
       this.#proposer.queue.lastIndex = engine.lastIndex;
     }
     if (leads !== this.#wasLeader) {
@@ -88,29 +77,6 @@ export class Gatherer {
     this.#renewalTimer = undefined;
     this.#host.wake();
   };
-
-  /** The members whose waiters may be gone, although their incarnations have not ended yet. */
-  unreachable(nowMs: number): readonly MemberId[] | undefined {
-    if (!this.#datesRuns) return undefined;
-    const { voters, votersOutgoing, learners } = this.#host.configuration;
-    const hasOthers = votersOutgoing.length + learners.length > 0;
-    let members: readonly MemberId[] = NONE;
-    for (const id of hasOthers ? voters.concat(votersOutgoing, learners) : voters) {
-      if (this.#isUnreachable(id, nowMs) && !members.includes(id)) members = withItem(members, id);
-    }
-    return members.length === 0 ? undefined : members;
-  }
-
-  #isUnreachable(id: MemberId, nowMs: number): boolean {
-    const { machine, settings, contact, arrivals } = this.#host;
-    if (id === settings.member) return false;
-    const silenceMs = Math.max(settings.electionMs / 2, 3 * settings.heartbeatMs);
-    const hasListened =
-      nowMs - this.#electedMs > FIRST_ANSWER_MS && nowMs - arrivals.thawedMs > silenceMs;
-    const isSilent = hasListened && !contact.heardWithin(id, silenceMs, nowMs);
-    if (this.#host.isLinked(id) && !isSilent) return false;
-    return machine.leaseById(LeaseKind.Member, BigInt(id)) !== undefined;
-  }
 
   get #datesRuns(): boolean {
     return this.#host.machine.featureLevel >= SINCE.overtaking;
@@ -171,8 +137,9 @@ export class Gatherer {
       this.#takeRuns(settings.member, nowMs);
     }
     this.#reportDepartures(settings.member, nowMs);
-    this.#proposer.propose(engine, this.#times, waits, nowMs);
-    if (!waits && queue.length > 0) this.#wakeIn(ENTRY_WAIT_MS_MAX);
+    const isUnsure = this.reachability.awaitsAnswer(nowMs);
+    if (!isUnsure) this.#proposer.propose(engine, this.#times, waits, nowMs);
+    if (isUnsure || (!waits && queue.length > 0)) this.#wakeIn(ENTRY_WAIT_MS_MAX);
   }
 
   #reportDepartures(leader: MemberId, nowMs: number): void {

@@ -133,7 +133,9 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
       state: () => this.machine,
       clockOffsetMs: (id) => this.contact.clockOffsetMs(id),
     });
-    this.proposer = new Proposer(member, queue, (nowMs) => this.gatherer.unreachable(nowMs));
+    this.proposer = new Proposer(member, queue, (nowMs) =>
+      this.gatherer.reachability.unreachable(nowMs),
+    );
     this.gatherer = new Gatherer(this);
     this.engine = createEngine(engineConfigOf(this));
     this.transfers = new LeaderTransfers(

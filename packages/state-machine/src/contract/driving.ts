@@ -117,6 +117,8 @@ export interface StateMachine extends StateView {
   readonly backgroundPending: boolean;
   /** The last applied sequence of a member's incarnation, or 0. Resending starts after it. */
   lastSequence(member: MemberId, incarnation: Incarnation): Sequence;
+  /** Whether a client of that member waits in any queue. It may read all waiters. */
+  hasWaitersOf?(member: MemberId): boolean;
 
   /** Whether a command's header is known. The leader keeps unknown commands out of the log, where
    * they would stop every member. */

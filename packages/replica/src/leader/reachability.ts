@@ -1,0 +1,85 @@
+import { type Index, LeaseKind, type MemberId } from '@lockstep/model';
+import { NONE, SINCE, withItem } from '@lockstep/model/internal';
+import type { Arrivals } from '../clients/arrivals.ts';
+import type { Consensus, Data, Host, Peers } from '../host.ts';
+import type { Contact } from '../membership/contact.ts';
+
+/** Followers do not hear each other, so a new leader gives them this long to answer. */
+const FIRST_ANSWER_MS = 100;
+
+export interface ReachabilityHost extends Host, Peers, Consensus, Pick<Data, 'machine'> {
+  readonly contact: Contact;
+  readonly arrivals: Arrivals;
+}
+
+/** Decides at the leader whose waiters may be served. A job that a dead member gets is lost. */
+export class Reachability {
+  readonly #host: ReachabilityHost;
+  #electedMs = 0;
+  /** The last entry of the earlier terms. */
+  #inheritedIndex: Index = 0;
+
+  constructor(host: ReachabilityHost) {
+    this.#host = host;
+  }
+
+  elected(nowMs: number): void {
+    this.#electedMs = nowMs;
+    this.#inheritedIndex = this.#host.engine.lastIndex - 1;
+  }
+
+  /**
+   * A new leader cannot tell a dead member from a slow one, whose waiters must keep their turn.
+   * So it proposes nothing while it awaits the first answer of a member that may have waiters.
+   */
+  awaitsAnswer(nowMs: number): boolean {
+    if (!this.#isNew(nowMs)) return false;
+    const { machine } = this.#host;
+    const isBehind = machine.appliedIndex < this.#inheritedIndex;
+    return this.#members.some(
+      (id) =>
+        this.#host.isLinked(id) &&
+        this.#isSilent(id, nowMs) &&
+        (isBehind || machine.hasWaitersOf?.(id) !== false),
+    );
+  }
+
+  /** The members whose waiters may be gone, although their incarnations have not ended yet. */
+  unreachable(nowMs: number): readonly MemberId[] | undefined {
+    let members: readonly MemberId[] = NONE;
+    for (const id of this.#members) {
+      if (this.#isUnreachable(id, nowMs) && !members.includes(id)) members = withItem(members, id);
+    }
+    return members.length === 0 ? undefined : members;
+  }
+
+  #isUnreachable(id: MemberId, nowMs: number): boolean {
+    const { machine, settings, arrivals } = this.#host;
+    if (id === settings.member) return false;
+    const hasListened = !this.#isNew(nowMs) && nowMs - arrivals.thawedMs > this.#silenceMs;
+    if (this.#host.isLinked(id) && !(hasListened && this.#isSilent(id, nowMs))) return false;
+    return machine.leaseById(LeaseKind.Member, BigInt(id)) !== undefined;
+  }
+
+  #isNew(nowMs: number): boolean {
+    return nowMs - this.#electedMs <= FIRST_ANSWER_MS;
+  }
+
+  #isSilent(id: MemberId, nowMs: number): boolean {
+    const { settings, contact } = this.#host;
+    return id !== settings.member && !contact.heardWithin(id, this.#silenceMs, nowMs);
+  }
+
+  get #silenceMs(): number {
+    const { electionMs, heartbeatMs } = this.#host.settings;
+    return Math.max(electionMs / 2, 3 * heartbeatMs);
+  }
+
+  /** The members that an entry can name as unreachable. */
+  get #members(): readonly MemberId[] {
+    if (this.#host.machine.featureLevel < SINCE.overtaking) return NONE;
+    const { voters, votersOutgoing, learners } = this.#host.configuration;
+    const hasOthers = votersOutgoing.length + learners.length > 0;
+    return hasOthers ? voters.concat(votersOutgoing, learners) : voters;
+  }
+}
