@@ -6,6 +6,7 @@ import {
   CUT_OFF_SEEDS_FROM,
   JAM_SEEDS_FROM,
   runCallers,
+  STRANDED_SEEDS_FROM,
 } from '../src/callers/run.ts';
 
 const SEEDS = Array.from({ length: isLong ? 150 : 3 }, (_, at) => CALLER_SEEDS_FROM + at);
@@ -14,6 +15,7 @@ const REGRESSIONS = [
   40_000_076, // A leader restarts at once.
   40_001_490, // A clean-up is submitted as a new incarnation begins.
   40_004_918, // The scheduler holds a wait.
+  40_020_971, // A job is pushed while the leader is dead and still connected.
   40_108_701, // A snapshot hides a waiter.
   40_610_550, // A cut-off member cannot renew a session, and must disconnect its holder.
   1_798_675_245, // A member with a fast clock gets a release 10 ms after its thaw.
@@ -35,6 +37,12 @@ it.each([0, 2])('callers that wait for a restarted majority get no error, run %i
   expect(violation).toBeUndefined();
   expect(counts.get('patient writes')).toBe(15);
   expect(counts.get('health checks')).toBe(6);
+});
+
+it.each([0, 1, 3, 5])('a job goes to the oldest live worker, run %i', (at) => {
+  const { violation, counts } = runCallers({ seed: STRANDED_SEEDS_FROM + at });
+  expect(violation).toBeUndefined();
+  expect(counts.get('waits skipped')).toBeGreaterThan(0);
 });
 
 it('a run of the callers replays exactly', () => {

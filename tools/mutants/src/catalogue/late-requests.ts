@@ -7,6 +7,7 @@ const REDIS = 'packages/adapter-redis/src/session';
 
 /** The simulator's first seed whose callers give up. */
 const firstSeed = 40_000_000;
+const STRANDED_SEEDS_FROM = 40_680_000;
 const JAM_SEEDS_FROM = 40_690_000;
 export const COMEBACK_SEEDS_FROM = 40_700_000;
 export const CUT_OFF_SEEDS_FROM = 40_900_000;
@@ -250,9 +251,48 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'new-leader-serves-dead-waiter',
+    title: 'a new leader hands out jobs before it knows which members are alive',
+    firstSeed: STRANDED_SEEDS_FROM,
+    killedBy: ['NoJobLost'],
+    edits: [
+      {
+        file: `${REPLICA}/leader/reachability.ts`,
+        find: 'machine.hasWaitersOf?.(id) !== false',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'unapplied-waiter-overlooked',
+    title: 'a new leader ignores the waiters that are only in its log',
+    firstSeed: STRANDED_SEEDS_FROM,
+    killedBy: ['NoJobLost'],
+    edits: [
+      {
+        file: `${REPLICA}/leader/reachability.ts`,
+        find: 'machine.appliedIndex < this.#inheritedIndex',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'slow-member-loses-turn',
+    title: 'a new leader passes over the waiters of a member that has not answered yet',
+    firstSeed: STRANDED_SEEDS_FROM,
+    killedBy: ['TurnKept'],
+    edits: [
+      {
+        file: `${REPLICA}/leader/reachability.ts`,
+        find: 'FIRST_ANSWER_MS = 100',
+        replace: 'FIRST_ANSWER_MS = 0',
+      },
+    ],
+  },
+  {
     name: 'waiter-hidden-by-snapshot',
     title: 'a waiter that was queued within a snapshot stays after its caller has gone',
-    firstSeed,
+    firstSeed: STRANDED_SEEDS_FROM,
     killedBy: LEFT_BEHIND,
     edits: [
       {

@@ -19,6 +19,7 @@ import { runPatientCallers } from './patient.ts';
 import { RECIPES } from './recipes.ts';
 import { createInSequence, writeAfterExpiry } from './rising-numbers.ts';
 import { Stage } from './stage.ts';
+import { strandWaiters } from './stranded.ts';
 import type { Task } from './task.ts';
 import {
   increment,
@@ -30,6 +31,7 @@ import {
 } from './values.ts';
 
 export const CALLER_SEEDS_FROM = 40_000_000;
+export const STRANDED_SEEDS_FROM = 40_680_000;
 export const JAM_SEEDS_FROM = 40_690_000;
 export const COMEBACK_SEEDS_FROM = 40_700_000;
 const FINALIZE_SEEDS_FROM = 40_800_000;
@@ -88,6 +90,13 @@ function drawStage(world: World, stream: Stream): Stage {
     const stage = new Stage(world, usual, CURRENT, ['jam']);
     for (const program of stream.shuffled(programsOf(stage, true)).slice(0, 4))
       stage.run(...program);
+    return stage;
+  }
+  if (world.seed >= STRANDED_SEEDS_FROM && world.seed < JAM_SEEDS_FROM) {
+    const tuning = { ...usual.tuning, logEntriesMax: 50 };
+    const members = world.seed % 2 === 0 ? 3 : 5;
+    const stage = new Stage(world, { ...usual, tuning, members }, CURRENT, []);
+    stage.run('stranded', strandWaiters(stage));
     return stage;
   }
   if (stream.chance(0.1)) {
