@@ -137,6 +137,7 @@ export class Gatherer {
       this.#takeRuns(settings.member, nowMs);
     }
     this.#reportDepartures(settings.member, nowMs);
+    this.reachability.listen(nowMs);
     const isUnsure = this.reachability.awaitsAnswer(nowMs);
     if (!isUnsure) this.#proposer.propose(engine, this.#times, waits, nowMs);
     if (isUnsure || (!waits && queue.length > 0)) this.#wakeIn(ENTRY_WAIT_MS_MAX);

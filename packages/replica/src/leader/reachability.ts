@@ -4,7 +4,7 @@ import type { Arrivals } from '../clients/arrivals.ts';
 import type { Consensus, Data, Host, Peers } from '../host.ts';
 import type { Contact } from '../membership/contact.ts';
 
-/** Followers do not hear each other, so a new leader gives them this long to answer. */
+/** Followers seldom hear each other, so a new leader gives them this long to answer. */
 const FIRST_ANSWER_MS = 100;
 
 export interface ReachabilityHost extends Host, Peers, Consensus, Pick<Data, 'machine'> {
@@ -16,6 +16,8 @@ export interface ReachabilityHost extends Host, Peers, Consensus, Pick<Data, 'ma
 export class Reachability {
   readonly #host: ReachabilityHost;
   #electedMs = 0;
+  /** Silence is judged as of this time: the last in this term when others could have answered. */
+  #listenedMs: number | undefined;
   /** The last entry of the earlier terms. */
   #inheritedIndex: Index = 0;
 
@@ -25,7 +27,16 @@ export class Reachability {
 
   elected(nowMs: number): void {
     this.#electedMs = nowMs;
+    this.#listenedMs = undefined;
     this.#inheritedIndex = this.#host.engine.lastIndex - 1;
+  }
+
+  /** Called in each iteration. After an election or a freeze, the others need time to answer. */
+  listen(nowMs: number): void {
+    const sinceMs = Math.max(this.#electedMs, this.#host.arrivals.thawedMs);
+    const neededMs = this.#listenedMs === undefined ? FIRST_ANSWER_MS : this.#silenceMs;
+    const wasDeaf = sinceMs > (this.#listenedMs ?? Number.NEGATIVE_INFINITY);
+    if (!wasDeaf || nowMs - sinceMs > neededMs) this.#listenedMs = nowMs;
   }
 
   /**
@@ -33,8 +44,10 @@ export class Reachability {
    * So it proposes nothing while it awaits the first answer of a member that may have waiters.
    */
   awaitsAnswer(nowMs: number): boolean {
-    if (!this.#isNew(nowMs)) return false;
-    const { machine } = this.#host;
+    if (this.#listenedMs !== undefined) return false;
+    const { machine, settings } = this.#host;
+    // Freezes in a row must not prolong the wait for ever.
+    if (nowMs - this.#electedMs > settings.electionMs) return false;
     const isBehind = machine.appliedIndex < this.#inheritedIndex;
     return this.#members.some(
       (id) =>
@@ -45,29 +58,25 @@ export class Reachability {
   }
 
   /** The members whose waiters may be gone, although their incarnations have not ended yet. */
-  unreachable(nowMs: number): readonly MemberId[] | undefined {
+  unreachable(): readonly MemberId[] | undefined {
     let members: readonly MemberId[] = NONE;
     for (const id of this.#members) {
-      if (this.#isUnreachable(id, nowMs) && !members.includes(id)) members = withItem(members, id);
+      if (this.#isUnreachable(id) && !members.includes(id)) members = withItem(members, id);
     }
     return members.length === 0 ? undefined : members;
   }
 
-  #isUnreachable(id: MemberId, nowMs: number): boolean {
-    const { machine, settings, arrivals } = this.#host;
+  #isUnreachable(id: MemberId): boolean {
+    const { machine, settings } = this.#host;
     if (id === settings.member) return false;
-    const hasListened = !this.#isNew(nowMs) && nowMs - arrivals.thawedMs > this.#silenceMs;
-    if (this.#host.isLinked(id) && !(hasListened && this.#isSilent(id, nowMs))) return false;
+    const hasVanished = this.#listenedMs !== undefined && this.#isSilent(id, this.#listenedMs);
+    if (this.#host.isLinked(id) && !hasVanished) return false;
     return machine.leaseById(LeaseKind.Member, BigInt(id)) !== undefined;
   }
 
-  #isNew(nowMs: number): boolean {
-    return nowMs - this.#electedMs <= FIRST_ANSWER_MS;
-  }
-
-  #isSilent(id: MemberId, nowMs: number): boolean {
+  #isSilent(id: MemberId, atMs: number): boolean {
     const { settings, contact } = this.#host;
-    return id !== settings.member && !contact.heardWithin(id, this.#silenceMs, nowMs);
+    return id !== settings.member && !contact.heardWithin(id, this.#silenceMs, atMs);
   }
 
   get #silenceMs(): number {

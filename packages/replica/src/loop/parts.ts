@@ -133,9 +133,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
       state: () => this.machine,
       clockOffsetMs: (id) => this.contact.clockOffsetMs(id),
     });
-    this.proposer = new Proposer(member, queue, (nowMs) =>
-      this.gatherer.reachability.unreachable(nowMs),
-    );
+    this.proposer = new Proposer(member, queue, () => this.gatherer.reachability.unreachable());
     this.gatherer = new Gatherer(this);
     this.engine = createEngine(engineConfigOf(this));
     this.transfers = new LeaderTransfers(

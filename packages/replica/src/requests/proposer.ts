@@ -49,7 +49,7 @@ export interface EntryTimes {
 export class Proposer {
   readonly #member: MemberId;
   readonly queue: RunQueue;
-  readonly #unreachable: (nowMs: number) => LogEntry['unreachable'];
+  readonly #unreachable: () => LogEntry['unreachable'];
   readonly #origins = new Map<MemberId, Origin>();
   #renewals: readonly RenewalGroup[] = NONE;
   #commands: readonly Uint8Array[] = NONE;
@@ -58,11 +58,7 @@ export class Proposer {
   /** Size and time of the last entry that held members' commands. */
   readonly lastEntry = { commands: 0, madeMs: 0 };
 
-  constructor(
-    member: MemberId,
-    queue: RunQueue,
-    unreachable: (nowMs: number) => LogEntry['unreachable'],
-  ) {
+  constructor(member: MemberId, queue: RunQueue, unreachable: () => LogEntry['unreachable']) {
     this.#member = member;
     this.queue = queue;
     this.#unreachable = unreachable;
@@ -149,7 +145,7 @@ export class Proposer {
       const batch = held ? undefined : this.queue.next(nowMs);
       const hasOther = this.#renewals.length > 0 || this.#commands.length > 0 || this.#tick;
       if (batch === undefined && !hasOther) return count;
-      const entry = this.#build(times(), batch, nowMs);
+      const entry = this.#build(times(), batch);
       if (this.proposeEntry(engine, entry) !== 'ok') return count;
       for (const { origin } of entry.runs) engine.awaitedBy?.(origin);
       for (const { origin } of entry.renewals) engine.awaitedBy?.(origin);
@@ -161,7 +157,7 @@ export class Proposer {
     return engine.propose([encodeEntry(entry)]);
   }
 
-  #build(times: EntryTimes, batch: Batch | undefined, nowMs: number): LogEntry {
+  #build(times: EntryTimes, batch: Batch | undefined): LogEntry {
     const renewals = this.#renewals;
     let runs = batch?.runs ?? NONE;
     let newer = batch?.newer;
@@ -178,7 +174,7 @@ export class Proposer {
     }
     invariant(!newer || newer.counts.length === runs.length, 'an entry judges only some runs');
     const { clusterMs: time, wallMs: wall } = times;
-    const unreachable = this.#unreachable(nowMs);
+    const unreachable = this.#unreachable();
     return { kind: EntryKind.Commands, time, wall, renewals, runs, unreachable, newer };
   }
 

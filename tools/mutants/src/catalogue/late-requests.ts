@@ -277,6 +277,19 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'freeze-hides-dead-leader',
+    title: 'a leader forgets after a freeze which members were silent',
+    firstSeed: STRANDED_SEEDS_FROM,
+    killedBy: ['NoJobLost'],
+    edits: [
+      {
+        file: `${REPLICA}/leader/reachability.ts`,
+        find: 'this.#listenedMs !== undefined && this.#isSilent',
+        replace: 'this.#listenedMs > this.#host.arrivals.thawedMs && this.#isSilent',
+      },
+    ],
+  },
+  {
     name: 'slow-member-loses-turn',
     title: 'a new leader passes over the waiters of a member that has not answered yet',
     firstSeed: STRANDED_SEEDS_FROM,

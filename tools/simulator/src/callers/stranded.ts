@@ -49,6 +49,14 @@ function* pushDuringElection(stage: Stage, queue: string): Task {
   for (const node of dead) wires.silently(() => node.crash(true));
   if (!isSlow) work(oldest);
   yield* stage.sleep(settings.electionMs * 0.8);
+  if (!isSlow && stream.chance(0.4)) {
+    // The winner freezes just before its election, or soon after it.
+    if (stream.chance(0.5)) {
+      while (leaderOf(nodes) === undefined) yield* stage.sleep(5);
+      yield* stage.sleep(stream.below(200));
+    }
+    for (const node of live) node.pause(400_000);
+  }
   let isPushed = false;
   connect(stage, stream.pick(others)).ask(['LPUSH', queue, 'job'], (reply) => {
     isPushed = reply === 1;
