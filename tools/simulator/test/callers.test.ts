@@ -39,7 +39,7 @@ it.each([0, 2])('callers that wait for a restarted majority get no error, run %i
   expect(counts.get('health checks')).toBe(6);
 });
 
-it.each([0, 1, 3, 5])('a job goes to the oldest live worker, run %i', (at) => {
+it.each([0, 1, 3, 5, 10])('a job goes to the oldest live worker, run %i', (at) => {
   const { violation, counts } = runCallers({ seed: STRANDED_SEEDS_FROM + at });
   expect(violation).toBeUndefined();
   expect(counts.get('waits skipped')).toBeGreaterThan(0);
