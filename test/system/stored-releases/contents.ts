@@ -13,6 +13,12 @@ export const LOCK = 'order:7';
 export const BRIDGED = 'bridged';
 export const CONSUL_LOCK = 'service/leader';
 
+export const PROTOCOLS = ['etcd', 'zookeeper', 'redis', 'consul'] as const;
+
+/** From level 7 on, the changes under this prefix are tracked. */
+export const trackedPrefix = (protocol: string, part: string): string =>
+  `${protocol === 'zookeeper' ? '/' : ''}${part}-settings/`;
+
 /** Clients of all protocols at one member. */
 export async function connect({ ports }: Member, consulPort: number) {
   const http = async (port: number, method: string, path: string, body?: string) => {
@@ -27,6 +33,8 @@ export async function connect({ ports }: Member, consulPort: number) {
     http(ports.admin, change ? 'POST' : 'GET', '/api/bridges', JSON.stringify(change));
   const tenants = (change?: object) =>
     http(ports.admin, change ? 'POST' : 'GET', '/api/tenants', JSON.stringify(change));
+  const tracked = (change?: object) =>
+    http(ports.admin, change ? 'POST' : 'GET', '/api/tracked', JSON.stringify(change));
   const etcd = new Etcd(ports.etcd);
   const redis = await Redis.open(ports.redis);
   const zookeeper = await ZooKeeper.attach(ports.zookeeper, 40_000);
@@ -40,7 +48,7 @@ export async function connect({ ports }: Member, consulPort: number) {
     if (reply instanceof RedisError) throw new Error(`${line}: ${reply.message}`);
     return reply;
   };
-  return { etcd, redis, zookeeper, consul, bridges, tenants, call, close };
+  return { etcd, redis, zookeeper, consul, bridges, tenants, tracked, call, close };
 }
 
 export type Clients = Awaited<ReturnType<typeof connect>>;
@@ -73,6 +81,36 @@ export async function writeKeys(clients: Clients, part: string, level: number) {
   const Check = { TTL: '24h', Status: 'passing' };
   const service = { ID: part, Name: 'web', Tags: ['Größe'], Address: '192.0.2.1', Port: 80, Check };
   await consul('PUT', 'agent/service/register', JSON.stringify(service));
+  if (level >= 7) await writeTrackedChanges(clients, part);
+}
+
+/** In each protocol: `kept` is changed, `removed` is deleted, and `added` is created. */
+async function writeTrackedChanges(clients: Clients, part: string): Promise<void> {
+  const { etcd, zookeeper, consul, tracked, call } = clients;
+  await zookeeper.call(Op.create, body.create(`/${part}-settings`, ''));
+  for (const protocol of PROTOCOLS) {
+    const prefix = trackedPrefix(protocol, part);
+    const put = (name: string, value: string, exists = false): Promise<unknown> => {
+      const key = prefix + name;
+      if (protocol === 'etcd') return etcd.put(key, value);
+      if (protocol === 'redis') return call(`SET ${key} ${value}`);
+      if (protocol === 'consul') return consul('PUT', `kv/${key}?flags=7`, value);
+      if (exists) return zookeeper.call(Op.setData, body.setData(key, value));
+      return zookeeper.call(Op.create, body.create(key, value));
+    };
+    const remove = (key: string): Promise<unknown> => {
+      if (protocol === 'etcd') return etcd.delete(key);
+      if (protocol === 'redis') return call(`DEL ${key}`);
+      if (protocol === 'consul') return consul('DELETE', `kv/${key}`);
+      return zookeeper.call(Op.delete, body.delete(key));
+    };
+    await put('kept', 'Größe');
+    await put('removed', 'needed');
+    await tracked({ protocol, prefix });
+    await put('kept', 'mistake', true);
+    await remove(`${prefix}removed`);
+    await put('added', 'mistake');
+  }
 }
 
 export async function writeLockAndUsers(
@@ -110,7 +148,7 @@ const READ_BY_TYPE = {
 
 /** Everything that clients can list, as plain JSON. */
 export async function readAll(
-  { etcd, zookeeper, consul, bridges, tenants, call }: Clients,
+  { etcd, zookeeper, consul, bridges, tenants, tracked, call }: Clients,
   level: number,
 ) {
   const { kvs } = await etcd.range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]) });
@@ -154,5 +192,6 @@ export async function readAll(
     checks: Checks.map(({ CheckID, Status }) => `${CheckID} ${Status}`),
   }));
   const teams = (await tenants()).tenants;
-  return { ...all, consulKeys, sessions, bound, services, teams };
+  if (level < 7) return { ...all, consulKeys, sessions, bound, services, teams };
+  return { ...all, consulKeys, sessions, bound, services, teams, ...(await tracked()) };
 }

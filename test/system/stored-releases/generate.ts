@@ -10,7 +10,7 @@ import { freePort } from '../../support/ports.ts';
 import { previousBuild, RELEASES, type Release } from '../../support/previous-build.ts';
 import { until } from '../../support/until.ts';
 import { connect, readAll, writeKeys, writeLockAndUsers } from './contents.ts';
-import { readHistory, writeEndedHolds } from './history.ts';
+import { readChanges, readHistory, writeEndedHolds } from './history.ts';
 
 const release = RELEASES.find(({ version }) => version === process.argv[2]);
 if (release === undefined) throw new Error('name a version from RELEASES in previous-build.ts');
@@ -58,6 +58,10 @@ try {
   if (level >= 6) {
     const history = await readHistory(alone.members[0]!);
     writeFileSync(golden('history.json'), `${JSON.stringify(history, null, 2)}\n`);
+  }
+  if (level >= 7) {
+    const changes = await readChanges(alone.members[0]!);
+    writeFileSync(golden('changes.json'), `${JSON.stringify(changes, null, 2)}\n`);
   }
   await alone.members[0]!.stop('SIGKILL');
   const args = ['-c', '--owner=0', '--group=0', '--numeric-owner', '-C', alone.directory, 'n1'];

@@ -1,8 +1,9 @@
 import type { History } from '../../../packages/admin/src/api.ts';
+import type { ChangeList } from '../../../packages/admin/src/changes/api.ts';
 import type { Member } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { body, Op } from '../../support/zookeeper.ts';
-import type { Clients } from './contents.ts';
+import { type Clients, PROTOCOLS, trackedPrefix } from './contents.ts';
 
 /** Holds of every protocol that have ended, so that only the journal knows them. */
 export async function writeEndedHolds(clients: Clients, part: string): Promise<void> {
@@ -31,4 +32,17 @@ export async function readHistory({ ports }: Member): Promise<Omit<History, 'at'
   const answer = await fetch(`http://127.0.0.1:${ports.admin}/api/history`);
   const { holds, events, gaps, more } = (await answer.json()) as History;
   return { holds, events, gaps, more };
+}
+
+/** The changes under each tracked prefix, by protocol and prefix. */
+export async function readChanges({ ports }: Member): Promise<Record<string, ChangeList>> {
+  const lists: Record<string, ChangeList> = {};
+  for (const protocol of PROTOCOLS) {
+    for (const prefix of ['early', 'late'].map((part) => trackedPrefix(protocol, part))) {
+      const query = new URLSearchParams({ protocol, prefix });
+      const answer = await fetch(`http://127.0.0.1:${ports.admin}/api/changes?${query}`);
+      lists[`${protocol} ${prefix}`] = (await answer.json()) as ChangeList;
+    }
+  }
+  return lists;
 }

@@ -19,9 +19,11 @@ import {
   LEASE_SECONDS,
   LOCK,
   PASSWORD,
+  PROTOCOLS,
   readAll,
+  trackedPrefix,
 } from './contents.ts';
-import { readHistory } from './history.ts';
+import { readChanges, readHistory } from './history.ts';
 
 const golden = (name: string) => readFileSync(new URL(`golden/${name}`, import.meta.url));
 
@@ -97,6 +99,22 @@ async function expectHistory(member: Member, answer: Buffer): Promise<void> {
   });
 }
 
+/** The values that a rollback restores were written by the old release, and only to its journal. */
+async function expectRollback(member: Member): Promise<void> {
+  for (const protocol of PROTOCOLS) {
+    const prefix = trackedPrefix(protocol, 'early');
+    const run = (...words: string[]) =>
+      lockstepJson(...words, '--protocol', protocol, '--admin', `127.0.0.1:${member.ports.admin}`);
+    const { changes } = await run('changes', prefix);
+    expect(changes).toHaveLength(3);
+    await run('rollback', prefix, '--to', String(changes[2].revision - 1), '--yes');
+    expect((await run('get', prefix, '--prefix')).keys).toMatchObject([
+      { key: `${prefix}kept`, value: { text: 'Größe' } },
+      { key: `${prefix}removed`, value: { text: 'needed' } },
+    ]);
+  }
+}
+
 describe.each(RELEASES)('what release $version stored', ({ version, featureLevel }) => {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-stored-'));
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -113,7 +131,12 @@ describe.each(RELEASES)('what release $version stored', ({ version, featureLevel
     member.start();
     onTestFinished(() => member.stop());
     if (featureLevel >= 6) await expectHistory(member, golden(`${version}.history.json`));
+    if (featureLevel >= 7) {
+      const changes = JSON.parse(golden(`${version}.changes.json`).toString());
+      expect(await readChanges(member)).toEqual(changes);
+    }
     await expectWhole(member, golden(`${version}.data.json`), featureLevel);
+    if (featureLevel >= 7) await expectRollback(member);
   });
 
   it('opens whole from its snapshot', async () => {
