@@ -15,6 +15,8 @@ const ENTRY_FORMAT = 1;
 const ANNOTATED_FORMAT = 2;
 /** From feature level 7: `newer` ends with `runs`. */
 const DEPARTED_FORMAT = 3;
+/** From feature level 8: `pipelines` comes before `runs`, which is optional. */
+const PIPELINED_FORMAT = 4;
 
 /** Why the entry exists. The kind also tells how leases are treated. */
 export const EntryKind = {
@@ -62,6 +64,8 @@ interface NewerChanges {
    * the late runs have one origin, and any change of a listed key conflicts.
    */
   readonly runs?: readonly { readonly start: number; readonly hasDeparted: boolean }[] | undefined;
+  /** For each run: a number for the closed connection that has sent it, or else 0. */
+  readonly pipelines?: readonly number[] | undefined;
 }
 
 /** The unit of the Raft log: what one iteration of the leader's loop proposed. */
@@ -85,10 +89,8 @@ const shared = new BinaryWriter(SHARED_BYTES);
 export function encodeEntry(entry: LogEntry): Uint8Array {
   const sizeBytes = estimateBytes(entry);
   const writer = sizeBytes < SHARED_BYTES / 4 ? shared.reset() : new BinaryWriter(sizeBytes);
-  const isAnnotated = entry.unreachable !== undefined || entry.newer !== undefined;
-  const annotated = entry.newer?.runs === undefined ? ANNOTATED_FORMAT : DEPARTED_FORMAT;
-  writer.u8(isAnnotated ? annotated : ENTRY_FORMAT);
-  writer.u8(entry.kind).f64(entry.time).f64(entry.wall);
+  const format = formatOf(entry);
+  writer.u8(format).u8(entry.kind).f64(entry.time).f64(entry.wall);
   writer.varint(entry.renewals.length);
   for (const group of entry.renewals) {
     writer.varint(group.origin).varint(group.incarnation).varint(group.ticket);
@@ -97,9 +99,15 @@ export function encodeEntry(entry: LogEntry): Uint8Array {
   }
   writer.varint(entry.runs.length);
   for (const run of entry.runs) encodeRun(writer, run);
-  if (isAnnotated) encodeAnnotations(writer, entry);
+  if (format !== ENTRY_FORMAT) encodeAnnotations(writer, entry);
   if (entry.configuration !== undefined) writer.bytes(entry.configuration);
   return writer.cut();
+}
+
+function formatOf({ unreachable, newer }: LogEntry): number {
+  if (newer?.pipelines !== undefined) return PIPELINED_FORMAT;
+  if (newer?.runs !== undefined) return DEPARTED_FORMAT;
+  return unreachable === undefined && newer === undefined ? ENTRY_FORMAT : ANNOTATED_FORMAT;
 }
 
 /** A run's count is stored as its position here, or else as the number plus 2. */
@@ -117,6 +125,8 @@ function encodeAnnotations(writer: BinaryWriter, { unreachable = [], newer }: Lo
       typeof count === 'number' ? count + NAMED_COUNTS.length : NAMED_COUNTS.indexOf(count),
     );
   }
+  for (const pipeline of newer.pipelines ?? []) writer.varint(pipeline);
+  if (newer.pipelines !== undefined) writer.u8(Number(newer.runs !== undefined));
   for (const run of newer.runs ?? []) writer.varint(run.start).u8(Number(run.hasDeparted));
 }
 
@@ -133,17 +143,23 @@ function decodeAnnotations(reader: BinaryReader, entry: LogEntry, format: number
     if (count > keys.length) throw new BinaryFormatError(`${count} of ${keys.length} newer keys`);
     return NAMED_COUNTS[stored] ?? count;
   });
-  const newer = { revision, keys, counts };
-  if (format === ANNOTATED_FORMAT) return { ...entry, unreachable, newer };
+  const pipelines = format === PIPELINED_FORMAT && counts.map(() => reader.varint());
+  const newer = { revision, keys, counts, ...(pipelines && { pipelines }) };
+  if (format === ANNOTATED_FORMAT || (pipelines && !readFlag(reader)))
+    return { ...entry, unreachable, newer };
   const runs = counts.map((count) => {
     const start = reader.varint();
     if (start + (typeof count === 'number' ? count : 0) > keys.length)
       throw new BinaryFormatError(`newer keys from ${start} of ${keys.length}`);
-    const flags = reader.u8();
-    if (flags > 1) throw new UnknownFormatError(`run flags ${flags} are unknown`);
-    return { start, hasDeparted: flags === 1 };
+    return { start, hasDeparted: readFlag(reader) };
   });
   return { ...entry, unreachable, newer: { ...newer, runs } };
+}
+
+function readFlag(reader: BinaryReader): boolean {
+  const flags = reader.u8();
+  if (flags > 1) throw new UnknownFormatError(`run flags ${flags} are unknown`);
+  return flags === 1;
 }
 
 /** The encoding of a run, both in an entry and in a forward frame. */
@@ -195,7 +211,7 @@ export function decodeEntry(data: Uint8Array): LogEntry {
 
 function readHeader(reader: BinaryReader) {
   const format = reader.u8();
-  if (format < ENTRY_FORMAT || format > DEPARTED_FORMAT) {
+  if (format < ENTRY_FORMAT || format > PIPELINED_FORMAT) {
     throw new UnknownFormatError(`entry format ${format} is unknown`);
   }
   const kind = reader.u8();

@@ -102,6 +102,9 @@ export const FEATURES = {
     'The journal has the changes under tracked prefixes, for `lockstep rollback`.',
   ],
   historyByTime: [7, "The lock history's pages go by time."],
+
+  closedPipelines: [8, "A closed connection's commands are undone from the first undone one on."],
+  lateRequestAge: [8, 'The option `late-request-age`.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

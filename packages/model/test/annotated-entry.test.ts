@@ -35,3 +35,20 @@ it('stores which runs have lost their callers, and refuses other flags', () => {
   expect(decodeEntry(bytes)).toEqual(entry);
   expect(() => decodeEntry(Uint8Array.from(bytes).fill(2, -1))).toThrow('run flags 2');
 });
+
+it.each([
+  ['strict', undefined, [0]],
+  ['holds', [0, 1, 0].map((start) => ({ start, hasDeparted: true })), [1, 0, 1, 1, 1, 0, 1]],
+])('stores closed connections under the rule %s', (_, runs, tail) => {
+  const entry = { ...plain, unreachable: [], newer: { ...newer, runs, pipelines: [5, 0, 5] } };
+  const bytes = encodeEntry(entry);
+  expect([...bytes]).toEqual([
+    4,
+    ...encodeEntry({ ...plain, newer }).subarray(1),
+    5,
+    0,
+    5,
+    ...tail,
+  ]);
+  expect(decodeEntry(bytes)).toEqual(entry);
+});

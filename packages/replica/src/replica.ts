@@ -7,6 +7,7 @@ import {
   type MemberId,
   type Sequence,
 } from '@lockstep/model';
+import type { Arrival } from '@lockstep/model/internal';
 import { type Configuration, createRaft } from '@lockstep/raft';
 import {
   FEATURE_LEVEL,
@@ -14,6 +15,7 @@ import {
   levelError,
   type StateMachine,
 } from '@lockstep/state-machine';
+import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import { UndoneRecorder } from './backup/undone-recorder.ts';
 import {
   type CheckpointViewDone,
@@ -25,6 +27,7 @@ import type { Arrivals } from './clients/arrivals.ts';
 import { Clients } from './clients/clients.ts';
 import {
   type Applying,
+  type Caller,
   type CommandWaiter,
   type EventSink,
   type FinalizeResult,
@@ -216,6 +219,7 @@ class Member implements MemberReplica {
     const parts = this.#parts;
     const refusal = this.#refusal() ?? parts.forwarder.refusal() ?? this.#tooNew(command);
     if (refusal !== undefined) {
+      parts.forwarder.dropped(waiter?.caller);
       this.#refuse(waiter, refusal);
       return 0;
     }
@@ -224,7 +228,7 @@ class Member implements MemberReplica {
     const caller = waiter?.caller;
     const { nowMs, settings } = parts;
     const arrival = caller
-      ? (caller.countsWait && caller.arrival) || parts.arrivals.counted(caller.arrival, nowMs)
+      ? this.#arrivalOf(caller, nowMs)
       : { earliestMs: NEVER_LATE.earliestMs, latestMs: nowMs, index: NEVER_LATE.index };
     return parts.forwarder.submit(
       command,
@@ -233,6 +237,13 @@ class Member implements MemberReplica {
       waits,
       arrival,
     );
+  }
+
+  #arrivalOf({ arrival, isGone, isReading }: Caller, nowMs: number): Arrival {
+    const { arrivals, machine } = this.#parts;
+    const isStrict = machine.option(LATE_REQUESTS_OPTION) === 'strict';
+    if (isStrict && (!isGone || isReading)) return arrivals.counted(arrival, nowMs);
+    return arrival ?? arrivals.now(nowMs);
   }
 
   get arrivals(): Arrivals {

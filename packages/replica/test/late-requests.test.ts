@@ -20,8 +20,8 @@ function strict() {
 }
 
 /** A client's write of that key. */
-function request(member: TestMember, key: string, pipeline?: object) {
-  const caller = { isGone: false, outcome: 'none', ...(pipeline && { pipeline }) };
+function request(member: TestMember, key: string, pipeline?: object, more?: object) {
+  const caller = { isGone: false, outcome: 'none', ...(pipeline && { pipeline }), ...more };
   member.replica.submit(journalCommand(key), {
     caller,
     applied: ({ kind }) => Object.assign(caller, { outcome: kind }),
@@ -30,7 +30,7 @@ function request(member: TestMember, key: string, pipeline?: object) {
   return caller;
 }
 
-describe.each([6, 7])('a late write of a value at level %i', (featureLevel) => {
+describe.each([6, 7, 8])('a late write of a value at level %i', (featureLevel) => {
   it('gives way to a newer one only if its caller has gone', () => {
     const { world, time, one, two } = started({ featureLevel });
     world.isolate(one);
@@ -43,6 +43,46 @@ describe.each([6, 7])('a late write of a value at level %i', (featureLevel) => {
     time.advance(1000);
     expect(late.map(({ outcome }) => outcome)).toEqual(['done', 'HELD_UP', 'done']);
   });
+});
+
+describe.each([
+  ['holds', started],
+  ['strict', strict],
+])('by the rule %s, a closed connection', (_, start) => {
+  // The leader has all its commands before it applies the first.
+  it.each([1, 200])('has no holes in a pipeline of %i kB', (kB) => {
+    const { world, time, leader, one, two } = start();
+    const pipeline = {};
+    const keys = ['first', 'shared', ...Array(40).fill('x'.repeat(kB * 1000))];
+    const arrival = one.replica.arrivals.now();
+    time.advance(200);
+    request(two, 'shared');
+    time.advance(200);
+    const callers = keys.map((key) => request(one, key, pipeline, { arrival, isGone: true }));
+    request(one, 'another connection');
+    time.advance(2000);
+    const kept = start === strict ? [] : ['first'];
+    expect(callers.map(({ outcome }) => outcome)).toEqual(
+      keys.map((key) => (kept.includes(key) ? 'done' : 'HELD_UP')),
+    );
+    expect(world.leader).toBe(leader);
+    expect(leader.journal).toEqual(['shared', ...kept, 'another connection']);
+  });
+});
+
+it('a departed write gives way to a later request at its own member, but not to an earlier one', () => {
+  const { time, leader, one } = started();
+  const arrival = one.replica.arrivals.now();
+  time.advance(400);
+  request(one, 'own', undefined, { arrival });
+  request(one, 'retried');
+  time.advance(100);
+  const old = ['own', 'retried'].map((key) =>
+    request(one, key, undefined, { arrival, isGone: true }),
+  );
+  time.advance(500);
+  expect(old.map(({ outcome }) => outcome)).toEqual(['done', 'HELD_UP']);
+  expect(leader.journal).toEqual(['own', 'retried', 'own']);
 });
 
 describe('by the strict rule, a request that is held up', () => {
@@ -202,7 +242,7 @@ it('the late writes of all members share an entry, and a departed one still give
       indexes.push(member.replica.state.appliedIndex);
     };
     member.replica.submit(journalCommand('key'), {
-      caller: { isGone: member === two, arrival, countsWait: true },
+      caller: { isGone: member === two, arrival },
       applied: ({ kind }) => ended(kind),
       failed: ({ code }) => ended(code),
     });

@@ -6,7 +6,7 @@ export { KeyTable } from './records/key-table.ts';
 export { MEMORY_COST } from './records/memory-cost.ts';
 export { failedStepOf } from './steps.ts';
 export { compactAutomatically, compactedChanges } from './store/history-room.ts';
-export { LATE_REQUESTS_OPTION } from './store/option-table.ts';
+export { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from './store/option-table.ts';
 export { changesTracking, encodeTrack, TRACKED_MAX, trackedOf } from './system/tracked.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';
@@ -21,4 +21,4 @@ export {
   unclaimedBytes,
 } from './tenancy/shares.ts';
 export { ALL_MEMBERS, confirmKey, mark } from './transaction/late/marks.ts';
-export { HoldChange, type Protector, protect } from './transaction/late/protection.ts';
+export { type Protector, protect } from './transaction/late/protection.ts';

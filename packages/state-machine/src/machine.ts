@@ -376,6 +376,8 @@ class Machine extends StoreReader implements StateMachine {
     const sink = this.#sink!;
     const { origin, incarnation } = run;
     if (reason !== undefined) sink.result(origin, incarnation, sequence, voided(reason));
+    else if (this.#overtaking?.followsHole(this.#run, origin))
+      sink.result(origin, incarnation, sequence, voided('overtaken'));
     else if (command.length === 0 || !this.#steps.begin(command, at, this.#run))
       sink.result(origin, incarnation, sequence, voided('empty'));
     else sink.result(origin, incarnation, sequence, this.#execute(run, sequence, command));
@@ -457,6 +459,7 @@ class Machine extends StoreReader implements StateMachine {
   #undoOvertaken(): CommandOutcome {
     const tx = this.#tx;
     probe('overtaken command undone');
+    this.#overtaking!.undone(this.#run, this.#head.origin);
     tx.undo();
     if (tx.session !== undefined) {
       tx.begin(this.#head);

@@ -11,6 +11,7 @@
  * With -DPATIENT it never gives up, and must never be refused, while a neighbour writes values or
  * takes other holds under the same key. -DSTRICT is the option late-requests=strict.
  * With -DSEEN the leader learns of each caller that has gone; otherwise it may not.
+ * With -DAGED a late request is doubted by its age, as in Redis.
  */
 
 #ifndef REQUESTS
@@ -37,6 +38,11 @@ byte modRevision;
 
 byte belief;                /* what the program knows the key to be; 0: it relies on nothing */
 
+#ifdef AGED
+#define isDoubted isLate
+#else
+#define isDoubted hasDeparted
+#endif
 #define isOvertaken (changedAt[1 - m] > seen[r])
 
 inline change(value) {
@@ -52,7 +58,7 @@ inline apply() {
   isVoid = command != CleanUp && isLate && (isOvertaken || neighbourAt[1 - m] > seen[r]);
 #elif !defined(NO_OVERTAKING)
   isVoid = isLate && (
-    (command == Release && key != 0 && isOvertaken) ||
+    (isDoubted && command == Release && key != 0 && isOvertaken) ||
     (hasDeparted && command == Put && isOvertaken) ||
     (hasDeparted && (command == Acquire || command == Enter) && key == 0));
 #endif

@@ -10,7 +10,7 @@ async function verify(...defines: string[]): Promise<Search> {
 const RELEASE_0_5_0 = 'NO_OVERTAKING NO_CONFIRMATION NO_BACKDATING NO_REWRITE NO_CONDITION';
 
 describe.runIf(testsWith('spin'))("the model of a request's life", () => {
-  it.each(['MUTEX', 'QUEUE', 'VALUE SEEN', 'VALUE STRICT'])(
+  it.each(['MUTEX SEEN', 'MUTEX AGED', 'QUEUE SEEN', 'VALUE SEEN', 'VALUE STRICT'])(
     'keeps the belief of the program %s',
     async (program) => {
       expect((await verify(...program.split(' '))).violated).toBe(undefined);
@@ -25,18 +25,18 @@ describe.runIf(testsWith('spin'))("the model of a request's life", () => {
     },
   );
 
-  it('overwrites a value whose caller gave up unseen', async () => {
-    expect((await verify('VALUE')).violated).toContain('belief');
+  it.each(['VALUE AGED', 'MUTEX'])('misleads %s if it gives up unseen', async (program) => {
+    expect((await verify(...program.split(' '))).violated).toContain('belief');
   });
 
   it.each([
-    ['MUTEX', RELEASE_0_5_0],
+    ['MUTEX', `SEEN ${RELEASE_0_5_0}`],
     ['VALUE', `SEEN ${RELEASE_0_5_0}`],
-    ['MUTEX', 'NO_OVERTAKING'],
-    ['MUTEX', 'NO_CONFIRMATION'],
+    ['MUTEX', 'SEEN NO_OVERTAKING'],
+    ['MUTEX', 'SEEN NO_CONFIRMATION'],
     ['VALUE', 'SEEN NO_BACKDATING'],
-    ['QUEUE', 'NO_REWRITE'],
-    ['QUEUE', 'NO_CONDITION'],
+    ['QUEUE', 'SEEN NO_REWRITE'],
+    ['QUEUE', 'SEEN NO_CONDITION'],
   ])('misleads the program %s with %s', async (program, removed) => {
     expect((await verify(program, ...removed.split(' '))).violated).toContain('belief');
   });

@@ -9,7 +9,7 @@ import { FaultyCluster } from '../../support/faulty-cluster.ts';
 import { encode, RawClient, type Reply } from '../../support/redis.ts';
 import { pass, until } from '../../support/until.ts';
 import { body, Op } from '../../support/zookeeper.ts';
-import { drain, etcdAt, ioredis, LIMIT_MS, redisAt, zooKeeperAt } from './callers.ts';
+import { drain, etcdAt, ioredis, LIMIT_MS, redisAt, setOption, zooKeeperAt } from './callers.ts';
 import { STORIES, STRICT_STORIES } from './stories.ts';
 
 const ROLES = ['leader', 'follower'] as const;
@@ -38,12 +38,9 @@ async function untilBlocked(member: Member, count: number): Promise<void> {
 
 async function setRule(value: string): Promise<void> {
   const [leader] = await pick('leader');
-  const response = await fetch(`http://127.0.0.1:${leader.ports.admin}/options`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ name: 'late-requests', value }),
-  });
-  expect(response.status).toBe(200);
+  await setOption(leader, 'late-requests', value);
+  // The stories' Redis clients give up this soon, some without closing.
+  await setOption(leader, 'late-request-age', '250');
 }
 
 describe.each(['strict', 'holds'].flatMap((rule) => ROLES.map((role) => [role, rule] as const)))(

@@ -1,11 +1,11 @@
-// A pause refuses only what would end a newer hold, or harm on behalf of a caller that has gone.
+// A pause or a backlog refuses no caller that waits, and one that has gone frees nothing.
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { LEASE, LOCK } from '../../../packages/adapter-etcd/src/wire/api.ts';
 import { FaultyCluster } from '../../support/faulty-cluster.ts';
 import { encode, RawClient } from '../../support/redis.ts';
 import { pass } from '../../support/until.ts';
 import { body, Op } from '../../support/zookeeper.ts';
-import { drain, etcdAt, LIMIT_MS, redisAt, zooKeeperAt } from './callers.ts';
+import { drain, etcdAt, LIMIT_MS, redisAt, setOption, zooKeeperAt } from './callers.ts';
 
 let faulty: FaultyCluster;
 
@@ -69,16 +69,24 @@ const APPLIED_IF_WAITING = [
   ['', 'SET K a NX EX 600', 'SET K b NX EX 600; DEL K', 'GET K', 'a', null],
   ['', 'JOIN K a', 'JOIN K b', 'HLEN K', 2, 1],
   ['', share('a'), share('b'), 'GET K', 'b,a', 'b'],
+  // No holes
+  ['', 'DEL K; RPUSH K a', 'DEL K; RPUSH K a', 'LLEN K', 1, 1],
+  ['', 'SET K 10 NX EX 600; DECR K', '', 'GET K', '9', null],
+  ['', 'INCR K; SET K 10; INCR K; INCR K', 'SET K 20', 'GET K', '12', '21'],
 ];
-const REFUSED = [
-  ...['LOCK RELEASE K a', 'LOCK FORCE K', 'SET K a XX PX 1 FENCE', 'PEXPIRE K 1', 'SET K b'].map(
-    (late) => ['LOCK ACQUIRE K a EX 600', late, 'LOCK ACQUIRE K a EX 600', 'GET K', 'a'],
-  ),
-  [share('a'), 'LOCK RELEASE K a', `LOCK RELEASE K a; ${share('a')}`, 'GET K', 'a'],
-  ['JOIN K a', 'LEAVE K a', 'LEAVE K a; JOIN K a', 'HKEYS K', ['a']],
-  ['JOIN K a', 'DEL K', 'DEL K; JOIN K a', 'HKEYS K', ['a']],
-  ['JOIN K a', 'DEL K', 'DEL K; JOIN K b', 'HKEYS K', ['b']],
-  [`JOIN K a; JOIN K ${'x'.repeat(5000)}`, 'DEL K', 'JOIN K a', 'HLEN K', 2],
+const TAKE = 'LOCK ACQUIRE K a EX 600';
+// A silent caller is treated like one that has gone.
+const ENDS_NEWER_HOLD = [
+  ...['LOCK RELEASE K a', 'LOCK FORCE K', 'SET K a XX PX 1 FENCE', 'PEXPIRE K 1'].map((late) => [
+    ...[TAKE, late, TAKE],
+    ...['GET K', null, 'a'],
+  ]),
+  [TAKE, 'SET K b', TAKE, 'GET K', 'b', 'a'],
+  [share('a'), 'LOCK RELEASE K a', `LOCK RELEASE K a; ${share('a')}`, 'GET K', null, 'a'],
+  ['JOIN K a', 'LEAVE K a', 'LEAVE K a; JOIN K a', 'HKEYS K', [], ['a']],
+  ['JOIN K a', 'DEL K', 'DEL K; JOIN K a', 'HKEYS K', [], ['a']],
+  ['JOIN K a', 'DEL K', 'DEL K; JOIN K b', 'HKEYS K', [], ['b']],
+  [`JOIN K a; JOIN K ${'x'.repeat(5000)}`, 'DEL K', 'JOIN K a', 'HLEN K', 0, 2],
 ];
 
 async function members() {
@@ -88,13 +96,16 @@ async function members() {
 
 it.each([
   ['freeze', 'waits'],
+  ['freeze', 'is silent'],
   ['freeze', 'has gone'],
   ['delay', 'waits'],
+  ['delay', 'is silent'],
   ['delay', 'has gone'],
 ] as const)('after a %s, Redis judges each request of a caller that %s', async (fault, caller) => {
   const [member, leader] = await members();
+  await setOption(leader, 'late-request-age', caller === 'is silent' ? '250' : '60000');
   const other = await redisAt(leader);
-  const rows = [...APPLIED, ...APPLIED_IF_WAITING, ...REFUSED];
+  const rows = [...APPLIED, ...APPLIED_IF_WAITING, ...ENDS_NEWER_HOLD];
   const clients = await Promise.all(rows.map(() => redisAt(member)));
   const run = (column, clientOf = (_at) => other) =>
     Promise.all(
@@ -115,14 +126,19 @@ it.each([
   await faulty.heal();
   const replies = await late;
   await drain(member);
-  const expected = rows.map((row) => [row[1], caller === 'waits' ? row[4] : row.at(-1)]);
+  const refused = caller === 'is silent' ? ENDS_NEWER_HOLD : [];
+  const expected = rows.map((row) => [
+    row[1],
+    caller === 'has gone' || refused.includes(row) ? row.at(-1) : row[4],
+  ]);
   await expect
     .poll(async () => (await run(3)).map((answer, at) => [rows[at][1], answer]))
     .toEqual(expected);
-  if (caller === 'waits')
-    expect(rows.filter((_, at) => replies[at] instanceof Error)).toEqual(REFUSED);
+  if (caller !== 'has gone')
+    expect(rows.filter((_, at) => replies[at] instanceof Error)).toEqual(refused);
+  if (caller === 'waits') return;
   const metrics = await (await fetch(`http://127.0.0.1:${member.ports.admin}/metrics`)).text();
-  const cause = caller === 'waits' ? 'refused' : 'departed';
+  const cause = caller === 'is silent' ? 'refused' : 'departed';
   expect(metrics).toMatch(new RegExp(`late_requests_dropped_total{cause="${cause}"} [1-9]`));
   await expect.poll(() => member.output).toContain('A late request was not applied');
 });
@@ -144,6 +160,10 @@ it('etcd and ZooKeeper clients notice no pause, and a revoke outlives its progra
   await otherZooKeeper.call(Op.setData, body.setData('/shared', 'newer'));
   // As with round robin: the grant comes from one member, and the release goes to the next.
   const { key } = await otherEtcd.call(LOCK.lock, { name: Buffer.from('locks/moved'), lease });
+  // An earlier hold makes the history look like that of a retry.
+  await pass(LIMIT_MS);
+  await otherEtcd.call(LOCK.unlock, { key });
+  await otherEtcd.call(LOCK.lock, { name: Buffer.from('locks/moved'), lease });
   await Promise.all([etcd.call(LOCK.unlock, { key }), put, pass(20).then(() => faulty.heal())]);
   expect((await set).error).toBe(0);
   await expect.poll(async () => (await etcd.prefix('locks/')).kvs).toEqual([]);
@@ -159,4 +179,58 @@ it.each([100, 1000])('a pipeline of %i writes ends although its client exits', a
     leaving.socket.destroy(),
   );
   await expect.poll(() => redis.call('MGET', counter, lock)).toEqual([`${count}`, null]);
+});
+
+/** Scripts that keep a connection busy. Each counts itself in that key. */
+const backlog = (key, count) =>
+  Array(count).fill([
+    'EVAL',
+    "for i = 1, 40000 do end return redis.call('incr', KEYS[1])",
+    '1',
+    key,
+  ]);
+const bytesOf = (words) => Buffer.concat(words.map((one) => Buffer.from(encode(one))));
+
+/** The number of such scripts that take a member over a second. */
+async function slowCount(member) {
+  const redis = await redisAt(member);
+  await Promise.all(redis.pipeline(backlog('warm', 20)));
+  const startedMs = performance.now();
+  await Promise.all(redis.pipeline(backlog('warm', 40)));
+  return Math.min(600, Math.ceil((40 * 2000) / (performance.now() - startedMs)));
+}
+
+it.each(['the same', 'another'])(
+  'a closed pipeline frees no lock that was taken since at %s member',
+  async (where) => {
+    const [member, leader] = await members();
+    const [lock, state, done] = ['lock', 'state', 'done'].map((key) => `${key} at ${where}`);
+    const [holder, rival] = [
+      await RawClient.open(member.ports.redis),
+      await redisAt(where === 'another' ? leader : member),
+    ];
+    const count = await slowCount(member);
+    await holder.call('SET', lock, 'a', 'NX', 'EX', '600');
+    holder.socket.write(bytesOf([...backlog(done, count), ['SET', state, 'old'], ['DEL', lock]]));
+    await pass(LIMIT_MS);
+    holder.socket.destroy();
+    await rival.call('DEL', lock);
+    expect(await rival.call('SET', lock, 'b', 'NX', 'EX', '600')).toBe('OK');
+    await rival.call('SET', state, 'new');
+    await expect.poll(() => rival.call('GET', done)).toBe(`${count}`);
+    await drain(member);
+    expect(await rival.call('MGET', lock, state)).toEqual(['b', 'new']);
+  },
+);
+
+it('a half-closed bulk load that reads its replies is applied whole', async () => {
+  const [member, leader] = await members();
+  const [loader, other] = [await RawClient.open(member.ports.redis), await redisAt(leader)];
+  const count = await slowCount(member);
+  const end = ['SETNX claim a', 'SET loaded a', 'LPUSH jobs a b', 'RPOP jobs', 'INCR last'];
+  loader.socket.end(bytesOf([...backlog('rows', count), ...end.map((line) => line.split(' '))]));
+  await pass(LIMIT_MS);
+  await other.call('SET', 'loaded', 'b');
+  await expect.poll(() => other.call('MGET', 'claim', 'last')).toEqual(['a', '1']);
+  expect(await other.call('LRANGE', 'jobs', '0', '-1')).toEqual(['b']);
 });

@@ -127,7 +127,6 @@ const EPHEMERAL = 1;
 
 export const STORIES: Readonly<Record<string, Story>> = {
   'etcd Unlock': etcdUnlock('closed'),
-  'etcd Unlock that is not cancelled': etcdUnlock('open'),
   'etcd Put': etcdPut('closed'),
   'Redis DEL': redisWrite('closed', 'DEL'),
   'Redis SET': redisWrite('closed', 'SET', '2'),
@@ -149,6 +148,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
 
 /** By default, these are applied: they count, or their caller gives up unseen. */
 export const STRICT_STORIES: Readonly<Record<string, Story>> = {
+  'etcd Unlock that is not cancelled': etcdUnlock('open'),
   'etcd Put that is not cancelled': etcdPut('open'),
   'Redis INCR': redisWrite('closed', 'INCR'),
   'Redis SET on an open socket': redisWrite('open', 'SET', '2'),

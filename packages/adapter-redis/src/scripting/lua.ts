@@ -22,7 +22,6 @@ import { raisesFence } from '../state/fence.ts';
 import { type DeniedEvent, REDIS_PROTOCOL, type ScriptLogEvent } from '../state/notification.ts';
 import { reportRefusedOwner } from '../state/redlock.ts';
 import { REPORTED_VERSION } from '../state/version.ts';
-import { missHold } from '../values/access.ts';
 import { closeGaps, closeGapsBefore } from '../values/list-removals.ts';
 import { type ErrorReply, error, isError, type Reply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
@@ -120,9 +119,7 @@ export function runScript(
       readOnly: readOnly || script.readOnly,
     });
   // Lock scripts that do not use SET NX return 0 to refuse.
-  if (reply !== 0) return reply;
-  reportRefusedOwner(execution, key, owner);
-  if (!readOnly && key !== undefined && owner !== undefined) missHold(execution, key, owner);
+  if (reply === 0) reportRefusedOwner(execution, key, owner);
   return reply;
 }
 

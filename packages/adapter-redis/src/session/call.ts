@@ -60,6 +60,8 @@ export class Call implements CallBase {
 export interface CallOwner {
   /** The client has closed at least its side of the connection. */
   readonly isGone: boolean;
+  /** See `ReplyQueue.acceptedMs`. */
+  readonly acceptedMs: number;
   appliedLate(call: LoggedCall, outcome: CommandOutcome): void;
   skipped(call: LoggedCall): void;
   applied(call: LoggedCall, outcome: CommandOutcome): void;
@@ -82,7 +84,6 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
   command: Uint8Array | undefined;
   sequence: Sequence = 0;
   arrival: Caller['arrival'];
-  countsWait = false;
   /** When it was first submitted, if it may block or open a lease. */
   submittedMs = 0;
 
@@ -111,6 +112,17 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
   /** A wait that ended without the cluster has its reply before its result. */
   get isGone(): boolean {
     return this.owner.isGone || this.reply !== undefined;
+  }
+
+  get isReading(): boolean {
+    return (
+      this.reply === undefined && this.owner.acceptedMs > (this.arrival?.earliestMs ?? Infinity)
+    );
+  }
+
+  /** Redisson, Lettuce and ioredis keep the connection of a command that has timed out. */
+  get timesOutSilently(): boolean {
+    return true;
   }
 
   get takesNothing(): boolean {

@@ -2,7 +2,6 @@
 
 import type { ByteString } from '@lockstep/model';
 import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
-import { type CommandSpec, hasFlag } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { mayRunScript } from './administration.ts';
 
@@ -70,13 +69,4 @@ export const kindOfRead = (spec: SessionCommand, argv: readonly ByteString[]): s
 export function kindOfTransaction({ held, words }: OpenTransaction): string {
   const kinds = held.slice(0, NAMED_COMMANDS_MAX).map(({ argv }) => kindOfWords(argv));
   return sized(`#exec ${kinds.join(' ')}`, words);
-}
-
-/**
- * LOCK subcommands that write, and SET … FENCE. Only these become late by waiting behind other
- * requests, because a bulk load also closes its side before it is served.
- */
-export function changesLock(spec: CommandSpec, argv: readonly ByteString[]): boolean {
-  if (spec.name !== 'set') return spec.name.startsWith('lock|') && hasFlag(spec, 'write');
-  return argv.some((word, at) => at > 2 && word.length === 5 && word.toUpperCase() === 'FENCE');
 }

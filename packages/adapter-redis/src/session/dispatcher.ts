@@ -22,7 +22,7 @@ import { mayRunScript, withAdminRight } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
 import { type Authentication, recordDeniedLogin } from './authentication.ts';
 import { Call, type CallOwner, LoggedCall, NO_COMMAND, ReadBatch, ReadCall } from './call.ts';
-import { changesLock, kindOf, kindOfTransaction } from './command-kind.ts';
+import { kindOf, kindOfTransaction } from './command-kind.ts';
 import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
 import type { Preconditions } from './preconditions.ts';
@@ -107,6 +107,10 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
 
   get isGone(): boolean {
     return this.#session.closed || this.#session.hasSentAll;
+  }
+
+  get acceptedMs(): number {
+    return this.#session.closed ? Number.NEGATIVE_INFINITY : this.#replies.acceptedMs;
   }
 
   /** The log cannot end a wait now. So it ends here: at its time limit, or if `isCutOff`. */
@@ -305,7 +309,6 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     const again = spec.completed !== undefined || spec.blocks !== undefined || base.tracked;
     const argv = again ? (words ?? request.argv()) : undefined;
     const call = new LoggedCall(this, base, session.db, argv);
-    call.countsWait = this.isGone && changesLock(spec, request.argv());
     const identity = base.tracked ? this.#tracking.identity : session.identity;
     const sender = mayRunScript(spec) ? withAdminRight(session, identity) : identity;
     this.#enter(call, encodeCommand(session, sender, this.#core.encoder, readOnly, spec, request));
@@ -316,12 +319,9 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     this.#logged++;
     this.#replies.push(call);
     call.command = command;
-    const { input } = this.#session.flow.client;
-    call.arrival = input.before(this.#parser.buffered);
-    if (call.argv !== undefined || mayOpenLease(call)) {
+    call.arrival = this.#session.flow.client.input.before(this.#parser.buffered);
+    if (call.argv !== undefined || mayOpenLease(call))
       call.submittedMs = this.#session.server.clock.monotonicMs();
-      if (!call.countsWait) call.arrival = input.counted(call.arrival, call.submittedMs);
-    }
     call.sequence = this.#session.flow.submit(command, call);
   }
 
@@ -356,7 +356,6 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     const session = this.#session;
     const run = new HeldRun(session, held);
     const call = new LoggedCall(this, this.#base(spec, size), session.db, undefined, run);
-    call.countsWait = this.isGone && held.some((one) => changesLock(one.spec, one.argv));
     // Later requests must wait for the changes that EXEC makes to the connection.
     if (run.hasOwn) this.blocking = call;
     const { client, commands, steps } = run;
@@ -457,7 +456,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     if (closed && this.blocking === call) return true;
     // The client also waited while this member was frozen.
     const sinceMs = Math.min(call.submittedMs, call.arrival?.earliestMs ?? call.submittedMs);
-    return hasDeparted(this.isGone, sinceMs, server.clock.monotonicMs());
+    return hasDeparted(this.isGone && !call.isReading, sinceMs, server.clock.monotonicMs());
   }
 
   /** The client already has an error or a timeout for this command. */

@@ -1,4 +1,4 @@
-import { LIMITS, type Scheduler } from '@lockstep/model';
+import { type Clock, LIMITS, type Scheduler } from '@lockstep/model';
 import { countWork, WORK } from '@lockstep/model/internal';
 import type { Flow } from '@lockstep/replica';
 import type { BufferSizes, ServerStatistics } from '../local/client-session.ts';
@@ -10,6 +10,7 @@ import { type Call, CallQueue, LoggedCall } from './call.ts';
 import { type Message, MessageQueue } from './message-queue.ts';
 
 export interface ReplyQueueOwner {
+  readonly server: { readonly clock: Pick<Clock, 'monotonicMs'> };
   readonly protocol: Protocol;
   readonly closed: boolean;
   /** The reply to the command that is being applied is still to come. */
@@ -33,6 +34,13 @@ function isMessage(reply: Reply): boolean {
 
 /** Writes a connection's replies in request order, and batches them into few socket writes. */
 export class ReplyQueue {
+  /**
+   * When the last write but one was sent. A client that has closed both sides resets the connection
+   * at a write, and the next write fails. Until then it looks like a client that has half-closed.
+   */
+  acceptedMs = Number.NEGATIVE_INFINITY;
+  #sentMs = Number.NEGATIVE_INFINITY;
+  #isDiscarding = false;
   readonly #output = new ReplyWriter();
   readonly #calls = new CallQueue();
   readonly #owner: ReplyQueueOwner;
@@ -218,6 +226,8 @@ export class ReplyQueue {
   /** The socket is gone, so replies are dropped from now on. `end` replaces the socket's. */
   discard(end: () => void): void {
     this.#wire = { write: () => {}, destroy: () => {}, unsentBytes: () => 0, end };
+    this.#isDiscarding = true;
+    this.acceptedMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Closes once everything is answered and sent. */
@@ -265,6 +275,8 @@ export class ReplyQueue {
     if (this.#output.length === 0) return;
     countWork(WORK.send);
     this.#flow.client.bytesOut += this.#output.length;
+    if (!this.#isDiscarding) this.acceptedMs = this.#sentMs;
+    this.#sentMs = this.#owner.server.clock.monotonicMs();
     this.#wire.write(this.#output.take());
   }
 

@@ -1,7 +1,7 @@
 import { type ByteString, invariant, NO_LEASE } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { mayTake, type PutOptions, type Transaction } from '@lockstep/state-machine';
-import { confirmKey, mark } from '@lockstep/state-machine/internal';
+import { confirmKey } from '@lockstep/state-machine/internal';
 import { dropElements, spendOnName } from '../state/collections.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
@@ -136,15 +136,6 @@ export function deleteKey(execution: Execution, key: ByteString): boolean {
   if (gone) execution.notify('g', 'del', key);
   else confirmKey(writing(execution), keyspaceOf(execution.db), key);
   return gone;
-}
-
-/** A refused script may be the retry of a release whose first attempt is still on its way. */
-export function missHold({ tx, db }: Execution, key: ByteString, owner: ByteString): void {
-  if (tx === undefined) return;
-  const keyspace = keyspaceOf(db);
-  const value = tx.get(keyspace, key)?.value;
-  if (value === undefined || (value.kind === 'string' && value.text !== owner))
-    mark(tx, { keyspace, key, names: [owner], effect: 'missed', areHolds: false });
 }
 
 /** Frees the elements of the value at `key`. Call before deleting or replacing it. */

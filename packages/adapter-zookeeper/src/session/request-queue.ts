@@ -73,10 +73,6 @@ export class Pending implements Caller, CommandWaiter, ReadIndexWaiter {
     return this.session.isOver || this.session.hasHungUp;
   }
 
-  get countsWait(): boolean {
-    return this.session.hasHungUp;
-  }
-
   get pipeline(): object {
     return this.session;
   }

@@ -75,8 +75,8 @@ export class Arrivals {
   }
 
   /**
-   * The arrival that counts for a request that is submitted now. On a healthy member, its wait
-   * behind other requests does not count, or the end of every long pipeline would be late.
+   * The strict rule also judges callers that wait. On a healthy member, their wait behind other
+   * requests does not count, or the end of every long pipeline would be late.
    */
   counted(read: Arrival | undefined, nowMs: number): Arrival {
     const now = this.now(nowMs);

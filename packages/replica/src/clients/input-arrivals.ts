@@ -35,10 +35,10 @@ export class InputArrivals {
     this.#bytes += bytes;
   }
 
-  /** The adapter stops or resumes reading the socket. */
-  setPaused(isPaused: boolean): void {
+  /** The adapter stops or resumes reading. `hasMore`: the socket was not drained since last time. */
+  setPaused(isPaused: boolean, hasMore = false): void {
     const now = this.#arrivals?.now();
-    if (isPaused) this.#paused = now;
+    if (isPaused) this.#paused = (hasMore && this.#paused) || now;
     this.#resumedMs = now?.latestMs ?? 0;
   }
 
@@ -47,10 +47,5 @@ export class InputArrivals {
     const chunks = this.#chunks;
     while (chunks.length > 1 && chunks[1]!.start < this.#bytes - bytes) chunks.shift();
     return chunks[0]?.arrival ?? this.#arrivals?.now();
-  }
-
-  /** The arrival that counts for a request that is submitted now; see `Arrivals.counted`. */
-  counted(read: Arrival | undefined, nowMs: number): Arrival | undefined {
-    return this.#arrivals?.counted(read, nowMs);
   }
 }

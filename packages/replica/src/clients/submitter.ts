@@ -29,11 +29,15 @@ export interface Caller {
   readonly arrival?: Arrival | undefined;
   /** It has cancelled or disconnected. If false, it may still have given up. */
   readonly isGone: boolean;
+  /** Although it has closed its side, it still accepts replies. */
+  readonly isReading?: boolean | undefined;
+  /** Its protocol's libraries give up without a sign, so `late-request-age` applies. */
+  readonly timesOutSilently?: boolean | undefined;
   /** It can get no lock, permit or job, so feature level 6 need not withdraw it. */
   readonly takesNothing?: boolean | undefined;
-  /** Its wait for the scheduler makes it late, even on a healthy member. */
+  /** @deprecated It has no effect. */
   readonly countsWait?: boolean | undefined;
-  /** Shared by commands that must apply without a gap, such as those of one connection. */
+  /** Shared by one connection's commands, which apply without a hole once it has closed. */
   readonly pipeline?: object | undefined;
   /** Called if the command is applied after its waiter got UNKNOWN_OUTCOME. */
   readonly appliedLate?: ((outcome: CommandOutcome) => void) | undefined;

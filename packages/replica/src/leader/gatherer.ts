@@ -1,6 +1,6 @@
 import { type MemberId, NO_MEMBER, probe, type RenewalGroup, type Timer } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
-import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
+import { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import type { Data, Requests } from '../host.ts';
 import { DEPARTURES, encodeDepartures as encode } from '../requests/departures.ts';
 import type { Withdrawal } from '../requests/forwarder.ts';
@@ -132,11 +132,11 @@ export class Gatherer {
     if (held) probe('proposals held');
     const waits = this.#host.arrivals.isSettling(nowMs) || held || this.#entryGrows(nowMs);
     const { queue } = this.#proposer;
+    this.#reportDepartures(settings.member, nowMs);
     if (!waits) {
       if (queue.length > 0) this.#host.forwarder.flush();
       this.#takeRuns(settings.member, nowMs);
     }
-    this.#reportDepartures(settings.member, nowMs);
     this.reachability.listen(nowMs);
     const isUnsure = this.reachability.awaitsAnswer(nowMs);
     if (!isUnsure) this.#proposer.propose(engine, this.#times, waits, nowMs);
@@ -144,8 +144,8 @@ export class Gatherer {
   }
 
   #reportDepartures(leader: MemberId, nowMs: number): void {
-    const { forwarder, outbox, settings } = this.#host;
-    const departures = forwarder.takeDepartures(nowMs);
+    const { forwarder, outbox, settings, machine } = this.#host;
+    const departures = forwarder.takeDepartures(nowMs, machine.option(LATE_REQUEST_AGE_OPTION));
     if (departures === undefined || !this.#datesRuns) return;
     if (leader === settings.member) this.#proposer.queue.departed(leader, departures);
     else outbox.add(leader, { kind: 'gossip', door: DEPARTURES, payload: encode(departures) });
@@ -200,7 +200,7 @@ export class Gatherer {
     const group = this.#takeRenewals(nowMs);
     if (group !== undefined) outbox.add(leader, { kind: 'renew', group });
     if (arrivals.isSettling(nowMs)) return;
-    this.#takeRuns(leader, nowMs);
     this.#reportDepartures(leader, nowMs);
+    this.#takeRuns(leader, nowMs);
   }
 }

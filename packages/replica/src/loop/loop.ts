@@ -146,6 +146,7 @@ export class Loop implements LoopControl {
     if (appliedIndex > applied) {
       engine.appliedTo(appliedIndex);
       parts.log.setApplied(appliedIndex, parts.configuration);
+      if (parts.forwarder.hasDepartureNews) this.wake();
     }
     // Reporting a lag slows the clients of all members. Do not report one if apply only waits for
     // the disk, or if no client here would notice it.

@@ -132,6 +132,10 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
       changes: this.changes,
       state: () => this.machine,
       clockOffsetMs: (id) => this.contact.clockOffsetMs(id),
+      stampedMs: (id, link) => {
+        if (id === member) return this.nowMs;
+        return this.linkOf(id) === link ? this.contact.stampedMs(id) : undefined;
+      },
     });
     this.proposer = new Proposer(member, queue, () => this.gatherer.reachability.unreachable());
     this.gatherer = new Gatherer(this);

@@ -75,6 +75,12 @@ export class Contact {
     return member === this.#member ? 0 : this.#peers.get(member)?.offsetMs;
   }
 
+  /** When that member made its newest stamp, on this member's clock. */
+  stampedMs(member: MemberId): number {
+    const { theirStampMs, offsetMs } = this.#peer(member);
+    return theirStampMs < 0 ? NEVER : theirStampMs + (offsetMs ?? NEVER);
+  }
+
   /** That member has certainly heard this one after this time. */
   ackedMs(member: MemberId): number {
     return this.#peers.get(member)?.ackedMs ?? NEVER;

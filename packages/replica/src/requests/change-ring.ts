@@ -1,8 +1,7 @@
-import type { ClusterTimeMs, Index, MemberId } from '@lockstep/model';
-import type { HoldChange } from '@lockstep/state-machine/internal';
+import type { Index, MemberId } from '@lockstep/model';
 
 const CHANGES_MAX = 131_072;
-const FIELDS = 7;
+const FIELDS = 5;
 
 /** Where a transaction is in the log. */
 export interface Place {
@@ -10,13 +9,12 @@ export interface Place {
   index: Index;
   /** When its entry reached this member. */
   ms: number;
-  time: ClusterTimeMs;
+  /** When its request reached its origin. Only the leader that proposed it knows that. */
+  arrivedMs: number;
 }
 
 export interface Change extends Readonly<Place> {
   readonly hash: number;
-  readonly keyHash: number;
-  readonly kind: HoldChange;
 }
 
 /** The newest changes. They are stored as numbers, because every write adds some. */
@@ -31,7 +29,7 @@ export class ChangeRing {
     Object.assign(this.forgotten, { index, ms });
   }
 
-  add({ index, ms, time, origin }: Place, hash: number, kind: HoldChange, keyHash = hash): void {
+  add({ index, ms, arrivedMs, origin }: Place, hash: number): void {
     const at = (this.#count++ % CHANGES_MAX) * FIELDS;
     let fields = this.#fields;
     if (at === fields.length) {
@@ -44,11 +42,9 @@ export class ChangeRing {
     }
     fields[at] = index;
     fields[at + 1] = ms;
-    fields[at + 2] = time;
+    fields[at + 2] = arrivedMs;
     fields[at + 3] = origin;
     fields[at + 4] = hash;
-    fields[at + 5] = kind;
-    fields[at + 6] = keyHash;
   }
 
   /** The changes after that entry, oldest first. */
@@ -60,11 +56,9 @@ export class ChangeRing {
       changes.push({
         index: fields[at]!,
         ms: fields[at + 1]!,
-        time: fields[at + 2]!,
+        arrivedMs: fields[at + 2]!,
         origin: fields[at + 3]!,
         hash: fields[at + 4]!,
-        kind: fields[at + 5] as HoldChange,
-        keyHash: fields[at + 6]!,
       });
     }
     return changes.reverse();

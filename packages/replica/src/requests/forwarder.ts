@@ -12,8 +12,8 @@ import {
 } from '@lockstep/model';
 import { type Arrival, countLate, hasDeparted, NONE, withItem } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import type { CommandWaiter } from '../contract.ts';
-import type { Departures } from './departures.ts';
+import type { Caller, CommandWaiter } from '../contract.ts';
+import { BROKEN, type Departures } from './departures.ts';
 import { type PendingCommand, PendingCommands } from './pending-commands.ts';
 
 /** The leader to which this member's commands are sent. */
@@ -31,7 +31,7 @@ const CLEAN_UP: CommandWaiter = { applied: () => {}, failed: () => {} };
 /** The commands of a run share one arrival, so they must have arrived this close together. */
 const RUN_SPAN_MS = 25;
 
-/** How often the callers of late commands are checked. It is below the leader's `BURST_MS`. */
+/** How often the callers of pending commands are checked. */
 const DEPARTURES_MS = 10;
 
 /** Which departed callers' commands lose their bodies. `takers` spares those that take nothing. */
@@ -66,8 +66,8 @@ export class Forwarder {
   #over = false;
   /** Pipelines that have lost a command. */
   readonly #broken = new WeakSet<object>();
-  /** What the target knows. Undefined if it may have missed something. */
-  #departed: ReadonlySet<Sequence> | undefined;
+  /** What the target knows. Undefined if that is nothing, or if it may have missed something. */
+  #reported: Departures | undefined;
   #departuresDueMs = 0;
 
   constructor(member: MemberId, incarnation: Incarnation, bytesMax: number) {
@@ -106,6 +106,7 @@ export class Forwarder {
   ): Sequence {
     const sequence = this.pending.push(command, waiter, deadlineMs, arrival);
     if (!deferred) this.flush();
+    if (waiter?.caller?.isGone) this.#departuresDueMs = 0;
     return sequence;
   }
 
@@ -140,7 +141,8 @@ export class Forwarder {
     this.#next = this.pending.first;
     this.#bytesSent = 0;
     this.#refused = false;
-    this.#departed = undefined;
+    this.#reported = undefined;
+    this.#departuresDueMs = 0;
     this.#progressMs = nowMs;
   }
 
@@ -185,34 +187,56 @@ export class Forwarder {
   }
 
   #withdrawIfLate(command: PendingCommand, nowMs: number, withdrawal: Withdrawal): void {
-    const { pipeline, takesNothing } = command.caller!;
-    const followsGap = pipeline !== undefined && this.#broken.has(pipeline);
-    const isJudged = withdrawal === 'none' || (withdrawal === 'takers' && takesNothing);
-    this.#departuresDueMs = 0;
+    const caller = command.caller!;
+    const followsGap = caller.pipeline !== undefined && this.#broken.has(caller.pipeline);
+    const isJudged = withdrawal === 'none' || (withdrawal === 'takers' && caller.takesNothing);
+    const isWithdrawn =
+      !isJudged && hasDeparted(!caller.isReading, command.arrival.earliestMs, nowMs);
     // A command that has timed out leaves a gap too.
-    if (!followsGap && isJudged && command.command.length > 0) return;
-    if (!followsGap && !hasDeparted(true, command.arrival.earliestMs, nowMs)) return;
+    if (!isWithdrawn && !followsGap && command.command.length > 0) return;
     probe('command of a departed caller withdrawn');
-    if (pipeline !== undefined) this.#broken.add(pipeline);
+    this.dropped(caller);
     this.pending.empty(command);
   }
 
-  /** The departed callers' commands, unless the target knows them already. */
-  takeDepartures(nowMs: number): Departures | undefined {
+  /** A command of that caller was not applied. If it has closed, none of its later ones will be. */
+  dropped(caller: Caller | undefined): void {
+    if (caller?.isGone && caller.pipeline !== undefined) this.#broken.add(caller.pipeline);
+  }
+
+  /** The leader holds back a closed connection's commands until it hears of the earlier ones. */
+  get hasDepartureNews(): boolean {
+    return this.#departuresDueMs === 0 && this.#reported !== undefined;
+  }
+
+  /** The doubted callers' commands, unless the target knows them already. */
+  takeDepartures(nowMs: number, silentAgeMs: number): Departures | undefined {
     if (nowMs < this.#departuresDueMs) return undefined;
     this.#departuresDueMs = nowMs + DEPARTURES_MS;
-    const sequences = new Set<Sequence>();
-    for (let sequence = this.pending.first; sequence < this.#next; sequence++) {
+    const [doubted, departed] = [new Map<Sequence, number>(), new Set<Sequence>()];
+    const firsts = new Map<object, Sequence>();
+    for (let sequence = this.pending.first; sequence < this.pending.next; sequence++) {
       const { caller, waiter, arrival } = this.pending.get(sequence)!;
+      if (caller === undefined) continue;
       // Without a waiter, it is past its deadline.
-      const isGone = caller !== undefined && (caller.isGone || waiter === undefined);
-      if (hasDeparted(isGone, arrival.earliestMs, nowMs)) sequences.add(sequence);
+      const isGone = caller.isGone || waiter === undefined;
+      if (!isGone && !(caller.timesOutSilently && nowMs - arrival.earliestMs >= silentAgeMs))
+        continue;
+      const pipeline = caller.isGone ? caller.pipeline : undefined;
+      if (pipeline && !firsts.has(pipeline))
+        firsts.set(pipeline, this.#broken.has(pipeline) ? BROKEN : sequence);
+      doubted.set(sequence, pipeline ? firsts.get(pipeline)! : 0);
+      if (hasDeparted(isGone && !caller.isReading, arrival.earliestMs, nowMs))
+        departed.add(sequence);
     }
-    const known = this.#departed;
-    this.#departed = sequences;
-    const isNews =
-      sequences.size === 0 ? Boolean(known?.size) : [...sequences].some((one) => !known?.has(one));
-    return isNews ? { incarnation: this.#incarnation, sequences } : undefined;
+    const known = this.#reported;
+    const departures = { incarnation: this.#incarnation, doubted, departed };
+    this.#reported = doubted.size === 0 ? undefined : departures;
+    if (known === undefined) return this.#reported;
+    const isKnown = ([sequence, pipeline]: [Sequence, number]): boolean =>
+      known.doubted.get(sequence) === pipeline &&
+      known.departed.has(sequence) === departed.has(sequence);
+    return doubted.size > 0 && [...doubted].every(isKnown) ? undefined : departures;
   }
 
   arrivalOf(run: Run): Arrival {
@@ -263,6 +287,8 @@ export class Forwarder {
     this.#bytesSent = Math.max(0, this.#bytesSent - command.length);
     if (this.#next < pending.first) this.#next = pending.first;
     const reason = outcome.kind === 'void' ? outcome.reason : undefined;
+    if (this.#reported?.doubted.has(sequence)) this.#departuresDueMs = 0;
+    if (reason === 'overtaken' || reason === 'empty') this.dropped(caller);
     if (reason === 'overtaken') countLate(caller?.isGone || !waiter ? 'departed' : 'refused');
     else if (reason === 'empty' && waiter !== undefined) countLate('withdrawn');
     if (waiter === undefined) caller?.appliedLate?.(outcome);
@@ -278,6 +304,7 @@ export class Forwarder {
     if (pending.first <= sequence && pending.count > 0) probe('outcomes hidden by a snapshot');
     while (pending.first <= sequence && pending.count > 0) {
       const { waiter, caller } = pending.shift();
+      this.dropped(caller);
       waiter?.failed(error);
       caller?.skipped?.();
     }
@@ -341,8 +368,10 @@ export class Forwarder {
     this.#firstDeferred = 1;
     this.#expired = 1;
     this.#bytesSent = 0;
+    this.#reported = undefined;
     const abandoned = this.pending.reset();
     beforeWaiters?.();
+    for (const { caller } of abandoned) this.dropped(caller);
     for (const { waiter, isSent } of abandoned) {
       waiter?.failed(new LockstepError(isSent ? 'UNKNOWN_OUTCOME' : code));
     }

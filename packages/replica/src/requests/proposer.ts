@@ -118,7 +118,7 @@ export class Proposer {
       first === expected
         ? run
         : { ...run, first: expected, commands: commands.slice(expected - first) };
-    this.queue.push(rest, arrival, nowMs);
+    this.queue.push(rest, arrival, nowMs, link.link);
     return 0;
   }
 
@@ -159,7 +159,7 @@ export class Proposer {
 
   #build(times: EntryTimes, batch: Batch | undefined): LogEntry {
     const renewals = this.#renewals;
-    let runs = batch?.runs ?? NONE;
+    let runs = batch?.runs.map(({ run }) => run) ?? NONE;
     let newer = batch?.newer;
     if (this.#commands.length > 0) {
       runs = [
@@ -170,6 +170,7 @@ export class Proposer {
         ...newer,
         counts: ['not-late', ...newer.counts],
         runs: newer.runs && [{ start: 0, hasDeparted: false }, ...newer.runs],
+        pipelines: newer.pipelines && [0, ...newer.pipelines],
       };
     }
     invariant(!newer || newer.counts.length === runs.length, 'an entry judges only some runs');
@@ -185,7 +186,7 @@ export class Proposer {
     if (batch === undefined) return;
     this.queue.proposed(batch, index);
     let commands = 0;
-    for (const run of batch.runs) {
+    for (const { run } of batch.runs) {
       commands += run.commands.length;
       const last = run.first + run.commands.length - 1;
       this.#origins.get(run.origin)?.proposed.push({ index, last });

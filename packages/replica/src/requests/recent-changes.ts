@@ -1,10 +1,10 @@
-import type { Index, LogEntry, MemberId } from '@lockstep/model';
+import type { Index, LogEntry, MemberId, Run } from '@lockstep/model';
 import { type Arrival, LATE_MS, Queue } from '@lockstep/model/internal';
 import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
-import { HoldChange, type Protector, protect } from '@lockstep/state-machine/internal';
+import { type Protector, protect } from '@lockstep/state-machine/internal';
 import { type Change, ChangeRing, type Place } from './change-ring.ts';
 
-/** An entry that is this much younger than a request cannot have been answered before it. */
+/** Covers the error of comparing two members' times. */
 const MARGIN_MS = LATE_MS / 2;
 /** Two members' clocks may differ in speed by this much. */
 const DRIFT = 0.25;
@@ -12,17 +12,11 @@ const DRIFT = 0.25;
 const DRIFT_FREE_MS = 1000;
 
 /** The times are on this member's clock. */
-export interface LateRun extends Arrival {
-  /** Newer values conflict too, and not only newer holds. */
-  readonly isStrict: boolean;
+export interface DatedRun extends Pick<Arrival, 'earliestMs' | 'index'> {
+  readonly run: Run;
+  /** Its callers may have given up. */
+  readonly isDoubted: boolean;
   readonly hasDeparted: boolean;
-}
-
-/** The recent history of one hold. */
-interface Hold {
-  readonly last: Change;
-  /** The last change that could come from a holder that had given up a release. */
-  readonly retry: Change | undefined;
 }
 
 /** What the last entries have changed. Every member keeps this, because it may lead next. */
@@ -32,7 +26,9 @@ export class RecentChanges implements Protector {
   /** When this member's log reached each index that is not applied yet. */
   #appended = new Queue<{ readonly index: Index; readonly ms: number }>();
   #lastIndex: Index = 0;
-  readonly #place: Place = { origin: 0, index: 0, ms: 0, time: 0 };
+  /** The runs that this member has proposed, until they are applied. */
+  readonly #proposed = new Queue<{ readonly index: Index; readonly dated: DatedRun }>();
+  readonly #place: Place = { origin: 0, index: 0, ms: 0, arrivedMs: 0 };
 
   /** The state after that entry came from a checkpoint or snapshot. */
   restart(index: Index, ms: number): void {
@@ -57,81 +53,87 @@ export class RecentChanges implements Protector {
   record(state: StateView, transaction: AppliedTransaction, nowMs: number): void {
     const place = this.#place;
     place.origin = transaction.origin;
-    place.time = transaction.time;
     place.index = state.appliedIndex + 1;
     place.ms = this.#appendedMs(place.index) ?? nowMs;
+    place.arrivedMs = this.#arrivedMs(place.index, transaction);
     protect(state, transaction, this);
   }
 
-  value(hash: number): void {
-    this.#values.add(this.#place, hash, HoldChange.Granted);
+  proposed(runs: readonly DatedRun[], index: Index, applied: Index): void {
+    const proposed = this.#proposed;
+    while (proposed.length > 0 && proposed.first!.index <= applied) proposed.shift();
+    for (const dated of runs) proposed.push({ index, dated });
   }
 
-  hold(hash: number, change: HoldChange, keyHash?: number): void {
-    this.#holds.add(this.#place, hash, change, keyHash);
+  #arrivedMs(index: Index, { origin, sequence }: AppliedTransaction): number {
+    const proposed = this.#proposed;
+    for (
+      ;
+      sequence > 0 && proposed.length > 0 && proposed.first!.index <= index;
+      proposed.shift()
+    ) {
+      const { run, earliestMs } = proposed.first!.dated;
+      const isIn = run.origin === origin && sequence < run.first + run.commands.length;
+      if (isIn && proposed.first!.index === index) return earliestMs;
+    }
+    return Number.NEGATIVE_INFINITY;
+  }
+
+  value(hash: number): void {
+    this.#values.add(this.#place, hash);
+  }
+
+  hold(hash: number): void {
+    this.#holds.add(this.#place, hash);
   }
 
   /**
-   * What has changed since each of an origin's runs arrived; undefined for a run that is not late.
-   * The origin's own changes are left out, because a connection's commands keep their order.
+   * What has changed since each of an origin's runs arrived; undefined for a run that is not judged.
+   * A connection's commands keep their order, so the origin's own changes count only if their
+   * requests arrived later. A caller that has gone gives way to all newer holds.
    */
   since(
     origin: MemberId,
-    runs: readonly (LateRun | undefined)[],
+    runs: readonly (DatedRun | undefined)[],
+    isStrict: boolean,
     nowMs: number,
   ): Pick<NonNullable<LogEntry['newer']>, 'keys' | 'counts'> {
     const late = runs.filter((run) => run !== undefined);
     // Each run's keys include those of the runs before it here.
-    late.sort((a, b) => Number(a.isStrict) - Number(b.isStrict) || b.earliestMs - a.earliestMs);
-    const oldest = late.reduce(
-      (index, run) => Math.min(index, run.index),
-      Number.POSITIVE_INFINITY,
-    );
-    const isOthers = (change: Change): boolean => change.origin !== origin;
-    const values = late.at(-1)!.isStrict ? this.#values.after(oldest).filter(isOthers) : [];
-    const changes = this.#holds.after(oldest);
-    const others = presentHolds(changes.filter(isOthers));
-    // A caller that has gone may have come back to the same member.
-    const all = late.some((run) => run.hasDeparted) ? presentHolds(changes) : others;
+    late.sort((a, b) => +a.hasDeparted - +b.hasDeparted || b.earliestMs - a.earliestMs);
+    const oldest = late.reduce((index, run) => Math.min(index, run.index), Infinity);
+    const holds = this.#holds.after(oldest);
+    const values = isStrict || late.at(-1)!.hasDeparted ? this.#values.after(oldest) : [];
+    const [[otherHolds, ownHolds], [otherValues, ownValues]] = [
+      byOrigin(holds, origin),
+      byOrigin(values, origin),
+    ];
     const keys = new Set<number>();
-    const counts = new Map<LateRun | undefined, number | 'all'>();
+    const counts = new Map<DatedRun | undefined, number | 'all'>();
+    const list = (changes: Change[], isNewer: (change: Change) => boolean): void => {
+      while (changes.length > 0 && isNewer(changes.at(-1)!)) keys.add(changes.pop()!.hash);
+    };
     for (const run of late) {
-      const driftMs = DRIFT * Math.max(0, nowMs - run.earliestMs - DRIFT_FREE_MS);
-      const isAfter = (change: Pick<Change, 'index' | 'ms'> | undefined, ms: number): boolean =>
-        change !== undefined && change.index > run.index && change.ms > ms - driftMs;
-      const holds = run.hasDeparted ? all : others;
-      for (const hold of holds) {
-        const isNewer =
-          isAfter(hold.last, run.latestMs + MARGIN_MS) ||
-          isAfter(hold.retry, run.earliestMs + LATE_MS);
-        if (!isNewer) continue;
-        keys.add(hold.last.hash).add(hold.last.keyHash);
-        holds.delete(hold);
-      }
-      while (run.isStrict && isAfter(values.at(-1), run.earliestMs - MARGIN_MS))
-        keys.add(values.pop()!.hash);
-      const rings = run.isStrict ? [this.#holds, this.#values] : [this.#holds];
-      const isUnknown = rings.some(({ forgotten }) => isAfter(forgotten, run.earliestMs));
+      const { earliestMs, index, isDoubted, hasDeparted } = run;
+      const sinceMs = earliestMs - DRIFT * Math.max(0, nowMs - earliestMs - DRIFT_FREE_MS);
+      const isAfter = (change: Pick<Change, 'index' | 'ms'>, marginMs = 0): boolean =>
+        change.index > index && change.ms > sinceMs - marginMs;
+      const arrivedLater = ({ arrivedMs }: Change): boolean => arrivedMs > earliestMs + MARGIN_MS;
+      const hasValues = isStrict || hasDeparted;
+      list(hasDeparted ? holds : otherHolds, isAfter);
+      if (hasValues) list(otherValues, (change) => isAfter(change, MARGIN_MS));
+      if (isDoubted) list(ownHolds, arrivedLater);
+      if (hasDeparted) list(ownValues, arrivedLater);
+      const isUnknown =
+        isAfter(this.#holds.forgotten) || (hasValues && isAfter(this.#values.forgotten));
       counts.set(run, isUnknown ? 'all' : keys.size);
     }
     return { keys: [...keys], counts: runs.map((run) => counts.get(run) ?? 'not-late') };
   }
 }
 
-/**
- * A request that is read after a freeze can be older or newer than a grant during that freeze. It
- * can only be the release of an earlier hold if that hold expired, or was left alone for as long as
- * a caller waits before it gives up.
- */
-function presentHolds(changes: readonly Change[]): Set<Hold> {
-  const holds = new Map<number, Hold>();
-  for (const change of changes) {
-    const { last, retry } = holds.get(change.hash) ?? {};
-    const wasQuiet =
-      last === undefined || Math.max(change.ms - last.ms, change.time - last.time) > LATE_MS;
-    const isGrant = change.kind === HoldChange.Granted;
-    const mayBeRetry = isGrant ? last?.kind === HoldChange.Expired : wasQuiet;
-    holds.set(change.hash, { last: change, retry: mayBeRetry ? change : retry });
-  }
-  return new Set([...holds.values()].filter(({ last }) => last.kind < HoldChange.Released));
-}
+/** The others' changes in the order of the log, and that origin's in the order of their arrival. */
+const byOrigin = (changes: readonly Change[], origin: MemberId): [Change[], Change[]] => [
+  changes.filter((change) => change.origin !== origin),
+  changes.filter((change) => change.origin === origin).sort((a, b) => a.arrivedMs - b.arrivedMs),
+];

@@ -1,4 +1,5 @@
 import {
+  EMPTY_BYTES,
   type Index,
   invariant,
   LIMITS,
@@ -8,40 +9,40 @@ import {
   type Run,
 } from '@lockstep/model';
 import { type Arrival, LATE_MS, NONE, SINCE, withItem } from '@lockstep/model/internal';
-import type { StateView } from '@lockstep/state-machine';
+import type { StateMachine } from '@lockstep/state-machine';
 import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
-import type { Departures } from './departures.ts';
+import { BROKEN, type Departures } from './departures.ts';
 import { NEVER_LATE } from './pending-commands.ts';
-import type { LateRun, RecentChanges } from './recent-changes.ts';
-
-/** Delayed frames come in a burst. A late run waits this long for the departures behind it. */
-const BURST_MS = 25;
+import type { DatedRun, RecentChanges } from './recent-changes.ts';
 
 export interface RunQueueOptions {
   readonly changes: RecentChanges;
-  state(): Pick<StateView, 'appliedIndex' | 'revision' | 'featureLevel' | 'option'>;
+  state(): Pick<
+    StateMachine,
+    'appliedIndex' | 'revision' | 'featureLevel' | 'option' | 'lastSequence'
+  >;
   /** What to add to a time of that member to get this member's. Undefined if it is unknown. */
   clockOffsetMs(member: MemberId): number | undefined;
+  /** When that member sent its newest frame. Undefined if this connection to it has ended. */
+  stampedMs(member: MemberId, link: number): number | undefined;
 }
 
-/** The times are on this member's clock. */
-interface Queued extends Arrival {
-  readonly run: Run;
+interface Queued extends DatedRun {
+  readonly link: number;
   readonly receivedMs: number;
-  readonly hasDeparted: boolean;
+  /** As in `Departures.doubted`. */
+  readonly pipeline: number;
 }
 
 /** The runs for one entry. */
 export interface Batch {
-  readonly runs: readonly Run[];
+  readonly runs: readonly Queued[];
   readonly newer: LogEntry['newer'];
-  readonly frontierMs: number;
 }
 
 /**
- * The runs that wait on the leader for an entry. A run is late if the log may hold requests that
- * arrived over `LATE_MS` after it. Its entry then lists the newer changes that it must not undo.
- * See docs/internals/late-requests.md.
+ * The runs that wait on the leader for an entry. If a run's callers are doubted, its entry lists
+ * the newer changes that it must not undo. See docs/internals/late-requests.md.
  */
 export class RunQueue {
   readonly #options: RunQueueOptions;
@@ -61,36 +62,48 @@ export class RunQueue {
   }
 
   /** A run without an arrival is never late. */
-  push(run: Run, arrival: Arrival | undefined, nowMs: number): void {
-    let { earliestMs, latestMs, index } = arrival ?? NEVER_LATE;
-    if (earliestMs !== NEVER_LATE.earliestMs) {
-      const offsetMs = this.#options.clockOffsetMs(run.origin) ?? Number.NEGATIVE_INFINITY;
-      earliestMs += offsetMs;
-      latestMs += offsetMs;
-    }
-    const queued = { run, earliestMs, latestMs, index, receivedMs: nowMs, hasDeparted: false };
+  push(run: Run, arrival: Arrival | undefined, receivedMs: number, link = 0): void {
+    let { earliestMs, index } = arrival ?? NEVER_LATE;
+    if (earliestMs !== NEVER_LATE.earliestMs)
+      earliestMs += this.#options.clockOffsetMs(run.origin) ?? Number.NEGATIVE_INFINITY;
+    const queued: Queued = {
+      run,
+      earliestMs,
+      index,
+      link,
+      receivedMs,
+      isDoubted: false,
+      hasDeparted: false,
+      pipeline: 0,
+    };
     this.#queue = this.#departures.has(run.origin)
       ? this.#queue.concat(this.#split(queued))
       : withItem(this.#queue, queued);
   }
 
   departed(origin: MemberId, departures: Departures): void {
-    if (departures.sequences.size === 0) this.#departures.delete(origin);
+    if (departures.doubted.size === 0) this.#departures.delete(origin);
     else this.#departures.set(origin, departures);
     this.#queue = this.#queue.flatMap((queued) => this.#split(queued));
   }
 
-  /** Gives the commands of departed callers runs of their own. */
+  /** Gives the commands of doubted callers runs of their own, and drops those after a hole. */
   #split(queued: Queued): Queued[] {
     const { origin, incarnation, first, commands } = queued.run;
     const departures = this.#departures.get(origin);
-    if (departures?.incarnation !== incarnation || queued.hasDeparted) return [queued];
+    if (departures?.incarnation !== incarnation) return [queued];
+    const { doubted, departed } = departures;
     const parts: Queued[] = [];
     for (let from = 0, to = 1; to <= commands.length; to++) {
-      const hasDeparted = departures.sequences.has(first + from);
-      if (to < commands.length && departures.sequences.has(first + to) === hasDeparted) continue;
-      const run = { origin, incarnation, first: first + from, commands: commands.slice(from, to) };
-      parts.push({ ...queued, run, hasDeparted });
+      const [pipeline, hasDeparted] = [doubted.get(first + from), departed.has(first + from)];
+      const isSame =
+        doubted.get(first + to) === pipeline && departed.has(first + to) === hasDeparted;
+      if (to < commands.length && isSame) continue;
+      const kept = commands.slice(from, to);
+      if (pipeline === BROKEN) kept.fill(EMPTY_BYTES);
+      const run = { origin, incarnation, first: first + from, commands: kept };
+      const isDoubted = pipeline !== undefined && pipeline !== BROKEN;
+      parts.push({ ...queued, run, isDoubted, hasDeparted, pipeline: isDoubted ? pipeline : 0 });
       from = to;
     }
     return parts;
@@ -100,53 +113,68 @@ export class RunQueue {
     this.#queue = NONE;
   }
 
-  proposed({ runs, frontierMs }: Batch, index: Index): void {
+  proposed({ runs }: Batch, index: Index): void {
     invariant(runs.length <= this.#queue.length, 'a batch of runs is proposed twice');
     const taken = runs.length === this.#queue.length ? undefined : new Set(runs);
-    this.#queue = taken === undefined ? NONE : this.#queue.filter(({ run }) => !taken.has(run));
-    this.#frontierMs = frontierMs;
+    this.#queue = taken === undefined ? NONE : this.#queue.filter((queued) => !taken.has(queued));
+    this.#frontierMs = Math.max(this.#frontierMs, runs.at(-1)!.receivedMs);
     this.lastIndex = index;
+    this.#options.changes.proposed(runs, index, this.#options.state().appliedIndex);
   }
 
   /**
    * The runs that may be proposed now. They stay queued until `proposed`. The leader must have
-   * applied all earlier entries before it can list what has overtaken a late run.
+   * applied all earlier entries before it can list what has overtaken a run.
    */
   next(nowMs: number): Batch | undefined {
     if (this.#queue.length === 0) return undefined;
-    let runs: readonly Run[] = NONE;
-    let late: (Queued | undefined)[] | undefined;
+    let runs: readonly Queued[] = NONE;
+    let judged: (Queued | undefined)[] | undefined;
     let waiting: readonly MemberId[] = NONE;
-    const isKnown = this.#options.state().appliedIndex >= this.lastIndex;
+    const state = this.#options.state();
+    const isKnown = state.appliedIndex >= this.lastIndex;
     let frontierMs = this.#frontierMs;
     let isAlone = true;
     let bytesLeft: number = LIMITS.entryBytesMax;
     let commandsLeft: number = LIMITS.entryCommandsMax;
     for (const queued of this.#queue) {
-      const { run, earliestMs, receivedMs, hasDeparted } = queued;
-      if (waiting.includes(run.origin)) continue;
-      const isLate = hasDeparted || Math.max(frontierMs, receivedMs) - earliestMs > LATE_MS;
-      const isSame = run.origin === (runs[0] ?? run).origin;
-      const isDue = nowMs - receivedMs >= BURST_MS;
+      const { run, earliestMs, receivedMs, isDoubted, hasDeparted, pipeline } = queued;
+      const { origin } = run;
+      // The log may hold its retry.
+      const isLate = Math.max(frontierMs, receivedMs) - earliestMs > LATE_MS;
+      const stampedMs = isLate || isDoubted ? this.#options.stampedMs(origin, queued.link) : nowMs;
+      // Its origin sends it again, if it is alive.
+      if (stampedMs === undefined) this.#queue = this.#queue.filter((other) => other !== queued);
+      if (stampedMs === undefined || waiting.includes(origin)) continue;
+      // The origin has yet to say who still waits, or what became of the connection's last command.
+      const awaitsOrigin =
+        stampedMs < Math.min(receivedMs, nowMs - LATE_MS / 2) ||
+        (pipeline > 0 && pipeline <= state.lastSequence(origin, run.incarnation));
+      const isJudged =
+        (isLate || isDoubted) && (this.#isStrict ? isLate || hasDeparted : isDoubted);
+      const isSame = origin === (runs[0] ?? queued).run.origin;
       // The strict rule does not see what other origins change within the entry.
-      if (isLate && !(isDue && isKnown && ((isAlone && isSame) || this.#judgesHolds))) {
-        if (isDue && runs.length === 0) break;
-        waiting = withItem(waiting, run.origin);
+      const awaitsLog =
+        (isJudged || isDoubted) && !(isKnown && ((isAlone && isSame) || this.#judgesHolds));
+      if (awaitsOrigin || awaitsLog) {
+        if (!awaitsOrigin && runs.length === 0) break;
+        waiting = withItem(waiting, origin);
         continue;
       }
       for (const command of run.commands) bytesLeft -= command.length + 8;
       commandsLeft -= run.commands.length;
       if ((bytesLeft < 0 || commandsLeft < 0) && runs.length > 0) break;
-      if (isLate) {
-        late ??= [];
-        late[runs.length] = queued;
+      if (isJudged) {
+        judged ??= [];
+        judged[runs.length] = queued;
       }
-      runs = withItem(runs, run);
+      runs = withItem(runs, queued);
       isAlone &&= isSame;
       frontierMs = Math.max(frontierMs, receivedMs);
     }
-    if (runs.length === 0) return undefined;
-    return { runs, frontierMs, newer: late && this.#newer(runs, late, nowMs) };
+    return runs.length === 0
+      ? undefined
+      : { runs, newer: judged && this.#newer(runs, judged, nowMs) };
   }
 
   get #isStrict(): boolean {
@@ -158,22 +186,18 @@ export class RunQueue {
   }
 
   #newer(
-    runs: readonly Run[],
-    late: readonly (Queued | undefined)[],
+    runs: readonly Queued[],
+    judged: readonly (Queued | undefined)[],
     nowMs: number,
   ): LogEntry['newer'] {
     probe('late run proposed');
-    const { changes, state } = this.#options;
+    const { revision, featureLevel } = this.#options.state();
     const counts = runs.map((): number | 'all' | 'not-late' => 'not-late');
-    const lists = runs.map((_, at) => ({ start: 0, hasDeparted: late[at]?.hasDeparted === true }));
+    const lists = runs.map(({ hasDeparted }) => ({ start: 0, hasDeparted }));
     let keys: readonly number[] = NONE;
-    for (const origin of new Set(late.flatMap((queued) => queued?.run.origin ?? []))) {
-      const own = Array.from(late, (queued): LateRun | undefined =>
-        queued?.run.origin === origin
-          ? { ...queued, isStrict: this.#isStrict || queued.hasDeparted }
-          : undefined,
-      );
-      const since = changes.since(origin, own, nowMs);
+    for (const origin of new Set(judged.flatMap((queued) => queued?.run.origin ?? []))) {
+      const own = Array.from(judged, (one) => (one?.run.origin === origin ? one : undefined));
+      const since = this.#options.changes.since(origin, own, this.#isStrict, nowMs);
       for (const [at, count] of since.counts.entries()) {
         if (count === 'not-late') continue;
         counts[at] = count;
@@ -181,6 +205,8 @@ export class RunQueue {
       }
       keys = keys.concat(since.keys);
     }
-    return { revision: state().revision, keys, counts, ...(this.#judgesHolds && { runs: lists }) };
+    const pipelines =
+      featureLevel >= SINCE.closedPipelines ? runs.map((one) => one.pipeline) : undefined;
+    return { revision, keys, counts, runs: this.#judgesHolds ? lists : undefined, pipelines };
   }
 }

@@ -234,11 +234,7 @@ export function releaseLock(
 ): ReleaseOutcome {
   const record = heldBy(tx, keyspace, name, owner, token);
   if (tx.get(keyspace, name) === undefined) confirmKey(tx, keyspace, name);
-  if (record === undefined) {
-    if (!heldBy(tx, keyspace, name, owner, undefined))
-      mark(tx, { keyspace, key: name, names: [owner], effect: 'missed', areHolds: false });
-    return { kind: 'not-held' };
-  }
+  if (record === undefined) return { kind: 'not-held' };
   tx.late?.checked(name);
   const note = tx.lockNote(keyspace, name);
   const held = note?.holds ?? 1;

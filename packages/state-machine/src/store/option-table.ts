@@ -57,12 +57,21 @@ export const CORE_OPTIONS = {
     choices: ['holds', 'strict'],
     since: SINCE.lateHolds,
   },
+  lateRequestAge: {
+    name: 'late-request-age',
+    default: 3000,
+    doc: 'Age in ms from which a Redis request ends no newer hold, although its client is connected.',
+    min: 250,
+    max: 3_600_000,
+    since: SINCE.lateRequestAge,
+  },
 } as const satisfies Record<string, ClusterOption>;
 
 export const ELECTION_TIMEOUT_OPTION: ClusterOption<number> = CORE_OPTIONS.electionTimeoutMs;
 export const TRANSACTION_STEPS_OPTION: ClusterOption<number> = CORE_OPTIONS.transactionSteps;
 export const LOCK_BARGING_OPTION: ClusterOption<string> = CORE_OPTIONS.lockBarging;
 export const LATE_REQUESTS_OPTION: ClusterOption<string> = CORE_OPTIONS.lateRequests;
+export const LATE_REQUEST_AGE_OPTION: ClusterOption<number> = CORE_OPTIONS.lateRequestAge;
 export const QUOTA_OPTION: ClusterOption<number> = CORE_OPTIONS.quotaBytes;
 
 export const PREFERRED_LEADERS_OPTION: ClusterOption<string> = CORE_OPTIONS.preferredLeaders;

@@ -50,8 +50,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
-        find: 'if (!followsGap && !hasDeparted(true, command.arrival.earliestMs, nowMs)) return;',
-        replace: '',
+        find: 'hasDeparted(!caller.isReading, command.arrival.earliestMs, nowMs)',
+        replace: 'true',
       },
     ],
   },
@@ -63,8 +63,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/proposer.ts`,
-        find: 'this.queue.push(rest, arrival, nowMs);',
-        replace: 'this.queue.push(rest, undefined, nowMs);',
+        find: 'this.queue.push(rest, arrival, nowMs, link.link);',
+        replace: 'this.queue.push(rest, undefined, nowMs, link.link);',
       },
     ],
   },
@@ -88,22 +88,22 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['NeverRefused'],
     edits: [
       {
-        file: `${REPLICA}/requests/recent-changes.ts`,
-        find: 'isGrant ? last?.kind === HoldChange.Expired : wasQuiet',
-        replace: 'wasQuiet',
+        file: `${REPLICA}/requests/run-queue.ts`,
+        find: 'isLate || hasDeparted : isDoubted',
+        replace: 'isLate || hasDeparted : true',
       },
     ],
   },
   {
     name: 'retry-during-freeze-ignored',
-    title: 'a hold that is taken again during a freeze is not protected',
+    title: 'a hold that is taken again is not protected',
     firstSeed,
     killedBy: LATE_EFFECT,
     edits: [
       {
         file: `${REPLICA}/requests/recent-changes.ts`,
-        find: 'mayBeRetry ? change : retry',
-        replace: 'retry',
+        find: 'list(hasDeparted ? holds : otherHolds, isAfter);',
+        replace: '',
       },
     ],
   },
@@ -391,8 +391,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
-        find: 'if (pipeline !== undefined) this.#broken.add(pipeline);',
-        replace: '',
+        find: 'this.#broken.add(caller.pipeline);',
+        replace: ';',
       },
     ],
   },

@@ -12,6 +12,8 @@ import { first, type Task } from './task.ts';
 
 /** The cluster cannot tell a request that is given up sooner from a slow one. */
 export const LIMIT_MS_MIN = 400;
+/** The default `late-request-age`, on a clock that is slow. */
+const SILENT_MS_MIN = 3500;
 export const SESSION_MS = 10_000;
 const ZOOKEEPER_RESULTS: number[] = [ErrorCode.Ok, ErrorCode.NoNode, ErrorCode.NodeExists];
 const NEW_SESSION = { id: 0n, password: new Uint8Array(16), timeoutMs: SESSION_MS };
@@ -51,7 +53,7 @@ export class Caller {
     this.stage = stage;
     this.name = name;
     this.stream = stage.world.stream(name);
-    this.limitMs = this.stream.pick([LIMIT_MS_MIN, LIMIT_MS_MIN, 500, 1000, 3000]);
+    this.limitMs = this.stream.pick([LIMIT_MS_MIN, LIMIT_MS_MIN, 500, 1000, SILENT_MS_MIN]);
     this.stuckShare = stage.isLevelHeld ? 0 : 0.4;
   }
 
@@ -85,7 +87,9 @@ export class Caller {
     const visit = this.#visit!;
     visit.failure = why;
     this.firstFailure ??= why;
-    const isStuck = this.stream.chance(this.stuckShare);
+    // Only its age, or the strict rule, protects against a caller that leaves unseen.
+    const isOld = visit.redis !== undefined && why === 'timeout' && this.limitMs >= SILENT_MS_MIN;
+    const isStuck = this.stream.chance(this.stuckShare) && (isOld || this.stage.isStrict);
     this.#trace(() => `leaves: ${why}${isStuck ? ', and its close is stuck' : ''}`);
     this.#unclosed.add(visit);
     const stuckMs = isStuck ? this.stream.below(2 * this.stage.faults.remainingMs) : 0;

@@ -31,8 +31,7 @@ const redisProgram = (commands: (key: string, owner: string) => string[][]): Pro
 
 const lockProgram = (name: keyof typeof RECIPES): Program =>
   function* (caller, key) {
-    // After a freeze, a contender that changes members looks like one that has given up.
-    const lock = yield* RECIPES[name](caller, caller.hops ? caller.name : key);
+    const lock = yield* RECIPES[name](caller, key);
     return function* () {
       // A contender of a Mutex must also leave the queue.
       if ((yield* lock.acquire()) === undefined && name !== 'mutex') return;

@@ -95,7 +95,6 @@ export class LateJudge implements LateCommand {
   #forbidsMembers(marked: MemberMark, timed: ReadonlySet<ByteString>): boolean {
     const { keyspace, key, names, effect, isNew } = marked;
     const areHolds = marked.areHolds === 'if-timed' ? timed.has(key) : marked.areHolds;
-    if (effect === 'missed') return false;
     if (this.#hasDeparted && areHolds && isNew) return true;
     // A holder's count of holds is no shared counter.
     const mayConflict =

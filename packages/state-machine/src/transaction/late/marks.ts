@@ -18,8 +18,8 @@ interface KeyMark {
 /** A change of some members of a collection, or of some holders of a lock. */
 export interface MemberMark extends Omit<KeyMark, 'effect'> {
   readonly names: readonly ByteString[];
-  /** `adjusted` builds on the former value. `missed` is a release that found no such holder. */
-  readonly effect: 'put' | 'adjusted' | 'removed' | 'missed';
+  /** `adjusted` builds on the former value. */
+  readonly effect: 'put' | 'adjusted' | 'removed';
   readonly isNew?: boolean;
   /** `if-timed`: they are holds if the transaction also sets the key's deadline. */
   readonly areHolds: boolean | 'if-timed';

@@ -2,7 +2,7 @@ import type { LogEntry, MemberId, Revision } from '@lockstep/model';
 import type { AppliedTransaction, StateEvent, StateReader } from '../../contract.ts';
 import { type JudgedTransaction, LateJudge, type Newer } from './late-command.ts';
 import { changedKeyOf } from './marks.ts';
-import { HoldChange, protect } from './protection.ts';
+import { protect } from './protection.ts';
 
 /** Stands for more than one origin. */
 const SEVERAL: MemberId = -1;
@@ -12,17 +12,21 @@ export class Overtaking {
   /** For each run: what the leader has listed; undefined if it is not late. */
   readonly #listed: readonly (Newer | undefined)[];
   readonly #departed: readonly boolean[] | undefined;
+  readonly #pipelines: readonly number[] | undefined;
+  /** The closed connections that have lost a command in this entry. */
+  readonly #broken = new Set<string>();
   /** The leader cannot list this entry's own changes. These have them, with their origins. */
   readonly #values = new Map<number, MemberId>();
   readonly #holds = new Map<number, MemberId>();
   #judge: LateJudge | undefined;
 
   constructor(
-    { revision, keys, counts, runs }: NonNullable<LogEntry['newer']>,
+    { revision, keys, counts, runs, pipelines }: NonNullable<LogEntry['newer']>,
     afterExpiry: Revision,
   ) {
     const lists = new Map<number, ReadonlyMap<number, number>>();
     this.#departed = runs?.map(({ hasDeparted }) => hasDeparted);
+    this.#pipelines = pipelines;
     this.#listed = counts.map((count, run): Newer | undefined => {
       if (count === 'not-late') return undefined;
       const start = runs?.[run]?.start ?? 0;
@@ -37,6 +41,15 @@ export class Overtaking {
           record.modRevision <= afterExpiry,
       };
     });
+  }
+
+  /** Whether an earlier command of that run's closed connection was undone. */
+  followsHole(run: number, origin: MemberId): boolean {
+    return this.#broken.has(`${origin} ${this.#pipelines?.[run]}`);
+  }
+
+  undone(run: number, origin: MemberId): void {
+    if (this.#pipelines?.[run]) this.#broken.add(`${origin} ${this.#pipelines[run]}`);
   }
 
   /** A command of that run starts. The result is its `Transaction.late`. */
@@ -71,15 +84,15 @@ export class Overtaking {
   committed(run: number, state: StateReader, applied: AppliedTransaction): void {
     const hasDeparted = this.#departed?.[run];
     if (hasDeparted === undefined) return;
-    const { origin } = applied;
+    // From level 8, a caller that waits may be a doubted one's retry at the same member.
+    const origin = this.#pipelines && !this.#listed[run] ? SEVERAL : applied.origin;
     const add = (changes: Map<number, MemberId>, hash: number): void =>
       void changes.set(hash, (changes.get(hash) ?? origin) === origin ? origin : SEVERAL);
     protect(state, applied, {
       value: (hash) => add(this.#values, hash),
-      hold: (hash, change) => {
+      hold: (hash, isGrant) => {
         // A caller that has gone relies on no confirmation, but its release can serve a waiter.
-        const isReliedOn = change === HoldChange.Confirmed && !hasDeparted;
-        if (isReliedOn || change === HoldChange.Granted) add(this.#holds, hash);
+        if (isGrant || !hasDeparted) add(this.#holds, hash);
       },
     });
   }
