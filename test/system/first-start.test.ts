@@ -48,8 +48,10 @@ async function started(member: Member) {
   await prints(member, `${member.name} started`);
 }
 
-async function redisAt({ ports }: Member) {
-  const redis = await Redis.open(ports.redis);
+/** The port opens when the member has caught up, or has waited for a quorum in vain. */
+async function redisAt(member: Member) {
+  await until(() => /is ready|Accepting clients/.test(member.output), 120_000);
+  const redis = await Redis.open(member.ports.redis);
   onTestFinished(() => redis.close());
   return redis;
 }

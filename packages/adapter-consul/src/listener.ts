@@ -1,6 +1,6 @@
 import type { ServerOptions } from 'node:http';
 import type { Socket } from 'node:net';
-import { bind, type Credentials, createHttpServer } from '@lockstep/listener';
+import { bind, type Credentials, createHttpServer, type StartGate } from '@lockstep/listener';
 import { limitClients } from '@lockstep/listener/internal';
 import { clientsOf, type OpenAdapter, type RequestMeter } from '@lockstep/replica';
 import { Access, type AccessOptions } from './session/access.ts';
@@ -12,6 +12,8 @@ export interface ConsulOptions extends ConsulApiOptions, AccessOptions {
   readonly address: string;
   /** Default: plain HTTP. */
   readonly credentials?: Credentials | undefined;
+  /** The port refuses connections until it opens. */
+  readonly startGate?: StartGate | undefined;
   readonly meter?: RequestMeter;
   /** How long a client may take to send a request. Defaults to a minute. */
   readonly receiveTimeoutMs?: number;
@@ -59,7 +61,8 @@ export function openConsul(
   );
   server.on('clientError', (error, socket) => front.unreadable(server, error, socket as Socket));
   limitClients(server, 'consul', { reply: TOO_MANY_CONNECTIONS });
-  bind(server, { address: options.address, flag: '--listen-consul' }, (error, listener) => {
+  const { address, startGate } = options;
+  bind(server, { address, flag: '--listen-consul', startGate }, (error, listener) => {
     if (listener === undefined) {
       api.queries.close();
       done(error);

@@ -1,15 +1,17 @@
 import type { Server as HttpServer } from 'node:http';
 import type { Socket } from 'node:net';
-import { type Credentials, type Listener, listenAll } from '@lockstep/listener';
+import { type Credentials, type Listener, listenAll, type StartGate } from '@lockstep/listener';
 import { onDismissal } from '@lockstep/listener/internal';
 import type { LockstepError } from '@lockstep/model';
 import type { ClientCounts, Replica } from '@lockstep/replica';
+import { isOnlyGreeting } from './http2/greeting.ts';
 import { type JwtOptions, JwtTokens } from './local/auth/jwt-tokens.ts';
 import { timed } from './local/call-times.ts';
 import { WatchHub } from './local/hub.ts';
 import { LeaderMonitor } from './local/leader-monitor.ts';
 import { DEFAULT_SETTINGS, EtcdServer, type EtcdServerSettings } from './local/server.ts';
 import { routes } from './services/routes.ts';
+import { onceStarted } from './session/admission.ts';
 import { register } from './session/connections.ts';
 import { Gateway } from './session/gateway/gateway.ts';
 import { acceptWebSockets } from './session/gateway/web-socket.ts';
@@ -102,7 +104,7 @@ function start(
   const tokens = jwt && new JwtTokens(replica, ports.clock, jwt);
   const server = new EtcdServer(replica, ports, settings, hub, tokens);
   const monitor = new LeaderMonitor(server);
-  const all = routes(server);
+  const all = routes(server).map((route) => onceStarted(server, route));
   const served = settings.timesCalls
     ? all.map((route) => timed(route, ports.clock, server.callTimes))
     : all;
@@ -175,7 +177,7 @@ class Connections {
       const connection = register(this.#server, socket);
       this.#silent.add(socket);
       socket.once('close', () => this.#silent.delete(socket));
-      detectProtocol(socket, (protocol) => {
+      detectProtocol(socket, this.#server.settings.startGate, (protocol) => {
         this.#silent.delete(socket);
         if (protocol === 'http2') this.#acceptGrpc(socket, connection);
         else this.#servers[protocol].emit('connection', socket);
@@ -236,24 +238,39 @@ class Connections {
   }
 }
 
-/** Peeks at the first bytes. Calls `answer` once, unless the socket fails or times out. */
-function detectProtocol(socket: Socket, answer: (protocol: Protocol) => void): void {
+/**
+ * Peeks at the first bytes. Calls `answer` once, unless the socket fails or times out.
+ *
+ * An HTTP/2 connection waits here for the gate. gRPC libraries use their other addresses until they
+ * get this server's settings. A client that sends a call without them is let in at once: an unread
+ * call would later look newer than it is, and could end a newer hold.
+ */
+function detectProtocol(
+  socket: Socket,
+  gate: StartGate | undefined,
+  answer: (protocol: Protocol) => void,
+): void {
   const giveUp = (): void => void socket.destroy();
   socket.on('error', giveUp);
   socket.setTimeout(FIRST_BYTES_TIMEOUT_MS, giveUp);
   let head: Buffer = Buffer.alloc(0);
   const look = (): void => {
     const chunk: Buffer | null = socket.read();
-    if (chunk === null) return;
-    head = head.length === 0 ? chunk : Buffer.concat([head, chunk]);
+    if (chunk !== null) head = head.length === 0 ? chunk : Buffer.concat([head, chunk]);
+    if (socket.destroyed || socket.readableEnded) return;
     const start = head.toString('latin1', 0, 16);
     const beginnings = Object.entries(BEGINNINGS) as [Protocol, string][];
     if (beginnings.some(([, text]) => start !== text && text.startsWith(start))) return;
+    const protocol = beginnings.find(([, text]) => start.startsWith(text))?.[0] ?? 'http';
+    if (protocol === 'http2' && gate?.isOpen === false && isOnlyGreeting(head)) return;
+    stopWaiting?.();
     socket.off('readable', look);
     socket.setTimeout(0, undefined);
     socket.off('timeout', giveUp);
     socket.unshift(head);
-    answer(beginnings.find(([, text]) => start.startsWith(text))?.[0] ?? 'http');
+    answer(protocol);
   };
+  const stopWaiting = gate?.isOpen === false ? gate.whenOpen(look) : undefined;
+  if (stopWaiting !== undefined) socket.once('close', stopWaiting);
   socket.on('readable', look);
 }

@@ -12,6 +12,7 @@ import {
   type Secrets,
   type SecureAddress,
   SocketOutput,
+  type StartGate,
 } from '@lockstep/listener';
 import { closeWhenVanished, onDismissal } from '@lockstep/listener/internal';
 import {
@@ -58,6 +59,8 @@ export interface RedisServerOptions {
   readonly sentinelName?: string;
   /** The Sentinel port names the master to clients that have not logged in. */
   readonly sentinelNoAuth?: boolean;
+  /** The ports refuse connections until it opens. */
+  readonly startGate?: StartGate | undefined;
   readonly clock: Clock;
   readonly random: Random;
   /** Password of the default user. If absent or empty, none is required. */
@@ -130,6 +133,7 @@ export function startRedisServer(
           {
             ...(typeof given === 'string' ? { address: given } : given),
             flag,
+            startGate: options.startGate,
             ...inMode(mode, home),
           },
         ];

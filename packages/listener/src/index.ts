@@ -25,6 +25,7 @@ export { openFiles, openFilesMax } from './open-files.ts';
 export { RefusalLog } from './refusal-log.ts';
 export { Reloaded, type Secrets } from './reloaded.ts';
 export { SocketOutput } from './socket-output.ts';
+export { StartGate } from './start-gate.ts';
 export { TimeSlicer } from './time-slicer.ts';
 export {
   readCertificates,

@@ -1,4 +1,4 @@
-import { createServer, type Server, type Socket } from 'node:net';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { invariant, LockstepError } from '@lockstep/model';
 import { limitClients, type WhenFull } from './client-files.ts';
@@ -8,6 +8,7 @@ import type { OnHandshake } from './handshakes.ts';
 import { KEEP_ALIVE_MS } from './keep-alive.ts';
 import { secure, tlsOptions } from './secure-server.ts';
 import { removeStaleSocket, SOCKET_PATH_BYTES_MAX, socketPathOf } from './socket-file.ts';
+import type { StartGate } from './start-gate.ts';
 import { trustUnixServer } from './trust.ts';
 
 export interface ListenOptions {
@@ -21,6 +22,11 @@ export interface ListenOptions {
   readonly protocols?: readonly string[];
   readonly onHandshake?: OnHandshake;
   readonly whenFull?: WhenFull;
+  /**
+   * The port refuses connections until the gate opens. This does not apply to port 0, which would
+   * lose its number meanwhile, or to a Unix socket.
+   */
+  readonly startGate?: StartGate | undefined;
 }
 
 /** The TLS port of an adapter that also has a plain port. */
@@ -73,13 +79,14 @@ export function observeAccepts(observer: () => void): void {
 /** Binds a server to an address. Fails as `listen` does; later errors are the caller's. */
 export function bind(
   server: Server,
-  { address, flag }: Pick<ListenOptions, 'address' | 'flag'>,
+  { address, flag, startGate }: Pick<ListenOptions, 'address' | 'flag' | 'startGate'>,
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
-  const failed = (error: NodeJS.ErrnoException): void => {
-    if (error.code === 'EADDRINUSE') done(new LockstepError('ADDRESS_IN_USE', address, flag));
-    else done(new LockstepError('INVALID_OPTION', flag, address, error.message));
-  };
+  const explained = (error: NodeJS.ErrnoException): LockstepError =>
+    error.code === 'EADDRINUSE'
+      ? new LockstepError('ADDRESS_IN_USE', address, flag)
+      : new LockstepError('INVALID_OPTION', flag, address, error.message);
+  const failed = (error: NodeJS.ErrnoException): void => done(explained(error));
   const endpoint = endpointOf(address);
   if (endpoint instanceof Error) {
     failed(endpoint);
@@ -106,10 +113,13 @@ export function bind(
       server.off('error', fallBack).off('error', failed);
       const bound = server.address();
       const port = typeof bound === 'object' && bound !== null ? bound.port : 0;
+      const isGated = startGate?.isOpen === false && 'port' in endpoint && endpoint.port !== 0;
+      const stayClosed = isGated ? listenWhenOpen(server, startGate, explained) : undefined;
       done(undefined, {
         port,
         address: 'path' in endpoint ? address : address.replace(/[^:]*$/, String(port)),
         close(closed, connections) {
+          stayClosed?.();
           server.close(() => closed());
           if (connections === 'destroy') for (const socket of sockets) socket.destroy();
         },
@@ -118,6 +128,40 @@ export function bind(
   };
   if ('path' in endpoint) removeStaleSocket(endpoint.path, start);
   else start();
+}
+
+type ListenNow = (host: string, port: number, ipVersion: 4 | 6, backlog: number) => void;
+
+/**
+ * Closes a bound server until the gate opens, because only a refused connection makes every client
+ * and load balancer try another member. The first bind has reported a bad address. If another
+ * process takes the address meanwhile, the error is thrown. Returns a function that cancels.
+ */
+function listenWhenOpen(
+  server: Server,
+  gate: StartGate,
+  explained: (error: Error) => Error,
+): () => void {
+  const { address: host, port, family } = server.address() as AddressInfo;
+  const failed = (error: Error): never => {
+    throw explained(error);
+  };
+  let cancel: (() => void) | undefined;
+  let isCancelled = false;
+  const listenAgain = (): void => {
+    server.once('error', failed).once('listening', () => server.off('error', failed));
+    // `listen` binds in a later tick. A health check could pass first, and its client be refused.
+    const { _listen2: listenNow } = server as Server & { _listen2?: ListenNow };
+    if (listenNow === undefined) server.listen({ host, port, backlog: BACKLOG });
+    else listenNow.call(server, host, port, family === 'IPv6' ? 6 : 4, BACKLOG);
+  };
+  server.close(() => {
+    if (!isCancelled) cancel = gate.whenOpen(listenAgain);
+  });
+  return () => {
+    isCancelled = true;
+    cancel?.();
+  };
 }
 
 /** Parses an address into options for `server.listen`, or returns the error. */

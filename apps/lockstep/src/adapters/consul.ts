@@ -17,7 +17,7 @@ export const consul: Registration = {
       () => performance.now(),
     );
     return {
-      async open({ security, replica }) {
+      async open({ security, replica, startGate }) {
         const [listenAddress] = listenAddressesOf(settings, 'listen-consul', security);
         if (listenAddress === undefined) return undefined;
         return openWith(consulAdapter, {
@@ -25,6 +25,7 @@ export const consul: Registration = {
           ...listenAddress,
           replica,
           meter,
+          startGate,
           token,
           logRefusal: (line: string) => refusals.add(line),
           datacenter: settings['consul-datacenter'],

@@ -50,7 +50,7 @@ function followTokenKeys(option: string, log: SettingsLog): Jwt {
 }
 
 async function open(
-  { settings, security, replica, metrics, log, isProtected, audit }: MemberContext,
+  { settings, security, replica, metrics, log, isProtected, audit, startGate }: MemberContext,
   meter: RequestMeter,
   jwt: Jwt,
 ): Promise<OpenAdapter | undefined> {
@@ -75,6 +75,7 @@ async function open(
       isProtected,
       audit,
       meter,
+      startGate,
       authTokenTtlMs: Number(settings['auth-token-ttl']) * 1000,
       bcryptCost: Number(settings['bcrypt-cost']),
       certificatesNameUsers: settings['client-cert-auth'] === 'true',

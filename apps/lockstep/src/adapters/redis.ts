@@ -36,6 +36,8 @@ export const redis: Registration = {
   ],
   requiresAuthentication: (settings, state) =>
     settings['redis-password'] !== '' || !isRedisOpen(state),
+  followsLeader: (settings) =>
+    settings['listen-redis-sentinel'] !== 'none' || settings['listen-redis-cluster'] !== 'none',
   routes: ({ replica, settings }) =>
     forwardingRoutes(
       operatorOf(replica),
@@ -65,7 +67,7 @@ export const redis: Registration = {
 const SCRIPT_LOG_LEVELS = ['debug', 'debug', 'info', 'warn'] as const;
 
 async function open(
-  { settings, security, replica, log, isProtected, audit, history }: MemberContext,
+  { settings, security, replica, log, isProtected, audit, history, startGate }: MemberContext,
   meter: RequestMeter,
   requirepass: string | Secrets,
 ): Promise<OpenAdapter | undefined> {
@@ -82,6 +84,7 @@ async function open(
   return openWith(redisAdapter, {
     replica,
     ...ports,
+    startGate,
     redlockAddresses: instances,
     ...ADAPTER_PORTS,
     clientsMax: Number(settings['redis-max-clients']),

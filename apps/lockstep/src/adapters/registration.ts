@@ -1,5 +1,5 @@
 import type { ApiRoute, ClusterMonitor, Instruments, LockHistory, Metrics } from '@lockstep/admin';
-import type { Audit, IsProtected } from '@lockstep/listener';
+import type { Audit, IsProtected, StartGate } from '@lockstep/listener';
 import type {
   Adapter,
   MemberReplica,
@@ -24,6 +24,8 @@ export interface Registration {
   ports(settings: Settings): Port[];
   /** Whether its clients must authenticate now. Defaults to false. */
   requiresAuthentication?(settings: Settings, state: StateView, zoo?: ZooCfg): boolean;
+  /** Whether members send its clients to the leader. Defaults to false. */
+  followsLeader?(settings: Settings): boolean;
   /** The adapter's routes on the admin port. */
   routes?(member: MemberContext): ApiRoute[];
   /**
@@ -64,6 +66,8 @@ export interface MemberContext {
   readonly isProtected: IsProtected;
   /** Call it after each request that changed the whole cluster or broke another client's lock. */
   readonly audit: Audit;
+  /** Opens when the member has caught up. Until then, send clients to the other members. */
+  readonly startGate: StartGate;
   /** How long the replica took to load its data. */
   readonly loadMs: number;
 }

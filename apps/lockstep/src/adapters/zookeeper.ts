@@ -76,7 +76,7 @@ function prepare(start: StartContext): PreparedAdapter {
       monitor.addCheck(() => sequenceAlarms(replica.state));
       return { close: (done) => done() };
     },
-    async open({ settings, security, replica, metrics, loadMs, isProtected, audit }) {
+    async open({ settings, security, replica, metrics, loadMs, isProtected, audit, startGate }) {
       const address = plainAddress(settings['listen-zookeeper']);
       const secure = secureAddress(settings, 'listen-zookeeper-tls', security);
       if (address === undefined && secure === undefined) return undefined;
@@ -90,6 +90,7 @@ function prepare(start: StartContext): PreparedAdapter {
         isProtected,
         audit,
         meter,
+        startGate,
         address,
         secure,
         adminCredentials: isTlsOnly(settings) ? security.clients : undefined,

@@ -14,6 +14,11 @@ export interface Server extends Closable {
 
 export interface Stoppable {
   readonly servers: readonly Server[];
+  /**
+   * Those of `servers` whose clients are sent to the leader, as in Redis Sentinel. They serve until
+   * leadership has moved, because the other members would send the clients back.
+   */
+  readonly leaderServers: readonly Server[];
   /** Background work, stopped before the replica. */
   readonly duties: readonly Closable[];
   readonly replica: Closable & { handOver(done: () => void): void };
@@ -28,9 +33,9 @@ const SHUTDOWN_MS_MAX = 5000;
 const DRAIN_MS_MAX = 1000;
 
 /**
- * Orderly shutdown. Leadership is transferred first, so that other members' clients do not wait for
- * an election timeout. Then a crowd is dismissed, the ports drain and close, the replica closes,
- * and the directory is unlocked. A second signal of the same kind exits at once.
+ * Orderly shutdown. Leadership is transferred, so that other members' clients do not wait for an
+ * election timeout. Meanwhile a crowd is dismissed and the ports drain. Then the ports and the
+ * replica close, and the directory is unlocked. A second signal of the same kind exits at once.
  */
 export function stopOnSignal(parts: Stoppable, log: Logger): void {
   let first: string | undefined;
@@ -57,23 +62,24 @@ export function stopOnSignal(parts: Stoppable, log: Logger): void {
   onStop(stop);
 }
 
-async function shutDown(parts: Stoppable, giveUp: () => void): Promise<void> {
-  const { servers, duties, replica, release } = parts;
-  const limit = setTimeout(giveUp, SHUTDOWN_MS_MAX).unref();
-  const endMs = performance.now() + SHUTDOWN_MS_MAX;
+export async function shutDown(parts: Stoppable, giveUp: () => void): Promise<void> {
+  const { servers, leaderServers, duties, replica, release } = parts;
   for (const server of servers) server.markStopping?.();
-  await new Promise<void>((done) => replica.handOver(done));
+  const handedOver = new Promise<void>((done) => replica.handOver(done));
   // The dismissal has a limit of its own.
-  const leftMs = Math.max(1, endMs - performance.now());
-  clearTimeout(limit);
   await new Promise<void>((done) => parts.dismissCrowd(done));
-  setTimeout(giveUp, leftMs).unref();
+  const limit = setTimeout(giveUp, SHUTDOWN_MS_MAX).unref();
+  const drained = servers.map((server) =>
+    leaderServers.includes(server) ? handedOver.then(() => drain(server)) : drain(server),
+  );
+  await handedOver;
   const late = new Promise<void>((resolve) => setTimeout(resolve, DRAIN_MS_MAX).unref());
-  await Promise.race([Promise.all(servers.map(drain)), late]);
+  await Promise.race([Promise.all(drained), late]);
   for (const part of [...servers, ...duties, replica]) {
     await new Promise<void>((done) => part.close(done));
   }
   await release();
+  clearTimeout(limit);
 }
 
 const drain = (server: Server): Promise<void> =>

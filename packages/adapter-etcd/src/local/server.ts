@@ -1,4 +1,4 @@
-import type { Audit, IsProtected } from '@lockstep/listener';
+import type { Audit, IsProtected, StartGate } from '@lockstep/listener';
 import {
   ANONYMOUS,
   BinaryWriter,
@@ -70,6 +70,8 @@ export interface EtcdServerSettings {
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
+  /** Until it opens, gRPC connections wait, and so do calls that would be refused. */
+  readonly startGate?: StartGate | undefined;
 }
 
 export const DEFAULT_SETTINGS: EtcdServerSettings = {

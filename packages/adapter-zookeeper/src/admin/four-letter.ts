@@ -44,7 +44,7 @@ export function answerWord(
 function access({ isReadOnly, settings }: Server): 'ro' | 'rw' | undefined {
   if (isReadOnly) return 'ro';
   const { serving, inContact } = settings.replica;
-  return serving && inContact ? 'rw' : undefined;
+  return serving && inContact && settings.startGate?.isOpen !== false ? 'rw' : undefined;
 }
 
 const lines = (list: readonly string[]): string => `${list.join('\n')}\n`;

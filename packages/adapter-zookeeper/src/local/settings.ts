@@ -1,4 +1,4 @@
-import type { Audit, Credentials, IsProtected, SecureAddress } from '@lockstep/listener';
+import type { Audit, Credentials, IsProtected, SecureAddress, StartGate } from '@lockstep/listener';
 import { type Clock, LIMITS, type Random, type Scheduler } from '@lockstep/model';
 import type { Replica, RequestMeter } from '@lockstep/replica';
 import { type Ensemble, NO_ENSEMBLE } from '../state/cluster-config.ts';
@@ -20,6 +20,8 @@ export interface ZookeeperServerOptions {
   /** `host:port`; port 0 picks a free one. If omitted, only the TLS port opens. */
   readonly address?: string | undefined;
   readonly secure?: SecureAddress | undefined;
+  /** Until it opens, a request for a session closes its connection. */
+  readonly startGate?: StartGate | undefined;
   /** Applies when the credentials name a CA. Default: `need`. */
   readonly clientAuth?: ClientAuth;
   /** HTTP addresses for AdminServer's commands and Prometheus. Default: none. */
@@ -116,6 +118,7 @@ export interface ServerSettings {
   readonly readOnlyMode: boolean;
   readonly reconfigEnabled: boolean;
   readonly ensemble?: Ensemble;
+  readonly startGate?: StartGate | undefined;
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
@@ -188,6 +191,7 @@ export function resolveSettings(
     readOnlyMode: options.readOnlyMode ?? false,
     reconfigEnabled: options.reconfigEnabled ?? false,
     ensemble: options.ensemble ?? NO_ENSEMBLE,
+    startGate: options.startGate,
     isProtected: options.isProtected,
     audit: options.audit,
     meter: options.meter,

@@ -254,6 +254,11 @@ export class Server implements EventSink {
    * election timeout it closes the connection instead, and the client tries another member.
    */
   whenCaughtUp(zxid: Revision, session: Session, reached: () => void): void {
+    // A ZooKeeper server that starts also closes at once, so that the client tries the next.
+    if (this.settings.startGate?.isOpen === false) {
+      session.close();
+      return;
+    }
     if (this.inService && zxid <= this.zxid) {
       reached();
       return;

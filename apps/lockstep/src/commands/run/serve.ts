@@ -11,7 +11,7 @@ import {
   protocolMetrics,
   serveStartupProbes,
 } from '@lockstep/admin';
-import { AcceptFirst, observeAccepts, restrictTrust } from '@lockstep/listener';
+import { AcceptFirst, observeAccepts, restrictTrust, StartGate } from '@lockstep/listener';
 import { countRefusal, dismissCrowd, observeLimitRefusals } from '@lockstep/listener/internal';
 import { type FileError, LockstepError } from '@lockstep/model';
 import { lateOutcomes } from '@lockstep/model/internal';
@@ -86,6 +86,7 @@ import { restoredStart } from '../../member/revision-floor.ts';
 import type { Server } from '../../member/shutdown.ts';
 import { stopOnSignal } from '../../member/shutdown.ts';
 import { memoryLimitOf, SpaceMonitor } from '../../member/space-monitor.ts';
+import { openWhenCaughtUp } from '../../member/start-wait.ts';
 import { checkZooCfg } from '../../member/zoo-mistakes.ts';
 import { OptionSeeding, optionSeeds } from '../../settings/option-seeds.ts';
 import { formatAddress, parseAddress, parseDuration } from '../../settings/option-value.ts';
@@ -215,7 +216,16 @@ export async function serve(
     // Until it has joined, the member does not know whether the cluster has users.
     !hasJoined(replica) ||
     requiresAuthentication(adapters, settings, replica.state, zoo);
+  const startGate = new StartGate();
+  const startWait = openWhenCaughtUp({
+    gate: startGate,
+    replica,
+    clock: nodeClock,
+    electionMs: electionMsOf(settings),
+    warn: (text) => log.warn(text),
+  });
   const context = {
+    startGate,
     isProtected,
     audit: monitor.audit,
     settings,
@@ -240,7 +250,7 @@ export async function serve(
     (one) => one !== undefined,
   );
   const background = prepared.flatMap((one) => one.startBackground?.(context) ?? []);
-  background.push(hintPeerAddresses(replica, initial));
+  background.push(hintPeerAddresses(replica, initial), startWait);
   if (backup !== undefined) background.push(backup);
   const seeding = new OptionSeeding(replica, nodeClock, seeds);
   const { uuid } = data.directory.identity;
@@ -259,6 +269,9 @@ export async function serve(
   stopOnSignal(
     {
       servers: open,
+      leaderServers: protocols.flatMap((one, i) =>
+        one.open && adapters[i]!.followsLeader?.(settings) ? [one.open] : [],
+      ),
       duties: [...background, seeding, authentication, membership, openness, space, monitor],
       replica,
       dismissCrowd(done) {

@@ -1,0 +1,72 @@
+import { StartGate } from '@lockstep/listener';
+import type { ReadIndexWaiter, Replica } from '@lockstep/replica';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { nodeClock } from '../src/member/node-ports.ts';
+import { type Server, shutDown } from '../src/member/shutdown.ts';
+import { openWhenCaughtUp } from '../src/member/start-wait.ts';
+
+describe('a member that starts', () => {
+  function start(inContact: boolean, electionMs: number) {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const [gate, warn] = [new StartGate(), vi.fn()];
+    const reads: ReadIndexWaiter[] = [];
+    const barrier = (waiter: ReadIndexWaiter): void => void reads.push(waiter);
+    const replica = { inContact, barrier } as Replica;
+    openWhenCaughtUp({ gate, replica, clock: nodeClock, electionMs, warn });
+    return { gate, warn, reads };
+  }
+
+  it.each([
+    ['has no quorum', false, 1000, 3000],
+    ['has no quorum', false, 60_000, 5000],
+    ['has not caught up', true, 1000, 60_000],
+  ])('and %s lets clients in at last', (why, inContact, electionMs, waitMs) => {
+    const { gate, warn } = start(inContact, electionMs);
+    vi.advanceTimersByTime(waitMs - 1);
+    expect(gate.isOpen).toBe(false);
+    vi.advanceTimersByTime(1);
+    expect(gate.isOpen).toBe(true);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining(why)]]);
+  });
+
+  it('lets clients in when any of its reads succeeds, and then asks no more', () => {
+    const { gate, reads } = start(true, 1000);
+    vi.advanceTimersByTime(10_000);
+    reads.at(-2)!.reached({ clusterMs: 0, wallMs: 0 });
+    expect([gate.isOpen, vi.getTimerCount()]).toEqual([true, 0]);
+  });
+});
+
+it('a leader that stops drains its ports during the transfer, unless clients follow it', async () => {
+  const steps: string[] = [];
+  const step =
+    (name: string) =>
+    (done: () => void): void => {
+      steps.push(name);
+      done();
+    };
+  const server = (name: string): Server => ({
+    drain: step(`drain ${name}`),
+    close: step(`close ${name}`),
+  });
+  const [etcd, sentinel] = [server('etcd'), server('sentinel')];
+  await shutDown(
+    {
+      servers: [sentinel, etcd],
+      leaderServers: [sentinel],
+      duties: [],
+      replica: {
+        handOver: (done) => void setImmediate(step('transferred'), done),
+        close: step('close replica'),
+      },
+      dismissCrowd: (done) => done(),
+      release: async () => undefined,
+    },
+    () => steps.push('gave up'),
+  );
+  expect(steps).toEqual([
+    ...['drain etcd', 'transferred', 'drain sentinel'],
+    ...['close sentinel', 'close etcd', 'close replica'],
+  ]);
+});
