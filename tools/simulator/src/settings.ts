@@ -199,6 +199,7 @@ const UPGRADES_FROM = 6_000_000;
 const LEVEL_4_UPGRADES_FROM = 7_000_000;
 const LEVEL_5_UPGRADES_FROM = 30_000_000;
 const LEVEL_6_UPGRADES_FROM = 60_000_000;
+const LEVEL_7_UPGRADES_FROM = 70_000_000;
 const AUTO_COMPACTION_FROM = 60_000_000;
 /** Lower seeds lose no terms, so that their runs do not change. */
 const LOST_TERMS_FROM = 8_000_000;
@@ -219,6 +220,7 @@ function drawClients(world: World, kind: string, narrow: boolean): number {
 function drawOldLevel(world: World): number {
   if (world.seed < LEVEL_4_UPGRADES_FROM) return 3;
   const stream = world.stream('old level');
+  if (world.seed >= LEVEL_7_UPGRADES_FROM) return stream.pick([3, 4, 5, 6, 7, 7, 7]);
   if (world.seed >= LEVEL_6_UPGRADES_FROM) return stream.pick([3, 4, 5, 6, 6]);
   return stream.pick(world.seed < LEVEL_5_UPGRADES_FROM ? [3, 4] : [3, 4, 5, 5]);
 }
