@@ -47,7 +47,7 @@ export async function drain(member: Member): Promise<void> {
   }
 }
 
-export async function setOption(member: Member, name: string, value: string): Promise<void> {
+export async function setOption(member: Member, name: string, value: unknown): Promise<void> {
   const response = await fetch(`http://127.0.0.1:${member.ports.admin}/options`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },

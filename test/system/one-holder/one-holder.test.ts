@@ -40,7 +40,7 @@ async function setRule(value: string): Promise<void> {
   const [leader] = await pick('leader');
   await setOption(leader, 'late-requests', value);
   // The stories' Redis clients give up this soon, some without closing.
-  await setOption(leader, 'late-request-age', '250');
+  await setOption(leader, 'late-request-age', 250);
 }
 
 describe.each(['strict', 'holds'].flatMap((rule) => ROLES.map((role) => [role, rule] as const)))(
@@ -132,7 +132,7 @@ describe.each([
     const [holder, rival] = [await redisAt(member), await redisAt(other)];
     const acquire = ['LOCK', 'ACQUIRE', `session-${role}`];
     expect(await holder.call(...acquire, 'holder', 'SESSION')).toBeTypeOf('number');
-    const granted = rival.call(...acquire, 'rival', 'EX', '600', 'BLOCK', '60000');
+    const granted = rival.call(...acquire, 'rival', 'EX', '600', 'BLOCK', 60_000);
     await faulty.inject(fault, member);
     expect(await granted).toBeTypeOf('number');
     // After a stall of this process, both sockets are read in one iteration, in any order.

@@ -103,7 +103,7 @@ it.each([
   ['delay', 'has gone'],
 ] as const)('after a %s, Redis judges each request of a caller that %s', async (fault, caller) => {
   const [member, leader] = await members();
-  await setOption(leader, 'late-request-age', caller === 'is silent' ? '250' : '60000');
+  await setOption(leader, 'late-request-age', caller === 'is silent' ? 250 : 60_000);
   const other = await redisAt(leader);
   const rows = [...APPLIED, ...APPLIED_IF_WAITING, ...ENDS_NEWER_HOLD];
   const clients = await Promise.all(rows.map(() => redisAt(member)));
