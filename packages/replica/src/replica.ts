@@ -7,7 +7,7 @@ import {
   type MemberId,
   type Sequence,
 } from '@lockstep/model';
-import type { Arrival } from '@lockstep/model/internal';
+import { type Arrival, SINCE } from '@lockstep/model/internal';
 import { type Configuration, createRaft } from '@lockstep/raft';
 import {
   FEATURE_LEVEL,
@@ -241,8 +241,10 @@ class Member implements MemberReplica {
 
   #arrivalOf({ arrival, isGone, isReading }: Caller, nowMs: number): Arrival {
     const { arrivals, machine } = this.#parts;
-    const isStrict = machine.option(LATE_REQUESTS_OPTION) === 'strict';
-    if (isStrict && (!isGone || isReading)) return arrivals.counted(arrival, nowMs);
+    const mayJudgeWaiting =
+      machine.featureLevel < SINCE.closedPipelines ||
+      machine.option(LATE_REQUESTS_OPTION) === 'strict';
+    if (mayJudgeWaiting && (!isGone || isReading)) return arrivals.counted(arrival, nowMs);
     return arrival ?? arrivals.now(nowMs);
   }
 

@@ -61,13 +61,27 @@ describe.each([
     const callers = keys.map((key) => request(one, key, pipeline, { arrival, isGone: true }));
     request(one, 'another connection');
     time.advance(2000);
-    const kept = start === strict ? [] : ['first'];
+    const kept = ['first'];
     expect(callers.map(({ outcome }) => outcome)).toEqual(
       keys.map((key) => (kept.includes(key) ? 'done' : 'HELD_UP')),
     );
     expect(world.leader).toBe(leader);
     expect(leader.journal).toEqual(['shared', ...kept, 'another connection']);
   });
+});
+
+it('a failover with a closed connection in the log blocks no other client of its member', () => {
+  for (let steps = 1; steps < 12; steps++) {
+    const { world, time, leader, one } = started();
+    const arrival = one.replica.arrivals.now();
+    time.advance(400);
+    request(one, 'closed', {}, { arrival, isGone: true });
+    for (let step = 0; step < steps; step++) time.step();
+    world.kill(leader);
+    const waiting = request(one, 'waiting');
+    time.advance(4000);
+    expect(waiting.outcome).toBe('done');
+  }
 });
 
 it('a departed write gives way to a later request at its own member, but not to an earlier one', () => {

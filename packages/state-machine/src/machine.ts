@@ -375,12 +375,14 @@ class Machine extends StoreReader implements StateMachine {
     const reason = this.#refusal ?? (at < this.#skip ? 'duplicate' : undefined);
     const sink = this.#sink!;
     const { origin, incarnation } = run;
-    if (reason !== undefined) sink.result(origin, incarnation, sequence, voided(reason));
-    else if (this.#overtaking?.followsHole(this.#run, origin))
-      sink.result(origin, incarnation, sequence, voided('overtaken'));
-    else if (command.length === 0 || !this.#steps.begin(command, at, this.#run))
-      sink.result(origin, incarnation, sequence, voided('empty'));
-    else sink.result(origin, incarnation, sequence, this.#execute(run, sequence, command));
+    let outcome: CommandOutcome;
+    if (reason !== undefined) outcome = voided(reason);
+    else if (this.#overtaking?.followsHole(this.#run, origin)) outcome = voided('overtaken');
+    else if (command.length > 0 && this.#steps.begin(command, at, this.#run))
+      outcome = this.#execute(run, sequence, command);
+    else outcome = voided('empty');
+    this.#overtaking?.ended(this.#run, origin, outcome);
+    sink.result(origin, incarnation, sequence, outcome);
     if (!this.#opening) return;
     // The hello has been applied, so the duplicate table can now check its run.
     this.#opening = false;
@@ -459,7 +461,6 @@ class Machine extends StoreReader implements StateMachine {
   #undoOvertaken(): CommandOutcome {
     const tx = this.#tx;
     probe('overtaken command undone');
-    this.#overtaking!.undone(this.#run, this.#head.origin);
     tx.undo();
     if (tx.session !== undefined) {
       tx.begin(this.#head);

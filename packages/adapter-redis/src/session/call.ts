@@ -60,8 +60,7 @@ export class Call implements CallBase {
 export interface CallOwner {
   /** The client has closed at least its side of the connection. */
   readonly isGone: boolean;
-  /** See `ReplyQueue.acceptedMs`. */
-  readonly acceptedMs: number;
+  readonly isReading: boolean;
   appliedLate(call: LoggedCall, outcome: CommandOutcome): void;
   skipped(call: LoggedCall): void;
   applied(call: LoggedCall, outcome: CommandOutcome): void;
@@ -115,9 +114,7 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
   }
 
   get isReading(): boolean {
-    return (
-      this.reply === undefined && this.owner.acceptedMs > (this.arrival?.earliestMs ?? Infinity)
-    );
+    return this.reply === undefined && this.owner.isReading;
   }
 
   /** Redisson, Lettuce and ioredis keep the connection of a command that has timed out. */

@@ -109,8 +109,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     return this.#session.closed || this.#session.hasSentAll;
   }
 
-  get acceptedMs(): number {
-    return this.#session.closed ? Number.NEGATIVE_INFINITY : this.#replies.acceptedMs;
+  get isReading(): boolean {
+    return !this.#session.closed && this.#replies.isRead;
   }
 
   /** The log cannot end a wait now. So it ends here: at its time limit, or if `isCutOff`. */
@@ -446,6 +446,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     ) {
       countLate('departed');
       this.settle(call, replyOf(new LockstepError('HELD_UP'))!);
+      // Its later commands may rely on what was given back.
+      session.destroy();
     } else this.settle(call, session.closed ? reply : completedReply(session, call, reply));
     if (session.hasSentAll) this.stopWaiting();
   }

@@ -34,13 +34,11 @@ function isMessage(reply: Reply): boolean {
 
 /** Writes a connection's replies in request order, and batches them into few socket writes. */
 export class ReplyQueue {
-  /**
-   * When the last write but one was sent. A client that has closed both sides resets the connection
-   * at a write, and the next write fails. Until then it looks like a client that has half-closed.
-   */
-  acceptedMs = Number.NEGATIVE_INFINITY;
+  /** When the client may have closed its side. Infinity before that, and after a reset. */
+  hungUpMs = Number.POSITIVE_INFINITY;
+  /** When the last two writes were sent. */
   #sentMs = Number.NEGATIVE_INFINITY;
-  #isDiscarding = false;
+  #sentBeforeMs = Number.NEGATIVE_INFINITY;
   readonly #output = new ReplyWriter();
   readonly #calls = new CallQueue();
   readonly #owner: ReplyQueueOwner;
@@ -86,6 +84,11 @@ export class ReplyQueue {
   /** True if a finished reply is unwritten: the client is not reading, or it is withheld. */
   get isBehind(): boolean {
     return this.#calls.head?.reply !== undefined;
+  }
+
+  /** A client that has closed both sides resets the connection at one write, and fails the next. */
+  get isRead(): boolean {
+    return this.#sentBeforeMs > this.hungUpMs;
   }
 
   get ending(): boolean {
@@ -226,8 +229,7 @@ export class ReplyQueue {
   /** The socket is gone, so replies are dropped from now on. `end` replaces the socket's. */
   discard(end: () => void): void {
     this.#wire = { write: () => {}, destroy: () => {}, unsentBytes: () => 0, end };
-    this.#isDiscarding = true;
-    this.acceptedMs = Number.NEGATIVE_INFINITY;
+    this.hungUpMs = Number.POSITIVE_INFINITY;
   }
 
   /** Closes once everything is answered and sent. */
@@ -275,7 +277,7 @@ export class ReplyQueue {
     if (this.#output.length === 0) return;
     countWork(WORK.send);
     this.#flow.client.bytesOut += this.#output.length;
-    if (!this.#isDiscarding) this.acceptedMs = this.#sentMs;
+    this.#sentBeforeMs = this.#sentMs;
     this.#sentMs = this.#owner.server.clock.monotonicMs();
     this.#wire.write(this.#output.take());
   }

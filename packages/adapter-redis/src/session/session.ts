@@ -180,6 +180,7 @@ export class Session implements ClientSession, Consumer {
 
   /** The client has half-closed. Pending requests are answered, then the connection ends. */
   receivedAll(): void {
+    if (!this.hasSentAll) this.#replies.hungUpMs = this.flow.client.input.now()?.earliestMs ?? 0;
     this.#input.hasSentAll = true;
     this.drained();
   }
@@ -193,7 +194,8 @@ export class Session implements ClientSession, Consumer {
     }
     this.#closeIfStuck();
     this.#replies.discard(() => this.close());
-    this.receivedAll();
+    this.#input.hasSentAll = true;
+    this.drained();
   }
 
   #closeIfStuck(): void {

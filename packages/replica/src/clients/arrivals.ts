@@ -19,13 +19,14 @@ const SETTLING_MS_MAX = 50;
 export class Arrivals {
   /** When the last freeze of more than `LATE_MS` ended. */
   thawedMs = Number.NEGATIVE_INFINITY;
+  /** When the member last failed to get its requests through the log in time. */
+  disruptedMs = Number.NEGATIVE_INFINITY;
   /** Like `thawedMs`, but for the first of freezes in a row: a wait after each would never end. */
   #firstThawedMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Clock;
   readonly #wake: () => void;
   #beatMs: number;
   #index: Index = 0;
-  #disruptedMs = Number.NEGATIVE_INFINITY;
   #newest: Arrival | undefined;
   /** The freeze whose backlog is being read. */
   #freeze: Arrival | undefined;
@@ -49,9 +50,8 @@ export class Arrivals {
     this.#index = applied;
   }
 
-  /** The member does not get its requests through the log in time. */
   disrupted(nowMs: number): void {
-    this.#disruptedMs = nowMs;
+    this.disruptedMs = nowMs;
   }
 
   connected(): void {
@@ -75,12 +75,12 @@ export class Arrivals {
   }
 
   /**
-   * The strict rule also judges callers that wait. On a healthy member, their wait behind other
-   * requests does not count, or the end of every long pipeline would be late.
+   * The strict rule and older leaders also judge callers that wait. On a healthy member, their wait
+   * behind other requests does not count, or the end of every long pipeline would be late.
    */
   counted(read: Arrival | undefined, nowMs: number): Arrival {
     const now = this.now(nowMs);
-    return read !== undefined && read.earliestMs <= this.#disruptedMs ? read : now;
+    return read !== undefined && read.earliestMs <= this.disruptedMs ? read : now;
   }
 
   stop(): void {
@@ -101,7 +101,7 @@ export class Arrivals {
         this.#firstThawedMs = nowMs;
         this.#settledPolls = this.#polls + POLLS + 1;
       }
-      this.thawedMs = this.#disruptedMs = nowMs;
+      this.thawedMs = this.disruptedMs = nowMs;
     }
     this.#beatMs = nowMs;
     this.#pollsLeft = POLLS;

@@ -19,12 +19,17 @@ export class InputArrivals {
     this.#arrivals = arrivals;
   }
 
+  /** The arrival of what is read now. */
+  now(): Arrival | undefined {
+    const now = this.#arrivals?.now();
+    if (now && now.earliestMs - this.#resumedMs > RESUMING_MS) this.#paused = undefined;
+    return this.#paused ?? now;
+  }
+
   /** `isDrained`: all earlier bytes belong to requests that have started. */
   received(bytes: number, isDrained: boolean): void {
-    const now = this.#arrivals?.now();
-    if (now === undefined) return;
-    if (now.earliestMs - this.#resumedMs > RESUMING_MS) this.#paused = undefined;
-    const arrival = this.#paused ?? now;
+    const arrival = this.now();
+    if (arrival === undefined) return;
     const chunks = this.#chunks;
     if (isDrained && chunks.length > 0) {
       if (chunks.length > 1) chunks.length = 1;
@@ -47,5 +52,10 @@ export class InputArrivals {
     const chunks = this.#chunks;
     while (chunks.length > 1 && chunks[1]!.start < this.#bytes - bytes) chunks.shift();
     return chunks[0]?.arrival ?? this.#arrivals?.now();
+  }
+
+  /** @deprecated The replica dates a command by its caller's `arrival`. */
+  counted(read: Arrival | undefined, nowMs: number): Arrival | undefined {
+    return this.#arrivals?.counted(read, nowMs);
   }
 }

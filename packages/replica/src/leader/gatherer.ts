@@ -1,5 +1,5 @@
 import { type MemberId, NO_MEMBER, probe, type RenewalGroup, type Timer } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { LATE_MS, SINCE } from '@lockstep/model/internal';
 import { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import type { Data, Requests } from '../host.ts';
 import { DEPARTURES, encodeDepartures as encode } from '../requests/departures.ts';
@@ -160,12 +160,14 @@ export class Gatherer {
 
   /** Takes this member's commands for the leader, as many as fit into a frame. */
   #takeRuns(leader: MemberId, nowMs: number): void {
-    const { forwarder, outbox, settings } = this.#host;
+    const { forwarder, outbox, settings, arrivals } = this.#host;
     if (!forwarder.hasMore) return;
+    // A healthy member withdraws nothing, or it would cut off a load whose client has exited.
+    const lateBeforeMs = Math.min(arrivals.disruptedMs, nowMs - LATE_MS);
     let bytesLeft = FORWARD_RUN_BYTES_MAX;
     let commandsLeft = FORWARD_RUN_COMMANDS_MAX;
     while (bytesLeft > 0 && commandsLeft > 0) {
-      const run = forwarder.peek(leader, bytesLeft, commandsLeft, nowMs, this.#withdrawal);
+      const run = forwarder.peek(leader, bytesLeft, commandsLeft, lateBeforeMs, this.#withdrawal);
       if (run === undefined) return;
       const arrival = this.#datesRuns ? forwarder.arrivalOf(run) : undefined;
       if (leader === settings.member) this.#proposer.queue.push(run, arrival, nowMs);

@@ -10,7 +10,14 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
-import { type Arrival, countLate, hasDeparted, NONE, withItem } from '@lockstep/model/internal';
+import {
+  type Arrival,
+  countLate,
+  hasDeparted,
+  LATE_MS,
+  NONE,
+  withItem,
+} from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Caller, CommandWaiter } from '../contract.ts';
 import { BROKEN, type Departures } from './departures.ts';
@@ -33,6 +40,8 @@ const RUN_SPAN_MS = 25;
 
 /** How often the callers of pending commands are checked. */
 const DEPARTURES_MS = 10;
+/** A caller that closes this soon has not timed out and retried: it has sent and exited. */
+const EXIT_MS = 25;
 
 /** Which departed callers' commands lose their bodies. `takers` spares those that take nothing. */
 export type Withdrawal = 'all' | 'takers' | 'none';
@@ -106,7 +115,9 @@ export class Forwarder {
   ): Sequence {
     const sequence = this.pending.push(command, waiter, deadlineMs, arrival);
     if (!deferred) this.flush();
-    if (waiter?.caller?.isGone) this.#departuresDueMs = 0;
+    // The leader must hear of a doubt before it gets the command.
+    const isOld = arrival !== undefined && arrival.earliestMs + LATE_MS < this.#departuresDueMs;
+    if (isOld || waiter?.caller?.isGone) this.#departuresDueMs = 0;
     return sequence;
   }
 
@@ -162,7 +173,7 @@ export class Forwarder {
     leader: MemberId,
     bytesMax: number,
     countMax: number,
-    nowMs = 0,
+    lateBeforeMs = 0,
     withdrawal: Withdrawal = 'all',
   ): Run | undefined {
     const first = this.#next;
@@ -177,7 +188,7 @@ export class Forwarder {
     for (let sequence = first; sequence < end; sequence++) {
       const next = pending.get(sequence)!;
       if (next.arrival !== arrival && areApart(next.arrival, arrival)) break;
-      if (next.caller?.isGone) this.#withdrawIfLate(next, nowMs, withdrawal);
+      if (next.caller?.isGone) this.#withdrawIfLate(next, lateBeforeMs, withdrawal);
       const { command } = next;
       bytes += command.length + 8;
       if (bytes > bytesMax && commands.length > 0) break;
@@ -186,12 +197,12 @@ export class Forwarder {
     return { origin: this.#member, incarnation: this.#incarnation, first, commands };
   }
 
-  #withdrawIfLate(command: PendingCommand, nowMs: number, withdrawal: Withdrawal): void {
+  #withdrawIfLate(command: PendingCommand, lateBeforeMs: number, withdrawal: Withdrawal): void {
     const caller = command.caller!;
     const followsGap = caller.pipeline !== undefined && this.#broken.has(caller.pipeline);
     const isJudged = withdrawal === 'none' || (withdrawal === 'takers' && caller.takesNothing);
     const isWithdrawn =
-      !isJudged && hasDeparted(!caller.isReading, command.arrival.earliestMs, nowMs);
+      !isJudged && !caller.isReading && command.arrival.earliestMs <= lateBeforeMs;
     // A command that has timed out leaves a gap too.
     if (!isWithdrawn && !followsGap && command.command.length > 0) return;
     probe('command of a departed caller withdrawn');
@@ -220,11 +231,12 @@ export class Forwarder {
       if (caller === undefined) continue;
       // Without a waiter, it is past its deadline.
       const isGone = caller.isGone || waiter === undefined;
-      if (!isGone && !(caller.timesOutSilently && nowMs - arrival.earliestMs >= silentAgeMs))
-        continue;
       const pipeline = caller.isGone ? caller.pipeline : undefined;
-      if (pipeline && !firsts.has(pipeline))
-        firsts.set(pipeline, this.#broken.has(pipeline) ? BROKEN : sequence);
+      if (pipeline && this.#broken.has(pipeline)) firsts.set(pipeline, BROKEN);
+      const ageMs = nowMs - arrival.earliestMs;
+      const isDoubted = isGone ? ageMs > EXIT_MS : caller.timesOutSilently && ageMs >= silentAgeMs;
+      if (pipeline && isDoubted && !firsts.has(pipeline)) firsts.set(pipeline, sequence);
+      if (!isDoubted && !(pipeline && firsts.has(pipeline))) continue;
       doubted.set(sequence, pipeline ? firsts.get(pipeline)! : 0);
       if (hasDeparted(isGone && !caller.isReading, arrival.earliestMs, nowMs))
         departed.add(sequence);

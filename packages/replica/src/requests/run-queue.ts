@@ -15,6 +15,9 @@ import { BROKEN, type Departures } from './departures.ts';
 import { NEVER_LATE } from './pending-commands.ts';
 import type { DatedRun, RecentChanges } from './recent-changes.ts';
 
+/** What a member has said within this time counts as up to date. */
+const FRESH_MS = LATE_MS / 2;
+
 export interface RunQueueOptions {
   readonly changes: RecentChanges;
   state(): Pick<
@@ -32,6 +35,8 @@ interface Queued extends DatedRun {
   readonly receivedMs: number;
   /** As in `Departures.doubted`. */
   readonly pipeline: number;
+  /** It is not proposed before this. */
+  dueMs: number;
 }
 
 /** The runs for one entry. */
@@ -75,7 +80,12 @@ export class RunQueue {
       isDoubted: false,
       hasDeparted: false,
       pipeline: 0,
+      dueMs: receivedMs,
     };
+    // A former incarnation's runs would wait for news that never comes.
+    const isCurrent = ({ run: { origin, incarnation } }: Queued): boolean =>
+      origin !== run.origin || incarnation >= run.incarnation;
+    if (run.first === 1) this.#queue = this.#queue.filter(isCurrent);
     this.#queue = this.#departures.has(run.origin)
       ? this.#queue.concat(this.#split(queued))
       : withItem(this.#queue, queued);
@@ -131,33 +141,27 @@ export class RunQueue {
     let runs: readonly Queued[] = NONE;
     let judged: (Queued | undefined)[] | undefined;
     let waiting: readonly MemberId[] = NONE;
-    const state = this.#options.state();
-    const isKnown = state.appliedIndex >= this.lastIndex;
+    const isKnown = this.#options.state().appliedIndex >= this.lastIndex;
     let frontierMs = this.#frontierMs;
     let isAlone = true;
     let bytesLeft: number = LIMITS.entryBytesMax;
     let commandsLeft: number = LIMITS.entryCommandsMax;
     for (const queued of this.#queue) {
-      const { run, earliestMs, receivedMs, isDoubted, hasDeparted, pipeline } = queued;
+      const { run, earliestMs, receivedMs, isDoubted, hasDeparted } = queued;
       const { origin } = run;
       // The log may hold its retry.
       const isLate = Math.max(frontierMs, receivedMs) - earliestMs > LATE_MS;
-      const stampedMs = isLate || isDoubted ? this.#options.stampedMs(origin, queued.link) : nowMs;
-      // Its origin sends it again, if it is alive.
-      if (stampedMs === undefined) this.#queue = this.#queue.filter((other) => other !== queued);
-      if (stampedMs === undefined || waiting.includes(origin)) continue;
-      // The origin has yet to say who still waits, or what became of the connection's last command.
-      const awaitsOrigin =
-        stampedMs < Math.min(receivedMs, nowMs - LATE_MS / 2) ||
-        (pipeline > 0 && pipeline <= state.lastSequence(origin, run.incarnation));
+      const news = isLate || isDoubted ? this.#news(queued, nowMs) : 'known';
+      if (news === 'obsolete') this.#queue = this.#queue.filter((other) => other !== queued);
+      if (news === 'obsolete' || waiting.includes(origin)) continue;
       const isJudged =
         (isLate || isDoubted) && (this.#isStrict ? isLate || hasDeparted : isDoubted);
       const isSame = origin === (runs[0] ?? queued).run.origin;
       // The strict rule does not see what other origins change within the entry.
       const awaitsLog =
         (isJudged || isDoubted) && !(isKnown && ((isAlone && isSame) || this.#judgesHolds));
-      if (awaitsOrigin || awaitsLog) {
-        if (!awaitsOrigin && runs.length === 0) break;
+      if (news === 'awaited' || awaitsLog) {
+        if (news === 'known' && runs.length === 0) break;
         waiting = withItem(waiting, origin);
         continue;
       }
@@ -175,6 +179,22 @@ export class RunQueue {
     return runs.length === 0
       ? undefined
       : { runs, newer: judged && this.#newer(runs, judged, nowMs) };
+  }
+
+  /** Whether the origin has said who still waits, and what became of their earlier commands. */
+  #news(queued: Queued, nowMs: number): 'known' | 'awaited' | 'obsolete' {
+    const { run, link, receivedMs, pipeline } = queued;
+    const stampedMs = this.#options.stampedMs(run.origin, link);
+    const applied = this.#options.state().lastSequence(run.origin, run.incarnation);
+    // A live origin resends on its new connection.
+    if (stampedMs === undefined || run.first + run.commands.length <= applied + 1)
+      return 'obsolete';
+    if (stampedMs < Math.min(receivedMs, nowMs - FRESH_MS)) {
+      // A member that thaws sends frames before it has read its clients' sockets.
+      queued.dueMs = nowMs + Math.min(FRESH_MS, nowMs - receivedMs);
+      return 'awaited';
+    }
+    return nowMs < queued.dueMs || (pipeline > 0 && pipeline <= applied) ? 'awaited' : 'known';
   }
 
   get #isStrict(): boolean {

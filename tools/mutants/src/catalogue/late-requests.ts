@@ -37,7 +37,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
-        find: 'if (next.caller?.isGone) this.#withdrawIfLate(next, nowMs, withdrawal);',
+        find: 'if (next.caller?.isGone) this.#withdrawIfLate(next, lateBeforeMs, withdrawal);',
         replace: '',
       },
     ],
@@ -50,7 +50,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
-        find: 'hasDeparted(!caller.isReading, command.arrival.earliestMs, nowMs)',
+        find: '!caller.isReading && command.arrival.earliestMs <= lateBeforeMs',
         replace: 'true',
       },
     ],

@@ -1,5 +1,10 @@
 import type { LogEntry, MemberId, Revision } from '@lockstep/model';
-import type { AppliedTransaction, StateEvent, StateReader } from '../../contract.ts';
+import type {
+  AppliedTransaction,
+  CommandOutcome,
+  StateEvent,
+  StateReader,
+} from '../../contract.ts';
 import { type JudgedTransaction, LateJudge, type Newer } from './late-command.ts';
 import { changedKeyOf } from './marks.ts';
 import { protect } from './protection.ts';
@@ -43,13 +48,14 @@ export class Overtaking {
     });
   }
 
-  /** Whether an earlier command of that run's closed connection was undone. */
+  /** Whether an earlier command of that run's closed connection was lost. */
   followsHole(run: number, origin: MemberId): boolean {
     return this.#broken.has(`${origin} ${this.#pipelines?.[run]}`);
   }
 
-  undone(run: number, origin: MemberId): void {
-    if (this.#pipelines?.[run]) this.#broken.add(`${origin} ${this.#pipelines[run]}`);
+  ended(run: number, origin: MemberId, outcome: CommandOutcome): void {
+    const isLost = outcome.kind === 'void' && ['overtaken', 'empty'].includes(outcome.reason);
+    if (isLost && this.#pipelines?.[run]) this.#broken.add(`${origin} ${this.#pipelines[run]}`);
   }
 
   /** A command of that run starts. The result is its `Transaction.late`. */
