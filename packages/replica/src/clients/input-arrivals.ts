@@ -40,7 +40,7 @@ export class InputArrivals {
     this.#bytes += bytes;
   }
 
-  /** The adapter stops or resumes reading. `hasMore`: the socket was not drained since last time. */
+  /** The adapter stops or resumes reading. `hasMore`: the socket still has older bytes. */
   setPaused(isPaused: boolean, hasMore = false): void {
     const now = this.#arrivals?.now();
     if (isPaused) this.#paused = (hasMore && this.#paused) || now;

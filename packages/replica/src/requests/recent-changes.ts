@@ -88,7 +88,7 @@ export class RecentChanges implements Protector {
   }
 
   /**
-   * What has changed since each of an origin's runs arrived; undefined for a run that is not judged.
+   * What has changed since each of an origin's runs arrived; undefined for one that is not judged.
    * A connection's commands keep their order, so the origin's own changes count only if their
    * requests arrived later. A caller that has gone gives way to all newer holds.
    */

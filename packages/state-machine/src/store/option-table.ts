@@ -60,7 +60,7 @@ export const CORE_OPTIONS = {
   lateRequestAge: {
     name: 'late-request-age',
     default: 3000,
-    doc: 'Age in ms from which a Redis request ends no newer hold, although its client is connected.',
+    doc: 'Age in ms from which a Redis request ends no newer hold, even on an open connection.',
     min: 250,
     max: 3_600_000,
     since: SINCE.lateRequestAge,
