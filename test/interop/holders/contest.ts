@@ -23,15 +23,24 @@ export type Successor = 'releaser' | 'both';
 export class Contest {
   hasOverlap = false;
   isStuck = false;
+  hasHole = false;
   /** Every attempt, with its times and its result. */
   readonly trace: string[] = [];
   readonly #name: string;
   readonly #patienceMs: number;
   readonly #a: Program;
   readonly #b: Program;
+  readonly #observer: Contender | undefined;
   readonly #start = performance.now();
 
-  constructor(name: string, [a, b]: readonly [Contender, Contender], patienceMs: number) {
+  /** Only a library with pipelines has an `observer`, a third client that waits for their end. */
+  constructor(
+    name: string,
+    [a, b]: readonly [Contender, Contender],
+    patienceMs: number,
+    observer?: Contender,
+  ) {
+    this.#observer = observer;
     this.#name = name;
     this.#patienceMs = patienceMs;
     this.#a = { label: 'A', contender: a, state: 'idle', failures: 0 };
@@ -48,12 +57,24 @@ export class Contest {
     const [a, b] = [this.#a, this.#b];
     const again = this.#release(a).then(() => this.#acquire(a));
     const rival = successor === 'both' ? this.#acquire(b) : again.then(() => this.#acquire(b));
+    const settled = healed.then(() => this.#settle());
     const turns = Promise.all([
-      Promise.all([again, healed]).then(() => this.#outlast(a, b)),
-      Promise.all([rival, healed]).then(() => this.#outlast(b, a)),
+      Promise.all([again, settled]).then(() => this.#outlast(a, b)),
+      Promise.all([rival, settled]).then(() => this.#outlast(b, a)),
     ]);
     await Promise.race([healed, turns]);
     await this.#finish(turns.then(() => this.#checkFree()));
+  }
+
+  /** The same without a fault. If the library has pipelines, A's first release waits behind one. */
+  async playPipeline(successor: Successor): Promise<void> {
+    this.#a.state = 'idle';
+    if (this.#observer !== undefined) {
+      this.note(
+        `A abandon: ${(await this.#a.contender.abandon!(this.#name).catch(String)) ?? 'ok'}`,
+      );
+    }
+    await this.play(successor, Promise.resolve());
   }
 
   note(event: string): void {
@@ -65,6 +86,16 @@ export class Contest {
       this.note('STUCK');
       this.isStuck = true;
     });
+  }
+
+  async #settle(): Promise<void> {
+    while (this.#observer !== undefined && !this.isStuck) {
+      const error = await this.#observer.settle!(this.#name).then(() => undefined, String);
+      this.hasHole = /\bhole\b/.test(error ?? '');
+      this.note(`${this.hasHole ? 'HOLE' : 'settle'}: ${error?.slice(0, 200) ?? 'ok'}`);
+      if (error === undefined || this.hasHole) return;
+      await pass(ATTEMPT_MS);
+    }
   }
 
   async #outlast(holder: Program, rival: Program): Promise<void> {
@@ -98,7 +129,7 @@ export class Contest {
     return this.#repeat(program, 'release');
   }
 
-  async #repeat(program: Program, call: keyof Contender): Promise<void> {
+  async #repeat(program: Program, call: 'acquire' | 'release'): Promise<void> {
     while (!this.isStuck) {
       const start = performance.now();
       const error = await program.contender[call](this.#name).then(() => undefined, String);

@@ -4,34 +4,44 @@ import { previousBuild, RELEASES } from '../../support/previous-build.ts';
 import { isLong } from '../../support/rounds.ts';
 import { pass } from '../../support/until.ts';
 import { testsWithFile } from '../consul/servers.ts';
-import { check, plan, type Results, type Round } from './check.ts';
-import type { Contender } from './contender.ts';
+import { check, plan, type Result, type Round, SHORT_AGE } from './check.ts';
+import { type Contender, LIMIT_MS } from './contender.ts';
 import { Contest } from './contest.ts';
 import { LIBRARIES } from './libraries.ts';
 import { lockstep } from './service.ts';
+import { HAPROXY, WAYS } from './ways.ts';
 
 const libraries = LIBRARIES.filter((each) => (isLong || !each.isLong) && testsWithFile(each.file));
 
-function run(rounds: readonly Round[], main?: string): Promise<Results> {
-  const start = () => lockstep(main);
-  return check({ start, clusters: 1, libraries, rounds, patienceMs: 120_000, log: console.log });
+const ways = WAYS.filter((way) => way !== 'balancer' || testsWithFile(HAPROXY));
+
+/** All libraries have the short limit, so that short faults reach it. */
+function run(rounds: readonly Round[], main?: string): Promise<Result[]> {
+  const start = () => lockstep(main, {}, main === undefined ? SHORT_AGE : {});
+  const limits = { silentLimitMs: LIMIT_MS, patienceMs: 120_000 };
+  return check({ start, clusters: 1, libraries, ways, rounds, ...limits, log: console.log });
 }
 
-it('no library has two holders or a stuck lock after a fault of the leader', async () => {
-  const faults = ['reset', 'delay', 'freeze', 'kill'] as const;
+it('no library has two holders, a stuck lock or a hole in a pipeline', async () => {
+  const faults = ['reset', 'delay', 'freeze', 'pipeline'] as const;
   const rounds = faults.map(
     (fault): Round => ({ fault, ms: 2500, victim: 0, successor: 'releaser' }),
   );
-  const clean = { faults: rounds.length, overlaps: 0, stuck: 0 };
-  expect(await run(rounds)).toEqual(Object.fromEntries(libraries.map(({ name }) => [name, clean])));
+  const results = await run(rounds);
+  expect(results).toHaveLength(rounds.length * libraries.length);
+  expect(results.filter(({ overlaps, stuck, holes }) => overlaps + stuck + holes > 0)).toEqual([]);
 });
 
-it.runIf(isLong)('finds two holders in release 0.5.0', { timeout: 900_000 }, async ({ skip }) => {
-  const { main, missing } = previousBuild(RELEASES.find(({ version }) => version === '0.5.0'));
-  skip(main === undefined, missing);
-  const results = Object.values(await run(plan(1, 24), main));
-  expect(results.some(({ overlaps }) => overlaps > 0)).toBe(true);
-});
+it.runIf(isLong).for(['0.5.0', '0.7.0'])(
+  'finds two holders in release %s',
+  { timeout: 900_000 },
+  async (release, { skip }) => {
+    const { main, missing } = previousBuild(RELEASES.find(({ version }) => version === release));
+    skip(main === undefined, missing);
+    const results = await run(plan(1, 25), main);
+    expect(results.some(({ overlaps }) => overlaps > 0)).toBe(true);
+  },
+);
 
 describe('a contest', () => {
   /** Plays on a lock in memory, whose owner the fault replaces. */

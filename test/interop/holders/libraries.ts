@@ -1,6 +1,6 @@
 // The libraries, and the processes that run them. A driver reads the lines
-// `ID open LIBRARY ADDRESSES`, `ID acquire NAME` and `ID release NAME`, and answers each with
-// `ID ok` or `ID error TEXT`. An ID is one contender.
+// `ID open LIBRARY ADDRESSES` and `ID CALL NAME`, where CALL is a method of `Contender`. It answers
+// each with `ID ok` or `ID error TEXT`. An ID is one contender.
 import { setMaxListeners } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,6 +21,8 @@ export interface Library {
   readonly file: string;
   /** Only `.ci/long` installs it. */
   readonly isLong?: true;
+  /** Its contenders have `abandon` and `settle`. */
+  readonly hasPipelines?: true;
   readonly java?: { readonly type: string; readonly folder: string };
   driver(drivers: Drivers): Open | Promise<Open>;
 }
@@ -33,9 +35,9 @@ const inGo = (program: string): Runner => ({
   file: join(TOOLS, program),
   driver: (drivers) => drivers.run([join(TOOLS, program)], program),
 });
-const inPython = (name: string): Runner => ({
+const inPython = (name: string, program = name): Runner => ({
   file: python(name),
-  driver: (drivers) => drivers.run([python(name), here(`${SOURCES}/contenders.py`)], name),
+  driver: (drivers) => drivers.run([python(name), here(`${SOURCES}/contenders.py`)], program),
 });
 const pythonClient: Runner = {
   file: PYTHON,
@@ -47,18 +49,24 @@ const inJava = (type: string, folder: string): Runner => ({
   java: { type, folder },
   driver: async (drivers) => drivers.run(await drivers.jvm(), type),
 });
-const inNode = (driver: (signal: AbortSignal) => Open): Runner => ({
+const inNode = (driver: (signal: AbortSignal, silentLimitMs: number) => Open): Runner => ({
   file: process.execPath,
-  driver: ({ signal }) => driver(signal),
+  driver: ({ signal, silentLimitMs }) => driver(signal, silentLimitMs),
 });
 
 /** The JVM's class path has this order, so Redisson comes first: it needs the newest Netty. */
 export const LIBRARIES: readonly Library[] = [
-  { name: 'Redisson', protocol: 'sentinel', ...inJava('WithRedisson', 'redisson') },
-  { name: 'Lettuce', protocol: 'sentinel', ...inJava('WithLettuce', 'java-locks'), isLong: true },
-  { name: 'redis-py', protocol: 'sentinel', ...inPython('redis-py') },
-  { name: 'ioredis', protocol: 'sentinel', ...inNode(ioredis) },
-  { name: 'clientv3', protocol: 'etcd', ...inGo('holders-etcd') },
+  { name: 'Redisson', protocol: 'redis', ...inJava('WithRedisson', 'redisson') },
+  { name: 'Lettuce', protocol: 'redis', ...inJava('WithLettuce', 'java-locks'), isLong: true },
+  { name: 'redis-py', protocol: 'redis', ...inPython('redis-py') },
+  {
+    name: 'redis-py-pipeline',
+    protocol: 'redis',
+    ...inPython('redis-py', 'pipeline'),
+    hasPipelines: true,
+  },
+  { name: 'ioredis', protocol: 'redis', ...inNode(ioredis) },
+  { name: 'clientv3', protocol: 'etcd', ...inGo('holders-etcd'), hasPipelines: true },
   { name: 'jetcd', protocol: 'etcd', ...inJava('WithJetcd', 'jetcd') },
   { name: 'lockstep-client', protocol: 'etcd', ...inNode(lockstepClient) },
   { name: 'lockstep-python', protocol: 'etcd', ...pythonClient },
@@ -74,10 +82,12 @@ export class Drivers {
   readonly #classes = mkdtempSync(join(tmpdir(), 'lockstep-holders-'));
   readonly #end = new AbortController();
   readonly signal: AbortSignal = this.#end.signal;
+  readonly silentLimitMs: number;
   #compiled: Promise<void> | undefined;
   #contenders = 0;
 
-  constructor(libraries: readonly Library[]) {
+  constructor(libraries: readonly Library[], silentLimitMs: number) {
+    this.silentLimitMs = silentLimitMs;
     this.#libraries = libraries;
     setMaxListeners(0, this.signal);
   }
@@ -102,6 +112,8 @@ export class Drivers {
       return {
         acquire: (name) => driver.ask(id, `acquire ${name}`),
         release: (name) => driver.ask(id, `release ${name}`),
+        abandon: (name) => driver.ask(id, `abandon ${name}`),
+        settle: (name) => driver.ask(id, `settle ${name}`),
       };
     };
   }
@@ -112,7 +124,12 @@ export class Drivers {
   }
 
   #start(program: string, args: readonly string[]): Driver {
-    const env = { ...clientEnvironment(), LIMIT_MS: `${LIMIT_MS}`, LEASE_MS: `${LEASE_MS}` };
+    const env = {
+      ...clientEnvironment(),
+      LIMIT_MS: `${LIMIT_MS}`,
+      SILENT_LIMIT_MS: `${this.silentLimitMs}`,
+      LEASE_MS: `${LEASE_MS}`,
+    };
     const child = spawnTied(program, args, { env });
     this.signal.addEventListener('abort', () => child.kill('SIGKILL'));
     child.stdin!.on('error', () => undefined);

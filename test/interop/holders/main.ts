@@ -1,9 +1,11 @@
 // The long run of the holders check. docs/internals/holders.md describes the options.
 import { parseArgs } from 'node:util';
-import { check, plan } from './check.ts';
+import { check, plan, SHORT_AGE, totals } from './check.ts';
+import { LIMIT_MS, SILENT_LIMIT_MS } from './contender.ts';
 import { LIBRARIES } from './libraries.ts';
-import { chosen, count, starter } from './options.ts';
+import { chosen, chosenWays, count, starter } from './options.ts';
 import { ORIGINALS } from './originals.ts';
+import { WAYS } from './ways.ts';
 
 const { values } = parseArgs({
   options: {
@@ -12,17 +14,25 @@ const { values } = parseArgs({
     clusters: { type: 'string', default: '3' },
     seed: { type: 'string', default: '1' },
     libraries: { type: 'string', default: LIBRARIES.map(({ name }) => name).join() },
+    connect: { type: 'string', default: WAYS.join() },
+    'only-pipelines': { type: 'boolean', default: false },
+    'short-limits': { type: 'boolean', default: false },
   },
 });
 
+const isShort = values['short-limits'];
 const results = await check({
-  start: starter(values.server, ORIGINALS),
+  start: starter(values.server, ORIGINALS, isShort ? SHORT_AGE : {}),
   clusters: count(values, 'clusters'),
   libraries: chosen(values.libraries, LIBRARIES),
-  rounds: plan(count(values, 'seed'), count(values, 'faults')),
+  ways: chosenWays(values.connect),
+  silentLimitMs: isShort ? LIMIT_MS : SILENT_LIMIT_MS,
+  rounds: plan(count(values, 'seed'), count(values, 'faults')).map((round) =>
+    values['only-pipelines'] ? { ...round, fault: 'pipeline' } : round,
+  ),
   patienceMs: 30_000,
   log: console.log,
 });
 console.log(`${values.server}, seed ${values.seed}`);
-console.table(results);
-process.exit(Object.values(results).some(({ overlaps, stuck }) => overlaps + stuck > 0) ? 1 : 0);
+for (const by of ['library', 'way'] as const) console.table(totals(results, by));
+process.exit(results.some((row) => row.overlaps + row.stuck + row.holes > 0) ? 1 : 0);

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { previousBuild, RELEASES } from '../../support/previous-build.ts';
 import { Nodes, type Product } from './nodes.ts';
 import { lockstep, type Service } from './service.ts';
+import { HAPROXY, WAYS, type Way } from './ways.ts';
 
 export function refuse(message: string): never {
   console.error(message);
@@ -28,11 +29,23 @@ export function chosen<T extends { name: string; file: string }>(
   return all.filter(({ name }) => names.includes(name));
 }
 
+export function chosenWays(list: string): Way[] {
+  const names = list.split(',');
+  const ways = WAYS.filter((way) => names.includes(way));
+  if (ways.length < names.length) refuse(`--connect takes ${WAYS}.`);
+  if (ways.includes('balancer') && !existsSync(HAPROXY)) {
+    refuse('HAProxy is missing. Run .ci/install-clients.');
+  }
+  return ways;
+}
+
+/** Only this build gets the cluster `options`. */
 export function starter(
   server: string,
   originals: ReadonlyMap<string, () => Promise<Product>>,
+  options: Record<string, string> = {},
 ): () => Promise<Service> {
-  if (server === 'lockstep') return lockstep;
+  if (server === 'lockstep') return () => lockstep(undefined, {}, options);
   const original = originals.get(server);
   if (original !== undefined) return async () => Nodes.start(await original());
   const main = releasedMain(server, [...originals.keys()]);

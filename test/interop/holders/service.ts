@@ -1,14 +1,16 @@
 import assert from 'node:assert';
+import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { SlowDisks } from '../../chaos/disks.ts';
 import { type Fault, FaultyCluster } from '../../support/faulty-cluster.ts';
 import type { Protocol } from './contender.ts';
 
 /** Three nodes, numbered from 0. */
 export interface Service {
-  readonly ports: Partial<Record<Protocol, readonly number[]>>;
+  readonly ports: Partial<Record<Protocol | 'sentinel', readonly number[]>>;
   leader(): Promise<number>;
   inject(fault: Fault, node: number): Promise<void>;
   signal(node: number, signal: 'SIGSTOP' | 'SIGCONT'): void;
@@ -23,11 +25,19 @@ export interface Service {
   stop(): Promise<void>;
 }
 
-export async function lockstep(main?: string, env: NodeJS.ProcessEnv = {}): Promise<Service> {
+export async function lockstep(
+  main?: string,
+  env: NodeJS.ProcessEnv = {},
+  options: Record<string, string> = {},
+): Promise<Service> {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-disks-'));
   const disks = SlowDisks.missing() === undefined ? SlowDisks.build(directory) : undefined;
   const faulty = await FaultyCluster.start(main, (name) => ({ ...disks?.env(name), ...env }));
   const { members } = faulty.cluster;
+  const admin = `--admin=127.0.0.1:${members[0]!.ports.admin}`;
+  for (const option of Object.entries(options)) {
+    await promisify(execFile)(process.execPath, [members[0]!.main, 'option', admin, ...option]);
+  }
   return {
     ports: {
       etcd: members.map(({ ports }) => ports.etcd),

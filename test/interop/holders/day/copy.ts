@@ -1,10 +1,15 @@
+import type { Way } from '../ways.ts';
 import type { Ask, Event, Listener } from './drivers.ts';
-import type { Kind, Report } from './findings.ts';
+import { type Kind, type Report, restartExcuses } from './findings.ts';
 import type { Jobs } from './jobs.ts';
 
-/** One of a program's three copies. It stays with its node, also while that restarts. */
+/** How long a Sentinel client may take to follow a leader transfer. */
+const MOVE_MS = 10_000;
+
+/** One of a program's three copies. If it knows one node, it stays with that node during a restart. */
 export class Copy {
   readonly node: number;
+  readonly way: Way;
   readonly ask: Ask;
   steps = 0;
   readonly #report: Report;
@@ -15,13 +20,21 @@ export class Copy {
   #workedAt: number;
   /** When the node came back from its last restart. */
   #backAt = 0;
+  #movedAt = -Infinity;
   #lastJob = '';
   #stuckAt: number | undefined;
   readonly #seenInRestart = new Set<Kind>();
 
-  constructor(node: number, attach: (listener: Listener) => Ask, report: Report, jobs?: Jobs) {
+  constructor(
+    node: number,
+    way: Way,
+    attach: (listener: Listener) => Ask,
+    report: Report,
+    jobs?: Jobs,
+  ) {
     this.node = node;
-    this.ask = attach((event, text) => this.#saw(event, text));
+    this.way = way;
+    this.ask = attach((event, text) => this.saw(event, text));
     this.#report = report;
     this.#jobs = jobs;
     this.#workedAt = jobs === undefined ? Infinity : 0;
@@ -32,7 +45,7 @@ export class Copy {
     return Math.min(this.#steppedAt, this.#workedAt);
   }
 
-  /** From its node's SIGTERM until the copy works again. */
+  /** From the SIGTERM of a node that it may use until the copy works again. */
   get isAtRestart(): boolean {
     return this.progressAt < this.#backAt;
   }
@@ -47,19 +60,27 @@ export class Copy {
     this.#jobs?.interrupt(this.#lastJob);
   }
 
+  /** A Sentinel client closes its connections to the old master by itself. */
+  masterMoves(): void {
+    this.#movedAt = performance.now();
+  }
+
   nodeServes(): void {
     this.#backAt = performance.now();
   }
 
-  async step(): Promise<void> {
+  /** Returns whether the step succeeded. */
+  async step(): Promise<boolean> {
     const start = performance.now();
     try {
       await this.ask(this.isAtRestart ? 'resume' : 'step');
       this.#steppedAt = start;
       this.steps++;
+      return true;
     } catch (error) {
       const ms = Math.round(performance.now() - start);
-      this.#saw('error', `after ${ms} ms: ${(error as Error).message}`);
+      this.saw('error', `after ${ms} ms: ${(error as Error).message}`);
+      return false;
     }
   }
 
@@ -77,11 +98,17 @@ export class Copy {
     this.#workedAt = performance.now();
   }
 
-  #saw(event: Event, text: string): void {
-    if (event !== 'error' && event !== 'disconnect' && event !== 'lost-hold') {
+  saw(event: Event, text: string): void {
+    if (event === 'disconnect' && performance.now() - this.#movedAt < MOVE_MS) return;
+    if (
+      event !== 'error' &&
+      event !== 'disconnect' &&
+      event !== 'lost-hold' &&
+      event !== 'left-taken'
+    ) {
       if (event === 'started') this.#started(text);
       this.#jobs!.note(event, text);
-    } else if (!this.isAtRestart) {
+    } else if (!this.isAtRestart || !restartExcuses(this.way, event, text)) {
       this.#report(event, text, false);
     } else if (!this.#seenInRestart.has(event)) {
       // Once for each restart, or the count would measure how often the library reconnects.

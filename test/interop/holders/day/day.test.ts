@@ -4,6 +4,7 @@ import { previousBuild, RELEASES } from '../../../support/previous-build.ts';
 import { isLong } from '../../../support/rounds.ts';
 import { testsWithFile } from '../../consul/servers.ts';
 import { lockstep } from '../service.ts';
+import { HAPROXY, WAYS, type Way } from '../ways.ts';
 import { Copy } from './copy.ts';
 import { ordinaryDay } from './day.ts';
 import type { Disturbance } from './disturbances.ts';
@@ -24,18 +25,22 @@ const ROUND: readonly Disturbance[] = [
 const STALL_MS_MAX = 2000;
 
 /** A busy machine must not fail the round, so elections wait longer, and a long stall ends the count. */
-async function shortRound(main?: string): Promise<string[]> {
+async function shortRound(main?: string, disturbances = ROUND): Promise<string[]> {
   const { findings } = await ordinaryDay({
     start: () => lockstep(main, { LOCKSTEP_ELECTION_TIMEOUT: '5s' }),
-    libraries: LIBRARIES.filter((each) => !each.isLong && testsWithFile(each.file)),
-    disturbances: ROUND,
+    libraries: LIBRARIES.filter((each) => !each.isLong && testsWithFile(each.file)).map((each) => ({
+      ...each,
+      recipes: each.recipes.filter(({ isHeavy }) => !isHeavy),
+    })),
+    ways: WAYS.filter((way) => way !== 'balancer' || testsWithFile(HAPROXY)),
+    disturbances,
     firstBurst: 9600,
     patienceMs: 90_000,
     log: console.log,
   });
   return findings
     .filter(({ stallMs }) => stallMs < STALL_MS_MAX)
-    .map(({ program, kind, text }) => `${program}: ${kind} ${text}`);
+    .map(({ program, way, kind, text }) => `${program}, ${way}: ${kind} ${text}`);
 }
 
 it('no program notices a slow moment', async () => {
@@ -48,8 +53,19 @@ it.runIf(isLong)('finds refused writes in release 0.6.0', async ({ skip }) => {
   expect(await shortRound(main)).toContainEqual(expect.stringMatching(/^ioredis INCR.*held up/));
 });
 
+it.runIf(isLong)(
+  'finds refused releases in release 0.7.0',
+  { timeout: 900_000 },
+  async ({ skip }) => {
+    const { main, missing } = previousBuild(RELEASES.find(({ version }) => version === '0.7.0'));
+    skip(main === undefined, missing);
+    const found = await shortRound(main, Array(40).fill(ROUND[0]));
+    expect(found).toContainEqual(expect.stringMatching(/^clientv3 busy-lock, all: left-taken/));
+  },
+);
+
 describe('the count', () => {
-  function queueProgram() {
+  function queueProgram(way: Way = 'one') {
     const found: string[] = [];
     const report: Report = (kind, text, isAtRestart) => {
       found.push(`${kind} ${text}${isAtRestart ? ' (restart)' : ''}`);
@@ -60,7 +76,7 @@ describe('the count', () => {
       saw = listener;
       return async () => undefined;
     };
-    const copy = new Copy(0, attach, report, jobs);
+    const copy = new Copy(0, way, attach, report, jobs);
     return { found, jobs, copy, saw };
   }
 
@@ -97,6 +113,21 @@ describe('the count', () => {
       'error down (restart)',
       'disconnect of the worker (restart)',
       'error up',
+    ]);
+  });
+
+  it('excuses only broken connections of a client with all addresses', () => {
+    const { found, copy, saw } = queueProgram('all');
+    copy.nodeStops();
+    for (const event of ['disconnect', 'error', 'lost-hold', 'left-taken'] as const)
+      saw(event, 'x');
+    saw('error', 'etcdserver: no leader');
+    expect(found).toEqual([
+      'disconnect x (restart)',
+      'error x (restart)',
+      'lost-hold x',
+      'left-taken x',
+      'error etcdserver: no leader',
     ]);
   });
 });

@@ -7,6 +7,7 @@ import { pass, until } from '../../../support/until.ts';
 import type { Protocol } from '../contender.ts';
 import { NODES } from '../nodes.ts';
 import type { Service } from '../service.ts';
+import { type Way, Ways } from '../ways.ts';
 import { Copy } from './copy.ts';
 import { DISTURBANCES, type Disturbance, type Scene } from './disturbances.ts';
 import { Drivers, type Listener } from './drivers.ts';
@@ -19,6 +20,7 @@ export interface Settings {
   readonly start: () => Promise<Service>;
   /** Those whose protocol the service lacks are left out. */
   readonly libraries: readonly Library[];
+  readonly ways: readonly Way[];
   readonly disturbances: readonly Disturbance[];
   /** How many commands `redis-benchmark` sends to each node of the new cluster. */
   readonly firstBurst: number;
@@ -28,20 +30,32 @@ export interface Settings {
 }
 
 export interface Results {
-  readonly programs: readonly { name: string; protocol: Protocol | 'admin'; steps: number }[];
+  /** A row for each copy. */
+  readonly programs: readonly {
+    name: string;
+    protocol: Protocol | 'admin';
+    way?: Way;
+    steps: number;
+  }[];
   readonly findings: readonly Finding[];
 }
 
 interface Program {
   readonly name: string;
   readonly protocol: Protocol;
-  readonly restMs: number;
+  readonly recipe: Recipe;
   readonly copies: readonly Copy[];
   readonly jobs: Jobs | undefined;
+  /** Its step has failed, and it waits for a rival to get the lock. */
+  suspect?: Copy | undefined;
 }
 
 const CALM_MS = 1000;
 const REST_PIECE_MS = 500;
+/** The mean rest of a copy while the check waits for its next step. */
+const HURRIED_REST_MS = 3000;
+/** Well below the 30 s after which some of the locks expire. */
+const RIVAL_MS = 15_000;
 const START_MS = 240_000;
 const OPERATOR = 'operator';
 const BENCHMARK = 'redis-benchmark INCR';
@@ -61,6 +75,7 @@ class Day implements Scene {
   readonly service: Service;
   readonly random = new Random(1, 'timing');
   readonly #settings: Settings;
+  readonly #ways: Ways;
   readonly #drivers = new Drivers();
   readonly #stalls = new Stalls();
   readonly #end = new AbortController();
@@ -68,7 +83,11 @@ class Day implements Scene {
   readonly #programs: Program[] = [];
   readonly #findings: Finding[] = [];
   #isWorking = true;
+  #isEnding = false;
   #workSince = 0;
+  /** Since when all nodes serve. */
+  #servedSince = 0;
+  #lastHeavy: Promise<unknown> = Promise.resolve();
   #pace = 1;
   #bursts = 0;
   #commands = 0;
@@ -76,27 +95,30 @@ class Day implements Scene {
   constructor(settings: Settings, service: Service) {
     this.#settings = settings;
     this.service = service;
+    this.#ways = new Ways(service.ports, settings.ways);
   }
 
   async play(): Promise<Results> {
     const libraries = this.#settings.libraries.filter(
-      ({ protocol }) => protocol in this.service.ports,
+      ({ protocol }) => this.#ways.of(protocol).length > 0,
     );
     if (libraries.length === 0) throw new Error('none of the libraries can use this server');
     void this.#stalls.watch(this.#drivers.directory, this.#end.signal, this.log);
     await this.#burst(this.#settings.firstBurst);
-    for (const library of libraries) {
+    await this.#ways.start();
+    for (const [i, library] of libraries.entries()) {
       const command = await library.command(this.#drivers.directory);
-      for (const recipe of library.recipes) await this.#open(library, command, recipe);
+      for (const recipe of library.recipes) await this.#open(library, command, recipe, i);
     }
     await this.#begin();
     for (const [i, disturbance] of this.#settings.disturbances.entries()) {
       await this.#disturb(i + 1, disturbance);
     }
     await this.#finish();
-    const programs = this.#programs.map(({ name, protocol, copies }) => {
-      return { name, protocol, steps: copies.reduce((sum, { steps }) => sum + steps, 0) };
-    });
+    const programs: Results['programs'][number][] = this.#programs.flatMap(
+      ({ name, protocol, copies }) =>
+        copies.map(({ way, steps }) => ({ name, protocol, way, steps })),
+    );
     if (this.service.ports.redis)
       programs.push({ name: BENCHMARK, protocol: 'redis', steps: this.#bursts });
     const operator = { name: OPERATOR, protocol: 'admin', steps: this.#commands } as const;
@@ -107,6 +129,7 @@ class Day implements Scene {
     this.#isWorking = false;
     this.#end.abort();
     this.#drivers.stop();
+    this.#ways.stop();
   }
 
   readonly log = (text: string): void => {
@@ -121,9 +144,16 @@ class Day implements Scene {
     );
   }
 
+  masterMoves(): void {
+    for (const { protocol, copies } of this.#programs) {
+      for (const copy of copies) if (protocol === 'redis' && copy.way === 'all') copy.masterMoves();
+    }
+  }
+
   async restart(node: number): Promise<void> {
     await this.#untilRecovered();
-    const copies = this.#copies().filter((copy) => copy.node === node);
+    const copies = this.#copies().filter((copy) => copy.way !== 'one' || copy.node === node);
+    this.#servedSince = Infinity;
     for (const copy of copies) copy.nodeStops();
     this.log(`n${node + 1} stops`);
     await this.operate(this.service.shutDown(node));
@@ -131,6 +161,7 @@ class Day implements Scene {
     this.#pace = 1 / 4;
     await this.service.heal();
     this.#pace = 1;
+    this.#servedSince = performance.now();
     this.log(`n${node + 1} serves`);
     for (const copy of copies) copy.nodeServes();
   }
@@ -145,26 +176,47 @@ class Day implements Scene {
     return this.#programs.flatMap(({ copies }) => copies);
   }
 
-  #reporter(program: string, node?: number): Report {
+  #isHeavy(copy: Copy): boolean {
+    return this.#programs.some(({ recipe, copies }) => recipe.isHeavy && copies.includes(copy));
+  }
+
+  #reporter(program: string, node?: number, way?: Way): Report {
     return (kind, whole, isAtRestart) => {
       if (this.#end.signal.aborted) return;
       const text = whole.slice(0, 500);
-      this.#findings.push({ program, kind, text, isAtRestart, stallMs: this.#stalls.longestMs });
-      const where = node === undefined ? '' : ` at ${isAtRestart ? 'restarting ' : ''}n${node + 1}`;
-      this.log(`  ${program}${where}: ${kind} ${JSON.stringify(text)}`);
+      this.#findings.push({
+        program,
+        way,
+        kind,
+        text,
+        isAtRestart,
+        stallMs: this.#stalls.longestMs,
+      });
+      const where = way === undefined || way === 'one' ? node !== undefined && `n${node + 1}` : way;
+      const label = `${program}${where ? ` (${where})` : ''}`;
+      this.log(`  ${label}: ${isAtRestart ? 'excused ' : ''}${kind} ${JSON.stringify(text)}`);
     };
   }
 
-  async #open(library: Library, command: readonly string[], recipe: Recipe): Promise<void> {
+  /** The copies connect in different ways. `turn` spreads those that know one node over the nodes. */
+  async #open(
+    library: Library,
+    command: readonly string[],
+    recipe: Recipe,
+    turn: number,
+  ): Promise<void> {
     const name = `${library.name} ${recipe.name}`;
-    const ports = this.service.ports[library.protocol]!;
+    const { protocol } = library;
+    const ways = this.#ways.of(protocol);
     const jobs = recipe.hasJobs && new Jobs(this.#reporter(name));
     const attach = (listener: Listener) => this.#drivers.attach(command, listener);
     const copies: Copy[] = [];
     for (const i of NODES) {
-      const node = i % ports.length;
-      const copy = new Copy(node, attach, this.#reporter(name, node), jobs);
-      const request = `open ${name} 127.0.0.1:${ports[node]} ${name.replace(' ', '-')} ${i}`;
+      const node = i % (this.service.ports[protocol] ?? NODES).length;
+      const way = ways.find((each) => each === recipe.way) ?? ways[(i + turn) % ways.length]!;
+      const copy = new Copy(node, way, attach, this.#reporter(name, node, way), jobs);
+      const addresses = this.#ways.addresses(protocol, way, node);
+      const request = `open ${name} ${addresses} ${name.replace(' ', '-')} ${i}`;
       // A library's own time limits also apply while it loads its code.
       const isOpen = () =>
         within(copy.ask(request), START_MS).then(
@@ -178,33 +230,55 @@ class Day implements Scene {
       await until(isOpen, START_MS, () => `${name} cannot connect`);
       copies.push(copy);
     }
-    this.#programs.push({ name, protocol: library.protocol, restMs: recipe.restMs, copies, jobs });
+    this.#programs.push({ name, protocol, recipe, copies, jobs });
   }
 
   /** Programs start one after the other, so that their own start is no disturbance. */
   async #begin(): Promise<void> {
-    for (const { copies } of this.#programs) {
+    for (const { copies, recipe } of this.#programs) {
+      if (recipe.isHeavy) continue;
       await within(Promise.all(copies.map((copy) => copy.step())), START_MS);
     }
     this.#workSince = performance.now();
-    for (const { copies, restMs } of this.#programs) {
-      for (const copy of copies) void this.#work(copy, restMs);
+    for (const program of this.#programs) {
+      for (const copy of program.copies) void this.#work(copy, program);
     }
-    await this.#untilAll((copy) => copy.progressAt > 0);
+    await this.#untilAll((copy) => copy.progressAt > 0 || this.#isHeavy(copy));
   }
 
-  async #work(copy: Copy, restMs: number): Promise<void> {
-    await this.#rest(this.random.next() * restMs);
+  async #work(copy: Copy, program: Program): Promise<void> {
+    if (!program.recipe.isHeavy) await this.#rest(copy, program, this.random.next());
     while (this.#isWorking) {
-      await copy.step();
-      await this.#rest((0.5 + this.random.next()) * restMs);
+      const step = program.recipe.isHeavy ? this.#lastHeavy.then(() => copy.step()) : copy.step();
+      if (program.recipe.isHeavy) this.#lastHeavy = step;
+      if (!(await step) && program.recipe.hasRivals) await this.#awaitRival(copy, program);
+      await this.#rest(copy, program, 0.5 + this.random.next());
     }
+  }
+
+  /** The copy's next step could free its own lock, and hide that the failed step has left it taken. */
+  async #awaitRival(copy: Copy, program: Program): Promise<void> {
+    if (program.suspect !== undefined) return;
+    program.suspect = copy;
+    const failedAt = performance.now();
+    while (this.#isWorking && !program.copies.some((rival) => rival.progressAt > failedAt)) {
+      if (performance.now() - Math.max(failedAt, this.#servedSince) > RIVAL_MS) {
+        copy.saw('left-taken', `no rival got the lock for ${RIVAL_MS} ms`);
+        break;
+      }
+      await pass(100);
+    }
+    program.suspect = undefined;
   }
 
   /** In pieces, because the pace may change meanwhile. */
-  async #rest(ms: number): Promise<void> {
-    for (let left = ms; left > 0; left -= REST_PIECE_MS) {
+  async #rest(copy: Copy, program: Program, share: number): Promise<void> {
+    const { restMs, isHeavy } = program.recipe;
+    for (let left = share * restMs; left > 0; ) {
       await pass(Math.min(left, REST_PIECE_MS) / this.#pace);
+      const isAwaited =
+        (this.#isEnding && !isHeavy) || copy.isAtRestart || program.suspect !== undefined;
+      left -= REST_PIECE_MS * (isAwaited ? Math.max(1, restMs / HURRIED_REST_MS) : 1);
     }
   }
 
@@ -251,8 +325,10 @@ class Day implements Scene {
 
   async #finish(): Promise<void> {
     const end = performance.now();
-    await this.#untilAll((copy) => copy.progressAt > end);
+    this.#isEnding = true;
+    await this.#untilAll((copy) => copy.progressAt > (this.#isHeavy(copy) ? 0 : end));
     this.#isWorking = false;
+    await within(this.#lastHeavy, 2 * this.#settings.patienceMs);
     const queues = this.#programs.flatMap(({ jobs }) => jobs ?? []);
     await until(() => queues.every((jobs) => jobs.areDone), this.#settings.patienceMs).catch(() => {
       for (const jobs of queues) jobs.reportLost();

@@ -1,9 +1,9 @@
 // The processes that run the programs. An ID is one copy of a program. A driver reads these lines,
 // and answers each with `ID ok` or `ID error TEXT`:
 //
-//   ID open LIBRARY RECIPE ADDRESS KEY COPY
+//   ID open LIBRARY RECIPE ADDRESSES KEY COPY     several Redis addresses are Sentinels
 //   ID step      one write, lock cycle or new job
-//   ID resume    the same, after a restart of the copy's node
+//   ID resume    the same, after a restart of a node that the copy may use
 //
 // At any time it may write `ID saw EVENT TEXT`. The text of a job's event begins with the job's id.
 import type { ChildProcess } from 'node:child_process';
@@ -16,7 +16,7 @@ import { Driver } from '../../bridge/matrix/driver.ts';
 import { clientEnvironment } from '../../consul/servers.ts';
 import type { JobEvent } from './jobs.ts';
 
-export type Event = 'error' | 'disconnect' | 'lost-hold' | JobEvent;
+export type Event = 'error' | 'disconnect' | 'lost-hold' | 'left-taken' | JobEvent;
 export type Listener = (event: Event, text: string) => void;
 export type Ask = (request: string) => Promise<void>;
 

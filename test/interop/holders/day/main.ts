@@ -1,7 +1,8 @@
 // The long run of the ordinary day. docs/internals/ordinary-day.md describes the options.
 import { parseArgs } from 'node:util';
-import { chosen, count, starter } from '../options.ts';
+import { chosen, chosenWays, count, refuse, starter } from '../options.ts';
 import { ORIGINALS, redisWithoutFailover } from '../originals.ts';
+import { WAYS } from '../ways.ts';
 import { ordinaryDay, type Results } from './day.ts';
 import { plan } from './disturbances.ts';
 import { counts } from './findings.ts';
@@ -13,35 +14,49 @@ const { values } = parseArgs({
     disturbances: { type: 'string', default: '300' },
     seed: { type: 'string', default: '1' },
     libraries: { type: 'string', default: LIBRARIES.map(({ name }) => name).join() },
+    programs: { type: 'string' },
+    connect: { type: 'string', default: WAYS.join() },
   },
 });
 
-function print({ programs, findings }: Results, by: 'name' | 'protocol'): void {
+type Row = Results['programs'][number];
+
+function print({ programs, findings }: Results, label: (row: Row) => string): void {
   const rows = programs.map((program) => {
-    const group = programs.filter((each) => each[by] === program[by]);
-    const own = findings.filter((finding) => group.some(({ name }) => name === finding.program));
+    const group = programs.filter((each) => label(each) === label(program));
+    // A job belongs to no copy, so a finding about one counts in all of its program's rows.
+    const own = findings.filter((finding) =>
+      group.some(({ name, way }) => name === finding.program && (finding.way ?? way) === way),
+    );
     return [
-      program[by],
+      label(program),
       { steps: group.reduce((sum, { steps }) => sum + steps, 0), ...counts(own) },
     ];
   });
-  console.table(Object.fromEntries(rows));
+  console.table(Object.fromEntries(rows.sort(([a], [b]) => `${a}`.localeCompare(`${b}`))));
 }
+
+const known = new Set(LIBRARIES.flatMap(({ recipes }) => recipes.map(({ name }) => name)));
+const names = values.programs?.split(',') ?? [...known];
+if (!names.every((name) => known.has(name))) refuse(`--programs takes ${[...known]}.`);
 
 const isOriginal = ORIGINALS.has(values.server);
 const results = await ordinaryDay({
   disturbances: plan(count(values, 'seed'), count(values, 'disturbances')),
   libraries: chosen(values.libraries, LIBRARIES).map((library) => ({
     ...library,
-    recipes: library.recipes.filter(({ needsLockstep }) => !(needsLockstep && isOriginal)),
+    recipes: library.recipes.filter(
+      ({ name, needsLockstep }) => names.includes(name) && !(needsLockstep && isOriginal),
+    ),
   })),
+  ways: chosenWays(values.connect),
   start: starter(values.server, new Map(ORIGINALS).set('redis', redisWithoutFailover)),
   firstBurst: 9600,
   patienceMs: 90_000,
   log: console.log,
 });
 console.log(`${values.server}, seed ${values.seed}, ${values.disturbances} disturbances`);
-console.log('Each count is: at nodes that stayed up / at a node that was restarting.');
-print(results, 'name');
-print(results, 'protocol');
+console.log('Each count is: findings that fail the run / findings that a restart excuses.');
+print(results, ({ name }) => name);
+print(results, ({ protocol, way }) => (way === undefined ? protocol : `${protocol}, ${way}`));
 process.exit(results.findings.every(({ isAtRestart }) => isAtRestart) ? 0 : 1);

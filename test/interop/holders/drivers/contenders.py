@@ -5,6 +5,7 @@ import logging
 import os
 import sys
 import threading
+import time
 import uuid
 
 LIMIT = int(os.environ["LIMIT_MS"]) / 1000
@@ -30,10 +31,13 @@ class Kazoo:
 
 class RedisPy:
     def __init__(self, addresses: str) -> None:
-        from redis.sentinel import Sentinel
+        from redis import Redis, Sentinel
 
-        sentinels = [("127.0.0.1", int(address.split(":")[1])) for address in addresses.split(",")]
-        self.client = Sentinel(sentinels, socket_timeout=LIMIT).master_for("mymaster")
+        nodes = [("127.0.0.1", int(address.split(":")[1])) for address in addresses.split(",")]
+        if len(nodes) > 1:
+            self.client = Sentinel(nodes, socket_timeout=LIMIT).master_for("mymaster")
+        else:
+            self.client = Redis(*nodes[0], socket_timeout=LIMIT)
         self.owner = uuid.uuid4().hex
 
     def acquire(self, name: str) -> None:
@@ -51,6 +55,46 @@ class RedisPy:
             self.client.lock(name).do_release(self.owner)
 
 
+class Pipeline(RedisPy):
+    """Replaces a list and releases in one pipeline, which is safe to run twice."""
+
+    RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('del', KEYS[1]) end"
+    SLOW = "for i = 1, 40000 do end return redis.call('incr', KEYS[1])"
+
+    def commands(self, name: str) -> list[tuple]:
+        return [
+            ("DEL", f"{name}:list"),
+            ("RPUSH", f"{name}:list", "a", "b", "c"),
+            ("EVAL", self.RELEASE, 1, name, self.owner),
+        ]
+
+    def release(self, name: str) -> None:
+        pipeline = self.client.pipeline(transaction=False)
+        for command in self.commands(name):
+            pipeline.execute_command(*command)
+        pipeline.execute()
+
+    def abandon(self, name: str) -> None:
+        # socket_timeout applies to each reply, so it would never end a pipeline that advances.
+        commands = [("EVAL", self.SLOW, 1, f"{name}:count")] * 300 + self.commands(name)
+        connection = self.client.connection_pool.get_connection()
+        try:
+            connection.send_packed_command(connection.pack_commands(commands))
+            time.sleep(LIMIT)
+        finally:
+            connection.disconnect()
+            self.client.connection_pool.release(connection)
+
+    def settle(self, name: str) -> None:
+        count = object()
+        while count != (count := self.client.get(f"{name}:count")):
+            time.sleep(0.5)
+        # A pipeline may end after its DEL, but no RPUSH may come without one.
+        values = self.client.lrange(f"{name}:list", 0, -1)
+        if values not in ([], [b"a", b"b", b"c"]):
+            raise ValueError(f"hole: the list is {b' '.join(values).decode()}")
+
+
 class Lockstep:
     def __init__(self, addresses: str) -> None:
         import lockstep
@@ -66,7 +110,7 @@ class Lockstep:
         self.block.close()
 
 
-LIBRARIES = {"kazoo": Kazoo, "redis-py": RedisPy, "lockstep-python": Lockstep}
+LIBRARIES = {"kazoo": Kazoo, "redis-py": RedisPy, "pipeline": Pipeline, "lockstep-python": Lockstep}
 contenders: dict[str, Kazoo | RedisPy | Lockstep] = {}
 
 

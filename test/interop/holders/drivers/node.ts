@@ -10,12 +10,12 @@ const EXTEND = ifOwner("'pexpire', KEYS[1], ARGV[2]");
 const RELEASE = ifOwner("'del', KEYS[1]");
 
 export const ioredis =
-  (signal: AbortSignal): Open =>
+  (signal: AbortSignal, limitMs: number): Open =>
   async (addresses) => {
+    const nodes = addresses.map((at) => ({ host: '127.0.0.1', port: Number(at.split(':')[1]) }));
     const redis = new Redis({
-      name: 'mymaster',
-      sentinels: addresses.map((at) => ({ host: '127.0.0.1', port: Number(at.split(':')[1]) })),
-      commandTimeout: LIMIT_MS,
+      ...(nodes.length > 1 ? { name: 'mymaster', sentinels: nodes } : nodes[0]),
+      commandTimeout: limitMs,
       sentinelCommandTimeout: LIMIT_MS,
     }).on('error', () => undefined);
     signal.addEventListener('abort', () => redis.disconnect());

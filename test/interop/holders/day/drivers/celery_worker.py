@@ -4,10 +4,10 @@ import logging
 import sys
 
 from celery import Celery, Task, signals
-from programs import say, work
+from programs import SENTINEL, say, work
 
 ID, BROKER = sys.argv[1:]
-app = Celery(broker=BROKER)
+app = Celery(broker=BROKER, broker_transport_options=SENTINEL)
 
 
 @app.task(name="job", bind=True)

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 Step = Callable[[], object]
+SENTINEL = {"master_name": "mymaster"}
 
 
 def say(*words: object) -> None:
@@ -63,10 +64,10 @@ def kazoo(program: Program) -> Step:
 
 
 def redis_py(program: Program) -> Step:
-    from redis import Redis
+    from redis import Redis, Sentinel
 
-    host, port = program.address.split(":")
-    client = Redis(host, int(port))
+    nodes = [("127.0.0.1", int(at.split(":")[1])) for at in program.address.split(",")]
+    client = Sentinel(nodes).master_for("mymaster") if len(nodes) > 1 else Redis(*nodes[0])
     if program.recipe == "Lock":
         return locking(lambda: client.lock(program.name, timeout=30))
     return lambda: (client.lpush(program.name, program.id), client.rpop(program.name))
@@ -75,8 +76,9 @@ def redis_py(program: Program) -> Step:
 def celery(program: Program) -> Step:
     from celery import Celery
 
-    broker = f"redis://{program.address}"
-    app = Celery(broker=broker, set_as_current=False)
+    scheme = "sentinel" if "," in program.address else "redis"
+    broker = ";".join(f"{scheme}://{at}" for at in program.address.split(","))
+    app = Celery(broker=broker, broker_transport_options=SENTINEL, set_as_current=False)
 
     def supervise() -> None:
         worker = os.path.join(os.path.dirname(__file__), "celery_worker.py")

@@ -16,6 +16,11 @@ type contender interface {
 	release(name string) error
 }
 
+type pipeliner interface {
+	abandon(name string) error
+	settle(name string) error
+}
+
 var (
 	libraries  = map[string]func(addresses []string) (contender, error){}
 	contenders sync.Map
@@ -30,8 +35,13 @@ func run(id, call string, args []string) error {
 		return err
 	}
 	stored, _ := contenders.Load(id)
-	if call == "acquire" {
+	switch call {
+	case "acquire":
 		return stored.(contender).acquire(args[0])
+	case "abandon":
+		return stored.(pipeliner).abandon(args[0])
+	case "settle":
+		return stored.(pipeliner).settle(args[0])
 	}
 	return stored.(contender).release(args[0])
 }

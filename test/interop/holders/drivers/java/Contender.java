@@ -7,6 +7,7 @@ import java.util.concurrent.Executors;
 /** The driver of the Java contenders. ../../libraries.ts describes the protocol. */
 public abstract class Contender {
   static final int LIMIT_MS = Integer.parseInt(System.getenv("LIMIT_MS"));
+  static final int SILENT_LIMIT_MS = Integer.parseInt(System.getenv("SILENT_LIMIT_MS"));
   static final int LEASE_MS = Integer.parseInt(System.getenv("LEASE_MS"));
 
   /** Curator's and Redisson's locks belong to a thread. */

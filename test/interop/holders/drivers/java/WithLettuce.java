@@ -11,7 +11,8 @@ class WithLettuce extends Contender {
   private RedisCommands<String, String> redis;
 
   void open(String[] addresses) {
-    String uri = "redis-sentinel://" + String.join(",", addresses) + "?timeout=" + LIMIT_MS + "ms#mymaster";
+    String target = String.join(",", addresses) + "?timeout=" + SILENT_LIMIT_MS + "ms";
+    String uri = addresses.length > 1 ? "redis-sentinel://" + target + "#mymaster" : "redis://" + target;
     redis = CLIENT.connect(RedisURI.create(uri)).sync();
   }
 

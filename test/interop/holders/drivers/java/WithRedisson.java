@@ -7,9 +7,15 @@ class WithRedisson extends Contender {
 
   void open(String[] addresses) {
     Config config = new Config().setNettyThreads(2).setLockWatchdogTimeout(LEASE_MS);
-    var servers = config.useSentinelServers().setMasterName("mymaster").setTimeout(LIMIT_MS)
-        .setMasterConnectionMinimumIdleSize(2).setSlaveConnectionMinimumIdleSize(1);
-    for (String address : addresses) servers.addSentinelAddress("redis://" + address);
+    if (addresses.length > 1) {
+      var servers = config.useSentinelServers().setMasterName("mymaster").setTimeout(SILENT_LIMIT_MS)
+          .setMasterConnectionMinimumIdleSize(2).setSlaveConnectionMinimumIdleSize(1);
+      for (String address : addresses) servers.addSentinelAddress("redis://" + address);
+    } else {
+      // Enough connections for a balancer to spread them over all nodes.
+      config.useSingleServer().setAddress("redis://" + addresses[0]).setTimeout(SILENT_LIMIT_MS)
+          .setConnectionMinimumIdleSize(6);
+    }
     client = Redisson.create(config);
   }
 

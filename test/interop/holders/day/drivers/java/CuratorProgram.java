@@ -5,6 +5,7 @@ import org.apache.curator.framework.recipes.leader.LeaderLatch;
 import org.apache.curator.framework.recipes.leader.LeaderLatchListener;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.framework.state.ConnectionState;
+import org.apache.curator.framework.state.SessionConnectionStateErrorPolicy;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 
 class CuratorProgram extends Program implements LeaderLatchListener {
@@ -12,7 +13,10 @@ class CuratorProgram extends Program implements LeaderLatchListener {
 
   Step open(String recipe, String address, String name, int copy) throws Exception {
     // Curator has no default policy. This is the one in its guide.
-    var client = CuratorFrameworkFactory.newClient(address, new ExponentialBackoffRetry(1000, 3));
+    var client = CuratorFrameworkFactory.builder().connectString(address)
+        .retryPolicy(new ExponentialBackoffRetry(1000, 3))
+        // By default a latch gives up its leadership at every disconnect, whatever the server does.
+        .connectionStateErrorPolicy(new SessionConnectionStateErrorPolicy()).build();
     client.getConnectionStateListenable().addListener((source, state) -> {
       if (!state.isConnected()) report(state == ConnectionState.LOST ? "lost-hold" : "disconnect", state);
     });

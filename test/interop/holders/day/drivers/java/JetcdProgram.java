@@ -9,7 +9,8 @@ class JetcdProgram extends Program implements StreamObserver<LeaseKeepAliveRespo
   private volatile long lease;
 
   Step open(String recipe, String address, String name, int copy) throws Exception {
-    var client = Client.builder().endpoints("http://" + address).build();
+    String[] urls = ("http://" + address.replace(",", ",http://")).split(",");
+    var client = Client.builder().endpoints(urls).loadBalancerPolicy("round_robin").build();
     return () -> {
       if (lease == 0) {
         lease = client.getLeaseClient().grant(60).get().getID();

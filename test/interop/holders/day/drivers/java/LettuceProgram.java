@@ -11,7 +11,8 @@ class LettuceProgram extends Program implements RedisConnectionStateListener {
       "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0";
 
   Step open(String recipe, String address, String name, int copy) {
-    var connection = CLIENT.connect(RedisURI.create("redis://" + address));
+    String uri = address.contains(",") ? "redis-sentinel://" + address + "#mymaster" : "redis://" + address;
+    var connection = CLIENT.connect(RedisURI.create(uri));
     connection.addListener(this);
     var redis = connection.sync();
     return () -> {

@@ -20,26 +20,39 @@ class RedissonProgram extends Program implements ConnectionListener {
   /** A waiter asks again after this time, because it misses what is published while its node restarts. */
   private static final int WAIT_S = 5;
 
-  private static final Map<Integer, RedissonClient> CLIENTS = new ConcurrentHashMap<>();
-  /** The copies whose client has lost its node since their semaphore last worked. */
-  private static final Set<Integer> INTERRUPTED = ConcurrentHashMap.newKeySet();
+  private static final Map<String, RedissonClient> CLIENTS = new ConcurrentHashMap<>();
+  /** The addresses whose client has lost a node since their semaphore last worked. */
+  private static final Set<String> INTERRUPTED = ConcurrentHashMap.newKeySet();
 
-  private int copy;
+  private String address;
+  private boolean hasSentinels;
+  private int holdMs = 50;
   private boolean holds;
   private long lockedAt;
   private int turn;
 
   Step open(String recipe, String address, String name, int copy) throws Exception {
-    this.copy = copy;
-    var client = CLIENTS.computeIfAbsent(copy, unused -> {
+    this.address = address;
+    hasSentinels = address.contains(",");
+    var client = CLIENTS.computeIfAbsent(address, unused -> {
       Config config = new Config().setConnectionListener(this);
-      config.useSingleServer().setAddress("redis://" + address);
+      String[] urls = ("redis://" + address.replace(",", ",redis://")).split(",");
+      if (hasSentinels) config.useSentinelServers().setMasterName("mymaster").addSentinelAddress(urls);
+      else config.useSingleServer().setAddress(urls[0]);
       return Redisson.create(config);
     });
     return switch (recipe) {
       case "MultiLock" -> {
         RLock[] parts = {client.getLock(name + "-a"), client.getLock(name + "-b")};
         yield () -> use(client.getMultiLock(parts), parts);
+      }
+      case "busy-lock" -> {
+        var lock = client.getLock(name + copy);
+        int[] lengths = {300, 700, 50};
+        yield () -> {
+          holdMs = lengths[turn++ % lengths.length];
+          use(lock, lock);
+        };
       }
       case "ReadWriteLock" -> readWrite(client.getReadWriteLock(name));
       case "renewal" -> renewal(
@@ -56,15 +69,19 @@ class RedissonProgram extends Program implements ConnectionListener {
 
   /** A failed or resent call may have left a hold on one of `parts`, which the watchdog would keep for ever. */
   private void use(RLock lock, RLock... parts) throws Exception {
-    if (hasFailed || hasRestarted) drop(parts);
+    if (hasFailed && drop(parts)) report("left-taken", "the hold count is not 0 after a failed call");
     while (!lock.tryLock(WAIT_S, SECONDS)) {}
-    work();
+    Thread.sleep(holdMs);
     lock.unlock();
-    if (hasRestarted) drop(parts);
+    // After the long hold, this read would reach a paused node before the next release does.
+    if (holdMs < 700 && drop(parts)) report("left-taken", "the hold count is not 0 after unlock");
   }
 
-  private static void drop(RLock... locks) {
-    for (RLock lock : locks) while (lock.isHeldByCurrentThread()) lock.unlock();
+  /** Returns whether there was a hold to give back. */
+  private static boolean drop(RLock... locks) {
+    boolean wasHeld = false;
+    for (RLock lock : locks) for (; lock.isHeldByCurrentThread(); wasHeld = true) lock.unlock();
+    return wasHeld;
   }
 
   private Step readWrite(RReadWriteLock lock) {
@@ -77,7 +94,7 @@ class RedissonProgram extends Program implements ConnectionListener {
       boolean isLost = holds && !own.isHeldByCurrentThread();
       if (isLost) report("lost-hold", "the read lock is gone, " + (System.nanoTime() - lockedAt) / 1_000_000 + " ms after its grant");
       // A restart can stop the watchdog too. That would show much later, and count as a loss at a running node.
-      if (isLost || !holds || hasRestarted) {
+      if (isLost || !holds || hasRestarted && !hasSentinels) {
         holds = false;
         drop(own);
         own.lock();
@@ -94,14 +111,14 @@ class RedissonProgram extends Program implements ConnectionListener {
       while (!holds) {
         // Permits never expire, so after a restart the program assumes that an unanswered call has taken one.
         holds = semaphore.tryAcquire(WAIT_S, SECONDS);
-        if (!holds && INTERRUPTED.contains(copy)) {
-          report("lost-hold", "no permit is left after a restart");
+        if (!holds && INTERRUPTED.contains(address)) {
+          report("left-taken", "no permit is left after a restart");
           holds = true;
         }
       }
       work();
       semaphore.release();
-      if (hasRestarted) INTERRUPTED.remove(copy);
+      if (hasRestarted) INTERRUPTED.remove(address);
       holds = false;
     };
   }
@@ -132,7 +149,9 @@ class RedissonProgram extends Program implements ConnectionListener {
   public void onDisconnect(InetSocketAddress address) {}
 
   public void onDisconnect(InetSocketAddress address, NodeType type) {
-    INTERRUPTED.add(copy);
+    // Redisson closes the connection on which it has first asked a Sentinel.
+    if (type == NodeType.SENTINEL) return;
+    INTERRUPTED.add(this.address);
     report("disconnect", address);
   }
 }

@@ -1,10 +1,27 @@
 package main
 
-import "github.com/hashicorp/consul/api"
+import (
+	"context"
+	"net"
+	"strings"
+
+	"github.com/hashicorp/consul/api"
+)
 
 func init() {
 	libraries["consul-api"] = func(p program) (step, error) {
-		client, err := api.NewClient(&api.Config{Address: p.address})
+		// The client takes one address. It dials several as it would those of one DNS name: in order.
+		addresses, transport := strings.Split(p.address, ","), api.DefaultConfig().Transport
+		dial := transport.DialContext
+		transport.DialContext = func(ctx context.Context, network, _ string) (connection net.Conn, err error) {
+			for _, address := range addresses {
+				if connection, err = dial(ctx, network, address); err == nil {
+					break
+				}
+			}
+			return connection, err
+		}
+		client, err := api.NewClient(&api.Config{Address: addresses[0], Transport: transport})
 		if p.recipe == "Lock" {
 			return func() error { return lockOnce(p, client) }, err
 		}

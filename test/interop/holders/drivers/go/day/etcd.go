@@ -2,6 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -13,13 +17,18 @@ var ctx = context.Background()
 
 func init() {
 	libraries["clientv3"] = func(p program) (step, error) {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{p.address}, Logger: zap.NewNop()})
+		client, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(p.address, ","), Logger: zap.NewNop()})
 		if err != nil {
 			return nil, err
 		}
 		go reportDisconnects(p, client)
-		if p.recipe == "Mutex" {
-			return mutex(p, client), nil
+		switch p.recipe {
+		case "Mutex":
+			return mutex(p, client, p.name, holdFor(50)), nil
+		case "busy-lock":
+			return mutex(p, client, p.name+p.id, holdFor(300, 700, 50)), nil
+		case "batch":
+			return mutex(p, client, p.name+p.id, batch(p, client)), nil
 		}
 		return func() error {
 			_, err := client.Put(ctx, p.name, p.id)
@@ -38,7 +47,57 @@ func reportDisconnects(p program, client *clientv3.Client) {
 	}
 }
 
-func mutex(p program, client *clientv3.Client) step {
+// What a program does with a lock that it has taken. It ends by calling unlock.
+type hold func(unlock func(context.Context) error) error
+
+// Takes the lengths in turn.
+func holdFor(ms ...time.Duration) hold {
+	return func(unlock func(context.Context) error) error {
+		time.Sleep(ms[0] * time.Millisecond)
+		ms = append(ms[1:], ms[0])
+		return unlock(ctx)
+	}
+}
+
+// The release waits behind large transactions. All have a deadline that they should never reach.
+func batch(p program, client *clientv3.Client) hold {
+	puts := make([]clientv3.Op, 100)
+	for i := range puts {
+		puts[i] = clientv3.OpPut(fmt.Sprint("row-", i), p.id)
+	}
+	return func(unlock func(context.Context) error) error {
+		limited, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		results := make(chan error, 20)
+		for range cap(results) {
+			go func() {
+				_, err := client.Txn(limited).Then(puts...).Commit()
+				results <- err
+			}()
+		}
+		work()
+		err := unlock(limited)
+		for range cap(results) {
+			err = errors.Join(err, <-results)
+		}
+		return err
+	}
+}
+
+// After a failed call, a rival tries a lock that no other copy uses.
+func checkFree(p program, client *clientv3.Client, name string) {
+	time.Sleep(time.Second)
+	session, err := concurrency.NewSession(client)
+	if err != nil {
+		return
+	}
+	defer session.Close()
+	if concurrency.NewMutex(session, name).TryLock(ctx) == concurrency.ErrLocked {
+		p.report("left-taken", "a rival's TryLock fails")
+	}
+}
+
+func mutex(p program, client *clientv3.Client, name string, use hold) step {
 	var session *concurrency.Session
 	return func() (err error) {
 		if session != nil && session.Ctx().Err() != nil {
@@ -50,11 +109,13 @@ func mutex(p program, client *clientv3.Client) step {
 				return err
 			}
 		}
-		lock := concurrency.NewMutex(session, p.name)
-		if err := lock.Lock(ctx); err != nil {
-			return err
+		lock := concurrency.NewMutex(session, name)
+		if err = lock.Lock(ctx); err == nil {
+			err = use(lock.Unlock)
 		}
-		work()
-		return lock.Unlock(ctx)
+		if err != nil && name != p.name {
+			checkFree(p, client, name)
+		}
+		return err
 	}
 }
