@@ -21,3 +21,17 @@ it('a backlog that is slow to read keeps the date of its freeze, but not for eve
     [1100, false],
   ]);
 });
+
+it('dates a request after everything that was applied before it was read', () => {
+  let applied = 6;
+  const clock = { monotonicMs: () => 0, setTimer: () => ({ cancel() {} }) };
+  const arrivals = new Arrivals(
+    clock,
+    () => {},
+    () => applied,
+  );
+  arrivals.beat(0, applied);
+  const acquire = arrivals.now(1);
+  applied = 7;
+  expect([acquire.index, arrivals.now(2).index]).toEqual([6, 7]);
+});

@@ -3,7 +3,7 @@ import { type Arrival, LATE_MS } from '@lockstep/model/internal';
 
 /** The loop runs at every tick. After a longer gap, the process was not reading its sockets. */
 const FREEZE_MS = LATE_MS / 2;
-/** Requests within this time share one `Arrival`. */
+/** Requests within this time share one `Arrival`, unless an entry is applied between them. */
 const RESOLUTION_MS = 5;
 /** Between two such timers, the event loop reads all sockets. */
 const POLL_MS = 5;
@@ -25,6 +25,7 @@ export class Arrivals {
   #firstThawedMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Clock;
   readonly #wake: () => void;
+  readonly #applied: () => Index;
   #beatMs: number;
   #index: Index = 0;
   #newest: Arrival | undefined;
@@ -37,7 +38,8 @@ export class Arrivals {
   #pollsLeft = 0;
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, wake: () => void) {
+  constructor(clock: Clock, wake: () => void, applied?: () => Index) {
+    this.#applied = applied ?? (() => this.#index);
     this.#clock = clock;
     this.#wake = wake;
     this.#beatMs = clock.monotonicMs();
@@ -68,8 +70,10 @@ export class Arrivals {
   now(latestMs = this.#clock.monotonicMs()): Arrival {
     this.#noticeFreeze(latestMs);
     if (this.#freeze !== undefined) return this.#freeze;
-    if (this.#newest === undefined || latestMs - this.#newest.latestMs > RESOLUTION_MS) {
-      this.#newest = { earliestMs: latestMs, latestMs, index: this.#index };
+    // With an older index, a release would seem to precede the grant that its caller has just got.
+    const index = this.#applied();
+    if (this.#newest?.index !== index || latestMs - this.#newest.latestMs > RESOLUTION_MS) {
+      this.#newest = { earliestMs: latestMs, latestMs, index };
     }
     return this.#newest;
   }

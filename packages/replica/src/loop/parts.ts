@@ -126,7 +126,11 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     this.progress = new ProgressWatch(settings);
     this.rollCall = new RollCall(this);
     this.membership = new MembershipKeeper(this);
-    this.arrivals = new Arrivals(options.clock, () => this.wake());
+    this.arrivals = new Arrivals(
+      options.clock,
+      () => this.wake(),
+      () => this.machine.appliedIndex,
+    );
     this.changes.restart(this.machine.appliedIndex, this.nowMs);
     const queue = new RunQueue({
       changes: this.changes,
