@@ -22,8 +22,14 @@ export interface Program {
   request(number: number): Request;
 }
 
+/** What the scheduler passes to the log as a command's waiter. */
+interface Admitted extends CommandWaiter {
+  readonly admission: { readonly budget: { readonly limitMs: number } };
+}
+
 interface Connection {
-  send(request: Request, done: () => void): void;
+  /** `done` gets the size that the log's window had when it admitted the request. */
+  send(request: Request, done: (windowMs: number) => void): void;
   isHeld(): boolean;
   close(): void;
 }
@@ -35,8 +41,8 @@ interface Progress {
 }
 
 export const BYTES = new Uint8Array(1_000_000);
-/** The first command of a kind counts at least this much towards a share. */
-const NEW_KIND_MS = 4;
+/** The first command of a kind counts as the third of the window that it holds, up to 4 ms. */
+const newKindMs = (windowMs: number): number => Math.min(4, windowMs / 3);
 const PARSE_MS = 0.005;
 /** What a command takes besides its apply. */
 const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
@@ -58,18 +64,21 @@ export class Member {
   readonly #clients: Clients;
   #request!: Request;
   #appliedMs = 0;
+  #windowMs = 0;
 
   constructor(commitMs: number) {
     this.commitMs = commitMs;
     const replica = {
       member: 1,
       applying: { ms: () => this.#appliedMs, waiterOf: () => undefined },
-      submit: (_: Uint8Array, waiter?: CommandWaiter) =>
-        this.#log.push({
+      submit: (_: Uint8Array, waiter?: CommandWaiter) => {
+        this.#windowMs = (waiter as Admitted).admission.budget.limitMs;
+        return this.#log.push({
           atMs: Math.ceil((this.nowMs + this.commitMs) / this.batchMs) * this.batchMs,
           request: this.#request,
           waiter: waiter!,
-        }),
+        });
+      },
     };
     const clock = { monotonicMs: () => this.nowMs, setTimer: this.after.bind(this) };
     const scheduler = { post: (callback: () => void) => void this.#posted.push(callback) };
@@ -86,16 +95,18 @@ export class Member {
   connect(host: string): Connection {
     const client = this.#clients.connect({ protocol: 'x', host, describe: () => ({}), close() {} });
     const flow = client.newFlow();
-    const send = (request: Request, done: () => void): void => {
+    const send = (request: Request, done: (windowMs: number) => void): void => {
       const { type, kind, ms, bytes = 0 } = request;
       flow.run(() => {
         if (!(type === 'read' ? flow.mayRun(kind) : flow.maySubmit(kind, bytes))) return true;
         this.nowMs += PARSE_MS;
         this.#request = request;
-        if (type === 'write') flow.submit(BYTES.subarray(0, bytes), { applied: done, failed() {} });
-        else {
+        if (type === 'write') {
+          flow.submit(BYTES.subarray(0, bytes), { applied: () => done(windowMs), failed() {} });
+          const windowMs = this.#windowMs;
+        } else {
           this.#work(ms);
-          done();
+          done(0);
         }
         return false;
       });
@@ -118,11 +129,11 @@ export class Member {
         this.after(ms, () => {
           const connection = manner === 'reconnecting' ? this.connect(host) : kept;
           const next = request(sent++);
-          connection.send(next, () => {
+          connection.send(next, (windowMs) => {
             unanswered.delete(wait);
             const isNew = next.type === 'write' && !kinds.has(next.kind);
             kinds.add(next.kind);
-            workMs += costOf(isNew ? { ...next, ms: Math.max(next.ms, NEW_KIND_MS) } : next);
+            workMs += Math.max(costOf(next), isNew ? newKindMs(windowMs) : 0);
             worstMs = Math.max(worstMs, this.nowMs - wait.sentMs);
             if (connection !== kept) connection.close();
             resting.push(() => sendAfter(pauseMs));
