@@ -134,7 +134,7 @@ describe('rewritten modules', () => {
     const outfile = join(besideBuild(), 'simulator.js');
     const contents = `
       import { runSeed } from './tools/simulator/dist/index.js';
-      console.log(runSeed({ seed: 3 }).digest);`;
+      console.log(runSeed({ scenario: 'undeferred', seed: 3 }).digest);`;
     await build({
       stdin: { contents, resolveDir: ROOT },
       outfile,
@@ -159,6 +159,6 @@ describe('rewritten modules', () => {
     });
     expect(readFileSync(outfile, 'utf8')).not.toContain('this.#');
     const digest = execFileSync(process.execPath, [outfile], { encoding: 'utf8' });
-    expect(Number(digest)).toBe(runSeed({ seed: 3 }).digest);
+    expect(Number(digest)).toBe(runSeed({ scenario: 'undeferred', seed: 3 }).digest);
   });
 });

@@ -158,7 +158,7 @@ it.runIf(isHoldable)(
       }
 
       const defects = { machine: shadowed, network: tapped };
-      const { violation } = runSeed({ seed, adjust, defects });
+      const { violation } = runSeed({ scenario: 'undeferred', seed, adjust, defects });
       expect([violation, differences[0]], `seed ${seed}`).toEqual([undefined, undefined]);
     }
     expect(compared).toBeGreaterThanOrEqual(300);

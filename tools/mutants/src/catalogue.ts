@@ -1,3 +1,4 @@
+import type { ScenarioName } from '@lockstep/simulator';
 import { ADAPTERS } from './catalogue/adapters.ts';
 import { ARCHIVE } from './catalogue/archive.ts';
 import { BRIDGE } from './catalogue/bridge.ts';
@@ -21,27 +22,23 @@ import { UNDONE } from './catalogue/undone.ts';
 import { UPGRADES } from './catalogue/upgrades.ts';
 import type { Mutant } from './mutant.ts';
 
+const foundIn = (scenario: ScenarioName, ...groups: (readonly Mutant[])[]): Mutant[] =>
+  groups.flat().map((mutant) => ({ scenario, ...mutant }));
+
 /** All mutants, in the order of the table. */
 export const MUTANTS: readonly Mutant[] = [
-  ELECTIONS,
-  LOG_MUTANTS,
-  READS,
-  DEFERRAL_MUTANTS,
-  NOTICES,
-  MEMBERSHIP,
-  SNAPSHOTS,
-  STORAGE,
-  TERMS,
-  TIME,
-  COMMANDS,
-  LOCKS,
-  BRIDGE,
-  CONSUL,
-  ADAPTERS,
-  SHARING,
-  TENANTS,
-  UPGRADES,
-  UNDONE,
-  ARCHIVE,
-  LATE_REQUESTS,
+  foundIn('undeferred', ELECTIONS, LOG_MUTANTS, READS),
+  foundIn('deferral', DEFERRAL_MUTANTS),
+  foundIn('undeferred', NOTICES, MEMBERSHIP, SNAPSHOTS, STORAGE),
+  foundIn('lost-term', TERMS),
+  foundIn('undeferred', TIME, COMMANDS, LOCKS),
+  foundIn('bridge', BRIDGE),
+  foundIn('consul', CONSUL),
+  foundIn('undeferred', ADAPTERS),
+  foundIn('careless', SHARING),
+  foundIn('tenants', TENANTS),
+  foundIn('upgrade', UPGRADES),
+  foundIn('restores', UNDONE),
+  foundIn('backup', ARCHIVE),
+  foundIn('give-up', LATE_REQUESTS),
 ].flat();

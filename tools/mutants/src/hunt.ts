@@ -1,4 +1,4 @@
-import { simulate } from '@lockstep/simulator';
+import { type ScenarioName, simulate } from '@lockstep/simulator';
 
 /** The result that a search sends to its parent process. */
 export interface Catch {
@@ -18,14 +18,14 @@ export interface Miss {
 
 /**
  * The bundle's main program. Runs seeds until one fails, the range ends or the CPU time is spent.
- * Arguments: first seed, last seed, CPU seconds, and optionally the invariants that count.
+ * Arguments: scenario, first and last seed, CPU seconds, and any invariants that alone count.
  */
 async function hunt(args: readonly string[]): Promise<Catch | Miss> {
-  const [first = '1', last = first, seconds = '600', ...invariants] = args;
+  const [scenario, first = '1', last = first, seconds = '600', ...invariants] = args;
   let seeds = 0;
   for (let seed = Number(first); seed <= Number(last); seed++) {
     if (cpuSeconds() > Number(seconds)) break;
-    const found = await violationOf(seed);
+    const found = await violationOf(scenario as ScenarioName, seed);
     const counts = invariants.length === 0 || invariants.includes(found?.invariant ?? '');
     if (found !== undefined && counts)
       return { kind: 'caught', seed, ...found, cpuSeconds: cpuSeconds() };
@@ -36,10 +36,11 @@ async function hunt(args: readonly string[]): Promise<Catch | Miss> {
 
 /** An exception counts as a violation too. */
 async function violationOf(
+  scenario: ScenarioName,
   seed: number,
 ): Promise<Pick<Catch, 'invariant' | 'message'> | undefined> {
   try {
-    const { violation } = await simulate({ seed });
+    const { violation } = await simulate({ scenario, seed });
     return violation && { invariant: violation.invariant, message: violation.message };
   } catch (error) {
     const message = error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -2,6 +2,7 @@ import { fork } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { ScenarioName } from '@lockstep/simulator';
 import { bundle, ROOT } from './bundle.ts';
 import type { Catch, Miss } from './hunt.ts';
 import type { Mutant } from './mutant.ts';
@@ -16,7 +17,7 @@ export interface Range {
 export class Hunter {
   readonly #directory = mkdtempSync(join(tmpdir(), 'lockstep-mutants-'));
   /** Whether a seed fails without any mutant. Such a seed proves nothing about a mutant. */
-  readonly #failing = new Map<number, Promise<boolean>>();
+  readonly #failing = new Map<string, Promise<boolean>>();
   readonly #bundles = new Map<Mutant | undefined, Promise<string>>();
 
   constructor() {
@@ -30,35 +31,37 @@ export class Hunter {
   /** Searches the range for a seed that fails because of the mutant. */
   async hunt(mutant: Mutant, range: Range): Promise<Catch | Miss> {
     const file = await this.#bundle(mutant);
+    const { scenario = 'mixed' } = mutant;
     let spent = 0;
     let seeds = 0;
     let { first } = range;
     for (;;) {
       const left = { ...range, first, cpuSeconds: range.cpuSeconds - spent };
-      const found = await run(file, left, mutant.killedBy);
+      const found = await run(file, scenario, left, mutant.killedBy);
       spent += found.cpuSeconds;
       if (found.kind === 'missed') {
         return { kind: 'missed', seeds: seeds + found.seeds, cpuSeconds: spent };
       }
       if (isBroken(found)) throw new Error(`mutant ${mutant.name} does not run: ${found.message}`);
-      if (!(await this.#failsAnyway(found.seed))) return { ...found, cpuSeconds: spent };
+      if (!(await this.#failsAnyway(scenario, found.seed))) return { ...found, cpuSeconds: spent };
       seeds += found.seed - first;
       first = found.seed + 1;
     }
   }
 
-  #failsAnyway(seed: number): Promise<boolean> {
-    const known = this.#failing.get(seed);
+  #failsAnyway(scenario: ScenarioName, seed: number): Promise<boolean> {
+    const name = `seed ${seed} of ${scenario}`;
+    const known = this.#failing.get(name);
     if (known !== undefined) return known;
     const once = { first: seed, last: seed, cpuSeconds: Number.POSITIVE_INFINITY };
     const answer = this.#bundle(undefined)
-      .then((file) => run(file, once))
+      .then((file) => run(file, scenario, once))
       .then((result) => {
         if (result.kind === 'missed') return false;
-        console.log(`seed ${seed} fails without any mutant: ${result.invariant}`);
+        console.log(`${name} fails without any mutant: ${result.invariant}`);
         return true;
       });
-    this.#failing.set(seed, answer);
+    this.#failing.set(name, answer);
     return answer;
   }
 
@@ -77,11 +80,12 @@ function isBroken({ message }: Catch): boolean {
 
 function run(
   file: string,
+  scenario: ScenarioName,
   { first, last, cpuSeconds }: Range,
   invariants: readonly string[] = [],
 ): Promise<Catch | Miss> {
   return new Promise((resolve, reject) => {
-    const child = fork(file, [...[first, last, cpuSeconds].map(String), ...invariants]);
+    const child = fork(file, [...[scenario, first, last, cpuSeconds].map(String), ...invariants]);
     let result: Catch | Miss | undefined;
     child.on('message', (message) => {
       result = message as Catch | Miss;

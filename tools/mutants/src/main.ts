@@ -103,8 +103,7 @@ async function killOf(hunter: Hunter, mutant: Mutant, plan: Plan, last: Kill | u
     const again = await hunter.hunt(mutant, range);
     if (again.kind === 'caught') return { ...last, invariant: again.invariant };
   }
-  const first = Math.max(plan.from, mutant.firstSeed ?? 1);
-  const range = { first, last: Number.MAX_SAFE_INTEGER, cpuSeconds };
+  const range = { first: plan.from, last: Number.MAX_SAFE_INTEGER, cpuSeconds };
   const found = await hunter.hunt(mutant, range);
   if (found.kind === 'missed') {
     console.log(`${mutant.name}: SURVIVES ${found.seeds} seeds, ${found.cpuSeconds.toFixed(0)} s`);

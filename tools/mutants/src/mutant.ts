@@ -1,3 +1,5 @@
+import type { ScenarioName } from '@lockstep/simulator';
+
 /** One text replacement in a source file. */
 export interface Edit {
   /** Path from the root of the repository. */
@@ -19,8 +21,8 @@ export interface Mutant {
    * invariant first. By default any invariant counts.
    */
   readonly killedBy?: readonly string[];
-  /** No search starts below this seed: smaller ones lack the workload that it needs. */
-  readonly firstSeed?: number;
+  /** The scenario that must find it. By default that of its group in catalogue.ts. */
+  readonly scenario?: ScenarioName;
 }
 
 /**

@@ -10,13 +10,13 @@ export interface Kill {
 
 /** One aligned row for each mutant, then the number killed. */
 export function formatResults(
-  mutants: readonly Pick<Mutant, 'name' | 'title'>[],
+  mutants: readonly Pick<Mutant, 'name' | 'title' | 'scenario'>[],
   kills: ReadonlyMap<string, Kill | undefined>,
 ): string {
-  const head = ['Mutant', 'Killed by', 'Seed', 'Defect'];
-  const rows = mutants.map(({ name, title }) => {
+  const head = ['Mutant', 'Killed by', 'Scenario', 'Seed', 'Defect'];
+  const rows = mutants.map(({ name, title, scenario = '-' }) => {
     const kill = kills.get(name);
-    return [name, kill?.invariant ?? 'SURVIVED', String(kill?.seed ?? '-'), title];
+    return [name, kill?.invariant ?? 'SURVIVED', scenario, String(kill?.seed ?? '-'), title];
   });
   const table = [head, ...rows];
   const widths = head.map((_, i) => Math.max(...table.map((row) => row[i]!.length)));

@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { FAULT_KINDS, type FaultKind } from './faults/fault.ts';
 import { PROFILES, type Profile } from './profiles.ts';
+import { SCENARIO_NAMES, type ScenarioName } from './scenarios.ts';
 
 export const USAGE = `npm run simulate -- [options]
   --seed N          one seed
@@ -8,13 +9,14 @@ export const USAGE = `npm run simulate -- [options]
   --count N         N seeds from --from on (default 100)
   --minutes M       as many seeds as fit into M minutes
   --from N          first seed of --count or --minutes; 'now' takes it from the clock (default 1)
+  --scenario NAME   this scenario in every seed; by default each seed draws one
   --only A,B        only these faults, such as 'bit rot,kill'; 'none' for no faults
-  --bridge          bridged locks in every seed, not only in a third of those from 1000000 on
-  --consul          Consul clients in every seed, not only in a third of those from 2000000 on
-  --careless        careless clients in every seed, not only in a quarter of those from 5000000 on
-  --tenants         tenants in every seed, not only in a third of those from 5000000 on
-  --upgrade         a held upgrade in every seed, not only in a third of those from 6000000 on
-  --restores        restores in every seed, not only in a third of those from 6000000 on
+  --bridge          bridged locks in every seed
+  --consul          Consul clients in every seed
+  --careless        careless clients in every seed
+  --tenants         tenants in every seed
+  --upgrade         a held upgrade in every seed
+  --restores        restores in every seed
   --replay FILE     the run that a replay file spells out
   --shrink          makes a failing run smaller and writes its replay file
   --out FOLDER      where replay files go: of failing seeds, or of the one seed asked for
@@ -22,6 +24,9 @@ export const USAGE = `npm run simulate -- [options]
   --digest          one line for each seed with the digest of its trace, to compare two versions
   --marks           how often each coverage probe was reached, and which were not
   --profile NAME    the simulator's own speed: ${Object.keys(PROFILES).join(' or ')}
+
+--only and the flags that add a workload imply --scenario mixed. Callers and backups ignore them.
+Scenarios: ${SCENARIO_NAMES.join(', ')}
 `;
 
 export interface Plan {
@@ -40,6 +45,7 @@ export interface Plan {
   readonly shrink: boolean;
   readonly out: string | undefined;
   readonly replay: string | undefined;
+  readonly scenario: ScenarioName | undefined;
   readonly profile: Profile | undefined;
   readonly kinds: readonly FaultKind[] | undefined;
 }
@@ -56,6 +62,7 @@ export function planOf(argv: readonly string[], nowSeconds: number): Plan | unde
       count: text,
       from: { type: 'string', default: '1' },
       minutes: text,
+      scenario: text,
       only: text,
       replay: text,
       out: text,
@@ -78,7 +85,9 @@ export function planOf(argv: readonly string[], nowSeconds: number): Plan | unde
   const profile = profileOf(values.profile);
   const { upgrade, restores } = values;
   const workloads = { bridge, consul, careless, tenants, upgrade, restores };
-  const common = { ...workloads, verbose, marks, digest, shrink, replay, out, profile };
+  const needsClients = values.only !== undefined || Object.values(workloads).includes(true);
+  const scenario = scenarioNamed(values.scenario ?? (needsClients ? 'mixed' : undefined));
+  const common = { ...workloads, scenario, verbose, marks, digest, shrink, replay, out, profile };
   const kinds = values.only === undefined ? undefined : kindsOf(values.only);
   const minutes = minutesOf(values.minutes);
   const from = values.from === 'now' ? nowSeconds : whole('--from', values.from);
@@ -107,6 +116,12 @@ function whole(name: string, text: string): number {
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 0) throw new Error(`${name}: ${text} is no number`);
   return value;
+}
+
+function scenarioNamed(name: string | undefined): ScenarioName | undefined {
+  const found = SCENARIO_NAMES.find((known) => known === name);
+  if (found === name) return found;
+  throw new Error(`--scenario: ${name} is none of ${SCENARIO_NAMES.join(', ')}`);
 }
 
 function profileOf(name: string | undefined): Profile | undefined {

@@ -5,7 +5,8 @@ import { type Plan, planOf, USAGE } from './command-line.ts';
 import { probeCatalogue } from './probe-catalogue.ts';
 import { profileOptions } from './profiles.ts';
 import { optionsOf, readReplay, replayOf, writeReplay } from './replay.ts';
-import type { RunOptions, RunResult } from './run.ts';
+import type { RunResult } from './result.ts';
+import { scenarioOf } from './scenarios.ts';
 import {
   type Settings,
   withBridge,
@@ -16,7 +17,7 @@ import {
   withUpgrade,
 } from './settings.ts';
 import { shrink } from './shrink.ts';
-import { hasFaultScript, simulate } from './simulate.ts';
+import { type RunOptions, simulate } from './simulate.ts';
 import { Tally } from './tally.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
@@ -35,16 +36,17 @@ const forcedBy = (plan: Plan) =>
   (Object.keys(WORKLOADS) as (keyof typeof WORKLOADS)[]).filter((flag) => plan[flag]);
 
 function optionsFor(plan: Plan, seed: number): RunOptions {
-  const { kinds, replay, profile } = plan;
+  const { kinds, replay, profile, scenario = scenarioOf(seed) } = plan;
   const trace = plan.verbose ? (line: string) => console.log(line) : undefined;
   const options: RunOptions =
     replay !== undefined
       ? optionsOf(readReplay(replay))
       : profile !== undefined
         ? profileOptions(profile, seed)
-        : { seed, ...(kinds && { kinds }) };
+        : { seed, scenario, ...(kinds && { kinds }) };
   const adjust = (drawn: Settings): Settings => {
     const adjusted = options.adjust?.(drawn) ?? drawn;
+    if (adjusted.callers || adjusted.backup) return adjusted;
     return forcedBy(plan).reduce((settings, flag) => WORKLOADS[flag](settings), adjusted);
   };
   return { ...options, adjust, ...(trace && { trace }) };
@@ -58,11 +60,16 @@ function digestText({ digest }: RunResult): string {
 function describe(result: RunResult, plan: Plan): string {
   const { seed, violation, virtualMs } = result;
   const digest = digestText(result);
-  if (violation === undefined) return `seed ${seed}: ok, digest ${digest}`;
+  const scenario = plan.scenario ?? scenarioOf(seed);
+  const drawn = (plan.replay ?? plan.profile) === undefined ? ` (${scenario})` : '';
+  if (violation === undefined) return `seed ${seed}: ok, digest ${digest}${drawn}`;
   const at = (violation.atUs / 1000).toFixed(3);
   const where = `${violation.invariant} at ${at} ms of ${Math.round(virtualMs)}`;
   const only = plan.kinds === undefined ? '' : ` --only '${plan.kinds.join(',') || 'none'}'`;
-  const what = plan.replay === undefined ? `--seed ${seed}${only}` : `--replay ${plan.replay}`;
+  const what =
+    plan.replay === undefined
+      ? `--scenario ${scenario} --seed ${seed}${only}`
+      : `--replay ${plan.replay}`;
   const forced = forcedBy(plan)
     .map((flag) => ` --${flag}`)
     .join('');
@@ -73,14 +80,10 @@ function describe(result: RunResult, plan: Plan): string {
 }
 
 /** Writes the replay file, after shrinking the run if requested. */
-function keep(result: RunResult, plan: Plan): void {
+async function keep(result: RunResult, plan: Plan): Promise<void> {
   if (!plan.shrink && plan.out === undefined) return;
   const tell = (line: string): void => console.log(`  ${line}`);
-  if (plan.replay === undefined && !hasFaultScript(result.seed)) {
-    tell('this kind of run has no replay file; its seed replays it');
-    return;
-  }
-  const small = plan.shrink ? shrink(result, { tell }) : result;
+  const small = plan.shrink ? await shrink(result, { tell }) : result;
   const path = join(plan.out ?? '.', `seed-${result.seed}.json`);
   const { invariant = '', message = '' } = small.violation ?? {};
   writeReplay(
@@ -101,7 +104,7 @@ async function runAll(plan: Plan, tally: Tally): Promise<void> {
     tally.add(result);
     const failed = result.violation !== undefined;
     if (failed || plan.digest || plan.first === last) console.log(describe(result, plan));
-    if (failed || plan.first === last) keep(result, plan);
+    if (failed || plan.first === last) await keep(result, plan);
     if (nowMs - toldMs < PROGRESS_MS) continue;
     toldMs = nowMs;
     console.log(tally.progress(seed));

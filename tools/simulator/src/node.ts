@@ -374,7 +374,8 @@ export class SimNode {
             software,
             directory.identity.localUndone,
           );
-          if (settings.carelessClients) chargeWork(world, machine);
+          if (settings.carelessClients || settings.callers?.habits?.includes('floods'))
+            chargeWork(world, machine);
           return defects.machine?.(machine, this.id) ?? machine;
         };
         return observer.machine(this, life, checkpoint, make);

@@ -1,5 +1,5 @@
-import type { RunOptions } from './run.ts';
 import type { Settings } from './settings.ts';
+import type { RunOptions } from './simulate.ts';
 
 /** What `--profile` measures: the simulator's own speed on two kinds of load. */
 export const PROFILES = {
@@ -23,7 +23,7 @@ export const PROFILES = {
 export type Profile = keyof typeof PROFILES;
 
 export function profileOptions(profile: Profile, seed: number): RunOptions {
-  return { seed, faults: [], adjust: PROFILES[profile] };
+  return { seed, scenario: 'undeferred', faults: [], adjust: PROFILES[profile] };
 }
 
 /** Three members with production's sizes on a fault-free network. */

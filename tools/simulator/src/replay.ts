@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { Fault } from './faults/fault.ts';
-import type { RunOptions, RunResult } from './run.ts';
+import type { AnyFault, RunResult } from './result.ts';
 import type { Settings } from './settings.ts';
+import type { RunOptions } from './simulate.ts';
 
 const FORMAT = 1;
 
@@ -11,9 +11,11 @@ export interface Replay {
   readonly format: typeof FORMAT;
   /** The run's original result, for human readers. */
   readonly note: string;
+  /** The probes without which a regression no longer tests its case. */
+  readonly reaches?: readonly string[];
   readonly seed: number;
   readonly settings: Settings;
-  readonly faults: readonly Fault[];
+  readonly faults: readonly AnyFault[];
 }
 
 export function replayOf(result: RunResult, note: string): Replay {

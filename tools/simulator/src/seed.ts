@@ -12,6 +12,11 @@ export function mixNumber(hash: number, value: number): number {
   return Math.imul(low ^ Math.floor(value / 2 ** 32), 0x85ebca6b) >>> 0;
 }
 
+/** Something that draws the same numbers in a replay, whatever was drawn before it. */
+export interface Pinned {
+  random?: readonly [number, number, number, number];
+}
+
 /**
  * A xoshiro128** generator. Each consumer has its own labelled stream, so that removing a fault
  * does not change the numbers that the others draw.
@@ -32,6 +37,12 @@ export class Stream implements Random {
       words.push((mixed ^ (mixed >>> 15)) >>> 0);
     }
     [this.#a, this.#b, this.#c, this.#d] = words as [number, number, number, number];
+  }
+
+  /** Stores the generator's state in `pinned`, or returns to the state that is stored there. */
+  pin(pinned: Pinned): void {
+    pinned.random ??= [this.#a, this.#b, this.#c, this.#d];
+    [this.#a, this.#b, this.#c, this.#d] = pinned.random;
   }
 
   u32(): number {

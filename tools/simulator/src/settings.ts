@@ -1,6 +1,7 @@
 import type { Tuning } from '@lockstep/replica';
 import { CLOCK_RATE_MAX, CLOCK_RATE_MIN } from './clock.ts';
 import type { Weather } from './network.ts';
+import type { AimedKind, BackupKind, Habit, Schedule } from './plan-terms.ts';
 import type { Stream } from './seed.ts';
 import type { World } from './world.ts';
 
@@ -83,7 +84,28 @@ export interface Settings {
   readonly restores?: number;
   /** Clients live through the restores, and some clusters are recovered instead. */
   readonly hasLastingClients?: boolean;
+  /** If set, these programs run instead of the clients, and the faults are aimed at them. */
+  readonly callers?: {
+    readonly programs: readonly string[];
+    readonly kinds?: readonly AimedKind[] | undefined;
+    readonly habits?: readonly Habit[] | undefined;
+    readonly heldLevel?: number | undefined;
+    /** The option `late-requests` is `strict`. */
+    readonly isStrict?: boolean | undefined;
+  };
+  /** If set, the members run the archiver instead of serving clients. */
+  readonly backup?: {
+    readonly schedule: Schedule;
+    readonly kinds: readonly BackupKind[];
+    readonly writesUntilMs: number;
+  };
 }
+
+/** What a scenario does not leave to the seed. */
+export type Fixed = Partial<Settings> & {
+  readonly defers?: boolean;
+  readonly hasCareless?: boolean;
+};
 
 export const isCalm = (world: World, { calmMs = 0 }: Settings): boolean => world.nowMs < calmMs;
 
@@ -97,23 +119,30 @@ export const isNarrow = ({
 export const observersOf = ({ members, observers = 0 }: Settings): number[] =>
   Array.from({ length: observers }, (_, at) => members + at + 1);
 
-export function drawSettings(world: World): Settings {
-  const hasTenants = world.seed >= TENANTS_FROM && world.stream('tenants').chance(1 / 3);
-  const oldLevel = drawOldLevel(world);
+/** Each part has its own stream, so that fixing one does not change the others. */
+export function drawSettings(
+  world: World,
+  { defers = true, hasCareless, ...fixed }: Fixed = {},
+): Settings {
+  const basics = drawBasics(world);
+  const narrow = isNarrow(basics.tuning);
   const drawn = {
-    ...drawBasics(world),
-    hasTenants,
-    hasDatabaseTenant: world.seed >= DATABASE_TENANT_FROM,
-    oldLevel,
-    compactsAutomatically: world.seed >= AUTO_COMPACTION_FROM,
-    restores: drawRestores(world),
+    ...basics,
+    ...(defers && drawDeferral(world, basics.tuning)),
+    preferredLeaders: drawPreferred(world, basics.members),
+    bridgedClients: drawClients(world, 'bridged clients', narrow),
+    consulClients: drawClients(world, 'consul clients', narrow),
+    setsFirstLevel: world.stream('first level').chance(0.75),
+    hasTenants: world.stream('tenants').chance(1 / 3),
+    oldLevel: world.stream('old level').pick([3, 4, 5, 6, 7, 7, 7]),
+    restores: world.stream('restores').pick([0, 0, 0, 0, 2, 3]),
+    ...{ losesTerms: true, hasLastingClients: true, hasVariedBridges: true },
+    ...{ hasDatabaseTenant: true, compactsAutomatically: true },
+    ...fixed,
   };
-  if (world.seed >= UPGRADES_FROM && world.stream('upgrade').chance(1 / 3)) {
-    return withUpgrade(drawn);
-  }
-  const isCareless = world.seed >= CARELESS_FROM && world.stream('careless clients').chance(0.25);
-  if (isCareless && world.seed >= SHARING_FROM) return withSharingChecks(drawn);
-  return isCareless ? withCareless(drawn) : drawn;
+  if (fixed.hasUpgrade ?? world.stream('upgrade').chance(1 / 3)) return withUpgrade(drawn);
+  const isCareless = hasCareless ?? world.stream('careless clients').chance(0.25);
+  return isCareless ? withSharingChecks(drawn) : drawn;
 }
 
 /** Sizes are deliberately small, so that segments roll, logs compact and snapshots are needed. */
@@ -131,7 +160,7 @@ function drawBasics(world: World): Settings {
     heartbeatMs: 100,
     electionMs: stream.pick([500, 1000]),
     requestTimeoutMs: stream.pick([2000, 4000]),
-    ...drawDeferral(world, tuning),
+    tuning,
     segmentBytes: stream.pick([4_096, 16_384, 131_072]),
     logCacheBytes: stream.pick([1_000, 20_000, 16 * 1024 * 1024]),
     diskMeanUs: stream.pick([50, 500, 3_000]),
@@ -153,25 +182,14 @@ function drawBasics(world: World): Settings {
     scriptClients: 0,
     repeatingClients: narrow ? 0 : world.stream('repeating clients').pick([0, 3]),
     pipeline: narrow ? 1 : stream.pick([1, 4, 16]),
-    preferredLeaders: world.seed < PREFERRING_FROM ? '' : drawPreferred(world, members),
     imageLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),
-    bridgedClients: world.seed < BRIDGED_FROM ? 0 : drawClients(world, 'bridged clients', narrow),
-    losesTerms: world.seed >= LOST_TERMS_FROM,
-    hasLastingClients: world.seed >= LASTING_CLIENTS_FROM,
-    hasVariedBridges: world.seed >= VARIED_BRIDGES_FROM,
-    consulClients: world.seed < CONSUL_FROM ? 0 : drawClients(world, 'consul clients', narrow),
-    setsFirstLevel: world.seed >= FIRST_LEVEL_FROM && world.stream('first level').chance(0.75),
   };
 }
-
-/** Lower seeds defer nothing, so that their runs do not change. */
-const DEFERRING_FROM = 1_000_000;
 
 function drawDeferral(
   world: World,
   tuning: Settings['tuning'],
 ): Pick<Settings, 'tuning' | 'isAlwaysIdle' | 'unhurriedShare'> {
-  if (world.seed < DEFERRING_FROM) return { tuning };
   const stream = world.stream('deferral');
   return {
     tuning: { ...tuning, deferralMs: stream.pick([1, 5, 5, 5, 20]), imageFlushIntervalsMax: 5 },
@@ -180,33 +198,6 @@ function drawDeferral(
   };
 }
 
-/** Lower seeds have no bridged locks, so that their runs do not change. */
-const BRIDGED_FROM = 1_000_000;
-/** Lower seeds have no Consul clients. The bridge's mutants depend on those runs. */
-const CONSUL_FROM = 2_000_000;
-/** Lower seeds have no varied bridges. Consul's mutants depend on those runs. */
-const VARIED_BRIDGES_FROM = 3_000_000;
-/** Lower seeds start at feature level 1, so that their runs do not change. */
-const FIRST_LEVEL_FROM = 4_000_000;
-/** Lower seeds have no careless clients, and their work takes no time. */
-const CARELESS_FROM = 5_000_000;
-/** Lower seeds have no tenants, so that their runs do not change. */
-const TENANTS_FROM = 5_000_000;
-const DATABASE_TENANT_FROM = 9_000_000;
-/** Lower seeds have no upgrades and no restores, so that their runs do not change. */
-const UPGRADES_FROM = 6_000_000;
-/** Lower seeds upgrade only from level 3, so that their runs do not change. */
-const LEVEL_4_UPGRADES_FROM = 7_000_000;
-const LEVEL_5_UPGRADES_FROM = 30_000_000;
-const LEVEL_6_UPGRADES_FROM = 60_000_000;
-const LEVEL_7_UPGRADES_FROM = 70_000_000;
-const AUTO_COMPACTION_FROM = 60_000_000;
-/** Lower seeds lose no terms, so that their runs do not change. */
-const LOST_TERMS_FROM = 8_000_000;
-/** Lower seeds restore without clients, and never recover, so that their runs do not change. */
-const LASTING_CLIENTS_FROM = 7_000_000;
-/** Lower seeds have no silent holder and no generated clients, so that their runs do not change. */
-const SHARING_FROM = 9_000_000;
 const CALM_MS = 10_000;
 /** Further calm, in which a silent holder's session must end. */
 const SILENCE_MS = 3000;
@@ -215,18 +206,6 @@ function drawClients(world: World, kind: string, narrow: boolean): number {
   const stream = world.stream(kind);
   if (!stream.chance(1 / 3)) return 0;
   return narrow ? 1 : stream.between(1, 3);
-}
-
-function drawOldLevel(world: World): number {
-  if (world.seed < LEVEL_4_UPGRADES_FROM) return 3;
-  const stream = world.stream('old level');
-  if (world.seed >= LEVEL_7_UPGRADES_FROM) return stream.pick([3, 4, 5, 6, 7, 7, 7]);
-  if (world.seed >= LEVEL_6_UPGRADES_FROM) return stream.pick([3, 4, 5, 6, 6]);
-  return stream.pick(world.seed < LEVEL_5_UPGRADES_FROM ? [3, 4] : [3, 4, 5, 5]);
-}
-
-function drawRestores(world: World): number {
-  return world.seed < UPGRADES_FROM ? 0 : world.stream('restores').pick([0, 0, 0, 0, 2, 3]);
 }
 
 export const withRestores = (settings: Settings): Settings => ({
@@ -281,9 +260,6 @@ export function withSharingChecks(drawn: Settings): Settings {
   const [calmMs, faultsMs] = [CALM_MS + SILENCE_MS, settings.faultsMs + SILENCE_MS];
   return { ...settings, checksSharing: true, calmMs, faultsMs };
 }
-
-/** Lower seeds have no preferred leaders. Tests and known defects depend on those runs. */
-const PREFERRING_FROM = 1_000_000;
 
 function drawPreferred(world: World, members: number): string {
   const stream = world.stream('preferred leaders');

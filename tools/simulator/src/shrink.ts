@@ -1,20 +1,20 @@
-import type { Fault } from './faults/fault.ts';
-import { type RunOptions, type RunResult, runSeed } from './run.ts';
+import type { AnyFault, RunResult } from './result.ts';
 import type { Settings } from './settings.ts';
+import { type RunOptions, simulate } from './simulate.ts';
 
 export interface ShrinkOptions {
   /** Called for each smaller run that still fails. */
   readonly tell?: (line: string) => void;
   readonly runsMax?: number;
-  /** Replaces `runSeed` in tests. */
-  readonly run?: (options: RunOptions) => RunResult;
+  /** Replaces `simulate` in tests. */
+  readonly run?: (options: RunOptions) => RunResult | Promise<RunResult>;
 }
 
 /**
  * Makes a failing run smaller while it breaks the same invariant: first less time, then fewer
- * faults (ddmin), then fewer clients, and the faults once more. Returns the smallest run found.
+ * faults (ddmin), clients and programs, and the faults once more. Returns the smallest run found.
  */
-export function shrink(failed: RunResult, options: ShrinkOptions = {}): RunResult {
+export function shrink(failed: RunResult, options: ShrinkOptions = {}): Promise<RunResult> {
   return new Shrinker(failed, options).shrink();
 }
 
@@ -31,44 +31,53 @@ class Shrinker {
     this.#runsLeft = options.runsMax ?? 400;
   }
 
-  shrink(): RunResult {
+  async shrink(): Promise<RunResult> {
     if (this.#invariant === '') return this.#best;
-    this.#lessTime();
-    this.#fewerFaults();
-    this.#fewerClients();
-    this.#fewerFaults();
+    await this.#lessTime();
+    await this.#fewerFaults();
+    await this.#fewerClients();
+    await this.#fewerPrograms();
+    await this.#fewerFaults();
     return this.#best;
   }
 
   /** If this run breaks the same invariant, keeps it as the best and returns true. */
-  #stillFails(settings: Settings, faults: readonly Fault[], what: () => string): boolean {
+  async #stillFails(
+    settings: Settings,
+    faults: readonly AnyFault[],
+    what: () => string,
+  ): Promise<boolean> {
     if (this.#runsLeft <= 0) return false;
     this.#runsLeft -= 1;
-    const result = (this.#options.run ?? runSeed)({ seed: this.#best.seed, settings, faults });
+    const result = await (this.#options.run ?? simulate)({
+      seed: this.#best.seed,
+      settings,
+      faults,
+    });
     if (result.violation?.invariant !== this.#invariant) return false;
     this.#best = result;
     this.#options.tell?.(what());
     return true;
   }
 
-  #lessTime(): void {
+  async #lessTime(): Promise<void> {
     const { violation, settings, faults } = this.#best;
     const endMs = Math.ceil((violation?.atUs ?? 0) / 1000) + 1;
-    const fails = (faultsMs: number): boolean => {
+    const fails = (faultsMs: number): Promise<boolean> => {
       const kept = faults.filter(({ atMs }) => atMs < faultsMs);
       return this.#stillFails({ ...settings, faultsMs }, kept, () => `${faultsMs} ms of faults`);
     };
     let [low, high] = [0, settings.faultsMs];
-    if (endMs < high && fails(endMs)) high = endMs;
+    if (endMs < high && (await fails(endMs))) high = endMs;
     while (high - low > 100) {
       const middle = Math.floor((low + high) / 2);
-      if (fails(middle)) high = middle;
+      if (await fails(middle)) high = middle;
       else low = middle;
     }
   }
 
   /** Delta debugging: leaves out ever smaller parts of the script. */
-  #fewerFaults(): void {
+  async #fewerFaults(): Promise<void> {
     let parts = 2;
     while (this.#best.faults.length > 0 && this.#runsLeft > 0) {
       const { faults, settings } = this.#best;
@@ -76,7 +85,7 @@ class Shrinker {
       let found = false;
       for (let from = 0; from < faults.length && !found; from += size) {
         const kept = faults.filter((_, at) => at < from || at >= from + size);
-        found = this.#stillFails(settings, kept, () => `${kept.length} faults`);
+        found = await this.#stillFails(settings, kept, () => `${kept.length} faults`);
       }
       if (found) parts = Math.max(2, parts - 1);
       else if (size <= 1) return;
@@ -84,7 +93,16 @@ class Shrinker {
     }
   }
 
-  #fewerClients(): void {
+  async #fewerPrograms(): Promise<void> {
+    for (const name of this.#best.settings.callers?.programs ?? []) {
+      const { settings, faults } = this.#best;
+      const programs = settings.callers!.programs.filter((other) => other !== name);
+      const fewer = { ...settings, callers: { ...settings.callers, programs } };
+      await this.#stillFails(fewer, faults, () => `without ${name}`);
+    }
+  }
+
+  async #fewerClients(): Promise<void> {
     for (const name of [
       'clientsPerNode',
       'doorClients',
@@ -95,7 +113,7 @@ class Shrinker {
       while ((this.#best.settings[name] ?? 0) > 0) {
         const { settings, faults } = this.#best;
         const fewer = { ...settings, [name]: settings[name]! - 1 };
-        if (!this.#stillFails(fewer, faults, () => `${name} ${fewer[name]}`)) break;
+        if (!(await this.#stillFails(fewer, faults, () => `${name} ${fewer[name]}`))) break;
       }
     }
   }

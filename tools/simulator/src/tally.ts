@@ -1,4 +1,4 @@
-import type { RunResult } from './run.ts';
+import type { RunResult } from './result.ts';
 
 /** Sums the results of all runs and formats them. */
 export class Tally {

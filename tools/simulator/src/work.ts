@@ -11,7 +11,7 @@ export const COSTLY = 'costly';
 const TRANSACTION_US = 20;
 const CHANGE_US = 10;
 const READ_US = 5;
-const COSTLY_CHANGE_US = 5000;
+export const COSTLY_CHANGE_US = 5000;
 const COSTLY_READ_US = 10_000;
 
 /** Makes a member's apply, and the reads of its requests, take virtual time. */

@@ -13,7 +13,12 @@ interface Mutant {
 function broken({ defects, adjust, seeds }: Mutant): Set<string> {
   const found = new Set<string>();
   for (let seed = 1; seed <= seeds && found.size === 0; seed++) {
-    const { violation } = runSeed({ seed, defects, ...(adjust && { adjust }) });
+    const { violation } = runSeed({
+      scenario: 'undeferred',
+      seed,
+      defects,
+      ...(adjust && { adjust }),
+    });
     if (violation !== undefined) found.add(violation.invariant);
   }
   return found;

@@ -6,6 +6,7 @@ const SEEDS = 4;
 /** Three members, scripts only, subscribers at the first member, members that go and come. */
 function runScripts(seed: number, defects: Defects = {}): RunResult {
   return runSeed({
+    scenario: 'undeferred',
     seed,
     defects,
     kinds: ['kill', 'power loss', 'orderly stop', 'power loss everywhere', 'isolate'],

@@ -22,7 +22,12 @@ function broken({ seed, settings, faults = [] }: RunOptions): RunResult {
   };
 }
 
-const settings = runSeed({ seed: 1, faults: [], adjust: (s) => ({ ...s, faultsMs: 10 }) }).settings;
+const settings = runSeed({
+  scenario: 'undeferred',
+  seed: 1,
+  faults: [],
+  adjust: (s) => ({ ...s, faultsMs: 10 }),
+}).settings;
 const script: Fault[] = Array.from({ length: 30 }, (_, at) => ({
   id: at + 1,
   atMs: 500 * (at + 1),
@@ -35,10 +40,10 @@ const script: Fault[] = Array.from({ length: 30 }, (_, at) => ({
 }));
 
 describe('shrinking', () => {
-  it('keeps the faults that matter, and no time or clients beyond', () => {
+  it('keeps the faults that matter, and no time or clients beyond', async () => {
     const long = { ...settings, faultsMs: 20_000, clientsPerNode: 3, doorClients: 2 };
     const failed = broken({ seed: 5, settings: long, faults: script });
-    const small = shrink(failed, { run: broken });
+    const small = await shrink(failed, { run: broken });
     expect(small.faults.map(({ id }) => id)).toEqual([7, 19]);
     expect(small.settings.clientsPerNode).toBe(0);
     expect(small.settings.doorClients).toBe(0);
@@ -46,15 +51,29 @@ describe('shrinking', () => {
     expect(small.settings.faultsMs).toBeGreaterThan(9_500);
   });
 
-  it('leaves a run alone that did not fail', () => {
+  it('keeps only the programs that matter', async () => {
+    const run = (options: RunOptions): RunResult =>
+      broken(
+        options.settings!.callers!.programs.includes('jobs') ? options : { ...options, faults: [] },
+      );
+    const callers = { programs: ['mutex', 'jobs', 'counter'] };
+    const failed = run({
+      seed: 5,
+      settings: { ...settings, faultsMs: 20_000, callers },
+      faults: script,
+    });
+    expect((await shrink(failed, { run })).settings.callers?.programs).toEqual(['jobs']);
+  });
+
+  it('leaves a run alone that did not fail', async () => {
     const passed = broken({ seed: 5, settings, faults: [] });
-    expect(shrink(passed, { run: broken })).toBe(passed);
+    expect(await shrink(passed, { run: broken })).toBe(passed);
   });
 });
 
 describe('a replay file', () => {
   it('repeats the run exactly, also after its way through JSON', () => {
-    const first = runSeed({ seed: 8 });
+    const first = runSeed({ scenario: 'undeferred', seed: 8 });
     const replay = JSON.parse(JSON.stringify(replayOf(first, 'as drawn')));
     const again = runSeed({ seed: 8, settings: replay.settings, faults: replay.faults });
     expect(again.digest).toBe(first.digest);

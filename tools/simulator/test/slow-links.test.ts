@@ -1,60 +1,44 @@
 // Each kind of transfer between members, with production's sizes and timeouts, on virtual time.
 import { encodeWords } from '@lockstep/adapter-redis';
 import { BinaryWriter } from '@lockstep/model';
+import { onlyVoters } from '@lockstep/replica';
 import { encodeAddMember } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { isLong } from '../../../test/support/rounds.ts';
 import { NodeClock } from '../src/clock.ts';
-import { Wires } from '../src/network.ts';
-import { type Cluster, SimNode } from '../src/node.ts';
-import type { Observer } from '../src/observer.ts';
+import { SimCluster } from '../src/cluster.ts';
+import type { SimNode } from '../src/node.ts';
+import { UNOBSERVED } from '../src/observer.ts';
 import { PROFILES } from '../src/profiles.ts';
-import { drawSettings, type Settings } from '../src/settings.ts';
+import { SCENARIOS } from '../src/scenarios.ts';
+import type { Settings } from '../src/settings.ts';
 import { World } from '../src/world.ts';
 
 const MB = 1_000_000;
 const ORIGIN = { principal: 0, db: 0, client: { id: 1, address: '127.0.0.1:1' } };
-const UNOBSERVED: Observer = {
-  log: (_node, _life, open) => open,
-  machine: (_node, _life, checkpoint, make) => make(checkpoint),
-  opened: () => {},
-  wiped: () => {},
-  ended: () => {},
-};
-const VOTERS = {
-  voters: [1, 2, 3],
-  votersOutgoing: [],
-  learners: [],
-  learnersNext: [],
-  autoLeave: false,
-};
 
 class ThreeMembers {
   readonly lines: string[] = [];
   readonly world = new World(1, (line) => this.lines.push(line));
   readonly leader: SimNode;
   readonly follower: SimNode;
-  readonly #nodes: SimNode[] = [];
-  readonly #cluster: Cluster;
+  readonly #cluster: SimCluster;
   #storedBytes = 0;
 
   constructor(tuning: Settings['tuning'] = {}) {
     const { world } = this;
-    const drawn = PROFILES.idle(drawSettings(world));
+    const drawn = PROFILES.idle(SCENARIOS.undeferred.settings(world));
     const settings = { ...drawn, requestTimeoutMs: 7000, segmentBytes: 16 * MB, tuning };
-    const wires = new Wires(world, settings.weather);
-    this.#cluster = { world, wires, settings, observer: UNOBSERVED, defects: {} };
-    for (const id of VOTERS.voters) this.start(id);
+    const newClock = (): NodeClock => new NodeClock(world, 1, 0, 0, 0);
+    this.#cluster = new SimCluster(world, settings, UNOBSERVED, { newClock });
+    for (const node of this.#cluster.nodes) node.start();
     this.wait(5000);
-    this.leader = this.#nodes.find(({ replica }) => replica!.raft.role === 'leader')!;
-    this.follower = this.#nodes.find((node) => node !== this.leader)!;
+    this.leader = this.#cluster.nodes.find(({ replica }) => replica!.raft.role === 'leader')!;
+    this.follower = this.#cluster.nodes.find((node) => node !== this.leader)!;
   }
 
   start(id: number): void {
-    const admission = { joins: id > 3, configuration: VOTERS };
-    const node = new SimNode(id, this.#cluster, new NodeClock(this.world, 1, 0, 0, 0), admission);
-    this.#nodes.push(node);
-    node.start();
+    this.#cluster.add(id, onlyVoters([1, 2, 3]), true).start();
   }
 
   wait(ms: number, until?: () => boolean): void {
@@ -91,7 +75,7 @@ class ThreeMembers {
     expect(this.world.violation).toBeUndefined();
     expect(raft.role).toBe('leader');
     expect(this.follower.replica!.status().pendingCommands).toBe(0);
-    for (const { replica } of this.#nodes) {
+    for (const { replica } of this.#cluster.nodes) {
       expect(replica!.raft.term).toBe(term);
       expect(replica!.state.liveBytes).toBeGreaterThan(this.#storedBytes);
       expect(replica!.state.revision).toBe(this.leader.replica!.state.revision);

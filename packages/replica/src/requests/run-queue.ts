@@ -110,7 +110,10 @@ export class RunQueue {
         doubted.get(first + to) === pipeline && departed.has(first + to) === hasDeparted;
       if (to < commands.length && isSame) continue;
       const kept = commands.slice(from, to);
-      if (pipeline === BROKEN) kept.fill(EMPTY_BYTES);
+      if (pipeline === BROKEN) {
+        probe('command after a hole proposed without its body');
+        kept.fill(EMPTY_BYTES);
+      }
       const run = { origin, incarnation, first: first + from, commands: kept };
       const isDoubted = pipeline !== undefined && pipeline !== BROKEN;
       parts.push({ ...queued, run, isDoubted, hasDeparted, pipeline: isDoubted ? pipeline : 0 });

@@ -1,5 +1,4 @@
 import type { Mutant } from '../mutant.ts';
-import { CUT_OFF_SEEDS_FROM } from './late-requests.ts';
 
 const INSTALL = 'packages/replica/src/snapshot/snapshot-install.ts';
 
@@ -134,7 +133,7 @@ export const ADAPTERS: readonly Mutant[] = [
   {
     name: 'sequence-number-reused',
     title: 'the number of a sequential node is that of its living siblings',
-    firstSeed: CUT_OFF_SEEDS_FROM,
+    scenario: 'cut-off',
     edits: [
       {
         file: 'packages/adapter-zookeeper/src/state/tree-change.ts',

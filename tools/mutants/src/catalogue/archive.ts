@@ -1,14 +1,10 @@
 import type { Mutant } from '../mutant.ts';
 
-/** The simulator's first seed that runs a continuous backup. */
-const firstSeed = 20_000_000;
-
 type Change = readonly [file: string, find: string, replace: string];
 
 const mutant = (name: string, title: string, ...changes: Change[]): Mutant => ({
   name: `backup-${name}`,
   title,
-  firstSeed,
   edits: changes.map(([file, find, replace]) => ({
     file: `packages/backup/src/archiver/${file}.ts`,
     find,
@@ -16,7 +12,6 @@ const mutant = (name: string, title: string, ...changes: Change[]): Mutant => ({
   })),
 });
 
-/** These need the seeds with unreadable files and cut repairs. */
 const LASTING: readonly Mutant[] = [
   mutant('unreadable-unseen', 'a piece that cannot be read is never damage', [
     'reading',
@@ -33,7 +28,7 @@ const LASTING: readonly Mutant[] = [
     'this.#repairAgeMs < this.#writer.repaired.pauseMs',
     'false',
   ]),
-].map((one) => ({ ...one, firstSeed: 20_500_000 }));
+].map((one) => ({ ...one, scenario: 'lasting-damage' }));
 
 export const ARCHIVE: readonly Mutant[] = [
   ...LASTING,

@@ -7,17 +7,11 @@ const ETCD_CLAIMS = 'packages/adapter-etcd/src/state/locks/bridge-claims.ts';
 const ZOOKEEPER_CLAIMS = 'packages/adapter-zookeeper/src/state/locks/bridge-claims.ts';
 const ZOOKEEPER_RECIPES = 'packages/adapter-zookeeper/src/state/locks/bridge-recipes.ts';
 
-/** The simulator's first seed that can have bridged locks. */
-const firstSeed = 1_000_000;
-/** The first with slow pollers and unknown recipes. */
-const VARIED = { firstSeed: 3_000_000 } as const;
-
 /** Locks that clients of several protocols share. */
 export const BRIDGE: readonly Mutant[] = [
   {
     name: 'mirror-hidden-from-kazoo',
     title: "kazoo does not take a bridged lock's mirror for a contender",
-    firstSeed,
     killedBy: ['OneHolder'],
     edits: [
       { file: ZOOKEEPER_RECIPES, find: '}__lock__$', replace: '}__rlock__$' },
@@ -27,7 +21,6 @@ export const BRIDGE: readonly Mutant[] = [
   {
     name: 'mirror-can-be-changed',
     title: 'a client can change or delete the mirror of a contender',
-    firstSeed,
     edits: [
       {
         file: WRITES,
@@ -39,7 +32,6 @@ export const BRIDGE: readonly Mutant[] = [
   {
     name: 'waiter-leaves-its-mirrors',
     title: 'a waiter that gives up stays in the queue of a bridged lock',
-    firstSeed,
     edits: [
       {
         file: WRITES,
@@ -51,7 +43,6 @@ export const BRIDGE: readonly Mutant[] = [
   {
     name: 'pollers-get-no-turn',
     title: 'a refused attempt at a bridged lock queues no turn',
-    firstSeed,
     edits: [
       {
         file: WRITES,
@@ -63,7 +54,6 @@ export const BRIDGE: readonly Mutant[] = [
   {
     name: 'fastest-poller-wins',
     title: 'any poller can take the turn of another',
-    firstSeed,
     killedBy: ['PollersGetTurns'],
     edits: [
       {
@@ -76,13 +66,12 @@ export const BRIDGE: readonly Mutant[] = [
   {
     name: 'bound-with-two-holders',
     title: 'a lock is bridged while clients of two protocols hold it',
-    firstSeed,
     edits: [{ file: PROCEDURES, find: 'former.place !== one.place ||', replace: '' }],
   },
   {
     name: 'removed-under-a-poller',
     title: 'a bridge is removed while a client polls for the held lock',
-    ...VARIED,
+    scenario: 'varied-bridge',
     killedBy: ['OneHolder'],
     edits: [
       {
@@ -95,7 +84,7 @@ export const BRIDGE: readonly Mutant[] = [
   {
     name: 'missed-turn-stays-closed',
     title: 'slow pollers miss one turn after another, and the lock stays free',
-    ...VARIED,
+    scenario: 'varied-bridge',
     killedBy: ['FreeLockGranted'],
     edits: [
       {
@@ -108,7 +97,7 @@ export const BRIDGE: readonly Mutant[] = [
   {
     name: 'unknown-node-ignored',
     title: 'a ZooKeeper node with an unknown name holds beside the queue',
-    ...VARIED,
+    scenario: 'varied-bridge',
     killedBy: ['OneHolder'],
     edits: [
       {
@@ -121,7 +110,7 @@ export const BRIDGE: readonly Mutant[] = [
   {
     name: 'single-etcd-key-ignored',
     title: 'a lock in the etcd key of the bridged name holds beside the queue',
-    ...VARIED,
+    scenario: 'varied-bridge',
     killedBy: ['OneHolder'],
     edits: [
       {
@@ -134,14 +123,14 @@ export const BRIDGE: readonly Mutant[] = [
   {
     name: 'bound-over-two-recipes',
     title: 'a lock is bridged while Curator and kazoo both hold it',
-    ...VARIED,
+    scenario: 'varied-bridge',
     killedBy: ['OneHolder'],
     edits: [{ file: PROCEDURES, find: 'former.recipe !== one.recipe', replace: 'false' }],
   },
   {
     name: 'kazoo-waits-for-its-mirror',
     title: "kazoo's own mirror gets the name that kazoo 2.8 waits for",
-    ...VARIED,
+    scenario: 'varied-bridge',
     killedBy: ['FirstComeFirstServed'],
     edits: [
       {

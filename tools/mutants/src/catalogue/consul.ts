@@ -2,14 +2,10 @@ import type { Mutant } from '../mutant.ts';
 
 const SOURCES = 'packages/adapter-consul/src';
 
-/** The simulator's first seed that can have Consul clients. */
-const firstSeed = 2_000_000;
-
 export const CONSUL: readonly Mutant[] = [
   {
     name: 'consul-index-ignores-deletes',
     title: "the index of a Consul prefix leaves out its keys' deletions",
-    firstSeed,
     edits: [
       {
         file: `${SOURCES}/local/prefix-scans.ts`,
@@ -21,7 +17,6 @@ export const CONSUL: readonly Mutant[] = [
   {
     name: 'consul-late-release',
     title: 'a Consul release that was given up ends a later acquire of its session',
-    firstSeed,
     killedBy: ['ConfirmedStands'],
     edits: [
       {
@@ -34,7 +29,6 @@ export const CONSUL: readonly Mutant[] = [
   {
     name: 'consul-session-lasts-one-ttl',
     title: 'a Consul session ends after its TTL, not after twice as long',
-    firstSeed,
     killedBy: ['LeaseNeverEarly'],
     edits: [
       {

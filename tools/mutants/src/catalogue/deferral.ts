@@ -3,29 +3,23 @@ import type { Mutant } from '../mutant.ts';
 const DEFERRAL = 'packages/raft/src/deferral.ts';
 const REPLICATION = 'packages/raft/src/replication.ts';
 
-/** The simulator's first seed that defers anything. */
-const firstSeed = 1_000_000;
-
 /** Messages and commands that are deferred for batching. */
 export const DEFERRAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'quorum-deferred',
     title: 'a leader chooses too few followers for a quorum',
-    firstSeed,
     killedBy: ['QuorumAtOnce'],
     edits: [{ file: DEFERRAL, find: 'missing > 0; missing--', replace: 'missing > 1; missing--' }],
   },
   {
     name: 'stalled-partner-kept',
     title: 'a follower that does not answer stays in the chosen quorum',
-    firstSeed,
     killedBy: ['QuorumAtOnce'],
     edits: [{ file: DEFERRAL, find: 'peer.slow = true;', replace: '' }],
   },
   {
     name: 'awaited-commit-deferred',
     title: 'a follower hears late that its own command is committed',
-    firstSeed,
     killedBy: ['AwaitedAtOnce'],
     edits: [
       {
@@ -38,7 +32,6 @@ export const DEFERRAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'read-index-deferred',
     title: 'a follower gets a read index without the entries up to it',
-    firstSeed,
     killedBy: ['AwaitedAtOnce'],
     edits: [
       {
@@ -51,7 +44,6 @@ export const DEFERRAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'deferred-never-sent',
     title: 'a leader forgets what it has held back from an idle follower',
-    firstSeed,
     killedBy: ['DeferralEnds'],
     edits: [
       {
@@ -64,7 +56,6 @@ export const DEFERRAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'deferred-voter-confirms',
     title: 'a voter that was left out of a read round counts as having confirmed it',
-    firstSeed,
     killedBy: ['LinearizableRead'],
     edits: [
       {
@@ -77,7 +68,6 @@ export const DEFERRAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'unhurried-never-sent',
     title: 'a command that waits for company waits for ever',
-    firstSeed,
     edits: [
       {
         file: 'packages/replica/src/leader/gatherer.ts',

@@ -5,12 +5,6 @@ const MACHINE = 'packages/state-machine/src';
 const ETCD = 'packages/adapter-etcd/src';
 const REDIS = 'packages/adapter-redis/src/session';
 
-/** The simulator's first seed whose callers give up. */
-const firstSeed = 40_000_000;
-const STRANDED_SEEDS_FROM = 40_680_000;
-const JAM_SEEDS_FROM = 40_690_000;
-export const COMEBACK_SEEDS_FROM = 40_700_000;
-export const CUT_OFF_SEEDS_FROM = 40_900_000;
 const LATE_EFFECT = ['OneBeliever', 'NoLateWrite'];
 const LEFT_BEHIND = ['NoLockLeft', 'NoJobLost'];
 
@@ -19,7 +13,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'freeze-not-backdated',
     title: 'bytes that are read after a freeze count as new',
-    firstSeed,
     killedBy: LATE_EFFECT,
     edits: [
       {
@@ -32,7 +25,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'departed-caller-resent',
     title: 'the command of a caller that has gone is sent again',
-    firstSeed,
     killedBy: LATE_EFFECT,
     edits: [
       {
@@ -45,7 +37,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'withdrawn-at-once',
     title: 'a write is withdrawn although its caller closed without waiting',
-    firstSeed,
     killedBy: ['SentIsApplied'],
     edits: [
       {
@@ -58,7 +49,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'forwarded-without-arrival',
     title: 'the leader dates a forwarded command by its own receipt',
-    firstSeed,
     killedBy: LATE_EFFECT,
     edits: [
       {
@@ -71,7 +61,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'strict-by-default',
     title: 'a late write of a waiting caller gives way to any newer value',
-    firstSeed,
+    scenario: 'patient',
     killedBy: ['NeverRefused', 'FailoverInvisible'],
     edits: [
       {
@@ -84,7 +74,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'grant-taken-for-retry',
     title: 'a release at a frozen member is refused after a grant at another',
-    firstSeed,
+    scenario: 'patient',
     killedBy: ['NeverRefused'],
     edits: [
       {
@@ -97,7 +87,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'retry-during-freeze-ignored',
     title: 'a hold that is taken again is not protected',
-    firstSeed,
     killedBy: LATE_EFFECT,
     edits: [
       {
@@ -110,7 +99,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'readers-conflict',
     title: 'another reader of a lock counts as a newer hold',
-    firstSeed,
+    scenario: 'patient',
     killedBy: ['NeverRefused'],
     edits: [
       {
@@ -123,7 +112,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'departed-caller-pops',
     title: 'a late pop takes a job for a caller that has gone',
-    firstSeed,
+    scenario: 'patient',
     killedBy: ['NoJobLost'],
     edits: [
       {
@@ -136,7 +125,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'departure-not-reported',
     title: 'the leader does not learn that a caller has gone',
-    firstSeed,
+    scenario: 'patient',
     killedBy: ['NoLateWrite', 'NoJobLost'],
     edits: [
       {
@@ -149,7 +138,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'same-entry-unprotected',
     title: 'a late command undoes its retry in the same entry',
-    firstSeed: JAM_SEEDS_FROM,
+    scenario: 'jam',
     killedBy: LATE_EFFECT,
     edits: [
       {
@@ -162,7 +151,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'overtaken-applied',
     title: 'apply keeps a late command that changes a newer value',
-    firstSeed,
     killedBy: LATE_EFFECT,
     edits: [
       {
@@ -175,7 +163,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'overtaken-session-goes-on',
     title: 'the requests after an overtaken ZooKeeper request are applied',
-    firstSeed,
     killedBy: ['SessionOrder'],
     edits: [
       {
@@ -188,7 +175,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'own-key-unconfirmed',
     title: 'a Mutex that finds its own key is not protected from a late Unlock',
-    firstSeed,
     killedBy: ['OneBeliever'],
     edits: [
       {
@@ -201,7 +187,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'absent-key-unconfirmed',
     title: 'a late Mutex transaction creates the key that its caller has deleted since',
-    firstSeed,
     killedBy: ['NoLockLeft'],
     edits: [
       {
@@ -214,7 +199,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'unreachable-waiter-served',
     title: 'the waiter of a dead member is given a job',
-    firstSeed,
     killedBy: ['NoJobLost'],
     edits: [
       {
@@ -227,7 +211,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'clean-up-ends-with-incarnation',
     title: 'a new incarnation drops the pending clean-ups',
-    firstSeed,
     killedBy: LEFT_BEHIND,
     edits: [
       {
@@ -240,7 +223,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'no-clean-up-after-timeout',
     title: 'a command that is applied after its timeout keeps what it got',
-    firstSeed,
     killedBy: LEFT_BEHIND,
     edits: [
       {
@@ -253,7 +235,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'new-leader-serves-dead-waiter',
     title: 'a new leader hands out jobs before it knows which members are alive',
-    firstSeed: STRANDED_SEEDS_FROM,
+    scenario: 'stranded',
     killedBy: ['NoJobLost'],
     edits: [
       {
@@ -266,7 +248,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'unapplied-waiter-overlooked',
     title: 'a new leader ignores the waiters that are only in its log',
-    firstSeed: STRANDED_SEEDS_FROM,
+    scenario: 'stranded',
     killedBy: ['NoJobLost'],
     edits: [
       {
@@ -279,7 +261,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'freeze-hides-dead-leader',
     title: 'a leader forgets after a freeze which members were silent',
-    firstSeed: STRANDED_SEEDS_FROM,
+    scenario: 'stranded',
     killedBy: ['NoJobLost'],
     edits: [
       {
@@ -292,7 +274,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'slow-member-loses-turn',
     title: 'a new leader passes over the waiters of a member that has not answered yet',
-    firstSeed: STRANDED_SEEDS_FROM,
+    scenario: 'stranded',
     killedBy: ['TurnKept'],
     edits: [
       {
@@ -305,7 +287,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'waiter-hidden-by-snapshot',
     title: 'a waiter that was queued within a snapshot stays after its caller has gone',
-    firstSeed: STRANDED_SEEDS_FROM,
+    scenario: 'stranded',
     killedBy: LEFT_BEHIND,
     edits: [
       {
@@ -318,7 +300,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'clean-up-deletes-retry',
     title: 'a cancelled Lock call deletes the key that its retry has put',
-    firstSeed,
     killedBy: ['OneBeliever'],
     edits: [
       {
@@ -331,7 +312,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'hang-up-without-reply',
     title: 'Redis hangs up on a write whose outcome is unknown',
-    firstSeed,
     killedBy: ['NoEffectTwice'],
     edits: [
       {
@@ -344,7 +324,6 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'session-holder-not-warned',
     title: "a SESSION holder's connection stays open after its lease",
-    firstSeed,
     killedBy: ['OneBeliever'],
     edits: [
       {
@@ -357,14 +336,12 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'held-wait-outlasts-limit',
     title: 'a wait that the scheduler holds back during an outage does not end',
-    firstSeed,
     killedBy: ['WaitEnds'],
     edits: [{ file: `${REDIS}/dispatcher.ts`, find: 'call ?? this.#heldWait', replace: 'call' }],
   },
   {
     name: 'wait-outlasts-limit',
     title: 'a member without a quorum does not end a wait at its limit',
-    firstSeed,
     killedBy: ['WaitEnds'],
     edits: [
       {
@@ -377,7 +354,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'queued-request-counts-as-new',
     title: 'a write that waited in its member during an outage counts as new',
-    firstSeed: CUT_OFF_SEEDS_FROM,
+    scenario: 'cut-off',
     killedBy: ['NoLateWrite'],
     edits: [
       { file: `${REPLICA}/clients/arrivals.ts`, find: '? read : now', replace: '? now : now' },
@@ -386,7 +363,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'pipeline-keeps-its-end',
     title: 'the writes after a withdrawn one are applied',
-    firstSeed: CUT_OFF_SEEDS_FROM,
+    scenario: 'cut-off',
     killedBy: ['PipelineOrder'],
     edits: [
       {
@@ -399,7 +376,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'endless-wait-outlasts-quorum',
     title: 'a member without a quorum does not end a wait without a limit',
-    firstSeed: CUT_OFF_SEEDS_FROM,
+    scenario: 'cut-off',
     killedBy: ['WaitEnds'],
     edits: [
       {
@@ -412,8 +389,99 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'sentinel-client-stays',
     title: 'a member without a quorum keeps the clients that Sentinel could move',
-    firstSeed: CUT_OFF_SEEDS_FROM,
+    scenario: 'cut-off',
     killedBy: ['ClientMoves'],
     edits: [{ file: `${REDIS}/outage.ts`, find: 'isNew &&', replace: 'false &&' }],
+  },
+  {
+    name: 'backlog-not-counted',
+    title: "a request's wait behind its own connection's backlog does not count",
+    scenario: 'backlog',
+    killedBy: LATE_EFFECT,
+    edits: [
+      {
+        file: `${REPLICA}/replica.ts`,
+        find: 'return arrival ?? arrivals.now(nowMs);',
+        replace: 'return arrivals.counted(arrival, nowMs);',
+      },
+    ],
+  },
+  {
+    name: 'age-ignored',
+    title: 'a Redis request of any age is applied while its client is connected',
+    scenario: 'silent',
+    killedBy: LATE_EFFECT,
+    edits: [
+      {
+        file: `${REPLICA}/requests/forwarder.ts`,
+        find: 'ageMs >= silentAgeMs',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'half-closed-departs',
+    title: 'a half-closed client counts as gone although it reads its replies',
+    scenario: 'bulk-load',
+    killedBy: ['NeverRefused'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/forwarder.ts`,
+        find: 'isGone && !caller.isReading',
+        replace: 'isGone',
+      },
+    ],
+  },
+  {
+    name: 'hole-within-entry',
+    title: "apply goes on with a closed connection's commands after an undone one",
+    scenario: 'closed-pipeline',
+    killedBy: ['NoHoles'],
+    edits: [
+      {
+        file: 'packages/state-machine/src/transaction/late/overtaking.ts',
+        find: 'return follows;',
+        replace: 'return false;',
+      },
+    ],
+  },
+  {
+    name: 'hole-between-entries',
+    title: 'a member does not report that a closed connection has lost a command',
+    scenario: 'closed-pipeline',
+    killedBy: ['NoHoles'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/forwarder.ts`,
+        find: "if (reason === 'overtaken' || reason === 'empty') this.dropped(caller);",
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'hole-before-report',
+    title: "the leader proposes a closed connection's commands before it knows of a hole",
+    scenario: 'closed-pipeline',
+    killedBy: ['NoHoles'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/run-queue.ts`,
+        find: 'pipeline > 0 && pipeline <= applied',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'release-precedes-grant',
+    title: 'a request that follows a grant closely is dated before it',
+    scenario: 'bulk-load',
+    killedBy: ['SentIsApplied', 'NeverRefused'],
+    edits: [
+      {
+        file: `${REPLICA}/clients/arrivals.ts`,
+        find: 'const index = this.#applied();',
+        replace: 'const index = this.#index;',
+      },
+    ],
   },
 ];

@@ -1,5 +1,4 @@
 import type { Mutant } from '../mutant.ts';
-import { CUT_OFF_SEEDS_FROM } from './late-requests.ts';
 
 const RECORDS = 'packages/state-machine/src/transaction/record-writes.ts';
 const WAITER = 'packages/state-machine/src/lock/lock-waiter.ts';
@@ -59,7 +58,7 @@ export const LOCKS: readonly Mutant[] = [
   {
     name: 'fence-accepts-stale',
     title: 'a resource accepts a token below the highest it has seen',
-    firstSeed: CUT_OFF_SEEDS_FROM,
+    scenario: 'cut-off',
     killedBy: ['GuardedWrite'],
     edits: [{ file: FENCE, find: 'if (token < highest) {', replace: 'if (token < 0) {' }],
   },

@@ -85,7 +85,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'new-cluster-at-level-1',
     title: 'a new cluster serves before it has raised its feature level',
-    firstSeed: 4_000_000,
+    scenario: 'mixed',
     killedBy: ['FirstLevel'],
     edits: [
       {

@@ -44,7 +44,7 @@ export const NOTICES: readonly Mutant[] = [
   {
     name: 'notice-at-held-level',
     title: 'a leader sends a notice while the cluster can still be rolled back',
-    firstSeed: 6_000_000,
+    scenario: 'upgrade',
     killedBy: ['NoticeLevel'],
     edits: [
       {

@@ -1,5 +1,4 @@
 import type { Mutant } from '../mutant.ts';
-import { COMEBACK_SEEDS_FROM } from './late-requests.ts';
 
 const READER = 'packages/replica/src/requests/reader.ts';
 const CONTACT = 'packages/replica/src/membership/contact.ts';
@@ -74,7 +73,7 @@ export const READS: readonly Mutant[] = [
   {
     name: 'first-echo-late',
     title: "a connection's first stamp is echoed only with the next regular sample",
-    firstSeed: COMEBACK_SEEDS_FROM,
+    scenario: 'comeback',
     killedBy: ['ServedInContact'],
     edits: [
       { file: CONTACT, find: 'echoedMs < 0 ? stampMs >= 0', replace: 'echoedMs < 0 ? false' },
@@ -83,7 +82,7 @@ export const READS: readonly Mutant[] = [
   {
     name: 'echo-after-silence-late',
     title: 'a thawed follower gets the answer to its read before the echo of its stamp',
-    firstSeed: COMEBACK_SEEDS_FROM,
+    scenario: 'comeback',
     killedBy: ['ServedInContact'],
     edits: [
       { file: CONTACT, find: 'stampMs - echoedMs >= this.#electionMs / 2', replace: 'false' },

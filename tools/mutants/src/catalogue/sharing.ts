@@ -1,16 +1,11 @@
 import type { Mutant } from '../mutant.ts';
 
-/** The simulator's first seed that can have careless clients. */
-const firstSeed = 5_000_000;
-/** The first that can have generated clients and a silent holder. */
-const firstCheckedSeed = 9_000_000;
 const CLIENTS = 'packages/replica/src/clients';
 
 export const SHARING: readonly Mutant[] = [
   {
     name: 'no-scheduler',
     title: "clients' work starts at once, in the order of its arrival",
-    firstSeed,
     killedBy: ['RenewerKeepsLease'],
     edits: [
       {
@@ -23,7 +18,6 @@ export const SHARING: readonly Mutant[] = [
   {
     name: 'one-kind',
     title: 'all requests are expected to cost the same',
-    firstSeed: firstCheckedSeed,
     killedBy: ['QuietGoesFirst', 'CheapSkipsQueue'],
     edits: [
       {
@@ -36,7 +30,6 @@ export const SHARING: readonly Mutant[] = [
   {
     name: 'no-window',
     title: 'the log admits any amount of work',
-    firstSeed: firstCheckedSeed,
     killedBy: ['QuietGoesFirst', 'SurpriseIsBounded'],
     edits: [
       {
@@ -49,7 +42,6 @@ export const SHARING: readonly Mutant[] = [
   {
     name: 'no-slow-start',
     title: 'one cheap command earns its kind a whole window',
-    firstSeed: firstCheckedSeed,
     killedBy: ['SurpriseIsBounded'],
     edits: [
       {
@@ -62,7 +54,6 @@ export const SHARING: readonly Mutant[] = [
   {
     name: 'one-lane',
     title: 'cheap requests queue behind costly ones',
-    firstSeed: firstCheckedSeed,
     killedBy: ['QuietGoesFirst', 'CheapSkipsQueue'],
     edits: [
       {
@@ -75,14 +66,12 @@ export const SHARING: readonly Mutant[] = [
   {
     name: 'crowd-shares-lane',
     title: "a renewal queues behind a pool's other script of the same cost",
-    firstSeed: firstCheckedSeed,
     killedBy: ['CrowdStaysApart'],
     edits: [{ file: `${CLIENTS}/lanes.ts`, find: 'Number(waiting >= CROWD)', replace: '0' }],
   },
   {
     name: 'turns-are-free',
     title: 'a share keeps its turn for as long as it has work',
-    firstSeed: firstCheckedSeed,
     killedBy: ['NoStarvation', 'EqualShares'],
     edits: [
       {
@@ -95,7 +84,6 @@ export const SHARING: readonly Mutant[] = [
   {
     name: 'debt-is-forgiven',
     title: 'a costly turn counts no more than a cheap one',
-    firstSeed: firstCheckedSeed,
     killedBy: ['EqualShares'],
     edits: [
       {
@@ -108,7 +96,6 @@ export const SHARING: readonly Mutant[] = [
   {
     name: 'refund-keeps-turn',
     title: 'a share whose commands are cheaper than expected keeps its turn',
-    firstSeed: firstCheckedSeed,
     killedBy: ['OverestimateDelaysNobody'],
     edits: [
       {
@@ -121,7 +108,6 @@ export const SHARING: readonly Mutant[] = [
   {
     name: 'reads-never-yield',
     title: 'costly reads take every iteration while commands wait',
-    firstSeed: firstCheckedSeed,
     killedBy: ['ReadsLeaveTimeForWrites'],
     edits: [
       {
@@ -134,7 +120,6 @@ export const SHARING: readonly Mutant[] = [
   {
     name: 'no-skipping',
     title: 'a cheap request waits until a large one is applied',
-    firstSeed: firstCheckedSeed,
     killedBy: ['CheapSkipsQueue'],
     edits: [
       {
@@ -147,7 +132,6 @@ export const SHARING: readonly Mutant[] = [
   {
     name: 'held-session-lives',
     title: 'a ZooKeeper session is renewed for as long as it is held back',
-    firstSeed: firstCheckedSeed,
     killedBy: ['SilentHolderExpires'],
     edits: [
       {

@@ -2,9 +2,6 @@ import type { Mutant } from '../mutant.ts';
 
 const SOURCES = 'packages/state-machine/src';
 
-/** The simulator's first seed that can have tenants. */
-const firstSeed = 5_000_000;
-
 /** etcd's procedures refuse another tenant's lease too, which would hide a fault of the guard. */
 const ETCD_FINDS_ANY_LEASE = {
   file: 'packages/adapter-etcd/src/state/auth/operation-access.ts',
@@ -16,7 +13,6 @@ export const TENANTS: readonly Mutant[] = [
   {
     name: 'tenant-writes-anywhere',
     title: "apply does not check the names that a tenant's command changes",
-    firstSeed,
     killedBy: ['TenantConfined'],
     edits: [
       {
@@ -29,7 +25,6 @@ export const TENANTS: readonly Mutant[] = [
   {
     name: 'tenant-attaches-to-any-lease',
     title: "a tenant can attach its key to another tenant's lease",
-    firstSeed,
     killedBy: ['TenantConfined'],
     edits: [
       {
@@ -43,7 +38,6 @@ export const TENANTS: readonly Mutant[] = [
   {
     name: 'tenant-revokes-any-lease',
     title: "a tenant can end another tenant's lease",
-    firstSeed,
     killedBy: ['TenantConfined'],
     edits: [
       {
@@ -57,7 +51,6 @@ export const TENANTS: readonly Mutant[] = [
   {
     name: 'tenant-delete-not-subtracted',
     title: "a deleted record still counts against its tenant's quota",
-    firstSeed,
     killedBy: ['UsageIsRecount'],
     edits: [
       {
@@ -70,7 +63,6 @@ export const TENANTS: readonly Mutant[] = [
   {
     name: 'lease-tenant-not-stored',
     title: 'the checkpoint leaves out which tenant owns a lease',
-    firstSeed,
     edits: [
       {
         file: `${SOURCES}/store/lease-table.ts`,

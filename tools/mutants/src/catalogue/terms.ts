@@ -4,7 +4,8 @@ const COPIES = 'packages/storage/src/wal/term-copies.ts';
 const RECOVERY = 'packages/storage/src/wal/recovery.ts';
 const INQUIRY = 'packages/replica/src/recovery/term-inquiry.ts';
 
-const DEFECTS: readonly Mutant[] = [
+/** The rules of docs/decisions/0008-votes-of-damaged-members.md. */
+export const TERMS: readonly Mutant[] = [
   {
     name: 'term-from-log-alone',
     title: 'a member with a damaged log continues in the last term that the log still has',
@@ -61,12 +62,9 @@ const DEFECTS: readonly Mutant[] = [
   {
     name: 'replaced-entries-committed',
     title: 'a heartbeat commits entries that the leader had replaced and damage has brought back',
-    firstSeed: 50_000_000,
+    scenario: 'lost-truncation',
     edits: [
       { file: 'packages/raft/src/follower.ts', find: 'matchesLeader(core, index) &&', replace: '' },
     ],
   },
 ];
-
-/** The rules of docs/decisions/0008-votes-of-damaged-members.md. */
-export const TERMS: readonly Mutant[] = DEFECTS.map((one) => ({ firstSeed: 8_000_000, ...one }));

@@ -2,8 +2,7 @@ import type { Mutant } from '../mutant.ts';
 
 const SYSTEM = 'packages/state-machine/src/system';
 
-/** From the simulator's first seed in which clients live through restores and recoveries. */
-const LASTING = { firstSeed: 7_000_000, killedBy: ['UndoneIsReported'] };
+const LASTING = { killedBy: ['UndoneIsReported'] };
 
 export const UNDONE: readonly Mutant[] = [
   {

@@ -1,17 +1,12 @@
 import type { Mutant } from '../mutant.ts';
 
-const FINALIZE_SEEDS_FROM = 40_800_000;
 const LEADER = 'packages/replica/src/leader';
 const MACHINE = 'packages/state-machine/src';
-
-/** The simulator's first seed that can have an upgrade or restores. */
-const firstSeed = 6_000_000;
 
 export const UPGRADES: readonly Mutant[] = [
   {
     name: 'hold-ends-with-connection',
     title: 'only a connected member holds the feature level',
-    firstSeed,
     killedBy: ['LevelHeld'],
     edits: [
       {
@@ -24,7 +19,6 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'hold-not-stored',
     title: 'the checkpoint leaves out that a member holds the feature level',
-    firstSeed,
     killedBy: ['ReloadEquality', 'LevelHeld'],
     edits: [
       {
@@ -37,7 +31,6 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'first-level-ignores-peers',
     title: "a new cluster's first leader sets the level although its peers hold a lower one",
-    firstSeed,
     killedBy: ['NothingNewerStored'],
     edits: [
       {
@@ -50,7 +43,6 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'newer-command-enters-log',
     title: "a command above the cluster's feature level is proposed",
-    firstSeed,
     killedBy: ['NothingNewerStored'],
     edits: [
       {
@@ -63,7 +55,6 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'finalize-with-newer-command',
     title: 'finalize writes a command that the older release cannot read, even if apply refuses it',
-    firstSeed,
     killedBy: ['NothingNewerStored'],
     edits: [
       {
@@ -76,14 +67,14 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'finalize-trusts-records',
     title: 'finalize counts a member that was rolled back by its stale record',
-    firstSeed: FINALIZE_SEEDS_FROM,
+    scenario: 'finalize',
     killedBy: ['LevelHeld'],
     edits: [{ file: `${LEADER}/finalize.ts`, find: 'absent.size > 0', replace: 'false' }],
   },
   {
     name: 'finalize-trusts-connections',
     title: 'finalize counts a connection whose process has ended',
-    firstSeed: FINALIZE_SEEDS_FROM,
+    scenario: 'finalize',
     killedBy: ['LevelHeld'],
     edits: [
       {
@@ -96,7 +87,6 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'roll-call-unanswered',
     title: 'members do not answer the roll call, so no upgrade can be finalized',
-    firstSeed,
     killedBy: ['FinalizeEnds'],
     edits: [
       { file: `${LEADER}/roll-call.ts`, find: 'PRESENT + from', replace: 'PRESENT + member' },
@@ -105,7 +95,7 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'restore-without-floor',
     title: 'a restored cluster takes only a fixed step, so a second restore repeats its tokens',
-    firstSeed,
+    scenario: 'restores',
     killedBy: ['TokenOnce', 'RevisionOnce'],
     edits: [
       {
@@ -118,7 +108,7 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'restore-serves-before-floor',
     title: 'a restored member serves before the revision floor is applied',
-    firstSeed,
+    scenario: 'restores',
     killedBy: ['RevisionOnce'],
     edits: [
       {
@@ -131,7 +121,7 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'restore-forgets-bump',
     title: 'the floor drops the lead of a cluster that was restored with --bump-revision',
-    firstSeed,
+    scenario: 'restores',
     killedBy: ['TokenOnce', 'RevisionOnce'],
     edits: [{ file: `${MACHINE}/system/revision-floor.ts`, find: 'now + lead,', replace: 'now,' }],
   },

@@ -10,6 +10,8 @@ export interface ServerEnd {
   /** What the Redis and the ZooKeeper listener call at a FIN. */
   receivedAll?(): void;
   hungUp?(): void;
+  /** What the Redis listener calls when a write fails. */
+  disconnected?(): void;
 }
 
 export interface ClientEnd {
@@ -44,6 +46,8 @@ export class SimSocket {
   readonly #toClient: Pipe;
   #inFlight = 0;
   #sawFin = false;
+  /** The client's kernel has answered a write with a reset, so the next write fails. */
+  #isRefusing = false;
   #wasFull = false;
   #serverOver = false;
   #clientOver = false;
@@ -61,6 +65,11 @@ export class SimSocket {
 
   write(bytes: Uint8Array): void {
     if (this.#serverOver) return;
+    if (this.#isRefusing && this.server?.disconnected) {
+      this.#serverOver = true;
+      this.#world.after(0, this.#life, 'pipe', () => this.server?.disconnected?.());
+      return;
+    }
     // Copy, because the writer may reuse its buffer.
     const chunk = Buffer.from(bytes);
     if (!this.#sawFin) this.lastWritten = chunk;
@@ -77,7 +86,8 @@ export class SimSocket {
         if (!this.#serverOver) this.server?.drained();
       });
     }
-    if (!this.#clientOver) this.#client.bytes(chunk);
+    if (this.#clientOver) this.#isRefusing = this.#sawFin;
+    else this.#client.bytes(chunk);
   }
 
   /** Closes once everything written has arrived. */
@@ -143,6 +153,11 @@ export class SimSocket {
   finish(): void {
     if (this.#clientOver) return;
     this.#clientOver = true;
+    this.halfClose();
+  }
+
+  /** Sends a FIN, and keeps reading. */
+  halfClose(): void {
     this.#toServer.send(() => {
       this.#sawFin = true;
       this.server?.receivedAll?.();

@@ -2,20 +2,15 @@ import { gzipSync } from 'node:zlib';
 import { encodeWords } from '@lockstep/adapter-redis';
 import { Archiver, type ArchiverStatus, type Cipher, readAll } from '@lockstep/backup';
 import { BinaryWriter } from '@lockstep/model';
-import { type MemberReplica, onlyVoters } from '@lockstep/replica';
+import type { MemberReplica } from '@lockstep/replica';
 import { NodeClock } from '../clock.ts';
-import { Wires } from '../network.ts';
-import { SimNode } from '../node.ts';
+import { SimCluster } from '../cluster.ts';
+import type { Wires } from '../network.ts';
+import type { SimNode } from '../node.ts';
 import { type Observer, UNOBSERVED } from '../observer.ts';
+import type { Schedule } from '../plan-terms.ts';
 import type { Settings } from '../settings.ts';
 import { type Bucket, SimTarget } from './target.ts';
-
-/** The times of a simulated backup. The hour of the read-back is shortened. */
-export interface Schedule {
-  readonly snapshotIntervalMs: number;
-  readonly retentionMs: number;
-  readonly readWithinMs: number;
-}
 
 /** Level 0 gives the same bytes with every version of zlib. */
 const compress: Cipher = async function* (bytes) {
@@ -38,18 +33,15 @@ export class ArchivedCluster {
     this.name = name;
     this.#bucket = bucket;
     this.#schedule = schedule;
-    this.wires = new Wires(world, settings.weather);
     const observer: Observer = {
       ...UNOBSERVED,
       opened: (node, replica) => this.#attach(node, replica),
       ended: (node) => this.#archivers.delete(node),
     };
-    const cluster = { world, wires: this.wires, settings, observer, defects: {} };
-    const configuration = onlyVoters(Array.from({ length: settings.members }, (_, at) => at + 1));
-    this.nodes = configuration.voters.map((id) => {
-      const clock = new NodeClock(world, 1, 0, stream.between(-500, 500));
-      return new SimNode(id, cluster, clock, { joins: false, configuration });
-    });
+    const newClock = (): NodeClock => new NodeClock(world, 1, 0, stream.between(-500, 500));
+    const cluster = new SimCluster(world, settings, observer, { newClock });
+    this.wires = cluster.wires;
+    this.nodes = cluster.nodes;
   }
 
   statuses(): [SimNode, ArchiverStatus][] {

@@ -1,7 +1,8 @@
 // Compares what members say about the backup with what happened to its pieces.
 import type { ArchiverStatus } from '@lockstep/backup';
 import type { SimNode } from '../node.ts';
-import type { ArchivedCluster, Schedule } from './archived-cluster.ts';
+import type { Schedule } from '../plan-terms.ts';
+import type { ArchivedCluster } from './archived-cluster.ts';
 import type { Bucket, Fate } from './target.ts';
 
 /** For gossip, and for the skew of the clocks. */

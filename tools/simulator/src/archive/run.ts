@@ -5,124 +5,67 @@ import { Archive, gapsOf, MemoryTarget, replay } from '@lockstep/backup';
 import { BootstrapCheckpoint } from '@lockstep/replica';
 import { MemoryCheckpointDisk } from '@lockstep/storage';
 import { makeStateMachine, type SimNode } from '../node.ts';
-import type { RunOptions, RunResult } from '../run.ts';
+import { type BackupKind, HARMS, LASTING } from '../plan-terms.ts';
+import { type RunResult, resultOf } from '../result.ts';
 import type { Stream } from '../seed.ts';
-import { drawSettings, type Settings } from '../settings.ts';
-import { beginLife, World } from '../world.ts';
-import { ArchivedCluster, type Schedule } from './archived-cluster.ts';
+import type { Settings } from '../settings.ts';
+import { beginLife, type World } from '../world.ts';
+import { ArchivedCluster } from './archived-cluster.ts';
 import { Claims } from './claims.ts';
-import { Bucket, type Outage } from './target.ts';
+import type { BackupFault } from './plan.ts';
+import { Bucket } from './target.ts';
 
-export const ARCHIVE_SEEDS_FROM = 20_000_000;
-
-/** A million seeds in a row, and every twentieth after them. */
-export const isArchiveSeed = (seed: number): boolean =>
-  seed >= ARCHIVE_SEEDS_FROM && (seed < ARCHIVE_SEEDS_FROM + 1_000_000 || seed % 20 === 0);
-
-/** From here on, some runs also have unreadable files, or a target that cuts every snapshot. */
-export const LASTING_FAULTS_FROM = 20_500_000;
-const LASTING = ['sealed', 'cutting'] as const;
 const SLICE_US = 50_000;
-const FAULTS_MS = 120_000;
 /** Longer than the archiver waits for a listing that never answers. */
 const REST_MS = 15 * 60_000;
 const TAKEOVER_MS = 30_000;
 /** The most entries that a single member has logged, but not applied. */
 const UNAPPLIED_MAX = 2;
-const HARMS = ['lost', 'cut', 'rotted'] as const;
-const OUTAGES: readonly Outage[] = [
-  'down',
-  'full',
-  'unreadable',
-  'locked',
-  'late',
-  'hung',
-  'reply lost',
-];
-const KINDS = [...HARMS, ...OUTAGES, 'kill', 'kill all', 'isolate', 'copy'] as const;
-type Kind = (typeof KINDS)[number];
 
 export class ArchiveRun {
   readonly #world: World;
   readonly #stream: Stream;
   readonly #settings: Settings;
-  readonly #schedule: Schedule;
-  readonly #kinds: readonly Kind[];
-  readonly #lasting: (typeof LASTING)[number] | undefined;
+  readonly #plan: NonNullable<Settings['backup']>;
+  readonly #faults: BackupFault[];
   readonly #bucket: Bucket;
   readonly #claims: Claims;
   readonly #clusters: ArchivedCluster[] = [];
   readonly #struck = new Map<string, number>();
   /** The members that any fault has hit. */
   readonly #hit = new Set<SimNode>();
-  #writesUntilMs = 0;
 
-  constructor({ seed, trace }: RunOptions) {
-    const world = new World(seed, trace);
-    const stream = world.stream('archive');
-    const drawn = drawSettings(world);
+  constructor(world: World, settings: Settings, faults: readonly BackupFault[]) {
     this.#world = world;
-    this.#stream = stream;
-    // Raft is tested by the other seeds. Here it runs slowly, so that minutes are cheap.
-    this.#settings = {
-      ...drawn,
-      ...{ members: stream.pick([1, 1, 3]), heartbeatMs: 500, electionMs: 2500 },
-      ...{ carelessClients: 0, preferredLeaders: '', setsFirstLevel: true },
-      weather: { ...drawn.weather, tailShare: 0, lossShare: 0, ghostShare: 0 },
-      tuning: { logEntriesMax: stream.pick([15, 100_000]), logEntriesTrailing: 5 },
-    };
-    this.#kinds = stream.shuffled(KINDS).slice(0, stream.pick([1, 2, 4, 8]));
-    this.#lasting =
-      seed < LASTING_FAULTS_FROM
-        ? undefined
-        : world.stream('lasting').pick([...LASTING, undefined]);
-    this.#schedule = {
-      snapshotIntervalMs: stream.pick([15_000, 50_000, 3_600_000, 3_600_000]),
-      retentionMs: stream.pick([60_000, 150_000]),
-      // A frequent read-back would hide what the listing misses.
-      readWithinMs: this.#kinds.includes('rotted') || this.#lasting ? 150_000 : 3_600_000,
-    };
-    if (this.#lasting === 'sealed' && world.stream('lasting schedule').chance(0.7)) {
-      // A scheduled snapshot would hide that no repair comes.
-      this.#schedule = { ...this.#schedule, snapshotIntervalMs: 3_600_000, retentionMs: 3_600_000 };
-    }
+    this.#stream = world.stream('archive');
+    this.#settings = settings;
+    this.#plan = settings.backup!;
+    this.#faults = faults.map((fault) => ({ ...fault }));
     this.#bucket = new Bucket(world);
-    this.#claims = new Claims(this.#bucket, this.#schedule);
+    this.#claims = new Claims(this.#bucket, this.#plan.schedule);
   }
 
   async run(): Promise<RunResult> {
-    const [world, stream] = [this.#world, this.#stream];
-    world.trace(() => `${this.#settings.members} members, ${JSON.stringify(this.#schedule)}`);
+    const [world, settings, faults] = [this.#world, this.#settings, this.#faults];
+    world.trace(() => `${settings.members} members, ${JSON.stringify(this.#plan)}`);
     for (const node of this.#addCluster('original').nodes) node.start();
-    const kinds = this.#kinds;
-    for (let left = stream.between(1, 3 * kinds.length); left > 0; left--) {
-      this.#after(stream.below(FAULTS_MS), () => this.#strike(stream.pick(kinds)));
-    }
-    if (this.#lasting !== undefined) {
-      const own = world.stream('lasting fault');
-      this.#after(own.below(FAULTS_MS), () => this.#strikeLasting(own));
-    }
-    this.#writesUntilMs = stream.pick([0.5, 1, 1.5]) * FAULTS_MS;
-    await this.#advance(() => world.nowMs > FAULTS_MS);
+    for (const fault of faults) this.#after(fault.atMs, () => this.#begin(fault));
+    await this.#advance(() => world.nowMs > settings.faultsMs);
     // By then, every excuse for a wrong claim has run out.
-    const calmMs = Math.max(FAULTS_MS, this.#claims.troubledUntilMs) + 155_000;
+    const calmMs = Math.max(settings.faultsMs, this.#claims.troubledUntilMs) + 155_000;
     await this.#advance(() => world.nowMs > calmMs);
     await this.#advance(() => world.nowMs > calmMs + REST_MS || this.#unwell() === undefined);
     const unwell = this.#unwell();
     if (unwell !== undefined) world.fail('BackupHeals', unwell);
-    const { digest, events, nowMs: virtualMs, seed } = world;
     if (world.violation === undefined) await this.#restoreAll();
-    const { violation } = world;
-    return {
-      ...{ seed, violation, digest, events, virtualMs, settings: this.#settings },
-      verdict: violation === undefined ? 'passed' : 'failed',
-      counts: new Map([['claims of safety', this.#claims.checked]]),
-      ...{ marks: new Map(), struck: this.#struck, faults: [] },
-    };
+    const counts = new Map([['claims of safety', this.#claims.checked]]);
+    return resultOf(world, { settings, faults, counts, marks: new Map(), struck: this.#struck });
   }
 
   #addCluster(name: string): ArchivedCluster {
-    this.#clusters.push(new ArchivedCluster(name, this.#bucket, this.#settings, this.#schedule));
+    this.#clusters.push(
+      new ArchivedCluster(name, this.#bucket, this.#settings, this.#plan.schedule),
+    );
     return this.#clusters.at(-1)!;
   }
 
@@ -134,7 +77,7 @@ export class ArchiveRun {
         await setImmediate();
       }
       for (const cluster of this.#clusters) {
-        if (world.nowMs < this.#writesUntilMs) cluster.write();
+        if (world.nowMs < this.#plan.writesUntilMs) cluster.write();
         this.#claims.check(cluster);
         this.#checkCalm(cluster);
       }
@@ -156,7 +99,20 @@ export class ArchiveRun {
     }
   }
 
-  #strike(kind: Kind): void {
+  #begin(fault: BackupFault): void {
+    if (fault.kind === 'sealed' || fault.kind === 'cutting') {
+      const own = this.#world.stream('lasting fault');
+      own.pin(fault);
+      this.#strikeLasting(fault.kind, own);
+      return;
+    }
+    this.#stream.pin(fault);
+    const drawn = this.#stream.pick(this.#plan.kinds);
+    fault.kind ??= drawn;
+    this.#strike(fault.kind);
+  }
+
+  #strike(kind: BackupKind): void {
     const [world, stream, bucket] = [this.#world, this.#stream, this.#bucket];
     const cluster = stream.pick(this.#clusters);
     const { nodes, wires } = cluster;
@@ -191,13 +147,13 @@ export class ArchiveRun {
     this.#struck.set(`archive ${kind}`, (this.#struck.get(`archive ${kind}`) ?? 0) + 1);
   }
 
-  #strikeLasting(stream: Stream): void {
+  #strikeLasting(lasting: (typeof LASTING)[number], stream: Stream): void {
     const [bucket, claims] = [this.#bucket, this.#claims];
     const pieces = [...bucket.fates.values()].filter(({ harm }) => harm === undefined);
     const newest = pieces.findLast(({ kind }) => kind === 'snapshot');
     if (newest === undefined) return;
-    this.#struck.set(`archive ${this.#lasting}`, 1);
-    if (this.#lasting === 'cutting') {
+    this.#struck.set(`archive ${lasting}`, 1);
+    if (lasting === 'cutting') {
       bucket.harm(newest, 'cut');
       bucket.cutsUntilMs = this.#world.nowMs + 100_000;
       claims.troubledUntilMs = Math.max(claims.troubledUntilMs, bucket.cutsUntilMs);
@@ -213,7 +169,7 @@ export class ArchiveRun {
   /** What damages a piece often keeps the check or the repair from working, too. */
   #hinderRepair(): void {
     const world = this.#world;
-    const kind = this.#kinds.find((one) => one === 'down' || one === 'full');
+    const kind = this.#plan.kinds.find((one) => one === 'down' || one === 'full');
     if (kind === undefined || world.stream(`hinder ${world.nowUs}`).chance(0.5)) return;
     const untilMs = world.nowMs + 100_000;
     world.trace(() => `${kind} until ${untilMs} at all`);

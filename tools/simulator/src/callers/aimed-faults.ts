@@ -1,27 +1,12 @@
+import type { SimCluster } from '../cluster.ts';
+import type { Aim } from '../faults/fault.ts';
 import { leaderOf } from '../faults/leader.ts';
 import type { Wires } from '../network.ts';
 import type { SimNode } from '../node.ts';
-import type { Stream } from '../seed.ts';
+import type { AimedKind } from '../plan-terms.ts';
+import type { Pinned, Stream } from '../seed.ts';
+import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
-
-export const AIMED_KINDS = [
-  'cut',
-  'cut and reset',
-  'mute',
-  'deaf',
-  'reset',
-  'storm',
-  'freeze',
-  'freeze the others',
-  'stuck disk',
-  'kill',
-  'failover',
-] as const;
-/**
- * Two more are too short to cause an election. A `pause` is a freeze. A `jam` holds up all frames
- * to the leader, so that a request and its retry arrive together, the retry first.
- */
-export type AimedKind = (typeof AIMED_KINDS)[number] | 'pause' | 'jam';
 
 const SHORT_MS: Partial<Record<AimedKind, [number, number]>> = {
   pause: [300, 700],
@@ -34,9 +19,24 @@ export const FIRST_FAULT_MS = 4000;
 const AFTERMATH_MS = 1500;
 const REST_MS = 3000;
 
+/** It strikes `delayMs` after the first request that is offered as a target from `atMs` on. */
+export interface AimedFault extends Pinned {
+  /** The number of that offer, which decides between offers at exactly `atMs`. */
+  readonly id: number;
+  readonly atMs: number;
+  readonly kind: AimedKind;
+  readonly aim: Aim;
+  readonly forMs: number;
+  readonly delayMs: number;
+}
+
 /** Faults that strike when a caller is about to send a request. */
 export class AimedFaults {
   readonly struck = new Map<string, number>();
+  /** The faults that have struck. */
+  readonly script: AimedFault[] = [];
+  /** The rest of a replay's faults. */
+  readonly #given: AimedFault[] | undefined;
   readonly #wires: Wires;
   readonly #world: World;
   readonly #stream: Stream;
@@ -45,16 +45,18 @@ export class AimedFaults {
   readonly #lastMs: number;
   readonly #thawsMs = new Map<SimNode, number>();
   readonly #cuts: { node: SimNode; fromMs: number; forMs: number }[] = [];
+  #offers = 0;
   #healedMs = 0;
   #nextMs = FIRST_FAULT_MS;
 
-  constructor(wires: Wires, nodes: SimNode[], kinds: readonly AimedKind[], lastMs: number) {
+  constructor({ wires, nodes }: SimCluster, settings: Settings, given?: readonly AimedFault[]) {
+    this.#given = given?.map((fault) => ({ ...fault }));
     this.#wires = wires;
     this.#world = wires.world;
     this.#stream = wires.world.stream('aimed faults');
     this.#nodes = nodes;
-    this.#kinds = kinds;
-    this.#lastMs = lastMs;
+    this.#kinds = settings.callers!.kinds ?? [];
+    this.#lastMs = settings.faultsMs;
   }
 
   /** The time until the present faults and their aftermath have passed. */
@@ -62,8 +64,17 @@ export class AimedFaults {
     return Math.max(0, this.#healedMs + AFTERMATH_MS - this.#world.nowMs);
   }
 
+  /** Requests may be held up for this long, although no fault has struck. */
+  holdUp(ms: number): void {
+    this.#healedMs = Math.max(this.#healedMs, this.#world.nowMs + ms);
+  }
+
   get areOver(): boolean {
     return this.#world.nowMs > Math.max(this.#lastMs, this.#healedMs + REST_MS);
+  }
+
+  get areOnlyPauses(): boolean {
+    return this.#kinds.every((kind) => kind === 'pause');
   }
 
   get mayStallDisks(): boolean {
@@ -85,25 +96,50 @@ export class AimedFaults {
 
   /** May strike this member or the leader. */
   aim(member: SimNode): void {
-    const [world, stream] = [this.#world, this.#stream];
-    if (world.nowMs < this.#nextMs || world.nowMs > this.#lastMs || stream.chance(0.5)) return;
+    const world = this.#world;
+    this.#offers += 1;
+    const fault = this.#given === undefined ? this.#draw(member) : this.#due(this.#given, member);
+    if (fault === undefined) return;
+    const { kind, forMs } = fault;
+    const node = this.#target(fault.aim, member)!;
+    this.script.push(fault);
+    this.#healedMs = Math.max(this.#healedMs, world.nowMs + forMs);
+    this.struck.set(kind, (this.struck.get(kind) ?? 0) + 1);
+    this.#after(fault.delayMs, () => {
+      world.trace(() => `FAULT ${kind} at n${node.id} for ${Math.round(forMs)} ms`);
+      this.#stream.pin(fault);
+      this.#strike(kind, node, forMs);
+    });
+  }
+
+  #target(aim: Aim, member: SimNode): SimNode | undefined {
+    return aim === 'leader' ? leaderOf(this.#nodes) : member;
+  }
+
+  #due(given: AimedFault[], member: SimNode): AimedFault | undefined {
+    const [next, { nowMs }] = [given[0], this.#world];
+    if (next === undefined || nowMs < next.atMs || nowMs > this.#lastMs) return undefined;
+    if (nowMs === next.atMs && this.#offers < next.id) return undefined;
+    return this.#target(next.aim, member)?.isUp ? given.shift() : undefined;
+  }
+
+  #draw(member: SimNode): AimedFault | undefined {
+    const [{ nowMs }, stream] = [this.#world, this.#stream];
+    if (this.#kinds.length === 0 || nowMs < this.#nextMs || nowMs > this.#lastMs) return undefined;
+    if (stream.chance(0.5)) return undefined;
     const kind = stream.pick(this.#kinds);
-    const hitsLeader = kind === 'failover' || stream.chance(0.3);
-    const node = hitsLeader ? leaderOf(this.#nodes) : member;
-    if (!node?.isUp) return;
+    const aim = kind === 'failover' || stream.chance(0.3) ? 'leader' : 'member';
+    if (!this.#target(aim, member)?.isUp) return undefined;
     const shortMs = SHORT_MS[kind];
     const forMs = shortMs
       ? stream.between(...shortMs)
       : stream.pick(DURATIONS_MS) * (1 + stream.fraction() / 9);
     const mayOverlap = this.#kinds.length > 1 && stream.chance(0.2);
-    this.#healedMs = Math.max(this.#healedMs, world.nowMs + forMs);
-    this.#nextMs = mayOverlap ? world.nowMs + stream.below(forMs) : this.#healedMs + 2500;
-    this.struck.set(kind, (this.struck.get(kind) ?? 0) + 1);
+    const healedMs = Math.max(this.#healedMs, nowMs + forMs);
+    this.#nextMs = mayOverlap ? nowMs + stream.below(forMs) : healedMs + 2500;
     // Some faults strike while the request is being replicated.
-    this.#after(stream.pick([0, 0, stream.exponential(3)]), () => {
-      world.trace(() => `FAULT ${kind} at n${node.id} for ${Math.round(forMs)} ms`);
-      this.#strike(kind, node, forMs);
-    });
+    const delayMs = stream.pick([0, 0, stream.exponential(3)]);
+    return { id: this.#offers, atMs: nowMs, kind, aim, forMs, delayMs };
   }
 
   #strike(kind: AimedKind, node: SimNode, forMs: number): void {

@@ -1,10 +1,12 @@
-import type { Rpc } from '@lockstep/adapter-etcd';
+import { etcdApi, type Rpc } from '@lockstep/adapter-etcd';
 import { ErrorCode } from '@lockstep/adapter-zookeeper';
 import type { ConsulAnswer } from '../adapters/consul-request.ts';
 import type { EtcdConnection } from '../adapters/etcd-connection.ts';
 import type { MemberAdapters } from '../adapters/member-adapters.ts';
+import type { Habit } from '../plan-terms.ts';
 import type { Stream } from '../seed.ts';
 import type { MultiOperation, Reply } from '../wire/zookeeper.ts';
+import { COSTLY, COSTLY_CHANGE_US } from '../work.ts';
 import { RedisConnection, RespError, type RespValue } from '../workload/redis-connection.ts';
 import { ZooKeeperConnection } from '../workload/zookeeper-connection.ts';
 import type { Stage } from './stage.ts';
@@ -17,6 +19,14 @@ const SILENT_MS_MIN = 3500;
 export const SESSION_MS = 10_000;
 const ZOOKEEPER_RESULTS: number[] = [ErrorCode.Ok, ErrorCode.NoNode, ErrorCode.NodeExists];
 const NEW_SESSION = { id: 0n, password: new Uint8Array(16), timeoutMs: SESSION_MS };
+
+const POOL_SIZE = 4;
+
+/**
+ * `one` stays at a member until a request fails. `all` knows all addresses, and asks each in turn.
+ * `pool` has a few connections, which a balancer spreads. `fresh` connects for each request.
+ */
+export const WAYS = ['one', 'all', 'pool', 'fresh'] as const;
 
 /** A caller's stay at one member. It ends with the first request that fails. */
 export interface Visit {
@@ -42,10 +52,12 @@ export class Caller {
   limitMs: number;
   /** The share of closes and cancellations that arrive only after the fault. */
   stuckShare: number;
-  /** It sends each request to another member, as a pool behind a load balancer does. */
-  hops = false;
+  way: (typeof WAYS)[number] = 'one';
   firstFailure: string | undefined;
   #visit: Visit | undefined;
+  #habits: readonly Habit[] = [];
+  /** The other connections that it keeps open. */
+  #pool: Visit[] = [];
   /** The visits whose close is stuck. */
   readonly #unclosed = new Set<Visit>();
 
@@ -57,17 +69,82 @@ export class Caller {
     this.stuckShare = stage.isLevelHeld ? 0 : 0.4;
   }
 
+  /** `staysAtOne`: the program relies on its connection. */
+  takeHabits(staysAtOne: boolean): void {
+    this.#habits = this.stage.settings.callers!.habits ?? [];
+    if (this.#habits.includes('spreads') && !staysAtOne) this.way = this.stream.pick(WAYS);
+    if (this.#habits.includes('silent')) this.limitMs = SILENT_MS_MIN;
+  }
+
   /** The visit that the next request will use. */
   *visit(): Task<Visit> {
     for (;;) {
       const last = this.#visit;
       if (last !== undefined && last.failure === undefined) return last;
-      const others = this.stage.members.filter((member) => member !== last?.member);
+      // Its own backlog is no reason to leave a member.
+      const mayReturn = this.#habits.includes('floods') && this.stream.chance(0.4);
+      const others = this.stage.members.filter((member) => mayReturn || member !== last?.member);
       if (others.length === 0) yield* this.stage.sleep(100);
-      else this.#visit = { member: this.stream.pick(others) };
-      // A network that carries a new connection also carries the old one's close.
-      for (const old of this.#unclosed) if (old.member === this.#visit?.member) this.#close(old);
+      else this.#turnTo({ member: this.stream.pick(others) });
     }
+  }
+
+  #turnTo(visit: Visit): void {
+    this.#visit = visit;
+    // A network that carries a new request also carries an old connection's close.
+    for (const old of this.#unclosed) if (old.member === visit.member) this.#close(old);
+  }
+
+  /** Chooses the connection for the request after an answered one. */
+  #moveOn(last: Visit): void {
+    const { members } = this.stage;
+    if (this.way === 'one' || members.length === 0) return;
+    if (this.way === 'fresh') {
+      this.#unclosed.add(last);
+      this.#close(last);
+      this.#visit = undefined;
+      return;
+    }
+    const pool = [...new Set([...this.#pool, last])].filter(
+      (one) => !one.failure && one.member.isOpen,
+    );
+    this.#pool = pool;
+    if (this.way === 'all') {
+      const member = members[(members.indexOf(last.member) + 1) % members.length]!;
+      this.#turnTo(pool.find((one) => one.member === member) ?? { member });
+    } else if (pool.length < POOL_SIZE) this.#turnTo({ member: this.stream.pick(members) });
+    else this.#turnTo(this.stream.pick(pool));
+  }
+
+  /** May pipeline so many costly writes that the next request misses its time limit. */
+  *flood(): Task {
+    const { stage, stream, name } = this;
+    const { world, settings, faults, oracle } = stage;
+    if (!this.#habits.includes('floods') || world.nowMs > settings.faultsMs) return;
+    const { etcd, redis } = yield* this.visit();
+    if (!(etcd || redis) || faults.remainingMs > 0 || stream.chance(0.5)) return;
+    const forMs = this.limitMs + stream.between(200, 1000);
+    const key = `${COSTLY} ${name}`;
+    this.#trace(() => `sends a backlog of ${forMs} ms`);
+    for (let ms = 0; ms < forMs; ms += (settings.members * COSTLY_CHANGE_US) / 1000) {
+      etcd?.unary(etcdApi.KV.put, { key: Buffer.from(key) }, () => {});
+      redis?.ask(['SET', key, ''], () => {});
+    }
+    faults.holdUp(forMs);
+    oracle.count('backlogs');
+  }
+
+  /** A further Redis connection, which the program uses by itself. By default at any member. */
+  *connect(member?: MemberAdapters): Task<RedisConnection> {
+    while (this.stage.members.length === 0) yield* this.stage.sleep(100);
+    return this.#redisAt(member ?? this.stream.pick(this.stage.members));
+  }
+
+  #redisAt(member: MemberAdapters): RedisConnection {
+    return new RedisConnection(member, {
+      closed: () => this.#trace(() => `is disconnected from n${member.node.id}`),
+      surplus: () => this.stage.world.fail('AnsweredOnce', `${this.name} gets a surplus reply`),
+    });
   }
 
   /** Offers the next request as the target of a fault. */
@@ -89,6 +166,10 @@ export class Caller {
     this.firstFailure ??= why;
     // Only its age, or the strict rule, protects against a caller that leaves unseen.
     const isOld = visit.redis !== undefined && why === 'timeout' && this.limitMs >= SILENT_MS_MIN;
+    if (isOld && this.#habits.includes('silent')) {
+      this.stage.oracle.count('silent timeouts');
+      return;
+    }
     const isStuck = this.stream.chance(this.stuckShare) && (isOld || this.stage.isStrict);
     this.#trace(() => `leaves: ${why}${isStuck ? ', and its close is stuck' : ''}`);
     this.#unclosed.add(visit);
@@ -116,10 +197,7 @@ export class Caller {
 
   redis(...words: string[]): Task<RespValue | undefined> {
     return this.#ask(words.join(' '), (visit, answer, fail) => {
-      visit.redis ??= new RedisConnection(visit.member, {
-        closed: () => this.#trace(() => `is disconnected from n${visit.member.node.id}`),
-        surplus: () => this.stage.world.fail('AnsweredOnce', `${this.name} gets a surplus reply`),
-      });
+      visit.redis ??= this.#redisAt(visit.member);
       if (!visit.redis.isOpen) fail('not connected');
       visit.redis.ask(words, (value) => {
         if (value === undefined) fail('closed');
@@ -179,11 +257,7 @@ export class Caller {
     if (typeof outcome !== 'string') {
       const { reply } = outcome;
       this.#trace(() => `gets ${String(reply).replace('[object Object]', 'its reply')}`);
-      if (this.hops) {
-        this.#unclosed.add(visit);
-        this.#close(visit);
-        this.#visit = undefined;
-      }
+      this.#moveOn(visit);
       return reply;
     }
     stage.oracle.count('requests given up');

@@ -28,6 +28,7 @@ export class Contest {
     const stream = stage.world.stream(name);
     for (let at = stream.between(2, 3); at > 0; at--) {
       const caller = new Caller(stage, `${name}-${at}`);
+      caller.takeHabits(name === 'sessionLock' || name === 'znode');
       stage.run(caller.name, this.#contend(caller));
     }
     const canQuit = CLEANED_UP.includes(name) || name === 'mutex';
@@ -76,10 +77,12 @@ export class Contest {
     }
     this.#beliefs.set(caller, belief);
     stage.oracle.count(`holds: ${this.#name}`);
+    stage.oracle.count(`holds by way: ${caller.way}`);
     if (outlastsFault) yield* caller.aim();
     yield* stage.sleep(stream.exponential(30) + (outlastsFault ? stage.faults.remainingMs : 0));
     this.#beliefs.delete(caller);
     yield* caller.aim();
+    yield* caller.flood();
   }
 
   /** Gives up after one attempt, and keeps its lease. */

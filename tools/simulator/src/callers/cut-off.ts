@@ -1,16 +1,13 @@
 // Redis programs whose member is cut off from the others.
 import { CLOCK_RATE_MIN } from '../clock.ts';
-import { RedisConnection, RespError } from '../workload/redis-connection.ts';
+import { type RedisConnection, RespError } from '../workload/redis-connection.ts';
 import { type Caller, LIMIT_MS_MIN } from './caller.ts';
 import type { Task } from './task.ts';
 
 const SEND_EVERY_MS = 50;
 
 function* connect(caller: Caller): Task<RedisConnection> {
-  return new RedisConnection((yield* caller.visit()).member, {
-    closed: () => {},
-    surplus: () => caller.stage.world.fail('AnsweredOnce', `${caller.name} gets a surplus reply`),
-  });
+  return yield* caller.connect((yield* caller.visit()).member);
 }
 
 /** NoLateWrite: a write that waits in its member behind a read is as old as that read. */

@@ -2,7 +2,7 @@
 // error from a short pause. Other faults can cause errors, but never "held up".
 import { lateOutcomes } from '@lockstep/model/internal';
 import { PROTOCOLS } from '../workload/plain-connection.ts';
-import { Caller } from './caller.ts';
+import { Caller, WAYS } from './caller.ts';
 import { RECIPES } from './recipes.ts';
 import type { Stage } from './stage.ts';
 import type { Task } from './task.ts';
@@ -72,7 +72,7 @@ export function runPatientCallers(stage: Stage, onlyPauses: boolean): void {
     for (const name of [1, 2, 3].map((at) => `${key}-${at}`)) {
       const caller = new Caller(stage, name);
       caller.limitMs = PATIENCE_MS;
-      caller.hops = onlyPauses && key !== 'values' && stream.chance(0.3);
+      if (onlyPauses && key !== 'values') caller.way = stream.pick(WAYS);
       stage.run(name, repeat(caller, program(caller, key), onlyPauses));
     }
   }
@@ -87,7 +87,7 @@ function* repeat(caller: Caller, program: ReturnType<Program>, onlyPauses: boole
   while (!stage.faults.areOver && caller.firstFailure === undefined) {
     yield* caller.aim();
     yield* round();
-    stage.oracle.count('patient rounds');
+    stage.oracle.count(`patient rounds: ${caller.way}`);
     yield* stage.sleep(stream.exponential(250));
   }
   const failure = caller.firstFailure;

@@ -1,16 +1,15 @@
-import { onlyVoters } from '@lockstep/replica';
 import { encodeSetOption } from '@lockstep/state-machine';
 import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import { MemberAdapters } from '../adapters/member-adapters.ts';
-import { NodeClock } from '../clock.ts';
-import { Wires } from '../network.ts';
-import { SimNode } from '../node.ts';
+import { SimCluster } from '../cluster.ts';
+import type { Wires } from '../network.ts';
+import type { SimNode } from '../node.ts';
 import { type Observer, UNOBSERVED } from '../observer.ts';
 import { Oracle } from '../oracle.ts';
 import type { Settings } from '../settings.ts';
-import type { Software } from '../software.ts';
+import { CURRENT, holding } from '../software.ts';
 import type { World } from '../world.ts';
-import { AimedFaults, type AimedKind } from './aimed-faults.ts';
+import { type AimedFault, AimedFaults } from './aimed-faults.ts';
 import { first, start, type Task } from './task.ts';
 
 /** The cluster, its faults and the programs that run against it. */
@@ -18,26 +17,28 @@ export class Stage {
   readonly world: World;
   readonly settings: Settings;
   readonly oracle: Oracle;
+  readonly cluster: SimCluster;
   readonly wires: Wires;
   readonly nodes: SimNode[];
   readonly faults: AimedFaults;
+  /** The cluster is held at a level that has no marks for late requests. */
   readonly isLevelHeld: boolean;
   /** The option `late-requests` is `strict`. */
-  isStrict = false;
+  readonly isStrict: boolean;
   /** The names of the programs that have not ended. */
   readonly running = new Set<string>();
   /** When each member last died or installed a snapshot. It cannot give back what it got before. */
   readonly forgotMs = new Map<MemberAdapters, number>();
   readonly #adapters = new Map<SimNode, MemberAdapters>();
 
-  constructor(world: World, settings: Settings, software: Software, kinds: readonly AimedKind[]) {
+  constructor(world: World, settings: Settings, script?: readonly AimedFault[]) {
+    const { heldLevel, isStrict = false } = settings.callers!;
     const oracle = new Oracle(world, settings);
-    const wires = new Wires(world, settings.weather);
     this.world = world;
     this.settings = settings;
     this.oracle = oracle;
-    this.wires = wires;
-    this.isLevelHeld = software.heldLevel !== undefined;
+    this.isStrict = isStrict;
+    this.isLevelHeld = heldLevel !== undefined && heldLevel <= 5;
     const opened: Observer['opened'] = (node, replica) => {
       const member = new MemberAdapters(world, settings, node, replica);
       const forget = (): void => void this.forgotMs.set(member, world.nowMs);
@@ -48,19 +49,12 @@ export class Stage {
     oracle.openings.push(opened);
     // The checks of Raft and apply are costly, and the other kind of run always has them.
     const observer = world.stream('oracle').chance(0.2) ? oracle : { ...UNOBSERVED, opened };
-    const cluster = { world, wires, settings, observer, defects: {} };
-    const configuration = onlyVoters(Array.from({ length: settings.members }, (_, at) => at + 1));
-    const clocks = world.stream('clocks');
-    this.nodes = configuration.voters.map((id) => {
-      const rate = settings.clockRates[id - 1] ?? 1;
-      const clock = new NodeClock(world, rate, clocks.below(1e6), clocks.between(-5000, 5000));
-      const node = new SimNode(id, cluster, clock, { joins: false, configuration });
-      node.software = software;
-      return node;
-    });
-    if (observer === oracle) oracle.watch(wires, this.nodes);
-    world.trace(() => `faults: ${kinds}${this.isLevelHeld ? ', at a held level' : ''}`);
-    this.faults = new AimedFaults(wires, this.nodes, kinds, settings.faultsMs);
+    const software = heldLevel === undefined ? CURRENT : holding(heldLevel);
+    this.cluster = new SimCluster(world, settings, observer, { software });
+    this.wires = this.cluster.wires;
+    this.nodes = this.cluster.nodes;
+    if (observer === oracle) oracle.watch(this.wires, this.nodes);
+    this.faults = new AimedFaults(this.cluster, settings, script);
   }
 
   get members(): MemberAdapters[] {

@@ -74,9 +74,11 @@ export const REGISTERS: Record<Protocol, (caller: Caller, key: string) => Regist
 export function* overwrite(caller: Caller, protocol: Protocol): Task {
   const { stage, stream, name } = caller;
   const register = REGISTERS[protocol](caller, name);
+  caller.takeHabits(protocol === 'zookeeper');
   if (!stage.protectsValues) caller.stuckShare = 0;
   for (let value = 0; !stage.faults.areOver; value += stream.pick([0, 10, 10])) {
     yield* caller.aim();
+    yield* caller.flood();
     yield* stream.chance(0.5) ? register.put(`${value + 5}`) : register.change();
     yield* caller.insist(() => register.put(`${value}`));
     yield* stage.sleep(stream.exponential(200) + stream.pick([0, 1, 1]) * stage.faults.remainingMs);

@@ -37,10 +37,10 @@ const AT_PROBES: readonly FaultKind[] = [
 ];
 
 /** Kinds with a random stream of their own, so that they do not shift the rest of a script. */
-const SCENARIOS: readonly FaultKind[] = ['older copy', 'leader in a minority'];
+const STORIES: readonly FaultKind[] = ['older copy', 'leader in a minority'];
 const LOSSES: readonly FaultKind[] = ['lost term', 'lost files', 'lost truncation'];
-/** Lower seeds lose no truncations, so that their runs do not change. */
-const LOST_TRUNCATIONS_FROM = 50_000_000;
+/** A loss that strikes every few seconds. Some lost terms are lost files instead. */
+export type Loss = 'lost term' | 'lost truncation';
 
 /**
  * Draws the script before the run. Unless the kinds are given, each kind is omitted with
@@ -50,9 +50,13 @@ export function drawFaults(
   world: World,
   settings: Settings,
   given: readonly FaultKind[] | undefined,
+  loss?: Loss,
 ): Fault[] {
   const { calmMs = 0, faultsMs } = settings;
-  const faults = drawScript(world, { ...settings, faultsMs: faultsMs - calmMs }, given);
+  const troubled = { ...settings, faultsMs: faultsMs - calmMs };
+  const script = drawScript(world, troubled, given);
+  const mayLose = given === undefined && settings.losesTerms && settings.members >= 3;
+  const faults = mayLose ? withLosses(world, troubled, script, loss) : script;
   return faults.map((fault) => ({ ...fault, atMs: calmMs + fault.atMs }));
 }
 
@@ -62,7 +66,7 @@ function drawScript(
   given: readonly FaultKind[] | undefined,
 ): Fault[] {
   const stream = world.stream('nemesis');
-  const apart = [...SCENARIOS, ...LOSSES];
+  const apart = [...STORIES, ...LOSSES];
   const drawn = FAULT_KINDS.filter((kind) => !apart.includes(kind) && stream.chance(0.5));
   const kinds = given ?? drawn;
   const weighted = kinds.flatMap((kind) => Array<FaultKind>(weightOf(kind)).fill(kind));
@@ -87,18 +91,18 @@ function drawScript(
     faults.push({ id, atMs: Math.round(atMs), kind, aim, node, other, forMs, amount, ...trigger });
   }
   if (kinds.includes('unheard candidate')) faults.push(lastOf(settings, faults.length + 1));
-  if (given === undefined) faults.push(...drawScenarios(world, settings, faults.length + 1));
-  return given === undefined && settings.losesTerms ? withLosses(world, settings, faults) : faults;
+  if (given === undefined) faults.push(...drawStories(world, settings, faults.length + 1));
+  return faults;
 }
 
 /**
  * In a quarter of the seeds, a member loses a term or files every few seconds. That takes a working
  * majority, so most other faults are left out.
  */
-function withLosses(world: World, { faultsMs, members }: Settings, faults: Fault[]): Fault[] {
+function withLosses(world: World, { faultsMs }: Settings, faults: Fault[], loss?: Loss): Fault[] {
   const stream = world.stream('losses');
-  const losesTruncations = world.seed >= LOST_TRUNCATIONS_FROM && world.seed % 12 === 2;
-  if (members < 3 || !(losesTruncations || stream.chance(0.25))) return faults;
+  const losesTruncations = loss === 'lost truncation';
+  if (!(losesTruncations || stream.chance(loss ? 1 : 0.25))) return faults;
   const kept = stream.shuffled(faults).slice(0, stream.pick([0, 2, 8]));
   for (let atMs = 1200, id = faults.length + 1; atMs < faultsMs; id++) {
     const other = stream.chance(0.8) ? 'lost term' : 'lost files';
@@ -117,10 +121,10 @@ function withLosses(world: World, { faultsMs, members }: Settings, faults: Fault
   return kept.sort((a, b) => a.atMs - b.atMs);
 }
 
-/** Up to three of each. Few clusters have a minority of two, so every seed tries that scenario. */
-function drawScenarios(world: World, { faultsMs, members }: Settings, firstId: number): Fault[] {
+/** Up to three of each. Few clusters have a minority of two, so every seed tries that. */
+function drawStories(world: World, { faultsMs, members }: Settings, firstId: number): Fault[] {
   const stream = world.stream('scenarios');
-  const kinds = SCENARIOS.filter((kind) => kind === 'leader in a minority' || stream.chance(0.5));
+  const kinds = STORIES.filter((kind) => kind === 'leader in a minority' || stream.chance(0.5));
   return kinds
     .flatMap((kind) => Array<FaultKind>(stream.between(1, 3)).fill(kind))
     .map((kind, at) => ({

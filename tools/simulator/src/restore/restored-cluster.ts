@@ -6,9 +6,10 @@ import type { Replica, RestoredStart } from '@lockstep/replica';
 import { encodeAdvanceRevision, revisionFloor } from '@lockstep/state-machine';
 import { MemberAdapters } from '../adapters/member-adapters.ts';
 import { NodeClock } from '../clock.ts';
+import { SimCluster } from '../cluster.ts';
 import type { RestoredWatch } from '../invariants/restored.ts';
-import { Wires } from '../network.ts';
-import { SimNode } from '../node.ts';
+import type { Wires } from '../network.ts';
+import type { SimNode } from '../node.ts';
 import type { Stream } from '../seed.ts';
 import { isNarrow, type Settings } from '../settings.ts';
 import { CURRENT, holding } from '../software.ts';
@@ -64,22 +65,17 @@ export class RestoredCluster implements Host {
     this.world = world;
     this.#settings = settings;
     this.#configuration = configuration;
-    this.#wires = new Wires(world, settings.weather);
     this.#stream = world.stream('restored cluster');
-    const restored = startAfter(machine.appliedIndex);
-    const cluster = { world, wires: this.#wires, settings, observer: watch, defects: {}, restored };
-    this.#nodes = configuration.voters.map((id) => {
-      const clock = new NodeClock(
-        world,
-        1,
-        0,
-        wallOffsetMs + this.#stream.between(-SKEW_MS, SKEW_MS),
-      );
-      const node = new SimNode(id, cluster, clock, { joins: false, configuration });
-      node.software = watch.heldLevel === undefined ? CURRENT : holding(watch.heldLevel.held);
-      state.writeTo(world, node);
-      return node;
+    const cluster = new SimCluster(world, settings, watch, {
+      configuration,
+      restored: startAfter(machine.appliedIndex),
+      software: watch.heldLevel === undefined ? CURRENT : holding(watch.heldLevel.held),
+      newClock: () =>
+        new NodeClock(world, 1, 0, wallOffsetMs + this.#stream.between(-SKEW_MS, SKEW_MS)),
     });
+    this.#wires = cluster.wires;
+    this.#nodes = cluster.nodes;
+    for (const node of this.#nodes) state.writeTo(world, node);
     world.afterEvent = () => {
       for (const node of this.#nodes) watch.checkServing(node);
     };

@@ -1,4 +1,4 @@
-import type { LogEntry, MemberId, Revision } from '@lockstep/model';
+import { type LogEntry, type MemberId, probe, type Revision } from '@lockstep/model';
 import type {
   AppliedTransaction,
   CommandOutcome,
@@ -50,7 +50,9 @@ export class Overtaking {
 
   /** Whether an earlier command of that run's closed connection was lost. */
   followsHole(run: number, origin: MemberId): boolean {
-    return this.#broken.has(`${origin} ${this.#pipelines?.[run]}`);
+    const follows = this.#broken.has(`${origin} ${this.#pipelines?.[run]}`);
+    if (follows) probe('command after a hole skipped in its entry');
+    return follows;
   }
 
   ended(run: number, origin: MemberId, outcome: CommandOutcome): void {

@@ -1,0 +1,103 @@
+// Redis programs that send a long pipeline, and close before it is answered.
+import { COSTLY } from '../work.ts';
+import { type RedisConnection, RespError, type RespValue } from '../workload/redis-connection.ts';
+import { type Caller, LIMIT_MS_MIN } from './caller.ts';
+import { first, type Task } from './task.ts';
+import { PATIENCE_MS } from './values.ts';
+
+/** If the write of the value is undone, the list shows that. */
+const SET_AND_PUSH =
+  "redis.call('set', KEYS[2], 'old') return redis.call('rpush', KEYS[1], ARGV[1])";
+
+/** Appends 0, 1, 2 and so on to the list. The command at `setsAt` also sets the caller's value. */
+function appends({ name }: Caller, list: string, length: number, setsAt: number): string[][] {
+  return Array.from({ length }, (_, at) =>
+    at === setsAt ? ['EVAL', SET_AND_PUSH, '2', list, name, `${at}`] : ['RPUSH', list, `${at}`],
+  );
+}
+
+/** Returns the replies, which arrive later. */
+function send(connection: RedisConnection, commands: string[][]): RespValue[] {
+  const replies: RespValue[] = [];
+  const reply = (value: RespValue | undefined): void => {
+    if (value !== undefined) replies.push(value);
+  };
+  connection.pipeline(commands.map((words) => ({ words, reply })));
+  return replies;
+}
+
+/** Reads the list once it has stopped growing. */
+function* settled(caller: Caller, list: string): Task<string[]> {
+  for (let length = -1; ; ) {
+    const items = (yield* caller.insist(() => caller.redis('LRANGE', list, '0', '-1'))) as string[];
+    if (items.length === length) return items;
+    length = items.length;
+    yield* caller.stage.sleep(Math.max(1000, caller.stage.faults.remainingMs));
+  }
+}
+
+/**
+ * NoHoles: a newer write overtakes one command in the middle of a closed connection's pipeline.
+ * What is applied must be a prefix. Cheap commands share an entry, and costly ones need many.
+ */
+export function* closeAndOvertake(caller: Caller): Task {
+  const { stage, stream, name } = caller;
+  const { world, faults, oracle } = stage;
+  const term = (): number => Math.max(...stage.nodes.map(({ replica }) => replica?.raft.term ?? 0));
+  caller.limitMs = PATIENCE_MS;
+  for (let round = 0; !faults.areOver; round++) {
+    const list = `${stream.pick([name, `${COSTLY} ${name}`])}:${round}`;
+    const length = stream.between(10, 80);
+    const setsAt = stream.between(length >> 1, length - 4);
+    const [connection, firstTerm] = [yield* caller.connect(), term()];
+    faults.aim(connection.adapters.node);
+    const replies = send(connection, appends(caller, list, length, setsAt));
+    yield* stage.sleep(stream.pick([0, 100, LIMIT_MS_MIN]));
+    if (stream.chance(0.7)) connection.socket.finish();
+    else connection.socket.close();
+    stage.after(stream.below(500), () => faults.aim(connection.adapters.node));
+    yield* caller.insist(() => caller.redis('SET', name, 'new'));
+    const items = yield* settled(caller, list);
+    // On an open connection, a refusal is one error reply.
+    if (replies.some((reply) => reply instanceof RespError)) continue;
+    const hole = items.findIndex((item, at) => item !== `${at}`);
+    if (hole >= 0) world.fail('NoHoles', `${list} lacks ${hole}, and has ${items[hole]}`);
+    if (items.length !== setsAt) continue;
+    oracle.count(term() > firstTerm ? 'pipelines cut in a failover' : 'pipelines cut');
+  }
+}
+
+/**
+ * SentIsApplied, without faults: a long load that ends with the release of its lock. The client
+ * exits at once, or half-closes and reads its replies. Then it does not give way to a newer value.
+ */
+export function* loadAndClose(caller: Caller): Task {
+  const { stage, stream, name } = caller;
+  const { world, oracle } = stage;
+  const lock = `${name}:lock`;
+  caller.limitMs = PATIENCE_MS;
+  for (let round = 0; !stage.faults.areOver; round++) {
+    const [list, length] = [`${COSTLY} ${name}:${round}`, stream.between(60, 120)];
+    const halfCloses = stream.chance(0.5);
+    if ((yield* caller.redis('SET', lock, name, 'NX', 'EX', '3600')) !== 'OK')
+      world.fail('SentIsApplied', `${name} has sent its release, and the lock is still taken`);
+    const connection = yield* caller.connect();
+    // Until a member has applied the grant, it cannot tell that the release is newer.
+    yield* first((resume) => connection.ask(['GET', lock], resume));
+    const commands = [...appends(caller, list, length, length - 1), ['DEL', lock]];
+    const replies = send(connection, commands);
+    if (halfCloses) {
+      connection.socket.halfClose();
+      while (replies.length < length / 2 && connection.isOpen) yield* stage.sleep(10);
+      yield* caller.redis('SET', name, 'new');
+      while (connection.isOpen) yield* stage.sleep(100);
+      const confirmed = replies.filter((reply) => typeof reply === 'number').length;
+      if (confirmed < commands.length)
+        world.fail('NeverRefused', `${name} gets ${confirmed} of ${commands.length} replies`);
+    } else connection.socket.finish();
+    const items = yield* settled(caller, list);
+    if (items.length < length)
+      world.fail('SentIsApplied', `${list} has ${items.length} of ${length} items`);
+    oracle.count(halfCloses ? 'half-closed loads' : 'loads with an exit');
+  }
+}

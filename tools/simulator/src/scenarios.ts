@@ -1,0 +1,295 @@
+// Everything that the simulator runs. A seed draws a row, and then the details within that row.
+import { drawBackup } from './archive/plan.ts';
+import { WAYS } from './callers/caller.ts';
+import {
+  type DrawCallers,
+  drawCallers,
+  drawKinds,
+  drawPrograms,
+  givingUp,
+  patient,
+} from './callers/plan.ts';
+import type { FaultKind } from './faults/fault.ts';
+import { drawFaults, type Loss } from './faults/script.ts';
+import type { AnyFault } from './result.ts';
+import {
+  drawSettings,
+  type Fixed,
+  type Settings,
+  withBridge,
+  withConsul,
+  withRestores,
+} from './settings.ts';
+import { PROTOCOLS } from './workload/plain-connection.ts';
+import type { World } from './world.ts';
+
+export interface Scenario {
+  /** Its share of all seeds. */
+  readonly weight: number;
+  /** The cluster, and the clients or programs that use it. */
+  settings(world: World): Settings;
+  /** Undefined if the faults are drawn during the run. */
+  faults(world: World, settings: Settings, only?: readonly FaultKind[]): AnyFault[] | undefined;
+  /** A test fails unless a few seeds together reach all these probes. */
+  readonly reaches: readonly string[];
+}
+
+type Draws = Pick<Scenario, 'settings' | 'faults'>;
+
+/** Clients under a script of faults. The seed draws whatever is not `fixed`. */
+const cluster = (fixed: Fixed, add = (drawn: Settings): Settings => drawn, loss?: Loss): Draws => ({
+  settings: (world) => add(drawSettings(world, fixed)),
+  faults: (world, settings, only) => drawFaults(world, settings, only, loss),
+});
+
+/** Programs on a healthy cluster, under faults that are aimed at their requests. */
+const callers = (draw: DrawCallers): Draws => ({
+  settings: (world) => drawCallers(world, draw),
+  faults: () => undefined,
+});
+
+const backup = (hasLastingFault: boolean): Draws => ({
+  settings: (world) => drawBackup(world, hasLastingFault).settings,
+  faults: (world) => drawBackup(world, hasLastingFault).faults,
+});
+
+const withMajority = (drawn: Settings): Settings => ({
+  ...drawn,
+  members: Math.max(3, drawn.members),
+});
+
+/** Without the costly workloads, a search for one kind of defect gets through more seeds. */
+const LEAN: Fixed = {
+  ...{ hasTenants: false, hasUpgrade: false, hasCareless: false, restores: 0, losesTerms: false },
+  ...{ hasVariedBridges: false, setsFirstLevel: false, compactsAutomatically: false },
+};
+/** Their clients pipeline, so a release can queue behind other requests. */
+const QUEUED_LOCKS = ['mutex', 'lockService', 'campaign', 'setNx', 'lockCommand'];
+const DEFAULT_TIMEOUTS = { electionMs: 1000, requestTimeoutMs: 7000 };
+
+const each = (prefix: string, ...names: string[]): string[] => names.map((name) => prefix + name);
+
+const TABLE = {
+  mixed: {
+    weight: 40,
+    ...cluster({}),
+    reaches: ['became leader', 'follower commits on a notice', 'snapshot installed'],
+  },
+  undeferred: {
+    weight: 2,
+    ...cluster({
+      ...LEAN,
+      defers: false,
+      bridgedClients: 0,
+      consulClients: 0,
+      preferredLeaders: '',
+    }),
+    reaches: ['lost leadership', 'log segment begun'],
+  },
+  deferral: {
+    weight: 2,
+    ...cluster({ ...LEAN, consulClients: 0 }),
+    reaches: ['lost leadership'],
+  },
+  bridge: {
+    weight: 2,
+    ...cluster({ ...LEAN, consulClients: 0 }, withBridge),
+    reaches: [
+      ...each('bridged lock taken: ', 'etcd Mutex', 'Curator', 'kazoo', 'SET NX', 'hash script'),
+      ...each('bridged turn ', 'taken', 'taken by its claimant', 'kept for its claimant', 'unused'),
+      ...[
+        'bridged lock taken: LOCK ACQUIRE BLOCK',
+        'bridge unbind: done',
+        'bridged change refused',
+      ],
+    ],
+  },
+  'varied-bridge': {
+    weight: 2,
+    ...cluster({ ...LEAN, hasVariedBridges: true }, withBridge),
+    reaches: [
+      ...each('queue jumper refused: ', 'etcd', 'ZooKeeper'),
+      ...['bridge unbind: busy', 'bridge unbind: done', 'bridged turn opened'],
+    ],
+  },
+  consul: {
+    weight: 2,
+    ...cluster(LEAN, withConsul),
+    reaches: [
+      ...each('consul lock taken: ', 'job/.lock', 'leader', 'bridged:consul/.lock', 'by Redis'),
+      ...each('consul ', 'write done', 'write refused', 'query answered', 'query at rest'),
+    ],
+  },
+  tenants: {
+    weight: 2,
+    ...cluster({ hasTenants: true, hasUpgrade: false, hasCareless: false, restores: 0 }),
+    reaches: [
+      ...each('tenant ', 'add: done', 'prefixes: done', 'rotation: done'),
+      ...each("tenant's command: ", 'done', 'denied', 'no-space'),
+      ...each('database tenant: ', 'add', 'write', 'remove'),
+    ],
+  },
+  careless: {
+    weight: 2,
+    ...cluster({ hasUpgrade: false, hasCareless: true, restores: 0 }),
+    reaches: ['flow waits for room in the log', 'silent holder lost its lock'],
+  },
+  upgrade: {
+    weight: 2,
+    ...cluster({ hasUpgrade: true, restores: 0 }),
+    reaches: ['members rolled back', 'finalize refused', 'upgrade finalized'],
+  },
+  restores: {
+    weight: 2,
+    ...cluster({ hasCareless: false }, withRestores),
+    reaches: [
+      ...each('restored from ', 'the first cluster', 'a restored cluster'),
+      ...['recovered from a survivor', 'ZooKeeper session continued in a new cluster'],
+      ...['ZooKeeper session', 'etcd lease', 'etcd watch', 'Consul session'].map(
+        (kind) => `${kind} ended in a new cluster`,
+      ),
+    ],
+  },
+  'lost-term': {
+    weight: 2,
+    ...cluster(
+      { compactsAutomatically: false, hasDatabaseTenant: false },
+      withMajority,
+      'lost term',
+    ),
+    reaches: ['term taken from a copy', 'term learned from all members'],
+  },
+  'lost-truncation': {
+    weight: 5,
+    ...cluster({ compactsAutomatically: false }, withMajority, 'lost truncation'),
+    reaches: ['lost truncation'],
+  },
+  backup: { weight: 2, ...backup(false), reaches: ['claims of safety'] },
+  'lasting-damage': { weight: 3, ...backup(true), reaches: ['archive sealed', 'archive cutting'] },
+  'give-up': {
+    weight: 14,
+    ...callers(givingUp),
+    reaches: ['requests given up', 'writes with a close'],
+  },
+  patient: {
+    weight: 4,
+    ...callers((stream) => ({ ...DEFAULT_TIMEOUTS, logEntriesMax: 100_000, ...patient(stream) })),
+    reaches: ['pause', ...each('patient rounds: ', ...WAYS)],
+  },
+  spread: {
+    weight: 3,
+    ...callers((stream) => ({
+      programs: stream.shuffled([...QUEUED_LOCKS, 'consul']).slice(0, 3),
+      habits: ['spreads'],
+      kinds: drawKinds(stream),
+      heldLevel: stream.pick([7, undefined, undefined, undefined]),
+    })),
+    reaches: ['requests given up', ...each('holds by way: ', ...WAYS)],
+  },
+  backlog: {
+    weight: 3,
+    ...callers((stream) => ({
+      ...DEFAULT_TIMEOUTS,
+      programs: [stream.pick([...QUEUED_LOCKS, 'redis-writer', 'etcd-writer'])],
+      habits: stream.chance(0.3) ? ['floods', 'spreads'] : ['floods'],
+    })),
+    reaches: ['backlogs', 'overtaken command undone'],
+  },
+  'bulk-load': {
+    weight: 1,
+    ...callers(() => ({ ...DEFAULT_TIMEOUTS, programs: ['loadAndClose'], habits: ['floods'] })),
+    reaches: ['half-closed loads', 'loads with an exit'],
+  },
+  silent: {
+    weight: 2,
+    ...callers((stream) => ({
+      ...DEFAULT_TIMEOUTS,
+      programs: [stream.pick(['setNx', 'lockCommand'])],
+      habits: ['silent', 'floods'],
+      kinds: stream.pick([[], ['freeze', 'cut', 'mute']] as const),
+    })),
+    reaches: ['silent timeouts', 'overtaken command undone'],
+  },
+  'closed-pipeline': {
+    weight: 3,
+    ...callers((stream) => ({
+      ...DEFAULT_TIMEOUTS,
+      programs: ['closeAndOvertake'],
+      habits: ['floods'],
+      kinds: stream.pick([[], ['pause'], ['failover'], ['freeze', 'reset', 'failover']] as const),
+    })),
+    reaches: [
+      ...each('command after a hole ', 'skipped in its entry', 'proposed without its body'),
+      ...['pipelines cut', 'pipelines cut in a failover'],
+    ],
+  },
+  failover: {
+    weight: 2,
+    ...callers((stream) => ({
+      ...DEFAULT_TIMEOUTS,
+      programs: [`${stream.pick(PROTOCOLS)}-waiters`],
+      kinds: ['failover'],
+    })),
+    reaches: ['patient writes', 'failover'],
+  },
+  'cut-off': {
+    weight: 2,
+    ...callers((_, world) => ({
+      addresses: { 'redis-sentinel': '127.0.0.1:26379' },
+      isStrict: world.stream('strict').chance(0.5),
+      programs: [
+        'writeBehindRead',
+        'appendAndClose',
+        'waitAndIdle',
+        'writeAfterExpiry',
+        'createInSequence',
+      ],
+      kinds: ['cut and reset'],
+    })),
+    reaches: ['clients of a lasting cut'],
+  },
+  jam: {
+    weight: 2,
+    ...callers((stream) => ({
+      ...DEFAULT_TIMEOUTS,
+      programs: drawPrograms(stream, true).slice(0, 4),
+      kinds: ['jam'],
+    })),
+    reaches: ['jam', 'requests given up'],
+  },
+  stranded: {
+    weight: 1,
+    ...callers((_, { seed }) => ({
+      ...DEFAULT_TIMEOUTS,
+      members: seed % 2 === 0 ? 3 : 5,
+      logEntriesMax: 50,
+      programs: ['stranded'],
+    })),
+    reaches: ['waits skipped'],
+  },
+  comeback: {
+    weight: 1,
+    ...callers(() => ({ ...DEFAULT_TIMEOUTS, members: 5, programs: ['comeback'] })),
+    reaches: ['patient writes', 'health checks'],
+  },
+  finalize: {
+    weight: 1,
+    ...callers(() => ({ heldLevel: 5, programs: ['finalizer'] })),
+    reaches: ['finalize refused'],
+  },
+} satisfies Record<string, Scenario>;
+
+export type ScenarioName = keyof typeof TABLE;
+export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = TABLE;
+export const SCENARIO_NAMES = Object.keys(TABLE) as ScenarioName[];
+
+/** Seeds go round this wheel. A scenario has as many slots as its weight, evenly spread. */
+export const WHEEL: readonly ScenarioName[] = SCENARIO_NAMES.flatMap((name, row) => {
+  const { weight } = TABLE[name];
+  const offset = row / SCENARIO_NAMES.length;
+  return Array.from({ length: weight }, (_, slot) => ({ name, angle: (slot + offset) / weight }));
+})
+  .sort((a, b) => a.angle - b.angle)
+  .map(({ name }) => name);
+
+export const scenarioOf = (seed: number): ScenarioName => WHEEL[seed % WHEEL.length]!;
