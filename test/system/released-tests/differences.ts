@@ -87,6 +87,23 @@ export const DIFFERENCES: readonly Difference[] = [
       why: 'Counters never conflict, and a plain write applies if its caller gave up unseen.',
     })),
   ),
+  ...['leader', 'follower'].flatMap((role) =>
+    ['reset', 'delay', 'freeze'].map((fault) => ({
+      ...ONE_HOLDER,
+      releases: ['0.7.0'],
+      test: `a request that its caller gave up at a ${role}, by the rule holds > undoes nothing after a ${fault}`,
+      error: '"etcd Unlock that is not cancelled": undefined',
+      why: 'A caller that gives up unseen after 0.4 s looks like one that waits, and is not judged.',
+    })),
+  ),
+  ...['freeze', 'delay'].map((fault) => ({
+    ...ONE_HOLDER,
+    releases: ['0.7.0'],
+    file: 'test/system/one-holder/pause.test.ts',
+    test: `after a ${fault}, Redis judges each request of a caller that waits`,
+    error: "expected [ [ 'INCR K', '2' ]",
+    why: 'As on Redis, a waiting caller ends a newer hold instead of being refused.',
+  })),
   ...[
     'LOCK RELEASE KEY A',
     'LOCK FORCE KEY',
