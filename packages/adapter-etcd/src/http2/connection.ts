@@ -31,8 +31,6 @@ const SETTING_BYTES = 6;
 const PING_BYTES = 8;
 /** Frames in one step of the connection's flow, which also starts their calls. */
 const STEP_FRAMES = 24;
-/** A read of a whole TLS record, or more, may have left bytes in the socket. */
-const FULL_READ_BYTES = 16 * 1024;
 /** The length of a stream's priority, which is ignored. */
 const PRIORITY_BYTES = 5;
 /** The ping between the two GOAWAY frames of a graceful shutdown. */
@@ -187,7 +185,8 @@ export class Http2Connection implements BudgetHolder {
     this.#readOn();
     if (this.#input === undefined) return;
     this.#isPaused = true;
-    this.#connection.client.input.setPaused(true, chunk.length >= FULL_READ_BYTES);
+    // A cancellation follows its call, so both can wait in the socket through many pauses.
+    this.#connection.client.input.setPaused(true, true);
     this.#socket.pause();
   }
 

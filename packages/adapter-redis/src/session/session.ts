@@ -201,8 +201,8 @@ export class Session implements ClientSession, Consumer {
   #closeIfStuck(): void {
     const { requests } = this.flow.client;
     this.#linger = this.server.clock.setTimer(LINGER_MS, () => {
-      if (this.flow.client.requests > requests && this.server.replica.inContact)
-        this.#closeIfStuck();
+      const isServed = this.flow.client.requests > requests || this.flow.isHeld;
+      if (isServed && this.server.replica.inContact) this.#closeIfStuck();
       else {
         if (this.#input.hasUnstarted) countLate('withdrawn');
         this.close();

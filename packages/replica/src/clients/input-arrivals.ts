@@ -5,6 +5,8 @@ import type { Arrivals } from './arrivals.ts';
 const CHUNKS_MAX = 256;
 /** What is read this soon after a pause may have waited in the socket. */
 const RESUMING_MS = 100;
+/** A read of a whole TLS record, or more, may have left bytes in the socket. */
+const FULL_READ_BYTES = 16 * 1024;
 
 /** When the buffered bytes of one connection arrived. */
 export class InputArrivals {
@@ -13,6 +15,8 @@ export class InputArrivals {
   readonly #chunks: { start: number; arrival: Arrival }[] = [];
   #bytes = 0;
   #paused: Arrival | undefined;
+  /** The time of the last read, if that has emptied the socket. */
+  #emptiedMs: number | undefined;
   #resumedMs = 0;
 
   constructor(arrivals: Arrivals | undefined) {
@@ -21,7 +25,7 @@ export class InputArrivals {
 
   /** The arrival of what is read now. */
   now(): Arrival | undefined {
-    const now = this.#arrivals?.now();
+    const now = this.#arrivals?.now(undefined, this.#emptiedMs);
     if (now && now.earliestMs - this.#resumedMs > RESUMING_MS) this.#paused = undefined;
     return this.#paused ?? now;
   }
@@ -30,6 +34,7 @@ export class InputArrivals {
   received(bytes: number, isDrained: boolean): void {
     const arrival = this.now();
     if (arrival === undefined) return;
+    this.#emptiedMs = bytes < FULL_READ_BYTES ? this.#arrivals!.clock.monotonicMs() : undefined;
     const chunks = this.#chunks;
     if (isDrained && chunks.length > 0) {
       if (chunks.length > 1) chunks.length = 1;
@@ -40,10 +45,10 @@ export class InputArrivals {
     this.#bytes += bytes;
   }
 
-  /** The adapter stops or resumes reading. `hasMore`: the socket still has older bytes. */
-  setPaused(isPaused: boolean, hasMore = false): void {
+  /** The adapter stops or resumes reading. `keepsDate`: an unbroken backlog keeps its date. */
+  setPaused(isPaused: boolean, keepsDate = false): void {
     const now = this.#arrivals?.now();
-    if (isPaused) this.#paused = (hasMore && this.#paused) || now;
+    if (isPaused) this.#paused = (keepsDate && !this.#emptiedMs && this.#paused) || now;
     this.#resumedMs = now?.latestMs ?? 0;
   }
 

@@ -17,7 +17,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/clients/arrivals.ts`,
-        find: 'if (this.#freeze !== undefined) return this.#freeze;',
+        find: 'if (this.#freeze !== undefined && !isRead) return this.#freeze;',
         replace: '',
       },
     ],
