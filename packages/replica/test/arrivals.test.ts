@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { Arrivals } from '../src/clients/arrivals.ts';
-import { InputArrivals } from '../src/clients/input-arrivals.ts';
 
 it('a backlog that is slow to read keeps the date of its freeze, but not for ever', () => {
   let [nowMs, timer] = [0, () => {}];
@@ -35,18 +34,4 @@ it('dates a request after everything that was applied before it was read', () =>
   const acquire = arrivals.now(1);
   applied = 7;
   expect([acquire.index, arrivals.now(2).index]).toEqual([6, 7]);
-});
-
-it('dates the next request of a connection afresh, while others still deliver a backlog', () => {
-  let nowMs = 0;
-  const clock = { monotonicMs: () => nowMs, setTimer: () => ({ cancel() {} }) };
-  const arrivals = new Arrivals(clock, () => {});
-  const [short, full, justRead, unread] = [1, 2, 3, 4].map(() => new InputArrivals(arrivals));
-  nowMs = 900;
-  short.received(50, true);
-  full.received(65_536, true);
-  nowMs = 960;
-  justRead.received(50, true);
-  const dates = [short, full, justRead, unread].map((input) => input.now().earliestMs);
-  expect(dates).toEqual([960, 0, 0, 0]);
 });

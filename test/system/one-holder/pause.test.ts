@@ -181,6 +181,21 @@ it.each([100, 1000])('a pipeline of %i writes ends although its client exits', a
   await expect.poll(() => redis.call('MGET', counter, lock)).toEqual([`${count}`, null]);
 });
 
+it('a program whose grant waited in a pause can send its release and exit', async () => {
+  const [member] = await members();
+  const [redis, leaving] = [await redisAt(member), await RawClient.open(member.ports.redis)];
+  await faulty.inject('freeze', member);
+  const granted = leaving.call('SET', 'exits', 'me', 'NX', 'EX', '600');
+  await pass(LIMIT_MS);
+  member.signal('SIGCONT');
+  // While connections keep coming, the member dates what it reads back to the pause.
+  const arrivals = setInterval(() => void redisAt(member).catch(() => undefined), 2);
+  expect(await granted.finally(() => clearInterval(arrivals))).toBe('+OK\r\n');
+  leaving.socket.end(encode(['DEL', 'exits']));
+  await expect.poll(() => redis.call('EXISTS', 'exits')).toBe(0);
+  await drain(member);
+});
+
 /** Scripts that keep a connection busy. Each counts itself in that key. */
 const backlog = (key, count) =>
   Array(count).fill([

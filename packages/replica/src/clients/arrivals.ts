@@ -23,7 +23,7 @@ export class Arrivals {
   disruptedMs = Number.NEGATIVE_INFINITY;
   /** Like `thawedMs`, but for the first of freezes in a row: a wait after each would never end. */
   #firstThawedMs = Number.NEGATIVE_INFINITY;
-  readonly clock: Clock;
+  readonly #clock: Clock;
   readonly #wake: () => void;
   readonly #applied: () => Index;
   #beatMs: number;
@@ -40,7 +40,7 @@ export class Arrivals {
 
   constructor(clock: Clock, wake: () => void, applied?: () => Index) {
     this.#applied = applied ?? (() => this.#index);
-    this.clock = clock;
+    this.#clock = clock;
     this.#wake = wake;
     this.#beatMs = clock.monotonicMs();
   }
@@ -66,13 +66,10 @@ export class Arrivals {
     return this.#polls < this.#settledPolls || nowMs - this.#firstThawedMs < SETTLING_MS_MAX;
   }
 
-  /** The arrival of what is read now, from a socket that a read emptied at `emptiedMs`. */
-  now(latestMs = this.clock.monotonicMs(), emptiedMs = Number.NEGATIVE_INFINITY): Arrival {
+  /** The arrival of what is read now. */
+  now(latestMs = this.#clock.monotonicMs()): Arrival {
     this.#noticeFreeze(latestMs);
-    // New connections prolong the backlog, but not for a socket that has delivered its part.
-    const isRead =
-      emptiedMs >= (this.#freeze?.latestMs ?? 0) && latestMs - emptiedMs > BACKLOG_MS_MIN;
-    if (this.#freeze !== undefined && !isRead) return this.#freeze;
+    if (this.#freeze !== undefined) return { ...this.#freeze, latestMs };
     // With an older index, a release would seem to precede the grant that its caller has just got.
     const index = this.#applied();
     if (this.#newest?.index !== index || latestMs - this.#newest.latestMs > RESOLUTION_MS) {
@@ -122,10 +119,10 @@ export class Arrivals {
   }
 
   #awaitPoll(): void {
-    this.#timer = this.clock.setTimer(POLL_MS, () => {
+    this.#timer = this.#clock.setTimer(POLL_MS, () => {
       this.#polls++;
       this.#date(this.#freeze!.latestMs);
-      const passedMs = this.clock.monotonicMs() - this.#freeze!.latestMs;
+      const passedMs = this.#clock.monotonicMs() - this.#freeze!.latestMs;
       const mayHaveMore = --this.#pollsLeft > 0 || passedMs < BACKLOG_MS_MIN;
       const isUnread = this.#polls <= this.#parts.at(-1)!.polls;
       if (isUnread || (mayHaveMore && passedMs < BACKLOG_MS_MAX)) this.#awaitPoll();

@@ -15,8 +15,7 @@ export class InputArrivals {
   readonly #chunks: { start: number; arrival: Arrival }[] = [];
   #bytes = 0;
   #paused: Arrival | undefined;
-  /** The time of the last read, if that has emptied the socket. */
-  #emptiedMs: number | undefined;
+  #wasFullRead = false;
   #resumedMs = 0;
 
   constructor(arrivals: Arrivals | undefined) {
@@ -25,7 +24,7 @@ export class InputArrivals {
 
   /** The arrival of what is read now. */
   now(): Arrival | undefined {
-    const now = this.#arrivals?.now(undefined, this.#emptiedMs);
+    const now = this.#arrivals?.now();
     if (now && now.earliestMs - this.#resumedMs > RESUMING_MS) this.#paused = undefined;
     return this.#paused ?? now;
   }
@@ -34,7 +33,7 @@ export class InputArrivals {
   received(bytes: number, isDrained: boolean): void {
     const arrival = this.now();
     if (arrival === undefined) return;
-    this.#emptiedMs = bytes < FULL_READ_BYTES ? this.#arrivals!.clock.monotonicMs() : undefined;
+    this.#wasFullRead = bytes >= FULL_READ_BYTES;
     const chunks = this.#chunks;
     if (isDrained && chunks.length > 0) {
       if (chunks.length > 1) chunks.length = 1;
@@ -48,7 +47,7 @@ export class InputArrivals {
   /** The adapter stops or resumes reading. `keepsDate`: an unbroken backlog keeps its date. */
   setPaused(isPaused: boolean, keepsDate = false): void {
     const now = this.#arrivals?.now();
-    if (isPaused) this.#paused = (keepsDate && !this.#emptiedMs && this.#paused) || now;
+    if (isPaused) this.#paused = (keepsDate && this.#wasFullRead && this.#paused) || now;
     this.#resumedMs = now?.latestMs ?? 0;
   }
 

@@ -12,7 +12,7 @@ const DRIFT = 0.25;
 const DRIFT_FREE_MS = 1000;
 
 /** The times are on this member's clock. */
-export interface DatedRun extends Pick<Arrival, 'earliestMs' | 'index'> {
+export interface DatedRun extends Arrival {
   readonly run: Run;
   /** Its callers may have given up. */
   readonly isDoubted: boolean;
@@ -90,7 +90,7 @@ export class RecentChanges implements Protector {
   /**
    * What has changed since each of an origin's runs arrived; undefined for one that is not judged.
    * A connection's commands keep their order, so the origin's own changes count only if their
-   * requests arrived later. A caller that has gone gives way to all newer holds.
+   * requests arrived later. A caller that has gone gives way to all holds since it was read.
    */
   since(
     origin: MemberId,
@@ -120,7 +120,8 @@ export class RecentChanges implements Protector {
         change.index > index && change.ms > sinceMs - marginMs;
       const arrivedLater = ({ arrivedMs }: Change): boolean => arrivedMs > earliestMs + MARGIN_MS;
       const hasValues = isStrict || hasDeparted;
-      list(hasDeparted ? holds : otherHolds, isAfter);
+      list(otherHolds, isAfter);
+      if (hasDeparted) list(holds, (change) => isAfter(change) && change.ms > run.latestMs);
       if (hasValues) list(otherValues, (change) => isAfter(change, MARGIN_MS));
       if (isDoubted) list(ownHolds, arrivedLater);
       if (hasDeparted) list(ownValues, arrivedLater);

@@ -68,12 +68,16 @@ export class RunQueue {
 
   /** A run without an arrival is never late. */
   push(run: Run, arrival: Arrival | undefined, receivedMs: number, link = 0): void {
-    let { earliestMs, index } = arrival ?? NEVER_LATE;
-    if (earliestMs !== NEVER_LATE.earliestMs)
-      earliestMs += this.#options.clockOffsetMs(run.origin) ?? Number.NEGATIVE_INFINITY;
+    let { earliestMs, latestMs, index } = arrival ?? NEVER_LATE;
+    if (earliestMs !== NEVER_LATE.earliestMs) {
+      const offsetMs = this.#options.clockOffsetMs(run.origin) ?? Number.NEGATIVE_INFINITY;
+      earliestMs += offsetMs;
+      latestMs += offsetMs;
+    }
     const queued: Queued = {
       run,
       earliestMs,
+      latestMs,
       index,
       link,
       receivedMs,

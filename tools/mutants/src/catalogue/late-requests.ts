@@ -17,7 +17,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/clients/arrivals.ts`,
-        find: 'if (this.#freeze !== undefined && !isRead) return this.#freeze;',
+        find: 'if (this.#freeze !== undefined) return { ...this.#freeze, latestMs };',
         replace: '',
       },
     ],
@@ -91,7 +91,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/recent-changes.ts`,
-        find: 'list(hasDeparted ? holds : otherHolds, isAfter);',
+        find: 'list(otherHolds, isAfter);',
         replace: '',
       },
     ],
