@@ -5,6 +5,8 @@ import type { Jobs } from './jobs.ts';
 
 /** How long a Sentinel client may take to follow a leader transfer. */
 const MOVE_MS = 10_000;
+/** Redisson closes its connections to an old master, and resends an acquire that was under way. */
+const RESENT = /^the hold count is not 0|^no permit is left/;
 
 /** One of a program's three copies. If it knows one node, it stays with that node during a restart. */
 export class Copy {
@@ -99,7 +101,8 @@ export class Copy {
   }
 
   saw(event: Event, text: string): void {
-    if (event === 'disconnect' && performance.now() - this.#movedAt < MOVE_MS) return;
+    const isMoving = performance.now() - this.#movedAt < MOVE_MS;
+    if (event === 'disconnect' && isMoving) return;
     if (
       event !== 'error' &&
       event !== 'disconnect' &&
@@ -108,6 +111,8 @@ export class Copy {
     ) {
       if (event === 'started') this.#started(text);
       this.#jobs!.note(event, text);
+    } else if (this.way === 'all' && (isMoving || this.isAtRestart) && RESENT.test(text)) {
+      this.#report(event, text, true);
     } else if (!this.isAtRestart || !restartExcuses(this.way, event, text)) {
       this.#report(event, text, false);
     } else if (!this.#seenInRestart.has(event)) {

@@ -116,6 +116,19 @@ describe('the count', () => {
     ]);
   });
 
+  it("counts Redisson's resent acquire apart only while its master moves", () => {
+    const { found, copy, saw } = queueProgram('all');
+    saw('left-taken', 'the hold count is not 0');
+    copy.masterMoves();
+    saw('left-taken', 'the hold count is not 0');
+    saw('left-taken', 'the release was not applied');
+    expect(found).toEqual([
+      'left-taken the hold count is not 0',
+      'left-taken the hold count is not 0 (restart)',
+      'left-taken the release was not applied',
+    ]);
+  });
+
   it('excuses only broken connections of a client with all addresses', () => {
     const { found, copy, saw } = queueProgram('all');
     copy.nodeStops();
