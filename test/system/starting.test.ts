@@ -1,7 +1,7 @@
 // A member that starts attracts no client that another member could serve.
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
-import { connect } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
@@ -115,4 +115,17 @@ it('a member without a quorum answers probes at once, and serves after a wait', 
   onTestFinished(() => redis.close());
   expect(await redis.call('INFO')).toContain('in_contact:0');
   expect(await (await http(ports.consul, '/v1/status/leader')).json()).toBe('');
+});
+
+it('a member whose port is taken while it starts exits with the usual advice', async () => {
+  const member = cluster.members[0]!;
+  await Promise.all(cluster.members.map((each) => each.stop()));
+  member.output = '';
+  member.start();
+  await until(() => member.output.includes(`${member.name} started`), 60_000);
+  const other = createServer().listen(portsOf(member).redis, '127.0.0.1');
+  onTestFinished(() => void other.close());
+  await once(other, 'listening');
+  await until(() => !member.running, 60_000);
+  await expect.poll(() => member.output).toMatch(/is in use; .* with --listen-redis/);
 });

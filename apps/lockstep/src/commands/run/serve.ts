@@ -477,7 +477,9 @@ const electionMsOf = (settings: Settings): number =>
 
 /** Logs the reason and exits at once, without an orderly shutdown. */
 function die(error: Error, log: Logger): never {
-  const code = exitCodeOf(error);
+  // Another process can take a port that stays closed while the member starts.
+  const isPortTaken = error instanceof LockstepError && error.code === 'ADDRESS_IN_USE';
+  const code = isPortTaken ? 1 : exitCodeOf(error);
   const expected = error instanceof LockstepError && code !== undefined;
   const reason = expected ? `${error.message}; ${error.hint}` : (error.stack ?? error.message);
   log.error(`stopped: ${reason}`);
