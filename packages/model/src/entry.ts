@@ -51,6 +51,13 @@ export interface Run {
   readonly commands: readonly Uint8Array[];
 }
 
+interface JudgedRun {
+  readonly start: number;
+  readonly hasDeparted: boolean;
+  /** It has departed, and still gets locks and jobs. Only an entry with `pipelines` has this. */
+  readonly mayTake?: boolean | undefined;
+}
+
 /** What other members' clients have changed since an entry's late runs arrived. */
 interface NewerChanges {
   /** The leader had applied this revision. Only expiry lies between it and the late runs. */
@@ -63,7 +70,7 @@ interface NewerChanges {
    * For each run: where its origin's keys start, and whether its callers have gone. Without this,
    * the late runs have one origin, and any change of a listed key conflicts.
    */
-  readonly runs?: readonly { readonly start: number; readonly hasDeparted: boolean }[] | undefined;
+  readonly runs?: readonly JudgedRun[] | undefined;
   /** For each run: a number for the closed connection that has sent it, or else 0. */
   readonly pipelines?: readonly number[] | undefined;
 }
@@ -127,7 +134,8 @@ function encodeAnnotations(writer: BinaryWriter, { unreachable = [], newer }: Lo
   }
   for (const pipeline of newer.pipelines ?? []) writer.varint(pipeline);
   if (newer.pipelines !== undefined) writer.u8(Number(newer.runs !== undefined));
-  for (const run of newer.runs ?? []) writer.varint(run.start).u8(Number(run.hasDeparted));
+  for (const run of newer.runs ?? [])
+    writer.varint(run.start).u8(run.mayTake ? 2 : Number(run.hasDeparted));
 }
 
 function decodeAnnotations(reader: BinaryReader, entry: LogEntry, format: number): LogEntry {
@@ -145,21 +153,22 @@ function decodeAnnotations(reader: BinaryReader, entry: LogEntry, format: number
   });
   const pipelines = format === PIPELINED_FORMAT && counts.map(() => reader.varint());
   const newer = { revision, keys, counts, ...(pipelines && { pipelines }) };
-  if (format === ANNOTATED_FORMAT || (pipelines && !readFlag(reader)))
+  if (format === ANNOTATED_FORMAT || (pipelines && readFlags(reader, 1) === 0))
     return { ...entry, unreachable, newer };
   const runs = counts.map((count) => {
     const start = reader.varint();
     if (start + (typeof count === 'number' ? count : 0) > keys.length)
       throw new BinaryFormatError(`newer keys from ${start} of ${keys.length}`);
-    return { start, hasDeparted: readFlag(reader) };
+    const flags = readFlags(reader, pipelines ? 2 : 1);
+    return { start, hasDeparted: flags > 0, ...(flags === 2 && { mayTake: true }) };
   });
   return { ...entry, unreachable, newer: { ...newer, runs } };
 }
 
-function readFlag(reader: BinaryReader): boolean {
+function readFlags(reader: BinaryReader, max: number): number {
   const flags = reader.u8();
-  if (flags > 1) throw new UnknownFormatError(`run flags ${flags} are unknown`);
-  return flags === 1;
+  if (flags > max) throw new UnknownFormatError(`run flags ${flags} are unknown`);
+  return flags;
 }
 
 /** The encoding of a run, both in an entry and in a forward frame. */

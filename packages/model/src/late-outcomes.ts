@@ -5,7 +5,7 @@
 export const LATE_OUTCOMES = {
   refused: 'it conflicts with a newer request; its client got the error "held up"',
   departed: 'its client had gone, and it would have undone a newer write or taken a lock or job',
-  withdrawn: 'its client had gone before the request was sent to the leader',
+  withdrawn: 'its client had gone, and it could not be sent or followed a dropped command',
 } as const;
 
 export type LateOutcome = keyof typeof LATE_OUTCOMES;

@@ -38,6 +38,11 @@ it('stores which runs have lost their callers, and refuses other flags', () => {
 
 it.each([
   ['strict', undefined, [0]],
+  [
+    'holds, with leave to take',
+    Array(3).fill({ start: 0, hasDeparted: true, mayTake: true }),
+    [1, 0, 2, 0, 2, 0, 2],
+  ],
   ['holds', [0, 1, 0].map((start) => ({ start, hasDeparted: true })), [1, 0, 1, 1, 1, 0, 1]],
 ])('stores closed connections under the rule %s', (_, runs, tail) => {
   const entry = { ...plain, unreachable: [], newer: { ...newer, runs, pipelines: [5, 0, 5] } };

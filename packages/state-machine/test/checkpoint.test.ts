@@ -166,6 +166,7 @@ describe('system commands', () => {
     expect(shown).toEqual([
       'bridge-turn-ms 1000',
       'election-timeout 60000',
+      'late-request-age 3000',
       'late-requests holds',
       'lock-barging no',
       'preferred-leaders ',

@@ -144,8 +144,9 @@ export class Gatherer {
   }
 
   #reportDepartures(leader: MemberId, nowMs: number): void {
-    const { forwarder, outbox, settings, machine } = this.#host;
-    const departures = forwarder.takeDepartures(nowMs, machine.option(LATE_REQUEST_AGE_OPTION));
+    const { forwarder, outbox, settings, machine, arrivals } = this.#host;
+    const ageMs = machine.option(LATE_REQUEST_AGE_OPTION);
+    const departures = forwarder.takeDepartures(nowMs, ageMs, arrivals.disruptedMs);
     if (departures === undefined || !this.#datesRuns) return;
     if (leader === settings.member) this.#proposer.queue.departed(leader, departures);
     else outbox.add(leader, { kind: 'gossip', door: DEPARTURES, payload: encode(departures) });

@@ -10,17 +10,10 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
-import {
-  type Arrival,
-  countLate,
-  hasDeparted,
-  LATE_MS,
-  NONE,
-  withItem,
-} from '@lockstep/model/internal';
+import { type Arrival, countLate, LATE_MS, NONE, withItem } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Caller, CommandWaiter } from '../contract.ts';
-import { BROKEN, type Departures } from './departures.ts';
+import { BROKEN, type Departures, type Doubt, isSameDoubt } from './departures.ts';
 import { type PendingCommand, PendingCommands } from './pending-commands.ts';
 
 /** The leader to which this member's commands are sent. */
@@ -221,10 +214,10 @@ export class Forwarder {
   }
 
   /** The doubted callers' commands, unless the target knows them already. */
-  takeDepartures(nowMs: number, silentAgeMs: number): Departures | undefined {
+  takeDepartures(nowMs: number, silentAgeMs: number, disruptedMs: number): Departures | undefined {
     if (nowMs < this.#departuresDueMs) return undefined;
     this.#departuresDueMs = nowMs + DEPARTURES_MS;
-    const [doubted, departed] = [new Map<Sequence, number>(), new Set<Sequence>()];
+    const doubted = new Map<Sequence, Doubt>();
     const firsts = new Map<object, Sequence>();
     for (let sequence = this.pending.first; sequence < this.pending.next; sequence++) {
       const { caller, waiter, arrival } = this.pending.get(sequence)!;
@@ -237,18 +230,20 @@ export class Forwarder {
       const isDoubted = isGone ? ageMs > EXIT_MS : caller.timesOutSilently && ageMs >= silentAgeMs;
       if (pipeline && isDoubted && !firsts.has(pipeline)) firsts.set(pipeline, sequence);
       if (!isDoubted && !(pipeline && firsts.has(pipeline))) continue;
-      doubted.set(sequence, pipeline ? firsts.get(pipeline)! : 0);
-      if (hasDeparted(isGone && !caller.isReading, arrival.earliestMs, nowMs))
-        departed.add(sequence);
+      const hasDeparted = isGone && !caller.isReading && ageMs > LATE_MS;
+      const mayTake = hasDeparted && arrival.earliestMs > disruptedMs;
+      doubted.set(sequence, {
+        pipeline: pipeline ? firsts.get(pipeline)! : 0,
+        hasDeparted,
+        mayTake,
+      });
     }
     const known = this.#reported;
-    const departures = { incarnation: this.#incarnation, doubted, departed };
+    const departures = { incarnation: this.#incarnation, doubted };
     this.#reported = doubted.size === 0 ? undefined : departures;
     if (known === undefined) return this.#reported;
-    const isKnown = ([sequence, pipeline]: [Sequence, number]): boolean =>
-      known.doubted.get(sequence) === pipeline &&
-      known.departed.has(sequence) === departed.has(sequence);
-    return doubted.size > 0 && [...doubted].every(isKnown) ? undefined : departures;
+    const isKnown = [...doubted].every(([at, doubt]) => isSameDoubt(doubt, known.doubted.get(at)));
+    return doubted.size > 0 && isKnown ? undefined : departures;
   }
 
   arrivalOf(run: Run): Arrival {

@@ -3,6 +3,7 @@ import { type Arrival, LATE_MS, Queue } from '@lockstep/model/internal';
 import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
 import { type Protector, protect } from '@lockstep/state-machine/internal';
 import { type Change, ChangeRing, type Place } from './change-ring.ts';
+import type { Doubt } from './departures.ts';
 
 /** Covers the error of comparing two members' times. */
 const MARGIN_MS = LATE_MS / 2;
@@ -12,11 +13,10 @@ const DRIFT = 0.25;
 const DRIFT_FREE_MS = 1000;
 
 /** The times are on this member's clock. */
-export interface DatedRun extends Arrival {
+export interface DatedRun extends Arrival, Doubt {
   readonly run: Run;
   /** Its callers may have given up. */
   readonly isDoubted: boolean;
-  readonly hasDeparted: boolean;
 }
 
 /** What the last entries have changed. Every member keeps this, because it may lead next. */
@@ -90,7 +90,7 @@ export class RecentChanges implements Protector {
   /**
    * What has changed since each of an origin's runs arrived; undefined for one that is not judged.
    * A connection's commands keep their order, so the origin's own changes count only if their
-   * requests arrived later. A caller that has gone gives way to all holds since it was read.
+   * requests arrived later. After a freeze, arrivals do not show which came first.
    */
   since(
     origin: MemberId,
@@ -121,7 +121,8 @@ export class RecentChanges implements Protector {
       const arrivedLater = ({ arrivedMs }: Change): boolean => arrivedMs > earliestMs + MARGIN_MS;
       const hasValues = isStrict || hasDeparted;
       list(otherHolds, isAfter);
-      if (hasDeparted) list(holds, (change) => isAfter(change) && change.ms > run.latestMs);
+      if (hasDeparted && !run.mayTake)
+        list(holds, (change) => isAfter(change) && change.ms > run.latestMs);
       if (hasValues) list(otherValues, (change) => isAfter(change, MARGIN_MS));
       if (isDoubted) list(ownHolds, arrivedLater);
       if (hasDeparted) list(ownValues, arrivedLater);

@@ -11,12 +11,14 @@ import {
 import { type Arrival, LATE_MS, NONE, SINCE, withItem } from '@lockstep/model/internal';
 import type { StateMachine } from '@lockstep/state-machine';
 import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
-import { BROKEN, type Departures } from './departures.ts';
+import { BROKEN, type Departures, type Doubt, isSameDoubt } from './departures.ts';
 import { NEVER_LATE } from './pending-commands.ts';
 import type { DatedRun, RecentChanges } from './recent-changes.ts';
 
 /** What a member has said within this time counts as up to date. */
 const FRESH_MS = LATE_MS / 2;
+
+const NO_DOUBT: Doubt = { pipeline: 0, hasDeparted: false, mayTake: false };
 
 export interface RunQueueOptions {
   readonly changes: RecentChanges;
@@ -33,8 +35,6 @@ export interface RunQueueOptions {
 interface Queued extends DatedRun {
   readonly link: number;
   readonly receivedMs: number;
-  /** As in `Departures.doubted`. */
-  readonly pipeline: number;
   /** It is not proposed before this. */
   dueMs: number;
 }
@@ -83,6 +83,7 @@ export class RunQueue {
       receivedMs,
       isDoubted: false,
       hasDeparted: false,
+      mayTake: false,
       pipeline: 0,
       dueMs: receivedMs,
     };
@@ -106,21 +107,16 @@ export class RunQueue {
     const { origin, incarnation, first, commands } = queued.run;
     const departures = this.#departures.get(origin);
     if (departures?.incarnation !== incarnation) return [queued];
-    const { doubted, departed } = departures;
+    const { doubted } = departures;
     const parts: Queued[] = [];
     for (let from = 0, to = 1; to <= commands.length; to++) {
-      const [pipeline, hasDeparted] = [doubted.get(first + from), departed.has(first + from)];
-      const isSame =
-        doubted.get(first + to) === pipeline && departed.has(first + to) === hasDeparted;
-      if (to < commands.length && isSame) continue;
+      const doubt = doubted.get(first + from);
+      if (to < commands.length && isSameDoubt(doubt, doubted.get(first + to))) continue;
       const kept = commands.slice(from, to);
-      if (pipeline === BROKEN) {
-        probe('command after a hole proposed without its body');
-        kept.fill(EMPTY_BYTES);
-      }
+      if (doubt?.pipeline === BROKEN) kept.fill(EMPTY_BYTES);
       const run = { origin, incarnation, first: first + from, commands: kept };
-      const isDoubted = pipeline !== undefined && pipeline !== BROKEN;
-      parts.push({ ...queued, run, isDoubted, hasDeparted, pipeline: isDoubted ? pipeline : 0 });
+      const isDoubted = doubt !== undefined && doubt.pipeline !== BROKEN;
+      parts.push({ ...queued, run, isDoubted, ...(isDoubted ? doubt : NO_DOUBT) });
       from = to;
     }
     return parts;
@@ -220,7 +216,12 @@ export class RunQueue {
     probe('late run proposed');
     const { revision, featureLevel } = this.#options.state();
     const counts = runs.map((): number | 'all' | 'not-late' => 'not-late');
-    const lists = runs.map(({ hasDeparted }) => ({ start: 0, hasDeparted }));
+    const isDetailed = featureLevel >= SINCE.closedPipelines;
+    const lists = runs.map(({ hasDeparted, mayTake }) =>
+      isDetailed && mayTake
+        ? { start: 0, hasDeparted, mayTake }
+        : { start: 0, hasDeparted: hasDeparted && !mayTake },
+    );
     let keys: readonly number[] = NONE;
     for (const origin of new Set(judged.flatMap((queued) => queued?.run.origin ?? []))) {
       const own = Array.from(judged, (one) => (one?.run.origin === origin ? one : undefined));
@@ -232,8 +233,7 @@ export class RunQueue {
       }
       keys = keys.concat(since.keys);
     }
-    const pipelines =
-      featureLevel >= SINCE.closedPipelines ? runs.map((one) => one.pipeline) : undefined;
+    const pipelines = isDetailed ? runs.map((one) => one.pipeline) : undefined;
     return { revision, keys, counts, runs: this.#judgesHolds ? lists : undefined, pipelines };
   }
 }

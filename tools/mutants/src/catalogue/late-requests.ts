@@ -117,7 +117,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${MACHINE}/transaction/late/late-command.ts`,
-        find: 'if (this.#hasDeparted && this.#takes) return true;',
+        find: 'if (!this.#mayTake && this.#takes) return true;',
         replace: '',
       },
     ],

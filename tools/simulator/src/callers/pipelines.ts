@@ -84,7 +84,12 @@ export function* loadAndClose(caller: Caller): Task {
     const connection = yield* caller.connect();
     // Until a member has applied the grant, it cannot tell that the release is newer.
     yield* first((resume) => connection.ask(['GET', lock], resume));
-    const commands = [...appends(caller, list, length, length - 1), ['DEL', lock]];
+    // The load also claims a key, and removes that claim again.
+    const claim = [
+      ['SETNX', `${list}:claim`, name],
+      ['DEL', `${list}:claim`],
+    ];
+    const commands = [...appends(caller, list, length, length - 1), ...claim, ['DEL', lock]];
     const replies = send(connection, commands);
     if (halfCloses) {
       connection.socket.halfClose();

@@ -33,20 +33,22 @@ const endOf = ({ deadline }: LiveRecord): number => deadline || Number.POSITIVE_
 
 /**
  * Judges one late command by its effects. It must not end or shorten a newer hold. If its caller
- * has gone, it must also not replace a newer value, or take anything.
+ * has gone, it must also not replace a newer value. Unless `mayTake`, it must take nothing.
  */
 export class LateJudge implements LateCommand {
   readonly #tx: JudgedTransaction;
   readonly #newer: Newer;
   readonly #hasDeparted: boolean;
+  readonly #mayTake: boolean;
   readonly #checked = new Set<ByteString>();
   readonly #merged = new Set<StateEvent | undefined>();
   #takes = false;
 
-  constructor(tx: JudgedTransaction, newer: Newer, hasDeparted: boolean) {
+  constructor(tx: JudgedTransaction, newer: Newer, hasDeparted: boolean, mayTake: boolean) {
     this.#tx = tx;
     this.#newer = newer;
     this.#hasDeparted = hasDeparted;
+    this.#mayTake = mayTake;
   }
 
   checked(key: ByteString): void {
@@ -67,7 +69,7 @@ export class LateJudge implements LateCommand {
 
   /** Call this after the procedure, and before waiters are served. */
   get isForbidden(): boolean {
-    if (this.#hasDeparted && this.#takes) return true;
+    if (!this.#mayTake && this.#takes) return true;
     const { events } = this.#tx;
     const timed = timedKeys(events);
     const created = new Set<number>();
@@ -95,7 +97,7 @@ export class LateJudge implements LateCommand {
   #forbidsMembers(marked: MemberMark, timed: ReadonlySet<ByteString>): boolean {
     const { keyspace, key, names, effect, isNew } = marked;
     const areHolds = marked.areHolds === 'if-timed' ? timed.has(key) : marked.areHolds;
-    if (this.#hasDeparted && areHolds && isNew) return true;
+    if (!this.#mayTake && areHolds && isNew) return true;
     // A holder's count of holds is no shared counter.
     const mayConflict =
       effect === 'adjusted'
@@ -107,7 +109,8 @@ export class LateJudge implements LateCommand {
   #forbidsNew({ keyspace, key, record }: ChangeEvent, hash: number): boolean {
     const newer = this.#newer;
     const isHold = holderOf(keyspace, record, this.#tx.lockNote(keyspace, key)) !== undefined;
-    if (this.#hasDeparted) return isHold || newer.has(hash) || newer.has(keyspace.id);
+    if (!this.#mayTake && isHold) return true;
+    if (this.#hasDeparted) return newer.has(hash) || newer.has(keyspace.id);
     // A contender that has deleted its key before the key existed has given this command up.
     const isContender = isHold && keyspace.lock === undefined && this.#tx.session === undefined;
     return isContender && newer.has(memberHash(hash, ABSENCE));

@@ -16,7 +16,7 @@ const SEVERAL: MemberId = -1;
 export class Overtaking {
   /** For each run: what the leader has listed; undefined if it is not late. */
   readonly #listed: readonly (Newer | undefined)[];
-  readonly #departed: readonly boolean[] | undefined;
+  readonly #runs: NonNullable<LogEntry['newer']>['runs'];
   readonly #pipelines: readonly number[] | undefined;
   /** The closed connections that have lost a command in this entry. */
   readonly #broken = new Set<string>();
@@ -30,7 +30,7 @@ export class Overtaking {
     afterExpiry: Revision,
   ) {
     const lists = new Map<number, ReadonlyMap<number, number>>();
-    this.#departed = runs?.map(({ hasDeparted }) => hasDeparted);
+    this.#runs = runs;
     this.#pipelines = pipelines;
     this.#listed = counts.map((count, run): Newer | undefined => {
       if (count === 'not-late') return undefined;
@@ -62,13 +62,13 @@ export class Overtaking {
 
   /** A command of that run starts. The result is its `Transaction.late`. */
   begin(run: number, tx: JudgedTransaction): LateJudge | undefined {
-    const [listed, hasDeparted, { origin }] = [this.#listed[run], this.#departed?.[run], tx];
+    const [listed, judged, { origin }] = [this.#listed[run], this.#runs?.[run], tx];
     this.#judge = undefined;
-    if (listed === undefined || hasDeparted === undefined) return undefined;
+    if (listed === undefined || judged === undefined) return undefined;
+    const { hasDeparted, mayTake = !hasDeparted } = judged;
     const isInEntry = (hash: number): boolean =>
-      hasDeparted
-        ? this.#holds.has(hash) || (this.#values.get(hash) ?? origin) !== origin
-        : (this.#holds.get(hash) ?? origin) !== origin;
+      (mayTake ? (this.#holds.get(hash) ?? origin) !== origin : this.#holds.has(hash)) ||
+      (hasDeparted && (this.#values.get(hash) ?? origin) !== origin);
     const changes = [this.#holds, this.#values];
     const newer: Newer = {
       get isEmpty(): boolean {
@@ -77,7 +77,7 @@ export class Overtaking {
       has: (hash) => listed.has(hash) || isInEntry(hash),
       wasPassedOn: listed.wasPassedOn,
     };
-    this.#judge = new LateJudge(tx, newer, hasDeparted);
+    this.#judge = new LateJudge(tx, newer, hasDeparted, mayTake);
     return this.#judge;
   }
 
@@ -90,7 +90,7 @@ export class Overtaking {
 
   /** A command of that run has written. Every member must report the same ones. */
   committed(run: number, state: StateReader, applied: AppliedTransaction): void {
-    const hasDeparted = this.#departed?.[run];
+    const hasDeparted = this.#runs?.[run]?.hasDeparted;
     if (hasDeparted === undefined) return;
     // From level 8, a caller that waits may be a doubted one's retry at the same member.
     const origin = this.#pipelines && !this.#listed[run] ? SEVERAL : applied.origin;

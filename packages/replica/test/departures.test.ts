@@ -1,0 +1,25 @@
+import { BinaryWriter } from '@lockstep/model';
+import { expect, it } from 'vitest';
+import { BROKEN, decodeDepartures, encodeDepartures } from '../src/requests/departures.ts';
+
+const HELD_UP = { pipeline: 0, hasDeparted: true, mayTake: false };
+
+it('reports each kind of doubt, and shows 0.7.0 only the callers that were held up', () => {
+  const doubted = new Map([
+    [5, { pipeline: 5, hasDeparted: true, mayTake: true }],
+    [6, HELD_UP],
+    [7, { pipeline: BROKEN, hasDeparted: false, mayTake: false }],
+  ]);
+  const payload = encodeDepartures({ incarnation: 2, doubted });
+  expect(decodeDepartures(payload)).toEqual({ incarnation: 2, doubted });
+  const numbers = new Float64Array(Uint8Array.from(payload).buffer);
+  expect([...numbers].filter((number) => number >= 0)).toEqual([2, 6]);
+});
+
+it.each([[[]], [[4]], [[4, 5, 9]]])('reads the report %j of 0.7.0', (sequences) => {
+  const writer = new BinaryWriter(64).f64(2);
+  for (const sequence of sequences) writer.f64(sequence);
+  expect([...decodeDepartures(writer.take()).doubted]).toEqual(
+    sequences.map((at) => [at, HELD_UP]),
+  );
+});
