@@ -113,7 +113,10 @@ export class RunQueue {
       const doubt = doubted.get(first + from);
       if (to < commands.length && isSameDoubt(doubt, doubted.get(first + to))) continue;
       const kept = commands.slice(from, to);
-      if (doubt?.pipeline === BROKEN) kept.fill(EMPTY_BYTES);
+      if (doubt?.pipeline === BROKEN) {
+        probe('command after a hole proposed without its body');
+        kept.fill(EMPTY_BYTES);
+      }
       const run = { origin, incarnation, first: first + from, commands: kept };
       const isDoubted = doubt !== undefined && doubt.pipeline !== BROKEN;
       parts.push({ ...queued, run, isDoubted, ...(isDoubted ? doubt : NO_DOUBT) });
