@@ -10,7 +10,7 @@ async function verify(...defines: string[]): Promise<Search> {
 const RELEASE_0_5_0 = 'NO_OVERTAKING NO_CONFIRMATION NO_BACKDATING NO_REWRITE NO_CONDITION';
 
 describe.runIf(testsWith('spin'))("the model of a request's life", () => {
-  it.each(['MUTEX SEEN', 'MUTEX AGED', 'QUEUE SEEN', 'VALUE SEEN', 'VALUE STRICT'])(
+  it.each(['MUTEX SEEN', 'MUTEX AGED', 'QUEUE SEEN', 'QUEUE AGED', 'VALUE SEEN', 'VALUE STRICT'])(
     'keeps the belief of the program %s',
     async (program) => {
       expect((await verify(...program.split(' '))).violated).toBe(undefined);
@@ -36,7 +36,7 @@ describe.runIf(testsWith('spin'))("the model of a request's life", () => {
     ['MUTEX', 'SEEN NO_CONFIRMATION'],
     ['VALUE', 'SEEN NO_BACKDATING'],
     ['QUEUE', 'SEEN NO_REWRITE'],
-    ['QUEUE', 'SEEN NO_CONDITION'],
+    ['QUEUE', 'AGED NO_CONDITION'],
   ])('misleads the program %s with %s', async (program, removed) => {
     expect((await verify(program, ...removed.split(' '))).violated).toContain('belief');
   });
