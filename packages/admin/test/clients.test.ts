@@ -180,6 +180,19 @@ describe('alarms about load', () => {
     },
   );
 
+  it('do not blame a tenant for the many connections of another at its address', async () => {
+    const { a, connect, pass, alarms } = watched();
+    const crowd = [2, 3, 4, 5].map((port) => connect(a, '10.0.0.2', port));
+    const neighbour = connect(a, '10.0.0.2', 9);
+    for (const client of crowd) client.tenant = 'crowd';
+    neighbour.tenant = 'neighbour';
+    await pass(30, () => {
+      for (const client of crowd) hold(client, client === crowd[0] ? 100 : 5)();
+      neighbour.workMs += 200;
+    });
+    expect(alarms(a)).toMatchObject([{ reason: expect.stringContaining('10.0.0.2:2 ') }]);
+  });
+
   it('do not blame a client that only waits for a slow log', async () => {
     const { a, connect, pass, alarms } = watched();
     const holds = ['10.0.0.2', '10.0.0.3'].map((host) => hold(connect(a, host, 2), 1));

@@ -37,14 +37,16 @@ export class HeldAlarm {
   add(client: Client, { workMs, heldMs }: ClientActivity): void {
     const { host, protocol } = client.connection;
     const leastMs = workMs > 0 && protocol !== 'admin' ? workMs : Number.POSITIVE_INFINITY;
-    const load = this.#hosts.get(host);
+    // The scheduler holds tenants back separately, even if they share an address.
+    const group = client.tenant === undefined ? host : `tenant ${client.tenant}`;
+    const load = this.#hosts.get(group);
     if (load !== undefined) {
       load.workMs += workMs;
       load.heldMs += heldMs;
       load.leastMs = Math.min(load.leastMs, leastMs);
       if (workMs > load.costliestMs) [load.costliest, load.costliestMs] = [client, workMs];
     } else if (this.#hosts.size < HOSTS_MAX) {
-      this.#hosts.set(host, { workMs, heldMs, costliest: client, costliestMs: workMs, leastMs });
+      this.#hosts.set(group, { workMs, heldMs, costliest: client, costliestMs: workMs, leastMs });
     }
   }
 
@@ -80,13 +82,14 @@ function alarmOf(client: ClientIdentity, share: number): Alarm {
     .filter(([, text]) => text !== undefined)
     .map(([what, text]) => `${what} ${printable(JSON.stringify(text))}`);
   const about = facts.length === 0 ? '' : ` (${facts.join(', ')})`;
+  const source = tenant === undefined ? `from ${host}` : 'of that tenant';
   return {
     id: 'client-held',
     level: 'warning',
     member,
     reason:
       `${member} is slowing down the ${protocol} client at ${addressOf(client)}${about}. ` +
-      `Connections from ${host} cause ${Math.round(100 * share)}% of its clients' work.`,
+      `Connections ${source} cause ${Math.round(100 * share)}% of its clients' work.`,
     remedy:
       'Other clients go first. If this load is not intended, fix that client, or end its ' +
       'connections with `lockstep clients close`.',
