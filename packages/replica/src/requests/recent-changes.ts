@@ -100,7 +100,10 @@ export class RecentChanges implements Protector {
   ): Pick<NonNullable<LogEntry['newer']>, 'keys' | 'counts'> {
     const late = runs.filter((run) => run !== undefined);
     // Each run's keys include those of the runs before it here.
-    late.sort((a, b) => +a.hasDeparted - +b.hasDeparted || b.earliestMs - a.earliestMs);
+    late.sort(
+      (a, b) =>
+        +a.hasDeparted - +b.hasDeparted || b.earliestMs - a.earliestMs || b.latestMs - a.latestMs,
+    );
     const oldest = late.reduce((index, run) => Math.min(index, run.index), Infinity);
     const holds = this.#holds.after(oldest);
     const values = isStrict || late.at(-1)!.hasDeparted ? this.#values.after(oldest) : [];

@@ -226,8 +226,12 @@ export class RunQueue {
         : { start: 0, hasDeparted: hasDeparted && !mayTake },
     );
     let keys: readonly number[] = NONE;
-    for (const origin of new Set(judged.flatMap((queued) => queued?.run.origin ?? []))) {
-      const own = Array.from(judged, (one) => (one?.run.origin === origin ? one : undefined));
+    // A list's runs inherit each other's keys, so an old request must not precede a departed one.
+    const listOf = ({ run, hasDeparted }: Queued): number =>
+      hasDeparted && this.#judgesHolds ? -run.origin : run.origin;
+    for (const list of new Set(judged.flatMap((queued) => (queued ? listOf(queued) : [])))) {
+      const own = Array.from(judged, (one) => (one && listOf(one) === list ? one : undefined));
+      const origin = Math.abs(list);
       const since = this.#options.changes.since(origin, own, this.#isStrict, nowMs);
       for (const [at, count] of since.counts.entries()) {
         if (count === 'not-late') continue;

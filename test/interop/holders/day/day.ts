@@ -164,6 +164,8 @@ class Day implements Scene {
     this.#servedSince = performance.now();
     this.log(`n${node + 1} serves`);
     for (const copy of copies) copy.nodeServes();
+    // The node may have led. Redisson 3 is slow to close its connections to an old master.
+    this.masterMoves();
   }
 
   async rush(): Promise<void> {
