@@ -39,6 +39,9 @@ describe('alarms', () => {
       },
     };
     expect(await fixture.refusal(KV.txn, { failure: [request] } as never)).toBe(NO_SPACE);
+    const removal = { requestDeleteRange: { key: b('kept'), rangeEnd: b(''), prevKv: false } };
+    expect(await fixture.refusal(KV.txn, { success: [removal, request] } as never)).toBe(NO_SPACE);
+    expect((await fixture.call(KV.range, { key: b('kept') })).kvs).toHaveLength(1);
     const raised = [{ alarm: AlarmType.NOSPACE, memberID: 0xfeedn }];
     expect(await alarms()).toEqual(raised);
     expect(await alarms(GET, AlarmType.CORRUPT)).toEqual([]);

@@ -1,4 +1,4 @@
-import { encodeRaiseFeatureLevel, encodeSetOption } from '@lockstep/state-machine';
+import { encodeRaiseFeatureLevel, encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { reportFigure } from '../../../test/support/figures.ts';
 import { enforceQuota } from '../src/state/quotas.ts';
@@ -111,4 +111,14 @@ describe('a quota', () => {
     client.ask(OpCode.Multi, body.multi(...creations));
     expect(usage('/zookeeper/quota/r')).toBe('count=3,bytes=9');
   });
+});
+
+test('a full cluster applies none of a multi that deletes a node and creates it again', () => {
+  world.replica.submit(encodeSetOption(QUOTA_OPTION.name, 1));
+  world.replica.step();
+  const removal = [OpCode.Delete, body.version('/q/a')] as const;
+  client.ask(OpCode.Multi, body.multi(removal, [OpCode.Create, body.create('/q/a', '4567')]));
+  expect(usage()).toBe('count=2,bytes=8');
+  client.ask(OpCode.Multi, body.multi(removal));
+  expect(usage()).toBe('count=1,bytes=5');
 });

@@ -20,5 +20,6 @@ export {
   pressuresOf,
   unclaimedBytes,
 } from './tenancy/shares.ts';
+export { OutOfSpace } from './transaction/growth.ts';
 export { ALL_MEMBERS, confirmKey, mark } from './transaction/late/marks.ts';
 export { type Protector, protect } from './transaction/late/protection.ts';

@@ -66,7 +66,7 @@ import { systemProcedures } from './system/procedures.ts';
 import { compactEarly, isOvergrown } from './tenancy/history-pressure.ts';
 import { Ledger } from './tenancy/ledger.ts';
 import { enterAs, refusalAfter } from './tenancy/tenant-command.ts';
-import { fitsWhenFull } from './transaction/growth.ts';
+import { fitsWhenFull, OutOfSpace } from './transaction/growth.ts';
 import { Overtaking } from './transaction/late/overtaking.ts';
 import { MachineTransaction, type TransactionHead } from './transaction/transaction.ts';
 import { WaiterWrites } from './waiters/waiter-writes.ts';
@@ -441,6 +441,7 @@ class Machine extends StoreReader implements StateMachine {
       if (this.#overtaking?.forbids(this.#run, tx.events)) return this.#undoOvertaken();
       if (!procedure.readOnly) tx.finish(procedure.id >= ProcedureFamily.Lock);
     } catch (error) {
+      if (error instanceof OutOfSpace) return this.#undoForSpace();
       if (!(error instanceof BudgetExceeded || error instanceof BridgeRefusal)) throw error;
       tx.undo();
       if (error instanceof BudgetExceeded) return voided('budget');
@@ -448,13 +449,15 @@ class Machine extends StoreReader implements StateMachine {
       this.#refusals.add(error.claim, tx.time);
       return { kind: 'void', reason: 'bridged', cause: error.claim.cause };
     }
-    if (memoryBefore !== undefined && !fitsWhenFull(tx, memoryBefore)) {
-      tx.undo();
-      return voided('no-space');
-    }
+    if (memoryBefore !== undefined && !fitsWhenFull(tx, memoryBefore)) return this.#undoForSpace();
     const revision = this.#commit(sequence === 0 ? 0 : run.origin, sequence, argument);
     if (procedure.id === unbind.id) this.#refusals.keepOnly((lock) => !!bridgedLock(this, lock));
     return { kind: 'done', result, revision };
+  }
+
+  #undoForSpace(): CommandOutcome {
+    this.#tx.undo();
+    return voided('no-space');
   }
 
   /** A session's commands apply without gaps, so a new epoch voids those that follow this one. */

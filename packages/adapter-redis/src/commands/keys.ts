@@ -9,7 +9,7 @@ import { type FlushedEvent, notifyKeyspace, REDIS_PROTOCOL } from '../state/noti
 import type { ScanIndex } from '../state/scan.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { elementBytes, type RedisValue, writtenBytes } from '../state/value.ts';
-import { deleteKey, dropFormer, putRecord, writing } from '../values/access.ts';
+import { deleteKey, dropFormer, putRecord, requireSpace, writing } from '../values/access.ts';
 import { PageBudget } from '../values/page-budget.ts';
 import {
   keyPageOf,
@@ -21,7 +21,7 @@ import {
   SCAN_CURSOR_MAX,
   seesAllKeys,
 } from '../values/scan-options.ts';
-import { CommandError, NO_SUCH_KEY, OUT_OF_MEMORY, SYNTAX_ERROR } from '../wire/errors.ts';
+import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { error, OK, type Reply, status } from '../wire/reply.ts';
 import { encoding } from './encoding.ts';
@@ -69,7 +69,7 @@ function storeAt(
 function duplicate(execution: Execution, value: RedisValue, db: number): RedisValue {
   if (value.kind === 'string' || value.elements !== undefined) return value;
   // MOVE needs space too, because the old elements are freed only gradually.
-  if (writing(execution).outOfSpace) throw new CommandError(OUT_OF_MEMORY);
+  requireSpace(execution);
   return duplicateElements(writing(execution), execution.db, db, value, (element) => {
     execution.spend(1);
     execution.spendBytes(elementBytes(element));

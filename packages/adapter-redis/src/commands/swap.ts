@@ -12,9 +12,9 @@ import {
   type RedisValue,
   writtenBytes,
 } from '../state/value.ts';
-import { writing } from '../values/access.ts';
+import { requireSpace, writing } from '../values/access.ts';
 import { collectionCommand, WRITE_FAST } from '../values/collection-command.ts';
-import { CommandError, OUT_OF_MEMORY } from '../wire/errors.ts';
+import { CommandError } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { OK, type Reply } from '../wire/reply.ts';
 
@@ -69,7 +69,7 @@ function swapdb(execution: Execution, argv: readonly ByteString[]): Reply {
   const records = moves.reduce((sum, { value }) => sum + (isLarge(value) ? value.size : 0), keys);
   if (records > RECORDS_MAX) throw new CommandError(TOO_LARGE);
   // Swapping needs space: elements are copied, and the old ones are freed only gradually.
-  if (records > keys && tx.outOfSpace) throw new CommandError(OUT_OF_MEMORY);
+  if (records > keys) requireSpace(execution);
   for (const { key, value } of moves) {
     execution.spendBytes(KEY_PASSES * key.length + writtenBytes(value));
     if (value.kind !== 'string') tx.spend(SMALL_ELEMENT_STEPS * (value.elements?.length ?? 0));

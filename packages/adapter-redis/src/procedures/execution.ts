@@ -13,6 +13,7 @@ import {
   TRANSACTION_STEPS_OPTION,
   type Transaction,
 } from '@lockstep/state-machine';
+import { OutOfSpace } from '@lockstep/state-machine/internal';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { noPermission, type Permissions } from '../acl/access.ts';
 import { isProbeWrite } from '../acl/tenant-access.ts';
@@ -77,6 +78,8 @@ export interface ExecutionOptions {
   readonly principal: Principal;
   readonly client?: ClientIdentity | undefined;
   readonly nested?: boolean;
+  /** It is one of the commands of an EXEC. */
+  readonly isQueued?: boolean;
   /** Shared by the commands of an EXEC. Default: a new allowance. */
   readonly allowance?: Allowance;
   /** Random seed for a read outside the log. */
@@ -98,6 +101,7 @@ export class CommandExecution implements Execution {
   inScript = false;
   db: number;
   readonly #principal: Principal;
+  readonly #isQueued: boolean;
   #allowance: Allowance | undefined;
   readonly #seed: number | undefined;
   readonly #called: ExecutionOptions['called'];
@@ -122,6 +126,7 @@ export class CommandExecution implements Execution {
     this.client = options.client;
     this.tenant = tenantOf(options.reader, options.principal);
     this.nested = options.nested ?? false;
+    this.#isQueued = options.isQueued ?? false;
     this.#allowance = options.allowance;
     this.#called = options.called;
     this.#watcher = options.watcher;
@@ -227,7 +232,12 @@ export class CommandExecution implements Execution {
   /** As in Redis, a script that has begun to write is not stopped halfway. */
   #lacksSpace(spec: CommandSpec, argv: readonly ByteString[]): boolean {
     if (this.#hasWrittenWhenFull) return false;
-    if (isRefusedWhenFull(this.reader, this.db, spec, argv)) return true;
+    if (isRefusedWhenFull(this.reader, this.db, spec, argv)) {
+      // The other commands of an EXEC must not apply without this one.
+      if (this.#isQueued && this.reader.featureLevel >= SINCE.redisWholeWhenFull)
+        throw new OutOfSpace();
+      return true;
+    }
     const writes = spec.flags.includes('write') && !spec.flags.includes('noscript');
     this.#hasWrittenWhenFull = writes && this.reader.featureLevel >= SINCE.memoryLimit;
     return false;

@@ -144,7 +144,7 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     const allowance = { ...DEFAULT_BUDGET };
     const options = { reader: tx, tx, time, wall, principal, client, nested: true, allowance };
     const run = (watcher?: CommandWatcher): Reply[] =>
-      runQueued({ ...options, watcher }, commands, turns);
+      runQueued({ ...options, watcher, isQueued: true }, commands, turns);
     const replies = tx.bridge?.isActive ? runBridged(tx, commands, run) : run();
     freeDropped(tx);
     return replies;

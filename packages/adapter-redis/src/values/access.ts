@@ -1,7 +1,7 @@
 import { type ByteString, invariant, NO_LEASE } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { mayTake, type PutOptions, type Transaction } from '@lockstep/state-machine';
-import { confirmKey } from '@lockstep/state-machine/internal';
+import { confirmKey, OutOfSpace } from '@lockstep/state-machine/internal';
 import { dropElements, spendOnName } from '../state/collections.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
@@ -15,13 +15,22 @@ import {
   stringValue,
   writtenBytes,
 } from '../state/value.ts';
-import { CommandError, WRONG_TYPE } from '../wire/errors.ts';
+import { CommandError, OUT_OF_MEMORY, WRONG_TYPE } from '../wire/errors.ts';
 import type { Expiry } from './expiry.ts';
 
 /** The transaction of a write command. Writes never run outside the log. */
 export function writing(execution: Execution): Transaction {
   invariant(execution.tx !== undefined, 'a command that writes ran on a read-only view');
   return execution.tx;
+}
+
+/** If the store is full, undoes the transaction: a script or EXEC may already have written. */
+export function requireSpace(execution: Execution): void {
+  const { outOfSpace, featureLevel } = writing(execution);
+  if (!outOfSpace) return;
+  throw featureLevel >= SINCE.redisWholeWhenFull
+    ? new OutOfSpace()
+    : new CommandError(OUT_OF_MEMORY);
 }
 
 /** Writes a record in any database, and emits the `new` notification if the key was absent. */

@@ -3,6 +3,11 @@ import { MEMORY_COST, recordMemory } from '../records/memory-cost.ts';
 import type { Store } from '../store/store.ts';
 import type { MachineTransaction } from './transaction.ts';
 
+/** A procedure throws it to have its transaction undone, with the outcome `no-space`. */
+export class OutOfSpace extends Error {
+  override name = 'OutOfSpace';
+}
+
 /** A counter that gains a digit, or an owner with a longer name, is not new data. */
 const SLACK_BYTES = 32;
 /** Sessions, authentication tokens, scripts and waiters may exceed the limit by this fraction,
