@@ -83,6 +83,26 @@ describe('auto-compaction', () => {
     expect(timers).toEqual([]);
   });
 
+  it('keeps a burst for the grace time, unless space is short', async () => {
+    await server.close();
+    server = await EtcdFixture.open({ featureLevel: 2 });
+    await submit(encodeRaiseFeatureLevel(2));
+    const { clock, pass } = stepClock();
+    new AutoCompaction({ replica: server.replica, clock, graceMs: 300_000 });
+    const after = async (ms: number): Promise<number> => {
+      pass(ms);
+      await settled();
+      return compacted();
+    };
+    await submit(encodeSetOption('etcd-auto-compaction-revisions', 10));
+    const first = await putAll(50);
+    expect([await after(5000), await after(299_000), await after(1000)]).toEqual([0, 0, first[40]]);
+    const second = await putAll(50);
+    expect(await after(5000)).toBe(first[49]);
+    await submit(encodeSetOption('quota-backend-bytes', 2 * server.replica.state.liveBytes));
+    expect(await after(5000)).toBe(second[40]);
+  });
+
   it('drops what is older than the period, and nothing younger', async () => {
     await server.close();
     server = await EtcdFixture.open({ featureLevel: 2 });

@@ -5,7 +5,11 @@ export { lastRenewalOf } from './lease/renewal.ts';
 export { KeyTable } from './records/key-table.ts';
 export { MEMORY_COST } from './records/memory-cost.ts';
 export { failedStepOf } from './steps.ts';
-export { compactAutomatically, compactedChanges } from './store/history-room.ts';
+export {
+  compactAutomatically,
+  compactedChanges,
+  oldBytesPerFreeByte,
+} from './store/history-room.ts';
 export { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from './store/option-table.ts';
 export { changesTracking, encodeTrack, TRACKED_MAX, trackedOf } from './system/tracked.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';

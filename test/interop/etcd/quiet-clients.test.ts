@@ -5,18 +5,17 @@ import { Etcd } from '../../support/etcd.ts';
 import { spawnTied } from '../../support/processes.ts';
 import { isLong } from '../../support/rounds.ts';
 import { testsWith } from '../../support/tools.ts';
+import { setOption } from '../../system/one-holder/callers.ts';
 
 const PATIENTLY = { timeout: 120_000, interval: 200 };
 
 it.runIf(isLong && testsWith('etcdctl'))(
   'a quiet watch and a waiting lock outlast a compaction, a kill and a staggered start',
   async () => {
-    const cluster = await Cluster.start(3, [
-      '--auto-compaction-mode=revision',
-      '--auto-compaction-retention=20',
-    ]);
+    const cluster = await Cluster.start(3);
     onTestFinished(() => cluster.stop());
     const [first, ...others] = cluster.members;
+    await setOption(first, 'etcd-auto-compaction-revisions', 20);
     function etcdctl(...words: string[]): () => string {
       const child = spawnTied('etcdctl', [`--endpoints=127.0.0.1:${first.ports.etcd}`, ...words], {
         stdio: 'pipe',

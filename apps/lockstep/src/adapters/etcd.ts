@@ -12,6 +12,9 @@ import { listenAddressesOf } from '../settings/security.ts';
 import { httpPortOf, portOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
 
+/** etcd compacts by count only this often, so its clients can finish a list during a burst. */
+const REVISION_MODE_GRACE_MS = 5 * 60_000;
+
 export const etcd: Registration = {
   adapter: etcdAdapter,
   ports: (settings) => [
@@ -21,9 +24,13 @@ export const etcd: Registration = {
   requiresAuthentication: (_settings, state) => isEtcdAuthEnabled(state),
   prepare({ settings, meter, log }) {
     const jwt = followTokenKeys(settings['auth-token'], log);
+    const isByCount =
+      settings['auto-compaction-mode'] === 'revision' &&
+      Number(settings['auto-compaction-retention']) > 0;
+    const graceMs = isByCount ? REVISION_MODE_GRACE_MS : 0;
     return {
       open: (member) => open(member, meter, jwt),
-      startBackground: ({ replica }) => new AutoCompaction({ replica, clock: nodeClock }),
+      startBackground: ({ replica }) => new AutoCompaction({ replica, clock: nodeClock, graceMs }),
     };
   },
 };

@@ -1,5 +1,6 @@
 import type { Clock, Revision, Timer } from '@lockstep/model';
 import type { CommandWaiter, Replica } from '@lockstep/replica';
+import { oldBytesPerFreeByte } from '@lockstep/state-machine/internal';
 import { encodeAutoCompact } from '../procedures/compact.ts';
 import { ETCD } from '../state/keyspace.ts';
 import { autoCompactionPeriod, autoCompactionRevisions } from '../state/options.ts';
@@ -8,10 +9,14 @@ import { RevisionAges } from './revision-ages.ts';
 export interface AutoCompactionOptions {
   readonly replica: Replica;
   readonly clock: Clock;
+  /** Younger history is kept even beyond the count, unless space is short. Default: 0. */
+  readonly graceMs?: number;
 }
 
 /** Often enough that a fast writer adds some hundred thousand revisions in between. */
 const CHECK_MS = 5000;
+/** Space is short when old versions use this share of what is free. The rest must last one check. */
+const CROWDED = 1 / 4;
 
 /**
  * On the leader, compacts etcd history beyond `etcd-auto-compaction-revisions` or older than
@@ -23,12 +28,15 @@ export class AutoCompaction implements CommandWaiter {
   readonly #replica: Replica;
   readonly #clock: Clock;
   readonly #ages = new RevisionAges();
+  readonly #graceMs: number;
+  readonly #graceAges = new RevisionAges();
   #timer: Timer;
   #proposed = false;
 
-  constructor({ replica, clock }: AutoCompactionOptions) {
+  constructor({ replica, clock, graceMs = 0 }: AutoCompactionOptions) {
     this.#replica = replica;
     this.#clock = clock;
+    this.#graceMs = graceMs;
     this.#timer = this.#later();
   }
 
@@ -44,13 +52,22 @@ export class AutoCompaction implements CommandWaiter {
     const period = state.option(autoCompactionPeriod);
     const old =
       period === 0 ? 0 : this.#ages.look(this.#clock.monotonicMs(), state.revision, period);
+    const pastGrace = this.#pastGrace();
     if (this.#proposed || !serving || this.#replica.status().role !== 'leader') return;
     // Versions that a running compaction has yet to remove would be counted again.
     if (state.compacting(ETCD)) return;
-    const revision = Math.max(old, this.#beyondCount());
+    const revision = Math.max(old, Math.min(pastGrace, this.#beyondCount()));
     if (revision <= state.compactedRevision(ETCD)) return;
     this.#proposed = true;
     this.#replica.submit(encodeAutoCompact(revision, state.featureLevel), this);
+  }
+
+  /** The newest revision that a compaction by count may reach. */
+  #pastGrace(): Revision {
+    const { state } = this.#replica;
+    if (this.#graceMs === 0) return state.revision;
+    const aged = this.#graceAges.look(this.#clock.monotonicMs(), state.revision, this.#graceMs);
+    return oldBytesPerFreeByte(state, ETCD) >= CROWDED ? state.revision : aged;
   }
 
   /** The revision to compact to by count, or 0 if the history is short enough. */

@@ -10,7 +10,10 @@ import type { Store } from './store.ts';
 /** Old versions per free byte, at the tighter limit. 0 if this history need not give way. */
 export function crowding(store: Store, { history, definition }: KeyspaceTable): number {
   if (!history?.oldMemoryBytes || store.meta.featureLevel < SINCE.historyGivesWay) return 0;
-  if (!definition.historyGivesWay?.(store.options)) return 0;
+  return definition.historyGivesWay?.(store.options) ? oldPerFree(store, history) : 0;
+}
+
+function oldPerFree(store: Store, history: HistoryTable): number {
   const freeMemory = (store.memoryLimitBytes || Number.POSITIVE_INFINITY) - store.memoryBytes;
   return Math.max(
     history.oldBytes / Math.max(1, store.quotaBytes - store.liveBytes),
@@ -18,8 +21,14 @@ export function crowding(store: Store, { history, definition }: KeyspaceTable): 
   );
 }
 
+const storeOf = (reader: StateReader): Store => (reader as StateReader & { store: Store }).store;
+
 const historyOf = (reader: StateReader, keyspace: AnyKeyspace): HistoryTable =>
-  (reader as StateReader & { store: Store }).store.table(keyspace).history!;
+  storeOf(reader).table(keyspace).history!;
+
+/** Like `crowding`, but also for a history with an explicit retention. */
+export const oldBytesPerFreeByte = (reader: StateReader, keyspace: AnyKeyspace): number =>
+  oldPerFree(storeOf(reader), historyOf(reader, keyspace));
 
 /** Like `tx.compact`, but quiet watchers go on. The transaction must not be undone afterwards. */
 export function compactAutomatically(tx: Transaction, keyspace: AnyKeyspace, to: Revision): void {
