@@ -17,7 +17,10 @@ const UP = 'PATH=$PATH:/usr/sbin:/sbin; ip link set lo up';
 const VANISH = `${UP} && ip route add blackhole 127.0.0.9 table local`;
 const canRun = spawnSync('unshare', [...ISOLATED, `${VANISH} && command -v nsenter`]).status === 0;
 
-/** The holder is sent nothing. The waiter is granted its lock after it has vanished. */
+/**
+ * The holder is sent nothing. The waiter is granted its lock after it has vanished. With the default
+ * `tcp-keepalive`, a client that holds nothing outlasts both.
+ */
 const CLIENTS = `
   import { execSync } from 'node:child_process';
   import { once } from 'node:events';
@@ -29,7 +32,9 @@ const CLIENTS = `
   const other = open('127.0.0.1');
   const refused = await other('CONFIG SET tcp-keepalive -1');
   if (${!isLong}) await other('CONFIG SET tcp-keepalive 1');
-  const [holder, waiter, idle] = ['127.0.0.9', '127.0.0.9', '127.0.0.8'].map(open);
+  const [holder, waiter, frozen, idle] = ['127.0.0.9', '127.0.0.9', '127.0.0.9', '127.0.0.8'].map(open);
+  await frozen('LOCK ACQUIRE freed frozen SESSION');
+  await frozen('LOCK RELEASE freed frozen');
   await idle('LOCK ACQUIRE kept idle SESSION');
   await holder('LOCK ACQUIRE held holder SESSION');
   await other('LOCK ACQUIRE awaited other SESSION');
@@ -41,7 +46,10 @@ const CLIENTS = `
   const take = (key) => other('LOCK ACQUIRE ' + key + ' other SESSION BLOCK 70000');
   const tokens = [await take('held'), await take('awaited')];
   const kept = await idle('GET kept');
-  console.log(JSON.stringify({ refused, tokens, kept, ms: Date.now() - start }));
+  const ms = Date.now() - start;
+  execSync('${UP} && ip route del blackhole 127.0.0.9 table local');
+  const thawed = ${isLong} ? await frozen('PING') : undefined;
+  console.log(JSON.stringify({ refused, tokens, kept, thawed, ms }));
   process.exit();`;
 
 it.runIf(canRun)(
@@ -72,9 +80,10 @@ it.runIf(canRun)(
     const program = [process.execPath, '--input-type=module', '-e', CLIENTS];
     const options = { timeout: 170_000 };
     const { stdout } = await promisify(execFile)('nsenter', [...inside, ...program], options);
-    const { refused, tokens, kept, ms } = JSON.parse(stdout);
+    const { refused, tokens, kept, thawed, ms } = JSON.parse(stdout);
     expect(tokens.join()).toMatch(/^:\d+,:\d+$/);
     expect(kept).toContain('idle');
+    if (isLong) expect(thawed).toBe('+PONG');
     expect(refused).toContain('between 0 and 32767');
     reportFigure('vanished client: until its locks are free, s', ms / 1000);
   },

@@ -33,6 +33,7 @@ import type {
 } from '@lockstep/replica';
 import type { OwnPassword } from './local/client-session.ts';
 import type { RedisProxy } from './migration/index.ts';
+import { keepAliveMs } from './session/idle-connections.ts';
 import { RedisServer } from './session/server.ts';
 import { instanceDatabase } from './state/redlock.ts';
 import type { PortMode, Wire } from './wire/wire.ts';
@@ -210,7 +211,9 @@ function attach(
     socket.resume();
     return;
   }
-  closeWhenVanished(socket, 1000 * Number(core.context.settings.get('tcp-keepalive')));
+  closeWhenVanished(socket, () =>
+    'keepAliveMs' in session ? session.keepAliveMs : keepAliveMs(session),
+  );
   if (server === core) onDismissal(socket, () => session.end());
   socket.on('data', (chunk) => session.receive(chunk));
   // A client that has half-closed may still be reading.

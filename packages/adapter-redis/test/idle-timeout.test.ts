@@ -1,5 +1,6 @@
 import { SINCE } from '@lockstep/model/internal';
 import { expect, it, onTestFinished } from 'vitest';
+import { keepAlive } from '../src/state/idle-timeout.ts';
 import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -22,7 +23,7 @@ async function start(level?: number) {
       expect(await active.call('SET', 'active', 'yes')).toBe(OK);
     }
   }
-  return { connect, active, pass };
+  return { connect, active, pass, server };
 }
 
 it('closes a connection that is idle for longer than `timeout`, and not before', async () => {
@@ -76,3 +77,17 @@ it('accepts only 0 at a held level', async () => {
   expect(await active.call('CONFIG', 'SET', 'timeout', '0')).toBe(OK);
   expect(await active.call('CONFIG', 'SET', 'timeout', '5')).toContain("always '0'");
 });
+
+it.each([
+  [SINCE.redisStoredKeepAlive, 60],
+  [SINCE.redisStoredKeepAlive - 1, 300],
+])(
+  'at level %i, the cluster stores %i after `CONFIG SET tcp-keepalive 60`',
+  async (level, stored) => {
+    const { active, server } = await start(level);
+    expect(await active.call('CONFIG', 'GET', 'tcp-keepalive')).toContain('\r\n300\r\n');
+    expect(await active.call('CONFIG', 'SET', 'tcp-keepalive', '60')).toBe(OK);
+    expect(await active.call('CONFIG', 'GET', 'tcp-keepalive')).toContain('\r\n60\r\n');
+    expect(server.replica.state.option(keepAlive)).toBe(stored);
+  },
+);

@@ -5,8 +5,12 @@ import { readFile } from 'node:fs/promises';
 import { type Socket, SocketAddress } from 'node:net';
 import { endianness } from 'node:os';
 
-/** Idle time before keep-alive probes, as in etcd. Node.js then sends ten, one each second. */
-export const KEEP_ALIVE_MS = 30_000;
+/**
+ * Idle time before keep-alive probes. Node.js then sends ten, one each second, where etcd's and
+ * Consul's go on for minutes. So this is about as long as those bear a frozen client, and still
+ * shorter than the four minutes after which some NAT gateways forget a connection.
+ */
+export const KEEP_ALIVE_MS = 180_000;
 const CHECK_MS = 5000;
 /** Three checks in a row span ten seconds, as the probes do. */
 const CHECKS_MAX = 3;
@@ -15,7 +19,8 @@ const CHECKS_MAX = 3;
 const SENDING = /:(\w{4}) (\w+):(\w{4}) 01 (?!0{8})\S+ \S+ (\w+) +\d+ +(\d+)/g;
 
 interface Watch {
-  readonly idleMs: number;
+  readonly currentIdleMs: () => number;
+  idleMs: number;
   silentMs: number;
   bytesRead: number;
   acknowledgedBytes: number;
@@ -25,14 +30,32 @@ interface Watch {
 const watches = new Map<Socket, Watch>();
 let timer: NodeJS.Timeout | undefined;
 
-/** Closes it if the client is silent for `idleMs` and then acknowledges nothing. 0: never. */
-export function closeWhenVanished(socket: Socket, idleMs: number): void {
-  // Some versions of Node.js ignore a call that changes only the delay.
-  if (idleMs !== KEEP_ALIVE_MS) socket.setKeepAlive(false).setKeepAlive(idleMs > 0, idleMs);
-  if (idleMs === 0 || process.platform !== 'linux' || socket.remotePort === undefined) return;
-  watches.set(socket, { idleMs, silentMs: 0, bytesRead: 0, acknowledgedBytes: 0, failedChecks: 0 });
+/**
+ * Closes it if the client is silent for `currentIdleMs()` and then acknowledges nothing. 0: never.
+ * The time is read again while the client is silent, so it can depend on what the client holds.
+ */
+export function closeWhenVanished(socket: Socket, currentIdleMs: () => number): void {
+  if (socket.remotePort === undefined) return;
+  const watch: Watch = {
+    currentIdleMs,
+    idleMs: KEEP_ALIVE_MS,
+    silentMs: 0,
+    bytesRead: 0,
+    acknowledgedBytes: 0,
+    failedChecks: 0,
+  };
+  updateIdleTime(socket, watch);
+  watches.set(socket, watch);
   socket.on('close', forget);
   if (timer === undefined) timer = setTimeout(check, CHECK_MS).unref();
+}
+
+function updateIdleTime(socket: Socket, watch: Watch): void {
+  const idleMs = watch.currentIdleMs();
+  if (idleMs === watch.idleMs) return;
+  watch.idleMs = idleMs;
+  // Some versions of Node.js ignore a call that changes only the delay.
+  socket.setKeepAlive(false).setKeepAlive(idleMs > 0, idleMs);
 }
 
 function forget(this: Socket): void {
@@ -45,7 +68,8 @@ function suspects(): (readonly [Socket, Watch, number])[] {
   for (const [socket, watch] of watches) {
     watch.silentMs = socket.bytesRead === watch.bytesRead ? watch.silentMs + CHECK_MS : 0;
     watch.bytesRead = socket.bytesRead;
-    if (watch.silentMs < watch.idleMs) watch.failedChecks = 0;
+    if (watch.silentMs > 0) updateIdleTime(socket, watch);
+    if (watch.idleMs === 0 || watch.silentMs < watch.idleMs) watch.failedChecks = 0;
     else if (socket.bytesWritten > watch.acknowledgedBytes) {
       found.push([socket, watch, socket.bytesWritten]);
     }
@@ -55,7 +79,8 @@ function suspects(): (readonly [Socket, Watch, number])[] {
 
 async function check(): Promise<void> {
   const silent = suspects();
-  const attempts = silent.length > 0 ? await unansweredAttempts() : undefined;
+  const hasTable = process.platform === 'linux';
+  const attempts = hasTable && silent.length > 0 ? await unansweredAttempts() : undefined;
   timer = watches.size > 0 ? setTimeout(check, CHECK_MS).unref() : undefined;
   if (attempts === undefined) return;
   for (const [socket, watch, bytesWritten] of silent) {

@@ -10,7 +10,7 @@ import {
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import { FIXED, isTuning, NOTIFY_DIRECTIVE, NUMBERS } from '../local/settings.ts';
 import type { Execution } from '../state/command.ts';
-import { idleTimeout } from '../state/idle-timeout.ts';
+import { idleTimeout, keepAlive } from '../state/idle-timeout.ts';
 import { lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
 import { audit, normalizeNotifyFlags, notifyKeyspaceEvents } from '../state/notification.ts';
 import { reportedVersion } from '../state/version.ts';
@@ -28,8 +28,11 @@ function get(session: ClientSession, argv: readonly ByteString[]): Reply {
   if (argv.length - 2 > PATTERNS_MAX) return error(`ERR more than ${PATTERNS_MAX} patterns`);
   const { server } = session;
   const all = new Map(server.settings);
-  for (const [name, option] of REPLICATED)
-    all.set(name, String(server.replica.state.option(option)));
+  const { state } = server.replica;
+  for (const name of REPLICATED.keys()) {
+    const option = optionOf(name, state);
+    if (option !== undefined) all.set(name, String(state.option(option)));
+  }
   // The rules of lock delays have other tenants' prefixes.
   if (session.tenant !== undefined) all.delete('lock-delay');
   const patterns = argv.slice(2).map((pattern) => pattern.toLowerCase());
@@ -40,7 +43,9 @@ function get(session: ClientSession, argv: readonly ByteString[]): Reply {
   return { kind: 'map', items };
 }
 
-/** Directives that change what apply does are cluster options. The rest are local to a member. */
+const KEEP_ALIVE = 'tcp-keepalive';
+
+/** The directives that are cluster options. The rest are local to a member. */
 const REPLICATED: ReadonlyMap<string, ClusterOption> = new Map<string, ClusterOption>([
   [NOTIFY_DIRECTIVE, notifyKeyspaceEvents],
   ['fence-key-suffix', fenceKeySuffix],
@@ -48,17 +53,21 @@ const REPLICATED: ReadonlyMap<string, ClusterOption> = new Map<string, ClusterOp
   ['lock-barging', LOCK_BARGING_OPTION],
   ['reported-version', reportedVersion],
   ['timeout', idleTimeout],
+  [KEEP_ALIVE, keepAlive],
 ]);
+
+function optionOf(name: string, { featureLevel }: StateReader): ClusterOption | undefined {
+  const isLocal = name === KEEP_ALIVE && featureLevel < SINCE.redisStoredKeepAlive;
+  return isLocal ? undefined : REPLICATED.get(name);
+}
 
 interface Setting {
   readonly name: string;
   readonly value: ByteString;
 }
 
-const KEEP_ALIVE = 'tcp-keepalive';
 const SECONDS_MAX: ReadonlyMap<string, number> = new Map([
-  // Linux accepts no more.
-  [KEEP_ALIVE, 32_767],
+  [KEEP_ALIVE, keepAlive.max!],
   ['timeout', idleTimeout.max!],
 ]);
 
@@ -118,7 +127,7 @@ const ACCEPTED: Readonly<Record<string, string>> = {
 
 /** The value as it is stored and shown, or undefined if it is invalid. */
 function normalize(name: string, value: ByteString): string | number | undefined {
-  if (name === 'timeout') return Number(value);
+  if (SECONDS_MAX.has(name)) return Number(value);
   if (name === NOTIFY_DIRECTIVE) return normalizeNotifyFlags(value);
   if (name !== 'lock-delay') return value;
   const delays = parseDelays(value);
@@ -130,7 +139,7 @@ function set(execution: Execution, argv: readonly ByteString[]): Reply {
   if (!isSettings(settings)) return settings;
   const changes: [ClusterOption, string | number][] = [];
   for (const { name, value } of settings) {
-    const option = REPLICATED.get(name);
+    const option = optionOf(name, execution.reader);
     const text = normalize(name, value);
     if (text === undefined) {
       return failed(name, ACCEPTED[name]!);
@@ -149,10 +158,11 @@ function set(execution: Execution, argv: readonly ByteString[]): Reply {
 const TRACKED_KEYS = 'tracking-table-max-keys';
 
 function setLocally(session: ClientSession, argv: readonly ByteString[], reply: Reply): Reply {
-  const settings = parseSet(session.server.replica.state, argv);
+  const { state } = session.server.replica;
+  const settings = parseSet(state, argv);
   if (isError(reply) || !isSettings(settings)) return reply;
   for (const { name, value } of settings) {
-    if (!REPLICATED.has(name)) session.server.settings.set(name, value);
+    if (optionOf(name, state) === undefined) session.server.settings.set(name, value);
   }
   session.server.log.configure(session.server.settings);
   const trackedKeys = settings.find(({ name }) => name === TRACKED_KEYS);

@@ -1,5 +1,5 @@
-import { KEEP_ALIVE_MS } from '@lockstep/listener/internal';
 import type { ByteString } from '@lockstep/model';
+import { keepAlive } from '../state/idle-timeout.ts';
 
 /** Numeric directives that each member keeps for itself, with their defaults. */
 export const NUMBERS: ReadonlyMap<string, string> = new Map([
@@ -44,7 +44,7 @@ export function initialSettings(port: number): Map<string, string> {
     ['replica-read-only', 'yes'],
     ['set-max-intset-entries', '512'],
     ['slave-read-only', 'yes'],
-    ['tcp-keepalive', String(KEEP_ALIVE_MS / 1000)],
+    ['tcp-keepalive', String(keepAlive.default)],
     ['zset-max-listpack-entries', '128'],
     ['zset-max-listpack-value', '64'],
     ['tcp-backlog', '511'],

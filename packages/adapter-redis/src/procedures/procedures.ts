@@ -20,7 +20,7 @@ import { absentWatchers, watchAbsent } from '../state/absent-watch.ts';
 import { collectionKeyspace, elementKeyspaces, freeDropped } from '../state/collections.ts';
 import { futureTokens } from '../state/fence.ts';
 import { accessKeyspace, forwardingKeyspace, isForwarding } from '../state/forwarding.ts';
-import { idleTimeout } from '../state/idle-timeout.ts';
+import { idleTimeout, keepAlive } from '../state/idle-timeout.ts';
 import {
   evaluatedScriptsMax,
   functionKeyspace,
@@ -238,6 +238,7 @@ export const redisExtension: Extension = {
     lockDelay,
     reportedVersion,
     idleTimeout,
+    keepAlive,
     futureTokens,
     lockPrefixes,
   ],

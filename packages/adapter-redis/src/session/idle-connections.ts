@@ -1,8 +1,9 @@
 import { LeaseKind } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { StateView } from '@lockstep/state-machine';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { isForwarding } from '../state/forwarding.ts';
-import { idleTimeout } from '../state/idle-timeout.ts';
+import { idleTimeout, keepAlive } from '../state/idle-timeout.ts';
 
 /**
  * Redis's `timeout`. It counts its own sweeps instead of the time, because a member that has
@@ -33,5 +34,25 @@ function isSpared(session: ClientSession, state: StateView): boolean {
   const listens = session.subscribed || session.monitoring || session.lockInterest.wantsTokens;
   if (listens || session.pending > 0 || session.mode === 'sentinel') return true;
   if (session.server.pause.waiting.has(session)) return true;
-  return (state.leaseById(LeaseKind.RedisConnection, BigInt(session.id))?.keyCount ?? 0) > 0;
+  return hasSessionLocks(session, state);
+}
+
+const hasSessionLocks = ({ id }: ClientSession, state: StateView): boolean =>
+  (state.leaseById(LeaseKind.RedisConnection, BigInt(id))?.keyCount ?? 0) > 0;
+
+const EARLY_PROBE_SECONDS = 30;
+
+/**
+ * Redis's `tcp-keepalive`. A vanished holder or waiter delays other clients, so it is probed early.
+ * Any other client may be frozen for a while, as a serverless function is between its calls.
+ */
+export function keepAliveMs(session: ClientSession, isWaiting: boolean = session.blocked): number {
+  const { replica, settings } = session.server;
+  const { state } = replica;
+  const seconds =
+    state.featureLevel >= SINCE.redisStoredKeepAlive
+      ? state.option(keepAlive)
+      : Number(settings.get('tcp-keepalive'));
+  const delaysOthers = isWaiting || hasSessionLocks(session, state);
+  return 1000 * (delaysOthers ? Math.min(seconds, EARLY_PROBE_SECONDS) : seconds);
 }

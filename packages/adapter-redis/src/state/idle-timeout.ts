@@ -9,3 +9,13 @@ export const idleTimeout: ClusterOption<number> = {
   max: 2 ** 31 - 1,
   since: SINCE.redisIdleTimeout,
 };
+
+export const keepAlive: ClusterOption<number> = {
+  name: 'redis-tcp-keepalive',
+  default: 300,
+  doc: 'Seconds after which a silent Redis client is probed; at most 30 if it waits or has a `SESSION` lock. 0 never probes.',
+  min: 0,
+  // Linux accepts no more.
+  max: 32_767,
+  since: SINCE.redisStoredKeepAlive,
+};

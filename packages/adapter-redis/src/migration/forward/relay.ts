@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import type { ByteString } from '@lockstep/model';
 import { type Flow, type Replica, readIndex } from '@lockstep/replica';
 import { encodeCall } from '../../client/resp-client.ts';
+import { keepAliveMs } from '../../session/idle-connections.ts';
 import type { Session } from '../../session/session.ts';
 import { isProtocolError, type Request, RequestParser } from '../../wire/codec.ts';
 import { NO_AUTH } from '../../wire/errors.ts';
@@ -94,6 +95,10 @@ export class Relay {
 
   get isSettled(): boolean {
     return this.#oldest === undefined || this.#oldest.kind === 'blocking';
+  }
+
+  get keepAliveMs(): number {
+    return keepAliveMs(this.#session, this.#session.blocked || this.#oldest?.kind === 'blocking');
   }
 
   receive(chunk: Buffer): void {
