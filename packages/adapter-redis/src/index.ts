@@ -1,9 +1,8 @@
 export { hasRedisUsers, isRedisOpen } from './acl/user-table.ts';
-export { redisAdapter } from './adapter.ts';
+export { listRedisLocks, redisAdapter } from './adapter.ts';
 export { commandTable } from './commands/command-table.ts';
 export * from './deprecated.ts';
 export { type RedisServerHandle, type RedisServerOptions, startRedisServer } from './listener.ts';
-export { listRedisLocks } from './local/locks/inspector.ts';
 export * from './migration/index.ts';
 export { encodeEndConnection, encodeTransaction, encodeWords } from './procedures/encoding.ts';
 export { redisExtension } from './procedures/procedures.ts';

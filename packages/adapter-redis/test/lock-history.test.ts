@@ -1,6 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { adapterJournal } from '../../admin/src/history/lock-events.ts';
 import { LockMonitor } from '../../admin/src/index.ts';
+import { commandTable } from '../src/commands/command-table.ts';
 import { redisAdapter } from '../src/index.ts';
 import { LockHistory } from '../src/local/locks/history-view.ts';
 import { type OpenServer, openServer } from './open-server.ts';
@@ -38,7 +39,7 @@ describe('LOCK HISTORY when its room is used up', () => {
   });
 
   it('takes a flush with the arguments of 0.5.0', async () => {
-    const [own, { state }] = [new LockHistory(undefined), server.replica];
+    const [own, { state }] = [new LockHistory(commandTable, undefined), server.replica];
     server.replica.subscribe({
       skipped() {},
       transaction(one) {
@@ -48,6 +49,15 @@ describe('LOCK HISTORY when its room is used up', () => {
     await client.call('SET', 'lock', 'me', 'PX', '600000');
     own.cleared(0, 7);
     expect(own.of(state, 0, 'lock').map(({ name }) => name)).toEqual(['flush', 'acquire']);
+  });
+
+  it('records a delete in a transaction whose GUARD lacks its command', async () => {
+    await client.call('SET', 'lock', 'by-1', 'PX', '600000');
+    for (const line of ['MULTI', 'GUARD HIGH lock 1', 'DEL lock']) {
+      await client.call(...line.split(' '));
+    }
+    expect(await client.call('EXEC')).toMatch(/^\*2\r\n-ERR wrong number.*\r\n:1\r\n$/);
+    expect(await history('lock')).toBe('delete by-1 acquire by-1');
   });
 
   it('keeps the last 32 events of one lock', async () => {

@@ -8,7 +8,6 @@ import {
   setAuth,
 } from '@lockstep/tenants/testing';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { TENANT_RULES } from '../src/acl/tenant-rules.ts';
 import { commandTable, RedisServer, scriptKeyspace } from '../src/index.ts';
 import { scanHash } from '../src/state/scan.ts';
 import { nodeRandom, nodeScheduler } from './node-ports.ts';
@@ -131,19 +130,19 @@ const NAMED = [
   'guard HIGH @ 1 guard @ 1 get @',
 ];
 
-const namesWith = (...rules: string[]) =>
-  [...TENANT_RULES].filter(([, rule]) => rules.includes(rule)).map(([name]) => name);
+const specs = [...commandTable.values()].flatMap((spec) => [
+  ...(spec.subcommands === undefined || spec.local !== undefined ? [spec] : []),
+  ...(spec.subcommands?.values() ?? []),
+]);
 
-it('has a rule for each command, and a request for each that takes names', () => {
-  const specs = [...commandTable.values()].flatMap((spec) => [
-    ...(spec.subcommands === undefined || spec.local !== undefined ? [spec] : []),
-    ...(spec.subcommands?.values() ?? []),
-  ]);
-  expect([...TENANT_RULES.keys()].sort()).toEqual(specs.map(({ name }) => name).sort());
+const namesWith = (...rules: string[]) =>
+  specs.filter(({ tenants }) => rules.includes(tenants)).map(({ name }) => name);
+
+it('has a request for each command that takes names', () => {
   const tried = new Set(NAMED.map((line) => line.split(' ')[0]));
   expect([...tried].sort()).toEqual(namesWith('keys', 'channels').sort());
-  for (const { name, keys, keysOf } of specs) {
-    if (keys[0] !== 0 || keysOf) expect(TENANT_RULES.get(name), name).toMatch(/keys|closed/);
+  for (const { name, keys, keysOf, tenants } of specs) {
+    if (keys[0] !== 0 || keysOf) expect(tenants, name).toMatch(/keys|closed/);
   }
 });
 
@@ -186,7 +185,7 @@ it('answers each request on its own names as it answers an unrestricted client',
 });
 
 it('refuses the closed commands, also in scripts and GUARD', async () => {
-  for (const name of namesWith('closed')) {
+  for (const name of namesWith('closed', 'database')) {
     const words = name.split('|');
     const top = commandTable.get(words[0]!)!;
     const { arity } = top.subcommands?.get(words[1]!) ?? top;

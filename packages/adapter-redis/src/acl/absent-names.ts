@@ -2,7 +2,7 @@ import type { ByteString } from '@lockstep/model';
 
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/));
 
-// Apply depends on these lists: a new name needs a new feature level.
+// Frozen: apply accepts these names from level 3 on. A name stays here when its command is added.
 const CATEGORIES = wordsOf(
   'array bitmap geo hyperloglog bloom cms cuckoo json search tdigest timeseries topk',
 );
@@ -35,9 +35,9 @@ const MODULE_COMMAND = /^\w+\.[\w.-]+$/;
 export const isAbsentCategory = (name: ByteString): boolean => CATEGORIES.has(name);
 
 /**
- * Whether a rule (lower case, without its sign) names something that only Redis or Valkey has. Such
- * a rule is kept and matches no command. Unknown names are refused instead, because a mistyped
- * `-flushall` would leave the command allowed.
+ * Whether a rule (lower case, without its sign) names something that only Redis or Valkey had at
+ * level 3. Such a rule is kept, and takes effect if the command is added. Unknown names are refused
+ * instead, because a mistyped `-flushall` would leave the command allowed.
  */
 export function isAbsentName(name: ByteString): boolean {
   if (name.startsWith('@')) return isAbsentCategory(name.slice(1));

@@ -6,7 +6,7 @@ import { raisesFence } from '../state/fence.ts';
 import { NO_AUTH } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { isInCategory } from './categories.ts';
-import { type KeyAccess, keyAccess } from './key-access.ts';
+import { type KeyAccess, keyAccess } from './key-specs.ts';
 import { hasAllChannels, hasAllKeys, type Selector } from './user.ts';
 
 /** If all selectors refuse, Redis reports the refusal that got furthest in this order. */

@@ -12,8 +12,7 @@ import {
 } from '../state/tenant-names.ts';
 import { Matcher } from '../wire/glob.ts';
 import { channelsOf, fenceResource, type Permissions } from './access.ts';
-import { type KeyAccess, keyAccess } from './key-access.ts';
-import { FOR_OWNERS, tenantRuleOf } from './tenant-rules.ts';
+import { type KeyAccess, keyAccess } from './key-specs.ts';
 
 /** The script cache is shared, and counts against no quota. */
 const SCRIPT_BYTES_MAX = 64 * 1024;
@@ -73,8 +72,9 @@ export class TenantAccess implements Permissions {
     matcher = new Matcher(),
     wrappers = 0,
   ): Denial | undefined {
-    const rule = this.#ownsDatabase && FOR_OWNERS.has(spec.name) ? 'open' : tenantRuleOf(spec.name);
-    if (rule === 'closed' || wrappers > WRAPPERS_MAX) {
+    const rule = spec.tenants;
+    const isClosed = rule === 'closed' || (rule === 'database' && !this.#ownsDatabase);
+    if (isClosed || wrappers > WRAPPERS_MAX) {
       return refusalOf(spec, `tenants may not run the '${spec.name}' command`);
     }
     const sourceAt = SOURCE_AT.get(spec.name);

@@ -2,7 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { isAbsentCategory, isAbsentName } from '../acl/absent-names.ts';
 import { Access } from '../acl/access.ts';
-import { CATEGORIES, isInCategory } from '../acl/categories.ts';
+import { isInCategory } from '../acl/categories.ts';
 import { sealPasswords } from '../acl/password.ts';
 import {
   describeCommands,
@@ -23,13 +23,15 @@ import {
   usersOf,
 } from '../acl/user-table.ts';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
-import type { CommandFlag, Execution } from '../state/command.ts';
+import type { Category } from '../state/command.ts';
+import { CATEGORIES, type CommandFlag, type Execution } from '../state/command.ts';
 import { audit } from '../state/notification.ts';
 import { writing } from '../values/access.ts';
 import { CommandError } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { requireInteger } from '../wire/integer.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
+import { container, noKeys } from './row.ts';
 
 const NO_FILE =
   'ERR This Redis instance is not configured to use an ACL file. You may want to specify users ' +
@@ -58,7 +60,7 @@ function everybody(execution: Execution): [name: ByteString, user: User][] {
 
 /** `table` holds the commands that ACL rules may name. */
 export function aclCommands(table: Table): readonly SessionCommand[] {
-  /** The feature level that each command name requires. */
+  /** The feature level that each command or `@category` requires. */
   const known = new Map<string, number>();
   for (const { name, level, subcommands } of table.values()) {
     known.set(name, level ?? 0);
@@ -68,20 +70,22 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
     [...table.values()].flatMap(({ subcommands, ...spec }) =>
       subcommands === undefined ? [spec] : [...subcommands.values()],
     );
+  for (const category of CATEGORIES) {
+    const members = specs().filter((spec) => isInCategory(spec, category));
+    const levels = members.map(({ level }) => level ?? 0);
+    if (members.length > 0) known.set(`@${category}`, Math.min(...levels));
+  }
 
   function checkRule(word: ByteString, rule: ByteString, featureLevel: number): void {
     const name = rule.slice(1).toLowerCase();
     if (featureLevel >= SINCE.redisAbsentNames && isAbsentName(name)) return;
-    if (name.startsWith('@')) {
-      if (name === '@all' || CATEGORIES.includes(name.slice(1))) return;
-    } else if ((known.get(name) ?? Number.POSITIVE_INFINITY) <= featureLevel) return;
+    const isKnown = (one: string) => (known.get(one) ?? Number.POSITIVE_INFINITY) <= featureLevel;
+    if (name === '@all' || isKnown(name)) return;
     // `+select|0` allows one first argument of a command without subcommands. `-` cannot do that.
-    else {
-      const [command, argument, more] = name.split('|');
-      const found = table.get(command!);
-      const isArgument = argument !== undefined && argument !== '' && more === undefined;
-      if (rule.startsWith('+') && isArgument && found && !found.subcommands) return;
-    }
+    const [command = '', argument, more] = name.split('|');
+    const found = isKnown(command) ? table.get(command) : undefined;
+    const isArgument = argument !== undefined && argument !== '' && more === undefined;
+    if (rule.startsWith('+') && isArgument && found && !found.subcommands) return;
     throw new ModifierError(word, UNKNOWN_COMMAND);
   }
 
@@ -179,37 +183,34 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
   function categories(_: ClientSession, argv: readonly ByteString[]): Reply {
     if (argv.length > 3) return error("ERR wrong number of arguments for 'acl|cat' command");
     const category = argv[2]?.toLowerCase();
-    if (category === undefined) return CATEGORIES;
-    if (isAbsentCategory(category)) return [];
-    if (!CATEGORIES.includes(category)) return error(`ERR Unknown category '${argv[2]}'`);
+    if (category === undefined) return CATEGORIES.filter((one) => known.has(`@${one}`));
+    if (!known.has(`@${category}`) && !isAbsentCategory(category)) {
+      return error(`ERR Unknown category '${argv[2]}'`);
+    }
     return specs()
       .filter((spec) => isInCategory(spec, category))
       .map(({ name }) => name);
   }
 
-  const acl: SessionCommand = {
-    name: 'acl',
-    arity: -2,
-    flags: [],
-    keys: [0, 0, 0],
-    summary: 'Looks after users and what they may do.',
-    subcommands: new Map([
-      data('setuser', -3, 'write', 'Makes or changes a user.', setUser, sealPasswords),
-      data('deluser', -3, 'write', 'Removes users; their connections are closed.', deleteUsers),
-      data('getuser', 3, 'readonly', 'Shows a user.', getUser),
-      data('list', 2, 'readonly', 'Shows all users as ACL SETUSER would make them.', list),
-      data('users', 2, 'readonly', 'Names all users.', (execution) =>
-        everybody(execution).map(([name]) => name),
-      ),
-      data('dryrun', -4, 'readonly', 'Whether a user may run a command.', dryRun),
-      own('cat', -2, 'Lists categories, or the commands of one.', categories),
-      own('whoami', 2, 'User of this connection.', (session) => session.user),
-      own('genpass', -2, 'Makes up a password.', generate),
-      own('log', -2, 'Commands and logins refused by this member.', log),
-      own('save', 2, 'Users are kept by the cluster.', () => error(NO_FILE)),
-      own('load', 2, 'Users are kept by the cluster.', () => error(NO_FILE)),
-    ]),
-  };
+  const acl = container('acl', [], 'Looks after users and what they may do.', [
+    { ...data('setuser', -3, 'write', 'Makes or changes a user.', setUser), sealed: sealPasswords },
+    data('deluser', -3, 'write', 'Removes users; their connections are closed.', deleteUsers),
+    data('getuser', 3, 'readonly', 'Shows a user.', getUser),
+    data('list', 2, 'readonly', 'Shows all users as ACL SETUSER would make them.', list),
+    data('users', 2, 'readonly', 'Names all users.', (execution) =>
+      everybody(execution).map(([name]) => name),
+    ),
+    data('dryrun', -4, 'readonly', 'Whether a user may run a command.', dryRun),
+    own('cat', -2, [], 'Lists categories, or the commands of one.', categories),
+    {
+      ...own('whoami', 2, [], 'User of this connection.', (session) => session.user),
+      tenants: 'open',
+    },
+    own('genpass', -2, [], 'Makes up a password.', generate),
+    own('log', -2, ['admin'], 'Commands and logins refused by this member.', log),
+    own('save', 2, ['admin'], 'Users are kept by the cluster.', () => error(NO_FILE)),
+    own('load', 2, ['admin'], 'Users are kept by the cluster.', () => error(NO_FILE)),
+  ]);
   for (const { name } of [acl, ...acl.subcommands!.values()]) known.set(name, SINCE.redisAclRules);
   return [acl];
 }
@@ -220,41 +221,41 @@ function data(
   how: 'write' | 'readonly',
   summary: string,
   run: NonNullable<SessionCommand['run']>,
-  sealed?: SessionCommand['sealed'],
-): [string, SessionCommand] {
+): SessionCommand {
   const flags: readonly CommandFlag[] = [how, 'admin', 'noscript', 'loading', 'stale'];
-  const spec = {
+  return {
     name: `acl|${name}`,
     arity,
     flags,
-    keys: NO_KEYS,
+    ...noKeys('closed'),
+    categories: ['admin'],
+    isDataless: true,
+    administers: how === 'write',
     summary,
     run,
     level: SINCE.redisAcl,
   };
-  return [name, sealed === undefined ? spec : { ...spec, sealed }];
 }
 
 function own(
   name: string,
   arity: number,
+  categories: readonly Category[],
   summary: string,
   local: LocalCommand,
-): [string, SessionCommand] {
-  const flags = ['noscript', 'loading', 'stale'] as const;
-  const spec = {
+): SessionCommand {
+  return {
     name: `acl|${name}`,
     arity,
-    flags,
-    keys: NO_KEYS,
+    flags: ['noscript', 'loading', 'stale'],
+    ...noKeys('closed'),
+    categories,
     summary,
     local,
+    exclusive: true,
     level: SINCE.redisAcl,
   };
-  return [name, { ...spec, exclusive: true }];
 }
-
-const NO_KEYS = [0, 0, 0] as const;
 
 /** Limits and charges for rules, including those in selectors. Each is compared with the rest. */
 function spendOnRules(execution: Execution, words: readonly ByteString[]): void {

@@ -1,13 +1,14 @@
 import type { ByteString } from '@lockstep/model';
-import type { CommandSpec, Execution, KeyPositions } from '../state/command.ts';
+import { SINCE } from '@lockstep/model/internal';
+import type { CommandSpec, Execution } from '../state/command.ts';
 import type { Collection } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';
-import { collectionCommand, WRITE } from '../values/collection-command.ts';
 import type { End } from '../values/list-items.ts';
 import { manyKeysAt, parseManyKeys } from '../values/many-keys.ts';
 import { NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { type BlockingPop, blockingSpec } from './blocking.ts';
 import { endOf, lmoveEnds, moveItem, take } from './list.ts';
+import { countedKeys, family, type Keys, keysAt, NOT_FOR_LOCKS, TWO_KEYS, WRITE } from './row.ts';
 
 function popFrom(end: End): BlockingPop {
   return {
@@ -114,34 +115,43 @@ function moveBack(
   };
 }
 
-function blocking(name: string, arity: number, keys: KeyPositions, summary: string): CommandSpec {
-  return blockingSpec(name, arity, keys, summary, blockingListPops.get(name)!);
+function blocking(name: string, arity: number, keys: Keys, summary: string): CommandSpec {
+  return blockingSpec(
+    name,
+    arity,
+    'list',
+    keys,
+    summary,
+    blockingListPops.get(name)!,
+    NOT_FOR_LOCKS,
+  );
 }
 
+const { write } = family(['list'], SINCE.redisCollections);
+const MOVED = keysAt(TWO_KEYS, 'RW access delete', 'RW insert');
+const POPPED = keysAt([1, -2, 1], 'RW access delete');
+const counted = (at: number): Keys => countedKeys(at, manyKeysAt(at), 'RW access delete');
+
 export const blockingListCommands: readonly CommandSpec[] = [
+  write('lmpop', -4, WRITE, counted(1), 'Takes from the first list.', lmpop, NOT_FOR_LOCKS),
   {
-    ...collectionCommand('lmpop', -4, WRITE, [0, 0, 0], 'Takes from the first list.', lmpop),
-    keysOf: manyKeysAt(1),
-  },
-  {
-    ...blocking('blpop', -3, [1, -2, 1], 'Takes the first item of a list, waiting for one.'),
+    ...blocking('blpop', -3, POPPED, 'Takes the first item of a list, waiting for one.'),
     ...pushBack(() => 'head'),
   },
   {
-    ...blocking('brpop', -3, [1, -2, 1], 'Takes the last item of a list, waiting for one.'),
+    ...blocking('brpop', -3, POPPED, 'Takes the last item of a list, waiting for one.'),
     ...pushBack(() => 'tail'),
   },
   {
-    ...blocking('blmove', 6, [1, 2, 1], 'Moves an item to another list, waiting for one.'),
+    ...blocking('blmove', 6, MOVED, 'Moves an item to another list, waiting for one.'),
     ...moveBack(lmoveEnds),
   },
   {
-    ...blocking('brpoplpush', 4, [1, 2, 1], 'Moves the last item to the front, waiting for one.'),
+    ...blocking('brpoplpush', 4, MOVED, 'Moves the last item to the front, waiting for one.'),
     ...moveBack(() => ['tail', 'head']),
   },
   {
-    ...blocking('blmpop', -5, [0, 0, 0], 'Takes from the first list, waiting for an item.'),
-    keysOf: manyKeysAt(2),
+    ...blocking('blmpop', -5, counted(2), 'Takes from the first list, waiting for an item.'),
     ...pushBack((argv) => endOf(parseManyKeys(argv, 2).where)),
   },
 ];

@@ -1,12 +1,13 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import type { Collection } from '../state/value.ts';
-import { collectionCommand, WRITE } from '../values/collection-command.ts';
 import { manyKeysAt, parseManyKeys } from '../values/many-keys.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { type BlockingPop, blockingSpec } from './blocking.ts';
-import { getSorted, takeScored, withScore } from './sorted-set.ts';
+import { countedKeys, family, type Keys, keysAt, WRITE } from './row.ts';
+import { getSorted, SORTED_SET_EDIT, takeScored, withScore } from './sorted-set.ts';
 
 /** MIN or MAX; throws a syntax error. */
 function isHighest(word: ByteString): boolean {
@@ -76,20 +77,27 @@ function giveBack(_: readonly ByteString[], result: unknown): ByteString[] | und
   return ['ZADD', key, 'NX', ...pairs.flatMap(([member, { value }]) => [String(value), member])];
 }
 
-function blocking(name: string, arity: number, keys: CommandSpec['keys'], summary: string) {
+function blocking(name: string, arity: number, keys: Keys, summary: string): CommandSpec {
   const pop = blockingSortedSetPops.get(name)!;
-  return { ...blockingSpec(name, arity, keys, summary, pop), giveBack };
+  return {
+    ...blockingSpec(name, arity, 'sortedset', keys, summary, pop, SORTED_SET_EDIT),
+    giveBack,
+  };
 }
 
+const { write } = family(['sortedset'], SINCE.redisCollections);
+const POPPED = keysAt([1, -2, 1], 'RW access delete');
+const counted = (at: number): Keys => countedKeys(at, manyKeysAt(at), 'RW access delete');
+
 export const blockingSortedSetCommands: readonly CommandSpec[] = [
+  write('zmpop', -4, WRITE, counted(1), 'Takes from the first set.', zmpop, SORTED_SET_EDIT),
   {
-    ...collectionCommand('zmpop', -4, WRITE, [0, 0, 0], 'Takes from the first set.', zmpop),
-    keysOf: manyKeysAt(1),
+    ...blocking('bzpopmin', -3, POPPED, 'Takes the lowest member, waiting for one.'),
+    categories: ['sortedset', 'fast'],
   },
-  blocking('bzpopmin', -3, [1, -2, 1], 'Takes the lowest member, waiting for one.'),
-  blocking('bzpopmax', -3, [1, -2, 1], 'Takes the highest member, waiting for one.'),
   {
-    ...blocking('bzmpop', -5, [0, 0, 0], 'Takes from the first set, waiting for a member.'),
-    keysOf: manyKeysAt(2),
+    ...blocking('bzpopmax', -3, POPPED, 'Takes the highest member, waiting for one.'),
+    categories: ['sortedset', 'fast'],
   },
+  blocking('bzmpop', -5, counted(2), 'Takes from the first set, waiting for a member.'),
 ];

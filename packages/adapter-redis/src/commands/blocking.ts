@@ -1,15 +1,16 @@
 import { BinaryReader, BinaryWriter, type ByteString, invariant } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Transaction, Waiter, WaiterKind } from '@lockstep/state-machine';
 import type { SessionCommand } from '../local/client-session.ts';
-import type { DataCommand, Execution, KeyPositions } from '../state/command.ts';
+import type { Category, DataCommand, Execution } from '../state/command.ts';
 import { databaseOf, keyspaceOf } from '../state/keyspaces.ts';
 import type { Collection, CollectionKind } from '../state/value.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { getCollection, writing } from '../values/access.ts';
-import { collectionCommand } from '../values/collection-command.ts';
 import { CommandError } from '../wire/errors.ts';
 import { parseFloatStrict } from '../wire/float.ts';
 import { NULL_ARRAY, type Reply } from '../wire/reply.ts';
+import { type Effects, family, GROW, type Keys } from './row.ts';
 
 /**
  * A command that pops from the first non-empty key, or else waits in the queues of all its keys.
@@ -108,13 +109,15 @@ function readWords(args: Uint8Array): ByteString[] {
 export function blockingSpec(
   name: string,
   arity: number,
-  keys: KeyPositions,
+  category: Category,
+  keys: Keys,
   summary: string,
   pop: BlockingPop,
+  effects: Effects,
 ): SessionCommand {
-  const flags = ['write', 'denyoom', 'blocking'] as const;
+  const { write } = family([category], SINCE.redisCollections);
   return {
-    ...collectionCommand(name, arity, flags, keys, summary, blockingCommand(pop)),
+    ...write(name, arity, [...GROW, 'blocking'], keys, summary, blockingCommand(pop), effects),
     blocks: () => true,
     waitsForJobs: true,
     waitMs: (argv) => timeoutMs(pop.timeout(argv)),

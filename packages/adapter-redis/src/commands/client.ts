@@ -1,12 +1,13 @@
 import type { ByteString } from '@lockstep/model';
 import { usersOf } from '../acl/user-table.ts';
-import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { maySee } from '../local/session-options.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { error, NO_REPLY, OK, type Reply } from '../wire/reply.ts';
 import { parseTimeoutMs } from '../wire/timeout.ts';
 import { fencingRows } from './fencing.ts';
+import { clientRow, container } from './row.ts';
 import { redirectionOf, trackingRows } from './tracking.ts';
 
 const BAD_NAME = 'ERR Client names cannot contain spaces, newlines or special characters.';
@@ -270,56 +271,60 @@ function acceptOnOff(_: ClientSession, argv: readonly ByteString[]): Reply {
   return /^(on|off)$/i.test(argv[2]!) ? OK : error(SYNTAX_ERROR);
 }
 
-type Row = readonly [name: string, arity: number, summary: string, local: LocalCommand];
+const ADMIN = { categories: ['admin', 'connection'] } as const;
+const OF_ALL = { ...ADMIN, seesSubscribers: 'if-possible' } as const;
 
-const rows: readonly Row[] = [
-  ['id', 2, 'Number of this connection, unique in the cluster.', (session) => session.id],
-  ['getname', 2, 'Name of this connection.', (session) => session.name || null],
-  ['setname', 3, 'Names this connection.', setName],
-  ['setinfo', 4, "Tells the client library's name or version.", setInfo],
-  [
-    'info',
-    2,
-    'Describes this connection.',
-    (session) => ({ kind: 'verbatim', format: 'txt', text: `${describeClient(session)}\n` }),
-  ],
-  ['list', -2, 'Describes the connections of this member, and subscribers of all.', list],
-  ['kill', -3, 'Closes connections of this member, and subscribers of all.', kill],
-  ['unblock', -3, 'Ends the wait of a blocked connection of this member.', unblock],
-  ['pause', -3, 'Holds commands, or writes, at this member for a time.', pause],
-  ['unpause', 2, 'Ends a pause of writes.', unpause],
-  ['reply', 3, 'Turns replies on or off.', reply],
-  ['no-evict', 3, 'Nothing is ever evicted here.', acceptOnOff],
-  ['no-touch', 3, 'Access times are not kept here.', acceptOnOff],
-  ['capa', -3, 'Tells capabilities of the client library.', () => OK],
+const subcommands: readonly SessionCommand[] = [
+  clientRow('id', 2, 'open', 'Number of this connection, unique in the cluster.', ({ id }) => id),
+  clientRow('getname', 2, 'open', 'Name of this connection.', (session) => session.name || null),
+  clientRow('setname', 3, 'open', 'Names this connection.', setName),
+  clientRow('setinfo', 4, 'open', "Tells the client library's name or version.", setInfo),
+  clientRow('info', 2, 'open', 'Describes this connection.', (session) => ({
+    kind: 'verbatim',
+    format: 'txt',
+    text: `${describeClient(session)}\n`,
+  })),
+  clientRow(
+    'list',
+    -2,
+    'filtered',
+    'Describes the connections of this member, and subscribers of all.',
+    list,
+    OF_ALL,
+  ),
+  clientRow(
+    'kill',
+    -3,
+    'filtered',
+    'Closes connections of this member, and subscribers of all.',
+    kill,
+    OF_ALL,
+  ),
+  clientRow(
+    'unblock',
+    -3,
+    'filtered',
+    'Ends the wait of a blocked connection of this member.',
+    unblock,
+    ADMIN,
+  ),
+  clientRow(
+    'pause',
+    -3,
+    'closed',
+    'Holds commands, or writes, at this member for a time.',
+    pause,
+    ADMIN,
+  ),
+  clientRow('unpause', 2, 'closed', 'Ends a pause of writes.', unpause, ADMIN),
+  clientRow('reply', 3, 'open', 'Turns replies on or off.', reply),
+  clientRow('no-evict', 3, 'open', 'Nothing is ever evicted here.', acceptOnOff, ADMIN),
+  clientRow('no-touch', 3, 'open', 'Access times are not kept here.', acceptOnOff),
+  clientRow('capa', -3, 'open', 'Tells capabilities of the client library.', () => OK),
   ...trackingRows,
   ...fencingRows,
 ];
 
-const flags = ['noscript', 'loading', 'stale'] as const;
-const subcommands = new Map<string, SessionCommand>(
-  rows.map(([name, arity, summary, local]) => [
-    name,
-    {
-      name: `client|${name}`,
-      arity,
-      flags,
-      keys: [0, 0, 0],
-      summary,
-      local,
-      exclusive: true,
-      ...((local === list || local === kill) && { seesSubscribers: 'if-possible' as const }),
-    },
-  ]),
-);
-
 export const clientCommands: readonly SessionCommand[] = [
-  {
-    name: 'client',
-    arity: -2,
-    flags: [],
-    keys: [0, 0, 0],
-    summary: 'Looks at connections and sets them up.',
-    subcommands,
-  },
+  container('client', ['connection'], 'Looks at connections and sets them up.', subcommands),
 ];

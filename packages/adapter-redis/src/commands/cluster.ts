@@ -1,9 +1,11 @@
 import type { ByteString } from '@lockstep/model';
 import type { ClientSession, ServerContext, SessionCommand } from '../local/client-session.ts';
 import { type PublishedMember, publishedMembers, servingMembers } from '../local/modes.ts';
+import type { TenantRule } from '../state/command.ts';
 import { NO_LEADER } from '../wire/errors.ts';
 import { keySlot, SLOTS } from '../wire/key-slot.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
+import { container, noKeys } from './row.ts';
 
 const CLUSTER_DISABLED = error('ERR This instance has cluster support disabled');
 const NO_RESET = error('ERR CLUSTER RESET is not supported, use lockstep member remove');
@@ -86,55 +88,46 @@ function myId({ server }: ClientSession): Reply {
 type Row = readonly [
   name: string,
   arity: number,
+  tenants: TenantRule,
   summary: string,
   local: (session: ClientSession, argv: readonly ByteString[]) => Reply,
 ];
 
 const rows: readonly Row[] = [
-  ['slots', 2, 'All slots are the leader’s.', slots],
-  ['shards', 2, 'Describes the one shard.', shards],
-  ['nodes', 2, 'Describes the members.', nodes],
-  ['info', 2, 'Describes the state.', info],
-  ['myid', 2, 'Identifies this member.', myId],
-  ['reset', -2, 'Refused: `lockstep member` changes the cluster.', () => NO_RESET],
-  ['keyslot', 3, 'Slot of a key.', (_, argv) => keySlot(argv[2]!)],
+  ['slots', 2, 'open', 'All slots are the leader’s.', slots],
+  ['shards', 2, 'open', 'Describes the one shard.', shards],
+  ['nodes', 2, 'open', 'Describes the members.', nodes],
+  ['info', 2, 'open', 'Describes the state.', info],
+  ['myid', 2, 'open', 'Identifies this member.', myId],
+  ['reset', -2, 'closed', 'Refused: `lockstep member` changes the cluster.', () => NO_RESET],
+  ['keyslot', 3, 'open', 'Slot of a key.', (_, argv) => keySlot(argv[2]!)],
 ];
 
-const subcommands = new Map(
-  rows.map(([name, arity, summary, run]): [string, SessionCommand] => [
-    name,
-    {
-      name: `cluster|${name}`,
-      arity,
-      flags: ['loading', 'stale'],
-      keys: [0, 0, 0],
-      summary,
-      local: (session, argv) =>
-        session.mode === 'cluster' ? run(session, argv) : CLUSTER_DISABLED,
-    },
-  ]),
+const subcommands = rows.map(
+  ([name, arity, tenants, summary, run]): SessionCommand => ({
+    name: `cluster|${name}`,
+    arity,
+    flags: ['loading', 'stale'],
+    ...noKeys(tenants),
+    categories: [],
+    summary,
+    local: (session, argv) => (session.mode === 'cluster' ? run(session, argv) : CLUSTER_DISABLED),
+  }),
 );
 
-/** These have no effect: every member serves every key, so no client is redirected. */
 const connectionModes = ['readonly', 'readwrite', 'asking'].map(
   (name): SessionCommand => ({
     name,
     arity: 1,
     flags: ['loading', 'stale', 'fast'],
-    keys: [0, 0, 0],
+    ...noKeys('open'),
+    categories: ['connection'],
     summary: 'Accepted on the port that looks like Redis Cluster; every member serves every key.',
     local: ({ mode }) => (mode === 'cluster' ? OK : CLUSTER_DISABLED),
   }),
 );
 
 export const clusterCommands: readonly SessionCommand[] = [
-  {
-    name: 'cluster',
-    arity: -2,
-    flags: [],
-    keys: [0, 0, 0],
-    summary: 'Answers on the port that looks like Redis Cluster.',
-    subcommands,
-  },
+  container('cluster', [], 'Answers on the port that looks like Redis Cluster.', subcommands),
   ...connectionModes,
 ];

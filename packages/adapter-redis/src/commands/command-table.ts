@@ -24,6 +24,7 @@ import { ofFirstRelease } from './legacy.ts';
 import { listCommands } from './list.ts';
 import { lockCommands } from './lock/lock.ts';
 import { pubsubCommands } from './pubsub.ts';
+import { noKeys } from './row.ts';
 import { scriptCommands } from './script.ts';
 import { sentinelCommands } from './sentinel.ts';
 import { serverCommands } from './server.ts';
@@ -72,8 +73,6 @@ const groups: readonly (readonly SessionCommand[])[] = [
   guardCommands,
 ];
 
-const TRIMS = 'lrem ltrim xtrim zremrangebylex zremrangebyrank zremrangebyscore'.split(' ');
-
 /** Every command by lower-case name. */
 export const commandTable: ReadonlyMap<string, SessionCommand> = buildTable();
 
@@ -111,6 +110,12 @@ function withAllFields(spec: SessionCommand): SessionCommand {
     arity: spec.arity,
     flags: spec.flags,
     keys: spec.keys,
+    access: spec.access,
+    categories: spec.categories,
+    tenants: spec.tenants,
+    bridged: spec.bridged,
+    takesNothing: spec.takesNothing,
+    removal: spec.removal,
     summary: spec.summary,
     run: spec.run,
     exclusive: spec.exclusive,
@@ -124,6 +129,11 @@ function withAllFields(spec: SessionCommand): SessionCommand {
     watches: spec.watches,
     identified: spec.identified,
     keysOf: spec.keysOf,
+    search: spec.search,
+    accessOf: spec.accessOf,
+    checksOwner: spec.checksOwner,
+    isDataless: spec.isDataless,
+    administers: spec.administers,
     level: spec.level,
     sealed: spec.sealed,
     wraps: spec.wraps,
@@ -132,7 +142,7 @@ function withAllFields(spec: SessionCommand): SessionCommand {
     completed: spec.completed,
     served: spec.served,
     seesSubscribers: spec.seesSubscribers,
-    trims: TRIMS.includes(spec.name),
+    trims: spec.trims === true,
     subcommands,
   } satisfies Record<Exclude<keyof SessionCommand, 'door'>, unknown> as SessionCommand;
 }
@@ -190,7 +200,7 @@ function resolveSubcommand(
 }
 
 /** The HELP subcommand, which the error for an unknown subcommand points to. */
-function helpOf({ name, subcommands }: SessionCommand): SessionCommand {
+function helpOf({ name, categories, subcommands }: SessionCommand): SessionCommand {
   const lines = [`${name.toUpperCase()} <subcommand> [<arg> ...]. Subcommands are:`];
   for (const [subcommand, { summary }] of subcommands ?? []) {
     lines.push(subcommand.toUpperCase(), `    ${summary}`);
@@ -200,7 +210,8 @@ function helpOf({ name, subcommands }: SessionCommand): SessionCommand {
     name: `${name}|help`,
     arity: 2,
     flags: ['loading', 'stale'],
-    keys: [0, 0, 0],
+    ...noKeys('open'),
+    categories,
     summary: 'Shows the subcommands.',
     local: () => lines.map((text) => ({ kind: 'status', text })),
   };

@@ -7,9 +7,9 @@ import {
   LOCK_BARGING_OPTION,
   type StateReader,
 } from '@lockstep/state-machine';
-import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { FIXED, isTuning, NOTIFY_DIRECTIVE, NUMBERS } from '../local/settings.ts';
-import type { Execution } from '../state/command.ts';
+import type { Execution, TenantRule } from '../state/command.ts';
 import { idleTimeout, keepAlive } from '../state/idle-timeout.ts';
 import { lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
 import { audit, normalizeNotifyFlags, notifyKeyspaceEvents } from '../state/notification.ts';
@@ -20,6 +20,7 @@ import { wrongArity } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { type ErrorReply, error, isError, OK, type Reply } from '../wire/reply.ts';
+import { container, noKeys } from './row.ts';
 
 /** Bounds the work, since every directive is matched against every pattern. */
 const PATTERNS_MAX = 1000;
@@ -184,45 +185,33 @@ function resetStatistics(session: ClientSession): Reply {
 }
 
 const FLAGS = ['admin', 'noscript', 'loading', 'stale'] as const;
-const NO_KEYS = [0, 0, 0] as const;
 
-function local(
-  name: string,
-  arity: number,
-  summary: string,
-  local: LocalCommand,
-): [string, SessionCommand] {
-  const spec = { name: `config|${name}`, arity, flags: FLAGS, keys: NO_KEYS, summary, local };
-  return [name, { ...spec, exclusive: true }];
+function row(name: string, arity: number, tenants: TenantRule, summary: string): SessionCommand {
+  const facts = { ...noKeys(tenants), categories: ['admin'], isDataless: true } as const;
+  return { name: `config|${name}`, arity, flags: FLAGS, ...facts, summary };
 }
 
-const subcommands = new Map<string, SessionCommand>([
-  local('get', -3, 'Shows directives.', get),
-  local('resetstat', 2, 'Sets counters to zero.', resetStatistics),
-  local('rewrite', 2, 'There is no file to rewrite.', () =>
-    error('ERR The server is running without a config file'),
-  ),
-  [
-    'set',
+const NO_FILE = error('ERR The server is running without a config file');
+
+export const configCommands: readonly SessionCommand[] = [
+  container('config', ['admin'], 'Looks at directives and changes them.', [
+    { ...row('get', -3, 'filtered', 'Shows directives.'), local: get, exclusive: true },
     {
-      name: 'config|set',
-      arity: -4,
+      ...row('resetstat', 2, 'closed', 'Sets counters to zero.'),
+      local: resetStatistics,
+      exclusive: true,
+    },
+    {
+      ...row('rewrite', 2, 'closed', 'There is no file to rewrite.'),
+      local: () => NO_FILE,
+      exclusive: true,
+    },
+    {
+      ...row('set', -4, 'closed', 'Changes directives.'),
       flags: [...FLAGS, 'write'],
-      keys: NO_KEYS,
-      summary: 'Changes directives.',
+      administers: true,
       run: set,
       completed: setLocally,
     },
-  ],
-]);
-
-export const configCommands: readonly SessionCommand[] = [
-  {
-    name: 'config',
-    arity: -2,
-    flags: [],
-    keys: NO_KEYS,
-    summary: 'Looks at directives and changes them.',
-    subcommands,
-  },
+  ]),
 ];

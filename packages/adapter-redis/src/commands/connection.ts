@@ -10,6 +10,7 @@ import { CommandError, SYNTAX_ERROR, WRONG_PASSWORD, wrongArity } from '../wire/
 import { parseInteger } from '../wire/integer.ts';
 import { error, OK, PONG, type Reply, status } from '../wire/reply.ts';
 import { isClientName } from './client.ts';
+import { noKeys } from './row.ts';
 
 const NO_PASSWORD =
   'ERR AUTH <password> called without any password configured for the default user. ' +
@@ -97,14 +98,13 @@ export function hello(session: SessionOptions, argv: readonly ByteString[]): Rep
   return { kind: 'map', items };
 }
 
-const NO_KEYS = [0, 0, 0] as const;
-
 export const connectionCommands: readonly SessionCommand[] = [
   {
     name: 'ping',
     arity: -1,
     flags: ['fast'],
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['connection'],
     summary: 'Answers PONG.',
     run: (_, argv) => (argv.length > 2 ? wrongArity('ping') : (argv[1] ?? PONG)),
     local: ping,
@@ -113,7 +113,8 @@ export const connectionCommands: readonly SessionCommand[] = [
     name: 'echo',
     arity: 2,
     flags: ['loading', 'stale', 'fast'],
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['connection'],
     summary: 'Answers its argument.',
     run: (_, argv) => argv[1]!,
     local: (_, argv) => argv[1]!,
@@ -122,7 +123,8 @@ export const connectionCommands: readonly SessionCommand[] = [
     name: 'select',
     arity: 2,
     flags: ['loading', 'stale', 'fast'],
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['connection'],
     summary: 'Chooses the database of this connection.',
     run(execution, argv) {
       execution.db = databaseArgument(argv[1]!, execution);
@@ -134,7 +136,8 @@ export const connectionCommands: readonly SessionCommand[] = [
     name: 'auth',
     arity: -2,
     flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth'],
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['connection'],
     summary: 'Authenticates the connection.',
     local: auth,
     // Earlier requests must finish as the former user.
@@ -144,7 +147,8 @@ export const connectionCommands: readonly SessionCommand[] = [
     name: 'hello',
     arity: -1,
     flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth'],
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['connection'],
     summary: 'Chooses the protocol version, and greets.',
     local: hello,
     exclusive: true,
@@ -153,7 +157,8 @@ export const connectionCommands: readonly SessionCommand[] = [
     name: 'quit',
     arity: -1,
     flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth'],
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['connection'],
     summary: 'Closes the connection.',
     exclusive: true,
     local(session) {
@@ -165,7 +170,8 @@ export const connectionCommands: readonly SessionCommand[] = [
     name: 'reset',
     arity: 1,
     flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth'],
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['connection'],
     summary: 'Puts the connection back to its initial state.',
     exclusive: true,
     local(session) {

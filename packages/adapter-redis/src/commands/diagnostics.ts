@@ -6,6 +6,7 @@ import { sizeOf, valueCodec } from '../state/value.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, parseInteger } from '../wire/integer.ts';
 import { OK, type Reply } from '../wire/reply.ts';
+import { container, family, keysAt, noKeys, READ, SUBCOMMAND_KEY } from './row.ts';
 
 const SHOWN_DEFAULT = 10;
 /** The only event that is measured. */
@@ -108,10 +109,12 @@ function monitor(session: ClientSession): Reply {
   return OK;
 }
 
-const NO_KEYS = [0, 0, 0] as const;
 const ADMIN: readonly CommandFlag[] = ['admin', 'noscript', 'loading', 'stale'];
 
-function container(
+const FOR_ADMINS = { flags: ADMIN, ...noKeys('closed'), categories: ['admin'] } as const;
+const { read } = family([], SINCE.redisCommands);
+
+function forAdmins(
   name: string,
   summary: string,
   subcommands: readonly (readonly [
@@ -121,52 +124,45 @@ function container(
     local: LocalCommand,
   ])[],
 ): SessionCommand {
-  const specs = subcommands.map(([subcommand, arity, about, local]): [string, SessionCommand] => [
-    subcommand,
-    { name: `${name}|${subcommand}`, arity, flags: ADMIN, keys: NO_KEYS, summary: about, local },
-  ]);
-  return { name, arity: -2, flags: [], keys: NO_KEYS, summary, subcommands: new Map(specs) };
+  const specs = subcommands.map(
+    ([subcommand, arity, about, local]): SessionCommand => ({
+      name: `${name}|${subcommand}`,
+      arity,
+      ...FOR_ADMINS,
+      summary: about,
+      local,
+    }),
+  );
+  return container(name, ['admin'], summary, specs);
 }
 
 export const diagnosticsCommands: readonly SessionCommand[] = [
-  container('slowlog', 'Commands that took long at this member.', [
+  forAdmins('slowlog', 'Commands that took long at this member.', [
     ['get', -2, 'Shows the newest.', slowlogGet],
     ['len', 2, 'Counts them.', ({ server }) => server.log.slow.length],
     ['reset', 2, 'Forgets them.', slowlogReset],
   ]),
-  container('latency', 'The slowest command of each second, above a threshold.', [
+  forAdmins('latency', 'The slowest command of each second, above a threshold.', [
     ['latest', 2, 'Shows the last and the worst.', latest],
     ['history', 3, 'Shows all that are kept.', history],
     ['reset', -2, 'Forgets them.', latencyReset],
     ['histogram', -2, 'Shows how long calls took, by command.', histogram],
     ['doctor', 2, 'Says what to look at.', doctor],
   ]),
-  {
-    name: 'memory',
-    arity: -2,
-    flags: [],
-    keys: NO_KEYS,
-    summary: 'Estimates memory.',
-    subcommands: new Map([
-      [
-        'usage',
-        {
-          name: 'memory|usage',
-          arity: -3,
-          flags: ['readonly'],
-          keys: [2, 2, 1],
-          summary: 'Estimates the bytes of a key and its value.',
-          run: memoryUsage,
-          level: SINCE.redisCommands,
-        },
-      ],
-    ]),
-  },
+  container('memory', [], 'Estimates memory.', [
+    read(
+      'memory|usage',
+      -3,
+      READ,
+      keysAt(SUBCOMMAND_KEY, 'RO'),
+      'Estimates the bytes of a key and its value.',
+      memoryUsage,
+    ),
+  ]),
   {
     name: 'monitor',
     arity: 1,
-    flags: ADMIN,
-    keys: NO_KEYS,
+    ...FOR_ADMINS,
     summary: 'Shows every command that arrives at this member.',
     local: monitor,
     exclusive: true,

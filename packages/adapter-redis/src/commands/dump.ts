@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { BudgetExceeded } from '@lockstep/state-machine';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
@@ -13,7 +14,6 @@ import {
   setExpiry,
   writing,
 } from '../values/access.ts';
-import { collectionCommand, GROW, ONE_KEY, READ } from '../values/collection-command.ts';
 import {
   BAD_FORMAT,
   BYTES_PER_STEP,
@@ -33,6 +33,7 @@ import { addEntry, lengthOf, marksOf, NEW_STREAM, showEntries } from '../values/
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { requireInteger } from '../wire/integer.ts';
 import { OK, type Reply } from '../wire/reply.ts';
+import { family, GROW, NOT_FOR_LOCKS, oneKey, READ } from './row.ts';
 
 /** Budget steps per dumped element, and per stream entry that is dumped or restored. */
 const ELEMENT_STEPS = 60;
@@ -157,10 +158,14 @@ function withSoundPayload(argv: readonly ByteString[]): ByteString[] {
   }
 }
 
+const { read, write } = family(['keyspace'], SINCE.redisCollections);
+
 export const dumpCommands: readonly CommandSpec[] = [
-  collectionCommand('dump', 2, READ, ONE_KEY, 'Returns a value in the format of Redis.', dump),
-  {
-    ...collectionCommand('restore', -4, GROW, ONE_KEY, 'Makes a key of what DUMP gave.', restore),
+  read('dump', 2, READ, oneKey('RO access'), 'Returns a value in the format of Redis.', dump),
+  write('restore', -4, GROW, oneKey('OW update'), 'Makes a key of what DUMP gave.', restore, {
+    ...NOT_FOR_LOCKS,
+    bridged: { refused: 'Moved' },
+    categories: ['keyspace', 'dangerous'],
     sealed: withSoundPayload,
-  },
+  }),
 ];

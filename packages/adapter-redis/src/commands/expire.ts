@@ -19,6 +19,8 @@ import {
 } from '../values/expiry.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import type { Reply } from '../wire/reply.ts';
+import { requiresValue, revealsValue } from './comparing.ts';
+import { FOR_LOCKS, family, oneKey, READ_FAST, WRITE_FAST } from './row.ts';
 
 interface Conditions {
   nx: boolean;
@@ -117,11 +119,16 @@ function persist(execution: Execution, argv: readonly ByteString[]): Reply {
   return 1;
 }
 
-const ONE_KEY = [1, 1, 1] as const;
+const { read, write } = family(['keyspace']);
+const UPDATED = oneKey('RW update');
 
 function expireSpec(name: string, unit: ExpiryUnit, summary: string): CommandSpec {
-  const flags = ['write', 'fast'] as const;
-  return { name, arity: -3, flags, keys: ONE_KEY, summary, run: expire(unit, name) };
+  return write(name, -3, WRITE_FAST, UPDATED, summary, expire(unit, name), {
+    ...FOR_LOCKS,
+    takesNothing: unit === 'EX' || unit === 'PX',
+    accessOf: (argv) => (revealsValue(argv) ? 'RW access update' : 'RW update'),
+    checksOwner: requiresValue,
+  });
 }
 
 function remainingSpec(
@@ -129,8 +136,7 @@ function remainingSpec(
   summary: string,
   show: (execution: Execution, record: RedisRecord) => number,
 ): CommandSpec {
-  const flags = ['readonly', 'fast'] as const;
-  return { name, arity: 2, flags, keys: ONE_KEY, summary, run: remaining(show) };
+  return read(name, 2, READ_FAST, oneKey('RO access'), summary, remaining(show));
 }
 
 export const expireCommands: readonly CommandSpec[] = [
@@ -150,12 +156,5 @@ export const expireCommands: readonly CommandSpec[] = [
     'Unix time in milliseconds at which the key expires.',
     absoluteExpiryMs,
   ),
-  {
-    name: 'persist',
-    arity: 2,
-    flags: ['write', 'fast'],
-    keys: ONE_KEY,
-    summary: 'Removes the expiry of a key.',
-    run: persist,
-  },
+  write('persist', 2, WRITE_FAST, UPDATED, 'Removes the expiry of a key.', persist, FOR_LOCKS),
 ];

@@ -1,9 +1,10 @@
 import type { ByteString } from '@lockstep/model';
-import type { ClientSession, LocalCommand } from '../local/client-session.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import type { SessionOptions } from '../local/session-options.ts';
 import { parseToken } from '../state/fence.ts';
 import { SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
+import { clientRow } from './row.ts';
 
 /** CLIENT FENCE lockkey token, CLIENT FENCE OFF. */
 export function guard(session: SessionOptions, argv: readonly ByteString[]): Reply {
@@ -34,9 +35,19 @@ function fencing(session: ClientSession, argv: readonly ByteString[]): Reply {
   return OK;
 }
 
-type Row = readonly [name: string, arity: number, summary: string, local: LocalCommand];
-
-export const fencingRows: readonly Row[] = [
-  ['fence', -3, 'Lets writes through only while a lock is held under that token.', guard],
-  ['fencing', -3, 'Tells the token of each lock that this connection takes.', fencing],
+export const fencingRows: readonly SessionCommand[] = [
+  clientRow(
+    'fence',
+    -3,
+    'keys',
+    'Lets writes through only while a lock is held under that token.',
+    guard,
+  ),
+  clientRow(
+    'fencing',
+    -3,
+    'open',
+    'Tells the token of each lock that this connection takes.',
+    fencing,
+  ),
 ];

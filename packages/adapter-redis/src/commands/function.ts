@@ -6,12 +6,13 @@ import type { CommandFlag, DataCommand, Execution } from '../state/command.ts';
 import { functionId, type KeptLibrary } from '../state/kept-library.ts';
 import { functionKeyspace } from '../state/keyspaces.ts';
 import { writing } from '../values/access.ts';
-import { GROW, READ, WRITE } from '../values/collection-command.ts';
 import { decodeFunctions, encodeFunctions } from '../values/dump/functions.ts';
 import { matches } from '../values/scan-options.ts';
 import { CommandError } from '../wire/errors.ts';
 import { clampInteger, parseInteger } from '../wire/integer.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
+import { container, GROW, noKeys, READ, WRITE } from './row.ts';
+import { evalSpec } from './script.ts';
 
 /** Bounded, because FCALL searches the libraries one by one. */
 const LIBRARIES_MAX = 1000;
@@ -183,68 +184,50 @@ function call(readOnly: boolean): DataCommand {
   };
 }
 
-const keysOfCall = (argv: readonly ByteString[]) => {
-  const count = Number(argv[2]);
-  const isWhole = Number.isInteger(count) && count >= 0 && count <= argv.length - 3;
-  return isWhole ? argv.slice(3, 3 + count) : undefined;
-};
-
-const NO_KEYS = [0, 0, 0] as const;
-
 function subcommand(
   name: string,
   arity: number,
   own: readonly CommandFlag[],
   summary: string,
-  run: DataCommand,
-): [string, SessionCommand] {
-  const flags = [...own, 'noscript'] as const;
-  const spec = { name: `function|${name}`, arity, flags, keys: NO_KEYS, summary, run };
-  return [name, { ...spec, level: SINCE.redisFunctions }];
-}
-
-function callSpec(name: string, readOnly: boolean, summary: string): SessionCommand {
-  const flags = ['noscript', 'stale', readOnly ? 'readonly' : 'write', 'movablekeys'] as const;
-  const run = call(readOnly);
-  const shared = {
-    arity: -3,
-    keys: NO_KEYS,
-    keysOf: keysOfCall,
-    identified: true,
+  how: Pick<SessionCommand, 'run'> | Pick<SessionCommand, 'local'>,
+): SessionCommand {
+  return {
+    name: `function|${name}`,
+    arity,
+    flags: [...own, 'noscript'],
+    ...noKeys('closed'),
+    categories: ['scripting'],
+    // As in Redis, changing a library is in `@write`, but listing is not in `@read`.
+    isDataless: own === READ,
+    summary,
+    ...how,
     level: SINCE.redisFunctions,
   };
-  return { ...shared, name, flags, summary, run };
 }
+
+const callSpec = (name: string, readOnly: boolean, summary: string): SessionCommand => ({
+  ...evalSpec(name, readOnly, summary, call(readOnly)),
+  tenants: 'closed',
+  level: SINCE.redisFunctions,
+});
 
 export const functionCommands: readonly SessionCommand[] = [
   callSpec('fcall', false, 'Calls a function.'),
   callSpec('fcall_ro', true, 'Calls a function that only reads.'),
-  {
-    name: 'function',
-    arity: -2,
-    flags: [],
-    keys: NO_KEYS,
-    summary: 'Looks after the libraries of functions.',
-    subcommands: new Map([
-      subcommand('load', -3, GROW, 'Keeps a library and returns its name.', load),
-      subcommand('list', -2, READ, 'Lists libraries with their functions.', list),
-      subcommand('delete', 3, WRITE, 'Forgets a library.', remove),
-      subcommand('flush', -2, WRITE, 'Forgets all libraries.', flush),
-      subcommand('dump', 2, READ, 'All libraries, for FUNCTION RESTORE.', dump),
-      subcommand('restore', -3, GROW, 'Keeps the libraries of a FUNCTION DUMP.', restore),
-      subcommand('stats', 2, READ, 'Counts libraries and functions.', statistics),
-      [
-        'kill',
-        {
-          name: 'function|kill',
-          arity: 2,
-          flags: ['noscript'],
-          keys: NO_KEYS,
-          summary: 'Functions end by their budget of steps: there is never one to kill.',
-          local: () => error('NOTBUSY No scripts in execution right now.'),
-          level: SINCE.redisFunctions,
-        },
-      ],
-    ]),
-  },
+  container('function', ['scripting'], 'Looks after the libraries of functions.', [
+    subcommand('load', -3, GROW, 'Keeps a library and returns its name.', { run: load }),
+    subcommand('list', -2, READ, 'Lists libraries with their functions.', { run: list }),
+    subcommand('delete', 3, WRITE, 'Forgets a library.', { run: remove }),
+    subcommand('flush', -2, WRITE, 'Forgets all libraries.', { run: flush }),
+    subcommand('dump', 2, READ, 'All libraries, for FUNCTION RESTORE.', { run: dump }),
+    subcommand('restore', -3, GROW, 'Keeps the libraries of a FUNCTION DUMP.', { run: restore }),
+    subcommand('stats', 2, READ, 'Counts libraries and functions.', { run: statistics }),
+    subcommand(
+      'kill',
+      2,
+      [],
+      'Functions end by their budget of steps: there is never one to kill.',
+      { local: () => error('NOTBUSY No scripts in execution right now.') },
+    ),
+  ]),
 ];

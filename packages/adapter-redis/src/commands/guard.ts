@@ -7,6 +7,7 @@ import { REDIS_PROTOCOL } from '../state/notification.ts';
 import { writing } from '../values/access.ts';
 import { CommandError } from '../wire/errors.ts';
 import { error, isError, type Reply } from '../wire/reply.ts';
+import { FOR_LOCKS, keysAt } from './row.ts';
 
 export const NOT_GUARDED = error('ERR This command cannot be guarded');
 
@@ -52,7 +53,13 @@ export const guardCommands: readonly CommandSpec[] = [
     name: 'guard',
     arity: -4,
     flags: ['write', 'movablekeys'],
-    keys: [0, 0, 0],
+    ...keysAt([0, 0, 0], 'RW access update variable_flags'),
+    search: ['unknown'],
+    categories: ['lock'],
+    isDataless: true,
+    ...FOR_LOCKS,
+    removal: (argv, { key, token }) =>
+      !raisesFence(argv) && argv[1] === key && Number(argv[2]) === token ? 'release' : undefined,
     summary: 'Runs a command only under a valid fencing token.',
     run: guard,
     wraps: commandAt,

@@ -1,18 +1,11 @@
 import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
+import { ownerAfterKey } from '../local/locks/removal.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
 import { type Element, sizeOf } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';
-import {
-  collectionCommand as command,
-  GROW_FAST,
-  ONE_KEY,
-  READ,
-  READ_FAST,
-  randomCount,
-  scanCommand,
-  WRITE_FAST,
-} from '../values/collection-command.ts';
+import { randomCount, scanCommand } from '../values/collection-command.ts';
 import { formatSum, parseLongDouble } from '../values/long-double.ts';
 import {
   chooseMembers,
@@ -24,6 +17,16 @@ import {
 import { CommandError, OVERFLOW, SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
 import { addIntegers, parseInteger, requireInteger } from '../wire/integer.ts';
 import { flatItems, OK, type Reply } from '../wire/reply.ts';
+import {
+  type Effects,
+  FOR_LOCKS,
+  family,
+  GROW_FAST,
+  oneKey,
+  READ,
+  READ_FAST,
+  WRITE_FAST,
+} from './row.ts';
 
 const getHash = (execution: Execution, key: ByteString) => getCollection(execution, key, 'hash');
 
@@ -76,7 +79,7 @@ function hdel(execution: Execution, argv: readonly ByteString[]): Reply {
   if (hash === undefined) return 0;
   const names = distinctNames(argv.slice(2));
   const gone = names.filter((name) => memberValue(execution, hash, name) !== undefined);
-  if (gone.length > 0) removeMembers(execution, argv[1]!, hash, gone, 'h', 'hdel');
+  if (gone.length > 0) removeMembers(execution, argv[1]!, hash, gone, 'by name', 'h', 'hdel');
   return gone.length;
 }
 
@@ -135,38 +138,88 @@ function hrandfield(execution: Execution, argv: readonly ByteString[]): Reply {
     : flatItems(chosen, nameOf);
 }
 
+const { read, write } = family(['hash'], SINCE.redisCollections);
+/** Redisson keeps a lock's holder in a hash. */
+const HOLDS: Effects = { ...FOR_LOCKS, bridged: { served: 'hash' } };
+
 export const hashCommands: readonly CommandSpec[] = [
-  command('hset', -4, GROW_FAST, ONE_KEY, 'Sets fields of a hash.', hset),
-  command('hmset', -4, GROW_FAST, ONE_KEY, 'Sets fields of a hash; use HSET.', hmset),
-  command('hsetnx', 4, GROW_FAST, ONE_KEY, 'Sets a field that does not exist.', hsetnx),
-  command('hget', 3, READ_FAST, ONE_KEY, 'Returns a field.', (execution, argv) => {
+  write('hset', -4, GROW_FAST, oneKey('RW update'), 'Sets fields of a hash.', hset, {
+    ...HOLDS,
+    takesNothing: true,
+  }),
+  write(
+    'hmset',
+    -4,
+    GROW_FAST,
+    oneKey('RW update'),
+    'Sets fields of a hash; use HSET.',
+    hmset,
+    HOLDS,
+  ),
+  write(
+    'hsetnx',
+    4,
+    GROW_FAST,
+    oneKey('RW insert'),
+    'Sets a field that does not exist.',
+    hsetnx,
+    HOLDS,
+  ),
+  read('hget', 3, READ_FAST, oneKey('RO access'), 'Returns a field.', (execution, argv) => {
     return fieldOf(execution, argv) ?? null;
   }),
-  command('hmget', -3, READ_FAST, ONE_KEY, 'Returns several fields.', hmget),
-  command('hexists', 3, READ_FAST, ONE_KEY, 'Whether a hash has a field.', (execution, argv) => {
+  read('hmget', -3, READ_FAST, oneKey('RO access'), 'Returns several fields.', hmget),
+  read('hexists', 3, READ_FAST, oneKey('RO'), 'Whether a hash has a field.', (execution, argv) => {
     if (execution.inScript) execution.tx?.late?.checked(argv[1]!);
     return fieldOf(execution, argv) === undefined ? 0 : 1;
   }),
-  command('hstrlen', 3, READ_FAST, ONE_KEY, 'Length of a field.', (execution, argv) => {
+  read('hstrlen', 3, READ_FAST, oneKey('RO'), 'Length of a field.', (execution, argv) => {
     return fieldOf(execution, argv)?.length ?? 0;
   }),
-  command('hlen', 2, READ_FAST, ONE_KEY, 'Counts the fields.', (execution, argv) => {
+  read('hlen', 2, READ_FAST, oneKey('RO'), 'Counts the fields.', (execution, argv) => {
     return sizeOf(getHash(execution, argv[1]!));
   }),
-  command('hdel', -3, WRITE_FAST, ONE_KEY, 'Removes fields.', hdel),
-  command('hincrby', 4, GROW_FAST, ONE_KEY, 'Adds to an integer in a field.', hincrby),
-  command('hincrbyfloat', 4, GROW_FAST, ONE_KEY, 'Adds to a number in a field.', hincrbyfloat),
-  command('hkeys', 2, READ, ONE_KEY, 'Lists the names of the fields.', list(nameOf)),
-  command('hvals', 2, READ, ONE_KEY, 'Lists the values of the fields.', list(textIn)),
-  command('hgetall', 2, READ, ONE_KEY, 'Lists fields with their values.', (execution, argv) => {
-    return { kind: 'map', items: list(pairOf)(execution, argv) };
+  write('hdel', -3, WRITE_FAST, oneKey('RW delete'), 'Removes fields.', hdel, {
+    ...FOR_LOCKS,
+    takesNothing: true,
+    removal: ownerAfterKey,
   }),
-  command('hrandfield', -2, READ, ONE_KEY, 'Returns some fields.', hrandfield),
-  command(
+  write(
+    'hincrby',
+    4,
+    GROW_FAST,
+    oneKey('RW access update'),
+    'Adds to an integer in a field.',
+    hincrby,
+    { ...HOLDS, takesNothing: true },
+  ),
+  write(
+    'hincrbyfloat',
+    4,
+    GROW_FAST,
+    oneKey('RW access update'),
+    'Adds to a number in a field.',
+    hincrbyfloat,
+    { bridged: { refused: 'Hash' }, takesNothing: true, removal: undefined },
+  ),
+  read('hkeys', 2, READ, oneKey('RO access'), 'Lists the names of the fields.', list(nameOf)),
+  read('hvals', 2, READ, oneKey('RO access'), 'Lists the values of the fields.', list(textIn)),
+  read(
+    'hgetall',
+    2,
+    READ,
+    oneKey('RO access'),
+    'Lists fields with their values.',
+    (execution, argv) => {
+      return { kind: 'map', items: list(pairOf)(execution, argv) };
+    },
+  ),
+  read('hrandfield', -2, READ, oneKey('RO access'), 'Returns some fields.', hrandfield),
+  read(
     'hscan',
     -3,
     READ,
-    ONE_KEY,
+    oneKey('RO access'),
     'Iterates over a hash.',
     scanCommand(getHash, pairOf, nameOf),
   ),

@@ -7,6 +7,7 @@ import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { formatFloat, parseFloatStrict } from '../wire/float.ts';
 import { narrow, parseInteger } from '../wire/integer.ts';
 import type { Reply } from '../wire/reply.ts';
+import { oneKey } from './row.ts';
 
 /** A bigint for BYINT, a number for BYFLOAT. One call never mixes them. */
 type Amount = bigint | number;
@@ -138,7 +139,11 @@ export const increxCommand: CommandSpec = {
   name: 'increx',
   arity: -2,
   flags: ['write', 'denyoom', 'fast'],
-  keys: [1, 1, 1],
+  ...oneKey('RW access update'),
+  categories: ['string'],
+  bridged: { refused: 'Counter' },
+  takesNothing: true,
+  removal: undefined,
   summary: 'Adds to a number within bounds and sets its expiry.',
   run: increx,
   level: SINCE.redisCommands,

@@ -1,11 +1,13 @@
 import type { ByteString } from '@lockstep/model';
-import { CATEGORIES, isInCategory } from '../acl/categories.ts';
+import { isInCategory } from '../acl/categories.ts';
 import { keySpecs, keysWithFlags } from '../acl/key-specs.ts';
 import type { SessionCommand } from '../local/client-session.ts';
+import { CATEGORIES } from '../state/command.ts';
 import { keysOf } from '../state/command-keys.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
 import { type ErrorReply, error, type Reply, status } from '../wire/reply.ts';
+import { noKeys } from './row.ts';
 
 /** More than there are commands. It bounds the reply to repeated names. */
 const NAMES_MAX = 1000;
@@ -17,8 +19,11 @@ type Resolve = (table: Table, argv: readonly ByteString[]) => SessionCommand | E
 
 /** `table` holds the commands that COMMAND describes. */
 export function introspectionCommands(table: Table, resolve: Resolve): readonly SessionCommand[] {
-  const FLAGS = ['loading', 'stale'] as const;
-  const NO_KEYS = [0, 0, 0] as const;
+  const FACTS = {
+    flags: ['loading', 'stale'],
+    ...noKeys('open'),
+    categories: ['connection'],
+  } as const;
   const all = () => [...table.values()];
   const subcommand = (
     name: string,
@@ -30,8 +35,7 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
     {
       name: `command|${name}`,
       arity,
-      flags: FLAGS,
-      keys: NO_KEYS,
+      ...FACTS,
       summary,
       local: (_, argv) => local(argv),
     },
@@ -60,8 +64,7 @@ export function introspectionCommands(table: Table, resolve: Resolve): readonly 
   const command: SessionCommand = {
     name: 'command',
     arity: -1,
-    flags: FLAGS,
-    keys: NO_KEYS,
+    ...FACTS,
     summary: 'Describes commands.',
     local: () => all().map(describe),
     subcommands,

@@ -2,7 +2,7 @@ import { type ByteString, NO_LEASE } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { ALL_MEMBERS, mark } from '@lockstep/state-machine/internal';
 import { dropElements, duplicateElements, elementKeyspaces } from '../state/collections.ts';
-import type { CommandSpec, Execution } from '../state/command.ts';
+import type { CommandSpec, DataCommand, Execution } from '../state/command.ts';
 import { databaseFrom, databasesFrom, keyspaceOf } from '../state/keyspaces.ts';
 import { ownerAsText } from '../state/locks/bridge.ts';
 import { type FlushedEvent, notifyKeyspace, REDIS_PROTOCOL } from '../state/notification.ts';
@@ -25,6 +25,24 @@ import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { error, OK, type Reply, status } from '../wire/reply.ts';
 import { encoding } from './encoding.ts';
+import {
+  ALL_KEYS,
+  container,
+  type Effects,
+  FOR_LOCKS,
+  family,
+  GROW,
+  keysAt,
+  NOT_FOR_LOCKS,
+  noKeys,
+  oneKey,
+  READ,
+  READ_FAST,
+  SUBCOMMAND_KEY,
+  TWO_KEYS,
+  WRITE,
+  WRITE_FAST,
+} from './row.ts';
 
 /** Keys that KEYS reads between two charges to the budget. */
 const KEYS_PAGE = 1000;
@@ -247,80 +265,100 @@ function noFrequency(execution: Execution, argv: readonly ByteString[]): Reply {
   );
 }
 
-const ONE_KEY = [1, 1, 1] as const;
-const ALL_KEYS = [1, -1, 1] as const;
-const NO_KEYS = [0, 0, 0] as const;
-const WRITE = ['write'] as const;
-const READ = ['readonly'] as const;
-const READ_FAST = ['readonly', 'fast'] as const;
+const { read, write } = family(['keyspace']);
+const DANGEROUS = { categories: ['keyspace', 'dangerous'] } as const;
+const DELETES: Effects = { ...FOR_LOCKS, takesNothing: true };
+const RENAMES: Effects = {
+  bridged: { movesTo: (argv) => [argv[2]!] },
+  takesNothing: false,
+  removal: (argv, { key }) => (argv[1] === key ? 'rename' : undefined),
+};
 
-function spec(
-  name: string,
-  arity: number,
-  flags: CommandSpec['flags'],
-  positions: CommandSpec['keys'],
-  summary: string,
-  run: NonNullable<CommandSpec['run']>,
-): CommandSpec {
-  return { name, arity, flags, keys: positions, summary, run };
+function targetOfCopy(argv: readonly ByteString[]): [key: ByteString, db?: number] {
+  const at = argv.findLastIndex((word, i) => i > 2 && /^db$/i.test(word));
+  return at < 0 ? [argv[2]!] : [argv[2]!, Number(argv[at + 1])];
 }
 
-const objectSubcommands = new Map<string, CommandSpec>([
-  [
-    'encoding',
-    spec('object|encoding', 3, READ, [2, 2, 1], 'Shows how a value is stored.', encoding),
-  ],
-  [
-    'refcount',
-    spec(
-      'object|refcount',
-      3,
-      READ,
-      [2, 2, 1],
-      'Always 1: values are not shared.',
-      objectNumber(1),
-    ),
-  ],
-  [
-    'idletime',
-    spec(
-      'object|idletime',
-      3,
-      READ,
-      [2, 2, 1],
-      'Always 0: accesses are not tracked.',
-      objectNumber(0),
-    ),
-  ],
-]);
-
-objectSubcommands.set('freq', {
-  ...spec('object|freq', 3, READ, [2, 2, 1], 'Refused: accesses are not counted.', noFrequency),
-  level: SINCE.redisCommands,
-});
+const object = (name: string, summary: string, run: DataCommand): CommandSpec =>
+  read(`object|${name}`, 3, READ, keysAt(SUBCOMMAND_KEY, 'RO'), summary, run);
 
 export const keyCommands: readonly CommandSpec[] = [
-  spec('del', -2, WRITE, ALL_KEYS, 'Deletes keys.', countDeleted),
-  spec('unlink', -2, ['write', 'fast'], ALL_KEYS, 'Deletes keys.', countDeleted),
-  spec('exists', -2, READ_FAST, ALL_KEYS, 'Counts which of the keys exist.', exists),
-  spec('touch', -2, READ_FAST, ALL_KEYS, 'Counts which of the keys exist.', exists),
-  spec('type', 2, READ_FAST, ONE_KEY, 'Names the type of a value.', type),
-  spec('rename', 3, WRITE, [1, 2, 1], 'Renames a key.', rename),
-  spec('renamenx', 3, ['write', 'fast'], [1, 2, 1], 'Renames a key to a free name.', renamenx),
-  spec('copy', -3, ['write', 'denyoom'], [1, 2, 1], 'Copies a value to another key.', copy),
-  spec('move', 3, ['write', 'fast'], ONE_KEY, 'Moves a key to another database.', moveToDatabase),
-  spec('keys', 2, READ, NO_KEYS, 'Lists the keys that match a pattern.', keys),
-  spec('scan', -2, READ, NO_KEYS, 'Iterates over the keys.', scan),
-  spec('randomkey', 1, READ, NO_KEYS, 'Returns some key.', randomkey),
-  spec('dbsize', 1, READ_FAST, NO_KEYS, 'Counts the keys of the database.', dbsize),
-  spec('flushdb', -1, WRITE, NO_KEYS, 'Deletes all keys of the database.', flushdb),
-  spec('flushall', -1, WRITE, NO_KEYS, 'Deletes all keys of all databases.', flushall),
-  {
-    name: 'object',
-    arity: -2,
-    flags: [],
-    keys: NO_KEYS,
-    summary: 'Looks into how values are kept.',
-    subcommands: objectSubcommands,
-  },
+  write('del', -2, WRITE, keysAt(ALL_KEYS, 'RM delete'), 'Deletes keys.', countDeleted, DELETES),
+  write(
+    'unlink',
+    -2,
+    WRITE_FAST,
+    keysAt(ALL_KEYS, 'RM delete'),
+    'Deletes keys.',
+    countDeleted,
+    DELETES,
+  ),
+  read('exists', -2, READ_FAST, keysAt(ALL_KEYS, 'RO'), 'Counts which of the keys exist.', exists),
+  read('touch', -2, READ_FAST, keysAt(ALL_KEYS, 'RO'), 'Counts which of the keys exist.', exists),
+  read('type', 2, READ_FAST, oneKey('RO'), 'Names the type of a value.', type),
+  write(
+    'rename',
+    3,
+    WRITE,
+    keysAt(TWO_KEYS, 'RW access delete', 'OW update'),
+    'Renames a key.',
+    rename,
+    RENAMES,
+  ),
+  write(
+    'renamenx',
+    3,
+    WRITE_FAST,
+    keysAt(TWO_KEYS, 'RW access delete', 'OW insert'),
+    'Renames a key to a free name.',
+    renamenx,
+    RENAMES,
+  ),
+  write(
+    'copy',
+    -3,
+    GROW,
+    keysAt(TWO_KEYS, 'RO access', 'OW update'),
+    'Copies a value to another key.',
+    copy,
+    { ...NOT_FOR_LOCKS, bridged: { movesTo: targetOfCopy } },
+  ),
+  write(
+    'move',
+    3,
+    WRITE_FAST,
+    oneKey('RW access update'),
+    'Moves a key to another database.',
+    moveToDatabase,
+    { ...RENAMES, bridged: { movesTo: (argv) => [argv[1]!, Number(argv[2])] } },
+  ),
+  read(
+    'keys',
+    2,
+    READ,
+    noKeys('filtered'),
+    'Lists the keys that match a pattern.',
+    keys,
+    DANGEROUS,
+  ),
+  read('scan', -2, READ, noKeys('filtered'), 'Iterates over the keys.', scan),
+  read('randomkey', 1, READ, noKeys('database'), 'Returns some key.', randomkey),
+  read('dbsize', 1, READ_FAST, noKeys('database'), 'Counts the keys of the database.', dbsize),
+  write('flushdb', -1, WRITE, noKeys('database'), 'Deletes all keys of the database.', flushdb, {
+    ...NOT_FOR_LOCKS,
+    ...DANGEROUS,
+  }),
+  write('flushall', -1, WRITE, noKeys('database'), 'Deletes all keys of all databases.', flushall, {
+    ...NOT_FOR_LOCKS,
+    ...DANGEROUS,
+  }),
+  container('object', ['keyspace'], 'Looks into how values are kept.', [
+    object('encoding', 'Shows how a value is stored.', encoding),
+    object('refcount', 'Always 1: values are not shared.', objectNumber(1)),
+    object('idletime', 'Always 0: accesses are not tracked.', objectNumber(0)),
+    {
+      ...object('freq', 'Refused: accesses are not counted.', noFrequency),
+      level: SINCE.redisCommands,
+    },
+  ]),
 ];

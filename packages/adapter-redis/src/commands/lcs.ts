@@ -4,6 +4,7 @@ import type { CommandSpec, Execution } from '../state/command.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import type { Reply } from '../wire/reply.ts';
+import { family, keysAt, READ, TWO_KEYS } from './row.ts';
 
 /** Table cells per budget step. */
 const CELLS_PER_STEP = 2;
@@ -89,13 +90,14 @@ function lcs(execution: Execution, argv: readonly ByteString[]): Reply {
   return { kind: 'map', items: ['matches', shown, 'len', common.length] };
 }
 
+const { read } = family(['string'], SINCE.redisCommands);
+
 /** LCS key key [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN]. */
-export const lcsCommand: CommandSpec = {
-  name: 'lcs',
-  arity: -3,
-  flags: ['readonly'],
-  keys: [1, 2, 1],
-  summary: 'Finds the longest common subsequence of two strings.',
-  run: lcs,
-  level: SINCE.redisCommands,
-};
+export const lcsCommand: CommandSpec = read(
+  'lcs',
+  -3,
+  READ,
+  keysAt(TWO_KEYS, 'RO access'),
+  'Finds the longest common subsequence of two strings.',
+  lcs,
+);

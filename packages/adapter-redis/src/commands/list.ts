@@ -3,18 +3,7 @@ import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { type Collection, sizeOf } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';
-import {
-  collectionCommand as command,
-  countOf,
-  GROW,
-  GROW_FAST,
-  notNegative,
-  ONE_KEY,
-  READ,
-  READ_FAST,
-  WRITE,
-  WRITE_FAST,
-} from '../values/collection-command.ts';
+import { countOf, notNegative } from '../values/collection-command.ts';
 import {
   type End,
   insertItem,
@@ -37,6 +26,20 @@ import {
 } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { NULL_ARRAY, OK, type Reply } from '../wire/reply.ts';
+import {
+  type Effects,
+  family,
+  GROW,
+  GROW_FAST,
+  keysAt,
+  NOT_FOR_LOCKS,
+  oneKey,
+  READ,
+  READ_FAST,
+  TWO_KEYS,
+  WRITE,
+  WRITE_FAST,
+} from './row.ts';
 
 const getList = (execution: Execution, key: ByteString) => getCollection(execution, key, 'list');
 
@@ -256,23 +259,105 @@ export function lmoveEnds(argv: readonly ByteString[]): readonly [End, End] {
   return [endOf(argv[3]!), endOf(argv[4]!)];
 }
 
+const { read, write } = family(['list'], SINCE.redisCollections);
+const ADDS: Effects = { ...NOT_FOR_LOCKS, takesNothing: true };
+
 export const listCommands: readonly CommandSpec[] = [
-  command('lpush', -3, GROW_FAST, ONE_KEY, 'Adds items in front.', push('head', false)),
-  command('rpush', -3, GROW_FAST, ONE_KEY, 'Adds items at the end.', push('tail', false)),
-  command('lpushx', -3, GROW_FAST, ONE_KEY, 'LPUSH to a list there is.', push('head', true)),
-  command('rpushx', -3, GROW_FAST, ONE_KEY, 'RPUSH to a list there is.', push('tail', true)),
-  command('lpop', -2, WRITE_FAST, ONE_KEY, 'Takes the first items.', pop('head')),
-  command('rpop', -2, WRITE_FAST, ONE_KEY, 'Takes the last items.', pop('tail')),
-  command('llen', 2, READ_FAST, ONE_KEY, 'Length of a list.', (execution, argv) => {
+  write(
+    'lpush',
+    -3,
+    GROW_FAST,
+    oneKey('RW insert'),
+    'Adds items in front.',
+    push('head', false),
+    ADDS,
+  ),
+  write(
+    'rpush',
+    -3,
+    GROW_FAST,
+    oneKey('RW insert'),
+    'Adds items at the end.',
+    push('tail', false),
+    ADDS,
+  ),
+  write(
+    'lpushx',
+    -3,
+    GROW_FAST,
+    oneKey('RW insert'),
+    'LPUSH to a list there is.',
+    push('head', true),
+    NOT_FOR_LOCKS,
+  ),
+  write(
+    'rpushx',
+    -3,
+    GROW_FAST,
+    oneKey('RW insert'),
+    'RPUSH to a list there is.',
+    push('tail', true),
+    NOT_FOR_LOCKS,
+  ),
+  write(
+    'lpop',
+    -2,
+    WRITE_FAST,
+    oneKey('RW access delete'),
+    'Takes the first items.',
+    pop('head'),
+    NOT_FOR_LOCKS,
+  ),
+  write(
+    'rpop',
+    -2,
+    WRITE_FAST,
+    oneKey('RW access delete'),
+    'Takes the last items.',
+    pop('tail'),
+    NOT_FOR_LOCKS,
+  ),
+  read('llen', 2, READ_FAST, oneKey('RO'), 'Length of a list.', (execution, argv) => {
     return sizeOf(getList(execution, argv[1]!)) - gapsIn(execution, argv[1]!);
   }),
-  command('lindex', 3, READ, ONE_KEY, 'Returns an item by its index.', lindex),
-  command('lrange', 4, READ, ONE_KEY, 'Returns items by their indexes.', lrange),
-  command('ltrim', 4, WRITE, ONE_KEY, 'Removes all items outside of a range.', ltrim),
-  command('lset', 4, GROW, ONE_KEY, 'Replaces an item.', lset),
-  command('linsert', 5, GROW, ONE_KEY, 'Puts an item beside another.', linsert),
-  command('lrem', 4, WRITE, ONE_KEY, 'Removes items by their text.', lrem),
-  command('lpos', -3, READ, ONE_KEY, 'Finds items by their text.', lpos),
-  command('lmove', 5, GROW, [1, 2, 1], 'Moves an item to another list.', lmove),
-  command('rpoplpush', 3, GROW, [1, 2, 1], 'Moves the last item to the front.', lmove),
+  read('lindex', 3, READ, oneKey('RO access'), 'Returns an item by its index.', lindex),
+  read('lrange', 4, READ, oneKey('RO access'), 'Returns items by their indexes.', lrange),
+  write('ltrim', 4, WRITE, oneKey('RW delete'), 'Removes all items outside of a range.', ltrim, {
+    ...NOT_FOR_LOCKS,
+    trims: true,
+  }),
+  write('lset', 4, GROW, oneKey('RW update'), 'Replaces an item.', lset, NOT_FOR_LOCKS),
+  write(
+    'linsert',
+    5,
+    GROW,
+    oneKey('RW insert'),
+    'Puts an item beside another.',
+    linsert,
+    NOT_FOR_LOCKS,
+  ),
+  write('lrem', 4, WRITE, oneKey('RW delete'), 'Removes items by their text.', lrem, {
+    ...NOT_FOR_LOCKS,
+    takesNothing: true,
+    trims: true,
+  }),
+  read('lpos', -3, READ, oneKey('RO access'), 'Finds items by their text.', lpos),
+  write(
+    'lmove',
+    5,
+    GROW,
+    keysAt(TWO_KEYS, 'RW access delete', 'RW insert'),
+    'Moves an item to another list.',
+    lmove,
+    NOT_FOR_LOCKS,
+  ),
+  write(
+    'rpoplpush',
+    3,
+    GROW,
+    keysAt(TWO_KEYS, 'RW access delete', 'RW insert'),
+    'Moves the last item to the front.',
+    lmove,
+    NOT_FOR_LOCKS,
+  ),
 ];

@@ -4,7 +4,7 @@ import { hasStrictBindings, lockPlaceAt } from '@lockstep/state-machine';
 import { boundsShares } from '@lockstep/state-machine/internal';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import type { PubSub, SubscriptionKind } from '../local/pubsub.ts';
-import type { Execution } from '../state/command.ts';
+import type { Execution, TenantRule } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { placeName } from '../state/locks/bridge.ts';
 import { Unserved } from '../state/locks/unserved-claims.ts';
@@ -15,6 +15,7 @@ import { matches } from '../values/scan-options.ts';
 import { bridgedBecause, CommandError, NAMES_MAX, tooMany } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
 import { error, flatItems, type Reply } from '../wire/reply.ts';
+import { container, noKeys } from './row.ts';
 
 const pubsubOf = ({ server, tenant }: ClientSession): PubSub => server.pubsub.of(tenant?.database);
 
@@ -165,16 +166,24 @@ function numsub(kind: SubscriptionKind) {
     flatItems(argv.slice(2), (name): Reply[] => [name, pubsubOf(session).count(kind, name)]);
 }
 
-const NO_KEYS = [0, 0, 0] as const;
-
 function listening(
   name: string,
   arity: number,
+  tenants: TenantRule,
   summary: string,
   local: LocalCommand,
 ): SessionCommand {
   const flags = ['pubsub', 'noscript', 'loading', 'stale'] as const;
-  return { name, arity, flags, keys: NO_KEYS, summary, local, exclusive: true };
+  return {
+    name,
+    arity,
+    flags,
+    ...noKeys(tenants),
+    categories: [],
+    summary,
+    local,
+    exclusive: true,
+  };
 }
 
 function publishing(name: string, sharded: boolean, summary: string): SessionCommand {
@@ -182,7 +191,9 @@ function publishing(name: string, sharded: boolean, summary: string): SessionCom
     name,
     arity: 3,
     flags: ['pubsub', 'loading', 'stale', 'fast', 'may_replicate'],
-    keys: NO_KEYS,
+    ...noKeys('channels'),
+    categories: [],
+    takesNothing: !sharded,
     summary,
     run: publish(sharded),
     completed: receivers(sharded),
@@ -192,37 +203,75 @@ function publishing(name: string, sharded: boolean, summary: string): SessionCom
 function asking(
   name: string,
   arity: number,
+  tenants: TenantRule,
   summary: string,
   local: LocalCommand,
-): [string, SessionCommand] {
+): SessionCommand {
   const flags = ['pubsub', 'loading', 'stale'] as const;
-  const spec = { name: `pubsub|${name}`, arity, flags, keys: NO_KEYS, summary, local };
-  return [name, { ...spec, exclusive: true, seesSubscribers: 'always' }];
+  const spec = {
+    name: `pubsub|${name}`,
+    arity,
+    flags,
+    ...noKeys(tenants),
+    categories: [],
+    summary,
+    local,
+  };
+  return { ...spec, exclusive: true, seesSubscribers: 'always' };
 }
 
-const asks = new Map<string, SessionCommand>([
-  asking('channels', -2, 'Lists channels with subscribers.', channels('channel')),
-  asking('numsub', -2, 'Counts subscribers of channels.', numsub('channel')),
-  asking('numpat', 2, 'Counts patterns.', (session) => visibleNames(session, 'pattern').length),
-  asking('shardchannels', -2, 'Lists shard channels with subscribers.', channels('shard')),
-  asking('shardnumsub', -2, 'Counts subscribers of shard channels.', numsub('shard')),
-]);
+const asks: readonly SessionCommand[] = [
+  asking('channels', -2, 'filtered', 'Lists channels with subscribers.', channels('channel')),
+  asking('numsub', -2, 'channels', 'Counts subscribers of channels.', numsub('channel')),
+  asking(
+    'numpat',
+    2,
+    'filtered',
+    'Counts patterns.',
+    (session) => visibleNames(session, 'pattern').length,
+  ),
+  asking(
+    'shardchannels',
+    -2,
+    'filtered',
+    'Lists shard channels with subscribers.',
+    channels('shard'),
+  ),
+  asking('shardnumsub', -2, 'channels', 'Counts subscribers of shard channels.', numsub('shard')),
+];
 
 export const pubsubCommands: readonly SessionCommand[] = [
-  listening('subscribe', -2, 'Listens to channels.', subscriber('channel', 'subscribe')),
-  listening('psubscribe', -2, 'Listens to patterns.', subscriber('pattern', 'psubscribe')),
-  listening('ssubscribe', -2, 'Listens to shard channels.', subscriber('shard', 'ssubscribe')),
-  listening('unsubscribe', -1, 'Stops listening.', unsubscriber('channel', 'unsubscribe')),
-  listening('punsubscribe', -1, 'Stops listening.', unsubscriber('pattern', 'punsubscribe')),
-  listening('sunsubscribe', -1, 'Stops listening.', unsubscriber('shard', 'sunsubscribe')),
+  listening(
+    'subscribe',
+    -2,
+    'channels',
+    'Listens to channels.',
+    subscriber('channel', 'subscribe'),
+  ),
+  listening(
+    'psubscribe',
+    -2,
+    'channels',
+    'Listens to patterns.',
+    subscriber('pattern', 'psubscribe'),
+  ),
+  listening(
+    'ssubscribe',
+    -2,
+    'channels',
+    'Listens to shard channels.',
+    subscriber('shard', 'ssubscribe'),
+  ),
+  listening('unsubscribe', -1, 'open', 'Stops listening.', unsubscriber('channel', 'unsubscribe')),
+  listening(
+    'punsubscribe',
+    -1,
+    'open',
+    'Stops listening.',
+    unsubscriber('pattern', 'punsubscribe'),
+  ),
+  listening('sunsubscribe', -1, 'open', 'Stops listening.', unsubscriber('shard', 'sunsubscribe')),
   publishing('publish', false, 'Sends a message to a channel.'),
   publishing('spublish', true, 'Sends a message to a shard channel.'),
-  {
-    name: 'pubsub',
-    arity: -2,
-    flags: [],
-    keys: NO_KEYS,
-    summary: 'Looks at subscriptions.',
-    subcommands: asks,
-  },
+  container('pubsub', [], 'Looks at subscriptions.', asks),
 ];

@@ -3,8 +3,9 @@ import { SINCE } from '@lockstep/model/internal';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
 import { cacheBytesMax, notePressure } from '@lockstep/state-machine/internal';
 import type { SessionCommand } from '../local/client-session.ts';
+import { ownerAfterKeys } from '../local/locks/removal.ts';
 import { runScript, scripts } from '../scripting/lua.ts';
-import type { Execution } from '../state/command.ts';
+import type { CommandFlag, Execution, TenantRule } from '../state/command.ts';
 import { evaluatedScriptsMax, scriptKeyspace, scriptUseKeyspace } from '../state/keyspaces.ts';
 import { type ScriptIndex, type ScriptUses, scriptBytes } from '../state/script-index.ts';
 import { writing } from '../values/access.ts';
@@ -12,6 +13,7 @@ import { CommandError, NO_SCRIPT } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
 import { sha1 } from '../wire/sha1.ts';
+import { container, countedKeys, FOR_LOCKS, noKeys, READ, WRITE } from './row.ts';
 
 /** `… numkeys key… arg…`; throws Redis' errors. */
 function parseKeyCount(argv: readonly ByteString[]): number {
@@ -131,9 +133,7 @@ function flush(execution: Execution, argv: readonly ByteString[]): Reply {
   return OK;
 }
 
-const NO_KEYS = [0, 0, 0] as const;
-
-function evalSpec(
+export function evalSpec(
   name: string,
   readOnly: boolean,
   summary: string,
@@ -144,41 +144,27 @@ function evalSpec(
     name,
     arity: -3,
     flags,
-    keys: NO_KEYS,
+    ...countedKeys(2, keysOfCall, readOnly ? 'RO access' : 'RW access update'),
+    categories: ['scripting'],
+    isDataless: true,
+    ...FOR_LOCKS,
+    removal: readOnly ? undefined : ownerAfterKeys,
     summary,
     run,
-    keysOf: keysOfCall,
     identified: true,
   };
 }
 
-function scriptSpec(
+function subcommand(
   name: string,
   arity: number,
-  write: boolean,
+  own: readonly CommandFlag[],
+  tenants: TenantRule,
   summary: string,
-  run: NonNullable<SessionCommand['run']>,
-): [string, SessionCommand] {
-  const flags = ['noscript', write ? 'write' : 'readonly'] as const;
-  return [name, { name: `script|${name}`, arity, flags, keys: NO_KEYS, summary, run }];
+): SessionCommand {
+  const facts = { ...noKeys(tenants), categories: ['scripting'], isDataless: true } as const;
+  return { name: `script|${name}`, arity, flags: ['noscript', ...own], ...facts, summary };
 }
-
-const subcommands = new Map<string, SessionCommand>([
-  scriptSpec('load', 3, true, 'Keeps a script and returns its digest.', load),
-  scriptSpec('exists', -3, false, 'Tells which digests are known.', exists),
-  scriptSpec('flush', -2, true, 'Forgets all scripts.', flush),
-  [
-    'kill',
-    {
-      name: 'script|kill',
-      arity: 2,
-      flags: ['noscript'],
-      keys: NO_KEYS,
-      summary: 'Scripts end by their budget of steps: there is never one to kill.',
-      local: () => error('NOTBUSY No scripts in execution right now.'),
-    },
-  ],
-]);
 
 export const scriptCommands: readonly SessionCommand[] = [
   evalSpec('eval', false, 'Runs a script.', evaluate(false)),
@@ -188,12 +174,22 @@ export const scriptCommands: readonly SessionCommand[] = [
     keeps: bringsScript,
   },
   evalSpec('evalsha_ro', true, 'Runs a script that only reads, by its digest.', evaluateSha(true)),
-  {
-    name: 'script',
-    arity: -2,
-    flags: [],
-    keys: NO_KEYS,
-    summary: 'Looks after the scripts kept by the cluster.',
-    subcommands,
-  },
+  container('script', ['scripting'], 'Looks after the scripts kept by the cluster.', [
+    {
+      ...subcommand('load', 3, WRITE, 'open', 'Keeps a script and returns its digest.'),
+      run: load,
+    },
+    { ...subcommand('exists', -3, READ, 'open', 'Tells which digests are known.'), run: exists },
+    { ...subcommand('flush', -2, WRITE, 'closed', 'Forgets all scripts.'), run: flush },
+    {
+      ...subcommand(
+        'kill',
+        2,
+        [],
+        'closed',
+        'Scripts end by their budget of steps: there is never one to kill.',
+      ),
+      local: () => error('NOTBUSY No scripts in execution right now.'),
+    },
+  ]),
 ];

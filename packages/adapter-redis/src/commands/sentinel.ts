@@ -4,6 +4,7 @@ import { type PublishedMember, publishedMembers } from '../local/modes.ts';
 import { GUESTS, masterOf } from '../local/sentinel-master.ts';
 import { unknownCommand } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply, status } from '../wire/reply.ts';
+import { container, noKeys } from './row.ts';
 
 function fields(name: ByteString, { host, port, id }: PublishedMember, flags: string): Reply[] {
   return ['name', name, 'ip', host, 'port', String(port), 'runid', id, 'flags', flags];
@@ -84,28 +85,24 @@ const rows: readonly Row[] = [
   ],
 ];
 
-const subcommands = new Map(
-  rows.map(([name, arity, summary, run]): [string, SessionCommand] => [
-    name,
-    {
-      name: `sentinel|${name}`,
-      arity,
-      flags: ['admin', 'noscript', 'loading', 'stale'],
-      keys: [0, 0, 0],
-      summary,
-      local: (session, argv) =>
-        session.mode === 'sentinel' ? run(session, argv) : unknownCommand(argv),
-    },
-  ]),
+const subcommands = rows.map(
+  ([name, arity, summary, run]): SessionCommand => ({
+    name: `sentinel|${name}`,
+    arity,
+    flags: ['admin', 'noscript', 'loading', 'stale'],
+    ...noKeys('open'),
+    categories: ['dangerous'],
+    summary,
+    local: (session, argv) =>
+      session.mode === 'sentinel' ? run(session, argv) : unknownCommand(argv),
+  }),
 );
 
 export const sentinelCommands: readonly SessionCommand[] = [
-  {
-    name: 'sentinel',
-    arity: -2,
-    flags: [],
-    keys: [0, 0, 0],
-    summary: 'Answers on the port that looks like a Sentinel.',
+  container(
+    'sentinel',
+    ['dangerous'],
+    'Answers on the port that looks like a Sentinel.',
     subcommands,
-  },
+  ),
 ];

@@ -1,13 +1,14 @@
 import type { ByteString } from '@lockstep/model';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import { isCutOff, isReplica, masterOfReplica } from '../local/modes.ts';
-import type { Execution } from '../state/command.ts';
+import type { Category, Execution, TenantRule } from '../state/command.ts';
 import { NOT_POSITIVE } from '../wire/errors.ts';
 import { parseInteger, requireInteger } from '../wire/integer.ts';
 import { error, type Reply } from '../wire/reply.ts';
 import { parseTimeoutMs } from '../wire/timeout.ts';
 import { configCommands } from './config.ts';
 import { info } from './info.ts';
+import { noKeys } from './row.ts';
 
 /** Log entries carry whole milliseconds, so the microseconds end in zeros. */
 function time(execution: Execution): Reply {
@@ -52,16 +53,25 @@ const DEBUG_DENIED =
   'run it from a local connection, otherwise you need to set this option in the configuration ' +
   'file, and then restart the server.';
 
-const NO_KEYS = [0, 0, 0] as const;
-
 function local(
   name: string,
   arity: number,
   flags: SessionCommand['flags'],
+  category: Category,
+  tenants: TenantRule,
   summary: string,
   local: LocalCommand,
 ): SessionCommand {
-  return { name, arity, flags, keys: NO_KEYS, summary, local, exclusive: true };
+  return {
+    name,
+    arity,
+    flags,
+    ...noKeys(tenants),
+    categories: [category],
+    summary,
+    local,
+    exclusive: true,
+  };
 }
 
 export const serverCommands: readonly SessionCommand[] = [
@@ -69,16 +79,48 @@ export const serverCommands: readonly SessionCommand[] = [
     name: 'time',
     arity: 1,
     flags: ['readonly', 'loading', 'stale', 'fast'],
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: [],
+    isDataless: true,
     summary: 'Wall time of the cluster.',
     run: time,
   },
-  local('info', -1, ['loading', 'stale'], 'Describes this member.', info),
-  local('role', 1, ['noscript', 'loading', 'stale', 'fast'], 'Every member is a master.', role),
-  local('wait', 3, ['noscript'], 'What was answered is on a majority already.', wait),
-  local('waitaof', 4, ['noscript'], 'What was answered is synced already.', waitaof),
-  local('debug', -2, ['admin', 'noscript', 'loading', 'stale'], 'Not allowed.', () =>
-    error(DEBUG_DENIED),
+  local('info', -1, ['loading', 'stale'], 'dangerous', 'filtered', 'Describes this member.', info),
+  local(
+    'role',
+    1,
+    ['noscript', 'loading', 'stale', 'fast'],
+    'admin',
+    'open',
+    'Every member is a master.',
+    role,
+  ),
+  local(
+    'wait',
+    3,
+    ['noscript'],
+    'connection',
+    'open',
+    'What was answered is on a majority already.',
+    wait,
+  ),
+  local(
+    'waitaof',
+    4,
+    ['noscript'],
+    'connection',
+    'open',
+    'What was answered is synced already.',
+    waitaof,
+  ),
+  local(
+    'debug',
+    -2,
+    ['admin', 'noscript', 'loading', 'stale'],
+    'admin',
+    'closed',
+    'Not allowed.',
+    () => error(DEBUG_DENIED),
   ),
   ...configCommands,
 ];

@@ -1,21 +1,10 @@
 import { type ByteString, distinctNames } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { type Collection, type Element, sizeOf } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';
-import {
-  ALL_KEYS,
-  collectionCommand as command,
-  countOf,
-  GROW,
-  GROW_FAST,
-  notNegative,
-  ONE_KEY,
-  READ,
-  READ_FAST,
-  randomCount,
-  scanCommand,
-  WRITE_FAST,
-} from '../values/collection-command.ts';
+import { countOf, notNegative, randomCount, scanCommand } from '../values/collection-command.ts';
+import { manyKeysAt } from '../values/many-keys.ts';
 import {
   chooseMembers,
   membersOf,
@@ -27,6 +16,20 @@ import {
 import { CommandError, NOT_POSITIVE, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import type { Reply } from '../wire/reply.ts';
+import {
+  ALL_KEYS,
+  countedKeys,
+  family,
+  GROW,
+  GROW_FAST,
+  keysAt,
+  NOT_FOR_LOCKS,
+  oneKey,
+  READ,
+  READ_FAST,
+  TWO_KEYS,
+  WRITE_FAST,
+} from './row.ts';
 
 function* members(execution: Execution, set: Collection | undefined): Generator<ByteString> {
   for (const { name } of membersOf(execution, set)) yield name;
@@ -66,7 +69,7 @@ function srem(execution: Execution, argv: readonly ByteString[]): Reply {
   const set = getSet(execution, argv[1]!);
   if (set === undefined) return 0;
   const gone = distinctNames(argv.slice(2)).filter((member) => has(execution, set, member));
-  if (gone.length > 0) removeMembers(execution, argv[1]!, set, gone, 's', 'srem');
+  if (gone.length > 0) removeMembers(execution, argv[1]!, set, gone, 'by name', 's', 'srem');
   return gone.length;
 }
 
@@ -78,7 +81,7 @@ function smove(execution: Execution, argv: readonly ByteString[]): Reply {
   if (!has(execution, source, member)) return 0;
   if (from === to) return 1;
   const present = has(execution, target, member);
-  removeMembers(execution, from, source, [member], 's', 'srem');
+  removeMembers(execution, from, source, [member], 'by name', 's', 'srem');
   if (!present) insert(execution, to, target, [member]);
   execution.notify('s', 'sadd', to);
   return 1;
@@ -112,7 +115,7 @@ function spop(execution: Execution, argv: readonly ByteString[]): Reply {
   const set = getSet(execution, key);
   if (set === undefined || count === 0) return count === undefined ? null : asSet([]);
   const chosen = choose(execution, set, count ?? 1);
-  removeMembers(execution, key, set, chosen, 's', 'spop');
+  removeMembers(execution, key, set, chosen, 'by pop', 's', 'spop');
   return count === undefined ? chosen[0]! : asSet(chosen);
 }
 
@@ -178,7 +181,7 @@ function stored(combination: Combination, event: ByteString) {
 }
 
 function sintercard(execution: Execution, argv: readonly ByteString[]): Reply {
-  const keys = sintercardKeys(argv);
+  const keys = manyKeysAt(1)(argv);
   if (keys === undefined) {
     const count = parseInteger(argv[1]!);
     const isCount = count !== undefined && count > 0;
@@ -208,38 +211,105 @@ function sintercard(execution: Execution, argv: readonly ByteString[]): Reply {
   return count;
 }
 
-function sintercardKeys(argv: readonly ByteString[]): readonly ByteString[] | undefined {
-  const count = parseInteger(argv[1]!);
-  if (typeof count !== 'number' || count < 1 || argv.length < 2 + count) return undefined;
-  return argv.slice(2, 2 + count);
-}
+const { read, write } = family(['set'], SINCE.redisCollections);
 
 export const setTypeCommands: readonly CommandSpec[] = [
-  command('sadd', -3, GROW_FAST, ONE_KEY, 'Adds members to a set.', sadd),
-  command('srem', -3, WRITE_FAST, ONE_KEY, 'Removes members of a set.', srem),
-  command('smove', 4, WRITE_FAST, [1, 2, 1], 'Moves a member to another set.', smove),
-  command('sismember', 3, READ_FAST, ONE_KEY, 'Whether a set has a member.', sismember),
-  command('smismember', -3, READ_FAST, ONE_KEY, 'Which members a set has.', smismember),
-  command('scard', 2, READ_FAST, ONE_KEY, 'Counts the members of a set.', scard),
-  command('smembers', 2, READ, ONE_KEY, 'Lists the members of a set.', smembers),
-  command('spop', -2, WRITE_FAST, ONE_KEY, 'Removes and returns some members.', spop),
-  command('srandmember', -2, READ, ONE_KEY, 'Returns some members.', srandmember),
-  command(
+  write('sadd', -3, GROW_FAST, oneKey('RW insert'), 'Adds members to a set.', sadd, {
+    ...NOT_FOR_LOCKS,
+    takesNothing: true,
+  }),
+  write('srem', -3, WRITE_FAST, oneKey('RW delete'), 'Removes members of a set.', srem, {
+    ...NOT_FOR_LOCKS,
+    takesNothing: true,
+  }),
+  write(
+    'smove',
+    4,
+    WRITE_FAST,
+    keysAt(TWO_KEYS, 'RW access delete', 'RW insert'),
+    'Moves a member to another set.',
+    smove,
+    NOT_FOR_LOCKS,
+  ),
+  read('sismember', 3, READ_FAST, oneKey('RO'), 'Whether a set has a member.', sismember),
+  read('smismember', -3, READ_FAST, oneKey('RO access'), 'Which members a set has.', smismember),
+  read('scard', 2, READ_FAST, oneKey('RO'), 'Counts the members of a set.', scard),
+  read('smembers', 2, READ, oneKey('RO access'), 'Lists the members of a set.', smembers),
+  write(
+    'spop',
+    -2,
+    WRITE_FAST,
+    oneKey('RW access delete'),
+    'Removes and returns some members.',
+    spop,
+    NOT_FOR_LOCKS,
+  ),
+  read('srandmember', -2, READ, oneKey('RO access'), 'Returns some members.', srandmember),
+  read(
     'sscan',
     -3,
     READ,
-    ONE_KEY,
+    oneKey('RO access'),
     'Iterates over a set.',
     scanCommand(getSet, ({ name }) => [name]),
   ),
-  command('sinter', -2, READ, ALL_KEYS, 'Members that all sets have.', combined(intersection)),
-  command('sunion', -2, READ, ALL_KEYS, 'Members that any set has.', combined(union)),
-  command('sdiff', -2, READ, ALL_KEYS, 'Members that only the first has.', combined(difference)),
-  command('sinterstore', -3, GROW, ALL_KEYS, 'SINTER, kept.', stored(intersection, 'sinterstore')),
-  command('sunionstore', -3, GROW, ALL_KEYS, 'SUNION, kept.', stored(union, 'sunionstore')),
-  command('sdiffstore', -3, GROW, ALL_KEYS, 'SDIFF, kept.', stored(difference, 'sdiffstore')),
-  {
-    ...command('sintercard', -3, READ, [0, 0, 0], 'Counts what all sets have.', sintercard),
-    keysOf: sintercardKeys,
-  },
+  read(
+    'sinter',
+    -2,
+    READ,
+    keysAt(ALL_KEYS, 'RO access'),
+    'Members that all sets have.',
+    combined(intersection),
+  ),
+  read(
+    'sunion',
+    -2,
+    READ,
+    keysAt(ALL_KEYS, 'RO access'),
+    'Members that any set has.',
+    combined(union),
+  ),
+  read(
+    'sdiff',
+    -2,
+    READ,
+    keysAt(ALL_KEYS, 'RO access'),
+    'Members that only the first has.',
+    combined(difference),
+  ),
+  write(
+    'sinterstore',
+    -3,
+    GROW,
+    keysAt(ALL_KEYS, 'RW update', 'RO access'),
+    'SINTER, kept.',
+    stored(intersection, 'sinterstore'),
+    NOT_FOR_LOCKS,
+  ),
+  write(
+    'sunionstore',
+    -3,
+    GROW,
+    keysAt(ALL_KEYS, 'OW update', 'RO access'),
+    'SUNION, kept.',
+    stored(union, 'sunionstore'),
+    NOT_FOR_LOCKS,
+  ),
+  write(
+    'sdiffstore',
+    -3,
+    GROW,
+    keysAt(ALL_KEYS, 'OW update', 'RO access'),
+    'SDIFF, kept.',
+    stored(difference, 'sdiffstore'),
+    NOT_FOR_LOCKS,
+  ),
+  read(
+    'sintercard',
+    -3,
+    READ,
+    countedKeys(1, manyKeysAt(1), 'RO access'),
+    'Counts what all sets have.',
+    sintercard,
+  ),
 ];

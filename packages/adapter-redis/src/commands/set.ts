@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
+import { ownerAfterKey } from '../local/locks/removal.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { admitToken, keyFence, parseToken } from '../state/fence.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
@@ -23,6 +24,18 @@ import { CommandError, SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { keyword } from '../wire/keyword.ts';
 import { OK, type Reply } from '../wire/reply.ts';
+import { isEquality, requiresValue, revealsValue } from './comparing.ts';
+import {
+  countedKeys,
+  FOR_LOCKS,
+  family,
+  GROW,
+  GROW_FAST,
+  NOT_FOR_LOCKS,
+  oneKey,
+  READ_FAST,
+  WRITE_FAST,
+} from './row.ts';
 
 type Condition = { readonly kind: 'NX' | 'XX' } | Comparison;
 
@@ -327,102 +340,115 @@ function delifeq(execution: Execution, argv: readonly ByteString[]): Reply {
   return deleteKey(execution, argv[1]!) ? 1 : 0;
 }
 
-const ONE_KEY = [1, 1, 1] as const;
+function keysOfMsetex(argv: readonly ByteString[]): readonly ByteString[] | undefined {
+  const count = Number(argv[1]);
+  const isWhole = Number.isInteger(count) && count > 0 && 2 + 2 * count <= argv.length;
+  return isWhole ? Array.from({ length: count }, (_, i) => argv[2 + 2 * i]!) : undefined;
+}
+
+const { read, write } = family(['string']);
+const REPLACED = oneKey('OW update');
+const UPDATED = oneKey('RW access update');
+const TAKEN = oneKey('RW access delete');
+/** Setting the owner's value again does not check who the owner was. */
+const SETS_AGAIN = { ...FOR_LOCKS, removal: ownerAfterKey, checksOwner: () => false };
 
 export const setCommands: readonly CommandSpec[] = [
-  {
-    name: 'set',
-    arity: -3,
-    flags: ['write', 'denyoom'],
-    keys: ONE_KEY,
-    summary: 'Sets a string, with conditions, expiry and fencing token.',
-    run: set,
-  },
-  {
-    name: 'msetex',
-    arity: -4,
-    flags: ['write', 'denyoom', 'movablekeys'],
-    keys: [0, 0, 0],
-    summary: 'Sets several strings with one expiry, all or none.',
-    run: msetex,
-    keysOf: (argv) => {
-      const count = Number(argv[1]);
-      const isWhole = Number.isInteger(count) && count > 0 && 2 + 2 * count <= argv.length;
-      return isWhole ? Array.from({ length: count }, (_, i) => argv[2 + 2 * i]!) : undefined;
+  write(
+    'set',
+    -3,
+    GROW,
+    oneKey('RW access update variable_flags'),
+    'Sets a string, with conditions, expiry and fencing token.',
+    set,
+    {
+      ...FOR_LOCKS,
+      accessOf: (argv) => (revealsValue(argv) ? 'RW access update' : 'OW update'),
+      removal: (argv, { owner }) =>
+        argv[2] === owner || requiresValue(argv) ? 'release' : undefined,
+      checksOwner: requiresValue,
     },
-    level: SINCE.redisCommands,
-  },
-  {
-    name: 'setnx',
-    arity: 3,
-    flags: ['write', 'denyoom', 'fast'],
-    keys: ONE_KEY,
-    summary: 'Sets a string if the key does not exist.',
-    run: setnx,
-  },
-  {
-    name: 'setex',
-    arity: 4,
-    flags: ['write', 'denyoom'],
-    keys: ONE_KEY,
-    summary: 'Sets a string and its expiry in seconds.',
-    run: setWithTtl('EX', 'setex'),
-  },
-  {
-    name: 'psetex',
-    arity: 4,
-    flags: ['write', 'denyoom'],
-    keys: ONE_KEY,
-    summary: 'Sets a string and its expiry in milliseconds.',
-    run: setWithTtl('PX', 'psetex'),
-  },
-  {
-    name: 'getset',
-    arity: 3,
-    flags: ['write', 'denyoom', 'fast'],
-    keys: ONE_KEY,
-    summary: 'Sets a string and returns the former one.',
-    run: getset,
-  },
-  {
-    name: 'getdel',
-    arity: 2,
-    flags: ['write', 'fast'],
-    keys: ONE_KEY,
-    summary: 'Returns a string and deletes it.',
-    run: getdel,
-  },
-  {
-    name: 'getex',
-    arity: -2,
-    flags: ['write', 'fast'],
-    keys: ONE_KEY,
-    summary: 'Returns a string and sets or removes its expiry.',
-    run: getex,
-  },
-  {
-    name: 'delex',
-    arity: -2,
-    flags: ['write', 'fast'],
-    keys: ONE_KEY,
-    summary: 'Deletes a key if its value equals, or differs from, the one given.',
-    run: delex,
-  },
-  {
-    name: 'digest',
-    arity: 2,
-    flags: ['readonly', 'fast'],
-    keys: ONE_KEY,
-    summary: 'Digest of a string (XXH3), for IFDEQ.',
-    run: digest,
-    level: SINCE.redisCommands,
-  },
-  {
-    name: 'delifeq',
-    arity: 3,
-    flags: ['write', 'fast'],
-    keys: ONE_KEY,
-    summary: 'Deletes a key if its value equals the one given.',
-    run: delifeq,
-  },
+  ),
+  write(
+    'msetex',
+    -4,
+    [...GROW, 'movablekeys'],
+    countedKeys(1, keysOfMsetex, 'OW update', 2),
+    'Sets several strings with one expiry, all or none.',
+    msetex,
+    { ...FOR_LOCKS, categories: ['keyspace', 'string'], level: SINCE.redisCommands },
+  ),
+  write(
+    'setnx',
+    3,
+    GROW_FAST,
+    oneKey('OW insert'),
+    'Sets a string if the key does not exist.',
+    setnx,
+    FOR_LOCKS,
+  ),
+  write(
+    'setex',
+    4,
+    GROW,
+    REPLACED,
+    'Sets a string and its expiry in seconds.',
+    setWithTtl('EX', 'setex'),
+    SETS_AGAIN,
+  ),
+  write(
+    'psetex',
+    4,
+    GROW,
+    REPLACED,
+    'Sets a string and its expiry in milliseconds.',
+    setWithTtl('PX', 'psetex'),
+    SETS_AGAIN,
+  ),
+  write('getset', 3, GROW_FAST, UPDATED, 'Sets a string and returns the former one.', getset, {
+    ...NOT_FOR_LOCKS,
+    bridged: { refused: 'Edit' },
+  }),
+  write('getdel', 2, WRITE_FAST, TAKEN, 'Returns a string and deletes it.', getdel, FOR_LOCKS),
+  write(
+    'getex',
+    -2,
+    WRITE_FAST,
+    UPDATED,
+    'Returns a string and sets or removes its expiry.',
+    getex,
+    FOR_LOCKS,
+  ),
+  write(
+    'delex',
+    -2,
+    WRITE_FAST,
+    TAKEN,
+    'Deletes a key if its value equals, or differs from, the one given.',
+    delex,
+    {
+      ...FOR_LOCKS,
+      categories: ['keyspace', 'string'],
+      takesNothing: true,
+      removal: (argv) => (argv.length === 4 && isEquality(argv[2]!) ? 'release' : undefined),
+    },
+  ),
+  read(
+    'digest',
+    2,
+    READ_FAST,
+    oneKey('RO access'),
+    'Digest of a string (XXH3), for IFDEQ.',
+    digest,
+    { level: SINCE.redisCommands },
+  ),
+  write(
+    'delifeq',
+    3,
+    WRITE_FAST,
+    TAKEN,
+    'Deletes a key if its value equals the one given.',
+    delifeq,
+    { ...FOR_LOCKS, takesNothing: true, removal: ownerAfterKey },
+  ),
 ];

@@ -1,16 +1,17 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { spendOnSorting } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import type { Collection } from '../state/value.ts';
 import { dropFormer, writing } from '../values/access.ts';
-import { collectionCommand, GROW, READ } from '../values/collection-command.ts';
 import { itemsOf, pushItems } from '../values/list-items.ts';
 import { membersOf, memberValue } from '../values/members.ts';
 import { CommandError, SYNTAX_ERROR, WRONG_TYPE } from '../wire/errors.ts';
 import { parseFloatStrict } from '../wire/float.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
+import { family, GROW, type Keys, keysAt, NOT_FOR_LOCKS, oneKey, READ } from './row.ts';
 
 /** Steps per item and pattern, not counting their bytes. */
 const LOOK_UP_STEPS = 16;
@@ -187,24 +188,25 @@ function keysOfSort(argv: readonly ByteString[]): readonly ByteString[] | undefi
   }
 }
 
+const { read, write } = family(['set', 'sortedset', 'list', 'dangerous'], SINCE.redisCollections);
+/** BY and GET read keys that no client can find. */
+const SEARCH = [{ at: 1, more: 0, step: 1 }, 'unknown'] as const;
+const SOURCE: Keys = { ...oneKey('RO access'), search: SEARCH };
+const SOURCE_AND_TARGET: Keys = {
+  ...keysAt([1, 1, 1], 'RO access', 'OW update'),
+  keysOf: keysOfSort,
+  search: [...SEARCH, 'unknown'],
+};
+
 export const sortCommands: readonly CommandSpec[] = [
-  {
-    ...collectionCommand(
-      'sort',
-      -2,
-      [...GROW, 'movablekeys'],
-      [1, 1, 1],
-      'Sorts a list or set.',
-      sort,
-    ),
-    keysOf: keysOfSort,
-  },
-  collectionCommand(
-    'sort_ro',
+  write(
+    'sort',
     -2,
-    [...READ, 'movablekeys'],
-    [1, 1, 1],
-    'SORT that only reads.',
+    [...GROW, 'movablekeys'],
+    SOURCE_AND_TARGET,
+    'Sorts a list or set.',
     sort,
+    NOT_FOR_LOCKS,
   ),
+  read('sort_ro', -2, [...READ, 'movablekeys'], SOURCE, 'SORT that only reads.', sort),
 ];

@@ -1,15 +1,17 @@
 import { type ByteString, NameMap } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { spendOnSorting } from '../state/collections.ts';
 import type { CommandSpec, DataCommand, Execution } from '../state/command.ts';
 import { comesBefore } from '../state/score-order.ts';
 import { type Collection, type Element, type ElementValue, sizeOf } from '../state/value.ts';
-import { collectionCommand, GROW, notNegative, READ } from '../values/collection-command.ts';
+import { notNegative } from '../values/collection-command.ts';
 import { manyKeysAt } from '../values/many-keys.ts';
 import { membersOf, memberValue, storeMembers } from '../values/members.ts';
 import { CommandError, SYNTAX_ERROR, WRONG_TYPE } from '../wire/errors.ts';
 import { parseFloatStrict } from '../wire/float.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
+import { countedKeys, family, GROW, type Keys, keysAt, NOT_FOR_LOCKS, READ } from './row.ts';
 import { withScore } from './sorted-set.ts';
 
 /** Steps per member that is merged into the result. */
@@ -162,29 +164,27 @@ const operations: readonly (readonly [operation: Operation, summary: string])[] 
   ['diff', 'Members that only the first has.'],
 ];
 
-export const sortedSetCombinationCommands: readonly CommandSpec[] = [
-  {
-    ...collectionCommand('zintercard', -3, READ, [0, 0, 0], 'Counts what all have.', intercard),
-    keysOf: manyKeysAt(1),
+const { read, write } = family(['sortedset'], SINCE.redisCollections);
+const SOURCES = countedKeys(1, manyKeysAt(1), 'RO access');
+const TARGET_AND_SOURCES: Keys = {
+  ...keysAt([1, 1, 1], 'OW update', 'RO access'),
+  keysOf(argv) {
+    const keys = manyKeysAt(2)(argv);
+    return keys === undefined ? undefined : [argv[1]!, ...keys];
   },
-  ...operations.flatMap(([operation, summary]) => [
-    {
-      ...collectionCommand(`z${operation}`, -3, READ, [0, 0, 0], summary, shown(operation)),
-      keysOf: manyKeysAt(1),
-    },
-    {
-      ...collectionCommand(
-        `z${operation}store`,
-        -4,
-        GROW,
-        [1, 1, 1],
-        `${summary.slice(0, -1)}, kept.`,
-        stored(operation),
-      ),
-      keysOf: (argv: readonly ByteString[]) => {
-        const keys = manyKeysAt(2)(argv);
-        return keys === undefined ? undefined : [argv[1]!, ...keys];
-      },
-    },
-  ]),
+  search: [
+    { at: 1, more: 0, step: 1 },
+    { countAt: 2, step: 1 },
+  ],
+};
+
+export const sortedSetCombinationCommands: readonly CommandSpec[] = [
+  read('zintercard', -3, READ, SOURCES, 'Counts what all have.', intercard),
+  ...operations.flatMap(([operation, summary]) => {
+    const [name, kept] = [`z${operation}`, `${summary.slice(0, -1)}, kept.`];
+    return [
+      read(name, -3, READ, SOURCES, summary, shown(operation)),
+      write(`${name}store`, -4, GROW, TARGET_AND_SOURCES, kept, stored(operation), NOT_FOR_LOCKS),
+    ];
+  }),
 ];

@@ -1,20 +1,24 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { readSteps } from '../state/collections.ts';
 import type { CommandSpec, DataCommand, Execution } from '../state/command.ts';
 import { type Element, elementBytes } from '../state/value.ts';
-import {
-  collectionCommand as command,
-  GROW,
-  ONE_KEY,
-  READ,
-  READ_FAST,
-  WRITE,
-} from '../values/collection-command.ts';
 import { removeMembers, scoresOf, storeMembers } from '../values/members.ts';
 import { nameRange, rankRange, type SortedRange, scoreRange } from '../values/sorted-range.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { flatItems, type Reply } from '../wire/reply.ts';
+import {
+  family,
+  GROW,
+  keysAt,
+  NOT_FOR_LOCKS,
+  oneKey,
+  READ,
+  READ_FAST,
+  TWO_KEYS,
+  WRITE,
+} from './row.ts';
 import { getSorted, withScore } from './sorted-set.ts';
 
 type By = 'rank' | 'score' | 'name';
@@ -120,7 +124,15 @@ function remove(by: By, event: ByteString): DataCommand {
     const query = { range: wanted, reverse: false, withScores: false, offset: 0, limit: -1 };
     const names = select(execution, argv[1]!, query).map(({ name }) => name);
     if (names.length === 0) return 0;
-    removeMembers(execution, argv[1]!, getSorted(execution, argv[1]!)!, names, 'z', event);
+    removeMembers(
+      execution,
+      argv[1]!,
+      getSorted(execution, argv[1]!)!,
+      names,
+      'by range',
+      'z',
+      event,
+    );
     return names.length;
   };
 }
@@ -140,14 +152,29 @@ const removals: readonly (readonly [name: string, by: By, summary: string])[] = 
   ['zremrangebylex', 'name', 'Removes members in a range of names.'],
 ];
 
+const { read, write } = family(['sortedset'], SINCE.redisCollections);
+
 export const sortedSetRangeCommands: readonly CommandSpec[] = [
   ...ranges.map(([name, preset, summary]) =>
-    command(name, -4, READ, ONE_KEY, summary, range(preset)),
+    read(name, -4, READ, oneKey('RO access'), summary, range(preset)),
   ),
-  command('zrangestore', -5, GROW, [1, 2, 1], 'ZRANGE, kept.', zrangestore),
-  command('zcount', 4, READ_FAST, ONE_KEY, 'Counts a range of scores.', count('score')),
-  command('zlexcount', 4, READ_FAST, ONE_KEY, 'Counts a range of names.', count('name')),
+  write(
+    'zrangestore',
+    -5,
+    GROW,
+    keysAt(TWO_KEYS, 'OW update', 'RO access'),
+    'ZRANGE, kept.',
+    zrangestore,
+    NOT_FOR_LOCKS,
+  ),
+  read('zcount', 4, READ_FAST, oneKey('RO access'), 'Counts a range of scores.', count('score')),
+  read('zlexcount', 4, READ_FAST, oneKey('RO access'), 'Counts a range of names.', count('name')),
   ...removals.map(([name, by, summary]) =>
-    command(name, 4, WRITE, ONE_KEY, summary, remove(by, name)),
+    write(name, 4, WRITE, oneKey('RW delete'), summary, remove(by, name), {
+      ...NOT_FOR_LOCKS,
+      // Locks in sorted sets drop expired holders by score.
+      ...(by === 'score' && { bridged: { served: 'zset' } }),
+      trims: true,
+    }),
   ),
 ];

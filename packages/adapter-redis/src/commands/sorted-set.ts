@@ -1,20 +1,11 @@
 import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { readSteps } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { comesBefore } from '../state/score-order.ts';
 import { type Collection, type Element, elementBytes, sizeOf } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';
-import {
-  collectionCommand as command,
-  GROW_FAST,
-  notNegative,
-  ONE_KEY,
-  READ,
-  READ_FAST,
-  randomCount,
-  scanCommand,
-  WRITE_FAST,
-} from '../values/collection-command.ts';
+import { notNegative, randomCount, scanCommand } from '../values/collection-command.ts';
 import {
   chooseMembers,
   memberValue,
@@ -32,6 +23,17 @@ import {
 import { parseFloatStrict } from '../wire/float.ts';
 import { flatItems, NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { doubleText } from '../wire/reply-writer.ts';
+import {
+  type Effects,
+  FOR_LOCKS,
+  family,
+  GROW_FAST,
+  NOT_FOR_LOCKS,
+  oneKey,
+  READ,
+  READ_FAST,
+  WRITE_FAST,
+} from './row.ts';
 
 export const getSorted = (execution: Execution, key: ByteString) =>
   getCollection(execution, key, 'zset');
@@ -150,7 +152,7 @@ function zrem(execution: Execution, argv: readonly ByteString[]): Reply {
   const members = distinctNames(argv.slice(2));
   const gone = members.filter((member) => scoreOf(execution, set, member) !== undefined);
   if (set !== undefined && gone.length > 0) {
-    removeMembers(execution, argv[1]!, set, gone, 'z', 'zrem');
+    removeMembers(execution, argv[1]!, set, gone, 'by name', 'z', 'zrem');
   }
   return gone.length;
 }
@@ -188,7 +190,7 @@ export function takeScored(
   }
   const names = taken.map(({ name }) => name);
   const event = highest ? 'zpopmax' : 'zpopmin';
-  if (names.length > 0) removeMembers(execution, key, set, names, 'z', event);
+  if (names.length > 0) removeMembers(execution, key, set, names, 'by pop', 'z', event);
   return taken;
 }
 
@@ -217,24 +219,74 @@ function zrandmember(execution: Execution, argv: readonly ByteString[]): Reply {
 
 const shown = ({ name, value }: Element): Reply[] => [name, doubleText(value as number)];
 
+const { read, write } = family(['sortedset'], SINCE.redisCollections);
+export const SORTED_SET_EDIT: Effects = { ...NOT_FOR_LOCKS, bridged: { refused: 'SortedSet' } };
+
 export const sortedSetCommands: readonly CommandSpec[] = [
-  command('zadd', -4, GROW_FAST, ONE_KEY, 'Adds members with their scores.', zadd),
-  command('zincrby', 4, GROW_FAST, ONE_KEY, 'Adds to a score.', zincrby),
-  command('zrem', -3, WRITE_FAST, ONE_KEY, 'Removes members.', zrem),
-  command('zcard', 2, READ_FAST, ONE_KEY, 'Counts the members.', (execution, argv) => {
+  write('zadd', -4, GROW_FAST, oneKey('RW update'), 'Adds members with their scores.', zadd, {
+    bridged: { served: 'zset' },
+    takesNothing: true,
+    removal: undefined,
+  }),
+  write('zincrby', 4, GROW_FAST, oneKey('RW access update'), 'Adds to a score.', zincrby, {
+    ...SORTED_SET_EDIT,
+    takesNothing: true,
+  }),
+  write('zrem', -3, WRITE_FAST, oneKey('RW delete'), 'Removes members.', zrem, {
+    ...FOR_LOCKS,
+    takesNothing: true,
+  }),
+  read('zcard', 2, READ_FAST, oneKey('RO'), 'Counts the members.', (execution, argv) => {
     return sizeOf(getSorted(execution, argv[1]!));
   }),
-  command('zscore', 3, READ_FAST, ONE_KEY, 'Score of a member.', (execution, argv) => {
+  read('zscore', 3, READ_FAST, oneKey('RO access'), 'Score of a member.', (execution, argv) => {
     return score(scoreOf(execution, getSorted(execution, argv[1]!), argv[2]!));
   }),
-  command('zmscore', -3, READ_FAST, ONE_KEY, 'Scores of members.', (execution, argv) => {
+  read('zmscore', -3, READ_FAST, oneKey('RO access'), 'Scores of members.', (execution, argv) => {
     const set = getSorted(execution, argv[1]!);
     return argv.slice(2).map((member) => score(scoreOf(execution, set, member)));
   }),
-  command('zrank', -3, READ_FAST, ONE_KEY, 'Place of a member from the lowest.', rank(false)),
-  command('zrevrank', -3, READ_FAST, ONE_KEY, 'Place of a member from the highest.', rank(true)),
-  command('zpopmin', -2, WRITE_FAST, ONE_KEY, 'Takes the lowest members.', pop(false)),
-  command('zpopmax', -2, WRITE_FAST, ONE_KEY, 'Takes the highest members.', pop(true)),
-  command('zrandmember', -2, READ, ONE_KEY, 'Returns some members.', zrandmember),
-  command('zscan', -3, READ, ONE_KEY, 'Iterates over a sorted set.', scanCommand(getSorted, shown)),
+  read(
+    'zrank',
+    -3,
+    READ_FAST,
+    oneKey('RO access'),
+    'Place of a member from the lowest.',
+    rank(false),
+  ),
+  read(
+    'zrevrank',
+    -3,
+    READ_FAST,
+    oneKey('RO access'),
+    'Place of a member from the highest.',
+    rank(true),
+  ),
+  write(
+    'zpopmin',
+    -2,
+    WRITE_FAST,
+    oneKey('RW access delete'),
+    'Takes the lowest members.',
+    pop(false),
+    SORTED_SET_EDIT,
+  ),
+  write(
+    'zpopmax',
+    -2,
+    WRITE_FAST,
+    oneKey('RW access delete'),
+    'Takes the highest members.',
+    pop(true),
+    SORTED_SET_EDIT,
+  ),
+  read('zrandmember', -2, READ, oneKey('RO access'), 'Returns some members.', zrandmember),
+  read(
+    'zscan',
+    -3,
+    READ,
+    oneKey('RO access'),
+    'Iterates over a sorted set.',
+    scanCommand(getSorted, shown),
+  ),
 ];

@@ -1,4 +1,5 @@
 import { type ByteString, copyBytes, fromByteString, NameMap, toByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Transaction, Waiter, WaiterKind } from '@lockstep/state-machine';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { databaseOf, keyspaceOf } from '../state/keyspaces.ts';
@@ -12,12 +13,12 @@ import {
   type StreamId,
 } from '../state/stream-id.ts';
 import { writing } from '../values/access.ts';
-import { collectionCommand } from '../values/collection-command.ts';
 import { getStream, marksOf, newestId, showEntries } from '../values/stream-entries.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { NULL_ARRAY, type Reply } from '../wire/reply.ts';
 import { parseTimeoutMs } from '../wire/timeout.ts';
+import { family, type Keys, keysAt } from './row.ts';
 
 interface Reading {
   /** The most entries per stream. 0 means all. */
@@ -147,10 +148,16 @@ function mayBlock(argv: readonly ByteString[]): boolean {
 
 const flags = ['readonly', 'blocking', 'movablekeys'] as const;
 
+const { read } = family(['stream'], SINCE.redisCollections);
+const STREAMS: Keys = {
+  ...keysAt([0, 0, 0], 'RO access'),
+  keysOf: keysOfRead,
+  search: [{ after: 'STREAMS', share: 2 }],
+};
+
 export const streamReadCommands: readonly CommandSpec[] = [
   {
-    ...collectionCommand('xread', -4, flags, [0, 0, 0], 'Returns newer entries of streams.', xread),
-    keysOf: keysOfRead,
+    ...read('xread', -4, flags, STREAMS, 'Returns newer entries of streams.', xread),
     blocks: mayBlock,
     waitsForJobs: true,
     waitMs: (argv) => parseReading(argv).blockMs ?? 0,

@@ -15,15 +15,6 @@ import {
 } from '../state/stream-id.ts';
 import type { Collection } from '../state/value.ts';
 import { putCollection, writing } from '../values/access.ts';
-import {
-  collectionCommand as command,
-  GROW_FAST,
-  ONE_KEY,
-  READ,
-  READ_FAST,
-  WRITE,
-  WRITE_FAST,
-} from '../values/collection-command.ts';
 import { COUNT_EXHAUSTED, countRefusal } from '../values/stream-count.ts';
 import {
   addEntry,
@@ -42,6 +33,19 @@ import {
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';
 import { NULL_ARRAY, OK, type Reply } from '../wire/reply.ts';
+import {
+  container,
+  family,
+  GROW_FAST,
+  keysAt,
+  NOT_FOR_LOCKS,
+  oneKey,
+  READ,
+  READ_FAST,
+  SUBCOMMAND_KEY,
+  WRITE,
+  WRITE_FAST,
+} from './row.ts';
 
 interface Options {
   readonly trim: Trim | undefined;
@@ -291,41 +295,48 @@ function fullCount(argv: readonly ByteString[]): number {
   return count < 0 ? FULL_COUNT : count;
 }
 
-const subcommands = new Map<string, CommandSpec>([
-  ['stream', command('xinfo|stream', -3, READ, [2, 2, 1], 'Describes a stream.', infoStream)],
-  [
-    'groups',
-    command(
-      'xinfo|groups',
-      3,
-      READ,
-      [2, 2, 1],
-      'Empty: there are no groups.',
-      (execution, argv) => {
-        requireStream(execution, argv[2]!);
-        return [];
-      },
-    ),
-  ],
+const { read, write } = family(['stream'], SINCE.redisCollections);
+const DESCRIBED = keysAt(SUBCOMMAND_KEY, 'RO access');
+
+const xinfo = container('xinfo', ['stream'], 'Looks into streams.', [
+  read('xinfo|stream', -3, READ, DESCRIBED, 'Describes a stream.', infoStream),
+  read('xinfo|groups', 3, READ, DESCRIBED, 'Empty: there are no groups.', (execution, argv) => {
+    requireStream(execution, argv[2]!);
+    return [];
+  }),
 ]);
 
 export const streamCommands: readonly CommandSpec[] = [
-  command('xadd', -5, GROW_FAST, ONE_KEY, 'Adds an entry to a stream.', xadd),
-  command('xtrim', -4, WRITE, ONE_KEY, 'Removes the oldest entries.', xtrim),
-  command('xdel', -3, WRITE_FAST, ONE_KEY, 'Removes entries by their IDs.', xdel),
-  command('xlen', 2, READ_FAST, ONE_KEY, 'Counts the entries of a stream.', (execution, argv) => {
+  write('xadd', -5, GROW_FAST, oneKey('RW update'), 'Adds an entry to a stream.', xadd, {
+    ...NOT_FOR_LOCKS,
+    takesNothing: true,
+  }),
+  write('xtrim', -4, WRITE, oneKey('RW delete'), 'Removes the oldest entries.', xtrim, {
+    ...NOT_FOR_LOCKS,
+    trims: true,
+  }),
+  write(
+    'xdel',
+    -3,
+    WRITE_FAST,
+    oneKey('RW delete'),
+    'Removes entries by their IDs.',
+    xdel,
+    NOT_FOR_LOCKS,
+  ),
+  read('xlen', 2, READ_FAST, oneKey('RO'), 'Counts the entries of a stream.', (execution, argv) => {
     return lengthOf(getStream(execution, argv[1]!));
   }),
-  command('xrange', -4, READ, ONE_KEY, 'Returns entries between two IDs.', range(false)),
-  command('xrevrange', -4, READ, ONE_KEY, 'The same from the newest on.', range(true)),
-  command('xsetid', -3, GROW_FAST, ONE_KEY, 'Sets the last ID of a stream.', xsetid),
-  {
-    name: 'xinfo',
-    arity: -2,
-    flags: [],
-    keys: [0, 0, 0],
-    summary: 'Looks into streams.',
-    subcommands,
-    level: SINCE.redisCommands,
-  },
+  read('xrange', -4, READ, oneKey('RO access'), 'Returns entries between two IDs.', range(false)),
+  read('xrevrange', -4, READ, oneKey('RO access'), 'The same from the newest on.', range(true)),
+  write(
+    'xsetid',
+    -3,
+    GROW_FAST,
+    oneKey('RW update'),
+    'Sets the last ID of a stream.',
+    xsetid,
+    NOT_FOR_LOCKS,
+  ),
+  { ...xinfo, level: SINCE.redisCommands },
 ];

@@ -1,6 +1,6 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
-import type { CommandSpec, Execution } from '../state/command.ts';
+import type { CommandSpec, DataCommand, Execution, KeyUse } from '../state/command.ts';
 import { bridgedOwner, bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
 import { getText, isFree, replaceText, updateText } from '../values/access.ts';
 import { formatSum, parseLongDouble } from '../values/long-double.ts';
@@ -14,6 +14,20 @@ import {
 } from '../wire/integer.ts';
 import { OK, type Reply } from '../wire/reply.ts';
 import { addDoubles } from './legacy.ts';
+import {
+  ALL_KEYS,
+  type Effects,
+  FOR_LOCKS,
+  family,
+  GROW,
+  GROW_FAST,
+  type Keys,
+  keysAt,
+  NOT_FOR_LOCKS,
+  oneKey,
+  READ,
+  READ_FAST,
+} from './row.ts';
 
 const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
 
@@ -138,59 +152,55 @@ function incrbyfloat(execution: Execution, argv: readonly ByteString[]): Reply {
   return shown;
 }
 
-const ONE_KEY = [1, 1, 1] as const;
-const WRITE = ['write', 'denyoom'] as const;
-const WRITE_FAST = ['write', 'denyoom', 'fast'] as const;
-const READ = ['readonly'] as const;
-const READ_FAST = ['readonly', 'fast'] as const;
+const { read, write } = family(['string']);
+const VALUE = oneKey('RO access');
+const COUNTER = oneKey('RW access update');
+const EDITS: Effects = { ...NOT_FOR_LOCKS, bridged: { refused: 'Edit' } };
+const COUNTS: Effects = { bridged: { refused: 'Counter' }, takesNothing: true, removal: undefined };
+const pairs = (use: KeyUse): Keys => keysAt([1, -1, 2], use);
 
-type Row = readonly [
-  name: string,
-  arity: number,
-  flags: CommandSpec['flags'],
-  keys: CommandSpec['keys'],
-  summary: string,
-  run: NonNullable<CommandSpec['run']>,
-];
+const incr: DataCommand = (execution, argv) => increment(execution, argv[1]!, 1, 'incrby');
+const decr: DataCommand = (execution, argv) => increment(execution, argv[1]!, -1, 'decrby');
+const incrby: DataCommand = (execution, argv) =>
+  increment(execution, argv[1]!, requireInteger(argv[2]!), 'incrby');
 
-const rows: readonly Row[] = [
-  ['get', 2, READ_FAST, ONE_KEY, 'Returns a string.', get],
-  ['mget', -2, READ_FAST, [1, -1, 1], 'Returns several strings.', mget],
-  ['mset', -3, WRITE, [1, -1, 2], 'Sets several strings.', mset],
-  ['msetnx', -3, WRITE, [1, -1, 2], 'Sets several strings if none of the keys exists.', msetnx],
-  ['append', 3, WRITE_FAST, ONE_KEY, 'Appends to a string.', append],
-  ['strlen', 2, READ_FAST, ONE_KEY, 'Returns the length of a string.', strlen],
-  ['getrange', 4, READ, ONE_KEY, 'Returns a part of a string.', getrange],
-  ['substr', 4, READ, ONE_KEY, 'Returns a part of a string; use GETRANGE.', getrange],
-  ['setrange', 4, WRITE, ONE_KEY, 'Overwrites a part of a string.', setrange],
-  [
-    'incr',
-    2,
-    WRITE_FAST,
-    ONE_KEY,
-    'Adds one to an integer.',
-    (execution, argv) => increment(execution, argv[1]!, 1, 'incrby'),
-  ],
-  [
-    'decr',
-    2,
-    WRITE_FAST,
-    ONE_KEY,
-    'Subtracts one from an integer.',
-    (execution, argv) => increment(execution, argv[1]!, -1, 'decrby'),
-  ],
-  [
-    'incrby',
+export const stringCommands: readonly CommandSpec[] = [
+  read('get', 2, READ_FAST, VALUE, 'Returns a string.', get),
+  read('mget', -2, READ_FAST, keysAt(ALL_KEYS, 'RO access'), 'Returns several strings.', mget),
+  write('mset', -3, GROW, pairs('OW update'), 'Sets several strings.', mset, FOR_LOCKS),
+  write(
+    'msetnx',
+    -3,
+    GROW,
+    pairs('OW insert'),
+    'Sets several strings if none of the keys exists.',
+    msetnx,
+    FOR_LOCKS,
+  ),
+  write('append', 3, GROW_FAST, oneKey('RW insert'), 'Appends to a string.', append, EDITS),
+  read('strlen', 2, READ_FAST, oneKey('RO'), 'Returns the length of a string.', strlen),
+  read('getrange', 4, READ, VALUE, 'Returns a part of a string.', getrange),
+  read('substr', 4, READ, VALUE, 'Returns a part of a string; use GETRANGE.', getrange),
+  write(
+    'setrange',
+    4,
+    GROW,
+    oneKey('RW update'),
+    'Overwrites a part of a string.',
+    setrange,
+    EDITS,
+  ),
+  write('incr', 2, GROW_FAST, COUNTER, 'Adds one to an integer.', incr, COUNTS),
+  write('decr', 2, GROW_FAST, COUNTER, 'Subtracts one from an integer.', decr, COUNTS),
+  write('incrby', 3, GROW_FAST, COUNTER, 'Adds to an integer.', incrby, COUNTS),
+  write('decrby', 3, GROW_FAST, COUNTER, 'Subtracts from an integer.', decrby, COUNTS),
+  write(
+    'incrbyfloat',
     3,
-    WRITE_FAST,
-    ONE_KEY,
-    'Adds to an integer.',
-    (execution, argv) => increment(execution, argv[1]!, requireInteger(argv[2]!), 'incrby'),
-  ],
-  ['decrby', 3, WRITE_FAST, ONE_KEY, 'Subtracts from an integer.', decrby],
-  ['incrbyfloat', 3, WRITE_FAST, ONE_KEY, 'Adds to a floating-point number.', incrbyfloat],
+    GROW_FAST,
+    COUNTER,
+    'Adds to a floating-point number.',
+    incrbyfloat,
+    COUNTS,
+  ),
 ];
-
-export const stringCommands: readonly CommandSpec[] = rows.map(
-  ([name, arity, flags, keys, summary, run]) => ({ name, arity, flags, keys, summary, run }),
-);

@@ -13,10 +13,10 @@ import {
   writtenBytes,
 } from '../state/value.ts';
 import { requireSpace, writing } from '../values/access.ts';
-import { collectionCommand, WRITE_FAST } from '../values/collection-command.ts';
 import { CommandError } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { OK, type Reply } from '../wire/reply.ts';
+import { family, NOT_FOR_LOCKS, noKeys, WRITE_FAST } from './row.ts';
 
 /** Counts the keys of both databases, and the elements of their large collections. */
 const RECORDS_MAX = 4000;
@@ -85,11 +85,14 @@ function swapdb(execution: Execution, argv: readonly ByteString[]): Reply {
   return OK;
 }
 
-export const swapCommand: CommandSpec = collectionCommand(
+const { write } = family(['keyspace', 'dangerous'], SINCE.redisCollections);
+
+export const swapCommand: CommandSpec = write(
   'swapdb',
   3,
   WRITE_FAST,
-  [0, 0, 0],
+  noKeys('closed'),
   'Exchanges the keys of two databases.',
   swapdb,
+  { ...NOT_FOR_LOCKS, removal: () => 'rename' },
 );

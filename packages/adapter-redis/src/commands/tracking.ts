@@ -1,10 +1,11 @@
 import { type ByteString, LIMITS } from '@lockstep/model';
-import type { ClientSession, LocalCommand } from '../local/client-session.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { maySee, type SessionOptions } from '../local/session-options.ts';
 import type { TrackingMode } from '../local/tracking.ts';
 import { CommandError, NAMES_MAX, SYNTAX_ERROR } from '../wire/errors.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
+import { clientRow } from './row.ts';
 
 const SWITCHES_BCAST =
   "ERR You can't switch BCAST mode on/off before disabling tracking for this client, " +
@@ -191,11 +192,15 @@ function info(session: ClientSession): Reply {
   };
 }
 
-type Row = readonly [name: string, arity: number, summary: string, local: LocalCommand];
-
-export const trackingRows: readonly Row[] = [
-  ['tracking', -3, 'Tells this connection when keys that it read change.', track],
-  ['caching', 3, 'Whether the next reads are remembered for tracking.', caching],
-  ['trackinginfo', 2, 'How this connection tracks.', info],
-  ['getredir', 2, 'Connection to which tracking redirects.', redirectionOf],
+export const trackingRows: readonly SessionCommand[] = [
+  clientRow(
+    'tracking',
+    -3,
+    'filtered',
+    'Tells this connection when keys that it read change.',
+    track,
+  ),
+  clientRow('caching', 3, 'open', 'Whether the next reads are remembered for tracking.', caching),
+  clientRow('trackinginfo', 2, 'open', 'How this connection tracks.', info),
+  clientRow('getredir', 2, 'open', 'Connection to which tracking redirects.', redirectionOf),
 ];

@@ -4,6 +4,7 @@ import type { Execution } from '../state/command.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { NAMES_MAX, tooLarge, tooMany } from '../wire/errors.ts';
 import { error, OK, type Reply } from '../wire/reply.ts';
+import { ALL_KEYS, keysAt, NOT_FOR_LOCKS, noKeys } from './row.ts';
 
 function multi(session: ClientSession): Reply {
   if (session.multi.open !== undefined) return error('ERR MULTI calls can not be nested');
@@ -49,7 +50,6 @@ export function keptWatched(session: ClientSession): Reply {
   return isFew ? tooLarge(watchedBytes) : tooMany('watched keys');
 }
 
-const NO_KEYS = [0, 0, 0] as const;
 const FLAGS = ['noscript', 'loading', 'stale', 'fast'] as const;
 
 /** EXEC has neither `run` nor `local`: the session builds its entry from the queued commands. */
@@ -58,7 +58,8 @@ export const transactionCommands: readonly SessionCommand[] = [
     name: 'multi',
     arity: 1,
     flags: FLAGS,
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['transaction'],
     summary: 'Opens a transaction.',
     local: multi,
   },
@@ -66,14 +67,16 @@ export const transactionCommands: readonly SessionCommand[] = [
     name: 'exec',
     arity: 1,
     flags: ['noscript', 'loading', 'stale'],
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['transaction'],
     summary: 'Runs the transaction.',
   },
   {
     name: 'discard',
     arity: 1,
     flags: FLAGS,
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['transaction'],
     summary: 'Drops the transaction.',
     exclusive: true,
     local: discard,
@@ -82,7 +85,10 @@ export const transactionCommands: readonly SessionCommand[] = [
     name: 'watch',
     arity: -2,
     flags: [...FLAGS, 'readonly'],
-    keys: [1, -1, 1],
+    ...keysAt(ALL_KEYS, 'RO'),
+    ...NOT_FOR_LOCKS,
+    categories: ['transaction'],
+    isDataless: true,
     summary: 'Makes EXEC depend on keys staying as they are.',
     run: watch,
     completed: watched,
@@ -92,7 +98,8 @@ export const transactionCommands: readonly SessionCommand[] = [
     name: 'unwatch',
     arity: 1,
     flags: FLAGS,
-    keys: NO_KEYS,
+    ...noKeys('open'),
+    categories: ['transaction'],
     summary: 'Forgets watched keys.',
     exclusive: true,
     local(session) {

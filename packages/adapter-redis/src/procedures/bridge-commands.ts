@@ -1,5 +1,5 @@
-// The commands that may touch a bridged key from SINCE.strictBridges on. The place's `objection`
-// checks the resulting value at the end of the transaction.
+// Checks commands on bridged keys from SINCE.strictBridges on. The place's `objection` checks the
+// resulting value at the end of the transaction.
 import type { ByteString } from '@lockstep/model';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { findDatabase, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
@@ -11,26 +11,7 @@ import {
 } from '../state/locks/unserved-claims.ts';
 import { refuseIfBridged } from '../values/bridged-claims.ts';
 
-const each = <T>(names: string, value: T): [string, T][] =>
-  names.split(' ').map((name) => [name, value]);
-
-/** The commands that can take, renew or release a lock, and the type that each needs. */
-const SERVED = new Map([
-  ...each('set setnx setex psetex mset msetnx msetex getex getdel delex delifeq', undefined),
-  ...each('del unlink expire pexpire expireat pexpireat persist hdel zrem', undefined),
-  ...each('hset hmset hsetnx hincrby', { kind: 'hash', cause: Unserved.Hash }),
-  ...each('zadd zremrangebyscore', { kind: 'zset', cause: Unserved.SortedSet }),
-]);
-
-const CAUSES = new Map<string, string>([
-  ...each('incr incrby incrbyfloat increx decr decrby', Unserved.Counter),
-  ...each('getset append setrange', Unserved.Edit),
-  ...each('zincrby zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop', Unserved.SortedSet),
-  ['hincrbyfloat', Unserved.Hash],
-  ['restore', Unserved.Moved],
-]);
-
-const MOVES = new Set(['rename', 'renamenx', 'copy', 'move']);
+const TYPE_CAUSES = { hash: Unserved.Hash, zset: Unserved.SortedSet } as const;
 
 /** Refuses a write of a key that is not bridged itself, but is part of a claim on one. */
 export function checkSideKey(
@@ -51,32 +32,32 @@ export function checkSideKey(
 /** Refuses a move onto a bridged key, which may be in another database. A move away releases. */
 export function checkMove(
   execution: Execution,
-  { name }: CommandSpec,
+  { bridged }: CommandSpec,
   argv: readonly ByteString[],
 ): void {
-  if (!MOVES.has(name)) return;
-  const key = argv[name === 'move' ? 1 : 2]!;
-  const at = name === 'move' ? 1 : argv.findLastIndex((word, i) => i > 2 && /^db$/i.test(word));
-  const db = at < 0 ? execution.db : findDatabase(execution, Number(argv[at + 1]));
+  if (!('movesTo' in bridged)) return;
+  const [key, number] = bridged.movesTo(argv);
+  const db = number === undefined ? execution.db : findDatabase(execution, number);
   if (db === undefined || execution.tenant?.uses(db) === false) return;
   refuseIfBridged(execution, key, Unserved.Moved, key, db);
 }
 
 /** Refuses a write of a bridged key that cannot wait for a turn. */
 export function checkWrite(execution: Execution, spec: CommandSpec, key: ByteString): void {
-  const { name } = spec;
-  if (!hasFlag(spec, 'write') || name.startsWith('lock|') || MOVES.has(name)) return;
+  const { bridged } = spec;
+  if (!hasFlag(spec, 'write') || 'movesTo' in bridged) return;
   const kind = execution.reader.get(keyspaceOf(execution.db), key)?.value.kind;
-  if (SERVED.has(name)) {
-    const needs = SERVED.get(name);
+  if ('served' in bridged) {
+    const { served } = bridged;
+    if (served === 'any' || kind === undefined || kind === served) return;
     // A script could swallow WRONGTYPE, and poll for ever.
-    if (needs && kind && kind !== needs.kind) refuseIfBridged(execution, key, needs.cause);
+    refuseIfBridged(execution, key, TYPE_CAUSES[served]);
     return;
   }
   const takesAway = !hasFlag(spec, 'denyoom') && !hasFlag(spec, 'blocking');
   // A holder from before the strict rules can still remove itself from its collection.
   if (takesAway && kind !== undefined && kind !== 'string' && kind !== 'hash') return;
-  refuseIfBridged(execution, key, CAUSES.get(name) ?? Unserved.OtherType);
+  refuseIfBridged(execution, key, Unserved[bridged.refused]);
 }
 
 /** Redisson's semaphores only read the key while they wait, so look for them in the source. */

@@ -8,14 +8,6 @@ import { type ClientIdentity, hasFlag } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
 
-/** Commands that change cluster options or users. */
-const ADMINISTRATIVE: ReadonlySet<string> = new Set([
-  'config|set',
-  'acl|setuser',
-  'acl|deluser',
-  'lock|delay',
-]);
-
 const REFUSED = error(`NOPERM ${ADMINISTRATION_REFUSED}`);
 
 /** Refuses a command that changes the whole cluster to a client that may not administer it. */
@@ -24,7 +16,7 @@ export function administrationRefusal(
   spec: SessionCommand,
   request: Request,
 ): ErrorReply | undefined {
-  if (spec.wraps === undefined && !ADMINISTRATIVE.has(spec.name)) return undefined;
+  if (spec.wraps === undefined && spec.administers !== true) return undefined;
   const { featureLevel } = session.server.replica.state;
   if (!isAdministrative(spec, request.argv(), featureLevel)) return undefined;
   return isAdministrator(session) ? undefined : REFUSED;
@@ -59,7 +51,7 @@ function isAdministrative(
   argv: readonly ByteString[],
   level: number,
 ): boolean {
-  if (spec.wraps === undefined) return ADMINISTRATIVE.has(spec.name);
+  if (spec.wraps === undefined) return spec.administers === true;
   const words = argv.slice(spec.wraps(argv));
   const inner = words.length === 0 ? undefined : resolveCommand(words, level);
   return inner !== undefined && !('kind' in inner) && isAdministrative(inner, words, level);

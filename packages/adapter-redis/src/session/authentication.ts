@@ -2,7 +2,7 @@ import { ANONYMOUS, type ByteString, type Principal } from '@lockstep/model';
 import { readIndex } from '@lockstep/replica';
 import { isTenantPrincipal, type LoginAttempt, looksLikeSecret, tenantOf } from '@lockstep/tenants';
 import type { Permissions } from '../acl/access.ts';
-import { READ } from '../acl/key-access.ts';
+import { READ } from '../acl/key-specs.ts';
 import {
   DEFAULT_NAME,
   DEFAULT_PRINCIPAL,

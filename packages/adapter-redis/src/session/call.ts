@@ -1,6 +1,7 @@
 import type { ByteString, LockstepError, Sequence } from '@lockstep/model';
 import type { Caller, CommandWaiter, ReadIndexWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
+import { noKeys } from '../commands/row.ts';
 import type { SessionCommand } from '../local/client-session.ts';
 import type { Reply } from '../wire/reply.ts';
 import type { HeldRun } from './held-run.ts';
@@ -23,7 +24,8 @@ export const NO_COMMAND: SessionCommand = {
   name: '',
   arity: 1,
   flags: [],
-  keys: [0, 0, 0],
+  ...noKeys('closed'),
+  categories: [],
   summary: '',
 };
 
@@ -67,9 +69,6 @@ export interface CallOwner {
   read(batch: ReadBatch, times: { readonly clusterMs: number; readonly wallMs: number }): void;
   failed(calls: readonly Call[], error: LockstepError): void;
 }
-
-const RELEASES = /^(del.*|unlink|lock\|release|[lsz]rem|hdel)$/;
-const ADDITIONS = /^([hz]?(in|de)cr.*|[lr]push|[sxz]add|hset|p?expire|lock\|extend|publish)$/;
 
 /** A command that goes through the log. */
 export class LoggedCall extends Call implements Caller, CommandWaiter {
@@ -123,7 +122,7 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
   }
 
   get takesNothing(): boolean {
-    return RELEASES.test(this.spec.name) || ADDITIONS.test(this.spec.name);
+    return this.spec.takesNothing;
   }
 
   get pipeline(): object | undefined {

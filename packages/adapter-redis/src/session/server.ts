@@ -26,7 +26,7 @@ import {
 import type { AppliedTransaction, StateEvent } from '@lockstep/state-machine';
 import { gateOf, tenantsOf } from '@lockstep/tenants';
 import { userKeyspace } from '../acl/user-table.ts';
-import { commandsAsTyped } from '../commands/command-table.ts';
+import { commandsAsTyped, commandTable } from '../commands/command-table.ts';
 import { ClientPause } from '../local/client-pause.ts';
 import type { ServerContext, ServerStatistics, SessionCommand } from '../local/client-session.ts';
 import { CommandLog } from '../local/command-log.ts';
@@ -175,7 +175,7 @@ export class RedisServer implements EventSink {
       monitors: new Set(),
       log: new CommandLog(settings),
       lockNews: new LockNews(clock),
-      lockHistory: new LockHistory(options.journal),
+      lockHistory: new LockHistory(commandTable, options.journal),
       denied: new DeniedLog(),
       randomHex: (bytes) => randomHex(random, bytes),
       redlock: new RedlockDetector(),

@@ -1,8 +1,9 @@
 import type { Allowance } from '@lockstep/lua';
-import type { ByteString, ClusterTimeMs, WallTimeMs } from '@lockstep/model';
+import type { ByteString, ClusterTimeMs, Token, WallTimeMs } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
 import type { ErrorReply, Reply } from '../wire/reply.ts';
+import type { Unserved } from './locks/unserved-claims.ts';
 import type { RedisRecord } from './value.ts';
 
 /** The flags of COMMAND INFO. */
@@ -25,6 +26,74 @@ export type CommandFlag =
 /** First key, last key (negative: from the end), step; zeros when there are none. */
 export type KeyPositions = readonly [first: number, last: number, step: number];
 
+/**
+ * How a command uses a key, in the flags of Redis's key specifications. `access` needs permission
+ * to read, and all but `RO` to write. Plain `RO` reveals only existence, type or length.
+ */
+export type KeyUse =
+  | 'RO'
+  | 'RO access'
+  | 'RM delete'
+  | `OW ${'insert' | 'update'}`
+  | `${'RW' | 'RW access'} ${'insert' | 'update' | 'delete'}`
+  | 'RW access update variable_flags';
+
+/** How a client finds keys, for COMMAND INFO. */
+export type KeySearch =
+  /** A key, and `more` arguments after it. Negative: the last key, counted from the end. */
+  | { readonly at: number; readonly more: number; readonly step: number }
+  | { readonly countAt: number; readonly step: number }
+  /** The first 1/`share` of the arguments after a keyword. */
+  | { readonly after: string; readonly share: number }
+  | 'unknown';
+
+/** In the order of ACL CAT. A category exists once a command belongs to it. */
+export const CATEGORIES = [
+  ...(['keyspace', 'read', 'write', 'set', 'sortedset', 'list', 'hash', 'string'] as const),
+  ...(['bitmap', 'hyperloglog', 'geo', 'stream', 'pubsub', 'admin', 'fast', 'slow'] as const),
+  ...(['blocking', 'dangerous', 'connection', 'transaction', 'scripting', 'lock'] as const),
+] as const;
+
+export type Category = (typeof CATEGORIES)[number];
+
+export type TenantRule =
+  /** The tenant must own the command's keys. */
+  | 'keys'
+  | 'channels'
+  /** The command itself leaves out other tenants' names and connections. */
+  | 'filtered'
+  /** The command shows and changes nothing of another tenant. */
+  | 'open'
+  /** The command covers one database, which the tenant must own. */
+  | 'database'
+  | 'closed';
+
+/** What a write does to a bridged key. */
+export type BridgeRule =
+  /** It can take, renew or release a lock, if the key is absent or has this type. */
+  | { readonly served: 'any' | 'hash' | 'zset' }
+  /** It cannot wait for a turn, and is refused with this cause. */
+  | { readonly refused: keyof typeof Unserved }
+  /** It is refused if the target is bridged. Without `db`, that is in the selected database. */
+  | { readonly movesTo: (argv: readonly ByteString[]) => [key: ByteString, db?: number] };
+
+/** A lock as it was before the request that removed it. */
+export interface RemovedLock {
+  readonly key: ByteString;
+  readonly owner: ByteString;
+  readonly token: Token;
+}
+
+/** `release` if the arguments name the lock's owner or token. Undefined if they prove nothing. */
+export type RemovalRule = (
+  argv: readonly ByteString[],
+  lock: RemovedLock,
+) => 'release' | 'rename' | undefined;
+
+/**
+ * A row of the command table, with all facts of one command. Apply reads the facts, so a change to
+ * a released row needs a feature level.
+ */
 export interface CommandSpec {
   /** Lower case; `client|setname` for a subcommand. */
   readonly name: string;
@@ -32,6 +101,17 @@ export interface CommandSpec {
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   readonly keys: KeyPositions;
+  /** The use of the first key, and of the others if it differs. */
+  readonly access: readonly [first: KeyUse, further?: KeyUse];
+  /** The ACL categories that do not follow from the flags. */
+  readonly categories: readonly Category[];
+  /** What a tenant may do with the command. */
+  readonly tenants: TenantRule;
+  readonly bridged: BridgeRule;
+  /** It only releases or adds, so a cluster at level 6 applies it after its caller has left. */
+  readonly takesNothing: boolean;
+  /** How the lock history explains a lock that is gone. Undefined: deleted or overwritten. */
+  readonly removal: RemovalRule | undefined;
   /** One line for COMMAND DOCS. */
   readonly summary: string;
   /** Runs on replicated state: at apply, or after a read index if it only reads. */
@@ -70,6 +150,16 @@ export interface CommandSpec {
   readonly identified?: boolean;
   /** Finds keys that have no fixed positions (EVAL). */
   readonly keysOf?: (argv: readonly ByteString[]) => readonly ByteString[] | undefined;
+  /** How a client finds the keys that `keysOf` or `wraps` finds. */
+  readonly search?: readonly KeySearch[];
+  /** Replaces `access` if the use of the key depends on options (SET … GET). */
+  readonly accessOf?: (argv: readonly ByteString[]) => KeyUse;
+  /** Whether it compares the value with an owner. Default: if `removal` says `release`. */
+  readonly checksOwner?: (argv: readonly ByteString[]) => boolean;
+  /** Its flags say only how it reaches the log, so it is in neither `@read` nor `@write`. */
+  readonly isDataless?: boolean;
+  /** It changes cluster options or users, which needs the right to administer. */
+  readonly administers?: boolean;
   /** The lowest feature level at which the log may carry the command. Default: any. */
   readonly level?: number;
   /** Rewrites the arguments for the log, without passwords or an invalid RESTORE payload. */

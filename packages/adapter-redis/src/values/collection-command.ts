@@ -1,13 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import { elementsOf } from '../state/collections.ts';
-import type {
-  CommandFlag,
-  CommandSpec,
-  DataCommand,
-  Execution,
-  KeyPositions,
-} from '../state/command.ts';
+import type { DataCommand, Execution } from '../state/command.ts';
 import type { Collection, Element } from '../state/value.ts';
 import { CommandError, NOT_AN_INTEGER } from '../wire/errors.ts';
 import { clampInteger, parseInteger } from '../wire/integer.ts';
@@ -22,26 +15,6 @@ import {
   parseScanOptions,
   SCAN_CURSOR_MAX,
 } from './scan-options.ts';
-
-export const ONE_KEY: KeyPositions = [1, 1, 1];
-export const ALL_KEYS: KeyPositions = [1, -1, 1];
-export const READ: readonly CommandFlag[] = ['readonly'];
-export const READ_FAST: readonly CommandFlag[] = ['readonly', 'fast'];
-export const WRITE: readonly CommandFlag[] = ['write'];
-export const WRITE_FAST: readonly CommandFlag[] = ['write', 'fast'];
-export const GROW: readonly CommandFlag[] = ['write', 'denyoom'];
-export const GROW_FAST: readonly CommandFlag[] = ['write', 'denyoom', 'fast'];
-
-export function collectionCommand(
-  name: string,
-  arity: number,
-  flags: readonly CommandFlag[],
-  keys: KeyPositions,
-  summary: string,
-  run: DataCommand,
-): CommandSpec {
-  return { name, arity, flags, keys, summary, run, level: SINCE.redisCollections };
-}
 
 /** Parses a count. Throws `otherwise` if it is not an integer. */
 export function countOf(text: ByteString, otherwise: ByteString): number {

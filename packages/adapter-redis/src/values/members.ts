@@ -32,8 +32,6 @@ export type NamedKind = 'set' | 'hash' | 'zset';
 const SMALL_ELEMENTS_MAX = 128;
 const SMALL_BYTES_MAX = 4096;
 
-const NAMED_REMOVALS: ReadonlySet<ByteString> = new Set(['hdel', 'srem', 'zrem']);
-
 export function memberValue(
   execution: Execution,
   value: Collection | undefined,
@@ -184,21 +182,24 @@ export function storeMembers(
   return found.length;
 }
 
-/** The elements must exist. Deletes the key if the collection becomes empty. */
+/**
+ * The elements must exist. Deletes the key if the collection becomes empty. `chosen` says how the
+ * command chose them: a holder is released by name, a range has expired, and a pop takes jobs.
+ */
 export function removeMembers(
   execution: Execution,
   key: ByteString,
   value: Collection,
   names: readonly ByteString[],
+  chosen: 'by name' | 'by range' | 'by pop',
   letter: string,
   event: ByteString,
 ): void {
   const tx = writing(execution);
   const size = sizeOf(value) - names.length;
   const keyspace = keyspaceOf(execution.db);
-  // A holder is released by its name. Other removals only drop what has expired, or take jobs.
-  const areHolds = NAMED_REMOVALS.has(event) && Boolean(tx.get(keyspace, key)?.deadline);
-  if (event.includes('pop')) tx.late?.takes();
+  const areHolds = chosen === 'by name' && Boolean(tx.get(keyspace, key)?.deadline);
+  if (chosen === 'by pop') tx.late?.takes();
   if (value.elements === undefined) {
     spendOnElements(tx, names.length);
     for (const name of names) removeElement(tx, execution.db, value, name);

@@ -5,6 +5,7 @@ import { PageBudget } from '../../values/page-budget.ts';
 import { matches, parseScanOptions } from '../../values/scan-options.ts';
 import { CommandError } from '../../wire/errors.ts';
 import type { Reply } from '../../wire/reply.ts';
+import { noKeys } from '../row.ts';
 
 /** A page ends after this many names or bytes of names, whatever COUNT says. */
 const PAGE_MAX = 1000;
@@ -61,7 +62,8 @@ export const lockFences: CommandSpec = {
   name: 'lock|fences',
   arity: -3,
   flags: ['readonly'],
-  keys: [0, 0, 0],
+  ...noKeys('closed'),
+  categories: ['admin', 'lock'],
   summary: 'Iterates over resources and the highest token seen for each.',
   run: listFences,
   level: SINCE.redisFences,

@@ -5,6 +5,7 @@ import { redisKeyspaces } from '../../state/keyspaces.ts';
 import { CommandError, NOT_POSITIVE, SYNTAX_ERROR } from '../../wire/errors.ts';
 import { requireInteger } from '../../wire/integer.ts';
 import type { Reply } from '../../wire/reply.ts';
+import { FOR_LOCKS, keysAt, SUBCOMMAND_KEY } from '../row.ts';
 
 type Recorded = (() => readonly RecordedLockEvent[]) | undefined;
 
@@ -27,7 +28,9 @@ export const lockHistory: SessionCommand = {
   name: 'lock|history',
   arity: -3,
   flags: ['readonly'],
-  keys: [2, 2, 1],
+  ...keysAt(SUBCOMMAND_KEY, 'RO access'),
+  ...FOR_LOCKS,
+  categories: ['lock'],
   summary: 'Who had a lock, and how each lost it.',
   local: history,
   exclusive: true,

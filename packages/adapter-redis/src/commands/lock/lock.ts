@@ -43,6 +43,19 @@ import { CommandError, NOT_POSITIVE, SYNTAX_ERROR, WRONG_TYPE } from '../../wire
 import { requireInteger } from '../../wire/integer.ts';
 import { keyword } from '../../wire/keyword.ts';
 import type { Reply } from '../../wire/reply.ts';
+import {
+  container,
+  FOR_LOCKS,
+  family,
+  GROW,
+  keysAt,
+  noKeys,
+  oneKey,
+  READ,
+  READ_FAST,
+  SUBCOMMAND_KEY,
+  WRITE_FAST,
+} from '../row.ts';
 import { forcedDelay, setDelay } from './delay.ts';
 import { lockFences } from './fences.ts';
 import { lockHistory } from './history.ts';
@@ -335,101 +348,84 @@ function unfence(execution: Execution, argv: readonly ByteString[]): Reply {
   return 1;
 }
 
-type Row = readonly [
-  name: string,
-  arity: number,
-  write: boolean,
-  summary: string,
-  run: NonNullable<SessionCommand['run']>,
-];
+const { read, write } = family(['lock']);
+const SHOWN = keysAt(SUBCOMMAND_KEY, 'RO access');
+const CHANGED = keysAt(SUBCOMMAND_KEY, 'RW update');
+const FOR_ADMINS = { ...FOR_LOCKS, categories: ['admin', 'lock'] } as const;
 
-const rows: readonly Row[] = [
-  ['release', -4, true, 'Gives a lock back.', release],
-  ['extend', -6, true, 'Moves the expiry of a lock one holds.', extend],
-  ['token', -3, false, 'Fencing token of a lock.', token(2)],
-  ['check', 4, false, 'Whether a token is the present one.', check],
-  ['info', 3, false, 'What is known of a lock.', info],
-  ['queue', 3, false, 'Who waits for a lock.', queue],
-  ['cancel', 4, true, 'Leaves the queue of a lock.', cancel],
-  ['force', -3, true, 'Takes a lock away from its holder.', force],
-];
-
-const subcommands = new Map<string, SessionCommand>(
-  rows.map(([name, arity, write, summary, run]) => [
-    name,
+const subcommands: readonly SessionCommand[] = [
+  write('lock|release', -4, WRITE_FAST, CHANGED, 'Gives a lock back.', release, {
+    ...FOR_LOCKS,
+    takesNothing: true,
+  }),
+  write('lock|extend', -6, WRITE_FAST, CHANGED, 'Moves the expiry of a lock one holds.', extend, {
+    ...FOR_LOCKS,
+    takesNothing: true,
+    identified: true,
+  }),
+  read('lock|token', -3, READ_FAST, SHOWN, 'Fencing token of a lock.', token(2)),
+  read('lock|check', 4, READ_FAST, SHOWN, 'Whether a token is the present one.', check),
+  read('lock|info', 3, READ_FAST, SHOWN, 'What is known of a lock.', info),
+  read('lock|queue', 3, READ_FAST, SHOWN, 'Who waits for a lock.', queue),
+  write('lock|cancel', 4, WRITE_FAST, CHANGED, 'Leaves the queue of a lock.', cancel, FOR_LOCKS),
+  write(
+    'lock|force',
+    -3,
+    WRITE_FAST,
+    keysAt(SUBCOMMAND_KEY, 'RW access update'),
+    'Takes a lock away from its holder.',
+    force,
+    FOR_ADMINS,
+  ),
+  write(
+    'lock|acquire',
+    -5,
+    [...GROW, 'blocking'],
+    CHANGED,
+    'Takes a lock and returns its fencing token, in a fair queue if asked to wait.',
+    acquire,
     {
-      name: `lock|${name}`,
-      arity,
-      flags: [write ? 'write' : 'readonly', 'fast'],
-      keys: [2, 2, 1],
-      summary,
-      run,
-      ...(run === extend && { identified: true }),
+      ...FOR_LOCKS,
+      blocks,
+      waitMs: (argv) => parseAcquire(argv).blockMs ?? 0,
+      served,
+      giveBack: (argv, result, revision) => {
+        const token = grantedToken(result as LockGrant | Reply);
+        // An older token belongs to a hold that an earlier command began.
+        if (token === undefined || token !== (revision ?? token)) return undefined;
+        return ['LOCK', 'RELEASE', argv[2]!, argv[3]!, 'TOKEN', String(token)];
+      },
+      identified: true,
     },
-  ]),
-);
-subcommands.set('acquire', {
-  name: 'lock|acquire',
-  arity: -5,
-  flags: ['write', 'denyoom', 'blocking'],
-  keys: [2, 2, 1],
-  summary: 'Takes a lock and returns its fencing token, in a fair queue if asked to wait.',
-  run: acquire,
-  blocks,
-  waitMs: (argv) => parseAcquire(argv).blockMs ?? 0,
-  served,
-  giveBack: (argv, result, revision) => {
-    const token = grantedToken(result as LockGrant | Reply);
-    // An older token belongs to a hold that an earlier command began.
-    if (token === undefined || token !== (revision ?? token)) return undefined;
-    return ['LOCK', 'RELEASE', argv[2]!, argv[3]!, 'TOKEN', String(token)];
-  },
-  identified: true,
-});
-subcommands.set('delay', {
-  name: 'lock|delay',
-  arity: 4,
-  flags: ['write', 'fast'],
-  keys: [0, 0, 0],
-  summary: 'Keeps locks closed for a while after their holder was lost.',
-  run: setDelay,
-  level: SINCE.redisCommands,
-});
-subcommands.set('watch', lockWatch);
-subcommands.set('unfence', {
-  name: 'lock|unfence',
-  arity: 3,
-  flags: ['write', 'fast'],
-  keys: [0, 0, 0],
-  summary: 'Forgets the highest token seen for a resource.',
-  run: unfence,
-});
-subcommands.set('fences', lockFences);
-subcommands.set('history', lockHistory);
-subcommands.set('list', {
-  name: 'lock|list',
-  arity: -3,
-  flags: ['readonly'],
-  keys: [0, 0, 0],
-  summary: 'Iterates over locks.',
-  run: listLocks,
-});
+  ),
+  write(
+    'lock|delay',
+    4,
+    WRITE_FAST,
+    noKeys('closed'),
+    'Keeps locks closed for a while after their holder was lost.',
+    setDelay,
+    { ...FOR_ADMINS, administers: true, level: SINCE.redisCommands },
+  ),
+  lockWatch,
+  write(
+    'lock|unfence',
+    3,
+    WRITE_FAST,
+    noKeys('keys'),
+    'Forgets the highest token seen for a resource.',
+    unfence,
+    FOR_ADMINS,
+  ),
+  lockFences,
+  lockHistory,
+  read('lock|list', -3, READ, noKeys('filtered'), 'Iterates over locks.', listLocks),
+];
 
 export const lockCommands: readonly SessionCommand[] = [
   {
-    name: 'lock',
-    arity: -2,
-    flags: [],
-    keys: [0, 0, 0],
-    summary: 'Locks with fencing tokens and a fair queue.',
-    subcommands,
+    ...container('lock', ['lock'], 'Locks with fencing tokens and a fair queue.', subcommands),
+    removal: (argv, { key }) => (argv[2] === key ? 'release' : undefined),
   },
-  {
-    name: 'fence',
-    arity: -2,
-    flags: ['readonly', 'fast'],
-    keys: [1, 1, 1],
-    summary: 'Fencing token of a lock.',
-    run: token(1),
-  },
+  read('fence', -2, READ_FAST, oneKey('RO access'), 'Fencing token of a lock.', token(1)),
 ];

@@ -8,6 +8,7 @@ import { parseToken } from '../../state/fence.ts';
 import { CommandError, SYNTAX_ERROR } from '../../wire/errors.ts';
 import { error, type Reply } from '../../wire/reply.ts';
 import { NAME_BYTES_MAX, refusesMore } from '../pubsub.ts';
+import { FOR_LOCKS, keysAt, SUBCOMMAND_KEY } from '../row.ts';
 import { keptWatched } from '../transaction.ts';
 
 /** Returns the lock's state, or the given token. `watch` subscribes on this same state. */
@@ -58,7 +59,9 @@ export const lockWatch: SessionCommand = {
   name: 'lock|watch',
   arity: -3,
   flags: ['readonly', 'pubsub', 'noscript', 'no_multi'],
-  keys: [2, 2, 1],
+  ...keysAt(SUBCOMMAND_KEY, 'RO access'),
+  ...FOR_LOCKS,
+  categories: ['lock'],
   summary: 'Tells when a lock changes hands, or makes EXEC depend on a token.',
   run: look,
   completed: watch,

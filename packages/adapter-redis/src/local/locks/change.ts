@@ -5,7 +5,7 @@ import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/sta
 import { decodeLockDetails, type LockDetails } from '../../state/lock-session.ts';
 import { isClientLock } from '../../state/locks/recognize.ts';
 import { ownerOf, type RedisRecord } from '../../state/value.ts';
-import { lossOf } from './removal.ts';
+import { lossOf, type Rows } from './removal.ts';
 
 /** Whether the key was a lock, and not just a cache key with an expiry. */
 export const wasLock = ({ previous, previousNote }: ChangeEvent): boolean =>
@@ -27,6 +27,7 @@ export function takerOf(state: StateReader, { keyspace, key }: ChangeEvent): Loc
 
 /** Whether a request that did not name the owner brought a lock's expiry forward. */
 export function isShortened(
+  rows: Rows,
   event: ChangeEvent,
   owner: ByteString,
   transaction: AppliedTransaction,
@@ -34,6 +35,7 @@ export function isShortened(
   const { deadline } = event.record!;
   if (deadline === 0 || deadline >= event.previous!.deadline || !wasLock(event)) return false;
   return (
-    event.previousNote?.sharers === undefined && lossOf(transaction, event, owner) === 'overwrite'
+    event.previousNote?.sharers === undefined &&
+    lossOf(rows, transaction, event, owner) === 'overwrite'
   );
 }

@@ -28,7 +28,7 @@ import { noteUseAsLock, valueUseOf } from '../../state/locks/value-use.ts';
 import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
 import type { RedisRecord } from '../../state/value.ts';
 import { isShortened, keepsToken, wasLock } from './change.ts';
-import { checksOwner, type Loss, lossOf } from './removal.ts';
+import { checksOwner, type Loss, lossOf, type Rows } from './removal.ts';
 import { RevisionClock } from './revision-clock.ts';
 
 const forced = (cause: string, reason: string): LockEnding => ({ kind: 'forced', cause, reason });
@@ -49,12 +49,14 @@ const NOBODY: readonly ByteString[] = [];
 /** Derives lock events from applied transactions. It keeps nothing per lock. */
 export class LockEvents {
   readonly clock: RevisionClock;
+  readonly #rows: Rows;
   readonly #state: StateReader;
   readonly #observer: LockObserver;
   /** Whether a plain key was listed as a lock below SINCE.redisClaims: streams restart there. */
   hasGuessed = false;
 
-  constructor(state: StateReader, observer: LockObserver) {
+  constructor(rows: Rows, state: StateReader, observer: LockObserver) {
+    this.#rows = rows;
     this.#state = state;
     this.#observer = observer;
     this.clock = new RevisionClock(state.revision);
@@ -173,9 +175,9 @@ export class LockEvents {
     const [owner] = ownersOf(previous, undefined);
     if (!owner) return;
     let use = this.#useOf(event);
-    if (use === 'unknown' && checksOwner(transaction, event, owner)) use = 'lock';
+    if (use === 'unknown' && checksOwner(this.#rows, transaction, event, owner)) use = 'lock';
     if (use === 'lock') noteUseAsLock(event.record as RedisRecord);
-    const isShorter = isShortened(event, owner, transaction);
+    const isShorter = isShortened(this.#rows, event, owner, transaction);
     this.#observer.renewed?.(key, owner, previous.token, isShorter, use);
   }
 
@@ -202,13 +204,13 @@ export class LockEvents {
     const lapsed = note?.sharers?.filter(({ deadline }) => deadline <= time);
     const expired = lapsed && new Set(lapsed.map(({ owner }) => owner));
     for (const owner of owners) {
-      const loss = expired?.has(owner) ? 'expire' : lossOf(transaction, event, owner);
+      const loss = expired?.has(owner) ? 'expire' : lossOf(this.#rows, transaction, event, owner);
       const ending = loss === 'unlock' ? commonEnding(transaction)! : ENDINGS[loss];
       let use = this.#useOf(event);
       if (use === 'unknown' && loss === 'release') {
         // A single command that deletes the key is a `release` only if it checks the owner.
         const isPlain = event.record === undefined && 'argv' in (transaction.args as object);
-        if (isPlain || checksOwner(transaction, event, owner)) use = 'lock';
+        if (isPlain || checksOwner(this.#rows, transaction, event, owner)) use = 'lock';
       }
       this.#observer.ended(key, owner, token, isShared ? undefined : heldMs, ending, use);
     }

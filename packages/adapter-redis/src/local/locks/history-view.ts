@@ -11,7 +11,7 @@ import { isClientLock, lockKey } from '../../state/locks/recognize.ts';
 import { hasLockPrefix } from '../../state/locks/value-use.ts';
 import { ownerOf, type RedisRecord } from '../../state/value.ts';
 import { isShortened, keepsToken, newOwnerOf, takerOf, wasLock } from './change.ts';
-import { lossOf, type Removal } from './removal.ts';
+import { lossOf, type Removal, type Rows } from './removal.ts';
 
 type Counted = 'acquire' | 'extend' | 'release' | 'expire' | 'disconnect' | 'force';
 type EventName = Counted | Removal | 'shorten' | 'flush' | 'gap';
@@ -67,6 +67,7 @@ const tenantOf = (state: StateReader, db: number): number | undefined =>
   db === 0 ? undefined : tenantsOf(state).ownerOfDatabase(db);
 
 export class LockHistory {
+  readonly #rows: Rows;
   readonly #journal: LockJournal | undefined;
   /** A ring. Its objects are reused, because they live long enough to reach V8's old generation. */
   readonly #changes: Change[] = [];
@@ -75,7 +76,8 @@ export class LockHistory {
   #bytes = 0;
   readonly #counts = new Map<EventName, { times: number }>();
 
-  constructor(journal: LockJournal | undefined) {
+  constructor(rows: Rows, journal: LockJournal | undefined) {
+    this.#rows = rows;
     this.#journal = journal;
   }
 
@@ -128,11 +130,11 @@ export class LockHistory {
     if (keepsToken(event)) {
       if (wasRecorded || isRecorded) return;
       const owner = (after ?? before)!;
-      const name = isShortened(event, owner, transaction) ? 'shorten' : 'extend';
+      const name = isShortened(this.#rows, event, owner, transaction) ? 'shorten' : 'extend';
       this.#add(state, db, key, name, previous!.token, owner, wall);
     } else if (!wasRecorded && before !== undefined && (after === undefined || wasLock(event))) {
       // The condition leaves out an overwritten cache key, which is not the loss of a lock.
-      const loss = lossOf(transaction, event, before);
+      const loss = lossOf(this.#rows, transaction, event, before);
       this.#add(state, db, key, loss === 'unlock' ? 'force' : loss, previous!.token, before, wall);
     }
     const owner = isRecorded ? undefined : newOwnerOf(event);

@@ -1,20 +1,12 @@
-import { type ByteString, runWhole, type Token } from '@lockstep/model';
-import {
-  inspectedLocks,
-  type LockInspector,
-  type LockObserver,
-  type LockParty,
-  type LockSummary,
-} from '@lockstep/replica';
+import type { ByteString, Token } from '@lockstep/model';
+import type { LockInspector, LockObserver, LockParty, LockSummary } from '@lockstep/replica';
 import type { BoundPlace } from '@lockstep/state-machine';
 import {
   type AppliedTransaction,
   encodeForcedRelease,
   ForcedRelease,
-  type LockRow,
   lockQueue,
   type StateReader,
-  type StateView,
 } from '@lockstep/state-machine';
 import { keyspaceOf, redisKeyspaces } from '../../state/keyspaces.ts';
 import { decodeLockDetails } from '../../state/lock-session.ts';
@@ -30,6 +22,7 @@ import { valueUseOf } from '../../state/locks/value-use.ts';
 import type { ScanIndex } from '../../state/scan.ts';
 import type { RedisRecord } from '../../state/value.ts';
 import { LockEvents } from './events.ts';
+import type { Rows } from './removal.ts';
 
 /** `3:job` names the key `job` of database 3. Undefined for a name without a database. */
 function databaseIn(name: ByteString): number | undefined {
@@ -49,13 +42,13 @@ function millisecondsLeft(
 }
 
 /** Locks of the LOCK commands, SET NX locks and Redisson's hashes, in all databases. */
-class RedisLockInspector implements LockInspector {
+export class RedisLockInspector implements LockInspector {
   readonly #state: StateReader;
   readonly #events: LockEvents;
 
-  constructor(state: StateReader, observer: LockObserver) {
+  constructor(rows: Rows, state: StateReader, observer: LockObserver) {
     this.#state = state;
-    this.#events = new LockEvents(state, observer);
+    this.#events = new LockEvents(rows, state, observer);
   }
 
   applied(transaction: AppliedTransaction): void {
@@ -187,16 +180,3 @@ class RedisLockInspector implements LockInspector {
     return owner;
   }
 }
-
-export const redisLocks = inspectedLocks(
-  'redis',
-  (state, observer) => new RedisLockInspector(state, observer),
-);
-
-/** The locks and expiring strings of all databases, by name. `times` come with a read index. */
-export const listRedisLocks = (
-  state: StateReader,
-  times: { readonly clusterMs: number },
-): LockRow[] =>
-  // The inspector needs no more than a reader.
-  runWhole(redisLocks.listLocks(state as StateView, times.clusterMs));

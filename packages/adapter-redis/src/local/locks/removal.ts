@@ -1,5 +1,6 @@
 import { type ByteString, NameMap, type Token } from '@lockstep/model';
 import { type AppliedTransaction, type ChangeEvent, ForcedRelease } from '@lockstep/state-machine';
+import type { CommandSpec, RemovalRule, RemovedLock } from '../../state/command.ts';
 import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
 
 /**
@@ -17,20 +18,15 @@ interface Exec {
   readonly commands: readonly { readonly argv: Words }[];
 }
 
-/** A lock as it was before the request. */
-interface RemovedLock {
-  readonly key: ByteString;
-  readonly owner: ByteString;
-  readonly token: Token;
-  /** Whether another value replaced it. */
-  readonly isReplaced: boolean;
-}
+/** The command table, by lower-case name. */
+export type Rows = ReadonlyMap<string, CommandSpec>;
 
 /** `disconnect`: the connection of a SESSION lock ended. `unlock`: by the admin port. */
 export type Loss = Removal | 'disconnect' | 'expire' | 'unlock';
 
 /** How a holder lost its lock, for LOCK HISTORY and for the inspector. */
 export function lossOf(
+  rows: Rows,
   transaction: AppliedTransaction,
   event: ChangeEvent,
   owner: ByteString,
@@ -39,7 +35,8 @@ export function lossOf(
   if (transaction.args instanceof ForcedRelease) return 'unlock';
   if (transaction.origin === 0) return 'expire';
   const { key, record, previous } = event;
-  return removalOf(transaction, { key, owner, token: previous!.token, isReplaced: !!record });
+  const removal = removalOf(rows, transaction, { key, owner, token: previous!.token });
+  return removal ?? (record ? 'overwrite' : 'delete');
 }
 
 /**
@@ -47,6 +44,7 @@ export function lossOf(
  * same value, are also how programs update a session.
  */
 export function checksOwner(
+  rows: Rows,
   { args }: AppliedTransaction,
   { key, record, previous }: ChangeEvent,
   owner: ByteString,
@@ -56,56 +54,44 @@ export function checksOwner(
   const commands = 'argv' in args ? [args.argv as Words] : (commandsByKey(args).get(key) ?? []);
   return commands.some((argv) => {
     if (argv === WATCHED) return false;
-    if (/^p?(set|expire)/i.test(argv[0]!)) return argv.slice(3).some(isEquality);
-    return removalBy(argv, { key, owner, token, isReplaced: false }) === 'release';
+    const checks = rowOf(rows, argv)?.checksOwner?.(argv);
+    return checks ?? removalBy(rows, argv, { key, owner, token }) === 'release';
   });
 }
 
-function removalOf(transaction: AppliedTransaction, lock: RemovedLock): Removal {
+function removalOf(
+  rows: Rows,
+  transaction: AppliedTransaction,
+  lock: RemovedLock,
+): Removal | undefined {
   const { args, events } = transaction;
   if (events.length > 1 && search(transaction).forced?.get(lock.key) === lock.token) return 'force';
-  const unproven = lock.isReplaced ? 'overwrite' : 'delete';
-  if (typeof args !== 'object' || args === null) return unproven;
-  if ('argv' in args) return removalBy(args.argv as Words, lock) ?? unproven;
-  const commands = commandsByKey(args).get(lock.key) ?? [];
-  for (const argv of commands) {
-    const removal = argv === WATCHED ? 'release' : removalBy(argv, lock);
+  if (typeof args !== 'object' || args === null) return undefined;
+  if ('argv' in args) return removalBy(rows, args.argv as Words, lock);
+  for (const argv of commandsByKey(args).get(lock.key) ?? []) {
+    const removal = argv === WATCHED ? 'release' : removalBy(rows, argv, lock);
     if (removal !== undefined) return removal;
   }
-  return unproven;
+  return undefined;
 }
 
-function removalBy(argv: Words, lock: RemovedLock): Removal | undefined {
-  switch (argv[0]!.toLowerCase()) {
-    case 'evalsha':
-    case 'eval':
-    case 'fcall':
-      return hasArgument(argv, 3 + Number(argv[2]), lock.owner) ? 'release' : undefined;
-    case 'lock':
-      return argv[2] === lock.key ? 'release' : undefined;
-    case 'setex':
-    case 'psetex':
-    case 'delifeq':
-    case 'hdel':
-      return hasArgument(argv, 2, lock.owner) ? 'release' : undefined;
-    case 'delex':
-      return argv.length === 4 && isEquality(argv[2]!) ? 'release' : undefined;
-    case 'set':
-      return argv[2] === lock.owner || argv.slice(3).some(isEquality) ? 'release' : undefined;
-    case 'guard':
-      if (argv[1]!.toUpperCase() === 'HIGH') return removalBy(argv.slice(4), lock);
-      if (argv[1] === lock.key && Number(argv[2]) === lock.token) return 'release';
-      return removalBy(argv.slice(3), lock);
-    case 'rename':
-    case 'renamenx':
-    case 'move':
-      return argv[1] === lock.key ? 'rename' : undefined;
-    case 'swapdb':
-      return 'rename';
-    default:
-      return undefined;
-  }
+/** A GUARD may lack its inner command. */
+const rowOf = (rows: Rows, [name = '']: Words): CommandSpec | undefined =>
+  rows.get(name.toLowerCase());
+
+function removalBy(rows: Rows, argv: Words, lock: RemovedLock): Removal | undefined {
+  const row = rowOf(rows, argv);
+  const own = row?.removal?.(argv, lock);
+  return own ?? (row?.wraps && removalBy(rows, argv.slice(row.wraps(argv)), lock));
 }
+
+/** For a command that has the owner among the arguments after its key. */
+export const ownerAfterKey: RemovalRule = (argv, { owner }) =>
+  hasArgument(argv, 2, owner) ? 'release' : undefined;
+
+/** For a script or function that gets the owner among the arguments after its keys. */
+export const ownerAfterKeys: RemovalRule = (argv, { owner }) =>
+  hasArgument(argv, 3 + Number(argv[2]), owner) ? 'release' : undefined;
 
 interface Findings {
   readonly events: AppliedTransaction['events'];
@@ -130,8 +116,6 @@ function search({ events }: AppliedTransaction): Findings {
   }
   return searched;
 }
-
-const isEquality = (word: ByteString): boolean => /^IFD?EQ$/i.test(word);
 
 /** A script may remove thousands of locks: its arguments are then searched through an index. */
 const SEARCHED_MAX = 32;
