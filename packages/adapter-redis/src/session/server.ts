@@ -264,9 +264,10 @@ export class RedisServer implements EventSink {
     const end = (): void => {
       for (const session of [...this.#sessions.values()]) session.end();
     };
-    this.waits.stopTakingJobs();
-    if (this.waits.hasWorkers) this.#grace ??= this.context.clock.setTimer(WORKER_GRACE_MS, end);
-    else end();
+    this.waits.stopTakingJobs(() => {
+      if (this.waits.hasWorkers) this.#grace ??= this.context.clock.setTimer(WORKER_GRACE_MS, end);
+      else end();
+    });
   }
 
   close(): void {

@@ -78,10 +78,17 @@ export class WaitTable {
     if (call.isGone || this.withholds(call.spec)) this.abandon(call);
   }
 
-  /** Leaves new jobs to the workers of other members. The waits end with their connections. */
-  stopTakingJobs(): void {
+  /**
+   * Leaves new jobs to the workers of other members. The waits end with their connections.
+   * Until `done` is called, the log can still serve them.
+   */
+  stopTakingJobs(done: () => void): void {
     this.#isStopping = true;
     for (const { call } of this.#waits.values()) if (this.withholds(call.spec)) this.abandon(call);
+    // This changes nothing, and is applied after all earlier commands of this member.
+    if (this.hasWorkers)
+      this.#replica.submit(encodeReleaseWaiter(0), { applied: done, failed: done });
+    else done();
   }
 
   withholds(spec: Call['spec']): boolean {

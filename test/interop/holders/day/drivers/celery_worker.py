@@ -2,6 +2,7 @@
 
 import logging
 import sys
+import traceback
 
 from celery import Celery, Task, signals
 from programs import SENTINEL, say, work
@@ -25,7 +26,10 @@ class Reporter(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         text = record.getMessage()
         if "Connection to broker lost" in text:
-            say(ID, "saw disconnect", record.exc_info and record.exc_info[1])
+            say(ID, "saw disconnect", repr(sys.exc_info()[1]))
+            # Kombu pops a job, and then records it as unacknowledged with `QoS.append`.
+            if "in append\n" in traceback.format_exc():
+                say(ID, "saw error", "the worker could not record a job that it had popped")
         elif record.levelno >= logging.ERROR:
             say(ID, "saw error", text)
 
