@@ -1,5 +1,6 @@
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { decodeHandshake } from '../../packages/transport/src/handshake.ts';
+import { Relay } from '../support/relay.ts';
 
 /** What happens to the bytes between two members. */
 interface Rule {
@@ -37,24 +38,21 @@ export class PeerNetwork {
   narrowBytes = 0;
   readonly #rules = new Map<string, Rule>();
   readonly #passages = new Set<Passage>();
-  readonly #servers: Server[] = [];
+  readonly #relays: Relay[] = [];
 
   /** The port under which others reach the member whose peer listener is at `port`. */
-  proxy(port: number, proxyPort: number, foreign?: Foreign): Promise<number> {
-    const server = createServer(async (dialler) => {
-      dialler.on('error', () => undefined);
+  async proxy(port: number, proxyPort: number, foreign?: Foreign): Promise<number> {
+    const serve = async (dialler: Socket): Promise<void> => {
       const ends = await foreign?.endsOf(dialler);
       if (dialler.destroyed) return;
       const passage = new Passage(dialler, port, (a, b) => this.#rules.get(nameOf(a, b)) ?? OPEN);
       this.#passages.add(passage);
       passage.onClose = () => this.#passages.delete(passage);
       if (ends !== undefined) passage.connects(ends);
-    });
-    this.#servers.push(server);
-    return new Promise((resolve, reject) => {
-      server.once('error', reject);
-      server.listen(proxyPort, foreign?.host ?? '127.0.0.1', () => resolve(proxyPort));
-    });
+    };
+    const host = foreign?.host ?? '127.0.0.1';
+    this.#relays.push(await Relay.open(serve, { host, port: proxyPort }));
+    return proxyPort;
   }
 
   cut(a: number, b: number): void {
@@ -95,9 +93,7 @@ export class PeerNetwork {
 
   async close(): Promise<void> {
     for (const passage of this.#passages) passage.destroy();
-    await Promise.all(
-      this.#servers.map((server) => new Promise((resolve) => server.close(resolve))),
-    );
+    for (const relay of this.#relays) relay.close();
   }
 
   #set(a: number, b: number, rule: Rule): void {
@@ -141,7 +137,6 @@ class Passage {
 
   constructor(dialler: Socket, port: number, ruleOf: (a: number, b: number) => Rule) {
     const target = connect({ port, host: '127.0.0.1', noDelay: true });
-    dialler.setNoDelay(true);
     this.#ruleOf = ruleOf;
     this.#out = { from: dialler, to: target, queue: [], queuedBytes: 0, timer: undefined };
     this.#back = { from: target, to: dialler, queue: [], queuedBytes: 0, timer: undefined };

@@ -1,12 +1,11 @@
-import { type ChildProcess, execFileSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
-import { freePorts } from '../support/ports.ts';
-import { spawnTied } from '../support/processes.ts';
+import { freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { restoring, startRestored } from '../support/restore.ts';
 import { isLong } from '../support/rounds.ts';
@@ -88,21 +87,12 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot saved from
     const status = JSON.parse(run(restorer, 'snapshot', 'status', saved, '-w', 'json'));
     expect(status).toMatchObject({ revision });
     const data = file(`data-${i}`);
-    const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
-    const cluster = ['--initial-advertise-peer-urls', peer!, '--initial-cluster', `n1=${peer}`];
+    const peer = `http://127.0.0.1:${await freePort()}`;
+    const cluster = ['--initial-advertise-peer-urls', peer, '--initial-cluster', `n1=${peer}`];
     run(restorer, 'snapshot', 'restore', saved, '--data-dir', data, '--name', 'n1', ...cluster);
-    const server = spawnTied(program!, [
-      ...['--name', 'n1', '--data-dir', data, '--listen-peer-urls', peer!, ...cluster],
-      ...['--listen-client-urls', client!, '--advertise-client-urls', client!],
-    ]);
-    try {
-      await healthy(server, client!);
-      await expectSameData(Number(client!.split(':')[2]));
-    } finally {
-      const ended = new Promise((resolve) => server.once('close', resolve));
-      server.kill('SIGKILL');
-      await ended;
-    }
+    const flags = ['--data-dir', data, '--listen-peer-urls', peer, ...cluster];
+    const server = await startReference(program, flags);
+    await expectSameData(Number(server.endpoints.split(':')[1])).finally(server.close);
   });
 
   it('gives a restored cluster of ours its tenants and their nodes, and renews no lease', async () => {
@@ -173,16 +163,3 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot of etcd', 
     }
   });
 });
-
-async function healthy(server: ChildProcess, url: string): Promise<void> {
-  let log = '';
-  server.stderr!.on('data', (bytes) => {
-    log += bytes;
-  });
-  while (server.exitCode === null) {
-    const answer = await fetch(`${url}/health`).catch(() => undefined);
-    if (answer?.ok) return;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-  throw new Error(`etcd ended: ${log}`);
-}

@@ -1,11 +1,10 @@
-import type { ChildProcess } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { FEATURE_LEVEL } from '../../packages/model/src/features.ts';
 import { Cluster } from '../support/cluster.ts';
+import { Server } from '../support/launcher.ts';
+import { etcd } from '../support/originals.ts';
 import { freePort } from '../support/ports.ts';
-import { spawnTied } from '../support/processes.ts';
 import { isLong } from '../support/rounds.ts';
 import { TOOLS, which } from '../support/tools.ts';
 import { until } from '../support/until.ts';
@@ -49,41 +48,15 @@ export async function startReference(
   flags: readonly string[] = [],
   port?: number,
 ): Promise<EtcdTarget> {
-  const directory = mkdtempSync(join(tmpdir(), 'etcd-reference-'));
-  const client = `http://127.0.0.1:${port ?? (await freePort())}`;
-  const peer = `http://127.0.0.1:${await freePort()}`;
-  const child = spawnTied(program!, [
-    ...['--name', 'n1', '--data-dir', join(directory, 'data')],
-    ...['--listen-client-urls', client, '--advertise-client-urls', client],
-    ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
-    ...['--initial-cluster', `n1=${peer}`, '--logger', 'zap'],
-    ...flags,
-  ]);
-  const ended = new Promise((resolve) => child.once('close', resolve));
+  const endpoints = `127.0.0.1:${port ?? (await freePort())}`;
+  const urls = { client: `http://${endpoints}`, peer: `http://127.0.0.1:${await freePort()}` };
+  const server = new Server(
+    etcd({ program: program!, ...urls, flags: ['--logger=zap', ...flags] }),
+  );
   // A learner answers nothing but what it knows itself.
-  await healthy(child, `${client}/health${flags.includes('existing') ? '?serializable=true' : ''}`);
-  return {
-    endpoints: client.slice('http://'.length),
-    pid: child.pid,
-    async close() {
-      child.kill('SIGKILL');
-      await ended;
-      rmSync(directory, { recursive: true, force: true });
-    },
-  };
-}
-
-async function healthy(child: ChildProcess, url: string): Promise<void> {
-  let log = '';
-  child.stderr!.on('data', (bytes) => {
-    log += bytes;
-  });
-  while (child.exitCode === null) {
-    const answer = await fetch(url).catch(() => undefined);
-    if (answer?.ok) return;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-  throw new Error(`etcd ended: ${log}`);
+  const health = `${urls.client}/health${flags.includes('existing') ? '?serializable=true' : ''}`;
+  await server.serve(async () => (await fetch(health)).ok);
+  return { endpoints, pid: server.pid, close: () => server.stop() };
 }
 
 /** A fresh cluster of real members, asked through one that does, or does not, lead. */

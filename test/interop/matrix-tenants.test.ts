@@ -1,12 +1,14 @@
 // The etcd and Consul libraries of the lock matrix work within a tenant's names, after `auth enable`.
-import { once, setMaxListeners } from 'node:events';
+
+import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
+import type { Socket } from 'node:net';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
+import { Relay, splice } from '../support/relay.ts';
 import { isLong } from '../support/rounds.ts';
 import { addTenant, SMALL_QUOTA, setAuth, whileOverfull } from '../support/tenants.ts';
 import { until } from '../support/until.ts';
@@ -29,17 +31,14 @@ describe.runIf(isLong)('as a tenant', () => {
   async function tunnelTo(port: number): Promise<string> {
     const files = await authority.issue('payments');
     const [ca, cert, key] = [authority.ca, files.cert, files.key].map((file) => readFileSync(file));
-    const tunnel = createServer({ noDelay: true }, (client) => {
-      client.on('error', () => undefined);
+    const serve = (client: Socket) =>
       client.once('data', (first: Buffer) => {
         const ALPNProtocols = [first.toString('latin1').startsWith('PRI') ? 'h2' : 'http/1.1'];
         const upstream = connect({ port, host: '127.0.0.1', ca, cert, key, ALPNProtocols });
-        upstream.on('error', () => client.destroy()).write(first);
-        client.pipe(upstream).pipe(client);
+        upstream.write(first);
+        splice(client, upstream);
       });
-    });
-    await once(tunnel.listen({ port: 0, host: '127.0.0.1', signal: ending.signal }), 'listening');
-    return `127.0.0.1:${(tunnel.address() as AddressInfo).port}`;
+    return (await Relay.open(serve, { signal: ending.signal })).address;
   }
 
   beforeAll(async () => {

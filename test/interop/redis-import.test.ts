@@ -1,6 +1,5 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
@@ -8,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MAIN } from '../support/cluster.ts';
 import { useOneMember } from '../support/interop-cluster.ts';
 import { closedAddress } from '../support/ports.ts';
+import { Relay } from '../support/relay.ts';
 import {
   REDIS_SERVER,
   type RedisTarget,
@@ -119,17 +119,19 @@ describe.runIf(REDIS_SERVER !== undefined || process.env.CI !== undefined)('impo
 
   /** The source behind a proxy that awaits `before` for each piece of a request. */
   async function withProxy(before, use) {
-    const server = createServer(async (client) => {
-      const upstream = connect(reference.port, '127.0.0.1');
-      upstream.on('error', () => {}).pipe(client.on('error', () => {}));
-      for await (const chunk of client) {
-        await before(chunk.toString('latin1'));
-        upstream.write(chunk);
-      }
-      upstream.end();
+    const server = await Relay.open((client, relay) => {
+      const upstream = relay.connect(reference.port);
+      upstream.pipe(client);
+      let sent = Promise.resolve();
+      client.on('close', () => sent.then(() => upstream.end()));
+      client.on('data', (chunk) => {
+        sent = sent.then(async () => {
+          await before(chunk.toString('latin1'));
+          upstream.write(chunk);
+        });
+      });
     });
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    return use(`127.0.0.1:${server.address().port}`).finally(() => server.close());
+    return use(server.address).finally(() => server.close());
   }
 
   const items = (name: string) => Array.from({ length: 1500 }, (_, i) => `${name}${i}`);
@@ -211,15 +213,14 @@ describe.runIf(REDIS_SERVER !== undefined || process.env.CI !== undefined)('impo
   it('does not take a refused HPTTL for a server without expiring fields', async () => {
     // This Redis may be older than HPTTL, so a command that the user lacks stands in for it.
     await from.acl('SETUSER', 'limited', 'on', '>p', '~*', '+@all', '-hmget');
-    const server = createServer((client) => {
-      const upstream = connect(reference.port, '127.0.0.1');
-      upstream.on('error', () => {}).pipe(client.on('error', () => {}));
+    const server = await Relay.open((client, relay) => {
+      const upstream = relay.connect(reference.port);
+      upstream.pipe(client);
       client.setEncoding('latin1').on('close', () => upstream.end());
       client.on('data', (text) => upstream.write(text.replaceAll('HPTTL', 'HMGET'), 'latin1'));
     });
-    await once(server.listen(0, '127.0.0.1'), 'listening');
     const flags = ['--source-user', 'limited', '--source-password', 'p', '--replace'];
-    const result = await runFrom(`127.0.0.1:${server.address().port}`, ...flags, '--match', 'hash');
+    const result = await runFrom(server.address, ...flags, '--match', 'hash');
     server.close();
     expect(result.code).toBe(1);
     expect(result.stdout).toMatch(/NOT imported: 1 key .*may not.*: hash/);

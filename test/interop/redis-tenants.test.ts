@@ -1,14 +1,15 @@
 // The Redis libraries of the lock matrix work within a tenant's names.
 
-import { once, setMaxListeners } from 'node:events';
+import { setMaxListeners } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gateOf } from '@lockstep/tenants';
 import { addTenant, setAuth } from '@lockstep/tenants/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type OpenServer, openServer } from '../../packages/adapter-redis/test/open-server.ts';
+import { Relay, splice } from '../support/relay.ts';
 import { isLong } from '../support/rounds.ts';
 import { SMALL_QUOTA, whileOverfull } from '../support/tenants.ts';
 import type { Stage } from './bridge/matrix/contender.ts';
@@ -22,15 +23,11 @@ let stage: Stage;
 
 /** The drivers take no password, so a proxy logs each connection in. */
 async function loggingIn(secret: string): Promise<string> {
-  const proxy = createServer({ noDelay: true }, (client) => {
-    const upstream = connect({ port: server.port, host: '127.0.0.1', noDelay: true });
-    client.on('error', () => upstream.destroy());
-    upstream.on('error', () => client.destroy());
-    upstream.write(`AUTH ${secret}\r\n`);
-    upstream.once('data', () => client.pipe(upstream).pipe(client));
-  });
-  await once(proxy.listen({ port: 0, host: '127.0.0.1', signal: ending.signal }), 'listening');
-  return `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const serve = (client: Socket, relay: Relay): void => {
+    const upstream = relay.connect(server.port).on('error', () => client.destroy());
+    upstream.once('data', () => splice(client, upstream)).write(`AUTH ${secret}\r\n`);
+  };
+  return (await Relay.open(serve, { signal: ending.signal })).address;
 }
 
 const whileFull = (act: () => Promise<unknown>): Promise<void> =>

@@ -18,6 +18,9 @@ export const MAIN =
     ? built('./lockstep.js')
     : built('../../apps/lockstep/dist/main.js');
 
+/** What members run: this build, or the `main.js` of another that LOCKSTEP_SERVER names. */
+export const SERVER: string = process.env.LOCKSTEP_SERVER ?? MAIN;
+
 export interface MemberPorts {
   readonly peer: number;
   readonly etcd: number;
@@ -42,7 +45,7 @@ export class Member {
   /** How often it ended with an error of its own. */
   failures = 0;
   /** Another build's entry point, for upgrades. */
-  main = MAIN;
+  main = SERVER;
   /** Exit code of the last process that ended by itself; undefined while one runs. */
   exitCode: number | undefined;
 
@@ -138,8 +141,8 @@ export interface Surroundings {
   readonly peerProxy?: (name: string, port: number) => Promise<number>;
   readonly dataDirectory?: (name: string, directory: string) => string;
   readonly env?: (name: string) => NodeJS.ProcessEnv;
-  /** The build that they start as; left out: this one. */
-  readonly main?: string;
+  /** The build that they start as; left out: `SERVER`. */
+  readonly main?: string | undefined;
   /** Runs before a member starts for the first time: it may make its data directory. */
   readonly prepare?: (member: Member) => void;
 }
@@ -184,7 +187,7 @@ export class Cluster {
     surroundings: Surroundings = {},
   ): Promise<Cluster> {
     tally('cluster');
-    const { peerProxy, dataDirectory, env, main = MAIN } = surroundings;
+    const { peerProxy, dataDirectory, env, main = SERVER } = surroundings;
     const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
     const ports = await freePorts(count * 5);
     const portsOf = (i: number): MemberPorts => portsFrom(ports.slice(i * 5));

@@ -1,6 +1,6 @@
 // Three members with all four protocols, of which a test can take one away for a while.
 import { PeerNetwork } from '../chaos/peer-network.ts';
-import { Cluster, MAIN, type Member } from './cluster.ts';
+import { Cluster, type Member } from './cluster.ts';
 import { freePort, freePorts } from './ports.ts';
 import { until } from './until.ts';
 
@@ -23,9 +23,8 @@ export class FaultyCluster {
     this.#ports = ports;
   }
 
-  /** LOCKSTEP_SERVER names another build's `main.js`. */
   static async start(
-    main: string = process.env.LOCKSTEP_SERVER ?? MAIN,
+    main?: string,
     env?: (name: string) => NodeJS.ProcessEnv,
   ): Promise<FaultyCluster> {
     const network = new PeerNetwork();

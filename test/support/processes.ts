@@ -26,6 +26,15 @@ export function memberEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !OF_TESTS.test(name)));
 }
 
+/** The environment of a third-party program. The user's own Consul settings and proxies stay out of it. */
+export function clientEnvironment(consulAddress?: string): NodeJS.ProcessEnv {
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => !/^(CONSUL|TF)_|_proxy$/i.test(name),
+  );
+  const address = consulAddress && { CONSUL_HTTP_ADDR: consulAddress };
+  return { ...Object.fromEntries(inherited), CHECKPOINT_DISABLE: '1', ...address };
+}
+
 /** The CAs that npm may need to reach its registry. command-setup.ts hides them from other programs. */
 export function registryEnvironment(): NodeJS.ProcessEnv {
   const file = process.env.TEST_EXTRA_CA_CERTS;

@@ -1,11 +1,11 @@
 import { TestAuthority } from './certificates.ts';
-import { Cluster, MAIN } from './cluster.ts';
+import { Cluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
 
 export type SecureCluster = Awaited<ReturnType<typeof startSecureCluster>>;
 
 /** Three members with mutual TLS for peers and all four protocols. The admin port is plain. */
-export async function startSecureCluster(environment: NodeJS.ProcessEnv = {}, main = MAIN) {
+export async function startSecureCluster(environment: NodeJS.ProcessEnv = {}, main?: string) {
   const authority = new TestAuthority();
   const { cert, key } = await authority.issueLocal('member');
   const files = { ...(await authority.issue('client')), ca: authority.ca };

@@ -1,12 +1,12 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { connect, createServer, type Socket } from 'node:net';
 import { connect as connectClient } from '@lockstep/client';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
+import { Relay } from '../support/relay.ts';
 import { which } from '../support/tools.ts';
 import { pass, until } from '../support/until.ts';
 
@@ -117,18 +117,10 @@ describe.runIf(process.platform === 'linux')('lockstep lock', () => {
 
   it('keeps the lock through another address of its one name', async () => {
     const port = await freePort();
-    const sockets: Socket[] = [];
-    const relays = [follower, leader].map((member, i) =>
-      createServer((client) => {
-        const server = connect(member.ports.redis, '127.0.0.1');
-        for (const socket of [client, server]) sockets.push(socket.on('error', () => undefined));
-        client.pipe(server).pipe(client);
-      }).listen(port, `127.0.0.${i + 1}`),
-    );
-    onTestFinished(() => {
-      for (const socket of sockets) socket.destroy();
-      for (const relay of relays) relay.close();
-    });
+    for (const [i, member] of [follower, leader].entries()) {
+      const relay = await Relay.to(member.ports.redis, { port, host: `127.0.0.${i + 1}` });
+      onTestFinished(() => relay.close());
+    }
     const env = {
       ...process.env,
       NODE_OPTIONS: `--import=${new URL('../support/pretend.js', import.meta.url)}`,

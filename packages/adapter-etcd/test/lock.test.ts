@@ -1,6 +1,6 @@
-import { connect, createServer, type Socket } from 'node:net';
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { Relay } from '../../../test/support/relay.ts';
 import { listEtcdLocks } from '../src/index.ts';
 import { WatchHub } from '../src/local/hub.ts';
 import { RpcCount } from '../src/local/rpc-counts.ts';
@@ -114,16 +114,8 @@ describe('the lock service', () => {
 
   it('takes the key of a client whose connection breaks out of the queue', async () => {
     await lock(0xan);
-    const proxied: Socket[] = [];
-    const proxy = createServer((socket) => {
-      const onward = connect(server.handle.port, '127.0.0.1');
-      proxied.push(socket, onward);
-      socket.on('error', () => undefined).pipe(onward);
-      onward.on('error', () => undefined).pipe(socket);
-    });
-    await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
-    const { port } = proxy.address() as { port: number };
-    const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
+    const proxy = await Relay.to(server.handle.port);
+    const client = new Client(proxy.address, credentials.createInsecure());
     client.makeUnaryRequest(
       LOCK.lock.path,
       (message: object) => encodeMessage(LOCK.lock.request, message as never),
@@ -132,7 +124,7 @@ describe('the lock service', () => {
       () => undefined,
     );
     await queued(2);
-    for (const socket of proxied) socket.destroy();
+    proxy.reset();
     proxy.close();
     const range = { key: b('job/'), rangeEnd: b('job0') };
     while ((await server.call(KV.range, range)).count === 2);

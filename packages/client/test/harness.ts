@@ -1,7 +1,8 @@
-import { createServer, connect as dial, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { submitted } from '@lockstep/replica';
 import { encodeRaiseFeatureLevel, FEATURE_LEVEL } from '@lockstep/state-machine';
 import { afterAll, afterEach, beforeAll } from 'vitest';
+import { Relay } from '../../../test/support/relay.ts';
 import { KV } from '../../adapter-etcd/src/wire/api.ts';
 import { EtcdFixture } from '../../adapter-etcd/test/etcd-fixture.ts';
 import { type Client, type ConnectOptions, connect } from '../src/index.ts';
@@ -26,14 +27,12 @@ export class Wire {
   replyDelayMs = 0;
   /** Sees each chunk that the client sends, before it is passed on. */
   onRequest = (_chunk: Buffer): void => undefined;
-  readonly #sockets = new Set<Socket>();
-  readonly #server = createServer({ noDelay: true });
+  #relay!: Relay;
 
   static async to(port: number, host = '127.0.0.1', listen = 0) {
     const wire = new Wire();
-    wire.#server.on('connection', (socket) => wire.#accept(socket, port));
-    await new Promise<void>((resolve) => wire.#server.listen(listen, host, resolve));
-    wire.port = (wire.#server.address() as { port: number }).port;
+    wire.#relay = await Relay.open((client) => wire.#accept(client, port), { host, port: listen });
+    wire.port = wire.#relay.port;
     return wire;
   }
 
@@ -44,7 +43,7 @@ export class Wire {
   #accept(client: Socket, port: number) {
     this.connections += 1;
     if (this.state === 'refuse') return void client.destroy();
-    const member = dial({ port, host: '127.0.0.1', noDelay: true });
+    const member = this.#relay.connect(port);
     // A connection that has lost bytes stays dead, as one does behind a NAT that forgot it.
     let isDead = false;
     client.on('data', (chunk: Buffer) => {
@@ -58,27 +57,18 @@ export class Wire {
       if (this.replyDelayMs === 0) client.write(chunk);
       else setTimeout(() => client.write(chunk), this.replyDelayMs);
     });
-    for (const [one, other] of [
-      [client, member],
-      [member, client],
-    ] as const) {
-      this.#sockets.add(one);
-      one.on('error', () => undefined);
-      one.on('close', () => {
-        this.#sockets.delete(one);
-        other.destroy();
-      });
-    }
+    client.on('close', () => member.destroy());
+    member.on('close', () => client.destroy());
   }
 
   reset(state: Wire['state'] = 'open') {
     this.state = state;
-    for (const socket of this.#sockets) socket.destroy();
+    this.#relay.reset();
   }
 
   close() {
     this.reset('refuse');
-    this.#server.close();
+    this.#relay.close();
   }
 }
 

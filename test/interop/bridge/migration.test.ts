@@ -1,15 +1,14 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { pipeline } from 'node:stream';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import * as pg from '../../../packages/fencing/examples/postgresql.ts';
 import { Cluster, MAIN } from '../../support/cluster.ts';
 import { spawnTied } from '../../support/processes.ts';
+import { Relay } from '../../support/relay.ts';
 import { isLong } from '../../support/rounds.ts';
 import { until } from '../../support/until.ts';
 import { addressesOf, compileJava, here, jars, java, python } from './programs.ts';
@@ -38,19 +37,15 @@ it.each(Object.entries(SOURCES))("the guide's %s is what the workers run", (lang
 async function startDatabase() {
   const server = (await pg.postgresql.start(true, ''))!;
   const { client } = await pg.connect(server.address);
-  const forwarder = createServer((socket) => {
-    pipeline(socket, connect(join(server.address, '.s.PGSQL.5432')), socket, () => {});
-  });
+  const forwarder = await Relay.to(join(server.address, '.s.PGSQL.5432'));
   onTestFinished(async () => {
     forwarder.close();
     await client.end();
     await server.stop();
   });
-  await once(forwarder.listen(0, '127.0.0.1'), 'listening');
   await client.query(blocksOf('sql')[0]!);
   await client.query('INSERT INTO account (balance) VALUES (0)');
-  const port = String((forwarder.address() as AddressInfo).port);
-  return { client, env: { PGHOST: '127.0.0.1', PGPORT: port, PGUSER: 'postgres' } };
+  return { client, env: { PGHOST: '127.0.0.1', PGPORT: `${forwarder.port}`, PGUSER: 'postgres' } };
 }
 
 it.runIf(isLong)(

@@ -1,12 +1,13 @@
 // Consul's clients know one address, so users put a load balancer in front of the members.
+import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Member } from '../../support/cluster.ts';
+import { Relay } from '../../support/relay.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
 import { pass } from '../../support/until.ts';
-import { Balancer } from './balancer.ts';
 import { Command } from './command.ts';
 import { CONSUL, ConsulCluster, clientEnvironment, testsWithFile } from './servers.ts';
 
@@ -18,6 +19,18 @@ const program = (name: string): string =>
 /** A session of 15 s that is not renewed has ended after twice as long. */
 const SESSIONS_END_MS = 35_000;
 
+/** A TCP load balancer: the client goes to the first of the addresses that accepts it. */
+function forward(client: Socket, relay: Relay, [target, ...others]: readonly string[]): unknown {
+  if (target === undefined) return client.destroy();
+  const member = relay.connect(Number(target.split(':')[1]));
+  const tryNext = () => forward(client, relay, others);
+  return member.once('close', tryNext).once('connect', () => {
+    member.off('close', tryNext).once('close', () => client.destroy());
+    client.once('close', () => member.destroy());
+    client.pipe(member).pipe(client);
+  });
+}
+
 it.runIf(isLong && [CONSUL, GO, PYTHON].every(testsWithFile))(
   'clients keep their locks when their own member is killed, a follower and then the leader',
   async () => {
@@ -27,7 +40,9 @@ it.runIf(isLong && [CONSUL, GO, PYTHON].every(testsWithFile))(
     const [follower, leader] = [await cluster.follower(), await cluster.leader()];
     const third = cluster.members.find((one) => one !== follower && one !== leader)!;
     const addressesOf = (...members: Member[]) => members.map((one) => ours.addressOf(one));
-    const balancer = await Balancer.start(addressesOf(follower, leader, third));
+    let targets = addressesOf(follower, leader, third);
+    const balancer = await Relay.open((client, relay) => forward(client, relay, targets));
+    onTestFinished(() => balancer.close());
     const { address } = balancer;
 
     const lock = [CONSUL, 'lock', '-pass-stdin'];
@@ -48,7 +63,7 @@ it.runIf(isLong && [CONSUL, GO, PYTHON].every(testsWithFile))(
     expect(before).toHaveLength(6);
 
     await follower.stop('SIGKILL');
-    balancer.targets = addressesOf(leader, third, follower);
+    targets = addressesOf(leader, third, follower);
     // Every client has renewed its session at its next member.
     await pass(10_000);
     follower.start();

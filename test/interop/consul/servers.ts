@@ -1,28 +1,19 @@
 // The two sides of the Consul tests: a real Consul server, and members with the Consul port open.
-import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, type Member } from '../../support/cluster.ts';
+import { Server } from '../../support/launcher.ts';
+import { consul } from '../../support/originals.ts';
 import { freePorts } from '../../support/ports.ts';
-import { spawnTied } from '../../support/processes.ts';
-import { TOOLS } from '../../support/tools.ts';
 import { until } from '../../support/until.ts';
 
-export const CONSUL = join(TOOLS, 'consul', 'bin', 'consul');
+export { CONSUL } from '../../support/originals.ts';
+export { clientEnvironment } from '../../support/processes.ts';
+
 /** Whether tests with this file run: where it is installed, and in CI, where it has to be. */
 export const testsWithFile = (file: string): boolean =>
   existsSync(file) || process.env.CI !== undefined;
-
-/** The environment of a Consul client. The user's own Consul settings and proxies stay out of it. */
-export function clientEnvironment(address?: string): NodeJS.ProcessEnv {
-  const inherited = Object.entries(process.env).filter(
-    ([name]) => !/^(CONSUL|TF)_|_proxy$/i.test(name),
-  );
-  const own = { CHECKPOINT_DISABLE: '1', ...(address && { CONSUL_HTTP_ADDR: address }) };
-  return { ...Object.fromEntries(inherited), ...own };
-}
 
 /** Sessions can be created last of all: Consul registers its node after the election, and Lockstep
  * first agrees on the feature level. */
@@ -45,59 +36,21 @@ export interface ConsulOptions {
   readonly settings?: Record<string, unknown>;
 }
 
-/** One server named like Lockstep's first member. Not `-dev`, which indents its JSON. */
-export class RealConsul {
-  readonly address: string;
-  readonly secureAddress: string;
-  readonly #directory = mkdtempSync(join(tmpdir(), 'lockstep-consul-'));
-  readonly #process: ChildProcess;
-  #output = '';
+/** One server named like Lockstep's first member. */
+export class RealConsul extends Server {
+  address = '';
+  secureAddress = '';
 
-  private constructor([http, https, server, gossip]: number[], { token, settings }: ConsulOptions) {
-    this.address = `127.0.0.1:${http}`;
-    this.secureAddress = `127.0.0.1:${https}`;
-    const closed = { dns: -1, grpc: -1, serf_wan: -1 };
-    const config = {
-      server: true,
-      bootstrap: true,
-      node_name: 'n1',
-      data_dir: join(this.#directory, 'data'),
-      bind_addr: '127.0.0.1',
-      client_addr: '127.0.0.1',
-      ports: { http, https: settings?.cert_file ? https : -1, server, serf_lan: gossip, ...closed },
-      disable_update_check: true,
-      performance: { raft_multiplier: 1 },
-      ...(token && {
-        primary_datacenter: 'dc1',
-        acl: { enabled: true, default_policy: 'deny', tokens: { master: token, agent: token } },
-      }),
-      ...settings,
+  static async start({ token, settings }: ConsulOptions = {}): Promise<RealConsul> {
+    const [http = 0, https = 0, server = 0, gossip = 0] = await freePorts(4);
+    const ports = { http, https: settings?.cert_file ? https : -1, server, serf_lan: gossip };
+    const acl = token && {
+      primary_datacenter: 'dc1',
+      acl: { enabled: true, default_policy: 'deny', tokens: { master: token, agent: token } },
     };
-    const file = join(this.#directory, 'consul.json');
-    writeFileSync(file, JSON.stringify(config));
-    this.#process = spawnTied(CONSUL, ['agent', '-config-file', file], {
-      env: clientEnvironment(),
-    });
-    for (const stream of [this.#process.stdout!, this.#process.stderr!]) {
-      stream.on('data', (bytes: Buffer) => {
-        this.#output = `${this.#output}${bytes}`.slice(-5000);
-      });
-    }
-  }
-
-  static async start(options: ConsulOptions = {}): Promise<RealConsul> {
-    const consul = new RealConsul(await freePorts(4), options);
-    const isReady = () => takesSessions(consul.address, options.token);
-    await until(isReady, 120_000, () => consul.#output).catch(async (error) => {
-      await consul.stop();
-      throw error;
-    });
-    return consul;
-  }
-
-  async stop(): Promise<void> {
-    if (this.#process.kill('SIGKILL')) await once(this.#process, 'close');
-    rmSync(this.#directory, { recursive: true, force: true });
+    const real = new RealConsul(consul('n1', ports, { bootstrap: true, ...acl, ...settings }));
+    [real.address, real.secureAddress] = [`127.0.0.1:${http}`, `127.0.0.1:${https}`];
+    return real.serve(() => takesSessions(real.address, token), 120_000);
   }
 }
 

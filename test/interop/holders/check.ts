@@ -84,7 +84,7 @@ export async function check(settings: Check): Promise<Result[]> {
       while (queue.length > 0) results.push(...(await arena.play(...queue.shift()!)));
     } finally {
       queue.length = 0;
-      ways.stop();
+      await ways.stop();
       await service.stop();
     }
   }

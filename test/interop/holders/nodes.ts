@@ -1,19 +1,18 @@
 // Three nodes of another product, with the same faults as Lockstep's members. Needs Linux.
+
 import assert from 'node:assert';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { PeerNetwork } from '../../chaos/peer-network.ts';
 import { within } from '../../chaos/stage.ts';
 import type { Fault } from '../../support/faulty-cluster.ts';
+import { type Launch, Server } from '../../support/launcher.ts';
 import { freePorts } from '../../support/ports.ts';
 import { spawnTied } from '../../support/processes.ts';
 import { pass, until } from '../../support/until.ts';
-import { clientEnvironment } from '../consul/servers.ts';
 import type { Service } from './service.ts';
 
 export const NODES: readonly number[] = [0, 1, 2];
@@ -28,9 +27,8 @@ export interface Product {
   readonly proxied: readonly (readonly number[])[];
   /** The addresses from which the nodes connect, if they can be set. That saves a slow look-up. */
   readonly sources?: readonly string[];
-  /** The files in a node's working directory. */
-  files(node: number): Record<string, string>;
-  commands(node: number): string[][];
+  /** The processes of one node. */
+  launches(node: number): Launch[];
   /** Rejects unless the node serves. */
   leads(node: number): Promise<boolean>;
   readonly transfer?: Service['transfer'];
@@ -41,12 +39,12 @@ export class Nodes implements Service {
   readonly transfer: Service['transfer'];
   readonly #tracers: ChildProcess[] = [];
   readonly #product: Product;
-  readonly #directory = mkdtempSync(join(tmpdir(), 'lockstep-nodes-'));
   readonly #network = new PeerNetwork();
-  readonly #processes: ChildProcess[][] = NODES.map(() => []);
+  readonly #servers: Server[][];
 
   private constructor(product: Product) {
     this.#product = product;
+    this.#servers = NODES.map((node) => product.launches(node).map((each) => new Server(each)));
     this.ports = product.ports;
     this.transfer = product.transfer;
   }
@@ -79,7 +77,7 @@ export class Nodes implements Service {
 
   async inject(fault: Fault, node: number): Promise<void> {
     if (fault === 'kill') {
-      await end(this.#processes[node]!, 'SIGKILL');
+      await Promise.all(this.#servers[node]!.map((server) => server.halt()));
     } else if (fault === 'freeze') {
       this.signal(node, 'SIGSTOP');
     } else {
@@ -89,13 +87,13 @@ export class Nodes implements Service {
   }
 
   signal(node: number, signal: NodeJS.Signals): void {
-    for (const child of this.#processes[node]!) child.kill(signal);
+    for (const server of this.#servers[node]!) server.signal(signal);
   }
 
   /** Go programs do not call libc, so a preloaded library could not delay them. */
   async slowSyncs(node: number, ms: number): Promise<void> {
     const tracer = spawnTied('strace', [
-      ...['-f', '-o', '/dev/null', '-p', `${this.#processes[node]![0]!.pid}`],
+      ...['-f', '-o', '/dev/null', '-p', `${this.#servers[node]![0]!.pid}`],
       ...['-e', 'trace=fsync,fdatasync', '-e', `inject=fsync,fdatasync:delay_exit=${ms}ms`],
     ]);
     this.#tracers.push(tracer);
@@ -106,38 +104,26 @@ export class Nodes implements Service {
     for (const other of NODES) if (other !== node) this.#network.lose(node, other, isLost);
   }
 
-  shutDown(node: number): Promise<void> {
-    return end(this.#processes[node]!, 'SIGTERM');
+  async shutDown(node: number): Promise<void> {
+    await Promise.all(this.#servers[node]!.map((server) => server.halt('SIGTERM')));
   }
 
   async heal(): Promise<void> {
-    await end(this.#tracers, 'SIGTERM');
+    await Promise.all(this.#tracers.splice(0).map((child) => child.kill() && once(child, 'exit')));
     this.#network.heal();
-    for (const [node, processes] of this.#processes.entries()) {
-      for (const child of processes) child.kill('SIGCONT');
-      if (processes.length > 0) continue;
-      const cwd = join(this.#directory, `${node}`);
-      for (const [program, ...args] of this.#product.commands(node)) {
-        processes.push(
-          spawnTied(program!, args, { cwd, env: clientEnvironment(), stdio: 'ignore' }),
-        );
-      }
+    for (const server of this.#servers.flat()) {
+      if (server.pid === undefined) server.start();
+      else server.signal('SIGCONT');
     }
     await this.leader();
   }
 
   async stop(): Promise<void> {
-    for (const node of NODES) await this.inject('kill', node);
+    await Promise.all(this.#servers.flat().map((server) => server.stop()));
     await this.#network.close();
-    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   async #prepare(node: number): Promise<void> {
-    const directory = join(this.#directory, `${node}`);
-    mkdirSync(directory);
-    for (const [name, text] of Object.entries(this.#product.files(node))) {
-      writeFileSync(join(directory, name), `${text}\n`);
-    }
     for (const ports of this.#product.proxied) {
       await this.#network.proxy(ports[node]!, ports[node]!, {
         host: PROXY,
@@ -156,15 +142,10 @@ export class Nodes implements Service {
     const hex = (port: number): string => port.toString(16).toUpperCase().padStart(4, '0');
     const row = new RegExp(`:${hex(remotePort)} \\w+:${hex(localPort)}(?: +\\S+){6} +(\\d+)`);
     const inode = row.exec(await socketTable())?.[1];
-    return this.#processes.findIndex((processes) =>
-      processes.some(({ pid }) => hasOpen(pid!, `socket:[${inode}]`)),
+    return this.#servers.findIndex((servers) =>
+      servers.some(({ pid }) => pid !== undefined && hasOpen(pid, `socket:[${inode}]`)),
     );
   }
-}
-
-async function end(processes: ChildProcess[], signal: NodeJS.Signals): Promise<void> {
-  await Promise.all(processes.map((child) => child.kill(signal) && once(child, 'exit')));
-  processes.length = 0;
 }
 
 let nextTable: Promise<string> | undefined;

@@ -1,10 +1,11 @@
 // The products whose protocols Lockstep speaks, as clusters of three.
+
 import assert from 'node:assert';
 import { JVM_FLAGS } from '../../support/java.ts';
+import * as original from '../../support/originals.ts';
 import { RawClient } from '../../support/redis.ts';
 import { SocketClient } from '../../support/zookeeper.ts';
 import { jars } from '../bridge/programs.ts';
-import { CONSUL } from '../consul/servers.ts';
 import { ETCD_NEWEST } from '../etcd-targets.ts';
 import { NODES, PROXY, type Product, portForEach } from './nodes.ts';
 
@@ -23,17 +24,14 @@ async function etcd(): Promise<Product> {
   return {
     ports: { etcd: client },
     proxied: [peer],
-    files: () => ({}),
-    commands: (node) => [
-      [
-        ETCD_NEWEST!,
-        `--name=n${node}`,
-        `--listen-client-urls=http://127.0.0.1:${client[node]}`,
-        `--advertise-client-urls=http://127.0.0.1:${client[node]}`,
-        `--listen-peer-urls=http://127.0.0.1:${peer[node]}`,
-        `--initial-advertise-peer-urls=http://${PROXY}:${peer[node]}`,
-        `--initial-cluster=${NODES.map((i) => `n${i}=http://${PROXY}:${peer[i]}`)}`,
-      ],
+    launches: (node) => [
+      original.etcd({
+        program: ETCD_NEWEST!,
+        client: `http://127.0.0.1:${client[node]}`,
+        peer: `http://127.0.0.1:${peer[node]}`,
+        peers: peer.map((port) => `http://${PROXY}:${port}`),
+        node,
+      }),
     ],
     async leads(node) {
       await get(client[node]!, '/health');
@@ -52,27 +50,15 @@ async function zookeeper(): Promise<Product> {
   return {
     ports: { zookeeper: client },
     proxied: [peer, election],
-    files: (node) => ({
-      myid: `${node + 1}`,
-      'zoo.cfg': [
-        ...['tickTime=2000', 'initLimit=10', 'syncLimit=5', 'dataDir=./.'],
-        ...[
-          'admin.enableServer=false',
-          'clientPortAddress=127.0.0.1',
-          `clientPort=${client[node]}`,
-        ],
-        ...NODES.map(
-          (i) => `server.${i + 1}=${i === node ? '127.0.0.1' : PROXY}:${peer[i]}:${election[i]}`,
-        ),
-      ].join('\n'),
-    }),
-    commands: () => [
-      [
-        ...['java', ...JVM_FLAGS, '-Xmx256m', '-Djava.net.preferIPv4Stack=true'],
-        ...['-cp', jars('zookeeper-java/lib')],
-        ...['org.apache.zookeeper.server.quorum.QuorumPeerMain', './zoo.cfg'],
-      ],
-    ],
+    launches(node) {
+      const servers = NODES.map(
+        (i) => `server.${i + 1}=${i === node ? '127.0.0.1' : PROXY}:${peer[i]}:${election[i]}`,
+      );
+      const lines = ['tickTime=2000', 'initLimit=10', 'syncLimit=5', ...servers];
+      const jvm = [...JVM_FLAGS, '-Xmx256m', '-Djava.net.preferIPv4Stack=true'];
+      const classPath = jars('zookeeper-java/lib');
+      return [original.zookeeper({ classPath, jvm, port: client[node]!, id: node + 1, lines })];
+    },
     async leads(node) {
       const status = await SocketClient.word(`127.0.0.1:${client[node]}`, 'srvr');
       assert.match(status, /Mode: /);
@@ -94,25 +80,25 @@ async function redis(): Promise<Product> {
     sources,
     ports: { sentinel },
     proxied: [server, sentinel],
-    files: (node) => ({
-      'redis.conf': [
-        `bind-source-addr ${sources[node]}`,
-        ...['bind 127.0.0.1', `port ${server[node]}`, `replica-announce-ip ${PROXY}`],
-        ...['appendonly yes', 'appendfsync always', 'repl-diskless-sync-delay 0'],
-        node === 0 ? '' : `replicaof ${PROXY} ${server[0]}`,
-      ].join('\n'),
-      'sentinel.conf': [
-        `bind-source-addr ${sources[node]}`,
-        ...['bind 127.0.0.1', `port ${sentinel[node]}`, `sentinel announce-ip ${PROXY}`],
-        `sentinel monitor mymaster ${PROXY} ${server[0]} 2`,
-        // With the default of 30 s, no fault would be long enough for a failover.
-        'sentinel down-after-milliseconds mymaster 2000',
-        'sentinel failover-timeout mymaster 10000',
-      ].join('\n'),
-    }),
-    commands: () => [
-      ['redis-server', 'redis.conf'],
-      ['redis-server', 'sentinel.conf', '--sentinel'],
+    launches: (node) => [
+      original.redis({
+        port: server[node]!,
+        lines: [
+          ...[`bind-source-addr ${sources[node]}`, `replica-announce-ip ${PROXY}`],
+          ...['appendonly yes', 'appendfsync always', 'repl-diskless-sync-delay 0'],
+          node === 0 ? '' : `replicaof ${PROXY} ${server[0]}`,
+        ],
+      }),
+      original.redis({
+        port: sentinel[node]!,
+        lines: [
+          ...[`bind-source-addr ${sources[node]}`, `sentinel announce-ip ${PROXY}`],
+          `sentinel monitor mymaster ${PROXY} ${server[0]} 2`,
+          // With the default of 30 s, no fault would be long enough for a failover.
+          'sentinel down-after-milliseconds mymaster 2000',
+          'sentinel failover-timeout mymaster 10000',
+        ],
+      }),
     ],
     async leads(node) {
       const view = await info(sentinel[node]!, 'sentinel');
@@ -132,7 +118,7 @@ export async function redisWithoutFailover(): Promise<Product> {
   return {
     ...product,
     ports: { redis: [server[0]!] },
-    commands: (node) => product.commands(node).slice(0, 1),
+    launches: (node) => product.launches(node).slice(0, 1),
     async leads(node) {
       const expected = node === 0 ? /role:master/ : /master_link_status:up/;
       assert.match(await info(server[node]!, 'replication'), expected);
@@ -144,30 +130,22 @@ export async function redisWithoutFailover(): Promise<Product> {
 /** Raft and forwarded requests pass the proxy; gossip does not. */
 async function consul(): Promise<Product> {
   const [http, server, gossip] = [await portForEach(), await portForEach(), await portForEach()];
-  const closed = { dns: -1, grpc: -1, serf_wan: -1 };
   return {
     ports: { consul: http },
     proxied: [server],
-    files: (node) => ({
-      'consul.json': JSON.stringify({
-        server: true,
+    launches(node) {
+      const ports = { http: http[node]!, server: server[node]!, serf_lan: gossip[node]! };
+      const settings = {
         bootstrap_expect: 3,
-        node_name: `n${node}`,
-        data_dir: 'data',
-        bind_addr: '127.0.0.1',
-        client_addr: '127.0.0.1',
         advertise_addr: PROXY,
         serf_lan: PROXY,
-        ports: { http: http[node], server: server[node], serf_lan: gossip[node], ...closed },
         retry_join: gossip.filter((_, i) => i !== node).map((port) => `${PROXY}:${port}`),
         retry_interval: '1s',
-        disable_update_check: true,
-        performance: { raft_multiplier: 1 },
         // A killed server comes back, so it stays a voter.
         autopilot: { cleanup_dead_servers: false },
-      }),
-    }),
-    commands: () => [[CONSUL, 'agent', '-config-file', 'consul.json']],
+      };
+      return [original.consul(`n${node}`, ports, settings)];
+    },
     async leads(node) {
       await get(http[node]!, '/v1/catalog/nodes?consistent');
       return (await get(http[node]!, '/v1/status/leader')).includes(`:${server[node]}`);

@@ -1,13 +1,9 @@
 // The three ways in which programs connect to a cluster. The balancer is a real HAProxy.
-import type { ChildProcess } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
 import { join } from 'node:path';
+import { accepts, Server } from '../../support/launcher.ts';
 import { freePort } from '../../support/ports.ts';
-import { spawnTied } from '../../support/processes.ts';
-import { RawClient } from '../../support/redis.ts';
 import { TOOLS, which } from '../../support/tools.ts';
-import { until } from '../../support/until.ts';
 import type { Protocol } from './contender.ts';
 import type { Service } from './service.ts';
 
@@ -34,8 +30,7 @@ export class Ways {
   readonly #ports: Service['ports'];
   readonly #chosen: readonly Way[];
   readonly #fronts = new Map<string, number>();
-  readonly #directory = mkdtempSync(join(tmpdir(), 'lockstep-balancer-'));
-  #balancer: ChildProcess | undefined;
+  #balancer: Server | undefined;
 
   constructor(ports: Service['ports'], chosen: readonly Way[]) {
     this.#ports = ports;
@@ -52,15 +47,9 @@ export class Ways {
       lines.push(`listen ${protocol}`, ` bind ${local(front)}`);
       lines.push(...ports.map((port, i) => ` server n${i + 1} ${local(port)}`));
     }
-    const file = join(this.#directory, 'haproxy.cfg');
-    writeFileSync(file, `${lines.join('\n')}\n`);
-    this.#balancer = spawnTied(HAPROXY, ['-db', '-f', file], { stdio: 'ignore' });
-    const listens = async (): Promise<boolean> => {
-      const probe = await RawClient.open(front).catch(() => undefined);
-      probe?.close();
-      return probe !== undefined;
-    };
-    await until(listens, 60_000, () => 'HAProxy does not listen');
+    const files = { 'haproxy.cfg': lines.join('\n') };
+    this.#balancer = new Server(() => ({ command: [HAPROXY, '-db', '-f', 'haproxy.cfg'], files }));
+    await this.#balancer.serve(() => accepts(front), 60_000);
   }
 
   /** The chosen ways that the cluster offers for this protocol. */
@@ -76,9 +65,8 @@ export class Ways {
     return way === 'all' ? all : all.slice(0, 1);
   }
 
-  stop(): void {
-    this.#balancer?.kill('SIGKILL');
-    rmSync(this.#directory, { recursive: true, force: true });
+  async stop(): Promise<void> {
+    await this.#balancer?.stop();
   }
 
   #portsOf(protocol: Protocol, way: Way): readonly number[] | undefined {

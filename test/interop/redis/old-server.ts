@@ -1,15 +1,12 @@
 // A real Redis to move away from, and a link to it that a test can stop at a chosen command.
-import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+
+import type { Socket } from 'node:net';
+import { Server } from '../../support/launcher.ts';
+import { redis } from '../../support/originals.ts';
 import { freePort } from '../../support/ports.ts';
-import { spawnTied } from '../../support/processes.ts';
 import { Redis, type Reply } from '../../support/redis.ts';
+import { Relay } from '../../support/relay.ts';
 import { until } from '../../support/until.ts';
-import { REDIS_SERVER } from '../redis-targets.ts';
 
 export interface OldOptions {
   readonly lines?: readonly string[];
@@ -23,20 +20,16 @@ export class OldRedis {
   readonly host = '127.0.0.1';
   readonly port: number;
   readonly #options: OldOptions;
-  readonly #directory = mkdtempSync(join(tmpdir(), 'old-redis-'));
-  readonly #args: string[];
-  #child: ChildProcess | undefined;
+  readonly #server: Server;
 
   private constructor(port: number, options: OldOptions) {
-    const { lines = [], lacksFile, password } = options;
-    const all = [`port ${port}`, 'bind 127.0.0.1', `dir ${this.#directory}`, ...lines];
-    if (password !== undefined) all.push(`requirepass ${password}`, `masterauth ${password}`);
-    const file = join(this.#directory, 'redis.conf');
-    writeFileSync(file, all.join('\n'));
+    const { program, lacksFile, password } = options;
+    const lines = [...(options.lines ?? [])];
+    if (password !== undefined) lines.push(`requirepass ${password}`, `masterauth ${password}`);
+    const flags = lines.flatMap((line) => `--${line}`.split(' '));
     this.port = port;
     this.#options = options;
-    this.#args = lacksFile ? all.flatMap((line) => `--${line}`.split(' ')) : [file];
-    if (lines.some((line) => line.startsWith('sentinel'))) this.#args.push('--sentinel');
+    this.#server = new Server(redis({ program, port, ...(lacksFile ? { flags } : { lines }) }));
   }
 
   static async start(options: OldOptions = {}): Promise<OldRedis> {
@@ -47,9 +40,7 @@ export class OldRedis {
 
   async restart(): Promise<void> {
     await this.kill();
-    const program = this.#options.program ?? REDIS_SERVER!;
-    this.#child = spawnTied(program, this.#args, { stdio: 'ignore' });
-    await until(async () => (await this.call('PING').catch(() => '')) === 'PONG', 60_000);
+    await this.#server.serve(async () => (await this.call('PING')) === 'PONG', 60_000);
   }
 
   /** One command, on a connection of its own. */
@@ -66,15 +57,12 @@ export class OldRedis {
     return (await this.call('DEL', 'absent')) === 0;
   }
 
-  async kill(): Promise<void> {
-    const child = this.#child;
-    this.#child = undefined;
-    if (child?.kill('SIGKILL')) await once(child, 'close');
+  kill(): Promise<void> {
+    return this.#server.halt();
   }
 
-  async close(): Promise<void> {
-    await this.kill();
-    rmSync(this.#directory, { recursive: true, force: true });
+  close(): Promise<void> {
+    return this.#server.stop();
   }
 }
 
@@ -90,23 +78,22 @@ export interface Caught {
 
 export class Link {
   readonly host = '127.0.0.1';
-  readonly #sockets = new Set<Socket>();
-  readonly #server = createServer({ allowHalfOpen: true, noDelay: true });
+  #relay!: Relay;
   #trap: { pattern: RegExp; caught(bytes: Caught): void } | undefined;
 
   static async to(port: number): Promise<Link> {
     const link = new Link();
-    link.#server.on('connection', (near) => {
-      const far = connect({ port, host: link.host, allowHalfOpen: true, noDelay: true });
+    const serve = (near: Socket, relay: Relay): void => {
+      const far = relay.connect(port, true);
       link.#carry(near, far);
       link.#carry(far, near);
-    });
-    await once(link.#server.listen(0, link.host), 'listening');
+    };
+    link.#relay = await Relay.open(serve, { allowHalfOpen: true });
     return link;
   }
 
   get port(): number {
-    return (this.#server.address() as AddressInfo).port;
+    return this.#relay.port;
   }
 
   /** Catches the next chunk that matches, in either direction. Words are joined by spaces. */
@@ -117,8 +104,7 @@ export class Link {
   }
 
   close(): void {
-    this.#server.close();
-    for (const socket of this.#sockets) socket.destroy();
+    this.#relay.close();
   }
 
   #carry(from: Socket, to: Socket): void {
@@ -134,8 +120,6 @@ export class Link {
       release();
       await until(() => to.destroyed, 60_000);
     };
-    this.#sockets.add(from);
-    from.on('error', () => undefined);
     for (const event of ['end', 'close']) from.on(event, () => kept ?? to.end());
     from.on('data', (chunk: Buffer) => {
       isReport ||= chunk.includes('\r\nlockstep-admin\r\n');

@@ -6,7 +6,7 @@ import { restart, startClients } from './stage.ts';
 it.runIf(isLong)(
   '3,000 go-zookeeper clients with mutual TLS keep their sessions when the leader restarts',
   async () => {
-    const stage = await startSecureCluster({}, process.env.LOCKSTEP_CROWD_SERVER);
+    const stage = await startSecureCluster();
     onTestFinished(stage.stop);
     const clients = startClients(stage, 3000);
     onTestFinished(() => void clients.kill());

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { MAIN } from '../../support/cluster.ts';
+import { SERVER } from '../../support/cluster.ts';
 import { count, refuse, releasedMain } from '../holders/options.ts';
 import { plot } from './plot.ts';
 import type { Run } from './sample.ts';
@@ -22,7 +22,7 @@ const file = join(values.out, 'soak.json');
 
 function play(): Promise<Run> {
   if (!existsSync(CLIENTS)) refuse(`${CLIENTS} is missing. Run .ci/install-clients long.`);
-  const main = values.server === 'lockstep' ? MAIN : releasedMain(values.server);
+  const main = values.server === 'lockstep' ? SERVER : releasedMain(values.server);
   mkdirSync(values.out, { recursive: true });
   return soak(count(values, 'minutes'), main, (run) => writeFileSync(file, JSON.stringify(run)));
 }

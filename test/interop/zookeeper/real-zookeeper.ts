@@ -1,13 +1,13 @@
-import type { ChildProcess } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
 import { JVM_FLAGS } from '../../support/java.ts';
+import { Server } from '../../support/launcher.ts';
+import { zookeeper } from '../../support/originals.ts';
 import { freePort, freePorts } from '../../support/ports.ts';
-import { spawnTied } from '../../support/processes.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
+import { pass } from '../../support/until.ts';
 
 /** Where Debian's `zookeeper` package puts the server, and `.ci/install-clients` the newer one. */
 const CLASS_PATHS = {
@@ -54,20 +54,9 @@ export interface ServerOptions {
   readonly jvmOptions?: readonly string[];
 }
 
-/** An Apache ZooKeeper on loopback, its data in a temporary directory. */
-export class RealZooKeeper {
-  readonly address: string;
-  /** Has `zoo.cfg` and `data`. */
-  readonly directory: string;
-  readonly #args: readonly string[];
-  #child: ChildProcess | undefined;
-  #exited: Promise<void> | undefined;
-
-  private constructor(address: string, directory: string, args: readonly string[]) {
-    this.address = address;
-    this.directory = directory;
-    this.#args = args;
-  }
+/** An Apache ZooKeeper on loopback. Its directory has `zoo.cfg` and `data`. */
+export class RealZooKeeper extends Server {
+  address = '';
 
   static async start(
     version: ZooKeeperVersion,
@@ -92,76 +81,33 @@ export class RealZooKeeper {
     );
   }
 
-  static async #launch(
+  static #launch(
     version: ZooKeeperVersion,
     heap: string,
     port: number,
     options: ServerOptions & { readonly id?: number },
   ): Promise<RealZooKeeper> {
-    const directory = mkdtempSync(join(tmpdir(), 'zookeeper-'));
-    mkdirSync(join(directory, 'data'));
-    if (options.id) writeFileSync(join(directory, 'data', 'myid'), String(options.id));
-    const configuration = join(directory, 'zoo.cfg');
-    const lines = [
-      'tickTime=500',
-      `dataDir=${join(directory, 'data')}`,
-      `clientPort=${port}`,
-      'clientPortAddress=127.0.0.1',
-      'admin.enableServer=false',
-      '4lw.commands.whitelist=*',
-      'extendedTypesEnabled=true',
-      'enforceQuota=true',
-      ...(options.lines ?? []),
-    ];
-    writeFileSync(configuration, `${lines.join('\n')}\n`);
-    const main = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
-    const jvm = [`-Xmx${heap}`, `-Dzookeeper.log.dir=${directory}`, ...(options.jvmOptions ?? [])];
+    const own = ['4lw.commands.whitelist=*', 'extendedTypesEnabled=true', 'enforceQuota=true'];
+    const lines = ['tickTime=500', ...own, ...(options.lines ?? [])];
     // Long runs compare memory and speed, so there the JVM keeps its defaults.
-    const args = [...(isLong ? [] : JVM_FLAGS), ...jvm, '-cp'];
+    const jvm = [...(isLong ? [] : JVM_FLAGS), `-Xmx${heap}`, ...(options.jvmOptions ?? [])];
     const classPath = [options.jars ?? [], CLASS_PATHS[version]].flat().join(':');
-    const what = [classPath, main, configuration];
-    const server = new RealZooKeeper(`127.0.0.1:${port}`, directory, [...args, ...what]);
-    await server.run();
-    return server;
+    const server = new RealZooKeeper(zookeeper({ classPath, jvm, port, id: options.id, lines }));
+    server.address = `127.0.0.1:${port}`;
+    return server.run();
   }
 
   /** Starts the process, also after `halt`. */
-  async run(): Promise<void> {
-    const child = spawnTied('/usr/bin/java', this.#args, { stdio: 'ignore' });
-    this.#child = child;
-    this.#exited = new Promise((resolve) => child.once('exit', () => resolve()));
-    await this.#untilReady();
+  run(): Promise<this> {
+    return this.serve(() => hasMode(this.address));
   }
+}
 
-  get pid(): number {
-    return this.#child?.pid ?? 0;
-  }
-
-  /** The port opens some seconds after the process starts; nothing announces it. */
-  async #untilReady(): Promise<void> {
-    for (let attempt = 0; attempt < 600; attempt++) {
-      const client = await SocketClient.dial(this.address).catch(() => undefined);
-      if (client !== undefined) {
-        client.socket.write('srvr');
-        // A server that is not quite there may take the connection and never answer.
-        const slow = new Promise((resolve) => setTimeout(resolve, 1000));
-        await Promise.race([client.closed, slow]);
-        client.socket.destroy();
-        if (client.received.toString().includes('Mode: ')) return;
-      }
-      await new Promise((resolve) => setTimeout(resolve, 100));
-    }
-    throw new Error('ZooKeeper did not start');
-  }
-
-  /** Kills the process and keeps its files. */
-  async halt(): Promise<void> {
-    this.#child?.kill('SIGKILL');
-    await this.#exited;
-  }
-
-  async stop(): Promise<void> {
-    await this.halt();
-    rmSync(this.directory, { recursive: true, force: true });
-  }
+async function hasMode(address: string): Promise<boolean> {
+  const client = await SocketClient.dial(address);
+  client.socket.write('srvr');
+  // A server that is not quite there may take the connection and never answer.
+  await Promise.race([client.closed, pass(1000)]);
+  client.socket.destroy();
+  return client.received.toString().includes('Mode: ');
 }

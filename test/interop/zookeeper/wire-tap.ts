@@ -1,4 +1,4 @@
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import {
   BodyReader,
@@ -8,6 +8,7 @@ import {
   readMessage,
 } from '../../../packages/adapter-zookeeper/test/frames.ts';
 import { monotonicNs } from '../../../tools/checker/src/index.ts';
+import { Relay } from '../../support/relay.ts';
 
 export const CREATES: ReadonlySet<number> = new Set([
   ...[OpCode.Create, OpCode.Create2, OpCode.CreateContainer, OpCode.CreateTtl],
@@ -59,29 +60,25 @@ export class WireTap {
   /** The server's port. */
   target = 0;
   readonly #listeners: readonly TapListener[];
-  readonly #server: Server;
-  readonly #sockets = new Set<Socket>();
+  #relay!: Relay;
 
   private constructor(listeners: readonly TapListener[]) {
     this.#listeners = listeners;
-    this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (client) =>
-      this.#join(client, connect({ port: this.target, host: '127.0.0.1', noDelay: true })),
-    );
   }
 
-  static open(...listeners: readonly TapListener[]): Promise<WireTap> {
+  static async open(...listeners: readonly TapListener[]): Promise<WireTap> {
     const tap = new WireTap(listeners);
-    return new Promise((resolve) => tap.#server.listen(0, '127.0.0.1', () => resolve(tap)));
+    const serve = (client: Socket, relay: Relay) => tap.#join(client, relay.connect(tap.target));
+    tap.#relay = await Relay.open(serve, { allowHalfOpen: true });
+    return tap;
   }
 
   get address(): string {
-    const address = this.#server.address();
-    return `127.0.0.1:${typeof address === 'object' ? address?.port : 0}`;
+    return this.#relay.address;
   }
 
   close(): void {
-    this.#server.close();
-    for (const socket of this.#sockets) socket.destroy();
+    this.#relay.close();
   }
 
   #join(client: Socket, server: Socket): void {
@@ -97,7 +94,6 @@ export class WireTap {
       if (!isWord) for (const frame of framesOf(answered, chunk)) connection.fromServer(frame);
       client.write(chunk);
     });
-    for (const socket of [client, server]) this.#sockets.add(socket.on('error', () => {}));
     for (const end of ['end', 'close']) client.on(end, () => connection.clientLeft());
     server.on('close', () => client.end());
   }

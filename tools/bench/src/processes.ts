@@ -1,10 +1,10 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { accepts, type Launch, Server } from '../../../test/support/launcher.ts';
+import * as original from '../../../test/support/originals.ts';
+import { pass, until } from '../../../test/support/until.ts';
 
 /** Servers of one kind, started for a run and stopped by `stop`. */
 export interface Servers {
@@ -53,94 +53,64 @@ function tlsFlags({ tls }: Network): string[] {
   ];
 }
 
-const running = new Set<ChildProcess>();
-// Kill the servers even if the benchmark fails, or they would disturb the next run.
-process.once('exit', () => {
-  for (const child of running) child.kill('SIGKILL');
-});
-
-/** Processes that share a temporary directory. */
+/** The servers of one side. */
 export class ServerGroup {
+  /** For the caller's files. Each server has its own directory. */
   readonly directory: string = mkdtempSync(join(tmpdir(), 'lockstep-bench-'));
-  readonly #children: ChildProcess[] = [];
-  readonly #launchers: (() => ChildProcess)[] = [];
+  readonly #servers: Server[] = [];
 
-  /** Returns the process id. */
-  start(
-    command: string,
-    args: readonly string[],
-    env: Record<string, string> = {},
-  ): number | undefined {
-    const launch = (): ChildProcess => this.#spawn(command, args, env);
-    const child = launch();
-    this.#launchers.push(launch);
-    this.#children.push(child);
-    return child.pid;
+  /** Adds a server without starting it. */
+  add(launch: Launch): Server {
+    this.#servers.push(new Server(launch));
+    return this.#servers.at(-1)!;
   }
 
-  #spawn(command: string, args: readonly string[], env: Record<string, string>): ChildProcess {
-    const child = spawn(command, args, {
-      stdio: ['ignore', 'ignore', 'pipe'],
-      env: { ...process.env, ...env },
-      cwd: this.directory,
-    });
-    let tail = '';
-    child.stderr?.on('data', (chunk: Buffer) => {
-      tail = (tail + chunk.toString()).slice(-2000);
-    });
-    child.on('exit', (code) => {
-      running.delete(child);
-      // Java exits with 143 on SIGTERM, which is not a failure.
-      if (code && !child.killed) console.error(`${command} exited with ${code}: ${tail}`);
-    });
-    child.on('error', (error) => console.error(`${command}: ${error.message}`));
-    running.add(child);
-    return child;
+  /** Returns the process id. */
+  start(command: string, args: readonly string[]): number | undefined {
+    return this.add(() => ({ command: [command, ...args] })).start().pid;
   }
 
   /** Signals a process, by its order of start. Except for SIGSTOP, waits until it has exited. */
   async signal(index: number, signal: NodeJS.Signals): Promise<void> {
-    const child = this.#children[index]!;
-    if (!child.kill(signal) || signal === 'SIGSTOP') return;
-    await once(child, 'exit', { signal: AbortSignal.timeout(60_000) }).catch(() => {
-      throw new Error(`${child.spawnfile} still runs 60 s after ${signal}`);
-    });
+    const server = this.#servers[index]!;
+    if (signal === 'SIGSTOP') return server.signal(signal);
+    if (await endsWithin(server, signal, 60_000)) return;
+    throw new Error(`server ${index + 1} still ran 60 s after ${signal}`);
   }
 
   /** Kills a process if it still runs, and starts it again with its files. */
   async restart(index: number): Promise<void> {
     await this.signal(index, 'SIGKILL');
-    this.#children[index] = this.#launchers[index]!();
+    this.#servers[index]!.start();
   }
 
   cpuMs(): number {
-    return this.#children.reduce((sum, { pid }) => sum + cpuMsOf(`${pid}`), 0);
+    return this.#servers.reduce((sum, { pid }) => sum + cpuMsOf(`${pid}`), 0);
   }
 
   mainThreadsMs(): number[] {
-    return this.#children.map(({ pid }) => cpuMsOf(`${pid}/task/${pid}`));
+    return this.#servers.map(({ pid }) => cpuMsOf(`${pid}/task/${pid}`));
   }
 
-  /** Ends the processes and keeps their files. */
+  /** Ends the processes gracefully, so that they write their profiles, and keeps their files. */
   async halt(): Promise<void> {
-    await Promise.all(
-      this.#children.map(
-        (child) =>
-          new Promise((resolve) => {
-            if (child.exitCode !== null || child.signalCode !== null) return resolve(undefined);
-            child.once('exit', resolve);
-            // Stop gracefully, so that profiles requested with --node-args are written.
-            child.kill('SIGTERM');
-            setTimeout(() => child.kill('SIGKILL'), 6000).unref();
-          }),
-      ),
-    );
+    await Promise.all(this.#servers.map((server) => endsWithin(server, 'SIGTERM', 6000)));
   }
 
   async stop(): Promise<void> {
     await this.halt();
+    await Promise.all(this.#servers.map((server) => server.stop()));
     rmSync(this.directory, { recursive: true, force: true });
   }
+}
+
+/** Kills the server if it is late. */
+async function endsWithin(server: Server, signal: NodeJS.Signals, ms: number): Promise<boolean> {
+  const start = performance.now();
+  const timer = setTimeout(() => server.signal('SIGKILL'), ms);
+  await server.halt(signal);
+  clearTimeout(timer);
+  return performance.now() - start < ms;
 }
 
 function controlsOf(group: ServerGroup): Pick<Servers, 'group' | 'cpuMs' | 'stop'> {
@@ -149,21 +119,21 @@ function controlsOf(group: ServerGroup): Pick<Servers, 'group' | 'cpuMs' | 'stop
 
 /** Resolves when something listens on the port. */
 export function waitForPort(port: number, withinMs = 180_000): Promise<void> {
-  const until = performance.now() + withinMs;
-  return new Promise((resolve, reject) => {
-    const attempt = (): void => {
-      const socket = connect(port, '127.0.0.1');
-      socket.once('connect', () => {
-        socket.destroy();
-        resolve();
-      });
-      socket.once('error', () => {
-        if (performance.now() > until) reject(new Error(`nothing listens on ${port}`));
-        else setTimeout(attempt, 100);
-      });
-    };
-    attempt();
-  });
+  const describe = (): string => `nothing listens on ${port}`;
+  return until(() => accepts(port), withinMs, describe);
+}
+
+/** Starts the servers, and waits until each listens on its port and `settleMs` have passed. */
+async function startAll(
+  name: string,
+  ports: readonly number[],
+  launch: (port: number, index: number) => Launch,
+  settleMs = 0,
+): Promise<Servers> {
+  const group = new ServerGroup();
+  await Promise.all(ports.map((port, i) => group.add(launch(port, i)).serve(() => accepts(port))));
+  await pass(settleMs);
+  return { name, ports, ...controlsOf(group) };
 }
 
 export const LOCKSTEP = fileURLToPath(
@@ -226,120 +196,69 @@ export async function startLockstep(
 
 async function waitForHealth(admin: readonly number[]): Promise<void> {
   for (const port of admin) {
-    for (let tries = 0; ; tries++) {
-      const answer = await fetch(`http://127.0.0.1:${port}/health`).catch(() => undefined);
-      if (answer?.ok) break;
-      if (tries > 1000) throw new Error(`the member with admin port ${port} is not healthy`);
-      await new Promise((resolve) => setTimeout(resolve, 100));
-    }
+    const isHealthy = async (): Promise<boolean> =>
+      (await fetch(`http://127.0.0.1:${port}/health`).catch(() => undefined))?.ok === true;
+    await until(isHealthy, 100_000, () => `the member with admin port ${port} is not healthy`);
   }
 }
 
 /** Each member serves its metrics without TLS, on the port after its client port. */
-export async function startEtcd(
+export function startEtcd(
   base: number,
   program: string,
   network: Network = LOOPBACK,
 ): Promise<Servers> {
-  const group = new ServerGroup();
-  const members = [0, 1, 2];
   const url = (port: number): string => `${network.tls ? 'https' : 'http'}://127.0.0.1:${port}`;
-  const peer = (member: number): string => url(network.reach(base + member * 10));
-  const cluster = members.map((m) => `e${m}=${peer(m)}`).join(',');
-  for (const m of members) {
-    const client = url(base + m * 10 + 1);
-    group.start(program, [
-      ...['--name', `e${m}`, '--data-dir', join(group.directory, `e${m}`)],
-      ...['--listen-peer-urls', url(base + m * 10), '--initial-advertise-peer-urls', peer(m)],
-      ...['--listen-client-urls', client, '--advertise-client-urls', client],
-      ...['--listen-metrics-urls', `http://127.0.0.1:${base + m * 10 + 2}`, ...tlsFlags(network)],
-      ...['--initial-cluster', cluster, '--log-level', 'error'],
-    ]);
+  const peers = peerPorts(base).map((port) => url(network.reach(port)));
+  function launch(port: number, node: number): Launch {
+    const metrics = `--listen-metrics-urls=http://127.0.0.1:${port + 1}`;
+    const flags = [metrics, ...tlsFlags(network), '--log-level=error'];
+    return original.etcd({ program, client: url(port), peer: url(port - 1), peers, node, flags });
   }
-  const ports = members.map((m) => base + m * 10 + 1);
-  await Promise.all(ports.map((each) => waitForPort(each)));
-  await new Promise((resolve) => setTimeout(resolve, 2000));
-  return { name: 'etcd', ports, ...controlsOf(group) };
+  return startAll('etcd', peerPorts(base + 1), launch, 2000);
 }
 
-export async function startZooKeeper(base: number, network: Network = LOOPBACK): Promise<Servers> {
-  const group = new ServerGroup();
-  const members = [0, 1, 2];
-  for (const m of members) {
-    const directory = join(group.directory, `z${m}`);
-    mkdirSync(directory, { recursive: true });
-    writeFileSync(join(directory, 'myid'), String(m + 1));
+export function startZooKeeper(base: number, network: Network = LOOPBACK): Promise<Servers> {
+  const classPath = '/usr/share/java/*:/etc/zookeeper/conf';
+  const log = ['-Dzookeeper.root.logger=WARN,CONSOLE', '-Dzookeeper.4lw.commands.whitelist=*'];
+  function launch(port: number, own: number): Launch {
     // A server listens where its own line says, so each has its own view of the ensemble.
-    const servers = peerPorts(base).map((port, each) => {
-      const quorumPort = each === m ? port : network.reach(port);
-      return `server.${each + 1}=127.0.0.1:${quorumPort}:${port + 1}`;
-    });
-    const lines = ['tickTime=2000', 'initLimit=10', 'syncLimit=5', 'maxClientCnxns=0'];
-    lines.push(`dataDir=${directory}`, `clientPort=${base + m * 10 + 2}`);
-    lines.push('clientPortAddress=127.0.0.1', 'admin.enableServer=false', ...servers);
-    const config = join(directory, 'zoo.cfg');
-    writeFileSync(config, `${lines.join('\n')}\n`);
-    const log = ['-Dzookeeper.root.logger=WARN,CONSOLE', '-Dzookeeper.4lw.commands.whitelist=*'];
-    const classes = '/usr/share/java/*:/etc/zookeeper/conf';
-    const main = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
-    group.start('java', ['-Xmx512m', ...log, '-cp', classes, main, config]);
+    const servers = peerPorts(base).map(
+      (peer, i) =>
+        `server.${i + 1}=127.0.0.1:${i === own ? peer : network.reach(peer)}:${peer + 1}`,
+    );
+    const lines = ['tickTime=2000', 'initLimit=10', 'syncLimit=5', 'maxClientCnxns=0', ...servers];
+    return original.zookeeper({ classPath, jvm: ['-Xmx512m', ...log], port, id: own + 1, lines });
   }
-  const ports = members.map((m) => base + m * 10 + 2);
-  await Promise.all(ports.map((each) => waitForPort(each)));
-  await new Promise((resolve) => setTimeout(resolve, 4000));
-  return { name: 'zookeeper', ports, ...controlsOf(group) };
+  return startAll('zookeeper', peerPorts(base + 2), launch, 4000);
 }
 
-/** Three servers with data on disk, and with the Raft timing that Consul advises for production. */
-export async function startConsul(base: number, program: string): Promise<Servers> {
-  if (!existsSync(program)) throw new Error(`${program} is missing; run .ci/install-clients`);
-  const group = new ServerGroup();
-  const bases = [base, base + 10, base + 20];
-  for (const first of bases) {
-    const settings = {
-      server: true,
-      bootstrap_expect: 3,
-      node_name: `c${first}`,
-      data_dir: join(group.directory, `c${first}`),
-      bind_addr: '127.0.0.1',
-      client_addr: '127.0.0.1',
-      ports: { http: first, server: first + 1, serf_lan: first + 2, serf_wan: -1, dns: -1 },
-      retry_join: bases.map((each) => `127.0.0.1:${each + 2}`),
-      retry_interval: '200ms',
-      performance: { raft_multiplier: 1 },
-      limits: { http_max_conns_per_client: 1000 },
-      disable_update_check: true,
-      log_level: 'warn',
-    };
-    const file = join(group.directory, `c${first}.json`);
-    writeFileSync(file, JSON.stringify(settings));
-    group.start(program, ['agent', '-config-file', file], { CHECKPOINT_DISABLE: '1' });
-    await waitForPort(first);
-  }
-  return { name: 'consul', ports: bases, ...controlsOf(group) };
+/** Three servers with data on disk. */
+export function startConsul(base: number): Promise<Servers> {
+  if (!existsSync(original.CONSUL)) throw new Error('Consul is missing; run .ci/install-clients');
+  const settings = {
+    bootstrap_expect: 3,
+    retry_join: peerPorts(base + 2).map((port) => `127.0.0.1:${port}`),
+    retry_interval: '200ms',
+    limits: { http_max_conns_per_client: 1000 },
+    log_level: 'warn',
+  };
+  return startAll('consul', peerPorts(base), (http) =>
+    original.consul(`c${http}`, { http, server: http + 1, serf_lan: http + 2 }, settings),
+  );
 }
 
-/** Configures one server with room for a million znodes. Returns the arguments of `java`. */
-export function standaloneZooKeeperArgs(directory: string, port: number): string[] {
-  const config = join(directory, 'zoo.cfg');
-  const lines = [
-    `dataDir=${join(directory, 'data')}`,
-    `clientPort=${port}`,
-    'clientPortAddress=127.0.0.1',
-  ];
-  writeFileSync(config, `${[...lines, 'admin.enableServer=false'].join('\n')}\n`);
-  const main = 'org.apache.zookeeper.server.ZooKeeperServerMain';
-  return ['-Xmx2g', '-cp', '/usr/share/java/zookeeper.jar', main, config];
-}
+/** One server with room for a million znodes. */
+export const standaloneZooKeeper = (port: number): Launch =>
+  original.zookeeper({ classPath: '/usr/share/java/zookeeper.jar', jvm: ['-Xmx2g'], port });
 
 /** The source of an import. */
 export async function startStandaloneZooKeeper(
   port: number,
 ): Promise<Servers & { readonly dataDirectory: string }> {
   const group = new ServerGroup();
-  const dataDirectory = join(group.directory, 'data');
-  group.start('java', standaloneZooKeeperArgs(group.directory, port));
-  await waitForPort(port);
+  const { directory } = await group.add(standaloneZooKeeper(port)).serve(() => accepts(port));
+  const dataDirectory = join(directory, 'data');
   return { name: 'zookeeper', ports: [port], dataDirectory, ...controlsOf(group) };
 }
 
@@ -360,12 +279,7 @@ export async function startFloor(port: number): Promise<Servers> {
 }
 
 /** One server that syncs every write, the nearest Redis has to a durable lock. */
-export async function startRedis(port: number): Promise<Servers> {
-  const group = new ServerGroup();
-  group.start('redis-server', [
-    ...['--port', String(port), '--bind', '127.0.0.1', '--dir', group.directory],
-    ...['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''],
-  ]);
-  await waitForPort(port);
-  return { name: 'redis', ports: [port], ...controlsOf(group) };
+export function startRedis(port: number): Promise<Servers> {
+  const flags = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
+  return startAll('redis', [port], () => original.redis({ port, flags }));
 }

@@ -1,13 +1,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-
-const MAIN = fileURLToPath(new URL('../../../apps/lockstep/dist/main.js', import.meta.url));
+import { freePort } from '../../../test/support/ports.ts';
+import { LOCKSTEP } from '../src/processes.ts';
 
 /** Runs inside the member. On Linux a turn counts only while its thread has a processor. */
 const TURN_METER = `
@@ -30,14 +29,6 @@ const LAST = 'the-last-reply';
 const LAST_REQUEST = `*2\r\n$4\r\nPING\r\n$${LAST.length}\r\n${LAST}\r\n`;
 const PATIENCE_MS = 30_000;
 
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
-}
-
 /** A cluster of one, as built by `npm run build`. */
 export async function startMember() {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-costly-'));
@@ -47,7 +38,7 @@ export async function startMember() {
     flags.push(`--listen-${protocol}`, `127.0.0.1:${await freePort()}`);
   }
   const meter = `data:text/javascript,${encodeURIComponent(TURN_METER)}`;
-  const child = spawn(process.execPath, ['--import', meter, MAIN, 'serve', ...flags], {
+  const child = spawn(process.execPath, ['--import', meter, LOCKSTEP, 'serve', ...flags], {
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
   });
   const open = () => connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => {});
@@ -56,7 +47,7 @@ export async function startMember() {
     const reply = await exchange(socket, Buffer.from('HLEN h\r\n'));
     socket.destroy();
     if (reply.startsWith(':0')) break;
-    if (tries === 300) throw new Error(`${MAIN} does not serve: run npm run build`);
+    if (tries === 300) throw new Error(`${LOCKSTEP} does not serve: run npm run build`);
     await sleep(100);
   }
   return {

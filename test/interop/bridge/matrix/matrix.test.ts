@@ -3,7 +3,7 @@
 import { setMaxListeners } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MAIN, SERVER } from '../../../support/cluster.ts';
 import { reportFigure } from '../../../support/figures.ts';
 import { freePort } from '../../../support/ports.ts';
 import { isLong } from '../../../support/rounds.ts';
@@ -21,8 +21,6 @@ import { Tap } from './tap.ts';
 const GUIDE = here('../../../docs/guides/bridge.md');
 const OTHERS = Object.keys(OPPONENTS) as Opponent[];
 const IS_WRITING = process.env.LOCKSTEP_MATRIX_WRITE === '1';
-/** Another build's main.js, to see what a release does. */
-const SERVER = process.env.LOCKSTEP_MATRIX_SERVER;
 
 const guide = readFileSync(GUIDE, 'utf8');
 const outcomes = new Map(outcomesIn(guide));
@@ -39,7 +37,7 @@ beforeAll(async () => {
   setMaxListeners(0, signal);
   const consulPort = await freePort();
   const consul = `127.0.0.1:${consulPort}`;
-  cluster = await Cluster.start(1, ['--listen-consul', consul], SERVER ? { main: SERVER } : {});
+  cluster = await Cluster.start(1, ['--listen-consul', consul]);
   const member = cluster.members[0]!;
   server = await Server.connect(member, consul, signal);
   // Refused until the member has raised the feature level.
@@ -106,7 +104,7 @@ describe.concurrent('the lock matrix', () => {
 
 describe.concurrent('the listing without a bridge', () => {
   for (const row of ROWS) {
-    it.runIf(!SERVER && (isLong || !row.runner.isLong) && testsWithFile(row.runner.file))(
+    it.runIf(SERVER === MAIN && (isLong || !row.runner.isLong) && testsWithFile(row.runner.file))(
       titleOf(row),
       () => checkListing(server, row, row.runner.open(stage, row.recipe), tap.newLockName()),
     );

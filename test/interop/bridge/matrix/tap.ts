@@ -1,5 +1,5 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import type { Socket } from 'node:net';
+import { Relay, splice } from '../../../support/relay.ts';
 
 const LOCK_NAME = /lock\d+x/;
 
@@ -20,16 +20,13 @@ export class Tap {
 
   /** Resolves to an address that leads to this port of the server. */
   async open(port: number, signal: AbortSignal): Promise<string> {
-    const listener = createServer({ noDelay: true }, (client) => {
-      const server = connect({ port, host: '127.0.0.1', noDelay: true });
+    const serve = (client: Socket, relay: Relay): void => {
       client.on('data', (bytes: Buffer) => {
         const name = LOCK_NAME.exec(bytes.toString('latin1'))?.[0] ?? '';
         this.#requests.get(name)?.push(performance.now());
       });
-      client.on('error', () => server.destroy()).pipe(server);
-      server.on('error', () => client.destroy()).pipe(client);
-    });
-    await once(listener.listen({ port: 0, host: '127.0.0.1', signal }), 'listening');
-    return `127.0.0.1:${(listener.address() as AddressInfo).port}`;
+      splice(client, relay.connect(port));
+    };
+    return (await Relay.open(serve, { signal })).address;
   }
 }

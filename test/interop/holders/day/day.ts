@@ -66,7 +66,7 @@ export async function ordinaryDay(settings: Settings): Promise<Results> {
   try {
     return await day.play();
   } finally {
-    day.stop();
+    await day.stop();
     await service.stop();
   }
 }
@@ -125,11 +125,11 @@ class Day implements Scene {
     return { programs: [...programs, operator], findings: this.#findings };
   }
 
-  stop(): void {
+  async stop(): Promise<void> {
     this.#isWorking = false;
     this.#end.abort();
     this.#drivers.stop();
-    this.#ways.stop();
+    await this.#ways.stop();
   }
 
   readonly log = (text: string): void => {

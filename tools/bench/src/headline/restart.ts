@@ -1,11 +1,14 @@
 // One server of each side holds the same keys. They restart in turns, and only one runs at a time.
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { LOCKSTEP, ServerGroup, standaloneZooKeeperArgs, waitForPort } from '../processes.ts';
+import type { Launch, Server } from '../../../../test/support/launcher.ts';
+import { etcd } from '../../../../test/support/originals.ts';
+import { LOCKSTEP, ServerGroup, standaloneZooKeeper, waitForPort } from '../processes.ts';
 import { PROGRAM } from './program.ts';
 import type { RestartRow } from './rows.ts';
 import { etcdProgram } from './sides.ts';
@@ -24,11 +27,10 @@ export interface RestartOptions {
   readonly againstFlags: readonly string[];
 }
 
-interface Server {
+interface Side {
   readonly group: ServerGroup;
+  readonly server: Server;
   readonly port: number;
-  readonly command: string;
-  readonly args: readonly string[];
 }
 
 interface Restart {
@@ -38,37 +40,34 @@ interface Restart {
 
 type Protocol = RestartRow['protocol'];
 
+function sideOf(port: number, launch: Launch): Side {
+  const group = new ServerGroup();
+  return { group, server: group.add(launch), port };
+}
+
 /** `program` is main.js, after any options of Node.js. */
 function lockstep(
   protocol: Protocol,
   base: number,
   program: string[],
   flags: readonly string[],
-): Server {
-  const group = new ServerGroup();
+): Side {
   const offsets = { peer: 0, etcd: 1, zookeeper: 2, redis: 3, admin: 4 };
   const listeners = Object.entries(offsets).flatMap(([name, offset]) => [
     `--listen-${name}`,
     `127.0.0.1:${base + offset}`,
   ]);
   const args = [...program, 'serve', ...listeners, '--log-level', 'warn', ...flags];
-  args.push('--data-dir', join(group.directory, 'data'));
-  return { group, port: base + offsets[protocol], command: process.execPath, args };
+  const command = [process.execPath, ...args, '--data-dir'];
+  return sideOf(base + offsets[protocol], (home) => ({
+    command: [...command, join(home, 'data')],
+  }));
 }
 
-function baseline(protocol: Protocol, port: number): Server {
-  const group = new ServerGroup();
-  if (protocol === 'zookeeper') {
-    return { group, port, command: 'java', args: standaloneZooKeeperArgs(group.directory, port) };
-  }
+function baseline(protocol: Protocol, port: number): Side {
+  if (protocol === 'zookeeper') return sideOf(port, standaloneZooKeeper(port));
   const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`];
-  const args = [
-    ...['--data-dir', join(group.directory, 'data'), '--log-level', 'error'],
-    ...['--listen-client-urls', client, '--advertise-client-urls', client],
-    ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
-    ...['--initial-cluster', `default=${peer}`],
-  ];
-  return { group, port, command: etcdProgram(), args };
+  return sideOf(port, etcd({ program: etcdProgram(), client, peer, flags: ['--log-level=error'] }));
 }
 
 /** NaN on systems other than Linux. */
@@ -77,21 +76,21 @@ function residentMiB(pid: number | undefined): number {
   return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
 }
 
-async function fill({ group, port, command, args }: Server, data: string[]): Promise<void> {
-  group.start(command, args);
+async function fill({ group, server, port }: Side, data: string[]): Promise<void> {
+  server.start();
   await waitForPort(port);
   await promisify(execFile)(PROGRAM, ['fill', ...data, `127.0.0.1:${port}`]);
   await group.halt();
 }
 
-async function restart({ group, port, command, args }: Server, data: string[]): Promise<Restart> {
+async function restart({ group, server, port }: Side, data: string[]): Promise<Restart> {
   const reader = spawn(PROGRAM, ['await', ...data, `127.0.0.1:${port}`], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const served = once(reader.stdout, 'data').then(() => performance.now());
   const exited = once(reader, 'close');
   const startedAtMs = performance.now();
-  const pid = group.start(command, args);
+  const { pid } = server.start();
   const [code] = await exited;
   if (code !== 0) throw new Error(`the server on port ${port} did not serve its last key`);
   const seconds = ((await served) - startedAtMs) / 1000;

@@ -1,7 +1,5 @@
 import { execFileSync } from 'node:child_process';
 import { connect } from 'node:net';
-import { homedir } from 'node:os';
-import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -30,7 +28,6 @@ export interface Side extends Pick<Servers, 'name' | 'group' | 'cpuMs' | 'mainTh
 
 export type LockstepSide = Side & Pick<LockstepServers, 'admin'>;
 
-const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
 const BUILD_ETCD = fileURLToPath(
   new URL('../../../../test/interop/build-etcd.sh', import.meta.url),
 );
@@ -101,7 +98,7 @@ export async function startBaseline(
     case 'redis':
       return side(await startRedis(base));
     case 'consul':
-      return side(await startConsul(base, join(TOOLS, 'consul', 'bin', 'consul')), leadsConsul);
+      return side(await startConsul(base), leadsConsul);
     case 'floor':
       return side(await startFloor(base));
   }
