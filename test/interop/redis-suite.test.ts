@@ -19,13 +19,13 @@ const SUITE = join(TOOLS, 'redis-suite');
 const SKIPPED = fileURLToPath(new URL('./redis/suite-skipped.txt', import.meta.url));
 const WITHIN_S = 300;
 
-/** Left out whole: bitops, bitfield, geo, hyperloglog, stream-cgroups (no such commands), dump,
+/** Left out whole: bitops, geo, hyperloglog, stream-cgroups (no such commands), dump,
  * cluster, maxmemory, aofrw, shutdown and the like (they need a server of their own). */
 const UNITS = [
   ...['type/string', 'type/incr', 'type/list', 'type/set', 'type/zset', 'type/hash', 'type/stream'],
   ...['keyspace', 'expire', 'scan', 'sort', 'multi', 'quit', 'protocol', 'other'],
   ...['scripting', 'functions', 'pubsub', 'tracking', 'introspection', 'introspection-2'],
-  ...['slowlog', 'latency-monitor', 'info-command'],
+  ...['slowlog', 'latency-monitor', 'info-command', 'bitfield'],
 ];
 
 /** What they look at is inside of Redis: memory layouts, files, replicas. */

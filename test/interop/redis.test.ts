@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
+import { Random } from '../chaos/random.ts';
 import { isLong } from '../support/rounds.ts';
 import { expectPayloadsToGo } from './redis/payloads.ts';
 import { randomCommands, randomStreamCommands } from './redis/random-commands.ts';
@@ -158,6 +159,29 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
       return (await send('INFO stats'))[0]!.match(/keyspace_\w+:\d+/g);
     };
     expect(await counts(ours[0]!)).toEqual(await counts(reference));
+  });
+
+  it('for random operations on bitfields', async () => {
+    const random = new Random(1, 'bitfields');
+    const pick = (...words: string[]) => words[random.below(words.length)]!;
+    // Near -2^63, Redis's own check for an overflow overflows.
+    const operand = () =>
+      `${pick('', '-')}${2n ** BigInt(random.below(63)) + BigInt(pick('0', '1'))}`;
+    const operation = () => {
+      const type = pick(`i${1 + random.below(64)}`, `u${1 + random.below(63)}`);
+      const field = [type, pick(`${random.below(100)}`, `#${random.below(3)}`)];
+      if (random.below(4) === 0) return ['GET', ...field];
+      return ['OVERFLOW', pick('WRAP', 'SAT', 'FAIL'), pick('SET', 'INCRBY'), ...field, operand()];
+    };
+    const commands = Array.from({ length: 500 }, (_, i) => [
+      i % 10 === 0 ? ['DEL', 'bits'] : ['GET', 'bits'],
+      ['BITFIELD', 'bits', ...operation(), ...operation(), ...operation()],
+    ]).flat();
+    const [expected, actual] = await Promise.all([
+      pipeline(reference, commands),
+      pipeline(ours[0]!, commands),
+    ]);
+    expect(actual).toEqual(expected);
   });
 
   it('for what MONITOR shows of scripts', async () => {

@@ -4,6 +4,7 @@ import { RawClient } from './raw-client.ts';
 
 const NOT_ALLOWED = '-ERR This Redis command is not allowed from script';
 const UNKNOWN_DIRECTIVE = '-ERR Unknown option or number of arguments for CONFIG SET';
+const UNKNOWN_NAME = 'Unknown command or category name in ACL';
 const script = (words: string) => `EVAL return(redis.pcall(${words})) 0`;
 
 // A script can store any reply, so that even errors must be those of the oldest member.
@@ -32,6 +33,12 @@ it.each([
   ],
   [1, 'INCRBYFLOAT k 0x10', '-ERR value is not a valid float'],
   [2, 'INCRBYFLOAT k 0x10', '$2\r\n16'],
+  [7, script("'bitfield','k'"), '-ERR Unknown Redis command called from script'],
+  [8, script("'bitfield','k'"), '*0'],
+  ...['+bitfield', '+bitfield|get', '+@bitmap'].flatMap((rule): [number, string, string][] => [
+    [2, `ACL SETUSER u ${rule}`, `-ERR Error in ACL SETUSER modifier '${rule}': ${UNKNOWN_NAME}`],
+    [3, `ACL SETUSER u ${rule}`, '+OK'],
+  ]),
   [1, 'SLOWLOG RESET', '+OK'],
   [1, 'CONFIG SET lock-barging yes', `${UNKNOWN_DIRECTIVE} - 'lock-barging'`],
   [1, 'CONFIG SET reported-version 8.4.0', `${UNKNOWN_DIRECTIVE} - 'reported-version'`],

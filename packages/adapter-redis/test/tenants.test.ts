@@ -101,6 +101,7 @@ const NAMED = [
   ...each('getrange substr setrange setex psetex hset hmset hsetnx hincrby hincrbyfloat', '@ 1 1'),
   ...each('lrange ltrim lset lrem zadd zincrby zrange zrevrange zrangebyscore zcount', '@ 1 1'),
   ...each('zrevrangebyscore zremrangebyrank zremrangebyscore xrange xrevrange restore', '@ 1 1'),
+  ...each('bitfield bitfield_ro', '@ GET u8 0'),
   ...each('zrangebylex zrevrangebylex zlexcount zremrangebylex', '@ - +'),
   ...each('mget lcs sinter sunion sdiff rpoplpush del unlink exists touch rename', '@ @'),
   ...each('renamenx copy watch pubsub|numsub pubsub|shardnumsub', '@ @'),

@@ -105,6 +105,7 @@ export const FEATURES = {
 
   closedPipelines: [8, "A closed connection's commands are undone from the first undone one on."],
   lateRequestAge: [8, 'The option `late-request-age`.'],
+  redisBitfield: [8, '`BITFIELD` and `BITFIELD_RO`.'],
   redisWholeWhenFull: [8, 'A full store undoes an `EXEC` or script that it would stop halfway.'],
   redisStoredKeepAlive: [8, '`CONFIG SET tcp-keepalive` sets a cluster option.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;

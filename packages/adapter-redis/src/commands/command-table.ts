@@ -5,6 +5,7 @@ import { arityFits } from '../state/command.ts';
 import { unknownCommand, unknownSubcommand, wrongArity } from '../wire/errors.ts';
 import type { ErrorReply } from '../wire/reply.ts';
 import { aclCommands } from './acl.ts';
+import { bitfieldCommands } from './bitfield.ts';
 import { blockingListCommands } from './blocking-list.ts';
 import { blockingSortedSetCommands } from './blocking-sorted-set.ts';
 import { clientCommands } from './client.ts';
@@ -71,6 +72,7 @@ const groups: readonly (readonly SessionCommand[])[] = [
   pubsubCommands,
   lockCommands,
   guardCommands,
+  bitfieldCommands,
 ];
 
 /** Every command by lower-case name. */

@@ -1,0 +1,20 @@
+// The replies are compared with Redis in test/interop. This has what differs from Redis.
+import { LIMITS } from '@lockstep/model';
+import { expect, it, onTestFinished } from 'vitest';
+import { openServer } from './open-server.ts';
+import { RawClient } from './raw-client.ts';
+
+it('grows a string to the size limit, and changes nothing if one write goes beyond', async () => {
+  const server = await openServer();
+  const client = await RawClient.open(server.port);
+  onTestFinished(() => server.close());
+  const call = (line: string) => client.call(...line.split(' '));
+  const end = LIMITS.commandBytesMaxRedis;
+
+  expect(await call(`BITFIELD k SET u8 0 1 SET u8 #${end} 1`)).toMatch(/^-ERR string exceeds/);
+  expect(await call('EXISTS k')).toBe(':0\r\n');
+  expect(await call(`BITFIELD k INCRBY u8 #${end - 1} 7 GET u8 #${end}`)).toBe(
+    '*2\r\n:7\r\n:0\r\n',
+  );
+  expect(await call('STRLEN k')).toBe(`:${end}\r\n`);
+});
