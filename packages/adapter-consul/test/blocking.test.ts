@@ -1,10 +1,11 @@
+import { SINCE } from '@lockstep/model/internal';
 import { encodeAdvanceRevision, encodeForceNewCluster } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { BlockingQueries } from '../src/local/blocking-queries.ts';
 import { encodeTxn, NEVER_OUTDATED } from '../src/procedures/txn.ts';
 import { TOMBSTONES_MAX } from '../src/state/entry-writes.ts';
 import { keyIndexes } from '../src/state/indexes.ts';
-import { ENTRIES, TOMBSTONES } from '../src/state/keyspaces.ts';
+import { DELETED_PREFIXES, ENTRIES, TOMBSTONES } from '../src/state/keyspaces.ts';
 import { operation, type Verb } from '../src/state/operation.ts';
 import { TRUE } from '../src/wire/call.ts';
 import { apply, ManualClock, openPort, openReplica, random, scheduler } from './open-port.ts';
@@ -165,6 +166,57 @@ describe('a blocking query', () => {
     const after = await ask(`GET kv/p/?recurse&index=${before.index}`);
     expect(after.index).toBeGreaterThanOrEqual(index);
     expect((await ask(`GET kv/p/deleted?index=${before.index}`)).status).toBe(404);
+  });
+
+  const scattered = (i: number): string => (Math.imul(i, 0x9e3779b1) >>> 0).toString(36);
+
+  it.each([
+    ['in another folder', (i: number) => `locks/order-${i}`],
+    ['with a folder each', (i: number) => `locks/${scattered(i)}/.lock`],
+    ['in the same folder', (i: number) => `config/${[...scattered(i)].reverse().join('')}-`],
+    ['with long names', (i: number) => `${'x'.repeat(200)}${i}`],
+  ])('keeps its index while many keys %s come and go, and misses no delete', async (_, keyOf) => {
+    const { ask, replica } = await openPort({}, SINCE.consulDeletedPrefixes);
+    const indexOf = async (prefix: string) => (await ask(`GET kv/${prefix}?recurse`)).index;
+    const quiet = ['config/shop/', 'config/web.', 'zone/'];
+    for (const prefix of quiet) for (const name of 'ab') await ask(`PUT kv/${prefix}${name}`);
+    await ask('DELETE kv/config/shop/b');
+    const before = await Promise.all(quiet.map(indexOf));
+    // Each of these prefixes keeps a key, so its index can rise only by the delete.
+    const watched = [0, 500, 999].map(keyOf);
+    for (const key of watched) await ask(`PUT kv/${key}+`);
+    let deletedAt = 0;
+    for (let from = 0; from < 2.2 * TOMBSTONES_MAX; from += 1000) {
+      const keys = Array.from({ length: 1000 }, (_, i) => keyOf(from + i));
+      await apply(replica, all('set', keys));
+      await apply(replica, all('delete', keys));
+      deletedAt ||= replica.state.revision;
+      const { state } = replica;
+      const count = state.size(TOMBSTONES) + state.size(DELETED_PREFIXES);
+      expect(count).toBeLessThanOrEqual(TOMBSTONES_MAX);
+    }
+    expect(await Promise.all(quiet.map(indexOf))).toEqual(before);
+    for (const key of watched) expect(await indexOf(key)).toBeGreaterThanOrEqual(deletedAt);
+    const first = Array.from({ length: 1000 }, (_, i) => keyOf(i));
+    expect(first.filter((key) => keyIndexes(replica.state, key).changedAt < deletedAt)).toEqual([]);
+  });
+
+  it('sees the delete of a large folder under its prefix', async () => {
+    const { ask, replica } = await openPort({}, SINCE.consulDeletedPrefixes);
+    const keys = Array.from({ length: 2 * TOMBSTONES_MAX }, (_, i) => `p/${'x'.repeat(130)}/${i}`);
+    await apply(replica, all('set', ['p/kept', 'q/kept', ...keys]));
+    await ask('DELETE kv/p/x?recurse');
+    const { revision } = replica.state;
+    await apply(
+      replica,
+      all(
+        'set',
+        keys.map((key) => `r${key}`),
+      ),
+    );
+    await ask('DELETE kv/r?recurse');
+    expect((await ask('GET kv/p/?keys')).index).toBe(revision);
+    expect((await ask('GET kv/q/?keys')).index).toBe(revision - 1);
   });
 
   it('ends at once if a restore has dropped what its client saw, and otherwise waits', async () => {

@@ -107,6 +107,7 @@ export const FEATURES = {
   lateRequestAge: [8, 'The option `late-request-age`.'],
   redisBitfield: [8, '`BITFIELD` and `BITFIELD_RO`.'],
   redisWholeWhenFull: [8, 'A full store undoes an `EXEC` or script that it would stop halfway.'],
+  consulDeletedPrefixes: [8, 'Surplus tombstones are merged by prefix instead of being dropped.'],
   redisStoredKeepAlive: [8, '`CONFIG SET tcp-keepalive` sets a cluster option.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 

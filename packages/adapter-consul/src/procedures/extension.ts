@@ -1,6 +1,7 @@
 import type { Extension } from '@lockstep/state-machine';
 import { tenantsExtension } from '@lockstep/tenants';
 import {
+  DELETED_PREFIXES,
   ENTRIES,
   KEY_HOLDS,
   NAMED_HOLDS,
@@ -36,6 +37,7 @@ export const consulExtension: Extension = {
     CATALOG,
     CATALOG_REVISIONS,
     SESSION_CHECKS,
+    DELETED_PREFIXES,
   ],
   procedures: [
     txnProcedure,

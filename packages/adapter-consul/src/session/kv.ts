@@ -59,7 +59,7 @@ export function getKv(context: Context, call: Call, key: ByteString): void {
     isPrefix,
     indexes: (state) =>
       tenant && !state.get(ENTRIES, key)
-        ? ownIndexes(state, deletedAt(state, key))
+        ? ownIndexes(deletedAt(state, key))
         : keyIndexes(state, key),
     answer: (state, headers) => answerKey(state, key, headers, query),
     waits() {

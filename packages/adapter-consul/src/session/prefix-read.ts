@@ -5,6 +5,7 @@ import type { Listing } from '../local/prefix-scans.ts';
 import {
   emptyPrefixIndexes,
   folderOf,
+  forgottenUnder,
   hasKeysUnder,
   ownIndexes,
   prefixIndexes,
@@ -19,6 +20,9 @@ import { entryJson } from './entry-json.ts';
 
 const newestOf = (listings: readonly Listing[]): number =>
   Math.max(0, ...listings.map((listing) => listing.newest));
+
+const lastChangeOf = (state: StateView, listings: readonly Listing[]): number =>
+  Math.max(newestOf(listings), ...listings.map(({ key }) => forgottenUnder(state, key)));
 
 const areEmpty = (listings: readonly Listing[]): boolean =>
   listings.every((listing) => listing[Symbol.iterator]().next().done);
@@ -50,8 +54,8 @@ export function prefixRead(context: Context, call: Call, prefix: ByteString): Re
       if (!tenantFor(context, call)) {
         return isUnused ? emptyPrefixIndexes(state, prefix) : prefixIndexes(state, prefix, newest);
       }
-      if (!isUnused) return ownIndexes(state, newest);
-      return { ...ownIndexes(state, newestOf(listings)), wakesUnder: folderOf(prefix) };
+      if (!isUnused) return ownIndexes(lastChangeOf(state, result));
+      return { ...ownIndexes(lastChangeOf(state, listings)), wakesUnder: folderOf(prefix) };
     },
     answer(_, headers, listings) {
       const result = listings.slice(0, shown) as Listing<Entry>[];

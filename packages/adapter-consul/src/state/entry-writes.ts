@@ -1,20 +1,20 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Transaction } from '@lockstep/state-machine';
 import {
   boundsShares,
   cacheBytesMax,
   keyspaceMemory,
-  MEMORY_COST,
   notePressure,
 } from '@lockstep/state-machine/internal';
 import { tenantOf } from '@lockstep/tenants';
 import { FORGOTTEN } from './indexes.ts';
-import { ENTRIES, type Entry, SESSIONS, TOMBSTONES } from './keyspaces.ts';
+import { DELETED_PREFIXES, ENTRIES, type Entry, SESSIONS, TOMBSTONES } from './keyspaces.ts';
 import { holdOf, holdPlaceOf } from './locks/recognize.ts';
+import { mergeTombstones, tombstoneBytes } from './merge-tombstones.ts';
 
-/** Dropping all tombstones wakes queries needlessly, at most once per this many deletes. */
 export const TOMBSTONES_MAX = 10_000;
-/** Tombstones up to this size are dropped in normal use too, which `doctor` does not report. */
+/** Tombstones up to this size also overflow in normal use, which `doctor` does not report. */
 const USUAL_BYTES_MAX = 1024;
 
 export function putEntry(tx: Transaction, key: ByteString, entry: Entry): void {
@@ -25,17 +25,24 @@ export function putEntry(tx: Transaction, key: ByteString, entry: Entry): void {
 export function deleteEntries(tx: Transaction, keys: readonly ByteString[]): void {
   if (keys.length === 0) return;
   for (const key of keys) tx.delete(ENTRIES, key);
-  if (tx.outOfSpace || tx.size(TOMBSTONES) + keys.length > TOMBSTONES_MAX || overflows(tx, keys)) {
+  const count = tx.size(TOMBSTONES) + tx.size(DELETED_PREFIXES) + keys.length;
+  if (!tx.outOfSpace && count <= TOMBSTONES_MAX && !overflows(tx, keys)) {
+    for (const key of keys) tx.put(TOMBSTONES, key, tx.revision);
+  } else if (!tx.outOfSpace && tx.featureLevel >= SINCE.consulDeletedPrefixes) {
+    mergeTombstones(tx, keys, { count: TOMBSTONES_MAX, bytes: cacheBytesMax(tx) });
+  } else {
+    if (tx.size(DELETED_PREFIXES) > 0) tx.clear(DELETED_PREFIXES);
     tx.clear(TOMBSTONES);
     tx.put(TOMBSTONES, FORGOTTEN, tx.revision);
-  } else for (const key of keys) tx.put(TOMBSTONES, key, tx.revision);
+  }
 }
 
 /** No quota counts tombstones, so a cluster with tenants also bounds their memory. */
 function overflows(tx: Transaction, keys: readonly ByteString[]): boolean {
   if (!boundsShares(tx)) return false;
-  const bytes = keys.reduce((sum, key) => sum + MEMORY_COST.record + key.length, 0);
-  if (keyspaceMemory(tx, TOMBSTONES) + bytes <= cacheBytesMax(tx)) return false;
+  const bytes = keys.reduce((sum, key) => sum + tombstoneBytes(key), 0);
+  const usedBytes = keyspaceMemory(tx, TOMBSTONES) + keyspaceMemory(tx, DELETED_PREFIXES);
+  if (usedBytes + bytes <= cacheBytesMax(tx)) return false;
   const tenant = tenantOf(tx, tx.principal);
   if (tenant && bytes > USUAL_BYTES_MAX * keys.length) notePressure(tx, tenant.id, 'deletions');
   return true;

@@ -1,7 +1,13 @@
 // The indexes of blocking queries. An index never falls, and rises with each change of the result.
 import type { ByteString, Revision } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
-import { ENTRIES, type Pair, TOMBSTONES } from './keyspaces.ts';
+import {
+  DELETED_PREFIX_BYTES_MAX,
+  DELETED_PREFIXES,
+  ENTRIES,
+  type Pair,
+  TOMBSTONES,
+} from './keyspaces.ts';
 
 /** The key of the tombstone that replaces all dropped tombstones. */
 export const FORGOTTEN = '';
@@ -15,8 +21,30 @@ export interface Indexes {
   readonly wakesUnder?: ByteString;
 }
 
+/** The newest dropped or merged tombstone that may have been this key's. */
+function forgottenAt(reader: StateReader, key: ByteString): Revision {
+  let newest = reader.get(TOMBSTONES, FORGOTTEN)?.value ?? 0;
+  if (reader.size(DELETED_PREFIXES) === 0) return newest;
+  for (let end = Math.min(key.length, DELETED_PREFIX_BYTES_MAX); end >= 0; end--) {
+    newest = Math.max(newest, reader.get(DELETED_PREFIXES, key.slice(0, end))?.value ?? 0);
+  }
+  return newest;
+}
+
+/** The same for all keys under the prefix. It takes one step, so no merge comes in between. */
+export function forgottenUnder(reader: StateReader, prefix: ByteString): Revision {
+  let newest = forgottenAt(reader, prefix);
+  reader.range(DELETED_PREFIXES, prefix, undefined, (key, { value }) => {
+    if (!key.startsWith(prefix)) return false;
+    newest = Math.max(newest, value);
+    return true;
+  });
+  return newest;
+}
+
+/** The key has not been deleted after this revision. */
 export const deletedAt = (reader: StateReader, key: ByteString): Revision =>
-  reader.get(TOMBSTONES, key)?.value ?? 0;
+  Math.max(reader.get(TOMBSTONES, key)?.value ?? 0, forgottenAt(reader, key));
 
 export const lastIndex = (reader: StateReader): Revision =>
   Math.max(1, reader.lastRevision(ENTRIES));
@@ -24,14 +52,13 @@ export const lastIndex = (reader: StateReader): Revision =>
 export function keyIndexes(reader: StateReader, key: ByteString): Indexes {
   const index = reader.get(ENTRIES, key)?.modRevision;
   if (index !== undefined) return { index, changedAt: index };
-  const changedAt = Math.max(deletedAt(reader, key), deletedAt(reader, FORGOTTEN));
-  return { index: lastIndex(reader), changedAt };
+  return { index: lastIndex(reader), changedAt: deletedAt(reader, key) };
 }
 
 /** `newest` is the latest write or remembered delete under the prefix. */
 export function prefixIndexes(reader: StateReader, prefix: ByteString, newest: Revision): Indexes {
   if (prefix === '') return { index: lastIndex(reader), changedAt: lastIndex(reader) };
-  const changedAt = Math.max(newest, deletedAt(reader, FORGOTTEN));
+  const changedAt = Math.max(newest, forgottenUnder(reader, prefix));
   return { index: changedAt, changedAt };
 }
 
@@ -66,8 +93,7 @@ export function pairsUnder(reader: StateReader, prefix: ByteString): Pair[] {
   return pairs;
 }
 
-/** For a tenant: it follows only the `newest` change of what was read, not others' writes. */
-export function ownIndexes(reader: StateReader, newest: Revision): Indexes {
-  const changedAt = Math.max(newest, deletedAt(reader, FORGOTTEN));
+/** For a tenant: it follows only the last change of what was read, not others' writes. */
+export function ownIndexes(changedAt: Revision): Indexes {
   return { index: Math.max(1, changedAt), changedAt };
 }

@@ -97,6 +97,17 @@ export const TOMBSTONES: KeyspaceDefinition<Revision> = {
   },
 };
 
+/** Merged tombstones: any key under the prefix may have been deleted up to this revision. */
+export const DELETED_PREFIXES: KeyspaceDefinition<Revision> = {
+  ...TOMBSTONES,
+  since: SINCE.consulDeletedPrefixes,
+  id: FIRST_TABLE + 9,
+  name: 'consul/prefix-tombstones',
+};
+
+/** A read looks up each of its prefixes up to this length. */
+export const DELETED_PREFIX_BYTES_MAX = 128;
+
 /** Texts are UTF-8, as the client sent them. */
 export interface Session {
   readonly name: ByteString;
