@@ -1,5 +1,8 @@
-import { consulAdapter } from '@lockstep/adapter-consul';
+import { consulAdapter, OrphanedSessions } from '@lockstep/adapter-consul';
+import type { Alarm } from '@lockstep/admin/api';
 import { RefusalLog } from '@lockstep/listener';
+import { type ByteString, fromByteString, printable, utf8Text } from '@lockstep/model';
+import type { StateView } from '@lockstep/state-machine';
 import { followTokenFile } from '../settings/admin-token.ts';
 import { listenAddressesOf } from '../settings/security.ts';
 import { httpPortOf } from './port.ts';
@@ -17,6 +20,11 @@ export const consul: Registration = {
       () => performance.now(),
     );
     return {
+      startBackground({ replica, monitor }) {
+        const orphans = new OrphanedSessions();
+        monitor.addCheck(() => orphanAlarms(orphans, replica.state));
+        return { close: (done) => done() };
+      },
       async open({ security, replica, startGate }) {
         const [listenAddress] = listenAddressesOf(settings, 'listen-consul', security);
         if (listenAddress === undefined) return undefined;
@@ -36,3 +44,24 @@ export const consul: Registration = {
     };
   },
 };
+
+const shown = (text: ByteString): string => printable(utf8Text(fromByteString(text)).slice(0, 200));
+
+export function orphanAlarms(orphans: OrphanedSessions, state: StateView): Alarm[] {
+  const [first, ...others] = orphans.holders(state);
+  if (first === undefined) return [];
+  return [
+    {
+      id: 'orphaned-session',
+      level: 'warning',
+      reason:
+        `The Consul session ${first.id} holds ${shown(first.key)} and never expires: it has no ` +
+        `TTL, and its member ${shown(first.node)} was removed.` +
+        (others.length > 0 ? ` At least ${others.length} more such sessions hold keys.` : ''),
+      remedy:
+        `If its client is gone too, send PUT /v1/session/destroy/${first.id} to the Consul port. ` +
+        'Give new sessions a TTL.',
+      command: 'lockstep locks',
+    },
+  ];
+}
