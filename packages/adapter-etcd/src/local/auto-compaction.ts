@@ -15,7 +15,7 @@ export interface AutoCompactionOptions {
 
 /** Often enough that a fast writer adds some hundred thousand revisions in between. */
 const CHECK_MS = 5000;
-/** Space is short when old versions use this share of what is free. The rest must last one check. */
+/** Space is short when old versions use this share of what is free. */
 const CROWDED = 1 / 4;
 
 /**

@@ -13,7 +13,9 @@ export const idleTimeout: ClusterOption<number> = {
 export const keepAlive: ClusterOption<number> = {
   name: 'redis-tcp-keepalive',
   default: 300,
-  doc: 'Seconds after which a silent Redis client is probed; at most 30 if it waits or has a `SESSION` lock. 0 never probes.',
+  doc:
+    'Seconds after which a silent Redis client is probed; at most 30 if it waits or has a ' +
+    '`SESSION` lock. 0 never probes.',
   min: 0,
   // Linux accepts no more.
   max: 32_767,
