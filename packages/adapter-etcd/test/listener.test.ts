@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net';
+import { Metadata } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { HEALTH, KV, MAINTENANCE, WATCH } from '../src/wire/api.ts';
 import { b, createWatch, EtcdFixture } from './etcd-fixture.ts';
@@ -84,6 +85,25 @@ describe('HTTP/1 on the same port', () => {
     ]) {
       expect(lines).toContain(line);
     }
+  });
+
+  it('counts calls by the API version of their client, up to a limit', async () => {
+    const from = (version: string) => Metadata.fromHttp2Headers({ 'client-api-version': version });
+    const others = Array.from({ length: 40 }, (_, i) => `9.${i}`);
+    for (const version of ['3.6', '3.6', 'a "b"', ...others])
+      await server.call(KV.range, { key: b('a') }, from(version));
+    const stream = server.stream(WATCH.watch, from('3.6'));
+    stream.send(createWatch({ key: b('a') }));
+    await stream.next();
+    stream.cancel();
+    const series = 'etcd_server_client_requests_total';
+    expect(String((await get('/metrics'))[1]).split('\n')).toEqual(
+      expect.arrayContaining([
+        `${series}{client_api_version="3.6",type="unary"} 2`,
+        `${series}{client_api_version="3.6",type="stream"} 1`,
+        `${series}{client_api_version="unknown",type="unary"} 10`,
+      ]),
+    );
   });
 
   it('times calls when that is wanted', async () => {

@@ -122,6 +122,31 @@ it.each([
   expect(server.replica.state.compactedRevision(ETCD)).toBe(0);
 });
 
+it.each(Object.entries({ MEMORY, QUOTA }))(
+  "etcd's alert for low space fires before the %s is full",
+  async (_, limit) => {
+    const metrics = (done: (error: undefined, text: string) => void) => done(undefined, '');
+    server = await EtcdFixture.open({ featureLevel: FEATURE_LEVEL, metrics });
+    async function usedShare(): Promise<number> {
+      const text = await (await fetch(`http://127.0.0.1:${server.handle.port}/metrics`)).text();
+      const value = (name: string) => Number(new RegExp(`^${name} (.*)`, 'm').exec(text)?.[1]);
+      return value('etcd_mvcc_db_total_size_in_bytes') / value('etcd_server_quota_backend_bytes');
+    }
+    apply(encodeRaiseFeatureLevel(FEATURE_LEVEL));
+    // 0 stands for the default.
+    apply(encodeSetOption('quota-backend-bytes', 0));
+    expect(await usedShare()).toBeLessThan(0.01);
+    apply(limit);
+    const shares: number[] = [];
+    for (let i = 0; !server.replica.state.outOfSpace; i++) {
+      if (i % 8 === 0) shares.push(await usedShare());
+      put(`key/${i}`);
+    }
+    expect(shares[Math.floor(0.8 * shares.length)]).toBeLessThan(0.95);
+    expect(shares.at(-1)).toBeGreaterThan(0.95);
+  },
+);
+
 it('keeps the history at a held level', async () => {
   await start([MEMORY], SINCE.overtaking);
   expect(lockOrders(300)).toBeGreaterThan(0);

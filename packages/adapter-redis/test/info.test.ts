@@ -1,3 +1,4 @@
+import { encodeSetOption } from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
 import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
@@ -13,6 +14,32 @@ it('counts the keys that expire', async () => {
   expect(await after('PEXPIRE a 5000', 'PEXPIRE b 3000')).toBe('keys=2,expires=2,avg_ttl=4000');
   expect(await after('PERSIST a', 'DEL b')).toBe('keys=1,expires=0,avg_ttl=0');
   expect(await after('EXPIRE a 9', 'FLUSHDB', 'SET a 1')).toBe('keys=1,expires=0,avg_ttl=0');
+  client.close();
+  await server.close();
+});
+
+it('reports the limit and the traffic that redis_exporter reads', async () => {
+  const server = await openServer();
+  const [client, other] = [await RawClient.open(server.port), await RawClient.open(server.port)];
+  const field = async (name: string) =>
+    Number(new RegExp(`\\n${name}:(\\d+)`).exec(await client.call('INFO'))?.[1]);
+  await other.call('ECHO', 'x'.repeat(100_000));
+  other.close();
+  await expect.poll(() => field('connected_clients')).toBe(1);
+  const traffic = async () => [
+    await field('total_net_input_bytes'),
+    await field('total_net_output_bytes'),
+  ];
+  expect(Math.min(...(await traffic()))).toBeGreaterThan(100_000);
+  await client.call('CONFIG', 'RESETSTAT');
+  expect(Math.max(...(await traffic()))).toBeLessThan(10_000);
+  for (const [quota, shown] of [
+    [50_000, 50_000],
+    [-1, 0],
+  ]) {
+    server.replica.submit(encodeSetOption('quota-backend-bytes', quota));
+    await expect.poll(() => field('maxmemory')).toBe(shown);
+  }
   client.close();
   await server.close();
 });

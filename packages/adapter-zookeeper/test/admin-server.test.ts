@@ -90,6 +90,7 @@ test('Prometheus finds the names of the original', async () => {
   expect(text).toMatch(/^looking_count 0$/m);
   expect(text).toMatch(/^process_open_fds 7$/m);
   expect(text).toContain('\njvm_memory_bytes_used{area="heap"} 11\n');
+  expect(text).toMatch(/^jvm_memory_bytes_max\{area="heap"\} \d{8,}$/m);
   expect(text).toContain('\njvm_memory_pool_bytes_used{pool="old"} 9\n');
   expect(text).toContain('\njvm_gc_collection_seconds_count{gc="minor"} 4\n');
 });

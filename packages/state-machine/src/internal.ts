@@ -5,6 +5,7 @@ export { lastRenewalOf } from './lease/renewal.ts';
 export { KeyTable } from './records/key-table.ts';
 export { MEMORY_COST } from './records/memory-cost.ts';
 export { failedStepOf } from './steps.ts';
+export { liveBytesMax } from './store/capacity.ts';
 export {
   compactAutomatically,
   compactedChanges,

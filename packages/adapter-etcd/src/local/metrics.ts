@@ -1,12 +1,12 @@
 import type { Replica } from '@lockstep/replica';
-import { QUOTA_OPTION } from '@lockstep/state-machine';
+import { liveBytesMax } from '@lockstep/state-machine/internal';
 import { ETCD } from '../state/keyspace.ts';
 import * as api from '../wire/api.ts';
 import type { Rpc } from '../wire/rpc.ts';
 import { CALL_SECONDS, type CallTimes } from './call-times.ts';
 import type { HealthCounts } from './health-counts.ts';
 import type { WatchHub } from './hub.ts';
-import type { RpcCount } from './rpc-counts.ts';
+import type { ClientVersions, RpcCount } from './rpc-counts.ts';
 
 /** The parts of the adapter that the metrics read. */
 interface Measured {
@@ -15,6 +15,7 @@ interface Measured {
   readonly settings: { readonly version: string };
   readonly identity: { readonly revision: number };
   readonly rpcCounts: ReadonlyMap<string, RpcCount>;
+  readonly clientVersions: ClientVersions;
   readonly callTimes: ReadonlyMap<string, CallTimes>;
   readonly healthCounts: HealthCounts;
   readonly memberId: bigint;
@@ -150,7 +151,7 @@ export class EtcdMetrics {
     // The name up to etcd 3.4, which older dashboards use.
     write('gauge', 'etcd_debugging_mvcc_db_total_size_in_bytes', [total]);
     write('gauge', 'etcd_mvcc_db_total_size_in_use_in_bytes', [used]);
-    write('gauge', 'etcd_server_quota_backend_bytes', [state.option(QUOTA_OPTION)]);
+    write('gauge', 'etcd_server_quota_backend_bytes', [liveBytesMax(state)]);
     write('counter', 'etcd_mvcc_put_total', [hub.puts]);
     write('counter', 'etcd_mvcc_delete_total', [hub.deletes]);
     write('gauge', 'etcd_debugging_mvcc_keys_total', [state.size(ETCD)]);
@@ -180,6 +181,11 @@ export class EtcdMetrics {
     );
     const sum = (of: 'receivedBytes' | 'sentBytes'): number =>
       counts.reduce((bytes, count) => bytes + count[of], 0);
+    const versions = [...this.#server.clientVersions.counts].flatMap(
+      ([client_api_version, count]) =>
+        Object.entries(count).map(([type, times]): Sample => [times, { client_api_version, type }]),
+    );
+    write('counter', 'etcd_server_client_requests_total', ...versions);
     write('counter', 'grpc_server_started_total', ...started);
     write('counter', 'grpc_server_handled_total', ...handled);
     write('counter', 'etcd_network_client_grpc_received_bytes_total', [sum('receivedBytes')]);

@@ -1,3 +1,4 @@
+import type { Call } from '../wire/call.ts';
 import { StatusCode } from '../wire/errors.ts';
 import type { Rpc } from '../wire/rpc.ts';
 
@@ -24,5 +25,32 @@ export class RpcCount {
       (this.handled.get(StatusCode.Unavailable) ?? 0) +
       (this.handled.get(StatusCode.DeadlineExceeded) ?? 0)
     );
+  }
+}
+
+const VERSIONS_MAX = 32;
+const VERSION = /^[\w.+-]{1,32}$/;
+
+export interface VersionCount {
+  unary: number;
+  stream: number;
+}
+
+/** Calls by the API version that their client names. Surplus or odd versions count as unknown. */
+export class ClientVersions {
+  readonly #unknown: VersionCount = { unary: 0, stream: 0 };
+  readonly counts = new Map<string, VersionCount>([['unknown', this.#unknown]]);
+
+  of(call: Call): VersionCount {
+    const version = call.metadata('client-api-version');
+    if (version === undefined) return this.#unknown;
+    return this.counts.get(version) ?? this.#add(version);
+  }
+
+  #add(version: string): VersionCount {
+    if (this.counts.size > VERSIONS_MAX || !VERSION.test(version)) return this.#unknown;
+    const count = { unary: 0, stream: 0 };
+    this.counts.set(version, count);
+    return count;
   }
 }

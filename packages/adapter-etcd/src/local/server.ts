@@ -40,7 +40,7 @@ import { CallWaiter, type LateWaiter } from './call-waiter.ts';
 import { HealthCounts } from './health-counts.ts';
 import type { WatchHub } from './hub.ts';
 import { EtcdMetrics } from './metrics.ts';
-import type { RpcCount } from './rpc-counts.ts';
+import { ClientVersions, type RpcCount } from './rpc-counts.ts';
 
 export { CommandReply } from './command-reply.ts';
 
@@ -106,6 +106,7 @@ export class EtcdServer {
   readonly hub: WatchHub;
   /** By path; gRPC only. */
   readonly rpcCounts = new Map<string, RpcCount>();
+  readonly clientVersions = new ClientVersions();
   /** By path; empty unless calls are timed. */
   readonly callTimes = new Map<string, CallTimes>();
   readonly healthCounts = new HealthCounts();

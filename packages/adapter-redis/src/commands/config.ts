@@ -20,6 +20,7 @@ import { wrongArity } from '../wire/errors.ts';
 import { globFilter } from '../wire/glob.ts';
 import { parseInteger } from '../wire/integer.ts';
 import { type ErrorReply, error, isError, OK, type Reply } from '../wire/reply.ts';
+import { trafficOf } from './info.ts';
 import { container, noKeys } from './row.ts';
 
 /** Bounds the work, since every directive is matched against every pattern. */
@@ -180,6 +181,8 @@ function resetStatistics(session: ClientSession): Reply {
   statistics.misses = 0;
   statistics.connections = 0;
   statistics.rejectedConnections = 0;
+  statistics.bytesIn -= trafficOf(session.server, 'bytesIn');
+  statistics.bytesOut -= trafficOf(session.server, 'bytesOut');
   session.server.log.reset();
   return OK;
 }

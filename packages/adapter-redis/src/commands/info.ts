@@ -1,6 +1,7 @@
 import { limitRefusals } from '@lockstep/listener/internal';
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
+import { liveBytesMax } from '@lockstep/state-machine/internal';
 import { usageOf } from '@lockstep/tenants';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { percentile } from '../local/command-log.ts';
@@ -52,12 +53,14 @@ const clients: Section = (session) => {
 const memory: Section = ({ server, tenant }) => {
   const { state } = server.replica;
   const bytes = tenant === undefined ? state.liveBytes : (usageOf(state, tenant)?.bytes ?? 0);
+  const limit = tenant === undefined ? liveBytesMax(state) : Number.POSITIVE_INFINITY;
+  const max = Number.isFinite(limit) ? limit : 0;
   return [
     ['used_memory', bytes],
     ['used_memory_human', `${(bytes / 1024).toFixed(2)}K`],
     ['used_memory_rss', bytes],
-    ['maxmemory', 0],
-    ['maxmemory_human', '0B'],
+    ['maxmemory', max],
+    ['maxmemory_human', max === 0 ? '0B' : `${(max / 2 ** 20).toFixed(2)}M`],
     ['maxmemory_policy', 'noeviction'],
     ['number_of_cached_scripts', server.replica.state.size(scriptKeyspace)],
   ];
@@ -75,9 +78,18 @@ const persistence: Section = ({ server }) => [
   ['aof_last_write_status', 'ok'],
 ];
 
+/** Adds the open connections' bytes here, so that a request has nothing more to count. */
+export function trafficOf(server: ServerContext, direction: 'bytesIn' | 'bytesOut'): number {
+  let bytes = server.statistics[direction];
+  for (const { flow } of server.sessions.values()) bytes += flow.client[direction];
+  return bytes;
+}
+
 const statistics: Section = ({ server }) => [
   ['total_connections_received', server.statistics.connections],
   ['total_commands_processed', server.statistics.commands],
+  ['total_net_input_bytes', trafficOf(server, 'bytesIn')],
+  ['total_net_output_bytes', trafficOf(server, 'bytesOut')],
   ['rejected_connections', server.statistics.rejectedConnections],
   ['instantaneous_ops_per_sec', server.statistics.commandsPerSecond],
   ['expired_keys', server.statistics.expiredKeys],

@@ -198,6 +198,9 @@ export interface ServerStatistics {
   /** Key lookups by reads on this member. */
   hits: number;
   misses: number;
+  /** Of the closed connections, less what all had at the last `CONFIG RESETSTAT`. */
+  bytesIn: number;
+  bytesOut: number;
 }
 
 /** The default user's password on this member, or a function that returns the valid ones. */

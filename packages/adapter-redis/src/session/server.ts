@@ -148,6 +148,8 @@ export class RedisServer implements EventSink {
       expiredKeys: 0,
       hits: 0,
       misses: 0,
+      bytesIn: 0,
+      bytesOut: 0,
     };
     this.context = {
       replica,
@@ -250,6 +252,8 @@ export class RedisServer implements EventSink {
 
   forget(session: Session, blocking: Call | undefined): void {
     this.#sessions.delete(session.id);
+    this.context.statistics.bytesIn += session.flow.client.bytesIn;
+    this.context.statistics.bytesOut += session.flow.client.bytesOut;
     this.backlogs.forget(session);
     this.waits.abandon(blocking);
   }

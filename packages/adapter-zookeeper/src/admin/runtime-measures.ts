@@ -1,4 +1,5 @@
 import { existsSync, readdirSync } from 'node:fs';
+import { getHeapStatistics } from 'node:v8';
 import type { MetricFamily, Sample } from './prometheus.ts';
 
 const THREADS = '/proc/self/task';
@@ -18,12 +19,14 @@ export function runtimeFamilies(memberMetrics: string): MetricFamily[] {
     ...renamed('nodejs_heap_size_used_bytes', 'area', 'heap'),
     ...renamed('nodejs_external_memory_bytes', 'area', 'nonheap'),
   ];
+  const heapMax = { labels: { area: 'heap' }, value: getHeapStatistics().heap_size_limit };
   const pools = renamed('nodejs_heap_space_size_used_bytes', 'pool');
   const collections = ['_sum', '_count'].flatMap((suffix) =>
     renamed('nodejs_gc_duration_seconds', 'gc', undefined, suffix),
   );
   const families: MetricFamily[] = [
     { name: 'jvm_memory_bytes_used', type: 'gauge', samples: memory },
+    { name: 'jvm_memory_bytes_max', type: 'gauge', samples: [heapMax] },
     { name: 'jvm_memory_pool_bytes_used', type: 'gauge', samples: pools },
     { name: 'jvm_gc_collection_seconds', type: 'summary', samples: collections },
   ];

@@ -127,6 +127,7 @@ export class GrpcMethods {
   #unary(route: Extract<Route, { kind: 'unary' }>, count: RpcCount): Method['run'] {
     return (call: UnaryCall, request) => {
       count.started += 1;
+      this.#server.clientVersions.of(call).unary += 1;
       const done = (error: RpcError | undefined, response?: unknown): void => {
         count.ended(error?.code);
         if (error !== undefined) call.end(error);
@@ -144,6 +145,7 @@ export class GrpcMethods {
   #stream(route: Exclude<Route, { kind: 'unary' }>, count: RpcCount): Method['run'] {
     return (call, request) => {
       call.open();
+      if (route.rpc !== PIPELINE) this.#server.clientVersions.of(call).stream += 1;
       const stream = new MessageStream(call, count, this.#server.streams);
       const refused = this.isDraining
         ? rpcError('SERVER_STOPPED')
