@@ -114,7 +114,8 @@ it('KEYS names SCAN where it would hold up others', async () => {
     const pairs = Array.from({ length: 10_000 }, (_, n) => [`${i}:${n}`, 'x']).flat();
     expect(await client.call('MSET', ...pairs)).toBe('+OK\r\n');
   }
-  expect(await client.call('KEYS', '3:77')).toContain('reads 60000 keys: use SCAN');
+  expect(await client.call('KEYS', '*:77')).toContain('reads 60000 keys: use SCAN');
+  expect(await client.call('KEYS', '3:77')).toBe('*1\r\n$4\r\n3:77\r\n');
   client.close();
   await server.close();
 });

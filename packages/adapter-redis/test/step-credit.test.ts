@@ -112,3 +112,22 @@ it.each([
   expect(expected[0]).not.toBe(OVER);
   expect(await replies(6)).toEqual(expected);
 });
+
+it.each([
+  [7, OVER],
+  [8, ':250\r\n'],
+])('at level %i, a script that reads a sorted set 30 times gets %j', async (level, reply) => {
+  const client = await connect(level, 100_000);
+  await fill(client, 250, "'zadd', 'z', i, 'job' .. i");
+  const script = "local n for i = 1, 30 do n = #redis.call('zrange', 'z', 0, -1) end return n";
+  expect(await client.call('EVAL', script, '0')).toBe(reply);
+});
+
+it.each([
+  [7, OVER],
+  [8, ':40000\r\n'],
+])('at level %i, a script that fills a table from index 0 gets %j', async (level, reply) => {
+  const client = await connect(level);
+  const script = 'local t = {} for i = 0, 40000 do t[i] = i end return #t';
+  expect(await client.call('EVAL', script, '0')).toBe(reply);
+});

@@ -155,6 +155,39 @@ describe('surcharges', () => {
   });
 });
 
+describe('a table with the index 0', () => {
+  function used(source: string, chargesByKey = true): number {
+    const allowance = { steps: 1e9, bytes: 1e9 };
+    run(compile(source, '=s'), { environment, allowance, chargesByKey });
+    return 1e9 - allowance.steps;
+  }
+  const filled = (from: number, use: string): string =>
+    `local t = {} for i = ${from}, 1000 do t[i] = i end ${use}`;
+
+  // The counts of release 0.7.0, which old log entries depend on.
+  it.each([
+    ['', 130_124],
+    ['for i = 1, #t do t[i] = t[i] + rawget(t, i) end', 251_175],
+    ['for _ in pairs(t) do end', 220_379],
+    ['unpack(t, 0, 1000)', 159_183],
+    ['table.insert(t, 1, table.remove(t, 1))', 308_177],
+  ])('costs as much as one without it, in `%s`', (use, released) => {
+    expect(used(filled(0, use))).toBeLessThan(1.02 * used(filled(1, use)));
+    expect(used(filled(0, use), false)).toBe(released);
+  });
+
+  it.each(['t[-1]', "t['7']", 'rawget(t, 1.5)', 'unpack(t, -9, 1)', 'next(t, -1)'])(
+    'still pays for the slow look-up of %s',
+    (read) => {
+      const loop = `for i = 1, 100 do local _ = ${read} end`;
+      const [before, sparse] = [0, 1].map((times) =>
+        used(filled(0, `t[-1], t['7'] = 1, 1 for i = 1, ${times} do ${loop} end`)),
+      ) as [number, number];
+      expect(sparse - before).toBeGreaterThan(100 * 28);
+    },
+  );
+});
+
 describe('the steps of source', () => {
   function costOf(source: string): number {
     const meter = { steps: 1e9 };

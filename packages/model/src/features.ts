@@ -109,6 +109,8 @@ export const FEATURES = {
   redisWholeWhenFull: [8, 'A full store undoes an `EXEC` or script that it would stop halfway.'],
   consulDeletedPrefixes: [8, 'Surplus tombstones are merged by prefix instead of being dropped.'],
   redisStoredKeepAlive: [8, '`CONFIG SET tcp-keepalive` sets a cluster option.'],
+  redisPrefixes: [8, "`KEYS`, and a script's `SCAN`, read only the keys with the prefix."],
+  measuredCosts: [8, 'Lua tables, replies in scripts and sorted ranges cost fewer steps.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

@@ -4,6 +4,7 @@ export type { ApplyStep } from './contract/step.ts';
 export { lastRenewalOf } from './lease/renewal.ts';
 export { KeyTable } from './records/key-table.ts';
 export { MEMORY_COST } from './records/memory-cost.ts';
+export { OrderedMap } from './records/ordered-map.ts';
 export { failedStepOf } from './steps.ts';
 export { liveBytesMax } from './store/capacity.ts';
 export {

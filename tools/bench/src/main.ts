@@ -32,6 +32,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     script: '../stalls/costly-requests.ts',
     summary: 'Stalls by Redis requests at the limits',
   },
+  charges: {
+    script: '../stalls/charges.ts',
+    summary: 'Processor time for each step of the budget',
+  },
   targets: { script: './targets.ts', summary: 'Timed test scenarios, each against its target' },
 };
 

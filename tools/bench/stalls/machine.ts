@@ -1,18 +1,39 @@
 import { BinaryWriter, EntryKind, invariant, type LogEntry } from '@lockstep/model';
 import { CheckpointChanges } from '@lockstep/replica';
 import {
+  type AnyProcedure,
   type ApplySink,
   createStateMachine,
   encodeHello,
   encodeRaiseFeatureLevel,
   FEATURE_LEVEL,
+  type Transaction,
 } from '@lockstep/state-machine';
 import { redisExtension } from '../../../packages/adapter-redis/src/index.ts';
 import { encodeWords } from '../../../packages/adapter-redis/src/procedures/encoding.ts';
 
+/** The steps that commands have been charged so far. */
+export const charged = { steps: 0 };
+const counted = new WeakSet<Transaction>();
+
+function counting(procedure: AnyProcedure): AnyProcedure {
+  function run(tx: Transaction, args: unknown): unknown {
+    if (!counted.has(tx)) {
+      const spend = tx.spend.bind(tx);
+      counted.add(tx);
+      tx.spend = (steps) => {
+        charged.steps += Math.min(steps, Math.max(0, tx.stepsLeft));
+        spend(steps);
+      };
+    }
+    return procedure.run(tx, args);
+  }
+  return { ...procedure, run };
+}
+
 const image = new CheckpointChanges();
 const machine = createStateMachine({
-  extensions: [redisExtension],
+  extensions: [{ ...redisExtension, procedures: redisExtension.procedures?.map(counting) }],
   image,
   bootstrap: {
     clusterId: 1n,

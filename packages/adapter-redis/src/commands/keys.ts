@@ -11,6 +11,7 @@ import type { RedisRecord } from '../state/value.ts';
 import { elementBytes, type RedisValue, writtenBytes } from '../state/value.ts';
 import { deleteKey, dropFormer, putRecord, requireSpace, writing } from '../values/access.ts';
 import { PageBudget } from '../values/page-budget.ts';
+import { prefixedKeys, prefixedPage } from '../values/prefixed-keys.ts';
 import {
   keyPageOf,
   matches,
@@ -178,12 +179,14 @@ export const KEYS_MAX = 50_000;
 function keys(execution: Execution, argv: readonly ByteString[]): Reply {
   const pattern = argv[1]!;
   const { reader, db } = execution;
+  const index = indexOf(execution);
+  const prefixed = prefixedKeys(execution, index, pattern, KEYS_MAX);
+  if (prefixed !== undefined) return prefixed;
   const size = reader.size(keyspaceOf(db));
   if (size > KEYS_MAX && reader.featureLevel >= SINCE.redisKeysLimit) {
     const count = seesAllKeys(execution) ? size : "all tenants'";
     return error(`ERR KEYS would hold up others while it reads ${count} keys: use SCAN`);
   }
-  const index = indexOf(execution);
   const found: ByteString[] = [];
   let from = 0;
   do {
@@ -198,11 +201,15 @@ function keys(execution: Execution, argv: readonly ByteString[]): Reply {
 
 function scan(execution: Execution, argv: readonly ByteString[]): Reply {
   const cursor = parseCursor(argv[1]!);
-  const { count, pattern, other } = parseScanOptions(argv, 2, 'TYPE');
+  const options = parseScanOptions(argv, 2, 'TYPE');
+  const { count, pattern, other } = options;
   const kind = other?.toLowerCase();
   if (cursor >= SCAN_CURSOR_MAX) return ['0', []];
   const budget = new PageBudget(execution, pattern);
-  const page = keyPageOf(execution, indexOf(execution), cursor, count, budget);
+  const index = indexOf(execution);
+  const page =
+    prefixedPage(execution, index, cursor, options, budget) ??
+    keyPageOf(execution, index, cursor, count, budget);
   return pageReply(budget, page, (key) => {
     if (!matches(execution, pattern, key)) return [];
     return kind === undefined || recordOnPage(execution, key)?.value.kind === kind ? [key] : [];

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
-import { readSteps } from '../state/collections.ts';
+import { spendOnRange } from '../state/collections.ts';
 import type { CommandSpec, DataCommand, Execution } from '../state/command.ts';
 import { type Element, elementBytes } from '../state/value.ts';
 import { removeMembers, scoresOf, storeMembers } from '../values/members.ts';
@@ -83,7 +83,7 @@ function select(execution: Execution, key: ByteString, query: Query): Element[] 
   const count = query.limit < 0 ? all : Math.min(all, query.limit);
   const found: Element[] = [];
   if (count <= 0) return found;
-  execution.spend(count * readSteps(set));
+  spendOnRange(execution, set, count);
   const start = query.reverse ? to - 1 - query.offset : from + query.offset;
   for (const element of order.from(start, query.reverse ? -1 : 1)) {
     execution.spendBytes(elementBytes(element));

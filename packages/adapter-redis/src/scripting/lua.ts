@@ -14,7 +14,7 @@ import {
   run,
 } from '@lockstep/lua';
 import { invariant } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { countWork, SINCE, WORK } from '@lockstep/model/internal';
 import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Denial } from '../state/command.ts';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
@@ -135,7 +135,9 @@ export interface Program {
 
 /** A script step is about 10 ns, but even a trivial redis.* call takes microseconds. */
 const CALL_STEPS = 320;
+/** For each item of a reply. RESP3 puts items into hash tables, and RESP2 only into arrays. */
 const ITEM_STEPS = 64;
+const ARRAY_ITEM_STEPS = 16;
 
 /** Bounds the memory of a reply, whatever the script's credit. */
 const REPLY_BUDGETS_MAX = 3;
@@ -163,7 +165,16 @@ export function runProgram(execution: Execution, program: Program): Reply {
     const isSeeded = execution.reader.featureLevel >= SINCE.scriptRandom;
     const seed = isSeeded ? () => execution.seed() : () => 0;
     const surcharges = execution.reader.featureLevel >= SINCE.scriptLimits;
-    const options = { environment: globals, variables, allowance, seed, surcharges, host };
+    const chargesByKey = execution.reader.featureLevel >= SINCE.measuredCosts;
+    const options = {
+      environment: globals,
+      variables,
+      allowance,
+      seed,
+      surcharges,
+      chargesByKey,
+      host,
+    };
     const [result] = run(chunk, options);
     closeGaps(execution);
     if (execution.reader.featureLevel >= SINCE.scriptCredit)
@@ -235,9 +246,18 @@ function perform(args: LuaValue[], state: LuaState): Reply {
   if (host.execution.stepsLeft * SCRIPT_STEPS > host.lent) settle(host, state);
   // Charge the script for each call, and for the size of its reply.
   state.charge(8 + argv.length);
-  state.surcharge(isError(reply) ? CALL_STEPS : ITEM_STEPS * itemsOf(reply));
+  state.surcharge(isError(reply) ? CALL_STEPS : replySteps(host, reply));
   settle(host, state);
   return reply;
+}
+
+function replySteps({ execution, protocol }: ScriptRun, reply: Reply): number {
+  const items = itemsOf(reply);
+  if (protocol === 3 || execution.reader.featureLevel < SINCE.measuredCosts)
+    return ITEM_STEPS * items;
+  // The scheduler counts only half of each step, which is too little at this price.
+  countWork(WORK.visit * items);
+  return ARRAY_ITEM_STEPS * items;
 }
 
 function itemsOf(reply: Reply): number {

@@ -6,6 +6,7 @@ import {
   type StateReader,
   type Transaction,
 } from '@lockstep/state-machine';
+import type { Execution } from './command.ts';
 import {
   ElementIndex,
   type ElementNames,
@@ -135,6 +136,12 @@ export function* keySizes(
 /** Steps to read one element of the collection, not counting its bytes. */
 export function readSteps(value: Collection | undefined): number {
   return value === undefined || value.elements !== undefined ? SMALL_READ_STEPS : LARGE_READ_STEPS;
+}
+
+/** A sorted set's order has the names and scores, so a range looks up no element. */
+export function spendOnRange(execution: Execution, set: Collection, count: number): void {
+  const isMeasured = execution.reader.featureLevel >= SINCE.measuredCosts;
+  execution.spend(count * (isMeasured ? SMALL_READ_STEPS : readSteps(set)));
 }
 
 export function spendOnSorting(execution: Pick<Transaction, 'spend'>, count: number): void {

@@ -2,6 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import { bisect } from '@lockstep/model/internal';
 import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
 import { isClientLock } from './locks/recognize.ts';
+import { PrefixIndex } from './prefix-index.ts';
 import type { RedisRecord } from './value.ts';
 
 const HASH_BITS = 48;
@@ -65,6 +66,7 @@ export class ScanIndex implements KeyspaceIndex {
   #expiring = 0;
   #clientLocks = 0;
   #directory: Bucket[] = [emptyBucket(0)];
+  #prefixes: PrefixIndex | undefined = undefined;
 
   changed(key: ByteString, before: LiveRecord | undefined, after: LiveRecord | undefined): void {
     if (before === undefined && after !== undefined) this.#add(key);
@@ -83,6 +85,10 @@ export class ScanIndex implements KeyspaceIndex {
   /** How many keys have a deadline. */
   get expiring(): number {
     return this.#expiring;
+  }
+
+  get size(): number {
+    return this.#size;
   }
 
   get isEmpty(): boolean {
@@ -109,6 +115,12 @@ export class ScanIndex implements KeyspaceIndex {
       at = this.#after(at, bucket);
     }
     return { keys, next: 0 };
+  }
+
+  /** The keys that begin with `prefix`, in no promised order. Undefined above `countMax`. */
+  withPrefix(prefix: ByteString, countMax: number): ByteString[] | undefined {
+    this.#prefixes ??= new PrefixIndex(this);
+    return this.#prefixes.find(prefix, countMax);
   }
 
   /** Picks a key by a 48-bit seed. Undefined if there are no keys. */
@@ -140,6 +152,7 @@ export class ScanIndex implements KeyspaceIndex {
   #add(key: ByteString): void {
     this.#size++;
     const hash = scanHash(key);
+    this.#prefixes?.added(key, hash);
     for (;;) {
       const bucket = this.#directory[this.#slot(hash)]!;
       const isFull = bucket.keys.length >= BUCKET_KEYS_MAX;
@@ -177,6 +190,7 @@ export class ScanIndex implements KeyspaceIndex {
   #remove(key: ByteString): void {
     this.#size--;
     const hash = scanHash(key);
+    this.#prefixes?.removed(key, hash);
     const bucket = this.#directory[this.#slot(hash)]!;
     const { keys, hashes, sorted } = bucket;
     const last = keys.length - 1;

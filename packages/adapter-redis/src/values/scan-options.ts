@@ -61,9 +61,9 @@ export function parseScanOptions(
 }
 
 /** COUNT is only a hint, and a longer page would stall other clients. */
-const PAGE_MAX = 10_000;
+export const PAGE_MAX = 10_000;
 /** Steps per name on a page. */
-const NAME_STEPS = 6;
+export const NAME_STEPS = 6;
 const RECORD_STEPS = 40;
 
 /** Reads and charges for a page of names. */

@@ -82,6 +82,13 @@ export function budgetStepsMax(pattern: ByteString, text: ByteString): number {
   return Math.min(STEPS_MAX, ATTEMPT_STEPS + (text.length + 1) * (3 * pattern.length + 6)) >> 1;
 }
 
+const PREFIX = /^(?:[^*?[\\]|\\.){0,256}/s;
+
+/** Up to 256 bytes with which every match of the pattern begins. */
+export function fixedPrefix(pattern: ByteString): ByteString {
+  return PREFIX.exec(pattern)![0].replace(/\\(.)/gs, '$1');
+}
+
 /** The next position that can match after a star. `indexOf` finds a literal much faster. */
 function nextStart(first: string, text: ByteString, from: number): number {
   if (first === '?' || first === '[' || first === '\\') return from;

@@ -4,6 +4,7 @@ import {
   CHEAP_STRING,
   DISGUISE_STEPS,
   index,
+  isSlowKey,
   rawSet,
   SLOT_BYTES,
   surchargeKey,
@@ -153,7 +154,7 @@ function compileIndex(c: Compiler, tree: Extract<Expression, { kind: 'index' }>)
     const from = object(frame);
     const at = key(frame);
     if (typeof at === 'number' && from instanceof LuaTable) {
-      if (from.hasDisguised) frame.state.surcharge(DISGUISE_STEPS);
+      if (isSlowKey(frame.state, from, at)) frame.state.surcharge(DISGUISE_STEPS);
       const value = from.getNumber(at);
       if (value !== undefined || from.metatable === null) return value;
     }

@@ -43,6 +43,8 @@ export interface RunOptions {
   readonly seed?: () => number;
   /** If false, steps are counted as in release 0.1.0, which lets some scripts run for hours. */
   readonly surcharges?: boolean;
+  /** If false, one key such as 0 makes every use of its table cost more, as in release 0.7.0. */
+  readonly chargesByKey?: boolean;
   /** Available to host functions as `state.host`. */
   readonly host?: unknown;
 }
@@ -62,6 +64,7 @@ export function run(chunk: Chunk, options: RunOptions): LuaValue[] {
     options.host,
   );
   state.surcharges = options.surcharges ?? true;
+  state.chargesByKey = options.chargesByKey ?? true;
   if (options.seed !== undefined) state.random.seedLater(options.seed);
   for (const name of environment.variables) globals.set(name, variables?.[name]);
   environment.isRunning = true;

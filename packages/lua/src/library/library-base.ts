@@ -3,6 +3,7 @@ import { stringToInteger } from '../runtime/number-text.ts';
 import {
   checkWritable,
   DISGUISE_STEPS,
+  isSlowKey,
   isTruthy,
   rawSet,
   surchargeKey,
@@ -36,12 +37,13 @@ const ipairsIterator = new NativeFunction('ipairs', (args, state) => {
 
 function surchargeLookUp(state: LuaState, table: LuaTable, key: LuaValue): void {
   surchargeKey(state, key);
-  if (table.hasDisguised) state.surcharge(2 * DISGUISE_STEPS);
+  if (isSlowKey(state, table, key)) state.surcharge(2 * DISGUISE_STEPS);
 }
 
 function next(args: LuaValue[], state: LuaState): LuaValue[] {
   const table = checkTable(state, args, 1);
-  surchargeLookUp(state, table, args[1]);
+  if (state.chargesByKey && table.resumesAt(args[1])) surchargeKey(state, args[1]);
+  else surchargeLookUp(state, table, args[1]);
   const entry = table.next(args[1]);
   state.charge(table.skipped);
   if (entry === undefined) throw state.raise("invalid key to 'next'");
@@ -107,7 +109,8 @@ function unpack(args: LuaValue[], state: LuaState): LuaValue[] {
   const count = to - from + 1;
   if (count + args.length > RESULTS_MAX) throw state.error('too many results to unpack');
   state.charge(count);
-  state.surcharge((table.hasDisguised ? DISGUISE_STEPS : 5) * count);
+  const isSlow = isSlowKey(state, table, from) || isSlowKey(state, table, to);
+  state.surcharge((isSlow ? DISGUISE_STEPS : 5) * count);
   const values: LuaValue[] = [];
   for (let i = from; i <= to; i++) values.push(table.getNumber(i));
   return values;

@@ -11,7 +11,7 @@ const NUMBER_TEXT_STEPS = 24;
 /** Exact decimal digits of a double take big-number work. */
 export const DIGITS_STEPS = 600;
 const HASH_SLOT_STEPS = 64;
-/** Extra cost of a look-up in a table with `hasDisguised` set. */
+/** Extra cost of looking up a key that the table disguises. */
 export const DISGUISE_STEPS = 28;
 // Strings up to this length compare and hash in about one step.
 export const CHEAP_STRING = 256;
@@ -71,6 +71,11 @@ export function surchargeKey(state: LuaState, key: LuaValue): void {
   state.surcharge(key.length > HASHED_STRING ? key.length : key.length >> 4);
 }
 
+/** Whether a look-up costs `DISGUISE_STEPS`. */
+export function isSlowKey(state: LuaState, table: LuaTable, key: LuaValue): boolean {
+  return table.hasDisguised && (!state.chargesByKey || table.disguises(key));
+}
+
 /** `object[key]` with metamethods. The running frame's site must be set. */
 export function index(
   state: LuaState,
@@ -86,7 +91,7 @@ export function index(
   for (let i = 0; i < META_CHAIN_MAX; i++) {
     let handler: LuaValue;
     if (current instanceof LuaTable) {
-      if (current.hasDisguised) state.surcharge(DISGUISE_STEPS);
+      if (isSlowKey(state, current, key)) state.surcharge(DISGUISE_STEPS);
       const value = current.get(key);
       if (value !== undefined || current.metatable === null) return value;
       handler = current.metatable.getString('__index');
@@ -119,7 +124,7 @@ export function setIndex(
   for (let i = 0; i < META_CHAIN_MAX; i++) {
     let handler: LuaValue;
     if (current instanceof LuaTable) {
-      if (current.hasDisguised) state.surcharge(DISGUISE_STEPS);
+      if (isSlowKey(state, current, key)) state.surcharge(DISGUISE_STEPS);
       const metatable = current.metatable;
       handler = metatable === null ? undefined : metatable.getString('__newindex');
       if (handler === undefined || current.get(key) !== undefined) {
@@ -149,7 +154,7 @@ export function rawSet(state: LuaState, table: LuaTable, key: LuaValue, value: L
   if (key === undefined) throw state.error('table index is nil');
   if (typeof key === 'number' && Number.isNaN(key)) throw state.error('table index is NaN');
   surchargeKey(state, key);
-  if (table.hasDisguised) state.surcharge(3 * DISGUISE_STEPS);
+  if (isSlowKey(state, table, key)) state.surcharge(3 * DISGUISE_STEPS);
   if (!table.set(key, value)) return;
   state.allocate(SLOT_BYTES);
   if (key !== table.array.length) state.surcharge(HASH_SLOT_STEPS);

@@ -40,6 +40,7 @@ export class LuaState {
   bytes: number;
   /** As in `RunOptions`. */
   surcharges = true;
+  chargesByKey = true;
   depth = 0;
   nativeDepth = 0;
   top: Frame | null = null;

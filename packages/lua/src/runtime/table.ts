@@ -12,7 +12,13 @@ class HashEntry {
   }
 }
 
-const inMap = (key: LuaValue): LuaValue => (isGuessable(key) ? disguise(key) : key);
+/** Many scripts count from 0, so its disguise is made only once. */
+const ZERO = disguise(0);
+
+function inMap(key: LuaValue): LuaValue {
+  if (key === 0) return ZERO;
+  return isGuessable(key) ? disguise(key) : key;
+}
 
 // Below this many dead entries a sweep costs more than the space is worth.
 const DEAD_ENTRIES_MIN = 16;
@@ -30,8 +36,11 @@ export class LuaTable {
   readonly = false;
   /** Empty slots that the last `next` passed over; its caller charges them. */
   skipped = 0;
-  /** Whether the table ever had a key that needs `disguise`. Callers charge the slower look-up. */
+  /** Whether the hash part ever had a guessable key. If so, `disguises` can be true. */
   hasDisguised = false;
+  /** Whether the hash part ever had a number other than 0, or a guessable string. */
+  private hasNumbers = false;
+  private hasDigits = false;
   private hash: Map<LuaValue, HashEntry> | null = null;
   private first: HashEntry | null = null;
   private last: HashEntry | null = null;
@@ -127,9 +136,22 @@ export class LuaTable {
     return this.array.length + (this.hash?.size ?? 0);
   }
 
+  /** Whether looking up the key takes a `disguise`. Callers charge for that. */
+  disguises(key: LuaValue): boolean {
+    if (typeof key !== 'number') return this.hasDigits && isGuessable(key);
+    return this.hasNumbers && key !== 0 && !this.isArrayKey(key);
+  }
+
+  /** Whether `next(key)` continues from the entry that it last returned, without a look-up. */
+  resumesAt(key: LuaValue): boolean {
+    return this.visited?.key === key;
+  }
+
   private find(key: LuaValue): HashEntry | undefined {
+    if (key === 0) return this.hash?.get(ZERO);
     if (!isGuessable(key)) return this.hash?.get(key);
-    return this.hasDisguised ? this.hash?.get(disguise(key)) : undefined;
+    const mayHave = typeof key === 'number' ? this.hasNumbers : this.hasDigits;
+    return mayHave ? this.hash?.get(disguise(key)) : undefined;
   }
 
   private isArrayKey(key: LuaValue): boolean {
@@ -139,7 +161,7 @@ export class LuaTable {
   private append(value: LuaValue): boolean {
     const array = this.array;
     array.push(value);
-    if (!this.hasDisguised) return true;
+    if (!this.hasNumbers) return true;
     // The hash part may still hold the new index, and live entries for the indexes after it.
     const old = this.find(array.length);
     if (old !== undefined && old.value !== undefined) this.kill(old);
@@ -183,7 +205,11 @@ export class LuaTable {
     if (this.last === null) this.first = added;
     else this.last.next = added;
     this.last = added;
-    this.hasDisguised ||= isGuessable(key);
+    if (isGuessable(key)) {
+      this.hasDisguised = true;
+      if (typeof key !== 'number') this.hasDigits = true;
+      else if (key !== 0) this.hasNumbers = true;
+    }
     hash.set(inMap(key), added);
     return true;
   }
