@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { allPrograms, Fleet } from '../interop/bridge/fleet.ts';
+import { ALL_PROGRAMS, Fleet } from '../interop/bridge/fleet.ts';
 import { violationsOf } from '../interop/bridge/judge.ts';
 import { Cluster } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
@@ -64,7 +64,7 @@ it.runIf(isLong).each([
       );
     });
 
-    await fleet.start(await allPrograms(cluster.directory));
+    await fleet.start(ALL_PROGRAMS);
     await fleet.everyClientWrites(1, START_WITHIN_MS);
     end = performance.now() + seconds * 1000;
     if (hasFaults) {

@@ -64,9 +64,9 @@ describe.runIf(isLong)('as a tenant', () => {
     });
     await setAuth(admin, true);
     const addresses = { etcd, Consul, Redis: etcd, ZooKeeper: etcd };
-    const common = { directory: cluster.directory, signal: ending.signal };
-    bySecret = { ...common, addresses, secret };
-    byCertificate = { ...common, addresses: { ...addresses, etcd: await tunnelTo(secure!) } };
+    const { signal } = ending;
+    bySecret = { signal, addresses, secret };
+    byCertificate = { signal, addresses: { ...addresses, etcd: await tunnelTo(secure!) } };
   });
 
   afterAll(async () => {

@@ -1,10 +1,7 @@
 // The Redis libraries of the lock matrix work within a tenant's names.
 
 import { setMaxListeners } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { gateOf } from '@lockstep/tenants';
 import { addTenant, setAuth } from '@lockstep/tenants/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -43,14 +40,12 @@ beforeAll(async () => {
   await setAuth(server.replica, true);
   const Redis = await loggingIn(secret);
   const addresses = { Redis, etcd: Redis, ZooKeeper: Redis, Consul: Redis };
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-tenants-'));
-  stage = { addresses, directory, signal: ending.signal };
+  stage = { addresses, signal: ending.signal };
 });
 
 afterAll(async () => {
   ending.abort();
   await server.close();
-  rmSync(stage.directory, { recursive: true, force: true });
 });
 
 for (const [i, row] of ROWS.entries()) {

@@ -5,7 +5,7 @@ import { testsWith } from '../../support/tools.ts';
 import { Fleet, PYTHON_PROGRAMS } from './fleet.ts';
 import { violationsOf } from './judge.ts';
 
-const hasPython = PYTHON_PROGRAMS.every(({ command }) => existsSync(command[0]!));
+const hasPython = PYTHON_PROGRAMS.every(({ file }) => existsSync(file));
 
 it.runIf(testsWith('etcdctl') && (hasPython || process.env.CI !== undefined))(
   'etcdctl lock, kazoo and redis-py exclude each other on a bridged name, and all get turns',

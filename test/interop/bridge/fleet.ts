@@ -2,53 +2,47 @@
 // reads its token, reads and writes the resource, and releases. After an error it starts over.
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { monotonicNs } from '../../../tools/checker/src/index.ts';
 import type { Cluster } from '../../support/cluster.ts';
 import { spawnTied } from '../../support/processes.ts';
-import { TOOLS } from '../../support/tools.ts';
 import { pass, until } from '../../support/until.ts';
+import { type Caller, Drivers } from '../drivers/driver.ts';
+import { IN_GO_LONG, IN_NODE, inJava, inPython, jars, type Runner } from '../drivers/runners.ts';
 import type { Pause } from './judge.ts';
-import { addressesOf, compileJava, here, jars, java, python } from './programs.ts';
+import { addressesOf } from './programs.ts';
 import { Resource, type Turn } from './resource.ts';
 
 /** One process, with a thread for each of its clients. */
-export interface Program {
+export interface Program extends Runner {
+  /** The driver's file that has the clients' recipes. */
+  readonly source: string;
   readonly clients: readonly string[];
-  readonly command: readonly string[];
 }
 
-const named = (command: readonly string[], ...clients: string[]): Program => ({
+const named = (runner: Runner, ...clients: string[]): Program => ({
+  ...runner,
+  source: 'fleet',
   clients,
-  command: [...command, ...clients],
+});
+const jvm = (source: string, folder: string, ...clients: string[]): Program => ({
+  ...named(inJava([source], [jars(folder)]), ...clients),
+  source,
 });
 
 export const PYTHON_PROGRAMS: readonly Program[] = [
-  named([python('kazoo'), here('workers/worker.py')], 'kazoo'),
-  named([python('redis-py'), here('workers/worker.py')], 'redis-py'),
+  named(inPython('kazoo'), 'kazoo'),
+  named(inPython('redis-py'), 'redis-py'),
 ];
 
-/** Compiles the Java workers into `directory`. */
-export async function allPrograms(directory: string): Promise<Program[]> {
-  const jvms = [
-    ['CuratorWorker', jars('zookeeper-java/lib'), 'Curator-mutex', 'Curator-LeaderLatch'],
-    ['RedissonWorker', jars('redisson'), 'Redisson'],
-    ['JetcdWorker', jars('jetcd'), 'Lock-service'],
-  ] as const;
-  const sources = ['Worker', ...jvms.map(([main]) => main)].map((name) => `workers/${name}.java`);
-  const libraries = jvms.map(([, library]) => library);
-  await compileJava(sources, libraries, directory);
-  const node = [process.execPath, here('workers/worker.mjs')];
-  return [
-    ...PYTHON_PROGRAMS,
-    named([join(TOOLS, 'go-bridge')], 'clientv3-Mutex', 'clientv3-Election', 'go-zookeeper'),
-    named(node, 'redlock', 'LOCK-ACQUIRE', 'lockstep-client'),
-    ...jvms.map(([main, library, ...clients]) =>
-      named(java([directory, library], main), ...clients),
-    ),
-  ];
-}
+export const ALL_PROGRAMS: readonly Program[] = [
+  ...PYTHON_PROGRAMS,
+  named(IN_GO_LONG, 'clientv3-Mutex', 'clientv3-Election', 'go-zookeeper'),
+  named(IN_NODE, 'redlock', 'LOCK-ACQUIRE', 'lockstep-client'),
+  jvm('CuratorWorker', 'zookeeper-java/lib', 'Curator-mutex', 'Curator-LeaderLatch'),
+  jvm('RedissonWorker', 'redisson', 'Redisson'),
+  jvm('JetcdWorker', 'jetcd', 'Lock-service'),
+];
 
 export interface FleetOptions {
   readonly leaseMs: number;
@@ -68,7 +62,7 @@ export class Fleet {
   readonly #cluster: Cluster;
   readonly #options: FleetOptions;
   readonly #processes = new Map<string, ChildProcess>();
-  #isStopping = false;
+  readonly #end = new AbortController();
   #etcdctl: Promise<void> | undefined;
 
   constructor(cluster: Cluster, options: FleetOptions) {
@@ -78,15 +72,18 @@ export class Fleet {
 
   async start(programs: readonly Program[]): Promise<void> {
     await bridge(this.#cluster);
-    const env = {
-      ...process.env,
+    const drivers = new Drivers(this.#end.signal, {
       ...addressesOf(this.#cluster),
       RESOURCE: await this.resource.listen(),
       LEASE_MS: String(this.#options.leaseMs),
-    };
-    for (const { clients, command } of programs) {
-      this.clients.push(...clients);
-      this.#spawn(clients, command, env).stdout!.resume();
+    });
+    for (const { clients, command, source } of programs) {
+      const driver = drivers.start(command);
+      for (const client of clients) {
+        this.clients.push(client);
+        this.#processes.set(client, driver.process);
+        void this.#contend(driver.attach(), source, client);
+      }
     }
     this.#etcdctl = this.#runEtcdctl();
   }
@@ -104,31 +101,35 @@ export class Fleet {
   }
 
   async stop(): Promise<void> {
-    this.#isStopping = true;
-    for (const child of this.#processes.values()) child.kill('SIGKILL');
+    this.#end.abort();
+    this.#processes.get('etcdctl')?.kill('SIGKILL');
     await this.#etcdctl;
     this.resource.close();
   }
 
-  #spawn(clients: readonly string[], command: readonly string[], env = process.env): ChildProcess {
-    const child = spawnTied(command[0]!, command.slice(1), { env });
-    for (const client of clients) this.#processes.set(client, child);
-    createInterface(child.stderr!).on('line', (line) => {
-      // Log lines of etcdctl and of Java's libraries only repeat the errors.
-      if (/^(\{|SLF4J)/.test(line)) return;
-      const kind = line.replace(/[\da-f-]{8,}|\d+/g, 'N').slice(0, 160);
-      this.errors.set(kind, (this.errors.get(kind) ?? 0) + 1);
-    });
-    return child;
+  /** A worker's `open` takes turns until its first error. */
+  async #contend({ ask }: Caller, source: string, client: string): Promise<void> {
+    for (const { signal } = this.#end; !signal.aborted; await pass(500)) {
+      await ask(`open ${source} ${client}`).catch(({ message }) => this.#note(client, message));
+    }
+  }
+
+  #note(client: string, error: string): void {
+    // The log lines of etcdctl only repeat its errors.
+    if (this.#end.signal.aborted || error.startsWith('{')) return;
+    const kind = `${client} ${error.replace(/[\da-f-]{8,}|\d+/g, 'N')}`.slice(0, 160);
+    this.errors.set(kind, (this.errors.get(kind) ?? 0) + 1);
   }
 
   /** Without a command, `etcdctl lock` prints its key and holds the lock until SIGINT. */
   async #runEtcdctl(): Promise<void> {
     const endpoints = `--endpoints=${addressesOf(this.#cluster).ETCD}`;
     const ttl = `--ttl=${this.#options.leaseMs / 1000}`;
-    const command = ['etcdctl', endpoints, '--write-out=json', 'lock', ttl, 'job'];
-    while (!this.#isStopping) {
-      const child = this.#spawn(['etcdctl'], command);
+    const args = [endpoints, '--write-out=json', 'lock', ttl, 'job'];
+    while (!this.#end.signal.aborted) {
+      const child = spawnTied('etcdctl', args);
+      this.#processes.set('etcdctl', child);
+      createInterface(child.stderr!).on('line', (line) => this.#note('etcdctl', line));
       const closed = once(child, 'close');
       for await (const line of createInterface(child.stdout!)) {
         await this.resource.read('etcdctl', JSON.parse(line).kvs[0].create_revision);
@@ -147,7 +148,7 @@ export class Fleet {
     const pause = { clients, from: monotonicNs(), to: Number.POSITIVE_INFINITY };
     this.pauses.push(pause);
     child.kill('SIGSTOP');
-    while (!this.#isStopping && this.resource.turns.at(-1)!.token <= token) await pass(20);
+    while (!this.#end.signal.aborted && this.resource.turns.at(-1)!.token <= token) await pass(20);
     child.kill('SIGCONT');
     pause.to = monotonicNs();
     this.pauseNext = undefined;

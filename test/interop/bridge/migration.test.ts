@@ -11,7 +11,8 @@ import { spawnTied } from '../../support/processes.ts';
 import { Relay } from '../../support/relay.ts';
 import { isLong } from '../../support/rounds.ts';
 import { until } from '../../support/until.ts';
-import { addressesOf, compileJava, here, jars, java, python } from './programs.ts';
+import { jars, java, python } from '../drivers/runners.ts';
+import { addressesOf, compileJava, here } from './programs.ts';
 
 const WORKERS = 10;
 const WITHIN_MS = 120_000;

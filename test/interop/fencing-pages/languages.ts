@@ -1,10 +1,11 @@
 // How each language's examples become three commands.
+
 import { execFile } from 'node:child_process';
-import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { JVM_FLAGS } from '../../support/java.ts';
 import { TOOLS } from '../../support/tools.ts';
+import { copyGoModule } from '../drivers/runners.ts';
 
 export const PROTOCOLS = ['redis', 'zookeeper', 'consul'] as const;
 export type Protocol = (typeof PROTOCOLS)[number];
@@ -33,9 +34,7 @@ const python: Language = {
 export const go: Language = {
   name: 'go',
   async build(cwd) {
-    for (const file of ['go.mod', 'go.sum']) {
-      copyFileSync(new URL(`go/${file}`, import.meta.url), join(cwd, file));
-    }
+    copyGoModule(cwd, 'shop');
     const env = { ...process.env, CGO_ENABLED: '0' };
     await run('go', ['build', '-p', '1', '-trimpath', '-o', 'bin/', './...'], { cwd, env });
   },

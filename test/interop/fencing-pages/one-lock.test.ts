@@ -6,7 +6,7 @@ import { pythonWithClient } from '../../support/python-client.ts';
 import { isLong } from '../../support/rounds.ts';
 import { ROOT } from '../../support/tarballs.ts';
 import { pass, until } from '../../support/until.ts';
-import { jars, java } from '../bridge/programs.ts';
+import { jars, java } from '../drivers/runners.ts';
 import { go } from './languages.ts';
 import type { Seller } from './seller.ts';
 import { guide, useShops } from './shop.ts';

@@ -5,7 +5,7 @@ import { FAULTS } from '../../support/faulty-cluster.ts';
 import { pass, until } from '../../support/until.ts';
 import type { Contender } from './contender.ts';
 import { Contest, type Successor } from './contest.ts';
-import { Drivers, type Library } from './libraries.ts';
+import { type Library, type OpenerOf, openers } from './libraries.ts';
 import type { Service } from './service.ts';
 import { type Way, Ways } from './ways.ts';
 
@@ -73,14 +73,15 @@ export function totals(results: readonly Result[], by: 'library' | 'way') {
 
 export async function check(settings: Check): Promise<Result[]> {
   const results: Result[] = [];
-  const drivers = new Drivers(settings.libraries, settings.silentLimitMs);
+  const ending = new AbortController();
+  const openerOf = openers(settings.libraries, settings.silentLimitMs, ending.signal);
   const queue = [...settings.rounds.entries()];
   async function work(): Promise<void> {
     const service = await settings.start();
     const ways = new Ways(service.ports, settings.ways);
     try {
       await ways.start();
-      const arena = new Arena(settings, service, ways, drivers);
+      const arena = new Arena(settings, service, ways, openerOf);
       while (queue.length > 0) results.push(...(await arena.play(...queue.shift()!)));
     } finally {
       queue.length = 0;
@@ -89,7 +90,7 @@ export async function check(settings: Check): Promise<Result[]> {
     }
   }
   const ends = await Promise.allSettled(Array.from({ length: settings.clusters }, work));
-  drivers.stop();
+  ending.abort();
   for (const end of ends) if (end.status === 'rejected') throw end.reason;
   return results;
 }
@@ -99,15 +100,15 @@ class Arena {
   readonly #settings: Check;
   readonly #service: Service;
   readonly #ways: Ways;
-  readonly #drivers: Drivers;
+  readonly #openerOf: OpenerOf;
   /** By library and way. They connect when they are first needed. */
   readonly #programs = new Map<string, Promise<Contender>[]>();
 
-  constructor(settings: Check, service: Service, ways: Ways, drivers: Drivers) {
+  constructor(settings: Check, service: Service, ways: Ways, openerOf: OpenerOf) {
     this.#settings = settings;
     this.#service = service;
     this.#ways = ways;
-    this.#drivers = drivers;
+    this.#openerOf = openerOf;
   }
 
   async play(index: number, round: Round): Promise<Result[]> {
@@ -167,7 +168,7 @@ class Arena {
 
   /** The short time limit also applies to a client's first requests, which load its code. */
   async #open(library: Library, addresses: readonly string[]): Promise<Contender> {
-    const open = await library.driver(this.#drivers);
+    const open = this.#openerOf(library);
     let opened: Contender | string | undefined;
     const attempt = async (): Promise<boolean> => {
       opened = await within(open(addresses), 120_000).catch(String);

@@ -5,7 +5,7 @@ import { JVM_FLAGS } from '../../support/java.ts';
 import * as original from '../../support/originals.ts';
 import { RawClient } from '../../support/redis.ts';
 import { SocketClient } from '../../support/zookeeper.ts';
-import { jars } from '../bridge/programs.ts';
+import { jars } from '../drivers/runners.ts';
 import { ETCD_NEWEST } from '../etcd-targets.ts';
 import { NODES, PROXY, type Product, portForEach } from './nodes.ts';
 

@@ -104,7 +104,8 @@ export class Fleet {
     let validUntilMs = 0;
     const ask = async (operation: string): Promise<boolean> => {
       const askedMs = performance.now();
-      const answer = await client.ask(`${operation} ${LOCK} ${this.#leaseMs}`);
+      const lease = operation === 'release' ? '' : ` ${this.#leaseMs}`;
+      const answer = await client.ask(`${operation} ${LOCK}${lease}`);
       if (answer === 'yes') validUntilMs = askedMs + 0.9 * this.#leaseMs;
       else if (operation !== 'acquire') this.failures.push(`${worker.library.name}: ${answer}`);
       return answer === 'yes';

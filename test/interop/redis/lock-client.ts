@@ -1,22 +1,17 @@
-import type { ChildProcess } from 'node:child_process';
+// Redis locks that are tried once, for a given time. A recipe's `open` takes the address. Its calls are
+// `acquire NAME MS`, `extend NAME MS` and `release NAME`.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface, type Interface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
-import { JVM_FLAGS } from '../../support/java.ts';
-import { spawnTied } from '../../support/processes.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
+import { type Caller, Driver } from '../drivers/driver.ts';
+import * as languages from '../drivers/runners.ts';
 
-const program = (name: string) => fileURLToPath(new URL(`./locks/${name}`, import.meta.url));
-
-/** A client or lock library, and the program that lets a test speak to it. */
-export interface LockLibrary {
+/** A client or lock library, and the driver that lets a test speak to it. */
+export interface LockLibrary extends languages.Runner {
   readonly name: string;
-  /** Words before the address. */
-  readonly command: readonly [string, ...string[]];
-  /** Is there when the library is installed. */
-  readonly file: string;
+  /** The words between `open` and the address. */
+  readonly recipe: string;
   /** The key in which it keeps a lock. */
   keyOf(lock: string): string;
   /** False when it has no way to extend a lock. */
@@ -32,73 +27,56 @@ interface Traits {
 }
 
 /** Has redis-py. */
-export const PYTHON = join(TOOLS, 'redis-py', 'bin', 'python');
-const GO = join(TOOLS, 'go-redis-locks');
+export const PYTHON = languages.python('redis-py');
 export const REDISSON = join(TOOLS, 'redisson');
-const JAVA = join(TOOLS, 'java-locks');
+
+const jvm = (type: string, folder: string) => languages.inJava([type], [languages.jars(folder)]);
 
 const libraries = [
-  ...programs([process.execPath, program('node_locks.mjs')], process.execPath, {
+  ...programs(languages.IN_NODE, 'leases', {
     ioredis: {},
     'node-redis': {},
     redlock: {},
     'redlock 5': {},
     'redis-semaphore': { prefix: 'mutex:' },
   }),
-  ...programs([PYTHON, program('python_locks.py')], PYTHON, {
+  ...programs(languages.inPython('redis-py'), 'leases', {
     'redis-py': {},
     'python-redis-lock': { prefix: 'lock:' },
     'django-redis': { prefix: ':1:', long: true },
     'redlock-py': { extends: false, long: true },
     pottery: { prefix: 'redlock:', long: true },
   }),
-  ...programs([GO], GO, {
+  ...programs(languages.IN_GO, 'leases', {
     'go-redis': {},
     redsync: {},
     redislock: {},
     rueidislock: { prefix: 'rueidislock:0:' },
   }),
-  ...programs(
-    ['java', ...JVM_FLAGS, '-cp', join(REDISSON, '*'), program('redisson/Locks.java')],
-    REDISSON,
-    {
-      Redisson: {},
-    },
-  ),
-  ...programs(
-    ['java', ...JVM_FLAGS, '-cp', join(JAVA, '*'), program('java/JavaLocks.java')],
-    JAVA,
-    {
-      Jedis: { long: true },
-      Lettuce: { long: true },
-      Spring: { prefix: 'spring:', long: true },
-      ShedLock: { prefix: 'job-lock:test:', long: true },
-    },
-  ),
-  ...programs(
-    ['ruby', program('ruby_locks.rb')],
-    '/usr/share/rubygems-integration/all/gems/redis-4.8.0',
-    {
-      'redis-rb': { long: true },
-    },
-  ),
-  ...programs(['php', program('php/locks.php')], '/usr/share/php/Symfony/Component/Lock', {
+  ...programs(jvm('RedissonLeases', 'redisson'), 'RedissonLeases', { Redisson: {} }),
+  ...programs(jvm('RedisLeases', 'java-locks'), 'RedisLeases', {
+    Jedis: { long: true },
+    Lettuce: { long: true },
+    Spring: { prefix: 'spring:', long: true },
+    ShedLock: { prefix: 'job-lock:test:', long: true },
+  }),
+  ...programs(languages.IN_RUBY, 'leases', { 'redis-rb': { long: true } }),
+  ...programs(languages.inPhp('/usr/share/php/Symfony/Component/Lock'), 'leases', {
     Symfony: { long: true },
     Laravel: { extends: false, long: true },
   }),
 ];
 
 function programs(
-  command: readonly [string, ...string[]],
-  file: string,
+  runner: languages.Runner,
+  source: string,
   named: Readonly<Record<string, Traits>>,
 ): (LockLibrary & { readonly long: boolean })[] {
   return Object.entries(named).map(([name, traits]) => ({
+    ...runner,
     long: traits.long ?? false,
     name,
-    file,
-    // All but one of these programs speak for several libraries.
-    command: name === 'Redisson' ? command : [...command, name],
+    recipe: `${source} ${name.replace(' ', '-')}`,
     keyOf: (lock) => (traits.prefix ?? '') + lock,
     extends: traits.extends ?? true,
   }));
@@ -109,54 +87,23 @@ export const LOCK_LIBRARIES: readonly LockLibrary[] = libraries.filter(
   ({ long, file }) => (isLong || !long) && (process.env.CI !== undefined || existsSync(file)),
 );
 
-const ANSWER = /^(ready|yes|no|error .*)$/;
-
-/** One client process, asked line by line. */
-export class LockClient {
-  readonly #process: ChildProcess;
-  readonly #lines: Interface;
-  readonly #answers: string[] = [];
-  readonly #waiting: ((answer: string) => void)[] = [];
-
-  private constructor({ command }: LockLibrary, addresses: readonly string[]) {
-    const [file, ...words] = command;
-    const stdio = ['pipe', 'pipe', 'ignore'] as const;
-    const child = spawnTied(file, [...words, ...addresses], { stdio: [...stdio] });
-    this.#process = child;
-    this.#lines = createInterface({ input: child.stdout! });
-    this.#lines.on('line', (line) => {
-      // A virtual machine prints its own warnings there too.
-      if (!ANSWER.test(line)) return;
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#answers.push(line);
-      else next(line);
-    });
-    this.#lines.on('close', () => {
-      for (const waiting of this.#waiting.splice(0)) waiting('ended');
-    });
-  }
+/** One client in a process of its own. */
+export class LockClient extends Driver {
+  readonly #caller: Caller = this.attach();
 
   static async start(library: LockLibrary, ...addresses: string[]): Promise<LockClient> {
-    const client = new LockClient(library, addresses);
-    const answer = await client.#next();
-    if (answer !== 'ready') throw new Error(`${library.name}: ${answer}`);
-    return client;
+    const client = new LockClient(library.command);
+    const answer = await client.ask(`open ${library.recipe} ${addresses}`);
+    if (answer === 'yes') return client;
+    client.kill();
+    throw new Error(`${library.name}: ${answer}`);
   }
 
-  #next(): Promise<string> {
-    const answer = this.#answers.shift();
-    if (answer !== undefined) return Promise.resolve(answer);
-    return new Promise((resolve) => this.#waiting.push(resolve));
-  }
-
-  /** `acquire NAME MS`, `extend NAME MS`, `release NAME`: `yes`, `no`, or what went wrong. */
-  ask(line: string): Promise<string> {
-    this.#process.stdin!.write(`${line}\n`);
-    return this.#next();
-  }
-
-  /** Ends it at once, as a crash would. */
-  kill(): void {
-    this.#process.kill('SIGKILL');
+  /** Resolves to `yes`, `no`, or `error` and what went wrong. */
+  ask(call: string): Promise<string> {
+    return this.#caller.ask(call).then(
+      (isDone) => (isDone ? 'yes' : 'no'),
+      ({ message }) => `error ${message}`,
+    );
   }
 }

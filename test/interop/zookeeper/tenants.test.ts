@@ -1,8 +1,5 @@
 // The ZooKeeper rows of the lock matrix, as a tenant of a cluster that requires a login.
 import { setMaxListeners } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { listZookeeperLocks } from '../../../packages/adapter-zookeeper/src/index.ts';
 import {
@@ -38,14 +35,13 @@ beforeAll(async () => {
   await setAuth(server.replica, true);
   vi.stubEnv('ZOOKEEPER_DIGEST', `pay:${secret}`);
   const addresses = { ZooKeeper: server.address, etcd: '', Redis: '', Consul: '' };
-  stage = { addresses, directory: mkdtempSync(join(tmpdir(), 'lockstep-')), signal: ending.signal };
+  stage = { addresses, signal: ending.signal };
 });
 
 afterAll(async () => {
   ending.abort();
   vi.unstubAllEnvs();
   await server.close();
-  rmSync(stage.directory, { recursive: true });
 });
 
 for (const [at, row] of ROWS.filter(({ protocol }) => protocol === 'ZooKeeper').entries()) {

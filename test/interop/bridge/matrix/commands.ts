@@ -2,15 +2,17 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { MAIN } from '../../../support/cluster.ts';
+import { spawnTied } from '../../../support/processes.ts';
 import { CONSUL } from '../../consul/servers.ts';
-import { type Acquire, type Hold, SESSION_MS, type Stage } from './contender.ts';
-import { start } from './driver.ts';
+import { type Acquire, environmentOf, type Hold, SESSION_MS, type Stage } from './contender.ts';
 
 /** Prints a line when it holds, and holds until its input ends. */
 const JOB = 'echo "held $LOCKSTEP_TOKEN"; read line; true';
 
 async function run(stage: Stage, command: readonly string[], hasJob: boolean): Promise<Hold> {
-  const child = start(stage, command);
+  const child = spawnTied(command[0]!, command.slice(1), { env: environmentOf(stage) });
+  stage.signal.addEventListener('abort', () => child.kill('SIGKILL'));
+  child.stdin!.on('error', () => undefined);
   const closed = once(child, 'close');
   let output = '';
   child.stderr!.on('data', (bytes: Buffer) => {

@@ -1,3 +1,5 @@
+import { clientEnvironment } from '../../../support/processes.ts';
+
 export const PROTOCOLS = ['etcd', 'ZooKeeper', 'Redis', 'Consul'] as const;
 export type Protocol = (typeof PROTOCOLS)[number];
 
@@ -34,10 +36,17 @@ export interface Stage {
   readonly addresses: Readonly<Record<Protocol, string>>;
   /** The secret of the tenant `pay`, for the libraries of etcd and Consul that can log in. */
   readonly secret?: string;
-  /** For compiled classes. */
-  readonly directory: string;
   /** Ends all processes, connections and loops. */
   readonly signal: AbortSignal;
+}
+
+/** The variables in which drivers and commands find the stage. */
+export function environmentOf({ addresses, secret }: Stage): NodeJS.ProcessEnv {
+  const { etcd, ZooKeeper, Redis, Consul } = addresses;
+  const ports = { ETCD: etcd, ZOOKEEPER: ZooKeeper, REDIS: Redis, CONSUL: Consul };
+  const times = { SESSION_MS: `${SESSION_MS}`, LEASE_MS: `${LEASE_MS}`, POLL_MS: `${POLL_MS}` };
+  const login = secret && { ETCDCTL_USER: `pay:${secret}`, CONSUL_HTTP_TOKEN: secret };
+  return { ...clientEnvironment(Consul), ...ports, ...times, ...login };
 }
 
 /** Two contenders hold one lock in turn. */

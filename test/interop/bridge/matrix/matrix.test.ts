@@ -53,7 +53,7 @@ beforeAll(async () => {
     Redis: await tap.open(member.ports.redis, signal),
     Consul: await tap.open(consulPort, signal),
   };
-  stage = { addresses, directory: cluster.directory, signal };
+  stage = { addresses, signal };
 });
 
 afterAll(async () => {

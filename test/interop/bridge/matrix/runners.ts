@@ -1,13 +1,10 @@
-// What runs each version of a library. `.ci/install-clients` installs them.
-import { join } from 'node:path';
 import { MAIN } from '../../../support/cluster.ts';
-import { TOOLS } from '../../../support/tools.ts';
 import { CONSUL } from '../../consul/servers.ts';
+import { Drivers } from '../../drivers/driver.ts';
+import * as languages from '../../drivers/runners.ts';
 import { ETCDCTL, ETCDCTL_NEWEST } from '../../etcd-targets.ts';
-import { compileJava, here, jars, java, python } from '../programs.ts';
 import { consulLock, etcdctl, lockstepLock } from './commands.ts';
-import { type Acquire, type Stage, shared } from './contender.ts';
-import { Driver, start } from './driver.ts';
+import { type Acquire, environmentOf, type Stage, shared } from './contender.ts';
 import { NODE_LOCKS } from './node-locks.ts';
 
 export interface Runner {
@@ -20,41 +17,40 @@ export interface Runner {
 
 const long = (runner: Runner): Runner => ({ ...runner, isLong: true });
 
-/** One process for all rows of this runner, started by the first. */
-function driven(file: string, command: (stage: Stage) => Promise<string[]> | string[]): Runner {
-  const driver = shared(async (stage) => new Driver(start(stage, await command(stage))));
-  const open: Runner['open'] = (stage, recipe) => async (name) =>
-    (await driver(stage)).acquire(recipe, name);
+const { inDebianPython, inJava, inPhp, inPython, jars } = languages;
+const drivers = shared((stage) => new Drivers(stage.signal, environmentOf(stage)));
+
+/** A recipe's `open` returns when it holds the lock. Its calls are `renew` and `release`. */
+function driven(
+  { file, command }: languages.Runner,
+  source = 'matrix',
+  how: 'shared' | 'start' = 'shared',
+): Runner {
+  const open: Runner['open'] = (stage, recipe) => async (name) => {
+    const { ask } = await drivers(stage)[how](command).open(`${source} ${recipe} ${name}`);
+    return { renew: () => ask('renew'), release: () => ask('release') };
+  };
   return { file, open };
 }
 
-const LOCKS_PY = here('matrix/drivers/locks.py');
-const DEBIAN_PYTHON = '/usr/lib/python3/dist-packages';
-const venv = (name: string): Runner => driven(python(name), () => [python(name), LOCKS_PY]);
-const debianPython = driven(`${DEBIAN_PYTHON}/redis`, () => ['/usr/bin/python3', LOCKS_PY]);
-const redisPy = venv('redis-py');
-
-const built = (file: string): Runner => long(driven(file, () => [file]));
+const venv = (name: string): Runner => driven(inPython(name));
 
 const debianJars = (...names: string[]): string[] =>
   names.map((name) => `/usr/share/java/${name}.jar`);
 /** Maven Central does not have them. */
 const ZOOKEEPER_RECIPES = debianJars('zookeeper-recipes-lock', 'zookeeper-recipes-election');
 
-const compiled = shared(({ directory }) => {
-  const sources = ['Driver', 'ZooKeeperLocks', 'RedissonLocks', 'SpringLocks', 'JetcdLocks'];
-  const folders = ['zookeeper-java/lib', 'redisson', 'matrix-java', 'java-locks', 'jetcd'];
-  const files = sources.map((name) => `matrix/drivers/java/${name}.java`);
-  return compileJava(files, [...folders.map(jars), ...ZOOKEEPER_RECIPES], directory);
-});
+const CURATOR = [jars('zookeeper-java/lib'), ...ZOOKEEPER_RECIPES];
+const DEBIAN_CURATOR = [
+  ...debianJars('curator-recipes', 'curator-framework', 'curator-client', 'guava'),
+  ...debianJars('zookeeper', 'zookeeper-jute', 'slf4j-api', 'slf4j-nop'),
+  ...ZOOKEEPER_RECIPES,
+];
+const SPRING = [jars('matrix-java'), jars('java-locks')];
 
-function jvm(main: string, ...classPath: string[]): Runner {
-  async function command(stage: Stage): Promise<string[]> {
-    await compiled(stage);
-    return java([stage.directory, ...classPath], main);
-  }
-  return long(driven(classPath[0]!.replace(/\*$/, ''), command));
-}
+/** An older version runs the class that was compiled with the newer one. */
+const jvm = (type: string, classPath: string[], compileWith = classPath): Runner =>
+  long(driven(inJava([type], classPath, compileWith), type));
 
 const etcdctlAt = (file = ''): Runner => ({
   file,
@@ -74,30 +70,21 @@ export const RUNNERS = {
   kazoo: venv('kazoo'),
   oldKazoo: venv('kazoo-2.7'),
   etcd3Py: venv('etcd3-py'),
-  redisPy,
-  redisPyExtras: long(redisPy),
+  redisPy: venv('redis-py'),
+  redisPyExtras: long(venv('redis-py')),
   pyConsul: long(venv('py-consul')),
   otherPython: long(venv('matrix-py')),
-  debianPython,
-  debianPythonExtras: long({ ...debianPython, file: `${DEBIAN_PYTHON}/tooz` }),
+  debianPython: driven(inDebianPython('redis')),
+  debianPythonExtras: long(driven(inDebianPython('tooz'))),
 
-  go: built(join(TOOLS, 'go-matrix')),
-  debianGo: built(join(TOOLS, 'go-matrix-debian')),
-  debianPhp: long({
-    file: '/usr/share/php/Malkusch/Lock',
-    open: (stage, recipe) => (name) =>
-      new Driver(start(stage, ['php', here('matrix/drivers/locks.php')])).acquire(recipe, name),
-  }),
+  go: long(driven(languages.IN_GO_LONG)),
+  debianGo: long(driven(languages.IN_DEBIAN_GO)),
+  debianPhp: long(driven(inPhp('/usr/share/php/Malkusch/Lock'), 'matrix', 'start')),
 
-  jetcd: jvm('JetcdLocks', jars('jetcd')),
-  redisson: jvm('RedissonLocks', jars('redisson')),
-  spring: jvm('SpringLocks', jars('matrix-java'), jars('java-locks')),
-  oldShedLock: jvm('SpringLocks', jars('shedlock-5'), jars('matrix-java'), jars('java-locks')),
-  curator: jvm('ZooKeeperLocks', jars('zookeeper-java/lib'), ...ZOOKEEPER_RECIPES),
-  debianCurator: jvm(
-    'ZooKeeperLocks',
-    ...debianJars('curator-recipes', 'curator-framework', 'curator-client', 'guava'),
-    ...debianJars('zookeeper', 'zookeeper-jute', 'slf4j-api', 'slf4j-nop'),
-    ...ZOOKEEPER_RECIPES,
-  ),
+  jetcd: jvm('JetcdLocks', [jars('jetcd')]),
+  redisson: jvm('RedissonLocks', [jars('redisson')]),
+  spring: jvm('SpringLocks', SPRING),
+  oldShedLock: jvm('SpringLocks', [jars('shedlock-5'), ...SPRING], SPRING),
+  curator: jvm('ZooKeeperLocks', CURATOR),
+  debianCurator: jvm('ZooKeeperLocks', DEBIAN_CURATOR, CURATOR),
 } satisfies Record<string, Runner>;

@@ -1,7 +1,9 @@
+import type { Caller, Driver } from '../../drivers/driver.ts';
 import type { Way } from '../ways.ts';
-import type { Ask, Event, Listener } from './drivers.ts';
 import { type Kind, type Report, restartExcuses } from './findings.ts';
-import type { Jobs } from './jobs.ts';
+import type { JobEvent, Jobs } from './jobs.ts';
+
+type Event = 'error' | 'disconnect' | 'lost-hold' | 'left-taken' | JobEvent;
 
 /** How long a Sentinel client may take to follow a leader transfer. */
 const MOVE_MS = 10_000;
@@ -12,7 +14,7 @@ const RESENT = /^the hold count is not 0|^no permit is left/;
 export class Copy {
   readonly node: number;
   readonly way: Way;
-  readonly ask: Ask;
+  readonly caller: Caller;
   steps = 0;
   readonly #report: Report;
   readonly #jobs: Jobs | undefined;
@@ -27,16 +29,10 @@ export class Copy {
   #stuckAt: number | undefined;
   readonly #seenInRestart = new Set<Kind>();
 
-  constructor(
-    node: number,
-    way: Way,
-    attach: (listener: Listener) => Ask,
-    report: Report,
-    jobs?: Jobs,
-  ) {
+  constructor(node: number, way: Way, driver: Pick<Driver, 'attach'>, report: Report, jobs?: Jobs) {
     this.node = node;
     this.way = way;
-    this.ask = attach((event, text) => this.saw(event, text));
+    this.caller = driver.attach((event, text) => this.saw(event as Event, text));
     this.#report = report;
     this.#jobs = jobs;
     this.#workedAt = jobs === undefined ? Infinity : 0;
@@ -75,7 +71,7 @@ export class Copy {
   async step(): Promise<boolean> {
     const start = performance.now();
     try {
-      await this.ask(this.isAtRestart ? 'resume' : 'step');
+      await this.caller.ask(this.isAtRestart ? 'resume' : 'step');
       this.#steppedAt = start;
       this.steps++;
       return true;

@@ -3,12 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { previousBuild, RELEASES } from '../../../support/previous-build.ts';
 import { isLong } from '../../../support/rounds.ts';
 import { testsWithFile } from '../../consul/servers.ts';
+import type { Listener } from '../../drivers/driver.ts';
 import { lockstep } from '../service.ts';
 import { HAPROXY, WAYS, type Way } from '../ways.ts';
 import { Copy } from './copy.ts';
 import { ordinaryDay } from './day.ts';
 import type { Disturbance } from './disturbances.ts';
-import type { Listener } from './drivers.ts';
 import type { Report } from './findings.ts';
 import { Jobs } from './jobs.ts';
 import { LIBRARIES } from './libraries.ts';
@@ -74,9 +74,9 @@ describe('the count', () => {
     let saw!: Listener;
     const attach = (listener: Listener) => {
       saw = listener;
-      return async () => undefined;
+      return { id: '0', ask: async () => true };
     };
-    const copy = new Copy(0, way, attach, report, jobs);
+    const copy = new Copy(0, way, { attach }, report, jobs);
     return { found, jobs, copy, saw };
   }
 

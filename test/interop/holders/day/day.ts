@@ -1,16 +1,18 @@
 // All programs work at once, on one cluster, while it goes through the disturbances.
+
 import { execFile } from 'node:child_process';
+import { setMaxListeners } from 'node:events';
 import { promisify } from 'node:util';
 import { Random } from '../../../chaos/random.ts';
 import { within } from '../../../chaos/stage.ts';
 import { pass, until } from '../../../support/until.ts';
+import { Drivers } from '../../drivers/driver.ts';
 import type { Protocol } from '../contender.ts';
 import { NODES } from '../nodes.ts';
 import type { Service } from '../service.ts';
 import { type Way, Ways } from '../ways.ts';
 import { Copy } from './copy.ts';
 import { DISTURBANCES, type Disturbance, type Scene } from './disturbances.ts';
-import { Drivers, type Listener } from './drivers.ts';
 import type { Finding, Report } from './findings.ts';
 import { Jobs } from './jobs.ts';
 import type { Library, Recipe } from './libraries.ts';
@@ -76,9 +78,9 @@ class Day implements Scene {
   readonly random = new Random(1, 'timing');
   readonly #settings: Settings;
   readonly #ways: Ways;
-  readonly #drivers = new Drivers();
   readonly #stalls = new Stalls();
   readonly #end = new AbortController();
+  readonly #drivers = new Drivers(this.#end.signal);
   readonly #start = performance.now();
   readonly #programs: Program[] = [];
   readonly #findings: Finding[] = [];
@@ -95,6 +97,7 @@ class Day implements Scene {
   constructor(settings: Settings, service: Service) {
     this.#settings = settings;
     this.service = service;
+    setMaxListeners(0, this.#end.signal);
     this.#ways = new Ways(service.ports, settings.ways);
   }
 
@@ -103,12 +106,11 @@ class Day implements Scene {
       ({ protocol }) => this.#ways.of(protocol).length > 0,
     );
     if (libraries.length === 0) throw new Error('none of the libraries can use this server');
-    void this.#stalls.watch(this.#drivers.directory, this.#end.signal, this.log);
+    void this.#stalls.watch(this.#end.signal, this.log);
     await this.#burst(this.#settings.firstBurst);
     await this.#ways.start();
     for (const [i, library] of libraries.entries()) {
-      const command = await library.command(this.#drivers.directory);
-      for (const recipe of library.recipes) await this.#open(library, command, recipe, i);
+      for (const recipe of library.recipes) await this.#open(library, recipe, i);
     }
     await this.#begin();
     for (const [i, disturbance] of this.#settings.disturbances.entries()) {
@@ -128,7 +130,6 @@ class Day implements Scene {
   async stop(): Promise<void> {
     this.#isWorking = false;
     this.#end.abort();
-    this.#drivers.stop();
     await this.#ways.stop();
   }
 
@@ -201,27 +202,23 @@ class Day implements Scene {
   }
 
   /** The copies connect in different ways. `turn` spreads those that know one node over the nodes. */
-  async #open(
-    library: Library,
-    command: readonly string[],
-    recipe: Recipe,
-    turn: number,
-  ): Promise<void> {
+  async #open(library: Library, recipe: Recipe, turn: number): Promise<void> {
     const name = `${library.name} ${recipe.name}`;
-    const { protocol } = library;
+    const { protocol, type = `day ${library.name}` } = library;
     const ways = this.#ways.of(protocol);
     const jobs = recipe.hasJobs && new Jobs(this.#reporter(name));
-    const attach = (listener: Listener) => this.#drivers.attach(command, listener);
+    const driver = this.#drivers.shared(library.command);
     const copies: Copy[] = [];
     for (const i of NODES) {
       const node = i % (this.service.ports[protocol] ?? NODES).length;
       const way = ways.find((each) => each === recipe.way) ?? ways[(i + turn) % ways.length]!;
-      const copy = new Copy(node, way, attach, this.#reporter(name, node, way), jobs);
+      const copy = new Copy(node, way, driver, this.#reporter(name, node, way), jobs);
       const addresses = this.#ways.addresses(protocol, way, node);
-      const request = `open ${name} ${addresses} ${name.replace(' ', '-')} ${i}`;
+      const { id, ask } = copy.caller;
+      const request = `open ${type} ${id} ${recipe.name} ${addresses} ${name.replace(' ', '-')} ${i}`;
       // A library's own time limits also apply while it loads its code.
       const isOpen = () =>
-        within(copy.ask(request), START_MS).then(
+        within(ask(request), START_MS).then(
           () => true,
           async (error) => {
             this.log(`${name} cannot connect yet: ${error}`);

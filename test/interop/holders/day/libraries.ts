@@ -1,9 +1,18 @@
 // The libraries of the ordinary day, and the programs that are written with each.
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
-import { PYTHON, pythonWithClient } from '../../../support/python-client.ts';
-import { TOOLS } from '../../../support/tools.ts';
-import { compileJava, here, jars, java, python } from '../../bridge/programs.ts';
+//
+// A recipe's `open` takes `ID RECIPE ADDRESSES KEY COPY`, where several Redis addresses are Sentinels.
+// Its call `step` is one write, lock cycle or new job. `resume` is the same, after a restart of a
+// node that the copy may use. The text of a job's event begins with the job's id.
+import {
+  IN_GO,
+  IN_GO_LONG,
+  IN_NODE,
+  IN_PYTHON_CLIENT,
+  inJava,
+  inPython,
+  jars,
+  type Runner,
+} from '../../drivers/runners.ts';
 import type { Protocol } from '../contender.ts';
 import type { Way } from '../ways.ts';
 
@@ -23,46 +32,17 @@ export interface Recipe {
   readonly needsLockstep?: true;
 }
 
-export interface Library {
+export interface Library extends Runner {
   readonly name: string;
   readonly protocol: Protocol;
   readonly recipes: readonly Recipe[];
-  /** Exists if the library is installed. */
-  readonly file: string;
   /** The short round leaves it out. */
   readonly isLong?: true;
-  /** The driver's command line. What it has to compile goes into `directory`. */
-  command(directory: string): string[] | Promise<string[]>;
+  /** Its class, in Java. Other languages have the library's name in their file `day`. */
+  readonly type?: string;
 }
 
-type Runner = Pick<Library, 'file' | 'command'>;
-
-const SOURCES = '../holders/day/drivers';
-
-const run = (file: string, ...args: string[]): Runner => ({ file, command: () => [file, ...args] });
-const inNode = run(process.execPath, here(`${SOURCES}/node.mjs`));
-const inGo = (program: string): Runner => run(join(TOOLS, program));
-const inPython = (environment: string, folder = environment): Runner => ({
-  file: join(TOOLS, folder),
-  command: () => [
-    ...['env', `PYTHONPATH=${join(TOOLS, folder)}`, 'PYTHONDONTWRITEBYTECODE=1'],
-    ...[python(environment), here(`${SOURCES}/programs.py`)],
-  ],
-});
-const pythonClient: Runner = {
-  file: PYTHON,
-  command: () => [...pythonWithClient(), here(`${SOURCES}/programs.py`)],
-};
-const inJava = (type: string, folder: string): Runner => ({
-  file: join(TOOLS, folder),
-  async command(directory) {
-    const classes = join(directory, folder);
-    mkdirSync(classes, { recursive: true });
-    const sources = ['Program', type].map((name) => `${SOURCES}/java/${name}.java`);
-    await compileJava(sources, [jars(folder)], classes);
-    return [...java([classes, jars(folder)], 'Program'), type];
-  },
-});
+const jvm = (type: string, folder: string) => ({ ...inJava([type], [jars(folder)]), type });
 
 const often = (name: string): Recipe => ({ name, restMs: 700 });
 const seldom = (name: string): Recipe => ({ name, restMs: 6000 });
@@ -94,41 +74,33 @@ const long = (...args: Parameters<typeof library>): Library => ({
 });
 
 export const LIBRARIES: readonly Library[] = [
-  library(
-    'clientv3',
-    'etcd',
-    inGo('day-etcd'),
-    often('Put'),
-    lock('Mutex'),
-    busy('all'),
-    pipeline('batch'),
-  ),
-  long('jetcd', 'etcd', inJava('JetcdProgram', 'jetcd'), lock('Lock')),
-  library('lockstep-client', 'etcd', inNode, lock('withLock'), seldom('lead')),
-  long('lockstep-python', 'etcd', pythonClient, lock('lock'), seldom('lead')),
+  library('clientv3', 'etcd', IN_GO, often('Put'), lock('Mutex'), busy('all'), pipeline('batch')),
+  long('jetcd', 'etcd', jvm('JetcdProgram', 'jetcd'), lock('Lock')),
+  library('lockstep-client', 'etcd', IN_NODE, lock('withLock'), seldom('lead')),
+  long('lockstep-python', 'etcd', IN_PYTHON_CLIENT, lock('lock'), seldom('lead')),
   library(
     'Curator',
     'zookeeper',
-    inJava('CuratorProgram', 'zookeeper-java/lib'),
+    jvm('CuratorProgram', 'zookeeper-java/lib'),
     lock('InterProcessMutex'),
     often('LeaderLatch'),
   ),
   long('kazoo', 'zookeeper', inPython('kazoo'), often('setData'), lock('Lock')),
-  long('Redisson-3', 'redis', inJava('RedissonProgram', 'redisson-3'), ...REDISSON),
+  long('Redisson-3', 'redis', jvm('RedissonProgram', 'redisson-3'), ...REDISSON),
   long(
     'Redisson-4',
     'redis',
-    inJava('RedissonProgram', 'redisson'),
+    jvm('RedissonProgram', 'redisson'),
     ...REDISSON,
     seldom('NonReentrantLock'),
     seldom('NonReentrantFairLock'),
   ),
-  long('Lettuce', 'redis', inJava('LettuceProgram', 'java-locks'), lock('SET-NX')),
+  long('Lettuce', 'redis', jvm('LettuceProgram', 'java-locks'), lock('SET-NX')),
   long('redis-py', 'redis', inPython('redis-py'), often('LPUSH'), lock('Lock')),
   library(
     'ioredis',
     'redis',
-    inNode,
+    IN_NODE,
     often('INCR'),
     lock('SET-NX'),
     { ...often('LOCK-SHARED'), hasRivals: true, needsLockstep: true },
@@ -136,7 +108,7 @@ export const LIBRARIES: readonly Library[] = [
     pipeline('half-close'),
     often('send-and-exit'),
   ),
-  library('BullMQ', 'redis', inNode, JOBS),
+  library('BullMQ', 'redis', IN_NODE, JOBS),
   long('Celery', 'redis', inPython('redis-py', 'celery'), JOBS),
-  long('consul-api', 'consul', inGo('day-consul'), often('Put'), lock('Lock')),
+  long('consul-api', 'consul', IN_GO_LONG, often('Put'), lock('Lock')),
 ];

@@ -1,4 +1,6 @@
+import { rmSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pass } from '../../../support/until.ts';
 
@@ -17,8 +19,10 @@ export class Stalls {
     return Math.max(this.#longestMs, this.#currentMs());
   }
 
-  async watch(directory: string, signal: AbortSignal, log: (text: string) => void): Promise<void> {
-    const file = await open(join(directory, 'probe'), 'w');
+  async watch(signal: AbortSignal, log: (text: string) => void): Promise<void> {
+    const path = join(tmpdir(), `lockstep-stalls-${process.pid}`);
+    const file = await open(path, 'w');
+    signal.addEventListener('abort', () => rmSync(path, { force: true }));
     while (!signal.aborted) {
       this.#syncedAt = performance.now();
       await pass(INTERVAL_MS);

@@ -1,7 +1,8 @@
-import { copyFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { JVM_FLAGS } from '../../../support/java.ts';
 import { TOOLS, which } from '../../../support/tools.ts';
+import { copyGoModule } from '../../drivers/runners.ts';
 import { PYTHON } from '../lock-client.ts';
 
 /**
@@ -85,9 +86,7 @@ const go = (imports: string, acquire: string): Runner => ({
   installed: which('go') ?? 'go',
   isLong: true,
   command(code, directory) {
-    for (const file of ['go.mod', 'go.sum']) {
-      copyFileSync(new URL(`../locks/go/${file}`, import.meta.url), join(directory, file));
-    }
+    copyGoModule(directory, 'guide');
     const source = `package main
       import ("bufio"; "context"; "fmt"; "os"; "time"; "github.com/redis/go-redis/v9"; ${imports})
       func main() {
@@ -269,7 +268,7 @@ lock = cache.lock(name, timeout=300); lock.acquire()`,
     'bsm/redislock',
     'NAME',
     go(
-      '"github.com/bsm/redislock"',
+      'redislock "lockstep.invalid/redislock-0.9"',
       'lock, _ := redislock.Obtain(ctx, client, name, time.Hour, &redislock.Options{Metadata: "host-1"})',
     ),
   ),

@@ -1,11 +1,11 @@
-"""A Celery worker. It reports on the standard output of programs.py, which starts it."""
+"""A Celery worker. It reports on the standard output of the Python driver, which starts it."""
 
 import logging
 import sys
 import traceback
 
 from celery import Celery, Task, signals
-from programs import SENTINEL, say, work
+from day import SENTINEL, say, work
 
 ID, BROKER = sys.argv[1:]
 app = Celery(broker=BROKER, broker_transport_options=SENTINEL)

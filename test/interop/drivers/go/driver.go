@@ -1,0 +1,74 @@
+// The Go driver. ../driver.ts describes the protocol.
+// Only long runs need the files with the tag `long`, and Consul's library is slow to compile.
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+)
+
+// What one contender can be asked, by name.
+type calls map[string]func(args []string) error
+
+var (
+	recipes     = map[string]func(args []string) (calls, error){}
+	contenders  sync.Map
+	errNo       = errors.New("no")
+	ctx         = context.Background()
+	sessionTime = duration(os.Getenv("SESSION_MS"))
+	leaseTime   = duration(os.Getenv("LEASE_MS"))
+)
+
+func duration(ms string) time.Duration {
+	parsed, _ := time.ParseDuration(ms + "ms")
+	return parsed
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func plain(call func() error) func([]string) error {
+	return func([]string) error { return call() }
+}
+
+// A lock that its library renews by itself.
+func held(release func() error) calls {
+	return calls{"release": plain(release), "renew": func([]string) error { return nil }}
+}
+
+func run(id, call string, args []string) error {
+	if call == "open" {
+		opened, err := recipes[args[0]+" "+args[1]](args[2:])
+		contenders.Store(id, opened)
+		return err
+	}
+	stored, _ := contenders.Load(id)
+	return stored.(calls)[call](args)
+}
+
+func answer(words []string) {
+	switch err := run(words[0], words[1], words[2:]); err {
+	case nil:
+		fmt.Println(words[0], "ok")
+	case errNo:
+		fmt.Println(words[0], "no")
+	default:
+		fmt.Printf("%s error %q\n", words[0], err)
+	}
+}
+
+func main() {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		go answer(strings.Fields(lines.Text()))
+	}
+}

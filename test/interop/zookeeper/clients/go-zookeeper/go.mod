@@ -1,5 +1,0 @@
-module lockstep.invalid/go-zookeeper
-
-go 1.24.0
-
-require github.com/go-zookeeper/zk v1.0.4
