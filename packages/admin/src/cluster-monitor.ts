@@ -1,4 +1,5 @@
 import type { Clock, MemberId, Timer } from '@lockstep/model';
+import { every } from '@lockstep/model/internal';
 import {
   backgroundSink,
   memberName,
@@ -104,7 +105,7 @@ export class ClusterMonitor {
       }),
     );
     this.#tickedMs = clock.monotonicMs();
-    this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
+    this.#timer = every(clock, TICK_MS, () => this.#tick());
     this.#journal.followLeadership(replica.status(), this.#quorumLoss);
   }
 
@@ -221,7 +222,6 @@ export class ClusterMonitor {
     const busyMs = this.#options.busyMs?.() ?? 0;
     if (this.#load.push({ atMs: nowMs, busyMs }) > LOAD_TICKS + 1) this.#load.shift();
     this.#checked = this.#checks.flatMap((check) => check());
-    this.#timer = clock.setTimer(TICK_MS, () => this.#tick());
     // A member may restart with a release that sends no reports.
     for (const id of this.#received.keys()) if (!isConnected(id, status)) this.#received.delete(id);
     if (status.peers.length > 0) replica.gossip(REPORT_GOSSIP, encodeReport(this.#report(status)));

@@ -1,12 +1,13 @@
-import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { openFiles } from '@lockstep/listener';
+import type { Clock } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { QUOTA_OPTION } from '@lockstep/state-machine';
 import { collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client';
+import { EventLoopDelay } from './event-loop-delay.ts';
 import type { Instruments } from './instruments.ts';
 
-/** Each sample of the event loop wakes an idle member, so a shorter interval costs too much. */
-const LOOK_MS = 20;
+/** prom-client's monitor of the event loop cannot be turned off, only slowed down. */
+const NEVER_MS = 2 ** 31 - 1;
 
 /** These default metrics of prom-client visit every connection at each scrape, which is slow. */
 const COSTLY = [
@@ -19,14 +20,15 @@ export class Metrics {
   readonly #registry = new Registry();
   readonly #aboutTenants = new Registry();
   #rendering: Promise<string> | undefined;
-  readonly #loop = monitorEventLoopDelay({ resolution: LOOK_MS });
 
-  constructor(replica: Replica, instruments?: Instruments) {
-    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: LOOK_MS });
+  /** With a `clock`, the event loop is sampled by its timer for as long as the process runs. */
+  constructor(replica: Replica, instruments?: Instruments, clock?: Clock) {
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: NEVER_MS });
     for (const name of COSTLY) this.#registry.removeSingleMetric(name);
     this.#gauge('process_open_fds', 'Number of open file descriptors.', () => openFiles() ?? 0);
     instruments?.register(this.#registry);
-    this.#loop.enable();
+    const delay = new EventLoopDelay(clock);
+    delay.register(this.#registry);
     this.#gauge('lockstep_is_leader', '1 if this member is the leader.', () =>
       replica.status().role === 'leader' ? 1 : 0,
     );
@@ -91,12 +93,7 @@ export class Metrics {
     this.#gauge(
       'lockstep_event_loop_delay_max_seconds',
       'Longest event-loop stall since the last scrape.',
-      () => {
-        // The maximum includes the sampling interval.
-        const betweenMs = this.#loop.max / 1e6;
-        this.#loop.reset();
-        return Math.max(0, betweenMs - LOOK_MS) / 1000;
-      },
+      () => delay.takeLongestMs() / 1000,
     );
   }
 

@@ -4,6 +4,7 @@ export { bisect } from './bisect.ts';
 export { setBounded } from './bounded-map.ts';
 export { asBuffer, BufferView } from './buffer-view.ts';
 export { costlyInvariants } from './costly-invariants.ts';
+export { every } from './every.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, FEATURES, SINCE } from './features.ts';
 export { formatBytes } from './format-bytes.ts';
 export { millisecondsOf, parseGoDuration } from './go-duration.ts';

@@ -16,6 +16,11 @@ export interface Clock {
   wallMs(): number;
   /** Calls back once, not before `delayMs` have passed. */
   setTimer(delayMs: number, callback: () => void): Timer;
+  /**
+   * Calls back repeatedly, and once after a stall of any length. A call may move by up to 25 ms to
+   * share a wake-up with others, so this is for periodic checks and not for deadlines.
+   */
+  every?(intervalMs: number, callback: () => void): Timer;
 }
 
 export interface Random {
@@ -148,6 +153,8 @@ export interface CheckpointStore {
   snapshot(): CheckpointSnapshot;
   /** A write is waiting for disk space, and will be retried automatically. */
   readonly outOfSpace?: boolean;
+  /** True if the disk was nearly full a moment ago. */
+  readonly isShortOfSpace?: boolean;
   close(done: Done): void;
 }
 

@@ -1,7 +1,7 @@
 import { RefusalLog } from '@lockstep/listener';
 import { clientPlaces, countRefusal, whenFilesRunShort } from '@lockstep/listener/internal';
 import { LockstepError } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { every, SINCE } from '@lockstep/model/internal';
 import type { StateView } from '@lockstep/state-machine';
 import { encodeAuth, gateOf, tenantsOf } from '@lockstep/tenants';
 import type { Closable } from '../member/shutdown.ts';
@@ -70,10 +70,10 @@ export function startAuthentication(
       ? countRefusal('awaited-logins')
       : countRefusal('tenant', `a client of tenant ${tenant.name}`);
   whenFilesRunShort(() => shares.makeRoom());
-  const sharesTimer = setInterval(() => shares.enforce(), SHARES_CHECK_MS);
+  const sharesTimer = every(ADAPTER_PORTS.clock, SHARES_CHECK_MS, () => shares.enforce());
   return {
     close(done) {
-      clearInterval(sharesTimer);
+      sharesTimer.cancel();
       clearInterval(timer);
       done();
     },

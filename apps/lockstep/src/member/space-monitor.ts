@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@lockstep/model';
-import { formatBytes, SINCE } from '@lockstep/model/internal';
+import { every, formatBytes, SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { encodeSetMemoryLimit, QUOTA_OPTION } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
@@ -32,10 +32,9 @@ export function memoryLimitOf(settings: Settings, log: Logger): MemoryLimit {
 /** Publishes this member's memory limit, and logs when memory, quota or disk run out. */
 export class SpaceMonitor {
   readonly #replica: Replica;
-  readonly #clock: Clock;
   readonly #log: Pick<Logger, 'info' | 'warn' | 'error'>;
   readonly #limitAt: MemoryLimit;
-  #timer: Timer | undefined;
+  readonly #timer: Timer;
   #isPublishing = false;
   #isDiskFull = false;
   #isRefusing = false;
@@ -49,14 +48,14 @@ export class SpaceMonitor {
     limitAt: MemoryLimit,
   ) {
     this.#replica = replica;
-    this.#clock = clock;
     this.#log = log;
     this.#limitAt = limitAt;
     this.#check();
+    this.#timer = every(clock, CHECK_MS, () => this.#check());
   }
 
   close(done: () => void): void {
-    this.#timer?.cancel();
+    this.#timer.cancel();
     done();
   }
 
@@ -69,7 +68,6 @@ export class SpaceMonitor {
     this.#reportDisk();
     this.#reportRefusal();
     this.#reportUnprotected();
-    this.#timer = this.#clock.setTimer(CHECK_MS, () => this.#check());
   }
 
   #publish(): void {

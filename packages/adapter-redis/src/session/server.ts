@@ -12,7 +12,7 @@ import {
   type Sequence,
   type Timer,
 } from '@lockstep/model';
-import { LATE_MS } from '@lockstep/model/internal';
+import { every, LATE_MS } from '@lockstep/model/internal';
 import {
   type ClientCounts,
   type Clients,
@@ -192,7 +192,7 @@ export class RedisServer implements EventSink {
     this.#pubsub.changed = (...count) => this.announcer.changedCount(...count);
     this.outage = new Outage(this.context, this.#sessions);
     this.memberLease = new MemberLease(this.context);
-    this.#beatLater();
+    this.#startBeats();
     this.#unsubscribe = replica.subscribe(this);
     this.#refreshLater();
   }
@@ -456,10 +456,9 @@ export class RedisServer implements EventSink {
     }
   }
 
-  #beatLater(): void {
+  #startBeats(): void {
     const { clock } = this.context;
-    this.#beat = clock.setTimer(BEAT_MS, () => {
-      this.#beatLater();
+    this.#beat = every(clock, BEAT_MS, () => {
       this.announcer.tick(clock.monotonicMs());
       this.outage.beat();
       this.#idle.sweep(this.context);

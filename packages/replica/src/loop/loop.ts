@@ -1,5 +1,5 @@
 import { invariant, type MemberId, NO_MEMBER, probe, type Timer } from '@lockstep/model';
-import { LATE_MS } from '@lockstep/model/internal';
+import { every, LATE_MS } from '@lockstep/model/internal';
 import type { Ready } from '@lockstep/raft';
 import type { LoopControl } from '../host.ts';
 import { ApplyLag } from '../requests/apply-lag.ts';
@@ -56,7 +56,7 @@ export class Loop implements LoopControl {
     parts.repair.start();
     parts.membership.updatePeers(parts.configuration);
     parts.options.network.start(this.#input);
-    this.#armTick();
+    this.#startTicks();
     this.wake();
   }
 
@@ -88,14 +88,16 @@ export class Loop implements LoopControl {
     parts.options.onFatal(error);
   }
 
-  #armTick(): void {
+  /** A stall of any length counts as one tick. */
+  #startTicks(): void {
     const { parts } = this;
-    const dueMs = parts.nowMs + parts.settings.tickMs;
-    this.#tickTimer = parts.options.clock.setTimer(parts.settings.tickMs, () => {
+    const { tickMs } = parts.settings;
+    let dueMs = parts.nowMs + tickMs;
+    this.#tickTimer = every(parts.options.clock, tickMs, () => {
+      const { nowMs } = parts;
       this.#tickDue = true;
-      parts.stalls.note(parts.nowMs - dueMs, parts.nowMs);
-      // Rearm only now, so that a stall of any length counts as one tick.
-      this.#armTick();
+      parts.stalls.note(nowMs - dueMs, nowMs);
+      dueMs = nowMs + tickMs;
       this.wake();
     });
   }

@@ -3,6 +3,7 @@ import './optimizer.ts';
 import { randomFillSync } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Clock, Random, Scheduler, Timer } from '@lockstep/model';
+import { Pulse } from './pulse.ts';
 
 /** Node fires a timer with a longer delay at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -20,12 +21,15 @@ export function setLongTimer(delayMs: number, callback: () => void): () => void 
   return () => clearTimeout(timer);
 }
 
+const pulse = new Pulse(() => performance.now());
+
 export const nodeClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   setTimer(delayMs: number, callback: () => void): Timer {
     return { cancel: setLongTimer(delayMs, callback) };
   },
+  every: (intervalMs, callback) => pulse.every(intervalMs, callback),
 };
 
 /** Random bytes are fetched in bulk: a call takes as long for four bytes as for all of these. */

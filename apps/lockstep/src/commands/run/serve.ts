@@ -210,7 +210,7 @@ export async function serve(
     .flatMap(({ adapter }) => adapter.keys ?? [])
     .map((one) => one.keyspace);
   const backup = archive?.start(replica, monitor, keyspaces);
-  const metrics = new Metrics(replica, instruments);
+  const metrics = new Metrics(replica, instruments, nodeClock);
   const isProtected = (): boolean =>
     security.namesAdministrators === true ||
     // Until it has joined, the member does not know whether the cluster has users.
