@@ -97,8 +97,12 @@ export interface ReplicaOptions {
 export interface Tuning {
   readonly tickMs: number;
   readonly imageFlushMs: number;
-  /** Under load a checkpoint batch waits up to this many flush intervals. Default: 5. */
+  /** A growing checkpoint batch waits up to this many flush intervals. Default: 5. */
   readonly imageFlushIntervalsMax?: number;
+  /** Growth in one flush interval that makes a checkpoint batch wait. Default: any. */
+  readonly flushGrowthBytes?: number;
+  /** Entries that only renew leases wait this long for a checkpoint batch. 0: like the others. */
+  readonly renewalsFlushMs?: number;
   readonly imageFlushBytes: number;
   readonly imageSyncMs: number;
   readonly imageSyncBytes: number;
@@ -139,6 +143,7 @@ const MIB = 1024 * 1024;
 export const DEFAULT_TUNING: Tuning = {
   tickMs: 50,
   imageFlushMs: 100,
+  renewalsFlushMs: 60_000,
   imageFlushBytes: 4 * 1024 * 1024,
   imageSyncMs: 3000,
   imageSyncBytes: 32 * 1024 * 1024,

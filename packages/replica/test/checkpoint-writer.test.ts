@@ -63,7 +63,7 @@ describe('the position of an image', () => {
 
 describe('the image writer', () => {
   it.each([
-    { valueBytes: 100, expected: [100, 200, 300, 400, 500, 600, 700, 800, 900, 1000, 1100] },
+    { valueBytes: 100, expected: [500, 1000, 1200] },
     { valueBytes: 1024, expected: [500, 1000, 1200] },
     { valueBytes: 20_000, expected: [300, 600, 900, 1200] },
   ])('lets a growing batch wait, within limits: $valueBytes bytes', ({ valueBytes, expected }) => {

@@ -1,3 +1,4 @@
+import { statfs } from 'node:fs';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import type {
   CheckpointChange,
@@ -21,6 +22,7 @@ const PAGE_RECORDS_MAX = 10_000;
 const CHANGES_PER_ITERATION = 1000;
 
 const SPACE_RETRY_MS = 1000;
+const SHORT_BYTES = 64 * 1024 * 1024;
 
 const TABLES_PROPERTY = 'leveldb.sstables';
 
@@ -40,6 +42,8 @@ export class LevelCheckpointStore implements CheckpointStore {
   /** Reads that wait for the database to be reopened. */
   #waiting: (() => void)[] | undefined;
   #retry: NodeJS.Timeout | undefined;
+  #isShortOfSpace = false;
+  #spaceDueMs = 0;
   outOfSpace = false;
   /** Called when the store's files are no longer in use. */
   onClosed: () => void = () => {};
@@ -47,6 +51,19 @@ export class LevelCheckpointStore implements CheckpointStore {
   constructor(database: LevelDatabase, waitsForSpace = true) {
     this.#database = database;
     this.#waitsForSpace = waitsForSpace;
+  }
+
+  /** Returns the last answer of the file system, and asks it again. */
+  get isShortOfSpace(): boolean {
+    if (performance.now() >= this.#spaceDueMs) {
+      // A call that hangs occupies a thread, which the log needs too. So no other is started.
+      this.#spaceDueMs = Number.POSITIVE_INFINITY;
+      statfs(this.#database.location, (error, stats) => {
+        this.#isShortOfSpace = error !== null || stats.bavail * stats.bsize < SHORT_BYTES;
+        this.#spaceDueMs = performance.now() + SPACE_RETRY_MS;
+      });
+    }
+    return this.#isShortOfSpace;
   }
 
   write(changes: Iterable<CheckpointChange>, sync: boolean, done: Done): void {

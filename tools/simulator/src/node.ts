@@ -34,6 +34,13 @@ import { CURRENT, isOlder, type Software } from './software.ts';
 import { chargeWork } from './work.ts';
 import { beginLife, type Life, type World } from './world.ts';
 
+/** For settings that leave these out. Replay files depend on the values. */
+const UNDEFERRED = {
+  deferralMs: 0,
+  imageFlushIntervalsMax: 1,
+  flushGrowthBytes: 8192,
+  renewalsFlushMs: 0,
+};
 export const CLUSTER = '00000000000000cc';
 /** Time limit for an orderly stop: leadership transfer, pending checkpoint writes and syncs. */
 const STOP_MS = 10_000;
@@ -396,7 +403,7 @@ export class SimNode {
       heartbeatMs: settings.heartbeatMs,
       electionMs: settings.electionMs,
       requestTimeoutMs: settings.requestTimeoutMs,
-      tuning: { deferralMs: 0, imageFlushIntervalsMax: 1, ...settings.tuning },
+      tuning: { ...UNDEFERRED, ...settings.tuning },
       onFatal: (error) => {
         if (life.alive) this.#stop(error.stack ?? error.message);
       },

@@ -18,7 +18,7 @@ export interface Settings {
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;
-  /** Without `deferralMs` and `imageFlushIntervalsMax` nothing is deferred. */
+  /** Without `deferralMs`, `imageFlushIntervalsMax` and `renewalsFlushMs` nothing is deferred. */
   readonly tuning: Partial<Tuning>;
   readonly segmentBytes: number;
   readonly logCacheBytes: number;
@@ -192,7 +192,13 @@ function drawDeferral(
 ): Pick<Settings, 'tuning' | 'isAlwaysIdle' | 'unhurriedShare'> {
   const stream = world.stream('deferral');
   return {
-    tuning: { ...tuning, deferralMs: stream.pick([1, 5, 5, 5, 20]), imageFlushIntervalsMax: 5 },
+    tuning: {
+      ...tuning,
+      deferralMs: stream.pick([1, 5, 5, 5, 20]),
+      imageFlushIntervalsMax: 5,
+      flushGrowthBytes: 1,
+      renewalsFlushMs: world.stream('renewals flush').pick([1000, 60_000]),
+    },
     isAlwaysIdle: stream.chance(0.6),
     unhurriedShare: stream.pick([0, 0, 0.3, 1]),
   };

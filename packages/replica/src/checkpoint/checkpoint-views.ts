@@ -38,6 +38,7 @@ export class CheckpointViews {
 
   open(done: CheckpointViewDone): void {
     this.#asked.push({ index: this.#host.machine.appliedIndex, done });
+    this.#host.writer.hurry();
     this.#host.wake();
   }
 

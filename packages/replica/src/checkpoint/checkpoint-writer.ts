@@ -71,8 +71,12 @@ function verifyChecksum(bytes: Uint8Array): void {
 export interface CheckpointWriterOptions {
   readonly clock: Clock;
   readonly flushMs: number;
-  /** Under load a batch waits up to this many times `flushMs`. Default: 5. */
+  /** A batch that keeps growing waits up to this many times `flushMs`. Default: 5. */
   readonly intervalsMax?: number | undefined;
+  /** Growth in one interval that makes a batch wait. Default: any. */
+  readonly growthBytes?: number | undefined;
+  /** Entries that only renew leases wait this long for a batch. Default: like other entries. */
+  readonly renewalsMs?: number | undefined;
   readonly flushBytes: number;
   /** A durable position is reported after this time, or after `syncBytes`. */
   readonly syncMs: number;
@@ -85,10 +89,9 @@ export interface CheckpointWriterOptions {
 }
 
 /**
- * A batch that grew by this much in one interval waits for another, up to a limit. Under load, the
- * syncs compete with the log's, and a longer batch replaces more of its own rows.
+ * A batch that grew in one interval waits for another, up to a limit. Its syncs compete with the
+ * log's, and a longer batch replaces more of its own rows.
  */
-const BUSY_BYTES = 8 * 1024;
 const INTERVALS_MAX = 5;
 /** A larger batch does not wait: the process keeps the native memory that writing it takes. */
 const WAITING_BYTES_MAX = 512 * 1024;
@@ -98,6 +101,8 @@ const WAITING_BYTES_MAX = 512 * 1024;
  * ms (up to 500 under load) or 4 MiB, cut only at the end of an entry. Every batch is synced,
  * because a power loss may drop an unsynced batch and keep later ones. Every few seconds a position
  * is reported as durable, which lets the log be compacted up to it.
+ *
+ * An idle cluster only renews leases. The log has those entries, so they wait much longer.
  */
 export class CheckpointWriter implements CheckpointSink {
   readonly #options: CheckpointWriterOptions;
@@ -111,6 +116,8 @@ export class CheckpointWriter implements CheckpointSink {
   #reportDueMs: number;
   #bytesUnreported = 0;
   #timer: Timer | undefined;
+  /** Set while renewals wait for a batch. */
+  #renewalsTimer: Timer | undefined;
   /** Flush intervals for which the gathered batch has waited. */
   #intervals = 0;
   #idle: (() => void) | undefined;
@@ -149,15 +156,30 @@ export class CheckpointWriter implements CheckpointSink {
   }
 
   /** A batch may be cut here, between entries. */
-  entryDone(position: CheckpointPosition): void {
+  entryDone(position: CheckpointPosition, onlyRenews = false): void {
     invariant(
       position.index >= (this.#position?.index ?? 0),
       'the checkpoint goes back in the log',
     );
     this.#midEntry = false;
     this.#position = position;
-    if (this.#gathered.bytes >= this.#options.flushBytes) this.#flush();
-    else this.#arm();
+    const { clock, flushBytes, renewalsMs } = this.#options;
+    if (this.#gathered.bytes >= flushBytes) this.#flush();
+    // The log is preallocated, so it is a batch that finds a full disk in an idle cluster.
+    else if (!onlyRenews || !renewalsMs || this.#closed || this.#store.isShortOfSpace) this.#arm();
+    else this.#renewalsTimer ??= clock.setTimer(renewalsMs, () => this.hurry());
+  }
+
+  /** Ends the wait of renewals, for a caller that needs the checkpoint to catch up. */
+  hurry(): void {
+    if (this.#renewalsTimer === undefined) return;
+    this.#endRenewalsWait();
+    this.#arm();
+  }
+
+  #endRenewalsWait(): void {
+    this.#renewalsTimer?.cancel();
+    this.#renewalsTimer = undefined;
   }
 
   /** Position of the checkpoint on disk. Undefined before the first batch. */
@@ -199,6 +221,7 @@ export class CheckpointWriter implements CheckpointSink {
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
+    this.#endRenewalsWait();
     const idle = this.#idle;
     this.#idle = undefined;
     if (idle === undefined) return;
@@ -211,8 +234,8 @@ export class CheckpointWriter implements CheckpointSink {
     const { bytes } = this.#gathered;
     this.#timer = this.#options.clock.setTimer(this.#options.flushMs, () => {
       this.#timer = undefined;
-      const isBusy = this.#gathered.bytes - bytes >= BUSY_BYTES;
-      const { intervalsMax = INTERVALS_MAX } = this.#options;
+      const { intervalsMax = INTERVALS_MAX, growthBytes = 1 } = this.#options;
+      const isBusy = this.#gathered.bytes - bytes >= growthBytes;
       const mayWait = ++this.#intervals < intervalsMax && this.#gathered.bytes < WAITING_BYTES_MAX;
       if (isBusy && mayWait) this.#arm();
       else this.#flush();
@@ -237,6 +260,7 @@ export class CheckpointWriter implements CheckpointSink {
     }
     this.#timer?.cancel();
     this.#timer = undefined;
+    this.#endRenewalsWait();
     invariant(this.#writing.isEmpty, 'two batches of the checkpoint are written at once');
     this.#writing = this.#gathered;
     this.#gathered = new CheckpointChanges();

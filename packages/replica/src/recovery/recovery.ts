@@ -275,6 +275,8 @@ export function openWriter(
     clock: options.clock,
     flushMs: settings.imageFlushMs,
     intervalsMax: settings.imageFlushIntervalsMax,
+    growthBytes: settings.flushGrowthBytes,
+    renewalsMs: settings.renewalsFlushMs,
     flushBytes: settings.imageFlushBytes,
     syncMs: settings.imageSyncMs,
     syncBytes: settings.imageSyncBytes,

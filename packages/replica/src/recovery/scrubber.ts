@@ -93,6 +93,7 @@ export class Scrubber {
     const { snapshots, compaction, options } = this.#host;
     options.log?.(`${file} is damaged at offset ${offset}: ${reason}; the checkpoint replaces it`);
     compaction.giveUp(last, snapshots.keepFrom);
+    this.#host.writer.hurry();
   }
 
   #stepped(bytes: number, next: 'checkpoint' | 'none'): void {

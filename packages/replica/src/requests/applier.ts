@@ -30,6 +30,7 @@ export class Applier {
   #entry: Entry | undefined;
   #configurationBytes: Uint8Array | undefined;
   #hasCommands = false;
+  #onlyRenews = false;
   /** Apply is suspended, for example while a snapshot is installed. */
   #held = false;
   #startedMs = 0;
@@ -110,6 +111,7 @@ export class Applier {
     this.#entry = entry;
     this.#configurationBytes = decoded.configuration;
     this.#hasCommands = decoded.runs.length > 0;
+    this.#onlyRenews = !this.#hasCommands && decoded.renewals.length > 0;
     writer.entryBegun();
     this.#machine.begin(entry.index, entry.term, decoded, this.#options.sink);
     // Decoding the entry is not the work of its first command.
@@ -129,7 +131,7 @@ export class Applier {
     const { index, term } = entry;
     invariant(this.#machine.appliedIndex === index, 'an entry ends without being applied');
     const configuration = this.#configuration;
-    this.#options.writer().entryDone({ index, term, configuration });
+    this.#options.writer().entryDone({ index, term, configuration }, this.#onlyRenews);
     this.#options.applied(index, entry.data.length, this.#hasCommands);
   }
 

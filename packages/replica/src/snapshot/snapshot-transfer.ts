@@ -78,6 +78,8 @@ export class SnapshotTransfer {
   needed(member: MemberId): void {
     const host = this.#host;
     if (this.#senders.has(member)) return;
+    // A member that refuses this snapshot as too old asks again.
+    host.writer.hurry();
     const meta = host.writer.positionWritten;
     if (meta === undefined || !host.isLinked(member)) {
       host.engine.reportSnapshot(member, false);
