@@ -68,6 +68,7 @@ describe('HTTP/1 on the same port', () => {
     expect(status).toBe(200);
     const lines = (text as string).split('\n');
     const put = 'grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Put"';
+    const watch = 'grpc_type="bidi_stream",grpc_service="etcdserverpb.Watch",grpc_method="Watch"';
     for (const line of [
       'etcd_server_has_leader 1',
       'etcd_server_leader_changes_seen_total 1',
@@ -81,6 +82,8 @@ describe('HTTP/1 on the same port', () => {
       `grpc_server_started_total{${put}} 3`,
       `grpc_server_handled_total{${put},grpc_code="OK"} 2`,
       `grpc_server_handled_total{${put},grpc_code="InvalidArgument"} 1`,
+      `grpc_server_handled_total{${put},grpc_code="Unavailable"} 0`,
+      `grpc_server_handled_total{${watch},grpc_code="OK"} 0`,
       'of_the_member 1',
     ]) {
       expect(lines).toContain(line);

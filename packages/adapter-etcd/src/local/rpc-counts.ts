@@ -8,8 +8,14 @@ export class RpcCount {
   started = 0;
   receivedBytes = 0;
   sentBytes = 0;
-  /** How many ended with each status code. */
-  readonly handled = new Map<number, number>();
+  /**
+   * How many ended with each status code. etcd's dashboard shows nothing for open streams and for
+   * failures unless these series exist from the start.
+   */
+  readonly handled = new Map<number, number>([
+    [0, 0],
+    [StatusCode.Unavailable, 0],
+  ]);
 
   constructor(rpc: Rpc<unknown, unknown>) {
     this.rpc = rpc;
