@@ -176,6 +176,38 @@ const TABLE = {
     ...callers((stream) => ({ ...DEFAULT_TIMEOUTS, logEntriesMax: 100_000, ...patient(stream) })),
     reaches: ['pause', ...each('patient rounds: ', ...WAYS)],
   },
+  exit: {
+    weight: 1,
+    ...callers(() => ({ ...DEFAULT_TIMEOUTS, programs: ['exiter'], kinds: ['pause'] })),
+    reaches: ['exits in a pause: pop', 'exits in a pause: release'],
+  },
+  'frozen-member': {
+    weight: 1,
+    ...callers((stream) => ({
+      programs: [stream.pick([...QUEUED_LOCKS, ...PROTOCOLS.map((name) => `${name}-writer`)])],
+      kinds: ['freeze'],
+    })),
+    reaches: ['requests dated back to a freeze', 'overtaken command undone'],
+  },
+  'unseen-close': {
+    weight: 1,
+    ...callers((stream) => ({
+      isStrict: true,
+      programs: [stream.pick(['enterAndLeave', 'pipeline', 'writeBehindRead', 'appendAndClose'])],
+      kinds: [stream.pick(['freeze', 'cut and reset'] as const)],
+      heldLevel: stream.pick([7, undefined]),
+    })),
+    reaches: ['command of a departed caller withdrawn', 'overtaken command undone'],
+  },
+  'lasting-cut': {
+    weight: 1,
+    ...callers((stream) => ({
+      ...{ electionMs: 500, requestTimeoutMs: 2000 },
+      programs: [stream.pick(['counter', 'sessionLock', 'jobs'])],
+      kinds: [stream.pick(['cut', 'deaf'] as const)],
+    })),
+    reaches: ['requests given up'],
+  },
   spread: {
     weight: 3,
     ...callers((stream) => ({

@@ -13,6 +13,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'freeze-not-backdated',
     title: 'bytes that are read after a freeze count as new',
+    scenario: 'frozen-member',
     killedBy: LATE_EFFECT,
     edits: [
       {
@@ -49,6 +50,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'forwarded-without-arrival',
     title: 'the leader dates a forwarded command by its own receipt',
+    scenario: 'frozen-member',
     killedBy: LATE_EFFECT,
     edits: [
       {
@@ -87,6 +89,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'retry-during-freeze-ignored',
     title: 'a hold that is taken again is not protected',
+    scenario: 'frozen-member',
     killedBy: LATE_EFFECT,
     edits: [
       {
@@ -99,8 +102,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'readers-conflict',
     title: 'another reader of a lock counts as a newer hold',
-    scenario: 'patient',
-    killedBy: ['NeverRefused'],
+    scenario: 'exit',
+    killedBy: ['SentIsApplied'],
     edits: [
       {
         file: `${MACHINE}/transaction/late/late-command.ts`,
@@ -112,7 +115,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'departed-caller-pops',
     title: 'a late pop takes a job for a caller that has gone',
-    scenario: 'patient',
+    scenario: 'exit',
     killedBy: ['NoJobLost'],
     edits: [
       {
@@ -125,7 +128,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'departure-not-reported',
     title: 'the leader does not learn that a caller has gone',
-    scenario: 'patient',
+    scenario: 'exit',
     killedBy: ['NoLateWrite', 'NoJobLost'],
     edits: [
       {
@@ -163,6 +166,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'overtaken-session-goes-on',
     title: 'the requests after an overtaken ZooKeeper request are applied',
+    scenario: 'unseen-close',
     killedBy: ['SessionOrder'],
     edits: [
       {
@@ -175,6 +179,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'own-key-unconfirmed',
     title: 'a Mutex that finds its own key is not protected from a late Unlock',
+    scenario: 'frozen-member',
     killedBy: ['OneBeliever'],
     edits: [
       {
@@ -187,6 +192,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'absent-key-unconfirmed',
     title: 'a late Mutex transaction creates the key that its caller has deleted since',
+    scenario: 'unseen-close',
     killedBy: ['NoLockLeft'],
     edits: [
       {
@@ -199,6 +205,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'unreachable-waiter-served',
     title: 'the waiter of a dead member is given a job',
+    scenario: 'stranded',
     killedBy: ['NoJobLost'],
     edits: [
       {
@@ -312,6 +319,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'hang-up-without-reply',
     title: 'Redis hangs up on a write whose outcome is unknown',
+    scenario: 'lasting-cut',
     killedBy: ['NoEffectTwice'],
     edits: [
       {
@@ -324,6 +332,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'session-holder-not-warned',
     title: "a SESSION holder's connection stays open after its lease",
+    scenario: 'lasting-cut',
     killedBy: ['OneBeliever'],
     edits: [
       {
@@ -342,6 +351,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'wait-outlasts-limit',
     title: 'a member without a quorum does not end a wait at its limit',
+    scenario: 'lasting-cut',
     killedBy: ['WaitEnds'],
     edits: [
       {
@@ -354,7 +364,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'queued-request-counts-as-new',
     title: 'a write that waited in its member during an outage counts as new',
-    scenario: 'cut-off',
+    scenario: 'unseen-close',
     killedBy: ['NoLateWrite'],
     edits: [
       { file: `${REPLICA}/clients/arrivals.ts`, find: '? read : now', replace: '? now : now' },
@@ -363,7 +373,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'pipeline-keeps-its-end',
     title: 'the writes after a withdrawn one are applied',
-    scenario: 'cut-off',
+    scenario: 'unseen-close',
     killedBy: ['PipelineOrder'],
     edits: [
       {

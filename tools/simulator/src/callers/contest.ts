@@ -1,3 +1,5 @@
+import { etcdApi } from '@lockstep/adapter-etcd';
+import { bytes } from '../workload/etcd-protocol-client.ts';
 import { Caller } from './caller.ts';
 import { type Belief, RECIPES } from './recipes.ts';
 import type { Stage } from './stage.ts';
@@ -113,5 +115,20 @@ export class Contest {
 
   #isContested(): boolean {
     return [1, 2, 3].some((at) => this.#stage.running.has(`${this.#name}-${at}`));
+  }
+}
+
+/** NoLockLeft: a Mutex that has deleted its key stays out of the queue, whatever it gave up. */
+export function* enterAndLeave(caller: Caller): Task {
+  const { stage, stream, name } = caller;
+  const lock = yield* RECIPES.mutex(caller, name);
+  const queue = { key: bytes(`${name}/`), rangeEnd: bytes(`${name}0`) };
+  while (!stage.faults.areOver) {
+    yield* caller.aim();
+    yield* lock.acquire();
+    yield* caller.insist(lock.release);
+    yield* stage.sleep(stream.exponential(200) + stage.faults.remainingMs);
+    const { kvs } = yield* caller.insist(() => caller.etcd(etcdApi.KV.range, queue));
+    if (kvs.length > 0) stage.world.fail('NoLockLeft', `${name} is still in the queue`);
   }
 }

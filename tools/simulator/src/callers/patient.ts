@@ -3,20 +3,13 @@
 import { lateOutcomes } from '@lockstep/model/internal';
 import { PROTOCOLS } from '../workload/plain-connection.ts';
 import { Caller, WAYS } from './caller.ts';
-import { RECIPES } from './recipes.ts';
+import { READ_LOCK, RECIPES } from './recipes.ts';
 import type { Stage } from './stage.ts';
 import type { Task } from './task.ts';
 import { PATIENCE_MS, REGISTERS } from './values.ts';
 
 /** Prepares a program, and returns its round. `key` is shared with other callers. */
 type Program = (caller: Caller, key: string) => Task<() => Task<unknown>>;
-
-/** A read lock in a hash with a field for each reader, as Redisson keeps it. */
-const READ_LOCK = [
-  "redis.call('hincrby', KEYS[1], ARGV[1], 1) redis.call('pexpire', KEYS[1], 600000)",
-  "if redis.call('hexists', KEYS[1], ARGV[1]) == 1 then redis.call('pexpire', KEYS[1], 600000) end",
-  "if redis.call('hexists', KEYS[1], ARGV[1]) == 1 then redis.call('hdel', KEYS[1], ARGV[1]) end",
-];
 
 const redisProgram = (commands: (key: string, owner: string) => string[][]): Program =>
   function* (caller, key) {

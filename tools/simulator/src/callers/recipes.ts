@@ -26,6 +26,13 @@ const TTL_SECONDS = 3600;
 const ALWAYS: Belief = () => true;
 const RELEASE = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0";
 
+/** A read lock in a hash with a field for each reader, as Redisson keeps it. */
+export const READ_LOCK = [
+  "redis.call('hincrby', KEYS[1], ARGV[1], 1) redis.call('pexpire', KEYS[1], 600000)",
+  "if redis.call('hexists', KEYS[1], ARGV[1]) == 1 then redis.call('pexpire', KEYS[1], 600000) end",
+  "if redis.call('hexists', KEYS[1], ARGV[1]) == 1 then redis.call('hdel', KEYS[1], ARGV[1]) end",
+] as const;
+
 function lasting({ stage: { world } }: Caller, ttlMs: number): Belief {
   const untilMs = world.nowMs + ttlMs / CLOCK_RATE_MAX;
   return () => world.nowMs < untilMs;

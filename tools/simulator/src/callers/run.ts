@@ -8,7 +8,7 @@ import type { World } from '../world.ts';
 import type { AimedFault } from './aimed-faults.ts';
 import { Caller } from './caller.ts';
 import { waitForComeback } from './comeback.ts';
-import { Contest } from './contest.ts';
+import { Contest, enterAndLeave } from './contest.ts';
 import { appendAndClose, waitAndIdle, writeBehindRead } from './cut-off.ts';
 import { finalizeAfterSilentDeath } from './finalizer.ts';
 import { Jobs } from './jobs.ts';
@@ -46,6 +46,7 @@ const alone =
 const PROGRAMS: Record<string, Program> = {
   counter: alone(increment),
   pipeline: alone(pipeline),
+  enterAndLeave: alone(enterAndLeave),
   exiter: alone(sendAndExit),
   writeBehindRead: alone(writeBehindRead),
   appendAndClose: alone(appendAndClose),

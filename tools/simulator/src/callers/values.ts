@@ -6,6 +6,7 @@ import { bytes } from '../workload/etcd-protocol-client.ts';
 import type { Protocol } from '../workload/plain-connection.ts';
 import { FIRST_FAULT_MS } from './aimed-faults.ts';
 import type { Caller, Visit } from './caller.ts';
+import { READ_LOCK } from './recipes.ts';
 import type { Task } from './task.ts';
 
 /** Each request returns undefined if its outcome is unknown. */
@@ -122,25 +123,41 @@ export function* sendAndClose(caller: Caller, protocol: Protocol): Task {
   if (read !== 'second') stage.world.fail('SentIsApplied', `${name} reads ${read}`);
 }
 
-/** SentIsApplied: a pause loses no write whose caller closes at once. NoJobLost: nor a job. */
+/**
+ * SentIsApplied: a pause loses no write whose caller closes at once, also not the release of a read
+ * lock that another reader takes meanwhile. NoJobLost: nor a job.
+ */
 export function* sendAndExit(caller: Caller): Task {
   const { stage, stream, name } = caller;
+  const [take, , release] = READ_LOCK;
   caller.stuckShare = 0;
   for (let round = 0; !stage.faults.areOver; round++) {
-    const key = `${name}:${round}`;
+    const [key, lock] = [`${name}:${round}`, `${name}:${round}:lock`];
     caller.limitMs = PATIENCE_MS;
     yield* caller.insist(() => caller.redis('LPUSH', key, 'job'));
+    yield* caller.insist(() => caller.redis('EVAL', take, '1', lock, name));
     yield* caller.aim();
     yield* stage.sleep(30);
     const { node } = (yield* caller.visit()).member;
-    const pops = stage.faults.wasFrozen(node, stage.world.nowMs + 350) && stream.chance(0.5);
+    const isPaused = stage.faults.wasFrozen(node, stage.world.nowMs + 350);
+    const deed = isPaused ? stream.pick(['push', 'pop', 'release'] as const) : 'push';
+    if (isPaused) stage.oracle.count(`exits in a pause: ${deed}`);
+    const [request, check, expected] = (
+      {
+        push: [['LPUSH', key, 'next'], ['LLEN', key], 2],
+        pop: [['LPOP', key], ['LLEN', key], 1],
+        release: [['EVAL', release, '1', lock, name], ['HEXISTS', lock, name], 0],
+      } as const
+    )[deed];
+    const other = yield* caller.connect(stage.members.find((member) => member.node !== node));
+    other.ask(['EVAL', take, '1', lock, 'another reader'], () => other.close());
     caller.limitMs = 0;
-    yield* pops ? caller.redis('LPOP', key) : caller.redis('LPUSH', key, 'next');
+    yield* caller.redis(...request);
     yield* stage.sleep(stage.faults.remainingMs);
     caller.limitMs = PATIENCE_MS;
-    const length = yield* caller.insist(() => caller.redis('LLEN', key));
-    if (length !== (pops ? 1 : 2))
-      stage.world.fail(pops ? 'NoJobLost' : 'SentIsApplied', `${key} has ${length} jobs`);
+    const found = yield* caller.insist(() => caller.redis(...check));
+    if (found !== expected)
+      stage.world.fail(deed === 'pop' ? 'NoJobLost' : 'SentIsApplied', `${check} gives ${found}`);
   }
 }
 
