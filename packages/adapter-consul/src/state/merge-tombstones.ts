@@ -53,7 +53,7 @@ const fit = (all: readonly Deletion[], { count, bytes }: TombstoneLimits): boole
   all.length <= TARGET_SHARE * count &&
   all.reduce((sum, { key }) => sum + tombstoneBytes(key), 0) <= TARGET_SHARE * bytes;
 
-/** Prefers prefixes without keys, which raise no index of a result with keys, and then long ones. */
+/** Prefers prefixes without keys, which raise the index of no other key, and then long ones. */
 function mergeSome(tx: Transaction, all: Deletion[]): Deletion[] {
   all.sort((a, b) => (a.key < b.key ? -1 : Number(a.key > b.key)));
   const groups: { members: Deletion[]; prefix: ByteString; hasKeys: number }[] = [];
