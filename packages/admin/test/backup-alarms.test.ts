@@ -62,6 +62,12 @@ test('the status has the alarms of its own moment, not those of the last tick', 
   expect(await answer()).toMatchObject({ alarms: [{ id: 'backup-unchecked' }] });
 });
 
+test('the status has an error as soon as it shows that the backup is far behind', async () => {
+  const view = { backup: { ...backup, behindMs: 95_000 }, alarms: [] } as unknown as ClusterView;
+  const answer = backupRoute(() => view).answer as () => Promise<unknown>;
+  expect(await answer()).toMatchObject({ alarms: [{ id: 'backup-behind', level: 'error' }] });
+});
+
 test('a tenant does not learn where the backup is', () => {
   const alarms = backupAlarms('n2', { ...backup, differs: 'target' });
   const view = viewForTenant(

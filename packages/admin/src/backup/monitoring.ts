@@ -90,11 +90,13 @@ export const backupRoute = (view: () => ClusterView): ApiRoute => ({
   path: '/api/backup',
   answer: async (): Promise<BackupReport> => {
     const { self, backup, alarms } = view();
-    const all = alarms.filter(({ id }) => id.startsWith('backup-'));
-    if (backup === undefined) return { self, backup, alarms: all };
-    // The monitor's alarms are a second old. Those of the checks must agree with the points.
-    const others = all.filter(({ id }) => id !== 'backup-damaged' && id !== 'backup-unchecked');
-    return { self, backup, alarms: [...checkAlarms(backup), ...others] };
+    // The monitor's alarms are a second old, so those that follow from `backup` are made anew.
+    const own = backupAlarms(self, backup);
+    const isReplaced = ({ id, member }: Alarm): boolean =>
+      (backup !== undefined && (id === 'backup-damaged' || id === 'backup-unchecked')) ||
+      own.some((one) => one.id === id && one.member === member);
+    const others = alarms.filter((one) => one.id.startsWith('backup-') && !isReplaced(one));
+    return { self, backup, alarms: [...own, ...others] };
   },
 });
 
