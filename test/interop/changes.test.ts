@@ -87,8 +87,7 @@ zk.stop()`,
     expect(await consul('get -detailed app/a')).toMatch(/Flags +7\n.*Value +good/s);
 
     await kazoo("zk.delete('/app/b'); zk.ensure_path('/app/b')");
-    await expect(lockstep(`rollback ${scopes[1]} --to ${header.revision} --yes`)).rejects.toThrow(
-      'another ACL',
-    );
+    await lockstep(`rollback ${scopes[1]} --to ${header.revision} --yes`);
+    expect(await kazoo(read)).toBe("b'good' None digest\n");
   },
 );

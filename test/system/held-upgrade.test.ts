@@ -14,6 +14,7 @@ import {
   type Clients,
   connect,
   readAll,
+  trackedPrefix,
   writeKeys,
   writeLockAndUsers,
 } from './stored-releases/contents.ts';
@@ -144,6 +145,20 @@ describe.skipIf(OLD === undefined || HELD === FEATURE_LEVEL)('a held upgrade', (
     expect(await finalize()).toEqual({ status: 200, featureLevel: FEATURE_LEVEL, changed: false });
     expect(await contentsAt(n1)).toEqual(before);
     expect(cluster.members.map(({ failures }) => failures)).toEqual([0, 0, 0]);
+  });
+
+  it('lists and rolls back what was changed in each phase', async () => {
+    const { ask } = operatorAt(n1);
+    for (const part of ['before', 'mixed', 'held', 'back']) {
+      const scope = { protocol: 'redis', prefix: trackedPrefix('redis', part) };
+      const query = new URLSearchParams(scope);
+      const { changes } = await ask(`/api/changes?${query}`);
+      expect(changes, part).toHaveLength(3);
+      const toRevision = changes[2].revision - 1;
+      const { id: ifPlan } = await ask(`/api/rollback?${query}&toRevision=${toRevision}`);
+      const { status, steps } = await ask('/api/rollback', { ...scope, toRevision, ifPlan });
+      expect([status, steps?.length], part).toEqual([200, 3]);
+    }
   });
 
   it.runIf(isLong)('leaves a snapshot that the old version restores', async () => {

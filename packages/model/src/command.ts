@@ -1,3 +1,4 @@
+import { HAS_ANNOTATION, readAnnotation } from './annotation.ts';
 import { BinaryReader, BinaryWriter, UnknownFormatError } from './binary.ts';
 import type { LeaseHandle } from './lease.ts';
 
@@ -64,12 +65,14 @@ export function encodeCommand(command: Command): Uint8Array {
   return writeCommandHead(writer, procedure, version, principal, session).raw(args).take();
 }
 
-/** `args` is a view of `bytes`. Throws BinaryFormatError if malformed. */
+/** `args` is a view of `bytes`. It skips an annotation. Throws BinaryFormatError if malformed. */
 export function decodeCommand(bytes: Uint8Array): Command {
   const reader = new BinaryReader(bytes);
   const procedure = reader.u16();
   const version = reader.u8();
-  const sessioned = hasSession(reader.u8());
+  const flags = reader.u8();
+  const sessioned = hasSession(flags & ~HAS_ANNOTATION);
+  readAnnotation(reader, flags);
   const principal = reader.varint();
   if (!sessioned) return { procedure, version, principal, args: reader.rest() };
   const session = { lease: reader.varint(), epoch: reader.varint() };

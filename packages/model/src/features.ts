@@ -104,6 +104,7 @@ export const FEATURES = {
   historyByTime: [7, "The lock history's pages go by time."],
 
   closedPipelines: [8, "A closed connection's commands are undone from the first undone one on."],
+  storedChanges: [8, 'The state has the changes under tracked prefixes, and commands an author.'],
   lateRequestAge: [8, 'The option `late-request-age`.'],
   redisBitfield: [8, '`BITFIELD` and `BITFIELD_RO`.'],
   redisWholeWhenFull: [8, 'A full store undoes an `EXEC` or script that it would stop halfway.'],

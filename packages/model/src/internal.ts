@@ -1,4 +1,5 @@
 // For Lockstep's own packages. Any release may change these names.
+export { annotated, HAS_ANNOTATION, isAnnotated, readAnnotation } from './annotation.ts';
 export { type Arrival, hasDeparted, LATE_MS } from './arrival.ts';
 export { bisect } from './bisect.ts';
 export { setBounded } from './bounded-map.ts';

@@ -1,5 +1,8 @@
 import type { ByteString, ClusterTimeMs, LeaseHandle, Revision } from '@lockstep/model';
 import type { AnyKeyspace, ChangeEvent, LiveRecord, StateView } from '@lockstep/state-machine';
+import type { Setting } from '@lockstep/state-machine/internal';
+
+export type { Setting };
 
 /** Administrative access to a protocol's keys, bypassing its access rules. */
 export interface KeyStore {
@@ -44,24 +47,14 @@ export interface Settings {
     state: StateView,
   ): Setting | undefined;
   /** One transaction for all the writes, in their order. `outcomeOf` interprets its result. */
-  encode(writes: readonly SettingWrite[]): Uint8Array;
+  encode(writes: readonly SettingWrite[], featureLevel?: number): Uint8Array;
+  /** A setting's `access` as users know it, without secrets. */
+  describeAccess?(access: Uint8Array): string;
+  /** A sentence that says why the protocol's usual clients write no key with this prefix. */
+  warningFor?(prefix: ByteString): string | undefined;
 }
 
-export interface Setting {
-  /** Undefined if it cannot be restored. */
-  readonly value: Uint8Array | undefined;
-  /** What else a write sets, in words, such as `flags 7`. Empty for an ordinary value. */
-  readonly form: string;
-  /** What a deleted key needs to get its access rules back. It is never shown. */
-  readonly access?: Uint8Array | undefined;
-  /** It is no setting: it has a lease, a session or a TTL, or it is part of a lock. */
-  readonly isLeased: boolean;
-  readonly modRevision: Revision;
-  /** In a tree: how many keys must be deleted before this one. */
-  readonly children?: number;
-}
-
-export interface SettingWrite extends Pick<Setting, 'form' | 'access'> {
+export interface SettingWrite extends Pick<Setting, 'form' | 'access' | 'counter'> {
   readonly key: ByteString;
   /** Undefined deletes the key. */
   readonly value: Uint8Array | undefined;

@@ -1,5 +1,27 @@
 // For Lockstep's own packages. These names can change in any release.
 
+export { CHANGED_MEANWHILE, type Condition, encodeAnnotation } from './changes/annotation.ts';
+export {
+  differencesOf,
+  hasSameAccess,
+  type TrackedKeyspaces,
+  trackedKeyspaces,
+} from './changes/differences.ts';
+export { type Erased, encodeErase } from './changes/erase.ts';
+export { agedUntil, Cause, gapUntil } from './changes/gaps.ts';
+export { periodsOf } from './changes/periods.ts';
+export { keepsVersions } from './changes/recorder.ts';
+export { isUnder, type KeyScope, overlaps } from './changes/scope.ts';
+export { decodeSides, type Side, type Sides, withoutValues } from './changes/sides.ts';
+export {
+  changesTracking,
+  encodeTrack,
+  PREFIX_BYTES_MAX,
+  TRACKED_MAX,
+  trackedOf,
+} from './changes/tracked.ts';
+export { concerns, VERSIONS, type Version, versionId } from './changes/versions.ts';
+export type { Setting } from './contract/setting.ts';
 export type { ApplyStep } from './contract/step.ts';
 export { lastRenewalOf } from './lease/renewal.ts';
 export { KeyTable } from './records/key-table.ts';
@@ -13,7 +35,7 @@ export {
   oldBytesPerFreeByte,
 } from './store/history-room.ts';
 export { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from './store/option-table.ts';
-export { changesTracking, encodeTrack, TRACKED_MAX, trackedOf } from './system/tracked.ts';
+export { timeOfFloor } from './system/revision-floor.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';
 export {

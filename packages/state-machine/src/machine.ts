@@ -19,11 +19,24 @@ import {
   type Sliced,
   type Term,
 } from '@lockstep/model';
-import { costlyInvariants, SINCE, withoutCounting } from '@lockstep/model/internal';
+import {
+  costlyInvariants,
+  HAS_ANNOTATION,
+  readAnnotation,
+  SINCE,
+  withoutCounting,
+} from '@lockstep/model/internal';
 import { bridgedLock } from './bridge/bindings.ts';
 import { BridgeWrites } from './bridge/bridge-writes.ts';
 import { BRIDGE_EXTENSION, BRIDGE_STATE, unbind } from './bridge/procedures.ts';
 import { BridgeRefusal, RefusalLog } from './bridge/refusals.ts';
+import {
+  type Annotation,
+  CHANGED_MEANWHILE,
+  decodeAnnotation,
+  holds,
+} from './changes/annotation.ts';
+import { CHANGES_EXTENSION, VersionRecorder } from './changes/recorder.ts';
 import { CheckpointLoader, checkRow } from './checkpoint/checkpoint-loader.ts';
 import { EntryTail } from './checkpoint/entry-tail.ts';
 import {
@@ -83,7 +96,7 @@ const COMMAND_COST_FACTOR = 16;
 export function createStateMachine(options: StateMachineOptions): StateMachine {
   return new Machine({
     ...options,
-    extensions: [...new Set(options.extensions.flatMap(withUsed))],
+    extensions: [CHANGES_EXTENSION, ...new Set(options.extensions.flatMap(withUsed))],
   });
 }
 
@@ -96,6 +109,7 @@ class Machine extends StoreReader implements StateMachine {
   readonly #ring: HashRing;
   readonly #tail: EntryTail;
   readonly #ledger: Ledger | undefined;
+  readonly #versions: VersionRecorder;
   readonly #refusals = new RefusalLog();
   readonly #tolerated = new RefusalLog();
   readonly #head: TransactionHead = {
@@ -145,6 +159,7 @@ class Machine extends StoreReader implements StateMachine {
       dropStaleNote,
     });
     this.#steps = new Steps(this.#tx, options.skips);
+    this.#versions = new VersionRecorder(this.#tx, () => this.#beginOwn());
     const tenancy = options.extensions.find((one) => one.tenancy !== undefined)?.tenancy;
     this.#ledger = tenancy && new Ledger(this, this.store.table(tenancy), options.extensions);
     this.store.tenants = this.#ledger;
@@ -192,12 +207,14 @@ class Machine extends StoreReader implements StateMachine {
   }
 
   get nextDeadline(): ClusterTimeMs {
-    return this.store.deadlines.next;
+    const { next } = this.store.deadlines;
+    const aged = this.#versions.nextDeadline;
+    return next === 0 || aged === 0 ? next + aged : Math.min(next, aged);
   }
 
   get backgroundPending(): boolean {
     const { garbage, usedTables } = this.store;
-    if (this.#ledger?.isCounting) return true;
+    if (this.#ledger?.isCounting || this.#versions.isOverfull) return true;
     if (usedTables.some((table) => isOvergrown(this.store, table))) return true;
     return garbage.length > 0 || usedTables.some(({ history }) => history?.scanned === false);
   }
@@ -283,6 +300,7 @@ class Machine extends StoreReader implements StateMachine {
     if (this.expiryPending) probe('expiry left over for the next entry');
     this.#ledger?.finishEntry(this.#index);
     compactEarly(this.store);
+    this.#versions.finishEntry();
     this.#tail.finish(this.#index, this.#term);
     this.#ring.add(this.#index, (meta.sumA + meta.a) | 0, (meta.sumB + meta.b) | 0);
     this.#entry = undefined;
@@ -311,7 +329,7 @@ class Machine extends StoreReader implements StateMachine {
       return false;
     }
     this.#expired++;
-    this.#beginExpiry();
+    this.#beginOwn();
     const tx = this.#tx;
     if (!this.#steps.begin(subject, this.#expired)) removeDeadline(tx, subject);
     else if (subject instanceof Slot) this.#expireRecord(subject);
@@ -325,7 +343,8 @@ class Machine extends StoreReader implements StateMachine {
     return true;
   }
 
-  #beginExpiry(): void {
+  /** Begins a transaction that no command has asked for, such as an expiry. */
+  #beginOwn(): void {
     const head = this.#head;
     head.origin = 0;
     head.incarnation = 0;
@@ -334,7 +353,7 @@ class Machine extends StoreReader implements StateMachine {
     head.session = undefined;
     head.wanted = false;
     head.readOnly = false;
-    // An expiry must never be undone, so it has no budget.
+    // It must never be undone, so it has no budget.
     head.budget = Number.POSITIVE_INFINITY;
     this.#tx.begin(head);
   }
@@ -403,9 +422,13 @@ class Machine extends StoreReader implements StateMachine {
     const head = this.#head;
     let procedure: AnyProcedure;
     let argument: unknown;
+    let annotation: Annotation | undefined;
     try {
       procedure = this.#registry.procedure(reader.u16(), reader.u8());
-      const sessioned = hasSession(reader.u8());
+      const flags = reader.u8();
+      const sessioned = hasSession(flags & ~HAS_ANNOTATION);
+      const annotationBytes = readAnnotation(reader, flags);
+      annotation = annotationBytes && decodeAnnotation(annotationBytes);
       head.principal = reader.varint();
       head.session = sessioned ? { lease: reader.varint(), epoch: reader.varint() } : undefined;
       const refusal = head.session === undefined ? undefined : this.#sessionRefusal(head.session);
@@ -419,6 +442,7 @@ class Machine extends StoreReader implements StateMachine {
       probe('malformed command');
       return voided('malformed');
     }
+    if (annotation?.condition && !holds(this.#tx, annotation.condition)) return OUTDATED;
     head.origin = run.origin;
     head.incarnation = run.incarnation;
     head.sequence = sequence;
@@ -450,7 +474,7 @@ class Machine extends StoreReader implements StateMachine {
       return { kind: 'void', reason: 'bridged', cause: error.claim.cause };
     }
     if (memoryBefore !== undefined && !fitsWhenFull(tx, memoryBefore)) return this.#undoForSpace();
-    const revision = this.#commit(sequence === 0 ? 0 : run.origin, sequence, argument);
+    const revision = this.#commit(sequence === 0 ? 0 : run.origin, sequence, argument, annotation);
     if (procedure.id === unbind.id) this.#refusals.keepOnly((lock) => !!bridgedLock(this, lock));
     return { kind: 'done', result, revision };
   }
@@ -488,7 +512,7 @@ class Machine extends StoreReader implements StateMachine {
     return lease.epoch === epoch ? undefined : 'session-moved';
   }
 
-  #commit(origin: MemberId, sequence: Sequence, args?: unknown): number {
+  #commit(origin: MemberId, sequence: Sequence, args?: unknown, annotation?: Annotation): number {
     const tx = this.#tx;
     if (this.#ledger?.isActive) this.#ledger.record(tx);
     const revision = tx.commit();
@@ -499,6 +523,7 @@ class Machine extends StoreReader implements StateMachine {
       const applied = { revision, time, wall, origin, sequence, events, args, session };
       if (!tx.readOnly) this.#overtaking?.committed(this.#run, tx, applied);
       this.#sink!.transaction(applied);
+      if (revision !== 0) this.#versions.committed(applied, annotation?.author);
     }
     return revision;
   }
@@ -526,6 +551,7 @@ class Machine extends StoreReader implements StateMachine {
     this.#hasState = true;
     this.store.measure();
     this.#ledger?.loaded();
+    this.#versions.measure();
     this.expiryPending = this.#dueSubject() !== undefined;
   }
 
@@ -551,6 +577,7 @@ class Machine extends StoreReader implements StateMachine {
 }
 
 const UNWANTED: CommandOutcome = { kind: 'done', result: undefined, revision: 0 };
+const OUTDATED: CommandOutcome = { kind: 'void', reason: 'denied', cause: CHANGED_MEANWHILE };
 
 function voided(reason: VoidReason): CommandOutcome {
   return { kind: 'void', reason };

@@ -165,6 +165,8 @@ describe('system commands', () => {
     const shown = driver.machine.options().map(({ option, value }) => `${option.name} ${value}`);
     expect(shown).toEqual([
       'bridge-turn-ms 1000',
+      'changes-max-bytes 67108864',
+      'changes-retention-days 30',
       'election-timeout 60000',
       'late-request-age 3000',
       'late-requests holds',

@@ -15,8 +15,8 @@ export const LAYERS: Readonly<Record<string, string>> = {
     'clients contract.ts engine.ts options.ts key-store.ts locks adapter.ts checkpoint log ' +
     'requests host.ts membership leader recovery snapshot backup loop replica.ts node testing',
   'packages/state-machine':
-    'contract contract.ts records store transaction lease waiters fences lock bridge system ' +
-    'tenancy checkpoint',
+    'contract contract.ts records store transaction lease waiters fences lock bridge changes ' +
+    'system tenancy checkpoint',
   'packages/tenants': 'state procedures local testing',
   'apps/console': 'logo.svg styles text client state widgets pages shell',
   'apps/lockstep': 'version.ts exit-code.ts settings client member adapters commands cli',

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import type { EraseFlags } from '../commands/keys/changes/erase.ts';
 import type { ListFlags } from '../commands/keys/changes/list.ts';
 import type { RollbackFlags } from '../commands/keys/changes/rollback.ts';
 import type { TrackFlags } from '../commands/keys/changes/track.ts';
@@ -49,11 +50,23 @@ export function declareChanges(program: Command): void {
   keyCommand('rollback', 'Put tracked keys back as they were, in one transaction.')
     .requiredOption('--to <time|revision>', 'A revision, or a time such as 5m or 12:11.', targetOf)
     .option('--dry-run', 'Only show the difference.')
+    .option(
+      '--partial',
+      'If a lease, lock or child blocks a key, roll back the others and exit with 1.',
+    )
     .option('-y, --yes', 'Do not ask.')
     .addOption(reasonOption())
     .action(async (key: string, { to, ...flags }: RollbackFlags & { to: number | TypedTime }) => {
       if (typeof to !== 'number') printAssumed(to);
       const { rollBack } = await import('../commands/keys/changes/rollback.ts');
       await rollBack(key, typeof to === 'number' ? { toRevision: to } : { toTime: to.from }, flags);
+    });
+
+  keyCommand('erase', 'Erase the recorded old values of tracked keys, such as a leaked password.')
+    .option('-y, --yes', 'Do not ask.')
+    .addOption(reasonOption())
+    .action(async (key: string, flags: EraseFlags) => {
+      const { erase } = await import('../commands/keys/changes/erase.ts');
+      await erase(key, flags);
     });
 }

@@ -3,12 +3,11 @@ import { SINCE } from '@lockstep/model/internal';
 import type { KeyStore, LeaseName } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { encodeTxn, NEVER_OUTDATED } from '../procedures/txn.ts';
-import { ENTRIES, type Entry, KEY_BYTES_MAX } from '../state/keyspaces.ts';
-import { LOCK_FLAGS } from '../state/locks/bridge.ts';
+import { ENTRIES, KEY_BYTES_MAX } from '../state/keyspaces.ts';
 import { holdOf } from '../state/locks/recognize.ts';
-import { SEMAPHORE_FLAGS } from '../state/locks/unserved-claims.ts';
 import { type Operation, operation } from '../state/operation.ts';
 import { CHECK_LEASE } from '../state/services/records.ts';
+import { FLAGS, settingReader } from '../state/setting-reader.ts';
 import type { Evaluation } from '../state/verbs.ts';
 import { BODY_BYTES_MAX } from '../wire/errors.ts';
 
@@ -16,8 +15,6 @@ export const nameSession = (lease: Lease): LeaseName => ({
   id: utf8Text(lease.payload),
   kind: lease.kind === CHECK_LEASE ? 'check' : 'session',
 });
-
-const FLAGS = 'flags ';
 
 const checkOf = (key: string, index: number): Operation =>
   operation(index === 0 ? 'check-not-exists' : 'check-index', key, { index });
@@ -57,15 +54,11 @@ export const consulKeyStore: KeyStore = {
   },
 
   settings: {
-    read(get, key) {
-      const record = get(key);
-      if (record === undefined) return undefined;
-      const { value, flags, session } = record.value as Entry;
-      const form = flags === 0n ? '' : FLAGS + flags;
-      // A semaphore's list of holders has no session.
-      const isLeased = session !== '' || flags === LOCK_FLAGS || flags === SEMAPHORE_FLAGS;
-      return { value, form, isLeased, modRevision: record.modRevision };
-    },
+    ...settingReader,
+    warningFor: (prefix) =>
+      prefix.startsWith('/')
+        ? "Consul's clients write keys without a leading slash, so this matches none of them."
+        : undefined,
     encode(writes) {
       const operations = writes.flatMap(({ key, value, form, ifRevision }) => [
         checkOf(key, ifRevision),

@@ -13,6 +13,7 @@ import {
 import { consulPlaces } from '../state/locks/bridge.ts';
 import { CATALOG, checkLeaseEnded } from '../state/services/catalog.ts';
 import { CATALOG_REVISIONS, CHECK_LEASE, SESSION_CHECKS } from '../state/services/records.ts';
+import { settingReader } from '../state/setting-reader.ts';
 import { forcedRelease } from './forced-release.ts';
 import { deregister, register, report } from './services.ts';
 import {
@@ -39,6 +40,7 @@ export const consulExtension: Extension = {
     SESSION_CHECKS,
     DELETED_PREFIXES,
   ],
+  settings: new Map([[ENTRIES, settingReader]]),
   procedures: [
     txnProcedure,
     insistentTxn,

@@ -53,7 +53,14 @@ export class HttpConnection implements Connection {
   }
 
   describe(): ClientDescription {
-    return { user: this.client.tenant, library: this.userAgent, leases: [...(this.#leases ?? [])] };
+    const leases = this.#leases ?? [];
+    return {
+      user: this.client.tenant,
+      library: this.userAgent,
+      get leases() {
+        return [...leases];
+      },
+    };
   }
 
   heldBytes(): number {

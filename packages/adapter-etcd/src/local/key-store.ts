@@ -1,13 +1,13 @@
 import { BinaryWriter, LIMITS, writeCommandHead } from '@lockstep/model';
 import type { KeyContent, KeyStore, KeyWrite, LeaseName } from '@lockstep/replica';
-import { type Lease, type LiveRecord, lockPlaceAt } from '@lockstep/state-machine';
+import type { Lease, LiveRecord } from '@lockstep/state-machine';
 import type { Compare, RequestOp } from '../gen/rpc.ts';
 import { type Failure, ProcedureId } from '../procedures/outcome.ts';
 import type { TxnResult } from '../procedures/txn.ts';
 import { MEMBER } from '../state/auth/records.ts';
 import { ETCD, type EtcdValue, valueBytes, valueLeaseId } from '../state/keyspace.ts';
-import { MIRROR } from '../state/locks/bridge-claims.ts';
 import { CompareResult, CompareTarget, writeTxn } from '../state/operation.ts';
+import { settingReader } from '../state/setting-reader.ts';
 import { ETCD_ERRORS } from '../wire/errors.ts';
 
 const NO_BYTES = Buffer.alloc(0);
@@ -58,20 +58,7 @@ export const etcdKeyStore: KeyStore = {
     return { refused: `key and value exceed ${LIMITS.commandBytesMaxEtcd} bytes` };
   },
   settings: {
-    read(get, key, state) {
-      const record = get(key);
-      if (record === undefined) return undefined;
-      const { value, lease, modRevision } = record;
-      const slash = key.lastIndexOf('/');
-      const isMirror =
-        key.startsWith(MIRROR, slash + 1) && !!lockPlaceAt(state, ETCD, key.slice(0, slash));
-      return {
-        value: valueBytes(value as EtcdValue),
-        form: '',
-        isLeased: lease !== 0 || isMirror,
-        modRevision,
-      };
-    },
+    ...settingReader,
     encode(writes) {
       const writer = writeCommandHead(new BinaryWriter(256), ProcedureId.Txn, 1, MEMBER);
       const keys = writes.map(({ key }) => Buffer.from(key, 'latin1'));

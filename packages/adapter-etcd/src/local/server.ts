@@ -157,10 +157,13 @@ export class EtcdServer {
 
   /** Registers a connection with the scheduler. Call its client's `end` when it has closed. */
   connect(from: Omit<Connection, 'protocol' | 'describe'>): ClientConnection {
+    const leases = () => connection.leases(this.hasLease);
     const describe: Connection['describe'] = () => ({
       user: this.identity.nameOf(connection.principal),
       library: connection.userAgent,
-      leases: connection.leases(this.hasLease),
+      get leases() {
+        return leases();
+      },
     });
     const client = this.#clients.connect({ ...from, protocol: 'etcd', describe });
     const connection = new ClientConnection(client);

@@ -11,6 +11,7 @@ import {
   autoCompactionRevisions,
   downgradeTarget,
 } from '../state/options.ts';
+import { settingReader } from '../state/setting-reader.ts';
 import { alarmProcedure, heedingAlarms } from './alarm.ts';
 import { authDisableProcedure, authEnableProcedure } from './auth-change.ts';
 import { roleProcedures } from './auth-roles.ts';
@@ -54,6 +55,7 @@ export const etcdExtension: Extension = {
   keyspaces: [ETCD, AUTH, TOKENS, ALARMS],
   procedures: etcdProcedures,
   places: [etcdPlace],
+  settings: new Map([[ETCD, settingReader]]),
   leaseKinds: [{ kind: LeaseKind.Etcd, graceAfterElection: true, endsWithIncarnation: false }],
   options: [autoCompactionRevisions, autoCompactionPeriod, downgradeTarget],
 };

@@ -1,12 +1,15 @@
 // Strings and small hashes can be restored. Of other types, only the fact of a change is recorded.
 
 import { BinaryWriter, type ByteString, fromByteString, toByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Settings, SettingWrite } from '@lockstep/replica';
+import type { SettingReader } from '@lockstep/state-machine';
 import { lockPlaceAt } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';
+import { DATABASES } from '../state/keyspace-numbers.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { hasLockPrefix } from '../state/locks/value-use.ts';
-import type { RedisValue } from '../state/value.ts';
+import type { RedisKeyspace, RedisValue } from '../state/value.ts';
 import { encodeTransaction } from './encoding.ts';
 
 /** Programs also write their defaults that way. */
@@ -37,28 +40,54 @@ function commandsOf({ key, value, form }: SettingWrite): ByteString[][] {
   ];
 }
 
-export const settingsOf = (db: number): Settings => ({
+/**
+ * Below `redisWholeWhenFull`, a full cluster applies a DEL and then refuses to create the key.
+ * This changes nothing, but it names an absent key, for which the whole EXEC is refused.
+ */
+const spaceCheckOf = ({ key }: SettingWrite): ByteString[] => [
+  'SETRANGE',
+  `${key}\0absent`,
+  '0',
+  '',
+];
+
+const readerOf = (keyspace: RedisKeyspace): SettingReader => ({
   read(get, key, state) {
     const record = get(key);
     if (record === undefined) return undefined;
     const value = record.value as RedisValue;
     const form = value.kind !== 'string' ? value.kind : value.claimed ? CLAIMED : '';
-    const isLeased =
+    const isLock =
       record.lease !== 0 ||
-      record.deadline !== 0 ||
       (form === CLAIMED && hasLockPrefix(state, key)) ||
-      lockPlaceAt(state, keyspaceOf(db), key) !== undefined;
+      lockPlaceAt(state, keyspace, key) !== undefined;
+    const isLeased = isLock || record.deadline !== 0;
+    const mayBeLock = isLock || form === CLAIMED || state.lockNote(keyspace, key) !== undefined;
     return {
       value: isLeased ? undefined : bytesOf(value),
       form,
       isLeased,
+      createRevision: mayBeLock ? undefined : record.createRevision,
       modRevision: record.modRevision,
     };
   },
-  encode: (writes) =>
-    encodeTransaction(new BinaryWriter(256), MEMBER, {
+});
+
+export const settingReaders: ReadonlyMap<RedisKeyspace, SettingReader> = new Map(
+  Array.from({ length: DATABASES }, (_, db) => [keyspaceOf(db), readerOf(keyspaceOf(db))]),
+);
+
+export const settingsOf = (db: number): Settings => ({
+  ...readerOf(keyspaceOf(db)),
+  encode(writes, featureLevel = 0) {
+    const commands = writes.flatMap(commandsOf);
+    const recreated = writes.find(({ value, form }) => value !== undefined && form !== '');
+    if (recreated && featureLevel < SINCE.redisWholeWhenFull)
+      commands.push(spaceCheckOf(recreated));
+    return encodeTransaction(new BinaryWriter(256), MEMBER, {
       client: undefined,
       watched: writes.map(({ key, ifRevision: revision }) => ({ db, key, revision })),
-      commands: writes.flatMap(commandsOf).map((argv) => ({ db, argv })),
-    }),
+      commands: commands.map((argv) => ({ db, argv })),
+    });
+  },
 });

@@ -61,6 +61,7 @@ import {
 import { CommandExecution, type CommandWatcher, runCommand } from './execution.ts';
 import { forcedRelease } from './forced-release.ts';
 import { forwardingCopy, forwardingStep } from './forwarding.ts';
+import { settingReaders } from './key-settings.ts';
 import { runAttempts } from './legacy.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
 import { type QueuedCommand, runQueued } from './queued-commands.ts';
@@ -243,6 +244,7 @@ export const redisExtension: Extension = {
     lockPrefixes,
   ],
   places: redisPlaces,
+  settings: settingReaders,
   leaseKinds: [
     { kind: LeaseKind.RedisConnection, graceAfterElection: false, endsWithIncarnation: true },
   ],

@@ -1,8 +1,17 @@
-import { type ByteString, EMPTY_BYTES, fromByteString, LIMITS, utf8Text } from '@lockstep/model';
+import {
+  BinaryReader,
+  type ByteString,
+  EMPTY_BYTES,
+  fromByteString,
+  LIMITS,
+  utf8Text,
+} from '@lockstep/model';
 import type { KeyStore, LeaseName } from '@lockstep/replica';
 import { type Lease, RECORD_OVERHEAD_BYTES, type StateView } from '@lockstep/state-machine';
 import { adminWrite, adminWriteCommand } from '../procedures/admin-write.ts';
-import { type Acl, maskDigests } from '../state/acl.ts';
+import { rollbackCommand } from '../procedures/rollback.ts';
+import { type Acl, maskDigests, OPEN_ACL, readAcl } from '../state/acl.ts';
+import { NO_DATA, settingReader } from '../state/setting-reader.ts';
 import {
   childrenIndex,
   findNode,
@@ -17,7 +26,6 @@ import {
 import { ErrorCode } from '../wire/errors.ts';
 import { Permission } from '../wire/opcodes.ts';
 import { isValidPath, parentPath } from '../wire/paths.ts';
-import { zookeeperSettings } from './key-settings.ts';
 
 const MODES = ['persistent', 'ephemeral', 'container', 'ttl'] as const;
 const PERMISSION_LETTERS = [
@@ -85,7 +93,20 @@ export const zookeeperKeyStore: KeyStore = {
     }
   },
   candidates: pathsBelow,
-  settings: zookeeperSettings,
+  settings: {
+    ...settingReader,
+    describeAccess: (access) => aclText(readAcl(new BinaryReader(access))),
+    encode(writes, featureLevel = 0) {
+      const nodes = writes.map(({ key, value, form, access, counter = 0, ifRevision }) => ({
+        path: key,
+        ifZxid: ifRevision,
+        data: form === NO_DATA ? null : value,
+        acl: access ? readAcl(new BinaryReader(access)) : OPEN_ACL,
+        counter,
+      }));
+      return rollbackCommand(nodes, featureLevel);
+    },
+  },
   read(state, path) {
     const node = findNode(state, path);
     if (node === undefined) return undefined;

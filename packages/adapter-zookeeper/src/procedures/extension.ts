@@ -4,6 +4,7 @@ import { tenantsExtension } from '@lockstep/tenants';
 import { adminChange, createWithParents } from '../state/admin-change.ts';
 import { zookeeperPlace } from '../state/locks/bridge.ts';
 import { enforceQuota } from '../state/quotas.ts';
+import { settingReader } from '../state/setting-reader.ts';
 import { ZOOKEEPER_NAMES } from '../state/tenant-names.ts';
 import { NodeMode, ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -26,6 +27,7 @@ export const zookeeperExtension: Extension = {
   prefixAdded,
   options: [enforceQuota],
   places: [zookeeperPlace],
+  settings: new Map([[ZOOKEEPER_KEYSPACE, settingReader]]),
   leaseKinds: [{ kind: LeaseKind.ZooKeeper, graceAfterElection: true, endsWithIncarnation: false }],
   leaseEnded: new Map([[LeaseKind.ZooKeeper, endSession]]),
 };

@@ -132,6 +132,14 @@ export class TreeChange implements Drafts {
     );
   }
 
+  /** Makes sure that the node's next sequential child gets at least this number. */
+  raiseCounter(path: ByteString, counter: number): void {
+    const key = nodeKey(path);
+    const node = this.find(key);
+    invariant(node !== undefined, () => `${path} has no counter to raise`);
+    if (node.creates >>> 0 < counter) this.#change(key, withFields(node, { creates: counter | 0 }));
+  }
+
   *all(): Iterable<readonly [ByteString, NodeValue | undefined]> {
     for (let at = this.#drafts.first; at; at = at.next) yield [at.key.slice(1), at.node];
   }

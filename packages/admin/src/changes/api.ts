@@ -9,14 +9,18 @@ export interface TrackedList {
     readonly revision: number;
     readonly at: number;
   }[];
+  /** Why the protocol's usual clients write no key with the given prefix. */
+  readonly warning?: string;
 }
 
 export interface SettingValue {
-  /** Absent if it was not kept: it is too large, has a lease, or is of another type. */
+  /** Absent if it was not kept: it is too large, has a lease, is of another type, or was erased. */
   readonly value?: Bytes;
   /** Such as `flags 7` or `hash`. */
   readonly form?: string;
   readonly leased?: true;
+  /** A znode's ACL, if it differs from that of the other side. */
+  readonly acl?: string;
 }
 
 /** A side is absent if the key does not exist there. */
@@ -31,7 +35,9 @@ export interface SettingChange extends SettingDifference {
   readonly at: number;
   /** A flush, or a transaction that was too large to keep. The key is empty. */
   readonly bulk?: true;
-  /** The member that served the client. Only its journal has `client` and `reason`. */
+  /** No change: the old values of this key, or of all keys with this prefix, were erased. */
+  readonly erased?: 'key' | 'prefix';
+  /** The member that served the client. */
   readonly member?: string;
   readonly client?: ClientIdentity;
   readonly reason?: string;
@@ -46,12 +52,16 @@ export interface ChangeList {
   readonly gaps: readonly HistoryGap[];
   /** Pass it as `before` for older changes. */
   readonly next?: string;
+  /** Only changes from below feature level 8 need the other members. */
   readonly missing: readonly MissingMember[];
+  /** As in `TrackedList`. */
+  readonly warning?: string;
 }
 
 /**
  * `GET /api/rollback?protocol=&key=&prefix=&toRevision=&toTime=` changes nothing. A `POST` of the
  * same fields, with the plan's `id` as `ifPlan`, applies it and returns the new revision.
+ * If the plan has `unrestored` keys, the `POST` also needs `partial: true`.
  */
 export interface RollbackPlan {
   /** It differs if the plan does, or if one of its keys is written. */
@@ -60,4 +70,18 @@ export interface RollbackPlan {
   readonly steps: readonly SettingDifference[];
   /** Locks, keys that have or had a lease, and the parents of keys that stay. */
   readonly leftAlone: readonly string[];
+  /** Those of `leftAlone` that are or were settings, so that the result differs from the target. */
+  readonly unrestored?: readonly string[];
+  /** As in `TrackedList`. */
+  readonly warning?: string;
+}
+
+/** The reply to a `POST /api/erase` of `{ protocol, reason }` with a `key` or a `prefix`. */
+export interface EraseReply {
+  /** The number of changes that have lost a value, apart from those from below feature level 8. */
+  readonly erased: number;
+  /** The erasure is recorded at this revision. */
+  readonly revision: number;
+  /** The protocol keeps old values of its own, until it is compacted. */
+  readonly needsCompaction: boolean;
 }

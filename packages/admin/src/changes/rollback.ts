@@ -1,25 +1,46 @@
 // Each change has the value before it. So the old state of a key is in its first change after the
 // target, and a rollback needs no record from before the target.
 import { createHash } from 'node:crypto';
-import { NAME_LENGTH_MAX, type Span } from '@lockstep/journal/internal';
+import type { Span } from '@lockstep/journal/internal';
 import type { ByteString, Revision } from '@lockstep/model';
-import { type KeyStore, keyText, type Replica, type SettingWrite } from '@lockstep/replica';
+import {
+  type KeyStore,
+  keyText,
+  type Replica,
+  type Setting,
+  type SettingWrite,
+} from '@lockstep/replica';
+import type { StateReader } from '@lockstep/state-machine';
+import {
+  decodeSides,
+  hasSameAccess,
+  keepsVersions,
+  type Side,
+  undoneUntil,
+} from '@lockstep/state-machine/internal';
 import { reasonText } from '../history/gap-reasons.ts';
 import { FOREVER } from '../history/question.ts';
 import { ApiError } from '../route.ts';
 import { spaceOf } from '../tenants/tenant-scope.ts';
 import type { RollbackPlan, SettingDifference } from './api.ts';
-import { ALL_KEYS, decodeSides, type Side, shownSides } from './format.ts';
-import type { ChangeQuestion, Place, Scope } from './read-changes.ts';
-import type { SearchChanges } from './search.ts';
+import type { ChangeQuestion, Place, Scope, SearchChanges } from './question.ts';
+import { undoneSpans } from './search.ts';
+import { shownSides } from './shown.ts';
 
 const KEYS_MAX = 1000;
 /** What a changed key counts besides its name and value. */
 const KEY_COST = 200;
 const BYTES_MAX = 16 * 1024 * 1024;
+const PAGE_CHANGES = 10_000;
 const PLAN_MS = 10_000;
 
 type Rollback = Scope & Pick<ChangeQuestion, 'after' | 'since'>;
+
+/** A key as it was at the target, and the revision of its first change since then. */
+interface Former {
+  readonly side: Side;
+  readonly changedAt: Revision;
+}
 
 export const tooLarge = (): ApiError =>
   new ApiError(
@@ -28,72 +49,98 @@ export const tooLarge = (): ApiError =>
     'name a longer prefix or a later time',
   );
 
+const timeText = (at: number): string => new Date(at).toISOString();
+
 function uncertain({ until, reason }: Span, missing: readonly string[]): ApiError {
   const why = `the old state is uncertain. ${reasonText(reason).slice(0, -1)}`;
   if (until.revision === FOREVER) return new ApiError(503, why, 'try again');
   const others =
     missing.length > 0 && reason !== 'untracked' ? `, or start ${missing.join(', ')}` : '';
-  const time = new Date(until.at).toISOString();
   return new ApiError(
     409,
     why,
-    `go back no further than revision ${until.revision} (${time})${others}`,
+    `go back no further than revision ${until.revision} (${timeText(until.at)})${others}`,
   );
 }
 
-/** What each key that has changed since the target was then. It has `access` if it was deleted. */
-async function formerSides(
+/** The keys may have had other values then, in a cluster whose changes are lost. */
+function refuseUndone(state: StateReader, { after, since }: Rollback): void {
+  const why = 'the old state is unknown: a restore or recovery has undone that';
+  const resumed = undoneUntil(state, after);
+  if (resumed !== undefined) {
+    const hint = `give a revision that the backup had, or one from ${resumed} on`;
+    throw new ApiError(409, `${why} revision`, hint);
+  }
+  const time = since - 1;
+  const span = undoneSpans(state).find(({ from, until }) => from.at < time && time < until.at);
+  if (span === undefined) return;
+  const end = timeText(Math.min(span.until.at, state.wall));
+  const hint = `give a time up to ${timeText(span.from.at)}, or from ${end} on`;
+  throw new ApiError(409, `${why} time`, hint);
+}
+
+/** Each key that has changed since the target. */
+async function formerKeys(
   search: SearchChanges,
   store: KeyStore,
   target: Rollback,
   revision: Revision,
-): Promise<Map<ByteString, Side>> {
-  const former = new Map<ByteString, Side>();
+): Promise<Map<ByteString, Former>> {
+  const former = new Map<ByteString, Former>();
   let oldest: Revision | undefined;
   const deadlineMs = performance.now() + PLAN_MS;
   let bytes = 0;
   for (let before: Place | undefined = [revision, FOREVER]; before !== undefined; ) {
     if (performance.now() > deadlineMs) throw tooLarge();
-    const page = await search(store, { ...target, before, limit: KEYS_MAX, isThorough: true });
+    const page = await search(store, { ...target, before, limit: PAGE_CHANGES, isThorough: true });
     if (page.gaps[0])
       throw uncertain(
         page.gaps[0],
         page.missing.map(({ member }) => member),
       );
-    for (const { key, position, sides } of page.changes) {
-      if (key === ALL_KEYS) {
-        const why = `the old state is uncertain: revision ${position} changed too much to record`;
+    for (const { kind, key, revision: changedAt, sides, isKeyCut } of page.changes) {
+      if (kind === 'bulk') {
+        const why = `the old state is uncertain: revision ${changedAt} changed too much to record`;
         throw new ApiError(409, why, 'restore the keys from a backup');
       }
-      oldest = position;
-      const [side, after] = decodeSides(sides);
+      if (kind !== 'change') continue;
+      if (isKeyCut) throw notKept(key);
+      oldest = changedAt;
+      const [side] = decodeSides(sides);
       const newer = former.get(key);
-      bytes += sizeOf(side) - sizeOf(newer) + (former.has(key) ? 0 : KEY_COST + key.length);
-      // The access rules at its deletion may be stricter than those at the target.
-      const access = after ? newer?.access : copyOf(side?.access);
-      former.set(key, side && { ...side, value: copyOf(side.value), access });
+      bytes += sizeOf(side) - sizeOf(newer?.side) + (newer ? 0 : KEY_COST + key.length);
+      // Views would keep the value after the change in memory too.
+      const copy = side && { ...side, value: copyOf(side.value), access: copyOf(side.access) };
+      former.set(key, { side: copy, changedAt });
     }
     if (bytes > BYTES_MAX) throw tooLarge();
     before = page.next;
   }
   if (target.since === 0 || oldest === undefined) return former;
   // A leader's clock can go back, so later changes and gaps may have earlier times.
-  return formerSides(search, store, { ...target, since: 0, after: oldest - 1 }, revision);
+  return formerKeys(search, store, { ...target, since: 0, after: oldest - 1 }, revision);
 }
 
 const sizeOf = (side: Side): number => side?.value?.length ?? 0;
 const copyOf = (bytes: Uint8Array | undefined) => bytes && new Uint8Array(bytes);
 const parentOf = (key: ByteString): ByteString => key.slice(0, key.lastIndexOf('/'));
 
+function notKept(key: ByteString): ApiError {
+  const why = `the old state of '${keyText(key)}' was not kept (size or type), or was erased`;
+  return new ApiError(409, why, 'roll back the other keys by name');
+}
+
 /** In a tree, old data must not come back under other access rules. */
-function checkAccess(read: (key: ByteString) => Side, puts: readonly SettingWrite[]): void {
+function checkAccess(
+  read: (key: ByteString) => Side,
+  puts: readonly SettingWrite[],
+  restoresAccess: boolean,
+): void {
   const restored = new Set(puts.map(({ key }) => key));
-  for (const { key, access } of puts) {
-    const [present, parent] = [read(key)?.access, parentOf(key)];
-    if (access && present && Buffer.compare(access, present) !== 0) {
-      const why = `'${keyText(key)}' was deleted, and created again with another ACL`;
-      throw new ApiError(409, why, 'delete it, or give it its old ACL');
-    }
+  for (const put of puts) {
+    const [present, parent] = [read(put.key), parentOf(put.key)];
+    if (!restoresAccess && present && !hasSameAccess(put, present))
+      throw new ApiError(409, `'${keyText(put.key)}' has another ACL now`, 'give it its old ACL');
     if (parent !== '' && !restored.has(parent) && read(parent) === undefined) {
       const why = `the parent '${keyText(parent)}' does not exist`;
       throw new ApiError(409, why, 'roll it back too, or create it with the right ACL');
@@ -101,8 +148,32 @@ function checkAccess(read: (key: ByteString) => Side, puts: readonly SettingWrit
   }
 }
 
-const isSame = (a: Side, b: Side): boolean =>
-  a?.value && b?.value ? a.form === b.form && Buffer.compare(a.value, b.value) === 0 : a === b;
+function isAsBefore(old: Side, present: Side): boolean {
+  if (!old?.value || !present?.value) return old === present;
+  return (
+    old.form === present.form &&
+    old.isLeased === present.isLeased &&
+    (old.counter ?? 0) <= (present.counter ?? 0) &&
+    hasSameAccess(old, present) &&
+    Buffer.compare(old.value, present.value) === 0
+  );
+}
+
+/** Says why a key must not be written, if it must not. `keepsChild`: one of its children stays. */
+function obstacleOf(
+  { side: old, changedAt }: Former,
+  present: Setting | undefined,
+  keepsChild: boolean,
+): 'no setting' | 'unrestorable' | undefined {
+  const [wasSetting, isSetting] = [old?.isLeased === false, present?.isLeased === false];
+  if (!wasSetting && !isSetting) return old || present ? 'no setting' : undefined;
+  if (old?.isLeased) return 'unrestorable';
+  // A lock is created with its lease. A setting that has got one since can be written again.
+  if (present?.isLeased && (present.createRevision ?? changedAt) >= changedAt)
+    return 'unrestorable';
+  if (old !== undefined || !keepsChild) return undefined;
+  return sizeOf(present) === 0 ? 'no setting' : 'unrestorable';
+}
 
 /** Call it after a read index. */
 export async function planRollback(
@@ -112,33 +183,33 @@ export async function planRollback(
   rollback: Rollback,
 ): Promise<[RollbackPlan, SettingWrite[]]> {
   const { revision } = replica.state;
-  const former = await formerSides(search, store, rollback, revision);
+  refuseUndone(replica.state, rollback);
+  const formers = await formerKeys(search, store, rollback, revision);
   const { state } = replica;
   const read = (key: ByteString) =>
     store.settings!.read((one) => state.get(store.keyspace, one), key, state);
   const steps: SettingDifference[] = [];
-  const leftAlone: string[] = [];
+  const [leftAlone, unrestored]: [string[], string[]] = [[], []];
   const [puts, deletes]: [SettingWrite[], SettingWrite[]] = [[], []];
   const deletedChildren = new Map<ByteString, number>();
   let bytes = 0;
   // Children come before their parents.
-  for (const key of [...former.keys()].sort().reverse()) {
-    const old = former.get(key);
-    const present = read(key);
-    const hasChildren = (present?.children ?? 0) > (deletedChildren.get(key) ?? 0);
-    if (present?.isLeased || old?.isLeased || (old === undefined && hasChildren)) {
-      leftAlone.unshift(keyText(key));
+  for (const key of [...formers.keys()].sort().reverse()) {
+    const former = formers.get(key)!;
+    const [old, present] = [former.side, read(key)];
+    const keepsChild = (present?.children ?? 0) > (deletedChildren.get(key) ?? 0);
+    const obstacle = obstacleOf(former, present, keepsChild);
+    if (obstacle === 'unrestorable') unrestored.push(keyText(key));
+    if (obstacle !== undefined) {
+      leftAlone.push(keyText(key));
       continue;
     }
-    if (key.length === NAME_LENGTH_MAX || (old && old.value === undefined)) {
-      const why = `the old state of '${keyText(key)}' was not kept, because of its size or type`;
-      throw new ApiError(409, why, 'roll back the other keys by name');
-    }
+    if (old && old.value === undefined) throw notKept(key);
+    if (isAsBefore(old, present)) continue;
     const ifRevision = present?.modRevision ?? 0;
-    if (isSame(old, present)) continue;
     bytes += sizeOf(present);
     if (steps.length === KEYS_MAX || bytes > BYTES_MAX) throw tooLarge();
-    steps.unshift({ key: keyText(key), ...shownSides([present, old]) });
+    steps.unshift({ key: keyText(key), ...shownSides(store, [present, old]) });
     if (old) puts.unshift({ ...old, key, ifRevision });
     else {
       deletes.push({ key, ifRevision, value: undefined, form: '' });
@@ -146,10 +217,11 @@ export async function planRollback(
       deletedChildren.set(parent, (deletedChildren.get(parent) ?? 0) + 1);
     }
   }
-  if (spaceOf(store)?.isTree) checkAccess(read, puts);
+  if (spaceOf(store)?.isTree) checkAccess(read, puts, keepsVersions(state, store.keyspace));
   const writes = [...deletes, ...puts];
   const id = createHash('sha256')
-    .update(JSON.stringify([steps, writes.map((one) => one.ifRevision)]))
+    .update(JSON.stringify([steps, unrestored, writes.map((one) => one.ifRevision)]))
     .digest('base64url');
-  return [{ id, revision, steps, leftAlone }, writes];
+  const plan = { id, revision, steps, leftAlone: leftAlone.reverse() };
+  return [unrestored.length > 0 ? { ...plan, unrestored: unrestored.reverse() } : plan, writes];
 }

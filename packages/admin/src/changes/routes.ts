@@ -1,13 +1,18 @@
 import { LIMITS } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { caughtUp, type KeyStore, keyBytes, keyText, submitted } from '@lockstep/replica';
-import { encodeTrack, TRACKED_MAX, trackedOf } from '@lockstep/state-machine/internal';
+import {
+  encodeTrack,
+  keepsVersions,
+  PREFIX_BYTES_MAX,
+  TRACKED_MAX,
+  trackedOf,
+} from '@lockstep/state-machine/internal';
 import { reasonOf } from '../audit.ts';
 import type { ClusterMonitor } from '../cluster-monitor.ts';
 import { requireLevel } from '../feature-level.ts';
 import { reasonText } from '../history/gap-reasons.ts';
 import { FOREVER } from '../history/question.ts';
-import { clientOf } from '../history/records.ts';
 import { checkWritable, storeNamed, submitWrite } from '../keys/key-access.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
@@ -15,14 +20,16 @@ import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
 import { mayReadKey, spaceOf } from '../tenants/tenant-scope.ts';
-import type { ChangeList, RollbackPlan, SettingChange, TrackedList } from './api.ts';
-import { ALL_KEYS, CHANGE, decodeSides, PREFIX_BYTES_MAX, shownSides } from './format.ts';
-import type { FoundChange, Scope } from './read-changes.ts';
+import type { ChangeList, EraseReply, RollbackPlan, TrackedList } from './api.ts';
+import { eraseValues } from './erase.ts';
+import type { Scope, SearchChanges } from './question.ts';
 import { planRollback, tooLarge } from './rollback.ts';
-import { changeSearch, type SearchChanges, trackedSince } from './search.ts';
+import { changeSearch, trackedSince, undoneSpans } from './search.ts';
+import { shownChange } from './shown.ts';
 
 const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 1000;
+const CATCH_UP_MS = 3000;
 
 type Fields = ApiCall['body'];
 
@@ -49,36 +56,36 @@ export function changeRoutes(monitor: LockMonitor, cluster: ClusterMonitor): Api
   return [
     { method: 'GET', path: '/api/tracked', answer: () => changes.tracked() },
     { method: 'POST', path: '/api/tracked', answer: (call) => changes.track(call) },
+    { method: 'POST', path: '/api/erase', answer: (call) => changes.erase(call) },
     search('GET', '/api/changes', (call, fields) => changes.list(call, fields)),
     search('GET', '/api/rollback', (call, fields) => changes.rollBack(call, fields, false)),
     search('POST', '/api/rollback', (call, fields) => changes.rollBack(call, fields, true)),
   ];
 }
 
-function changeOf(found: FoundChange, { tenant }: ApiCall): SettingChange {
-  const { key, position: revision, at, owner: member, details } = found;
-  const [client, reason] = [clientOf(found), details[CHANGE.reason]];
-  const isShown = client && (tenant === undefined || client.tenant === tenant.rights().name);
-  return {
-    key: keyText(key),
-    revision,
-    at,
-    ...(key === ALL_KEYS ? { bulk: true } : shownSides(decodeSides(found.sides))),
-    ...(member && { member }),
-    ...(isShown && { client }),
-    ...(reason && { reason }),
-  };
+function warningOf({ settings }: KeyStore, name: string): { warning?: string } {
+  const warning = settings?.warningFor?.(name);
+  return warning === undefined ? {} : { warning };
 }
 
 class Changes {
   readonly #monitor: LockMonitor;
   readonly #cluster: ClusterMonitor;
   readonly #search: SearchChanges;
+  readonly #awaitMembers: ((question: null) => Promise<unknown>) | undefined;
 
   constructor(monitor: LockMonitor, cluster: ClusterMonitor) {
     this.#monitor = monitor;
     this.#cluster = cluster;
     this.#search = changeSearch(monitor, cluster.clients?.calls);
+    this.#awaitMembers = cluster.clients?.calls.declare(
+      'catch up',
+      () => caughtUp(monitor.replica),
+      {
+        level: SINCE.storedChanges,
+        waitMs: CATCH_UP_MS,
+      },
+    );
   }
 
   async tracked(): Promise<TrackedList> {
@@ -117,7 +124,22 @@ class Changes {
       const action = `${removes ? 'stop tracking' : 'track'} ${store.name} prefix`;
       call.audit({ action, subject: keyText(prefix), reason: reasonOf(reason) });
     } else if (removes) throw notTracked(store, prefix);
-    return this.tracked();
+    // A member adds authors to its commands only once it has applied this one.
+    if (!removes) await this.#awaitMembers?.(null);
+    return { ...(await this.tracked()), ...(!removes && warningOf(store, prefix)) };
+  }
+
+  async erase(call: ApiCall): Promise<EraseReply> {
+    const { replica } = this.#monitor;
+    const [store, scope] = this.#scopeOf(call, call.body);
+    await caughtUp(replica);
+    requireLevel(replica.state, SINCE.storedChanges);
+    if (!keepsVersions(replica.state, store.keyspace))
+      throw new ApiError(400, `the changes of ${store.name} cannot be erased`);
+    const reply = await eraseValues(replica, call, store, scope);
+    const action = `erase old values of ${store.name} ${scope.isPrefix ? 'prefix' : 'key'}`;
+    call.audit({ action, subject: keyText(scope.name), reason: reasonOf(call.body.reason) });
+    return reply;
   }
 
   async list(call: ApiCall, fields: Fields): Promise<ChangeList> {
@@ -135,18 +157,25 @@ class Changes {
     sendHeaders(call.response);
     const question = { ...scope, after: 0, since, before, limit, isThorough: scope.isPrefix };
     const { changes, gaps, next, missing } = await this.#search(store, question);
+    const undone = undoneSpans(state).filter(
+      ({ from, until }) =>
+        from.revision < before[0] && until.revision > (next?.[0] ?? 0) && until.at >= since,
+    );
     return {
       tracked: trackedSince(state, store, scope.name) !== undefined,
       changes: changes
-        .filter(({ key }) => key === ALL_KEYS || mayReadKey(call.tenant, store, key))
-        .map((one) => changeOf(one, call)),
-      gaps: gaps.map(({ from, until, reason }) => ({
-        from: from.at,
-        until: Math.min(until.at, state.wall),
-        reason: reasonText(reason),
-      })),
+        .filter(({ kind, key }) => kind === 'bulk' || mayReadKey(call.tenant, store, key))
+        .map((one) => shownChange(store, one, call.tenant)),
+      gaps: [...gaps, ...undone]
+        .sort((a, b) => b.until.revision - a.until.revision)
+        .map(({ from, until, reason }) => ({
+          from: from.at,
+          until: Math.min(until.at, state.wall),
+          reason: reasonText(reason),
+        })),
       ...(next && { next: next.join('-') }),
       missing,
+      ...warningOf(store, scope.name),
     };
   }
 
@@ -167,14 +196,25 @@ class Changes {
       throw new ApiError(400, 'that time is in the future', 'check the date and zone');
     if (!trackedSince(replica.state, store, scope.name)) throw notTracked(store, scope.name);
     const target = { ...scope, after: toRevision ?? 0, since: (toTime ?? -1) + 1 };
-    const [plan, writes] = await planRollback(replica, this.#search, store, target);
+    const [planned, writes] = await planRollback(replica, this.#search, store, target);
+    const plan = { ...planned, ...warningOf(store, scope.name) };
     if (applies && fields.ifPlan !== plan.id) throw changedMeanwhile();
+    if (applies && plan.unrestored && fields.partial !== true) throw incomplete(plan.unrestored);
     if (writes.length === 0) return plan;
     if (call.tenant) for (const { key } of writes) checkWritable(call.tenant, store, key);
-    const command = store.settings!.encode(writes);
+    const command = store.settings!.encode(writes, replica.state.featureLevel);
     if (command.length > LIMITS.commandBytesMaxEtcd) throw tooLarge();
     if (!applies) return plan;
-    const [outcome, revision] = await submitWrite(replica, call, store, 'rollback', command);
+    // The command compares only the keys that it writes. This covers the others, and all ACLs.
+    const condition = { ...scope, keyspace: store.keyspace.id, revision: plan.revision };
+    const [outcome, revision] = await submitWrite(
+      replica,
+      call,
+      store,
+      'rollback',
+      command,
+      condition,
+    );
     if (outcome !== 'changed') throw changedMeanwhile();
     const action = `roll back ${store.name} ${scope.isPrefix ? 'prefix' : 'key'}`;
     call.audit({ action, subject: keyText(scope.name), reason: reasonOf(fields.reason) });
@@ -202,6 +242,13 @@ class Changes {
 
 const changedMeanwhile = (): ApiError =>
   new ApiError(409, 'a key has changed meanwhile', 'nothing was rolled back; try again');
+
+const incomplete = ([key]: readonly string[]): ApiError =>
+  new ApiError(
+    409,
+    `'${key}' cannot be rolled back, because of a lease, a lock or a child`,
+    'nothing was rolled back; pass `partial` to roll back the other keys',
+  );
 
 const notTracked = (store: KeyStore, name: string): ApiError =>
   new ApiError(

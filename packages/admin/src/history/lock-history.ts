@@ -33,7 +33,7 @@ export class LockHistory implements ApiRoute {
   readonly path = '/api/history';
   readonly tenants = true;
   readonly locks: LockMonitor;
-  /** The routes for the changes of tracked keys, which are in the same journal. */
+  /** The routes for the changes of tracked keys. */
   readonly changeRoutes: readonly ApiRoute[];
   readonly #cluster: ClusterMonitor;
   readonly #search: HistorySearch;

@@ -22,8 +22,10 @@ export function encodeClient(client: ClientIdentity): ByteString {
   return parts.map((part = '') => keyBytes(part).replaceAll('\n', ' ')).join('\n');
 }
 
-export function clientOf({ details }: JournalRecord): ClientIdentity | undefined {
-  const stored = details[GRANT.client];
+export const clientOf = ({ details }: JournalRecord): ClientIdentity | undefined =>
+  decodeClient(details[GRANT.client]);
+
+export function decodeClient(stored: ByteString | undefined): ClientIdentity | undefined {
   if (!stored) return undefined;
   const [address = '', member = '', protocol = '', tenant, user, name, library] = stored
     .split('\n')

@@ -1,6 +1,7 @@
 // What all routes do to find a store and to write to it.
 import type { ByteString, Revision } from '@lockstep/model';
 import type { KeyStore, Replica } from '@lockstep/replica';
+import { CHANGED_MEANWHILE, type Condition } from '@lockstep/state-machine/internal';
 import { type ApiCall, ApiError } from '../route.ts';
 import { mayUseKey, spaceOf, type TenantCaller } from '../tenants/tenant-scope.ts';
 import { mayNotChange, submitAsCaller } from '../tenants/tenant-writes.ts';
@@ -37,9 +38,17 @@ export async function submitWrite(
   store: KeyStore,
   action: unknown,
   command: Uint8Array,
+  condition?: Condition,
 ): Promise<['changed' | 'absent' | 'conflict', Revision]> {
-  const applied = await submitAsCaller(replica, call, `${action} ${store.name}`, command);
+  const applied = await submitAsCaller(
+    replica,
+    call,
+    `${action} ${store.name}`,
+    command,
+    condition,
+  );
   if (applied.kind === 'void') {
+    if (applied.cause === CHANGED_MEANWHILE) return ['conflict', replica.state.revision];
     if (applied.reason === 'bridged') {
       throw new ApiError(409, 'the key belongs to a bridged lock', 'use `lockstep unlock`');
     }

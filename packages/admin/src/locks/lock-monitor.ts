@@ -30,7 +30,6 @@ import {
   type PlaceKind,
   type Use,
 } from '@lockstep/state-machine';
-import { changesTracking } from '@lockstep/state-machine/internal';
 import { type Tenant, tenantsOf } from '@lockstep/tenants';
 import type { Metric } from 'prom-client';
 import { ChangeRecorder } from '../changes/recorder.ts';
@@ -368,8 +367,7 @@ export class LockMonitor {
     if (this.log.interruptions !== interruptions) this.#dissolveAdopted(transaction, end);
     this.#authors?.follow(undefined);
     this.recorder.follow(undefined);
-    if (changesTracking(transaction)) this.changes.reload();
-    if (this.changes.isOn) this.changes.applied(transaction);
+    this.changes.applied(transaction);
     if (this.#waiting === undefined) this.journal.advance(transaction.revision, transaction.wall);
   }
 

@@ -4,7 +4,9 @@ import { decodeCommand, encodeCommand } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { type Replica, submitted } from '@lockstep/replica';
 import { type CommandOutcome, TENANT_FULL } from '@lockstep/state-machine';
+import { CHANGED_MEANWHILE, type Condition } from '@lockstep/state-machine/internal';
 import { reasonOf } from '../audit.ts';
+import { withAdminAuthor } from '../changes/authors.ts';
 import { AdminCaller } from '../clients/admin-caller.ts';
 import { requireLevel } from '../feature-level.ts';
 import { type ApiCall, ApiError } from '../route.ts';
@@ -22,18 +24,20 @@ export async function submitAsCaller(
   { tenant, request, body }: ApiCall,
   kind: string,
   command: Uint8Array,
+  condition?: Condition,
 ): Promise<CommandOutcome> {
   const caller = new AdminCaller(request, reasonOf(body.reason));
-  if (tenant === undefined) return submitted(replica, command, caller);
+  const withAuthor = (bare: Uint8Array) => withAdminAuthor(replica, bare, caller, condition);
+  if (tenant === undefined) return submitted(replica, withAuthor(command), caller);
   requireLevel(replica.state, SINCE.tenantWrites);
   if (tenant.principal === undefined) throw mayNotChange(tenant, 'anything');
-  const own = encodeCommand({ ...decodeCommand(command), principal: tenant.principal });
+  const own = withAuthor(encodeCommand({ ...decodeCommand(command), principal: tenant.principal }));
   const flow = caller.client!.newFlow();
   // If the connection closes first, the flow drops the command and the request with it.
   const outcome = await new Promise<CommandOutcome>((applied, failed) =>
     flow.write(`admin ${kind}`, own.length, () => flow.submit(own, { applied, failed, caller })),
   ).finally(() => flow.close());
-  if (outcome.kind !== 'void') return outcome;
+  if (outcome.kind !== 'void' || outcome.cause === CHANGED_MEANWHILE) return outcome;
   if (outcome.reason === 'denied') throw mayNotChange(tenant, 'a name that this request needs');
   if (outcome.cause !== TENANT_FULL) return outcome;
   throw new ApiError(507, TENANT_FULL, 'delete keys, or ask an administrator for a larger quota');

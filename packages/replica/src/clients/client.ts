@@ -4,7 +4,7 @@ import { Flow, type Submitted } from './flow.ts';
 import type { FlowScheduler, Group } from './flow-scheduler.ts';
 import { InputArrivals } from './input-arrivals.ts';
 
-/** What an adapter knows of one connection. Only listings call `describe`. */
+/** What an adapter knows of one connection. `describe` must be cheap, except for `leases`. */
 export interface Connection {
   /** The adapter's name. */
   readonly protocol: string;

@@ -7,6 +7,8 @@ import type { Submitter } from './submitter.ts';
 
 /** A member's connections of all protocols, and the scheduler that divides its work among them. */
 export class Clients {
+  /** If set, it adds the author to each command of a client. */
+  addAuthor: ((command: Uint8Array, client: Client) => Uint8Array) | undefined;
   readonly #replica: Submitter;
   readonly #host: ClientHost;
   readonly #groups = new Map<string, { readonly group: Group; clients: number }>();
@@ -21,7 +23,8 @@ export class Clients {
     this.#host = {
       scheduler: new FlowScheduler(ports, isFair),
       arrivals: replica.arrivals,
-      submit: (command, waiter, deferred): Sequence => replica.submit(command, waiter, deferred),
+      submit: (command, waiter, deferred): Sequence =>
+        replica.submit(this.addAuthor?.(command, waiter.flow.client) ?? command, waiter, deferred),
       cleanUp: (command) => (replica.cleanUp ?? replica.submit).call(replica, command),
       flushDeferred: () => replica.hurry?.(),
       applyMs: () => replica.applying?.ms() ?? 0,

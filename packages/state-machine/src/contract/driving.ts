@@ -19,7 +19,7 @@ import type { ApplyStep } from './step.ts';
 
 export type CommandOutcome =
   | { readonly kind: 'done'; readonly result: unknown; readonly revision: Revision }
-  /** Not applied. A refusal by a bridge or by a tenant's quota also has a `cause`. */
+  /** Not applied. A refusal by a bridge, a tenant's quota or a condition also has a `cause`. */
   | { readonly kind: 'void'; readonly reason: VoidReason; readonly cause?: string };
 
 export type VoidReason =
@@ -35,7 +35,7 @@ export type VoidReason =
   | 'no-space'
   /** Undone, because it breaks a rule of a bridged lock. */
   | 'bridged'
-  /** Undone, because it is a tenant's and changes what that tenant does not own. */
+  /** Undone, because it is a tenant's and changes what it does not own, or its condition failed. */
   | 'denied'
   /** Undone, because it is late and changes what a newer command has changed. */
   | 'overtaken'

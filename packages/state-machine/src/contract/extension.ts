@@ -1,7 +1,9 @@
 import type { BinaryReader, ByteString, LeaseKind } from '@lockstep/model';
 import type { Lease, WaiterKind } from './coordination.ts';
 import type { PlaceKind } from './place.ts';
-import type { AnyKeyspace } from './record.ts';
+import type { StateReader } from './reading.ts';
+import type { AnyKeyspace, LiveRecord } from './record.ts';
+import type { Setting } from './setting.ts';
 import type { Transaction } from './writing.ts';
 
 /**
@@ -63,6 +65,18 @@ export interface LeaseKindRules {
   readonly endsWithIncarnation: boolean;
 }
 
+/** Reads a keyspace's records as settings. Apply calls it, so a change needs a feature level. */
+export interface SettingReader {
+  /** The key that a record belongs to. Defaults to the record's own key. */
+  keyOf?(recordKey: ByteString): ByteString;
+  /** `get` has the records from before or after a transaction. Undefined if the key is absent. */
+  read(
+    get: (recordKey: ByteString) => LiveRecord | undefined,
+    key: ByteString,
+    state: StateReader,
+  ): Setting | undefined;
+}
+
 /** What an adapter adds to the state machine. */
 export interface Extension {
   readonly name: string;
@@ -78,6 +92,8 @@ export interface Extension {
   readonly options?: readonly ClusterOption[];
   /** How its clients take part in bridged locks. */
   readonly places?: readonly PlaceKind[];
+  /** The keyspaces whose changes the state keeps under a tracked prefix. */
+  readonly settings?: ReadonlyMap<AnyKeyspace, SettingReader>;
   /** The kinds of leases that its procedures grant. */
   readonly leaseKinds?: readonly LeaseKindRules[];
   /**

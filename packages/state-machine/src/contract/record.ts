@@ -78,6 +78,8 @@ export interface KeyspaceDefinition<V = unknown> {
    * Default: true, unless the keyspace is unnumbered.
    */
   readonly conflicts?: (before: V | undefined, after: V | undefined) => boolean;
+  /** If true, it counts against neither the quota nor the memory limit, and must bound itself. */
+  readonly isUncounted?: boolean;
   /** The feature level that it needs. Default: 1. */
   readonly since?: number;
   /** If true, a restore from backup drops its records, as for authentication tokens. */

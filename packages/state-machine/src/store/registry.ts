@@ -1,4 +1,5 @@
 import { InvariantError, invariant, type LeaseKind } from '@lockstep/model';
+import { HAS_ANNOTATION, isAnnotated, SINCE } from '@lockstep/model/internal';
 import type {
   AnyProcedure,
   ClusterOption,
@@ -88,12 +89,15 @@ export class MachineRegistry {
   knows(command: Uint8Array): boolean {
     if (command.length < 4) return command.length === 0;
     const procedure = this.#named(command);
-    return command[3]! <= 1 && procedure !== undefined && procedure.offline !== true;
+    const flags = command[3]! & ~HAS_ANNOTATION;
+    return flags <= 1 && procedure !== undefined && procedure.offline !== true;
   }
 
   /** Feature level from which that command may be written; 0 when unknown. */
   since(command: Uint8Array): number {
-    return command.length < 3 ? 0 : (this.#named(command)?.since ?? 0);
+    if (command.length < 3) return 0;
+    const since = this.#named(command)?.since ?? 0;
+    return isAnnotated(command) ? Math.max(since, SINCE.storedChanges) : since;
   }
 
   #named(command: Uint8Array): AnyProcedure | undefined {

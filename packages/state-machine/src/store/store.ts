@@ -17,6 +17,7 @@ import { FEATURE_LEVEL } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
   BridgeHead,
+  SettingReader,
   StateMachineOptions,
   StateReader,
   TenantState,
@@ -95,6 +96,9 @@ export class Store {
   readonly tables: readonly KeyspaceTable[];
   /** Those with history, or that were ever changed. Work for each entry skips the others. */
   usedTables: readonly KeyspaceTable[] = [];
+  /** The used tables that count against the limits. */
+  #countedTables: readonly KeyspaceTable[] = [];
+  readonly settingReaders: ReadonlyMap<AnyKeyspace, SettingReader>;
   leases = new LeaseTable();
   deadlines = new DeadlineIndex<Deadline>();
   queues = new WaitQueues();
@@ -120,6 +124,7 @@ export class Store {
     this.bridge = bridge;
     this.localUndone = options.localUndone;
     this.featureLevelMax = options.featureLevelMax ?? FEATURE_LEVEL;
+    this.settingReaders = new Map(options.extensions.flatMap((one) => [...(one.settings ?? [])]));
     const tables: KeyspaceTable[] = [];
     for (const extension of [bridge, ...options.extensions]) {
       for (const definition of extension.keyspaces) {
@@ -197,6 +202,7 @@ export class Store {
     if (table.isUsed) return table;
     table.isUsed = true;
     this.usedTables = this.tables.filter(({ isUsed }) => isUsed);
+    this.#countedTables = this.usedTables.filter(({ definition }) => !definition.isUncounted);
     return table;
   }
 
@@ -216,7 +222,7 @@ export class Store {
 
   get liveBytes(): number {
     let bytes = this.fences.liveBytes + this.queues.liveBytes + this.noteBytes;
-    for (const { generation } of this.usedTables) bytes += generation.liveBytes;
+    for (const { generation } of this.#countedTables) bytes += generation.liveBytes;
     return bytes;
   }
 
@@ -225,7 +231,7 @@ export class Store {
     let bytes = fences.liveBytes + queues.liveBytes + this.noteBytes;
     bytes += leases.size * MEMORY_COST.lease + fences.size * MEMORY_COST.fence;
     bytes += queues.byId.size * MEMORY_COST.waiter + queues.entries * MEMORY_COST.waitedKey;
-    for (const { generation, history, notes } of this.usedTables) {
+    for (const { generation, history, notes } of this.#countedTables) {
       bytes += generation.memoryBytes + (history?.memoryBytes ?? 0);
       bytes += notes.size * MEMORY_COST.lockNote;
     }

@@ -11,6 +11,7 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
+import { noteLevel } from '../changes/periods.ts';
 import type { AnyProcedure, ClusterOption, Procedure, Transaction } from '../contract.ts';
 import { acceptsOption } from '../store/option-range.ts';
 import { decodeOptionValue, encodeOptionValue, type OptionValue } from '../store/option-table.ts';
@@ -23,7 +24,6 @@ import { MEMBERSHIP_PROCEDURES } from './membership.ts';
 import { setMemoryLimit } from './memory-limit.ts';
 import { hintPeerAddress } from './peer-address-hint.ts';
 import { restoredProcedure } from './restored.ts';
-import { trackProcedure } from './tracked.ts';
 import { recordUndoneProcedure } from './undone.ts';
 
 const RELEASE_WAITER = ProcedureFamily.System + 2;
@@ -141,6 +141,7 @@ const raiseFeatureLevel = (version: 1 | 2): Procedure<number, boolean> => ({
     tx.undoWith(() => {
       meta.featureLevel = before;
     });
+    noteLevel(tx, before);
     return true;
   },
 });
@@ -215,6 +216,5 @@ export function systemProcedures(ring: HashRing): AnyProcedure[] {
     importProcedure,
     setMemoryLimit,
     hintPeerAddress,
-    trackProcedure,
   ];
 }

@@ -23,6 +23,10 @@ const FLOOR_MIN = 2 ** 40;
 const floorAt = (wallMs: WallTimeMs): Revision =>
   Math.floor(wallMs - FLOOR_EPOCH_MS) * (FLOOR_REVISIONS_PER_SECOND / 1000);
 
+/** When a cluster with this first revision started, if that revision came from the clock. */
+export const timeOfFloor = (revision: Revision): WallTimeMs =>
+  FLOOR_EPOCH_MS + Math.ceil(revision / (FLOOR_REVISIONS_PER_SECOND / 1000));
+
 export interface RevisionFloor {
   readonly revision: Revision;
   /**

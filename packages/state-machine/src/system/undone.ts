@@ -14,6 +14,7 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
+import { beginRestore } from '../changes/periods.ts';
 import type { ClusterOption, Procedure, StateReader, Transaction } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 
@@ -47,6 +48,7 @@ function earlierBounds(tx: MachineTransaction): Revision[] {
 
 /** Records that clients may have seen another history after `kept`. Call it before any change. */
 export function recordUndone(tx: MachineTransaction, kept: Revision, keepsLeases = false): void {
+  beginRestore(tx);
   const lease = keepsLeases ? lastInherited(tx) : tx.store.meta.lastLease;
   const record = [lease, ...earlierBounds(tx), kept].join(' ');
   if (tx.featureLevel >= SINCE.undoneRevisions) tx.setOption(UNDONE, record);

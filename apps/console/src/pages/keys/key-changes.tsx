@@ -23,10 +23,11 @@ function Version({
   readonly change: SettingChange;
   readonly isNewest: boolean;
 }): VNode {
-  const { revision, at, client, reason, before, after, bulk } = change;
+  const { revision, at, client, reason, before, after, bulk, erased } = change;
   const [isOpen, setOpen] = useState(isNewest);
   const [older, newer] = [bytesIn(before), bytesIn(after)];
-  const verb = bulk ? 'changed in bulk' : !before ? 'created' : after ? 'changed' : 'deleted';
+  const written = !before ? 'created' : after ? 'changed' : 'deleted';
+  const verb = erased ? 'old values erased' : bulk ? 'changed in bulk' : written;
   const author = client ? [addressOf(client), ...namesOf(client)].join(' · ') : 'an unknown client';
   return (
     <li>
@@ -37,7 +38,7 @@ function Version({
             <Text value={`Revision ${revision}${reason ? ` · ${reason}` : ''}`} />
           </span>
         </summary>
-        {older && newer && !bulk ? (
+        {older && newer && !bulk && !erased ? (
           isOpen && <DiffView before={older} after={newer} />
         ) : (
           <p class="muted">The value was not kept.</p>

@@ -8,9 +8,10 @@ const EDITS_MAX = 1000;
 
 function linesOf(side: SettingValue | undefined): string[] {
   if (side === undefined) return [];
-  const { value, form, leased } = side;
-  const absent = leased ? '(has a lease, or is a lock)' : '(value not kept)';
-  return [...(form ? [`(${form})`] : []), ...(value ? textOf(value).split('\n') : [absent])];
+  const { value, form, leased, acl } = side;
+  const notes = [form, acl && `ACL ${acl}`, leased && 'has a lease, or is a lock'];
+  const lines = value ? textOf(value).split('\n') : leased ? [] : ['(value not kept)'];
+  return [...notes.flatMap((note) => (note ? `(${note})` : [])), ...lines];
 }
 
 export function printDifference({ key, before, after }: SettingDifference): void {

@@ -5,7 +5,7 @@ import { printJson, shellWord } from '../../../client/output.ts';
 import { suggested } from '../../../client/suggested-command.ts';
 import { addressOf, namesOf, warnOfMissing } from '../../../client/who.ts';
 import { printDifference } from './difference.ts';
-import { PREFIX_HINT, type ScopeFlags, scopeOf } from './scope.ts';
+import { PREFIX_HINT, type ScopeFlags, scopeOf, warn } from './scope.ts';
 
 export interface ListFlags extends ScopeFlags {
   readonly before?: string;
@@ -34,6 +34,7 @@ export async function listChanges(
     admin,
     pathWith('/api/changes', { ...scope, since, before, limit }),
   );
+  warn(list);
   if (flags.json) return printJson(list);
   const { changes, gaps, tracked, next } = list;
   for (const { from, until, reason } of gaps.toReversed())
@@ -45,7 +46,10 @@ export async function listChanges(
   for (const [at, change] of [...changes.entries()].reverse()) {
     if (change.revision !== changes[at + 1]?.revision) console.log(printable(heading(change)));
     if (change.bulk) console.log('  A flush or a large transaction changed too much to record.');
-    else printDifference(change);
+    else if (change.erased) {
+      const name = change.erased === 'prefix' ? `${change.key}*` : change.key;
+      console.log(printable(`  ${name} (old values erased)`));
+    } else printDifference(change);
   }
   const [newest] = changes;
   if (!newest) console.log(`No change is recorded.${scope.key ? ` ${PREFIX_HINT}` : ''}`);
@@ -54,7 +58,7 @@ export async function listChanges(
     console.log(
       printable(`'${name}' is not under a tracked prefix of ${protocol ?? 'etcd'}. ${step}`),
     );
-  } else if (newest && !newest.bulk && before === undefined) {
+  } else if (newest && !newest.bulk && !newest.erased && before === undefined) {
     const words = [
       protocol && `--protocol ${protocol}`,
       flags.prefix && '--prefix',

@@ -1,3 +1,4 @@
+import { printable } from '@lockstep/model';
 import type { KeyOptions } from '../keys.ts';
 
 export interface ScopeFlags extends KeyOptions {
@@ -5,6 +6,10 @@ export interface ScopeFlags extends KeyOptions {
 }
 
 export const PREFIX_HINT = 'For the keys that begin with this name, add --prefix.';
+
+export function warn({ warning }: { readonly warning?: string }): void {
+  if (warning !== undefined) console.error(printable(`lockstep: ${warning}`));
+}
 
 export function scopeOf(
   name: string,

@@ -4,6 +4,7 @@ import { askAny, sendAny } from '../../../client/admin-client.ts';
 import { printJson } from '../../../client/output.ts';
 import { printTable } from '../../../client/table.ts';
 import type { KeyOptions } from '../keys.ts';
+import { warn } from './scope.ts';
 
 export interface TrackFlags extends KeyOptions {
   readonly remove?: true;
@@ -20,10 +21,12 @@ export async function track(given: string | undefined, flags: TrackFlags): Promi
       '--remove without a prefix',
       'name the prefix',
     );
-  const { tracked } = await (prefix === undefined
+  const list = await (prefix === undefined
     ? askAny<TrackedList>(admin, '/api/tracked')
     : sendAny<TrackedList>(admin, '/api/tracked', { protocol, prefix, remove, reason }));
-  if (json) printJson({ tracked });
+  const { tracked } = list;
+  warn(list);
+  if (json) printJson(list);
   else if (tracked.length === 0) console.log('No prefix is tracked.');
   else
     printTable(

@@ -1,6 +1,5 @@
 // The changes that match a question, in this member's journal.
 import {
-  BEGINNING,
   type Cursor,
   hashOf,
   type JournalRecord,
@@ -11,42 +10,26 @@ import {
   Topic,
 } from '@lockstep/journal/internal';
 import type { ByteString } from '@lockstep/model';
-import { tenantsOf } from '@lockstep/tenants';
-import { TENANTS } from '@lockstep/tenants/internal';
-import { SEARCH_MS } from '../history/find-holds.ts';
-import { FOREVER } from '../history/question.ts';
-import { hasGapBetween } from '../history/records.ts';
-import type { LockMonitor } from '../locks/lock-monitor.ts';
-import { mayUseKey, ownerOfKey } from '../tenants/tenant-scope.ts';
-import { ALL_KEYS, CHANGE, isUnder } from './format.ts';
+import type { KeyStore } from '@lockstep/replica';
+import { isUnder } from '@lockstep/state-machine/internal';
+import { SEARCH_MS } from '../../history/find-holds.ts';
+import { FOREVER } from '../../history/question.ts';
+import { hasGapBetween } from '../../history/records.ts';
+import type { LockMonitor } from '../../locks/lock-monitor.ts';
+import {
+  type ChangeQuestion,
+  newestFirst,
+  PAGE_BYTES_MAX,
+  type Place,
+  type Scope,
+} from '../question.ts';
+import { TenantFilter } from '../tenant-filter.ts';
+import { ALL_KEYS, CHANGE } from './format.ts';
 
-const BYTES_MAX = 1024 * 1024;
-
-/** Names a change: its revision, and its place among the changes of that revision. */
-export type Place = readonly [revision: number, index: number];
-export const newestFirst = (a: Place, b: Place): number => b[0] - a[0] || b[1] - a[1];
 export const placeOf = ({ position, ms }: Pick<JournalRecord, 'position' | 'ms'>): Place => [
   position,
   ms,
 ];
-
-export interface Scope {
-  readonly protocol: string;
-  readonly name: ByteString;
-  readonly isPrefix: boolean;
-  /** The id of the tenant that asks. */
-  readonly tenant: number | undefined;
-}
-
-export interface ChangeQuestion extends Scope {
-  /** Only changes after this revision, and from this time on. */
-  readonly after: number;
-  readonly since: number;
-  readonly before: Place;
-  readonly limit: number;
-  /** Also reads files without the key, to notice a transaction of which only a part is left. */
-  readonly isThorough: boolean;
-}
 
 export interface FoundChange extends JournalRecord {
   /** In base64. */
@@ -87,6 +70,7 @@ export async function readChanges(
         uncovered.some((one) => one.until.revision === from.revision),
     ),
     ...scan.gaps,
+    ...scan.filter.gaps,
     // Another search may have read the file since.
     ...scan.unread.filter(
       ({ from, until }) => !hasGapBetween(uncovered, from.revision, until.revision),
@@ -116,7 +100,8 @@ class ChangeScan {
   readonly partial: Span[] = [];
   readonly unread: Span[] = [];
   more = false;
-  readonly #monitor: LockMonitor;
+  readonly filter: TenantFilter;
+  readonly #store: KeyStore;
   readonly #question: ChangeQuestion;
   readonly #hashes: readonly number[] | undefined;
   /** A replay of the log, or a merge during the search, can repeat records. */
@@ -127,7 +112,8 @@ class ChangeScan {
   #bytes = 0;
 
   constructor(monitor: LockMonitor, question: ChangeQuestion) {
-    this.#monitor = monitor;
+    this.#store = monitor.changes.stores.find((one) => one.name === question.protocol)!;
+    this.filter = new TenantFilter(monitor.replica.state, this.#store, question.tenant);
     this.#question = question;
     this.#hashes = question.isPrefix
       ? undefined
@@ -166,7 +152,7 @@ class ChangeScan {
       return true;
     const head = cursor.read();
     if (!this.#matches(head)) return true;
-    this.more = this.changes.length >= limit || this.#bytes >= BYTES_MAX;
+    this.more = this.changes.length >= limit || this.#bytes >= PAGE_BYTES_MAX;
     if (!this.more) this.#open = { head, sides: head.details[CHANGE.sides] ?? '' };
     return !this.more;
   };
@@ -197,20 +183,12 @@ class ChangeScan {
   }
 
   #matches(record: JournalRecord): boolean {
-    const { protocol, name, isPrefix, tenant } = this.#question;
-    const { key } = record;
-    const store = this.#monitor.changes.stores.find((one) => one.name === protocol)!;
-    let isAsked = isPrefix ? isUnder(store, name, key) : key === storedName(name);
-    if (key === ALL_KEYS) isAsked = overlaps(this.#question, record.details[CHANGE.sides] ?? '');
+    const { protocol, name, isPrefix } = this.#question;
+    const { key, position: revision, at, tenant } = record;
+    const isBulk = key === ALL_KEYS;
+    let isAsked = isPrefix ? isUnder(this.#store.keyspace, name, key) : key === storedName(name);
+    if (isBulk) isAsked = overlaps(this.#question, record.details[CHANGE.sides] ?? '');
     if (record.protocol !== protocol || !isAsked) return false;
-    if (tenant === undefined) return true;
-    const { state } = this.#monitor.replica;
-    const rights = tenantsOf(state).byId(tenant);
-    if (!rights || (key !== ALL_KEYS && !mayUseKey(rights, 'read', store, key))) return false;
-    const start = state.get(TENANTS, rights.name)!.createRevision;
-    if (record.position > start && record.tenant === ownerOfKey(state, store, key)) return true;
-    if (!this.gaps.some(({ reason }) => reason === 'foreign'))
-      this.gaps.push({ ...spanAt(record), from: BEGINNING, reason: 'foreign' });
-    return false;
+    return this.filter.shows({ kind: isBulk ? 'bulk' : 'change', key, revision, at, tenant });
   }
 }

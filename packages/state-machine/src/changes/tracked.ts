@@ -1,5 +1,5 @@
-// The prefixes whose changes the members' journals record. Apply never reads the list. It is an
-// option that no extension declares, because each prefix has the revision of its addition.
+// The prefixes whose changes are recorded. The list is an option that no extension declares,
+// because each prefix has the revision of its addition.
 import {
   BinaryWriter,
   type ByteString,
@@ -13,8 +13,10 @@ import type { AppliedTransaction, ClusterOption, Procedure, StateReader } from '
 
 const TRACK = ProcedureFamily.System + 18;
 export const TRACKED_MAX = 256;
+/** Shorter than the part of a long key that the journal keeps. */
+export const PREFIX_BYTES_MAX = 1024;
 
-const TRACKED: ClusterOption<string> = {
+export const TRACKED: ClusterOption<string> = {
   name: 'changes/tracked',
   default: '[]',
   doc: 'The tracked prefixes, as JSON.',
