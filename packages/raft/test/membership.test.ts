@@ -1,10 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { configurationOf, only, SingleMember } from './single-member.ts';
 
-/** Bugs of other implementations, by their ids in the catalogue: none may come back here. */
-
 describe('membership', () => {
-  test('a new member is asked where its log stands, and counts', () => {
+  test('the leader probes a new voter, and needs it for the larger quorum', () => {
     const member = new SingleMember();
     member.lead();
     member.acknowledge(2, 1);
@@ -17,7 +15,7 @@ describe('membership', () => {
     expect(member.raft.commit).toBe(2);
   });
 
-  test('a smaller quorum commits at once what it now suffices for', () => {
+  test('removing a voter commits the entries that the remaining quorum has', () => {
     const member = new SingleMember({ voters: [1, 2] });
     member.lead();
     expect(member.raft.commit).toBe(0);
@@ -25,7 +23,7 @@ describe('membership', () => {
     expect(member.raft.commit).toBe(1);
   });
 
-  test('a vetoed change leaves the configuration', () => {
+  test('a vetoed change leaves the configuration unchanged', () => {
     const member = new SingleMember();
     expect(member.raft.applyConfiguration(undefined).voters).toEqual([1, 2, 3]);
   });

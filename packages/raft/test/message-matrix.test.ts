@@ -2,8 +2,6 @@ import { describe, expect, test } from 'vitest';
 import type { Message } from '../src/index.ts';
 import { accepted, append, entriesOf, heartbeat, SingleMember, vote } from './single-member.ts';
 
-/** Bugs of other implementations, by their ids in the catalogue: none may come back here. */
-
 describe('every message in every role', () => {
   const context = { member: 2, incarnation: 1, counter: 1 };
   const messages = (term: number): Message[] => [
@@ -81,7 +79,7 @@ describe('every message in every role', () => {
     expect(() => follower.step(append({ from: 3 }))).toThrow('two leaders in term');
   });
 
-  test('responses of strangers count for nothing, requests are served', () => {
+  test('ignores responses from an unknown member, but answers its requests', () => {
     const member = new SingleMember();
     member.campaign();
     const { incarnation, campaign } = { incarnation: 7, campaign: 1 };

@@ -2,10 +2,8 @@ import { describe, expect, test } from 'vitest';
 import type { Message } from '../src/index.ts';
 import { heartbeat, only, SingleMember, vote } from './single-member.ts';
 
-/** Bugs of other implementations, by their ids in the catalogue: none may come back here. */
-
 describe('elections', () => {
-  test('no campaign of a member that must not', () => {
+  test('a member does not campaign while `mayCampaign` is false', () => {
     let may = false;
     const member = new SingleMember({ settings: { mayCampaign: () => may } });
     expect(member.tick(30)).toEqual([]);
@@ -13,7 +11,7 @@ describe('elections', () => {
     expect(only(member.tick(10), 'vote')).toHaveLength(2);
   });
 
-  test('a damaged member grants on condition, pre-vote and vote, and refuses who holds less', () => {
+  test('a damaged member grants conditional votes, and refuses a shorter log', () => {
     let whole = false;
     const member = new SingleMember({ log: [1], settings: { mayVote: () => whole } });
     const granted = { reject: false, conditional: true };
@@ -52,7 +50,7 @@ describe('elections', () => {
     ['+?-+', 'candidate'],
     ['????', 'candidate'],
     ['?--', 'follower'],
-  ])('a whole candidate among five that hears %s is %s', (votes, role) => {
+  ])('an intact candidate among five that hears %s is %s', (votes, role) => {
     const member = new SingleMember({ log: [1], ...five });
     answer(member, member.campaign(), votes);
     expect(member.raft.role).toBe(role);

@@ -13,8 +13,6 @@ import {
   SingleMember,
 } from './single-member.ts';
 
-/** Bugs of other implementations, by their ids in the catalogue: none may come back here. */
-
 describe('log and commit', () => {
   test('a member that lost what it acknowledged is asked again at the next heartbeat only', () => {
     const peer = new Progress(2, 6, 8, 1000);
@@ -23,7 +21,7 @@ describe('log and commit', () => {
     expect(peer.next).toBe(6);
   });
 
-  test('leaving a state forgets what was in flight, bytes included', () => {
+  test('a return to probing clears the count and bytes of appends in flight', () => {
     const progress = new Progress(2, 1, 4, 100);
     progress.acknowledge(0);
     progress.becomeReplicate();
@@ -71,7 +69,7 @@ describe('log and commit', () => {
     expect(member.committed.map(({ index }) => index)).toEqual([1, 2]);
   });
 
-  test('what counts against the cap is what is taken off again', () => {
+  test('committed entries no longer count against the limit on uncommitted bytes', () => {
     const member = new SingleMember({ settings: { uncommittedBytesMax: 100 } });
     member.lead();
     member.acknowledge(2, 1);
@@ -88,7 +86,7 @@ describe('log and commit', () => {
     expect(member.raft.propose([NO_DATA])).toBe('overloaded');
   });
 
-  test('ABA, only the task that carries the present version makes it stable', () => {
+  test('entries that were replaced and restored are stable only after their last write', () => {
     const tail = new Tail(5);
     tail.append(entriesOf([2, 2], 5));
     tail.hand(1);

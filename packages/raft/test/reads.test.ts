@@ -1,8 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { append, configurationOf, only, SingleMember } from './single-member.ts';
 
-/** Bugs of other implementations, by their ids in the catalogue: none may come back here. */
-
 describe('reads', () => {
   const readAt = (counter: number) => ({ member: 1, incarnation: 7, counter });
   const confirm = (from: number, readRound: number) =>
@@ -34,7 +32,7 @@ describe('reads', () => {
     expect(() => member.raft.readIndex(readAt(1))).toThrow('used twice');
   });
 
-  test('reads end when the leader does, here and at the member that asked', () => {
+  test('a deposed leader drops its own reads, and refuses forwarded ones', () => {
     const member = new SingleMember({ configuration: configurationOf([1, 2], { learners: [3] }) });
     member.lead();
     member.acknowledge(2, 1);
