@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
+import { blockOf } from '../support/service.ts';
 import { cloneOf } from './releases.ts';
 import { follow, HOME, sh } from './shell.ts';
 import {
@@ -32,11 +33,11 @@ describe('from 0.6.0', () => {
 
   it('install its chart', () => install('', `cd "${cloneOf('0.6.0')}"; version=0.6.0`));
   routine('upgrade', async () => {
-    await follow('max-feature-level=6');
+    await follow('max-feature-level=$level', 'level=6');
     await expectRunning('current', 6);
   });
   routine('go back', async () => {
-    await follow('image.tag=0.6.0');
+    await follow('image.tag=$previous', 'previous=0.6.0');
     await expectRunning('0.6.0', 6);
   });
   // Its job can evict a pod while the other two still wait for DNS.
@@ -76,7 +77,7 @@ describe('from 0.5.0', () => {
     await sh('kubectl apply --dry-run=server -f deploy/kubernetes.yaml');
   });
 
-  routine('move to Helm', () => follow('--take-ownership'));
+  routine('move to Helm', () => sh(blockOf('operations/upgrade.md', '--take-ownership')));
   routine('upgrade', async () => {
     await sh('change image.tag=$version,settings.max-feature-level=5');
     await expectRunning('current', 5);

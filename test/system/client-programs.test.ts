@@ -16,7 +16,7 @@ const directory = mkdtempSync(join(tmpdir(), 'lockstep-client-'));
 symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
 const started: ChildProcess[] = [];
 
-const PAGES = ['leader-election', 'run-once', 'shared-configuration', 'shutting-down']
+const PAGES = ['leader-election', 'locks', 'run-once', 'shared-configuration', 'shutting-down']
   .map((name) => `docs/guides/${name}.md`)
   .concat('packages/client/README.md')
   .map((page) => readFileSync(join(ROOT, page), 'utf8'))
@@ -68,6 +68,12 @@ describe('the docs', () => {
     const run = node('order.mjs');
     expect(await run.exit, run.output).toBe(0);
     expect(run.output).toMatch(/^shipped with token \d+\n$/);
+  });
+
+  it('open with the shortest program', async () => {
+    const run = node('lock.mjs');
+    expect(await run.exit, run.output).toBe(0);
+    expect(run.output).toMatch(/^Holding token \d+\n$/);
   });
 
   it('run a job once', async () => {

@@ -1,4 +1,4 @@
-// The figures of docs/limits.md. Each size works, a larger one is refused, and that is reported.
+// The figures of docs/reference/limits.md. Each size works, a larger one is refused, and that is reported.
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { lockstep } from '../../apps/lockstep/test/run-command.ts';
@@ -11,7 +11,7 @@ import { Redis } from '../support/redis.ts';
 import { isLong } from '../support/rounds.ts';
 import { BodyReader, body, multiError, Op, ZooKeeper } from '../support/zookeeper.ts';
 
-const PAGE = readFileSync(new URL('../../docs/limits.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../docs/reference/limits.md', import.meta.url), 'utf8');
 const [STEPS, SIZE] = ['transaction-steps', 'request-size'];
 const KIB = 1024;
 const PATIENCE = { timeout: 60_000 };
