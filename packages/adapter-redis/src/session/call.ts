@@ -5,6 +5,7 @@ import { noKeys } from '../commands/row.ts';
 import type { SessionCommand } from '../local/client-session.ts';
 import type { Reply } from '../wire/reply.ts';
 import type { HeldRun } from './held-run.ts';
+import type { Wait } from './wait.ts';
 
 export type Sent = readonly ByteString[] | Uint8Array;
 
@@ -40,8 +41,8 @@ export class Call implements CallBase {
   reply: Reply | undefined;
   /** Its reply confirms a change that the other members cannot see yet. */
   isWithheld = false;
-  /** The command waited in a queue, so its duration says nothing about the member's speed. */
-  hasWaited = false;
+  /** Set for a command that may block. */
+  wait: Wait | undefined;
   /** The call after it in its `CallQueue`. */
   next: Call | undefined;
 

@@ -2,9 +2,10 @@ import { type ByteString, LockstepError } from '@lockstep/model';
 import { countLate, countWork, hasDeparted, WORK } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
+import { MEMBER } from '../acl/user-table.ts';
 import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
 import { showCommand } from '../local/monitor.ts';
-import { encodeTransaction } from '../procedures/encoding.ts';
+import { encodeTransaction, encodeWords } from '../procedures/encoding.ts';
 import { CommandExecution, performRead } from '../procedures/execution.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import type { Request, RequestParser } from '../wire/codec.ts';
@@ -35,7 +36,7 @@ import type { RedisServer } from './server.ts';
 import type { Session } from './session.ts';
 import type { SessionLease } from './session-lease.ts';
 import { listKeysInSlices, needsSlicedKeys } from './tenant-keys.ts';
-import type { TimedWait } from './wait-table.ts';
+import { Wait, type WaitOwner } from './wait.ts';
 
 /** The parts of a session that its commands use. */
 interface Parts {
@@ -56,7 +57,7 @@ const mayOpenLease = ({ spec, held }: LoggedCall): boolean =>
  * or goes through the log if it follows a pending write. Later requests wait for a command that may
  * block, and an `exclusive` connection command waits for all earlier replies.
  */
-export class Dispatcher implements CallOwner, ReadQueueOwner {
+export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
   /** The current command changed subscriptions or killed a subscriber on another member. */
   hasAnnounced = false;
   /** Number of replies that wait until the other members can see such a change. */
@@ -67,8 +68,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
   #watching = 0;
   /** No later request starts until this one is answered. */
   blocking: Call | undefined;
-  /** A blocking command for which the log has no room yet. Its time limit already runs. */
-  #heldWait: TimedWait | undefined;
+  /** The blocking command that has no reply yet. */
+  wait: Wait | undefined;
   /** MONITOR has shown the waiting request. */
   #isShown = false;
   readonly #reads: ReadQueue;
@@ -101,8 +102,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
   /** A half-closed client may be gone, so it must not wait in a queue or in CLIENT PAUSE. */
   stopWaiting(): void {
     const session = this.#session;
-    if (this.#core.waits.has(this.blocking) || session.server.pause.waiting.has(session))
-      session.destroy();
+    if (this.wait?.isInQueue || session.server.pause.waiting.has(session)) session.destroy();
   }
 
   get isGone(): boolean {
@@ -113,24 +113,26 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     return !this.#session.closed && this.#replies.isRead;
   }
 
-  /** The log cannot end a wait now. So it ends here: at its time limit, or if `isCutOff`. */
-  endWait(isCutOff: boolean): void {
-    const call = this.queued;
-    const reply = this.#core.waits.expire(call ?? this.#heldWait, this.#session, isCutOff);
-    if (reply === undefined) return;
-    this.#heldWait = undefined;
+  answerWait(call: LoggedCall | undefined, reply: Reply): void {
+    this.wait = undefined;
     // The scheduler would hold the connection's next requests too.
     if (call === undefined) this.endWith(reply, 0);
     else this.settle(call, reply);
   }
 
-  /** The leader could not reach this member at the waiter's turn. */
-  requeue(call: LoggedCall): void {
-    this.#core.outage.watchWait(this.#session);
+  resubmit(call: LoggedCall): void {
     this.#logged++;
     call.arrival = undefined;
-    call.hasWaited = false;
     call.sequence = this.#session.flow.submit(call.command!, call);
+  }
+
+  /** False if the command got nothing that can be given back. */
+  giveBack(call: LoggedCall, result: unknown, revision?: number): boolean {
+    const words = call.spec.giveBack?.(call.argv ?? [], result, revision);
+    if (words === undefined) return false;
+    const origin = { principal: MEMBER, db: call.db, client: undefined };
+    this.#session.flow.cleanUp(encodeWords(this.#core.encoder, origin, words));
+    return true;
   }
 
   mayStart(): boolean {
@@ -143,7 +145,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     if (!this.#start(request)) return false;
     this.#preconditions.started();
     this.#isShown = false;
-    this.#heldWait = undefined;
+    if (this.wait?.state === 'held') this.wait = undefined;
     return true;
   }
 
@@ -283,16 +285,15 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
       this.#core.waits.hasWorkers = true;
       if (this.#core.waits.withholds(spec)) return false;
     }
-    if (this.#reading > 0 || !this.#session.maySubmit(kindOf(spec, request), size)) {
-      if (blocks && this.#heldWait === undefined) {
-        const submittedMs = this.#session.server.clock.monotonicMs();
-        this.#heldWait = { spec, argv, submittedMs };
-      }
-      return false;
-    }
+    if (blocks) this.wait ??= new Wait(this.#session, this, spec, argv);
+    if (this.#reading > 0 || !this.#session.maySubmit(kindOf(spec, request), size)) return false;
     const call = this.#submit(spec, request, size, false, argv);
-    if (this.#heldWait !== undefined) call.submittedMs = this.#heldWait.submittedMs;
-    if (blocks) this.blocking = call;
+    const { wait } = this;
+    if (wait === undefined) return true;
+    wait.state = 'submitted';
+    wait.call = this.blocking = call;
+    call.wait = wait;
+    call.submittedMs = wait.sinceMs;
     return true;
   }
 
@@ -438,12 +439,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
     const reply = outcome.result as Reply;
     if (outcome.revision === 0 && (reply === null || typeof reply === 'number'))
       noteRefusedAttempt(this.#core.awaited, session, call, reply);
-    call.hasWaited = isQueued(reply);
-    if (call.hasWaited) this.#core.waits.add(call, session);
-    else if (
-      this.#hasGivenUp(call) &&
-      this.#core.waits.giveBack(call, session, reply, outcome.revision)
-    ) {
+    if (isQueued(reply)) this.#core.waits.add(call.wait!);
+    else if (this.#hasGivenUp(call) && this.giveBack(call, reply, outcome.revision)) {
       countLate('departed');
       this.settle(call, replyOf(new LockstepError('HELD_UP'))!);
       // Its later commands may rely on what was given back.
@@ -465,20 +462,20 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
   appliedLate(call: LoggedCall, outcome: CommandOutcome): void {
     if (outcome.kind === 'void') return;
     if (mayOpenLease(call)) this.#lease.adopt(call.submittedMs);
-    if (isQueued(outcome.result as Reply)) this.#core.waits.add(call, this.#session);
-    else this.#core.waits.giveBack(call, this.#session, outcome.result, outcome.revision);
+    if (isQueued(outcome.result as Reply)) this.#core.waits.add(call.wait!);
+    else this.giveBack(call, outcome.result, outcome.revision);
   }
 
   /** The command may have joined a queue. If it has not, `WaitTable.skipped` forgets it next. */
   skipped(call: LoggedCall): void {
-    if (call.spec.waitMs !== undefined) this.#core.waits.add(call, this.#session);
+    if (call.wait !== undefined) this.#core.waits.add(call.wait);
   }
 
   settle(call: Call, reply: Reply): void {
     if (this.#session.closed) return;
-    if (this.blocking === call) this.blocking = undefined;
+    if (this.blocking === call) this.blocking = this.wait = undefined;
     // The requests behind a wait were not held up: their client meant them to start now.
-    if (call.hasWaited) this.#session.flow.client.input.received(0, true);
+    if (call.wait?.hasQueued) this.#session.flow.client.input.received(0, true);
     this.#complete(call, reply);
     this.#session.proceed();
   }
@@ -511,7 +508,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner {
       if (call instanceof LoggedCall) this.#logged--;
       else this.#reading--;
       if (call.spec.watches) this.#watching--;
-      if (this.blocking === call && reply !== undefined) this.blocking = undefined;
+      if (this.blocking === call && reply !== undefined) this.blocking = this.wait = undefined;
       // A command that was never sent may be sent again, so the hang-up is its only answer.
       if (reply === undefined && call instanceof LoggedCall) call.sequence = 0;
       if (reply !== undefined && !session.closed && call.reply === undefined)

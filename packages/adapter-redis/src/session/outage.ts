@@ -1,12 +1,11 @@
 import type { ServerContext } from '../local/client-session.ts';
 import { isCutOff as failsHealthChecks, publishedMembers } from '../local/modes.ts';
 import type { PortMode } from '../wire/wire.ts';
+import type { Wait } from './wait.ts';
 
 interface AffectedSession {
   readonly mode: PortMode;
-  readonly blocked: boolean;
-  readonly closed: boolean;
-  endWait(isCutOff: boolean): void;
+  readonly wait: Wait | undefined;
   destroy(): void;
 }
 
@@ -14,7 +13,6 @@ interface AffectedSession {
 export class Outage {
   readonly #server: ServerContext;
   readonly #sessions: ReadonlyMap<number, AffectedSession>;
-  readonly #requeued = new Set<AffectedSession>();
   /** Consecutive beats without service. After a freeze, the first two prove nothing. */
   #beats = 0;
   #wasCutOff = true;
@@ -24,27 +22,20 @@ export class Outage {
     this.#sessions = sessions;
   }
 
-  /** The session's wait was queued again, so the log no longer has its time limit. */
-  watchWait(session: AffectedSession): void {
-    this.#requeued.add(session);
-  }
-
   beat(): void {
-    for (const session of this.#requeued) {
-      session.endWait(false);
-      if (!session.blocked || session.closed) this.#requeued.delete(session);
-    }
     const { replica } = this.#server;
     const isLost = failsHealthChecks(this.#server, 'standalone');
     const isCutOff = isLost && replica.joined !== false;
     const isNew = isCutOff && !this.#wasCutOff;
     this.#wasCutOff = isLost;
     this.#beats = replica.inContact && !replica.status().stalledMs ? 0 : this.#beats + 1;
-    if (this.#beats <= 2 && !isCutOff) return;
+    const isStalled = this.#beats > 2 || isCutOff;
     // Sentinel clients look for the new master only when their connection closes.
     const hasSentinels = isNew && publishedMembers(this.#server, 'redis-sentinel').length > 0;
-    for (const session of [...this.#sessions.values()]) {
-      session.endWait(isCutOff);
+    for (const session of this.#sessions.values()) {
+      const { wait } = session;
+      if ((isStalled || wait?.isRequeued) && wait?.isOverdue) wait.end('overdue');
+      else if (isCutOff) wait?.end('cut off');
       if (hasSentinels && session.mode === 'standalone') session.destroy();
     }
   }

@@ -248,7 +248,7 @@ export class ReplyQueue {
       (call) =>
         call instanceof LoggedCall &&
         call.sequence !== 0 &&
-        (!call.hasWaited || call.reply !== undefined),
+        (!call.wait?.hasQueued || call.reply !== undefined),
     );
     for (const { reply, silent, isWithheld } of calls.slice(0, last + 1)) {
       const isKnown = reply !== undefined && !isWithheld && !this.#isFull();

@@ -51,7 +51,6 @@ import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
 import type { Wire } from '../wire/wire.ts';
 import { AuditQueue } from './audit-queue.ts';
-import type { Call } from './call.ts';
 import { clientAt } from './connection.ts';
 import { IdleConnections } from './idle-connections.ts';
 import { KeyMisses } from './key-miss.ts';
@@ -134,7 +133,7 @@ export class RedisServer implements EventSink {
     this.scheduler = options.scheduler;
     this.#incarnation = replica.incarnation;
     this.clients = clientsOf(replica, options);
-    this.waits = new WaitTable(replica, this.encoder);
+    this.waits = new WaitTable(replica);
     this.audits = new AuditQueue(options.audit, options.scheduler);
     this.backlogs = new Backlogs(clock);
     this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
@@ -250,12 +249,11 @@ export class RedisServer implements EventSink {
     };
   }
 
-  forget(session: Session, blocking: Call | undefined): void {
+  forget(session: Session): void {
     this.#sessions.delete(session.id);
     this.context.statistics.bytesIn += session.flow.client.bytesIn;
     this.context.statistics.bytesOut += session.flow.client.bytesOut;
     this.backlogs.forget(session);
-    this.waits.abandon(blocking);
   }
 
   /** True while the events of this member's command `sequence` are being dispatched. */

@@ -32,6 +32,7 @@ import type { RedisServer } from './server.ts';
 import { SessionLease } from './session-lease.ts';
 import { recordAnswer } from './slow-commands.ts';
 import { Subscriptions } from './subscriptions.ts';
+import type { Wait } from './wait.ts';
 
 /** The library name goes into the log with every LOCK command. */
 const LIBRARY_BYTES_MAX = 64;
@@ -363,19 +364,14 @@ export class Session implements ClientSession, Consumer {
   // ---- blocked commands -------------------------------------------------------------------
 
   leaveQueue(withError: boolean): boolean {
-    return this.#core.waits.leave(this.#dispatcher.blocking, withError);
+    const { wait } = this;
+    if (!wait?.isInQueue) return false;
+    wait.end(withError ? 'unblock with error' : 'unblock');
+    return true;
   }
 
-  unblock(call: LoggedCall, reply: Reply): void {
-    this.#dispatcher.settle(call, reply);
-  }
-
-  requeue(call: LoggedCall): void {
-    this.#dispatcher.requeue(call);
-  }
-
-  endWait(isCutOff: boolean): void {
-    this.#dispatcher.endWait(isCutOff);
+  get wait(): Wait | undefined {
+    return this.#dispatcher.wait;
   }
 
   // ---- out-of-band messages and closing ---------------------------------------------------
@@ -407,8 +403,7 @@ export class Session implements ClientSession, Consumer {
   }
 
   end(): void {
-    const call = this.#dispatcher.queued;
-    if (call?.hasWaited && this.#core.waits.withholds(call.spec)) this.destroy();
+    if (this.wait?.hasQueued && this.#core.waits.withholds(this.wait.spec)) this.destroy();
     else this.#replies.end();
   }
 
@@ -429,7 +424,8 @@ export class Session implements ClientSession, Consumer {
     this.monitoring = false;
     this.server.watches.clear(this.multi);
     this.#lease.end();
-    this.#core.forget(this, this.#dispatcher.blocking);
+    this.#core.forget(this);
+    this.wait?.end('abandoned');
     this.flow.close();
     this.#outputFlow.close();
     this.#leave();

@@ -31,7 +31,8 @@ export function recordAnswer(
 ): void {
   const tookMs = Math.max(0, server.clock.monotonicMs() - call.startedMs);
   server.log.answered(call.spec, tookMs, error);
-  if (call.hasWaited) server.meter?.count();
+  // The time in a queue says nothing about the member's speed.
+  if (call.wait?.hasQueued) server.meter?.count();
   else server.meter?.observe(tookMs);
   // Time spent blocked does not make a command slow.
   if (hasFlag(call.spec, 'blocking')) return;

@@ -346,7 +346,13 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     name: 'held-wait-outlasts-limit',
     title: 'a wait that the scheduler holds back during an outage does not end',
     killedBy: ['WaitEnds'],
-    edits: [{ file: `${REDIS}/dispatcher.ts`, find: 'call ?? this.#heldWait', replace: 'call' }],
+    edits: [
+      {
+        file: `${REDIS}/outage.ts`,
+        find: 'const { wait } = session;',
+        replace: "const wait = session.wait?.state === 'held' ? undefined : session.wait;",
+      },
+    ],
   },
   {
     name: 'wait-outlasts-limit',
@@ -355,9 +361,9 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['WaitEnds'],
     edits: [
       {
-        file: `${REDIS}/wait-table.ts`,
-        find: 'if (!isDue && !isCutOff)',
-        replace: 'if (!isCutOff)',
+        file: `${REDIS}/outage.ts`,
+        find: '(isStalled || wait?.isRequeued) &&',
+        replace: 'isCutOff &&',
       },
     ],
   },
@@ -391,8 +397,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REDIS}/outage.ts`,
-        find: 'session.endWait(isCutOff);',
-        replace: 'session.endWait(false);',
+        find: "else if (isCutOff) wait?.end('cut off');",
+        replace: '',
       },
     ],
   },
