@@ -1,7 +1,6 @@
 /*
  * Members lose records of their logs, and perhaps their term. They repair the log, vote, and are
- * trusted again. docs/internals/models.md maps each action to its function, and says what is left
- * out.
+ * trusted again. README.md maps each action to its function.
  *
  * At the start, member 0 leads term 1. Its first entry is applied everywhere, and is not shown.
  */

@@ -1,6 +1,6 @@
 /*
  * A follower commits on the leader's durable notice, while leaders and voters change and a client
- * reads. docs/internals/models.md maps each action to its function, and says what is left out.
+ * reads. README.md maps each action to its function.
  *
  * At the start, member 0 leads term 1. Its first entry is applied everywhere, and is not shown.
  */
