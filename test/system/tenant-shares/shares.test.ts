@@ -12,8 +12,8 @@ import { until } from '../../support/until.ts';
 import { Actor, KIB, MIB, type Ports } from './actor.ts';
 import { MEMORY_LIMIT, REDIS_CLIENTS_MAX, ROWS } from './rows.ts';
 
-const DECISION = new URL('../../../docs/decisions/0018-tenants.md', import.meta.url);
-const TABLE = readFileSync(DECISION, 'utf8')
+const PAGE = new URL('../../../docs/reference/limits.md', import.meta.url);
+const TABLE = readFileSync(PAGE, 'utf8')
   .split('\n\n')
   .find((block) => block.startsWith('| What | Kept in |'))!
   .split('\n')
