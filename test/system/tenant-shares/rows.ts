@@ -1,4 +1,4 @@
-// How a tenant exhausts each row of the table in decision 18.
+// How a tenant exhausts each row of the table in docs/reference/limits.md.
 import { once } from 'node:events';
 import { expect, onTestFinished } from 'vitest';
 import { WatchCreateRequest, WatchRequest } from '../../../packages/adapter-etcd/src/gen/rpc.ts';

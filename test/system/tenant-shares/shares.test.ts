@@ -1,4 +1,4 @@
-// Goes through the table of decision 18, on one member with little memory.
+// Goes through the table of what a tenant can use up, on one member with little memory.
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { runDoctor } from '../../../apps/lockstep/src/commands/cluster/doctor/doctor.ts';

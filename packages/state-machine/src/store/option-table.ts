@@ -33,7 +33,9 @@ export const CORE_OPTIONS = {
   lockBarging: {
     name: 'lock-barging',
     default: 'when-idle',
-    doc: 'Whether a free lock can be taken ahead of its queue. Only `yes` allows it. `when-idle` is the same as `no`: a lock is granted at once only if nobody waits.',
+    doc:
+      'Whether a free lock can be taken ahead of its queue. Only `yes` allows it. ' +
+      '`when-idle` is the same as `no`: a lock is granted at once only if nobody waits.',
     choices: ['no', 'when-idle', 'yes'],
   },
   quotaBytes: {
