@@ -81,7 +81,7 @@ func turn(operations []func(), settle, measure time.Duration) result {
 }
 
 // Each takes three or more arguments.
-var helpers = map[string]func(args []string){"relay": relay, "fill": fill, "await": await}
+var helpers = map[string]func(args []string){"relay": relay, "fill": fill, "await": await, "paced": paced}
 
 func main() {
 	log.SetFlags(0)

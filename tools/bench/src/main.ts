@@ -20,6 +20,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     script: './failover/main.ts',
     summary: 'The pause in writes when the leader fails, beside etcd and ZooKeeper',
   },
+  quiet: { script: './quiet/main.ts', summary: 'An idle cluster and a few locks, beside etcd' },
   count: { script: './count/main.ts', summary: 'Instructions for each lock cycle' },
   neighbours: { script: './neighbours/main.ts', summary: 'A quiet client beside a careless one' },
   import: { script: './zookeeper-import.ts', summary: 'An import from ZooKeeper' },

@@ -84,6 +84,10 @@ export class ServerGroup {
     this.#servers[index]!.start();
   }
 
+  get pids(): number[] {
+    return this.#servers.flatMap(({ pid }) => pid ?? []);
+  }
+
   cpuMs(): number {
     return this.#servers.reduce((sum, { pid }) => sum + cpuMsOf(`${pid}`), 0);
   }

@@ -2,31 +2,45 @@
 import { parseArgs } from 'node:util';
 import { startBaseline, startLockstepSide } from '../headline/sides.ts';
 import { format, line, median } from '../headline/table.ts';
-import { countOf, text } from '../options.ts';
+import { countOf, existingPath, text } from '../options.ts';
 import { printRuntime } from '../runtime.ts';
 import { type Cluster, type Pause, runTrial, warmUp } from './trial.ts';
 import { INTERVAL_MS } from './writers.ts';
 
 const USAGE = `npm run bench -- failover [options]
-  --trials N  for each signal and cluster (default 5)
-  --port N    the first of 300 ports on loopback (default 25000)`;
+  --trials N      for each signal and cluster (default 5)
+  --against FILE  another build's apps/lockstep/dist/main.js, instead of etcd and ZooKeeper
+  --port N        the first of 300 ports on loopback (default 25000)`;
 
 const SIGNALS = ['SIGTERM', 'SIGKILL', 'SIGSTOP'] as const;
 const COLUMNS = [
   { title: 'Lockstep, etcd client', server: 'lockstep', protocol: 'etcd' },
   { title: 'etcd', server: 'etcd', protocol: 'etcd' },
+  { title: 'Other build, etcd client', server: 'other build', protocol: 'etcd' },
   { title: 'Lockstep, ZooKeeper client', server: 'lockstep', protocol: 'zookeeper' },
   { title: 'ZooKeeper', server: 'zookeeper', protocol: 'zookeeper' },
+  { title: 'Other build, ZooKeeper client', server: 'other build', protocol: 'zookeeper' },
 ];
 
 type Sample = Pause & { readonly server: string; readonly signal: string };
 
-async function measure(trials: number, port: number): Promise<Sample[]> {
+async function measure(trials: number, port: number, against?: string): Promise<Sample[]> {
   const clusters: Cluster[] = [];
   const samples: Sample[] = [];
   try {
-    clusters.push({ side: await startBaseline('etcd', port + 100), protocols: ['etcd'] });
-    clusters.push({ side: await startBaseline('zookeeper', port + 200), protocols: ['zookeeper'] });
+    if (against === undefined) {
+      clusters.push({ side: await startBaseline('etcd', port + 100), protocols: ['etcd'] });
+      clusters.push({
+        side: await startBaseline('zookeeper', port + 200),
+        protocols: ['zookeeper'],
+      });
+    } else {
+      const side = {
+        ...(await startLockstepSide(port + 100, [], [], against)),
+        name: 'other build',
+      };
+      clusters.push({ side, protocols: ['etcd', 'zookeeper'] });
+    }
     clusters.push({ side: await startLockstepSide(port, []), protocols: ['etcd', 'zookeeper'] });
     for (const cluster of clusters) await warmUp(cluster);
     for (let trial = 1; trial <= trials; trial++) {
@@ -46,8 +60,11 @@ async function measure(trials: number, port: number): Promise<Sample[]> {
   }
 }
 
+const columnsOf = (samples: readonly Sample[]) =>
+  COLUMNS.filter(({ server }) => samples.some((sample) => sample.server === server));
+
 function row(title: string, samples: readonly Sample[], figure: 'ms' | 'beforeMs'): string {
-  const cells = COLUMNS.map(({ server, protocol }) => {
+  const cells = columnsOf(samples).map(({ server, protocol }) => {
     const values = samples
       .filter((sample) => sample.server === server && sample.protocol === protocol)
       .map((sample) => sample[figure]);
@@ -58,8 +75,8 @@ function row(title: string, samples: readonly Sample[], figure: 'ms' | 'beforeMs
 
 function printTable(samples: readonly Sample[]): void {
   console.log(`\nLongest pause in ms, as median (worst), with a write every ${INTERVAL_MS} ms\n`);
-  console.log(line(['The leader gets', ...COLUMNS.map(({ title }) => title)]));
-  console.log(line(['---', ...COLUMNS.map(() => '---:')]));
+  console.log(line(['The leader gets', ...columnsOf(samples).map(({ title }) => title)]));
+  console.log(line(['---', ...columnsOf(samples).map(() => '---:')]));
   console.log(row('No signal', samples, 'beforeMs'));
   for (const signal of SIGNALS) {
     const matching = samples.filter((sample) => sample.signal === signal);
@@ -71,14 +88,20 @@ function printTable(samples: readonly Sample[]): void {
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
 try {
   const { values } = parseArgs({
-    options: { trials: text('5'), port: text('25000'), help: { type: 'boolean' } },
+    options: {
+      trials: text('5'),
+      port: text('25000'),
+      against: { type: 'string' },
+      help: { type: 'boolean' },
+    },
   });
   if (values.help) console.log(USAGE);
   else {
     const trials = countOf('trials', values.trials, 1, 1000);
     const port = countOf('port', values.port, 1, 65_000);
+    const against = values.against && existingPath('against', values.against);
     printRuntime();
-    printTable(await measure(trials, port));
+    printTable(await measure(trials, port, against || undefined));
   }
 } catch (error) {
   console.error(`bench: ${(error as Error).message}`);

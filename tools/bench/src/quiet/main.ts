@@ -1,0 +1,117 @@
+// What a cluster costs when it is idle, and when it takes a few locks. No side is warmed up.
+import { setTimeout } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { buildProgram } from '../headline/program.ts';
+import { type Side, startBaseline, startLockstepSide } from '../headline/sides.ts';
+import { format, line, median } from '../headline/table.ts';
+import { countOf, existingPath, text } from '../options.ts';
+import { printRuntime } from '../runtime.ts';
+import { LOCKS_PER_SECOND, startPacedClients } from './paced-clients.ts';
+import { residentMib, type Usage, usageDuring } from './usage.ts';
+
+const USAGE = `npm run bench -- quiet [options]    (Linux only)
+  --settle N      seconds between the start and the idle measurement (default 45)
+  --idle N        seconds of the idle measurement (default 30)
+  --turns N       turns of each side with locks (default 4)
+  --seconds N     of each turn (default 10)
+  --against FILE  also measure another build's apps/lockstep/dist/main.js
+  --port N        the first of 300 ports on loopback (default 25000)`;
+
+interface Figures {
+  readonly idle: Usage;
+  readonly mib: number;
+  readonly turns: Usage[];
+  readonly latencies: number[];
+}
+
+const percentile = ({ latencies }: Figures, share: number): number =>
+  latencies.toSorted((a, b) => a - b)[Math.floor(latencies.length * share)]!;
+
+const LOCKS = `${LOCKS_PER_SECOND} locks a second`;
+const ROWS: readonly [title: string, digits: number, read: (figures: Figures) => number][] = [
+  ['Idle: processor, % of a core', 1, ({ idle }) => idle.cpuPercent],
+  ['Idle: wake-ups a second', 0, ({ idle }) => idle.wakeUpsPerSecond],
+  ['Idle: KiB written a second', 0, ({ idle }) => idle.kibPerSecond],
+  ["Idle: one member's memory, MiB", 0, ({ mib }) => mib],
+  [`${LOCKS}: processor, % of a core`, 1, ({ turns }) => median(turns.map((t) => t.cpuPercent))],
+  [`${LOCKS}: median, ms`, 1, (figures) => percentile(figures, 0.5)],
+  [`${LOCKS}: p99, ms`, 1, (figures) => percentile(figures, 0.99)],
+];
+
+function readOptions() {
+  const { values } = parseArgs({
+    options: {
+      ...{ settle: text('45'), idle: text('30'), turns: text('4'), seconds: text('10') },
+      ...{ against: text(''), port: text('25000'), help: { type: 'boolean' } },
+    },
+  });
+  if (values.help) return undefined;
+  if (process.platform !== 'linux') throw new Error('quiet reads /proc, so it needs Linux');
+  return {
+    settleMs: 1000 * countOf('settle', values.settle, 0, 3600),
+    idleMs: 1000 * countOf('idle', values.idle, 1, 3600),
+    turns: countOf('turns', values.turns, 1, 1000),
+    turnMs: 1000 * countOf('seconds', values.seconds, 1, 3600),
+    against: values.against === '' ? undefined : existingPath('against', values.against),
+    port: countOf('port', values.port, 1, 65_000),
+  };
+}
+
+type Options = NonNullable<ReturnType<typeof readOptions>>;
+
+/** The sides are idle together, and then take turns with the locks. */
+async function measure(sides: readonly Side[], options: Options): Promise<Figures[]> {
+  await setTimeout(options.settleMs);
+  const all = await Promise.all(
+    sides.map(async (side): Promise<Figures> => {
+      const idle = await usageDuring(side, () => setTimeout(options.idleMs));
+      return { idle, mib: residentMib(side), turns: [], latencies: [] };
+    }),
+  );
+  const clients = await Promise.all(sides.map(startPacedClients));
+  for (let turn = 1; turn <= options.turns; turn++) {
+    for (const [i, side] of sides.entries()) {
+      const { turns, latencies } = all[i]!;
+      const work = async () => latencies.push(...(await clients[i]!.turn(turn, options.turnMs)));
+      turns.push(await usageDuring(side, work));
+    }
+  }
+  for (const each of clients) each.close();
+  return all;
+}
+
+function printTable(all: readonly Figures[]): void {
+  const columns = ['Ratio', 'Lockstep', 'etcd', 'Other build'].slice(0, 1 + all.length);
+  console.log(`\n${line(['Measure', ...columns])}\n${line(['---', ...columns.map(() => '---:')])}`);
+  for (const [title, digits, read] of ROWS) {
+    const [ours = 0, etcd = 0, ...other] = all.map(read);
+    const ratio = Number(etcd.toFixed(digits)) === 0 ? '-' : `${format(ours / etcd, 2)} ×`;
+    console.log(line([title, ratio, ...[ours, etcd, ...other].map((one) => format(one, digits))]));
+  }
+}
+
+async function bench(options: Options): Promise<void> {
+  const { port, against } = options;
+  printRuntime();
+  buildProgram();
+  const sides: Side[] = [];
+  try {
+    sides.push(await startLockstepSide(port, []), await startBaseline('etcd', port + 100));
+    if (against !== undefined) sides.push(await startLockstepSide(port + 200, [], [], against));
+    printTable(await measure(sides, options));
+  } finally {
+    await Promise.all(sides.map((side) => side.stop()));
+  }
+}
+
+// Exiting ends the servers, which a signal alone would leave running.
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
+try {
+  const options = readOptions();
+  if (options === undefined) console.log(USAGE);
+  else await bench(options);
+} catch (error) {
+  console.error(`bench: ${(error as Error).message}`);
+  process.exitCode = 1;
+}
+process.exit();
