@@ -1,4 +1,3 @@
-import type { Server as HttpServer } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import {
@@ -97,10 +96,10 @@ const hasUntrustedCertificate = (socket: Socket): boolean =>
 function handleOf(
   listener: Listener,
   server: Server,
-  admin: readonly HttpServer[],
+  admin: readonly Listener[],
 ): ZookeeperServerHandle {
   const closePorts = (done: () => void, connections?: 'destroy'): void => {
-    for (const http of admin) http.close();
+    for (const http of admin) http.close(() => {});
     listener.close(done, connections);
   };
   return {

@@ -1,6 +1,7 @@
 // For Lockstep's own packages. These names can change in any release.
 export { clientPlaces, limitClients, whenFilesRunShort } from './client-files.ts';
 export { dismissCrowd, onDismissal } from './dismissals.ts';
+export { observeTakenAddresses } from './further-addresses.ts';
 export { closeWhenVanished } from './keep-alive.ts';
 export {
   clientOn,

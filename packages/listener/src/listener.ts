@@ -4,6 +4,7 @@ import { invariant, LockstepError } from '@lockstep/model';
 import { limitClients, type WhenFull } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
 import { pauseFirmly } from './firm-pause.ts';
+import { acceptFor, expectedHostsOf, reportTakenAddress } from './further-addresses.ts';
 import type { OnHandshake } from './handshakes.ts';
 import { KEEP_ALIVE_MS } from './keep-alive.ts';
 import { secure, tlsOptions } from './secure-server.ts';
@@ -27,6 +28,8 @@ export interface ListenOptions {
    * lose its number meanwhile, or to a Unix socket.
    */
   readonly startGate?: StartGate | undefined;
+  /** Addresses that other servers will bind. A host name leaves them free. */
+  readonly reserved?: readonly string[] | undefined;
 }
 
 /** The TLS port of an adapter that also has a plain port. */
@@ -76,16 +79,96 @@ export function observeAccepts(observer: () => void): void {
   acceptObservers.add(observer);
 }
 
-/** Binds a server to an address. Fails as `listen` does; later errors are the caller's. */
+interface BindOptions extends Pick<ListenOptions, 'address' | 'flag' | 'startGate' | 'reserved'> {
+  /** More `host:port` addresses for the same server. The start gate does not apply to them. */
+  readonly others?: readonly string[] | undefined;
+}
+
+/** Binds a server to its addresses. Fails as `listen` does; later errors are the caller's. */
 export function bind(
   server: Server,
-  { address, flag, startGate }: Pick<ListenOptions, 'address' | 'flag' | 'startGate'>,
+  options: BindOptions,
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
-  const explained = (error: NodeJS.ErrnoException): LockstepError =>
-    error.code === 'EADDRINUSE'
-      ? new LockstepError('ADDRESS_IN_USE', address, flag)
-      : new LockstepError('INVALID_OPTION', flag, address, error.message);
+  const { address, flag, startGate, others = [], reserved = [] } = options;
+  const further: Server[] = [];
+  const listed = [address, ...others, ...reserved];
+  /** These are optional: a machine may lack one IP version. */
+  const openRestOfName = (
+    named: string,
+    hosts: readonly string[],
+    { address: bound, port }: AddressInfo,
+  ): void => {
+    for (const host of hosts) {
+      if (host === bound || listed.some((one) => covers(one, host, port))) continue;
+      const failed = ({ code }: NodeJS.ErrnoException): void => {
+        if (code === 'EADDRINUSE') reportTakenAddress(flag, named, host);
+      };
+      further.push(acceptFor(server, { host, port, backlog: BACKLOG }, failed));
+    }
+  };
+  const openOthers = ([next, ...rest]: readonly string[], listener: Listener): void => {
+    if (next === undefined) {
+      done(undefined, listener);
+      return;
+    }
+    const failed = (error: Error): void =>
+      listener.close(() => done(explain(error, next, flag)), 'destroy');
+    const endpoint = endpointOf(next);
+    if (!('host' in endpoint)) {
+      failed(new Error('use HOST:PORT'));
+      return;
+    }
+    expectedHostsOf(endpoint.host, (hosts) => {
+      const one = acceptFor(server, { ...endpoint, backlog: BACKLOG }, failed, () => {
+        openRestOfName(next, hosts, one.address() as AddressInfo);
+        openOthers(rest, listener);
+      });
+      further.push(one);
+    });
+  };
+  const endpoint = endpointOf(address);
+  const start = (hosts: readonly string[]): void => {
+    const opened = (): void => {
+      if (server.listening) openRestOfName(address, hosts, server.address() as AddressInfo);
+    };
+    bindFirst(server, { address, flag, startGate }, opened, (error, first) => {
+      if (first === undefined) {
+        done(error);
+        return;
+      }
+      openOthers(others, {
+        ...first,
+        close(...how) {
+          for (const one of further) one.close();
+          first.close(...how);
+        },
+      });
+    });
+  };
+  if ('host' in endpoint) expectedHostsOf(endpoint.host, start);
+  else start([]);
+}
+
+function covers(address: string, host: string, port: number): boolean {
+  const endpoint = endpointOf(address);
+  if (!('host' in endpoint) || endpoint.port !== port) return false;
+  return [host, '::', host.includes(':') ? '::' : '0.0.0.0'].includes(endpoint.host);
+}
+
+const explain = (error: NodeJS.ErrnoException, address: string, flag: string): LockstepError =>
+  error.code === 'EADDRINUSE'
+    ? new LockstepError('ADDRESS_IN_USE', address, flag)
+    : new LockstepError('INVALID_OPTION', flag, address, error.message);
+
+/** Calls `opened` when the server accepts clients, which a start gate may delay beyond `done`. */
+function bindFirst(
+  server: Server,
+  { address, flag, startGate }: Pick<ListenOptions, 'address' | 'flag' | 'startGate'>,
+  opened: () => void,
+  done: (error: LockstepError | undefined, listener?: Listener) => void,
+): void {
+  const explained = (error: Error): LockstepError => explain(error, address, flag);
   const failed = (error: NodeJS.ErrnoException): void => done(explained(error));
   const endpoint = endpointOf(address);
   if (endpoint instanceof Error) {
@@ -115,6 +198,8 @@ export function bind(
       const port = typeof bound === 'object' && bound !== null ? bound.port : 0;
       const isGated = startGate?.isOpen === false && 'port' in endpoint && endpoint.port !== 0;
       const stayClosed = isGated ? listenWhenOpen(server, startGate, explained) : undefined;
+      if (isGated) server.once('listening', opened);
+      else if ('port' in endpoint) opened();
       done(undefined, {
         port,
         address: 'path' in endpoint ? address : address.replace(/[^:]*$/, String(port)),
@@ -186,12 +271,14 @@ export function listenAll(
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
   invariant(first !== undefined, 'a port has an address');
-  listen(first, first.onSocket, (error, listener) => {
+  const reserved = first.reserved ?? [first, ...others].map(({ address }) => address);
+  listen({ ...first, reserved }, first.onSocket, (error, listener) => {
     if (listener === undefined || others.length === 0) {
       done(error, listener);
       return;
     }
-    listenAll(others, (failure, rest) => {
+    const remaining = others.map((one) => ({ ...one, reserved }));
+    listenAll(remaining, (failure, rest) => {
       if (rest === undefined) listener.close(() => done(failure));
       else done(undefined, { ...listener, close: (...how) => closeBoth(listener, rest, ...how) });
     });

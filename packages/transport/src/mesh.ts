@@ -69,6 +69,8 @@ const HARMLESS =
 export interface MeshOptions {
   /** `host:port` to listen on; port 0 picks a free one. */
   readonly listen: string;
+  /** More addresses to listen on. */
+  readonly listenAlso?: readonly string[];
   /** Flag named in the error when the address is in use. */
   readonly listenFlag?: string;
   /** TLS for incoming and outgoing connections. Without it, members are not authenticated. */
@@ -186,8 +188,12 @@ class WebSocketMesh implements Mesh {
   }
 
   listen(done: (error: LockstepError | undefined) => void): void {
-    const { listen: address, listenFlag: flag = '--listen-peer' } = this.#options;
-    bind(this.#server, { address, flag }, (error, listener) => {
+    const {
+      listen: address,
+      listenAlso: others,
+      listenFlag: flag = '--listen-peer',
+    } = this.#options;
+    bind(this.#server, { address, others, flag }, (error, listener) => {
       this.#listener = listener;
       this.#bound = this.#server.address() as AddressInfo;
       this.#address = listener?.address ?? '';

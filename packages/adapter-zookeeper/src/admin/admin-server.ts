@@ -1,7 +1,6 @@
-import type { Server as HttpServer } from 'node:http';
-import { createHttpServer, isFromForeignPage } from '@lockstep/listener';
-import { LockstepError, type Sliced } from '@lockstep/model';
-import type { HostPort, ZookeeperServerOptions } from '../local/settings.ts';
+import { bind, createHttpServer, isFromForeignPage, type Listener } from '@lockstep/listener';
+import type { LockstepError, Sliced } from '@lockstep/model';
+import type { ZookeeperServerOptions } from '../local/settings.ts';
 import type { Server } from '../session/server.ts';
 import { ADMIN_COMMANDS, beginCommand } from './admin-commands.ts';
 import { metricFamilies } from './measures.ts';
@@ -20,9 +19,9 @@ const PLAIN = 'text/plain; version=0.0.4; charset=utf-8';
 export function startAdminServers(
   server: Server,
   { adminAddresses: addresses = [], adminCredentials: tls }: ZookeeperServerOptions,
-  done: (error: LockstepError | undefined, servers: readonly HttpServer[]) => void,
+  done: (error: LockstepError | undefined, servers: readonly Listener[]) => void,
 ): void {
-  const servers: HttpServer[] = [];
+  const servers: Listener[] = [];
   const next = (): void => {
     const address = addresses[servers.length];
     if (address === undefined) {
@@ -45,23 +44,19 @@ export function startAdminServers(
       else if (path.startsWith(`${PREFIX}/`) && isFromForeignPage(request)) send(FOREIGN_PAGE);
       else send(answer(server, request.method, path, query));
     });
-    http.once('error', (error: NodeJS.ErrnoException) => {
-      for (const open of servers) open.close();
-      done(listenError(error, address), []);
-    });
-    http.listen(address.port, address.host, () => {
-      servers.push(http);
+    const { host, port } = address;
+    const endpoint = host.includes(':') ? `[${host}]:${port}` : `${host || '[::]'}:${port}`;
+    bind(http, { address: endpoint, flag: 'admin.serverPort' }, (error, listener) => {
+      if (listener === undefined) {
+        for (const open of servers) open.close(() => {});
+        done(error, []);
+        return;
+      }
+      servers.push(listener);
       next();
     });
   };
   next();
-}
-
-function listenError(error: NodeJS.ErrnoException, { host, port }: HostPort): LockstepError {
-  const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
-  const flag = 'admin.serverPort';
-  if (error.code === 'EADDRINUSE') return new LockstepError('ADDRESS_IN_USE', address, flag);
-  return new LockstepError('INVALID_OPTION', flag, address, error.message);
 }
 
 interface Page {
