@@ -1,4 +1,4 @@
-// A member with wildcard addresses, in a network namespace that has only a loopback interface.
+// A member with wildcards or host names, in a network namespace that has only a loopback interface.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,12 +10,16 @@ import { memberEnvironment, spawnTied } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
 const isolated = (script: string): string[] => [
-  ...['--user', '--map-root-user', '--net', 'sh', '-c'],
+  ...['--user', '--map-root-user', '--net', '--mount', 'sh', '-c'],
   `PATH=$PATH:/usr/sbin:/sbin; ip link set lo up && ${script}`,
 ];
 const canRun =
-  spawnSync('unshare', isolated('grep -q lo /proc/net/if_inet6 && command -v nsenter')).status ===
-  0;
+  spawnSync(
+    'unshare',
+    isolated(
+      'grep -q lo /proc/net/if_inet6 && mount --bind /etc/hosts /etc/hosts && command -v nsenter',
+    ),
+  ).status === 0;
 
 const PORTS = { etcd: 2379, peer: 2380, metrics: 2381, zookeeper: 2181, jetty: 8080, redis: 6379 };
 
@@ -33,19 +37,20 @@ const PROBE = `
     console.log(JSON.stringify(found));
   })();`;
 
-it.runIf(canRun)("the wildcards of etcd and zoo.cfg accept IPv6, and ours doesn't", async () => {
+const both = ['127.0.0.1', '::1'];
+
+/** Starts a member on a machine where `localhost` has both IP versions, and probes its ports. */
+async function acceptedHosts(zooCfg: string, flags: readonly string[]): Promise<unknown> {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-dual-stack-'));
-  const zoo = join(directory, 'zoo.cfg');
-  writeFileSync(zoo, `clientPort=${PORTS.zookeeper}\nadmin.serverPort=${PORTS.jetty}\n`);
+  const [zoo, hosts] = [join(directory, 'zoo.cfg'), join(directory, 'hosts')];
+  writeFileSync(zoo, `clientPort=${PORTS.zookeeper}\nadmin.serverPort=${PORTS.jetty}\n${zooCfg}`);
+  writeFileSync(hosts, both.map((host) => `${host} localhost\n`).join(''));
+  const script = `mount --bind ${hosts} /etc/hosts && exec "$@"`;
   const serve = [
     ...[process.execPath, MAIN, 'serve', '--data-dir', join(directory, 'data'), '--zoo-cfg', zoo],
-    ...['--listen-client-urls', `http://0.0.0.0:${PORTS.etcd}`],
-    ...['--listen-metrics-urls', `http://0.0.0.0:${PORTS.metrics}`],
-    ...['--listen-peer-urls', `http://0.0.0.0:${PORTS.peer}`],
-    ...['--initial-advertise-peer-urls', `http://127.0.0.1:${PORTS.peer}`],
-    ...['--listen-redis', `0.0.0.0:${PORTS.redis}`],
+    ...flags,
   ];
-  const member = spawnTied('unshare', [...isolated('exec "$@"'), 'sh', ...serve], {
+  const member = spawnTied('unshare', [...isolated(script), 'sh', ...serve], {
     env: memberEnvironment(),
   });
   const closed = new Promise((resolve) => member.once('close', resolve));
@@ -68,9 +73,38 @@ it.runIf(canRun)("the wildcards of etcd and zoo.cfg accept IPv6, and ours doesn'
 
   const inside = ['--target', String(member.pid), '--user', '--net', '--preserve-credentials'];
   const probe = spawnTied('nsenter', [...inside, process.execPath, '-e', PROBE]);
-  const both = ['127.0.0.1', '::1'];
-  expect(JSON.parse(await text(probe.stdout!))).toEqual({
+  return JSON.parse(await text(probe.stdout!));
+}
+
+it.runIf(canRun)("the wildcards of etcd and zoo.cfg accept IPv6, and ours doesn't", async () => {
+  const found = await acceptedHosts('', [
+    ...['--listen-client-urls', `http://0.0.0.0:${PORTS.etcd}`],
+    ...['--listen-metrics-urls', `http://0.0.0.0:${PORTS.metrics}`],
+    ...['--listen-peer-urls', `http://0.0.0.0:${PORTS.peer}`],
+    ...['--initial-advertise-peer-urls', `http://127.0.0.1:${PORTS.peer}`],
+    ...['--listen-redis', `0.0.0.0:${PORTS.redis}`],
+  ]);
+  expect(found).toEqual({
     ...{ etcd: both, peer: both, metrics: both, zookeeper: both, jetty: both },
     redis: ['127.0.0.1'],
   });
 });
+
+it.runIf(canRun)(
+  'localhost accepts both IP versions, also beside one of its addresses',
+  async () => {
+    const found = await acceptedHosts(
+      'clientPortAddress=localhost\nadmin.serverAddress=localhost',
+      [
+        ...['--listen-client-urls', `http://localhost:${PORTS.etcd}`],
+        ...[
+          '--listen-metrics-urls',
+          `http://localhost:${PORTS.metrics},http://127.0.0.1:${PORTS.metrics}`,
+        ],
+        ...['--listen-peer-urls', `http://127.0.0.2:${PORTS.peer},http://localhost:${PORTS.peer}`],
+        ...['--listen-redis', `localhost:${PORTS.redis}`],
+      ],
+    );
+    expect(found).toEqual(Object.fromEntries(Object.keys(PORTS).map((name) => [name, both])));
+  },
+);

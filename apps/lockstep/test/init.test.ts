@@ -168,8 +168,13 @@ it('says what an edit of initial-cluster does', async () => {
   await (await openMemberData(settingsOf(dir, 'n1'), () => {})).release();
   const config = join(dir, 'n1/lockstep.yaml');
   const text = fs.readFileSync(config, 'utf8');
-  expect(text).toContain('after an edit, the member refuses its data.\ninitial-cluster:');
+  expect(text).toContain('A later edit changes no member.\ninitial-cluster:');
   fs.writeFileSync(config, text.replace(/^initial-cluster: .*/m, '$&,n2=127.0.0.1:2390'));
+  expect((await lockstep('config', '--config', config)).code).toBe(0);
+  fs.writeFileSync(
+    config,
+    text.replace(/^initial-cluster: .*/m, 'initial-cluster: n1=127.0.0.1:9'),
+  );
   await expect(lockstep('config', '--config', config)).rejects.toThrow('belongs to member 1');
 });
 

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openMemberData } from '../src/member/data.ts';
 import { hex64, initialClusterOf, overruledFlags } from '../src/member/initial-cluster.ts';
+import { judgeList } from '../src/member/updated-list.ts';
 import { resolveSettings } from '../src/settings/settings.ts';
 
 const settingsOf = (flags: Record<string, string>) => resolveSettings(flags, {}, {});
@@ -62,4 +63,24 @@ describe('an existing data directory', () => {
     const same = { 'initial-cluster': 'n1=127.0.0.1:2380' };
     expect((await open(same)).initial).toEqual((await open()).initial);
   });
+
+  it('keeps its identity with a list that has grown, unless the token differs', async () => {
+    const { initial } = await open();
+    const grown = { 'initial-cluster': 'a=127.0.0.1:9999,n1=http://127.0.0.1:2380' };
+    expect((await open(grown)).initial).toEqual(initial);
+    await expect(open({ ...grown, 'initial-cluster-token': 'other' })).rejects.toMatchObject({
+      code: 'DATA_DIRECTORY_MISMATCH',
+    });
+  });
+});
+
+it.each([
+  ['the current members', 'a=h:1,b=h:2,c=h:3', undefined],
+  ['fewer members', 'a=h:1', undefined],
+  ['a member that is not added yet', 'a=h:1,b=h:2,c=h:3,d=h:4', false],
+  ['non-members that are half of it', 'a=h:1,d=h:4', false],
+  ['non-members that are a majority', 'a=h:1,b=x:2,c=x:3', true],
+])('an updated list with %s', (_, list, isRefused) => {
+  const members = ['h:1', 'h:2', 'h:3'].map((peerAddress) => ({ peerAddress }));
+  expect(judgeList(list, members)?.isRefused).toBe(isRefused);
 });

@@ -42,7 +42,7 @@ describe('settings', () => {
     ],
     [
       { 'listen-peer': 'none' },
-      "--listen-peer: 'none' is not accepted; accepts host:port with port 0 to 65535",
+      "--listen-peer: 'none' is not accepted; accepts host:port with port 0 to 65535, several with commas",
     ],
     [
       { 'initial-cluster-state': 'newish' },

@@ -14,6 +14,7 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   'lockstep option quota-backend-bytes 4000000000',
   'lockstep upgrade finalize',
   `lockstep member list --admin ${at(PLAIN.admin)}`,
+  `lockstep member update p1 --peer ${at(PLAIN.peer)}`,
   `lockstep import redis ${at(OLD_REDIS)} --forward`,
   `lockstep import redis ${at(OLD_REDIS)} --cut-over --dry-run`,
   `lockstep import redis ${at(OLD_REDIS)} --stop-forwarding --force`,

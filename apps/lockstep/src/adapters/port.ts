@@ -1,5 +1,11 @@
-import { isUnspecified } from '../member/initial-cluster.ts';
-import { addressesOf, formatAddress, isSocket, parseAddress } from '../settings/option-value.ts';
+import {
+  addressesOf,
+  formatAddress,
+  isLoopback,
+  isSocket,
+  isWildcard,
+  parseAddress,
+} from '../settings/option-value.ts';
 import { speaksTls } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 
@@ -79,9 +85,9 @@ function publishedAddress(
   if (listened.length === 0) return undefined;
   // Other machines cannot use a Unix socket: it is published only when nothing else is advertised.
   if (advertised.length > 0 && advertised.every(isSocket)) return advertised[0];
-  const reachable = listened.filter((text) => !isUnspecified(text) && isRemote(text));
+  const reachable = listened.filter((text) => !isWildcard(text) && isRemote(text));
   const given = [...advertised, ...reachable, ...listened];
-  const text = given.find((one) => !isSocket(one) && !isUnspecified(one));
+  const text = given.find((one) => !isSocket(one) && !isWildcard(one));
   const address = text === undefined ? undefined : parseAddress(text);
   if (text === undefined || address === undefined) return undefined;
   // An advertised address without a scheme takes the scheme of the listeners.
@@ -90,8 +96,7 @@ function publishedAddress(
 }
 
 /** Whether other machines can connect to a listener at this address. */
-export const isRemote = (text: string): boolean =>
-  !isSocket(text) && !/^(localhost|127\.[\d.]+|::1)$/.test(parseAddress(text)?.host ?? '');
+export const isRemote = (text: string): boolean => !isSocket(text) && !isLoopback(text);
 
 export function plainAddress(text: string): string | undefined {
   const address = parseAddress(text);

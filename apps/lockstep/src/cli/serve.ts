@@ -4,6 +4,7 @@ import { ETCD_NAMES } from '../settings/etcd-flags.ts';
 import { accepted } from '../settings/option-value.ts';
 import { HEADINGS, OPTIONS, type Option } from '../settings/options.ts';
 import { type OutputFlags, outputOption } from './shared-flags.ts';
+import { acceptSingleDashes } from './single-dashes.ts';
 
 /** Value kinds whose placeholder needs no further explanation in the help. */
 const PLACEHOLDERS: Partial<Record<Option['type']['kind'], string>> = {
@@ -28,12 +29,16 @@ configuration file work too. Settings that have no effect are logged at startup.
   );
   serving.action(async (_: unknown, command: Command) => {
     handleSignals();
-    const { readServeSettings } = await import('../settings/sources.ts');
+    const { readServeSettings, withOrigin } = await import('../settings/sources.ts');
     const { serve } = await import('../commands/run/serve.ts');
     const { checkOverriddenData } = await import('../member/overridden-data.ts');
     const { withDualStack } = await import('../settings/dual-stack.ts');
-    const read = await withDualStack(readServeSettings(givenFlags(command), process.env));
-    await serve(read.settings, [...read.warnings, ...checkOverriddenData(read)], read.zoo);
+    const { claimPort, withoutTakenPorts } = await import('../settings/default-ports.ts');
+    const given = await withDualStack(readServeSettings(givenFlags(command), process.env));
+    const read = await withoutTakenPorts(given, claimPort);
+    await serve(read.settings, [...read.warnings, ...checkOverriddenData(read)], read.zoo).catch(
+      (error: Error) => Promise.reject(withOrigin(error, read)),
+    );
   });
 }
 
@@ -57,6 +62,7 @@ export function declareConfig(program: Command): void {
 }
 
 function addMemberFlags(command: Command): void {
+  acceptSingleDashes(command);
   for (const option of OPTIONS as readonly Option[]) {
     const heading = HEADINGS[option.name];
     if (heading !== undefined) command.optionsGroup(heading);

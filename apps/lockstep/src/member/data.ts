@@ -25,6 +25,7 @@ import { MeasuredCheckpoints, MeasuredFileSystem } from './measured-files.ts';
 import { checkAccess, isRootAsGuest, returnToOwner } from './ownership.ts';
 import { refuseRejected } from './rejection.ts';
 import { refuseRetired, retireFormerClusters } from './retired-clusters.ts';
+import { sharesMember } from './updated-list.ts';
 
 /** What a start opens besides the log and the checkpoint. */
 const TOP_LEVEL = ['lock', 'identity.json', 'term-1', 'term-2'];
@@ -241,6 +242,10 @@ function storedCluster(path: string, identity: DataIdentity, settings: Settings)
   const expected = ensemble ? withoutRoles(initialClusterOf(settings)) : initialClusterOf(settings);
   const [id, expectedCluster] = [expected.self.id, hex64(expected.clusterId)];
   if (member === id && cluster === expectedCluster) return expected;
+  if (stored !== undefined && settings.name === name && !isEnsemble(stored.members)) {
+    const { self, ...known } = parseInitialCluster(stored.members, stored.token, name);
+    if (self !== undefined && sharesMember(expected, known)) return { ...known, self };
+  }
   const other = `member ${id} (${expected.self.name}) of cluster ${expectedCluster}`;
   throw new LockstepError('DATA_DIRECTORY_MISMATCH', path, own, other);
 }

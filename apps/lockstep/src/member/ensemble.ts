@@ -2,9 +2,9 @@ import { SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { encodePeerAddressHint, type MemberRecord } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
-import { type ListedMember, parseCluster } from '../settings/option-value.ts';
+import { isWildcard, type ListedMember, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
-import { type InitialCluster, isEnsemble, isUnspecified } from './initial-cluster.ts';
+import { type InitialCluster, isEnsemble } from './initial-cluster.ts';
 import type { Closable } from './shutdown.ts';
 
 const INTERVAL_MS = 250;
@@ -27,7 +27,7 @@ export function hintPeerAddresses(replica: Replica, { members }: InitialCluster)
     if (unknown.length === 0) clearInterval(timer);
     for (const { id } of unknown) {
       const address = members.find((member) => member.id === id)?.dialAddress;
-      if (address === undefined || isUnspecified(address)) continue;
+      if (address === undefined || isWildcard(address)) continue;
       if (id === replica.member && records.length > 1) continue;
       pending++;
       replica.submit(encodePeerAddressHint(id, address), { applied: done, failed: done });

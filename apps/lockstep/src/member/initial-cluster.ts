@@ -1,8 +1,14 @@
 import { createHash } from 'node:crypto';
 import { LockstepError, type MemberId, type Revision } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
-import { formatAddress, parseAddress, parseCluster } from '../settings/option-value.ts';
-import type { Settings } from '../settings/settings.ts';
+import {
+  formatAddress,
+  isLoopback,
+  isWildcard,
+  parseAddress,
+  parseCluster,
+} from '../settings/option-value.ts';
+import { ownPeerListener, type Settings } from '../settings/settings.ts';
 
 /** An initial member of a new cluster, identical on all members, or a member of a joined one. */
 export interface InitialMember {
@@ -54,14 +60,16 @@ function hash64(...parts: readonly string[]): bigint {
  */
 export function initialClusterOf(settings: Settings): InitialCluster {
   const { name } = settings;
-  const text = settings['initial-cluster'] || `${name}=${alonePeerAddress(settings)}`;
+  const text = settings['initial-cluster']
+    ? settings['initial-cluster'].replace(/(?<=^[^,=]+=)[^,]+$/, orLoopback)
+    : `${name}=${alonePeerAddress(settings)}`;
   const initial = parseInitialCluster(text, settings['initial-cluster-token'], name);
   const { members, self } = initial;
   if (self === undefined) {
     const names = members.map((member) => member.name).join(', ');
     throw new LockstepError('INVALID_OPTION', '--name', `'${name}'`, `the cluster has ${names}`);
   }
-  const nowhere = members.find((member) => isUnspecified(member.peerAddress));
+  const nowhere = members.find((member) => isWildcard(member.peerAddress));
   if (nowhere !== undefined) {
     const given = `'${nowhere.name}=${nowhere.peerAddress}'`;
     throw new LockstepError('INVALID_OPTION', '--initial-cluster', given, REACHABLE);
@@ -130,21 +138,24 @@ export function configurationOf(members: readonly InitialMember[]): Configuratio
   return { voters, votersOutgoing: [], learners, learnersNext: [], autoLeave: false };
 }
 
+const givenPeerAddress = (settings: Settings): string =>
+  settings['advertise-peer'] || ownPeerListener(settings);
+
+const givenPeerFlag = (settings: Settings): string =>
+  settings['advertise-peer'] === '' ? '--listen-peer' : '--advertise-peer';
+
 /** `0.0.0.0` is never published, even by the only member of a cluster. */
 function alonePeerAddress(settings: Settings): string {
-  const advertised = settings['advertise-peer'];
-  const listened = settings['listen-peer'];
-  if (!isUnspecified(advertised || listened)) return advertised || listened;
-  const flag = advertised === '' ? '--listen-peer' : '--advertise-peer';
-  const given = `'${advertised || listened}'`;
-  throw new LockstepError('INVALID_OPTION', flag, given, REACHABLE);
+  const address = orLoopback(givenPeerAddress(settings));
+  if (!isWildcard(address)) return address;
+  throw new LockstepError('INVALID_OPTION', givenPeerFlag(settings), `'${address}'`, REACHABLE);
 }
 
-/** True for a wildcard address such as `0.0.0.0` or `::`. */
-export function isUnspecified(text: string): boolean {
-  const host = parseAddress(text)?.host;
-  return host !== undefined && (/^[0:.]+$/.test(host) || host === '');
-}
+const isWildcardUrl = (text: string): boolean => text.includes('://') && isWildcard(text);
+
+/** etcd lets a sole member have a wildcard URL, and a connection to that goes to loopback. */
+const orLoopback = (text: string): string =>
+  isWildcardUrl(text) ? `127.0.0.1:${parseAddress(text)!.port}` : text;
 
 const REACHABLE = 'name the address at which others reach this member with --advertise-peer';
 
@@ -155,12 +166,18 @@ export function overruledFlags(
   known = self.peerAddress,
 ): string[] {
   const lines: string[] = [];
-  const address = settings['advertise-peer'] || settings['listen-peer'];
+  const address = givenPeerAddress(settings);
   const parsed = parseAddress(address);
   const given = parsed === undefined ? address : formatAddress(parsed);
-  if (!isUnspecified(given) && given !== known && !isEnsemble(settings['initial-cluster'])) {
-    const flag = settings['advertise-peer'] === '' ? '--listen-peer' : '--advertise-peer';
+  if (!isWildcard(given) && given !== known && !isEnsemble(settings['initial-cluster'])) {
+    const flag = givenPeerFlag(settings);
     lines.push(`${flag} is ${given}, but the cluster knows this member at ${known}`);
+  }
+  if (isWildcardUrl(address) && isLoopback(known)) {
+    lines.push(
+      `The cluster knows this member at ${known}. Before you add a member on another machine, ` +
+        `run \`lockstep member update ${self.name} --peer HOST:PORT\`.`,
+    );
   }
   // A joined member has its cluster's token, and a recovered cluster has a generated one.
   if (token.startsWith(RECOVERED_TOKEN)) {

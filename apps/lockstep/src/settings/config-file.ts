@@ -32,10 +32,25 @@ const SECTIONS: ReadonlyMap<string, (name: string) => string> = new Map([
   ],
   [
     'peer-transport-security',
-    (name: string) => `peer-${name.replace(/^allowed-/, 'cert-allowed-')}`,
+    // Widely copied files repeat the prefix inside the section.
+    (name: string) => `peer-${name.replace(/^peer-/, '').replace(/^allowed-/, 'cert-allowed-')}`,
   ],
   ['socket-options', (name: string) => `socket-${name}`],
 ]);
+
+/** Files that people pass by mistake, each recognized by a typical line. */
+const OTHER_FORMATS: readonly (readonly [line: RegExp, remedy: string])[] = [
+  [
+    /^(export )?(ETCD|LOCKSTEP)_\w+=/m,
+    "it sets variables; load it with systemd's EnvironmentFile= or Docker's --env-file",
+  ],
+  [/^(dataDir|clientPort) *=/m, "it is ZooKeeper's file; pass it with --zoo-cfg"],
+  [
+    /^(bind|port|requirepass|tls-port|appendonly|maxmemory) +[^\s:]/m,
+    'Lockstep does not read redis.conf; use --listen-redis for bind and port, ' +
+      '--redis-password-file for requirepass, and --listen-redis-tls for tls-port',
+  ],
+];
 
 const QUOTE = 'YAML gives # ! & * [ { and others a meaning, so put the value in single quotes';
 const CORE_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null)$/;
@@ -55,6 +70,9 @@ export function readConfigFile(path: string): ConfigFile {
   const refusal = (why: string) =>
     new LockstepError('INVALID_OPTION', '--config', `'${path}'`, why);
   const [error] = document.errors;
+  const isMapping = error === undefined && isMap(document.contents);
+  const other = isMapping ? undefined : OTHER_FORMATS.find(([line]) => line.test(text));
+  if (other !== undefined) throw refusal(other[1]);
   if (error !== undefined) {
     const { line } = lines.linePos(error.pos[0]);
     const key = /^\s*([\w-]+):/.exec(text.split('\n')[line - 1] ?? '')?.[1];
@@ -76,7 +94,9 @@ export function readConfigFile(path: string): ConfigFile {
     const flagOf = SECTIONS.get(name);
     const node = resolve(value, document, origin);
     if (flagOf !== undefined && isMap(node)) {
-      for (const pair of node.items) read(pair, flagOf);
+      // The last value stays, so a key that etcd reads takes precedence over its prefixed form.
+      const order = (pair: Pair): number => Number(!String(pair.key).startsWith('peer-'));
+      for (const pair of [...node.items].sort((a, b) => order(a) - order(b))) read(pair, flagOf);
       return;
     }
     if (isPassword(name)) warnings.push(...checkPassword(node, origin));

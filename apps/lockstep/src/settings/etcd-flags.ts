@@ -9,6 +9,8 @@ export type EtcdFlag = { readonly name: string } & (
   | { readonly because: string }
   /** Refused, because ignoring it would mislead. The text says what to do instead. */
   | { readonly instead: string }
+  /** Its meaning depends on other settings; see `etcd-meanings.ts`. */
+  | { readonly isDependent: true }
 );
 
 const SIZE = 'the log is truncated and compacted automatically, by size';
@@ -24,7 +26,9 @@ const SOURCE = "a peer's certificate is never compared with the source address o
 const METRICS = '/metrics reports slow requests';
 const TRACES = 'tracing is not supported; --metrics extensive reports call durations';
 
-const rows = (names: string, row: { because: string } | { instead: string }): EtcdFlag[] =>
+type Row = { because: string } | { instead: string } | { isDependent: true };
+
+const rows = (names: string, row: Row): EtcdFlag[] =>
   names.split(' ').map((name) => ({ name, ...row }));
 
 /** etcd's prefix for settings that are not yet stable. */
@@ -40,7 +44,7 @@ const ETCD_FLAGS: readonly EtcdFlag[] = [
   ...rows('pre-vote strict-reconfig-check enable-grpc-gateway', { because: ALWAYS }),
   ...rows('enable-lease-checkpoint enable-lease-checkpoint-persist', { because: ALWAYS }),
   ...rows('logger log-outputs log-package-levels enable-log-rotation', { because: LOG }),
-  ...rows('log-rotation-config-json debug', { because: LOG }),
+  ...rows('log-rotation-config-json log-output debug', { because: LOG }),
   ...rows('initial-corrupt-check corrupt-check-time compact-hash-check-time', { because: CHECKED }),
   ...rows('compact-hash-check-enabled', { because: CHECKED }),
   ...rows('enable-v2 enable-v2v3 v2-deprecation proxy proxy-failure-wait', { because: V2 }),
@@ -84,10 +88,7 @@ const ETCD_FLAGS: readonly EtcdFlag[] = [
   ...rows('discovery-dial-timeout discovery-request-timeout', { because: FOUND }),
   ...rows('discovery-keepalive-time discovery-keepalive-timeout', { because: FOUND }),
   ...rows('force-new-cluster', { instead: 'use `lockstep recover`' }),
-  ...rows('auto-tls peer-auto-tls', {
-    instead: 'create certificates, for example with `lockstep init NAME=HOST`',
-  }),
-  ...rows('listen-client-http-urls', { instead: 'gRPC and HTTP share the port of --listen-etcd' }),
+  ...rows('auto-tls peer-auto-tls listen-client-http-urls', { isDependent: true }),
 ];
 
 /** The names of etcd 3.4 to 3.7 for settings that have another name here, or none. */
@@ -95,6 +96,12 @@ export const ETCD_NAMES: readonly string[] = [
   `${EARLY}watch-progress-notify-interval`,
   ...ETCD_FLAGS.flatMap(({ name }) => [name, EARLY + name]),
 ];
+
+/** Keys that etcd 3.3 had, and that later releases ignore in a file. */
+export const RETIRED_KEYS = ['ca-file', 'peer-ca-file'] as const;
+
+export const etcdVariableOf = (name: string): string =>
+  `ETCD_${name.toUpperCase().replaceAll('-', '_')}`;
 
 const BY_NAME = new Map(ETCD_FLAGS.map((flag) => [flag.name, flag]));
 
@@ -111,9 +118,12 @@ export function ownName(
   const settled = name.startsWith(EARLY) ? name.slice(EARLY.length) : name;
   const flag = BY_NAME.get(settled);
   if (flag === undefined) return settled;
+  // Templates write this key also when there are no such URLs.
+  if (settled === 'listen-metrics-urls' && text === '') return undefined;
   if ('means' in flag) return flag.means;
   // An empty or disabled setting needs no warning.
   if (text === '' || parseSwitch(text) === false) return undefined;
+  if ('isDependent' in flag) return settled;
   if ('instead' in flag) throw new LockstepError('INVALID_OPTION', origin, text, flag.instead);
   say(`${origin} has no effect: ${flag.because}`);
   return undefined;

@@ -171,7 +171,7 @@ function isAccepted(type: Value, text: string): boolean {
     case 'path':
       return text !== '';
     case 'cluster':
-      return text === '' || parseCluster(text) !== undefined;
+      return text === '' || parseCluster(text) !== undefined || isListOfUrls(text);
     case 'address':
       if (text === '') return type.optional === true;
       if (type.closable === true && text === 'none') return true;
@@ -188,6 +188,10 @@ function isAccepted(type: Value, text: string): boolean {
       return type.choices.includes(text);
   }
 }
+
+/** etcd repeats the name of a member that has several peer URLs. */
+const isListOfUrls = (text: string): boolean =>
+  parseList(text).every((entry) => /=https?:\/\//.test(entry) && parseCluster(entry));
 
 /** The words of a list, without the empty ones. */
 export function parseList(text: string): string[] {
@@ -210,6 +214,23 @@ export const isSocket = (text: string): boolean => /^unix:\/\/.+$/.test(text);
 /** The addresses of a listener that may have several, as given; empty when it is closed. */
 export const addressesOf = (text: string): string[] =>
   parseList(text).filter((one) => one !== 'none');
+
+/** True for an address such as `0.0.0.0` or `::`. */
+export const isWildcard = (text: string): boolean =>
+  /^[0:.]+$/.test(parseAddress(text)?.host ?? '');
+
+export const isLoopback = (text: string): boolean =>
+  /^(localhost|127\.[\d.]+|::1)$/.test(parseAddress(text)?.host ?? '');
+
+/**
+ * The address that stands for a list: one with TLS, and then one that other machines can use. The
+ * order of the list does not matter, so all members choose the same. '' for an empty list.
+ */
+export function preferredAddress(addresses: readonly string[]): string {
+  const rank = (text: string): number =>
+    (text.startsWith('https://') ? 0 : 3) + (isLoopback(text) ? 2 : Number(isWildcard(text)));
+  return [...addresses].sort().sort((a, b) => rank(a) - rank(b))[0] ?? '';
+}
 
 export function formatAddress({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;

@@ -19,7 +19,6 @@ const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 /** With the revision floor added, a larger bump would give tokens that Lua prints rounded. */
 export const BUMP_MAX: number = 9 * 10 ** 13;
 
-const address: Value = { kind: 'address' };
 const closable: Value = { kind: 'address', closable: true };
 
 const file = <N extends string>(name: N, doc: string) =>
@@ -156,10 +155,10 @@ export const OPTIONS = [
   },
   {
     name: 'listen-peer',
-    type: address,
+    type: { kind: 'address', several: true },
     default: '127.0.0.1:2380',
     scope: 'member',
-    doc: 'Address for connections from other members.',
+    doc: 'Addresses for connections from other members, separated by commas.',
   },
   {
     name: 'listen-etcd',
@@ -302,7 +301,7 @@ export const OPTIONS = [
     type: {
       kind: 'address',
       optional: true,
-      several: protocol !== 'peer',
+      several: true,
       sockets: protocol === 'etcd',
     } as const,
     default: '',

@@ -20,7 +20,7 @@ import {
 } from './option-value.ts';
 import type { OptionName } from './options.ts';
 import type { SettingsLog } from './secret-file.ts';
-import type { Settings } from './settings.ts';
+import { ownPeerListener, type Settings } from './settings.ts';
 
 /** The options of one certificate. */
 interface Names {
@@ -110,7 +110,7 @@ function peerHostOf(settings: Settings): string | undefined {
   const { host } =
     parseAddress(settings['advertise-peer']) ??
     parseCluster(settings['initial-cluster'])?.get(settings.name) ??
-    parseAddress(settings['listen-peer']) ??
+    parseAddress(ownPeerListener(settings)) ??
     {};
   return host === undefined || /^[0:.]*$/.test(host) ? undefined : host;
 }

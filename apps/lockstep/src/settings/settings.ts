@@ -1,6 +1,7 @@
 import { LockstepError } from '@lockstep/model';
-import { ETCD_NAMES, ownName } from './etcd-flags.ts';
-import { checkValue, parseDuration } from './option-value.ts';
+import { ETCD_NAMES, etcdVariableOf, ownName } from './etcd-flags.ts';
+import { applyEtcdMeanings, DEPENDENT_NAMES } from './etcd-meanings.ts';
+import { checkValue, parseDuration, parseList, preferredAddress } from './option-value.ts';
 import { OPTIONS, type Option, type OptionName, variableOf } from './options.ts';
 import { passwordWarning } from './password.ts';
 import { readSecretLines } from './secret-file.ts';
@@ -47,15 +48,16 @@ export function resolveSettings(
     ),
   ];
   for (const [name, [, origin]] of sources.at(-1)!) {
-    if (names.includes(name)) continue;
+    if (names.includes(name) || DEPENDENT_NAMES.includes(name)) continue;
     const meant = suggestion(name, inEtcd);
     const hint = meant === undefined ? 'see `lockstep serve --help`' : `did you mean ${meant}?`;
     throw new LockstepError('INVALID_OPTION', origin, 'the key', `no such option; ${hint}`);
   }
   const settings: Record<string, string> = {};
+  const find = (name: string) => sources.find((one) => one.has(name))?.get(name);
   for (const option of options) {
-    const source = sources.find((one) => one.has(option.name));
-    const [text, origin] = source?.get(option.name) ?? [option.default, option.name];
+    const source = find(option.name);
+    const [text, origin] = source ?? [option.default, option.name];
     const value = checkValue(origin, option.type, text);
     settings[option.name] = value;
     if (source !== undefined) origins.set(option.name, origin);
@@ -68,6 +70,7 @@ export function resolveSettings(
     say,
     origins,
   );
+  applyEtcdMeanings({ settings: settings as Record<OptionName, string>, origins, find, say });
   checkTiming(settings as Settings);
   checkSentinel(settings as Settings);
   return settings as Settings;
@@ -124,7 +127,9 @@ function given(
   return found;
 }
 
-const etcdVariableOf = (name: string): string => `ETCD_${name.toUpperCase().replaceAll('-', '_')}`;
+/** The one of `--listen-peer` that stands for the member. */
+export const ownPeerListener = (settings: Settings): string =>
+  preferredAddress(parseList(settings['listen-peer']));
 
 const HEARTBEATS_PER_ELECTION_MIN = 5;
 

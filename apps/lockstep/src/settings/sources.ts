@@ -1,8 +1,14 @@
+import { LockstepError } from '@lockstep/model';
 import { readConfigFile } from './config-file.ts';
+import { ETCD_NAMES } from './etcd-flags.ts';
 import { variableOf } from './options.ts';
 import { resolveSettings, type Settings } from './settings.ts';
 import { expandHome } from './text-file.ts';
-import { describeUnknownVariables } from './variables.ts';
+import {
+  describeUnknownVariables,
+  describeUnreadEtcdVariables,
+  ETCD_VARIABLES,
+} from './variables.ts';
 import { readZooCfg, type ZooCfg } from './zoo-cfg.ts';
 
 /** Everything that `lockstep serve` is started with. */
@@ -15,6 +21,8 @@ export interface ServeSettings {
   readonly configPath: string | undefined;
   /** Where each setting that is not a default was given. */
   readonly origins: ReadonlyMap<string, string>;
+  /** Whether any flag, variable or key has a name that only etcd uses. */
+  readonly usesEtcdSettings: boolean;
   /** For the member's log. */
   readonly warnings: readonly string[];
 }
@@ -34,6 +42,7 @@ export function readServeSettings(
   const zoo = zooPath === undefined ? undefined : readZooCfg(zooPath, { environment, isGiven });
   const warnings = [
     ...describeUnknownVariables(environment),
+    ...describeUnreadEtcdVariables(environment),
     ...(config && configFile ? ['--config-file has no effect: --config is set too'] : []),
     ...(file?.warnings ?? []),
     ...(zoo?.notes ?? []),
@@ -50,5 +59,43 @@ export function readServeSettings(
   const fileDataDirectories = [file?.values['data-dir'], zoo?.options['data-dir']].flatMap((one) =>
     one ? [expandHome(one)] : [],
   );
-  return { settings, origins, zoo, zooPath, configPath: path, fileDataDirectories, warnings };
+  const isEtcdFile = path !== undefined && (config ?? LOCKSTEP_CONFIG) === undefined;
+  const usesEtcdSettings =
+    isEtcdFile ||
+    ETCD_VARIABLES.some((name) => environment[name]) ||
+    Object.keys({ ...given, ...file?.values }).some((name) => ETCD_NAMES.includes(name));
+  if (isEtcdFile) warnings.push(...describeOverrides(path, origins));
+  if (usesEtcdSettings) warnings.push(...describeLocalAdmin(settings, origins, environment));
+  const sources = { zoo, zooPath, configPath: path, fileDataDirectories, usesEtcdSettings };
+  return { settings, origins, ...sources, warnings };
+}
+
+/** A unit often sets variables that etcd ignored, because it reads nothing beside its file. */
+function describeOverrides(path: string, origins: ReadonlyMap<string, string>): string[] {
+  const used = [...origins.values()].filter((origin) => /^(ETCD_\w+|--[\w-]+-urls)$/.test(origin));
+  if (used.length === 0) return [];
+  return [`etcd would read only ${path}, but here these take precedence: ${used.join(', ')}.`];
+}
+
+/** On etcd, a local user without a certificate cannot read the data. */
+function describeLocalAdmin(
+  settings: Settings,
+  origins: ReadonlyMap<string, string>,
+  { LOCKSTEP_ADMIN_TOKEN }: Readonly<Record<string, string | undefined>>,
+): string[] {
+  const isConsidered = LOCKSTEP_ADMIN_TOKEN || [...origins.keys()].some((one) => /admin/.test(one));
+  if (isConsidered || settings['trusted-ca-file'] === '') return [];
+  return [
+    `etcd clients need a certificate, but any local user can use the admin port at ` +
+      `${settings['listen-admin']}. Set --admin-token-file, or --listen-admin none.`,
+  ];
+}
+
+/** Later checks name a setting by its flag. This adds the variable or line that set it. */
+export function withOrigin(error: Error, { origins }: ServeSettings): Error {
+  if (!(error instanceof LockstepError) || error.code !== 'INVALID_OPTION') return error;
+  const [flag, name = ''] = /^--([\w-]+)/.exec(error.message) ?? [];
+  const origin = origins.get(name);
+  if (origin !== undefined && origin !== flag) error.message += ` (set by ${origin})`;
+  return error;
 }

@@ -1,5 +1,6 @@
+import { ETCD_NAMES, etcdVariableOf } from './etcd-flags.ts';
 import { OPTIONS, variableOf } from './options.ts';
-import { nearest } from './suggestion.ts';
+import { nearest, suggestion } from './suggestion.ts';
 
 const PREFIX = 'LOCKSTEP_';
 /** Variables that are read, or that `lockstep lock` gives to its command. */
@@ -46,4 +47,33 @@ export function describeUnknownVariables(
       (name) =>
         `${name} is not a known variable and has no effect; did you mean ${nearest(name, KNOWN)}?`,
     );
+}
+
+export const ETCD_VARIABLES: readonly string[] = [
+  ...OPTIONS.map(({ name }) => name),
+  ...ETCD_NAMES,
+  'config-file',
+].map(etcdVariableOf);
+
+/** Variables that ask for security, but that only an old etcd or a container's script reads. */
+const UNREAD: Readonly<Record<string, string>> = {
+  ETCD_CA_FILE: 'to require client certificates, set ETCD_TRUSTED_CA_FILE',
+  ETCD_PEER_CA_FILE: 'use ETCD_PEER_TRUSTED_CA_FILE',
+  ETCD_ROOT_PASSWORD: 'to require a password, add the user root and enable authentication',
+};
+
+/** Scripts and clients use the prefix too, so only near misses of a setting are reported. */
+export function describeUnreadEtcdVariables(
+  environment: Readonly<Record<string, string | undefined>>,
+): string[] {
+  const bare = (name: string): string => name.slice('ETCD_'.length);
+  return Object.keys(environment)
+    .filter((name) => name.startsWith('ETCD_') && environment[name])
+    .filter((name) => !ETCD_VARIABLES.includes(name))
+    .sort()
+    .flatMap((name) => {
+      const meant = suggestion(bare(name), ETCD_VARIABLES.map(bare));
+      const remedy = UNREAD[name] ?? (meant && `did you mean ETCD_${meant}?`);
+      return remedy === undefined ? [] : `${name} has no effect; ${remedy}`;
+    });
 }

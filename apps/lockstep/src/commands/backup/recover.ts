@@ -25,7 +25,6 @@ import {
   configurationOf,
   hex64,
   isEnsemble,
-  isUnspecified,
   parseInitialCluster,
   RECOVERED_TOKEN,
 } from '../../member/initial-cluster.ts';
@@ -34,6 +33,7 @@ import { nodeClock, nodeScheduler } from '../../member/node-ports.ts';
 import { formerIdentityFile } from '../../member/retired-clusters.ts';
 import { describeFloor, OLD_HOLDERS, plannedFloor } from '../../member/revision-floor.ts';
 import { describeSkipped, type Skips, skippingFailed } from '../../member/skip-failed.ts';
+import { isWildcard } from '../../settings/option-value.ts';
 import { noMemberIn } from '../no-member.ts';
 import { replaceFile } from '../replace-file.ts';
 
@@ -92,7 +92,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     return;
   }
   const address = flags.advertisePeer ?? others.own;
-  if (address === undefined || isUnspecified(address)) {
+  if (address === undefined || isWildcard(address)) {
     const what = 'name the address at which later members will reach this one';
     throw new LockstepError('INVALID_OPTION', '--advertise-peer', "''", what);
   }

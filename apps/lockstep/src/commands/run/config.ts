@@ -1,9 +1,10 @@
 import { printable } from '@lockstep/model';
 import { printJson } from '../../client/output.ts';
 import { printTable } from '../../client/table.ts';
+import { withoutTakenPorts } from '../../settings/default-ports.ts';
 import { withDualStack } from '../../settings/dual-stack.ts';
 import { OPTIONS, type Option } from '../../settings/options.ts';
-import { readServeSettings } from '../../settings/sources.ts';
+import { readServeSettings, withOrigin } from '../../settings/sources.ts';
 import { checkStart } from './start-check.ts';
 
 const SECRET = /(password|secret|digests?)$/;
@@ -21,11 +22,13 @@ export async function printConfig(
   flags: Readonly<Record<string, string>>,
   json: boolean,
 ): Promise<void> {
-  const read = await withDualStack(readServeSettings(flags, process.env));
+  const given = await withDualStack(readServeSettings(flags, process.env));
+  // The member may be running, and have the ports itself.
+  const read = await withoutTakenPorts(given, async () => true);
   const { settings, origins, zoo } = read;
   const warnings = [...read.warnings];
   const log = { info() {}, warn: (text: string) => void warnings.push(text) };
-  const refusal = await checkStart(read, log).catch((error: Error) => error);
+  const refusal = await checkStart(read, log).catch((error: Error) => withOrigin(error, read));
   const values: Readonly<Record<string, string>> = settings;
   const rows = (OPTIONS as readonly Option[]).map(({ name, scope }) => ({
     name,

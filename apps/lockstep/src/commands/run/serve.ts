@@ -12,7 +12,12 @@ import {
   serveStartupProbes,
 } from '@lockstep/admin';
 import { AcceptFirst, observeAccepts, restrictTrust, StartGate } from '@lockstep/listener';
-import { countRefusal, dismissCrowd, observeLimitRefusals } from '@lockstep/listener/internal';
+import {
+  countRefusal,
+  dismissCrowd,
+  observeLimitRefusals,
+  observeTakenAddresses,
+} from '@lockstep/listener/internal';
 import { type FileError, LockstepError } from '@lockstep/model';
 import { lateOutcomes } from '@lockstep/model/internal';
 import { createRaft } from '@lockstep/raft';
@@ -66,6 +71,7 @@ import { hintPeerAddresses, warnOfEditedList } from '../../member/ensemble.ts';
 import { checkForForeignData } from '../../member/foreign-data.ts';
 import { allocateYoung, boundHeapGrowth } from '../../member/heap-growth.ts';
 import { openJournal } from '../../member/history.ts';
+import { ignoredFlagCheck } from '../../member/ignored-flags.ts';
 import {
   configurationOf,
   hex64,
@@ -87,11 +93,18 @@ import type { Server } from '../../member/shutdown.ts';
 import { stopOnSignal } from '../../member/shutdown.ts';
 import { memoryLimitOf, SpaceMonitor } from '../../member/space-monitor.ts';
 import { openWhenCaughtUp } from '../../member/start-wait.ts';
+import { notifySystemd } from '../../member/systemd.ts';
+import { checkUpdatedList } from '../../member/updated-list.ts';
 import { checkZooCfg } from '../../member/zoo-mistakes.ts';
 import { OptionSeeding, optionSeeds } from '../../settings/option-seeds.ts';
-import { formatAddress, parseAddress, parseDuration } from '../../settings/option-value.ts';
+import {
+  formatAddress,
+  parseAddress,
+  parseDuration,
+  parseList,
+} from '../../settings/option-value.ts';
 import { listenAddressesOf, openSecurity } from '../../settings/security.ts';
-import type { Settings } from '../../settings/settings.ts';
+import { ownPeerListener, type Settings } from '../../settings/settings.ts';
 import type { ZooCfg } from '../../settings/zoo-cfg.ts';
 import { VERSION } from '../../version.ts';
 
@@ -117,6 +130,7 @@ export async function serve(
   const log = openMemberLog(settings);
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);
+  observeTakenAddresses((text) => log.warn(text));
   const { node } = process.versions;
   if (isOutdatedNode(node)) log.warn(outdatedNodeText('This member', node));
   await checkZooCfg(settings, zoo);
@@ -216,6 +230,11 @@ export async function serve(
     // Until it has joined, the member does not know whether the cluster has users.
     !hasJoined(replica) ||
     requiresAuthentication(adapters, settings, replica.state, zoo);
+  checkUpdatedList(settings, initial, replica, ({ isRefused, text }) => {
+    if (!isRefused) return log.warn(text);
+    log.error(`stopped: ${text}`);
+    process.exit(EXIT_CODES.usage.code);
+  });
   const startGate = new StartGate();
   const startWait = openWhenCaughtUp({
     gate: startGate,
@@ -287,7 +306,10 @@ export async function serve(
     if (!isLateGrpcJsResponse(error)) die(error, log);
   });
   compileEarly();
-  announceWhenReady(settings, initial, portsOf(settings, adapters), replica, log);
+  startGate.whenOpen(() => notifySystemd(log));
+  announceWhenReady(settings, initial, portsOf(settings, adapters), replica, log, () =>
+    monitor.addCheck(ignoredFlagCheck(settings.name, seeds, () => replica.state.options())),
+  );
   return { replica, protocols, admin: adminServer };
 }
 
@@ -309,10 +331,15 @@ function openMemberMesh(
     | 'nameOf'
   >,
 ): Promise<Mesh> {
+  const own = ownPeerListener(settings);
+  const [listen, ...listenAlso] = [...new Set([own, ...parseList(settings['listen-peer'])])].map(
+    (text) => formatAddress(parseAddress(text)!),
+  );
   return new Promise((resolve, reject) => {
     openMesh(
       {
-        listen: formatAddress(parseAddress(settings['listen-peer'])!),
+        listen: listen!,
+        listenAlso,
         cluster: hex64(initial.clusterId),
         member: initial.self.id,
         incarnation: data.incarnation,
@@ -421,6 +448,7 @@ function announceWhenReady(
   ports: readonly Port[],
   replica: MemberReplica,
   log: Logger,
+  ready: () => void,
 ): void {
   if (members.length > 1) {
     const names = members
@@ -440,6 +468,7 @@ function announceWhenReady(
         reportMismatch(settings, replica, log);
         reportPassedHold(settings, replica, log);
         warnOfEditedList(settings, replica, log);
+        ready();
       },
       failed: (error) => {
         if (error.code === 'STOPPING') return;

@@ -11,11 +11,16 @@ import { ADAPTERS, portsOf } from '../../adapters/registry.ts';
 import { prepareBackup } from '../../member/backup.ts';
 import { checkMemberData } from '../../member/data.ts';
 import { checkForForeignData } from '../../member/foreign-data.ts';
-import { isUnspecified } from '../../member/initial-cluster.ts';
 import { checkOverriddenData } from '../../member/overridden-data.ts';
 import { refuseZooMistakes } from '../../member/zoo-mistakes.ts';
 import { optionSeeds } from '../../settings/option-seeds.ts';
-import { addressesOf, formatAddress, isSocket, parseAddress } from '../../settings/option-value.ts';
+import {
+  addressesOf,
+  formatAddress,
+  isSocket,
+  isWildcard,
+  parseAddress,
+} from '../../settings/option-value.ts';
 import type { SettingsLog } from '../../settings/secret-file.ts';
 import { LISTENER_FLAGS, listenAddressesOf, openSecurity } from '../../settings/security.ts';
 import type { Settings } from '../../settings/settings.ts';
@@ -69,7 +74,7 @@ async function checkAddresses(listeners: readonly Listener[]): Promise<void> {
     if (endpoint instanceof Error) throw refusal(endpoint.message);
     if ('path' in endpoint) {
       if (!existsSync(dirname(endpoint.path))) throw refusal('its directory does not exist');
-    } else if (!isUnspecified(address) && !(await isOwnHost(endpoint.host))) {
+    } else if (!isWildcard(address) && !(await isOwnHost(endpoint.host))) {
       throw refusal(`${endpoint.host} is not an address of this machine`);
     }
   }

@@ -51,7 +51,7 @@ export function memberFolder(
 }
 
 const INITIAL_CLUSTER: Readonly<Record<Shared['state'], string>> = {
-  new: 'This list identifies the cluster: after an edit, the member refuses its data.',
+  new: 'This list identifies the cluster at the first start. A later edit changes no member.',
   existing: 'This list finds the cluster at the first start. A later edit changes no member.',
 };
 
