@@ -154,6 +154,7 @@ class Member implements MemberReplica {
     this.applying = {
       ms: () => parts.applier.transactionMs,
       waiterOf: (sequence) => parts.forwarder.pending.get(sequence)?.waiter,
+      endSlice: () => parts.applier.endSlice(),
     };
     this.quorumLoss = new QuorumTimer(this, parts.options.clock);
     this.#history = new HistoryReader(parts);

@@ -33,3 +33,29 @@ it.each(['leader', 'follower'])('transactions of 3 s at the %s cause no election
   expect(outcomes).toEqual(['done', 'done', 'done']);
   expect(leader.replica.status()).toMatchObject({ role: 'leader', term });
 });
+
+it('sends a reply before it applies a long command that follows in the same entry', () => {
+  const order: string[] = [];
+  function run(_: unknown, ms: number): void {
+    countWork(ms * WORK.ms);
+    order.push(`apply ${ms}`);
+  }
+  const decode = (reader: { varint(): number }): number => reader.varint();
+  const procedure = { id: ID, version: 1, name: 'work', readOnly: false, decode, run };
+  const extensions = [{ name: 'work', keyspaces: [], procedures: [procedure] }];
+  const world = new World({ members: 1, extensions });
+  const { clients } = world.elect().replica;
+  const connection = { protocol: 'x', host: '10.0.0.1', describe: () => ({}), close() {} };
+  // The first round measures both kinds.
+  for (let round = 0; round < 2; round++) {
+    order.length = 0;
+    for (const ms of [0, 20]) {
+      const flow = clients!.connect(connection).newFlow();
+      const command = writeCommandHead(new BinaryWriter(16), ID, 1).varint(ms).take();
+      const applied = (): void => world.time.post(() => order.push(`reply ${ms}`));
+      flow.write(`work ${ms}`, 0, () => flow.submit(command, { applied, failed() {} }));
+    }
+    world.time.advance(1000);
+  }
+  expect(order).toEqual(['apply 0', 'reply 0', 'apply 20', 'reply 20']);
+});

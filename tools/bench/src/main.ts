@@ -23,6 +23,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   quiet: { script: './quiet/main.ts', summary: 'An idle cluster and a few locks, beside etcd' },
   count: { script: './count/main.ts', summary: 'Instructions for each lock cycle' },
   neighbours: { script: './neighbours/main.ts', summary: 'A quiet client beside a careless one' },
+  scheduler: {
+    script: './scheduler/main.ts',
+    summary: "A lone client's pipeline, and a quiet client's longest wait in a new cluster",
+  },
   import: { script: './zookeeper-import.ts', summary: 'An import from ZooKeeper' },
   'cut-over': { script: './redis-cut-over.ts', summary: 'Forwarding to Redis, and the cut-over' },
   restore: { script: './restore.ts', summary: 'A restore from a backup' },

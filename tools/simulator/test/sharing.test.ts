@@ -28,3 +28,15 @@ it('lets a program save nothing while nobody else waits', () => {
   member.runFor(13_000);
   expect(isServed(member, write('#lock', 0.06), 50)).toBe(true);
 });
+
+it("keeps up a lone client's pipeline when commits take far longer than the fastest", () => {
+  const member = new Member(1);
+  const script = write('#add', 0.47);
+  isServed(member, script, 100);
+  member.commitMs = 100;
+  const lone = member.start({ ...SINGLE, depth: 1000, request: () => script });
+  member.runFor(1500);
+  const beforeMs = lone.workMs();
+  member.runFor(1000);
+  expect(lone.workMs() - beforeMs).toBeGreaterThan(700);
+});

@@ -43,6 +43,8 @@ export interface ClientHost {
   flushDeferred?(): void;
   /** How long the command that is being applied has taken. */
   applyMs(): number;
+  /** That command has been applied, and its reply is queued. */
+  answered(sequence: Sequence): void;
   /** Moves the client to the group of its tenant, or else of its address. */
   regroup(client: Client): Group;
   ended(client: Client): void;

@@ -1,4 +1,4 @@
-import type { Sequence } from '@lockstep/model';
+import { LIMITS, type Sequence } from '@lockstep/model';
 import type { AppliedTransaction } from '@lockstep/state-machine';
 import { Client, type ClientHost, type Connection } from './client.ts';
 import { Submitted } from './flow.ts';
@@ -28,6 +28,7 @@ export class Clients {
       cleanUp: (command) => (replica.cleanUp ?? replica.submit).call(replica, command),
       flushDeferred: () => replica.hurry?.(),
       applyMs: () => replica.applying?.ms() ?? 0,
+      answered: (sequence) => this.#answered(sequence),
       regroup: (client) => this.#regroup(client),
       ended: (client) => {
         this.#leaveGroup(client);
@@ -71,8 +72,20 @@ export class Clients {
 
   /** Admits fewer heavy commands for a while, so that a slower member can keep up. */
   slowDown(ms: number): void {
-    const { log, clock } = this.#host.scheduler;
-    log.costly.slowDown(clock.monotonicMs() + ms);
+    this.#host.scheduler.slowDown(ms);
+  }
+
+  /** Call it before other work on the event loop, which would otherwise count as idle time. */
+  startsWork(): void {
+    const { scheduler } = this.#host;
+    if (scheduler.log.queue.waiting > 0) scheduler.wake();
+  }
+
+  /** Replies leave when the slice ends. They should not wait for a long command that came later. */
+  #answered(sequence: Sequence): void {
+    const { applying } = this.#replica;
+    const next = applying?.waiterOf(sequence + 1);
+    if (next instanceof Submitted && next.expectedMs >= LIMITS.applySliceMs) applying?.endSlice?.();
   }
 
   #regroup(client: Client): Group {

@@ -1,13 +1,12 @@
 import type { Clock, Scheduler, Timer } from '@lockstep/model';
-import { Budget, type Limits, Window } from './budget.ts';
+import { Budget } from './budget.ts';
 import { Lanes } from './lanes.ts';
 import { Resource } from './resource.ts';
+import { Windows } from './windows.ts';
 
 /** Cheap steps and costly ones each get this much of an iteration of the event loop. */
 const SLICE_MS = 8;
 const OVERRUN_MS_MAX = 4 * SLICE_MS;
-const CHEAP_WINDOW: Limits = { minMs: 16, maxMs: 48, delayMs: 100 };
-const COSTLY_WINDOW: Limits = { minMs: 2, maxMs: 32, delayMs: 20 };
 
 export interface SchedulerPorts {
   /** With `setTimer`, costly steps leave time for flows that wait for the log. Time must pass. */
@@ -23,8 +22,9 @@ export interface Group {
 
 /** Holds a member's two resources, and resumes the waiting flows once per iteration. */
 export class FlowScheduler {
+  readonly #windows = new Windows();
   readonly loop = new Resource(new Budget(SLICE_MS), new Budget(SLICE_MS));
-  readonly log = new Resource(new Window(CHEAP_WINDOW), new Window(COSTLY_WINDOW));
+  readonly log = new Resource(this.#windows.cheap, this.#windows.costly);
   readonly clock: SchedulerPorts['clock'];
   /** False: no flow ever waits. */
   readonly isFair: boolean;
@@ -34,6 +34,12 @@ export class FlowScheduler {
   chargedMs = 0;
   readonly #scheduler: Scheduler;
   #isPosted = false;
+  /** The time that this member's own commands took. */
+  #appliedMs = 0;
+  /** Readings of `#otherMs`. From a post until its dispatch, the event loop is busy. */
+  #otherAtPostMs = 0;
+  #otherAtDispatchMs = 0;
+  #wasLogFull = false;
   #dispatchedMs = 0;
   #timer: Timer | undefined;
 
@@ -47,11 +53,47 @@ export class FlowScheduler {
     return { loop: new Lanes(this.loop.queue), log: new Lanes(this.log.queue) };
   }
 
+  /** Call it for each command. Its work is `countedMs` by the meter, and `tookMs` by the clock. */
+  applied(
+    budget: Budget | undefined,
+    submittedMs: number,
+    countedMs: number,
+    tookMs: number,
+  ): void {
+    const nowMs = this.clock.monotonicMs();
+    this.#appliedMs += tookMs;
+    this.#windows.applied(budget, countedMs, tookMs, Math.max(0, nowMs - submittedMs - tookMs));
+    this.#windows.resize(nowMs);
+  }
+
+  slowDown(ms: number): void {
+    const nowMs = this.clock.monotonicMs();
+    this.#windows.slowDown(nowMs + ms);
+    this.#windows.resize(nowMs);
+  }
+
   /** Call after any use of the loop, and when the log has room again. */
   wake(): void {
     if (this.#isPosted || !this.isFair) return;
     this.#isPosted = true;
+    this.#otherAtPostMs = this.#otherMs(this.clock.monotonicMs());
     this.#scheduler.post(this.#dispatch);
+  }
+
+  /** A clock that stops during steps and this member's own commands. */
+  #otherMs(nowMs: number): number {
+    return nowMs - this.chargedMs - this.#appliedMs;
+  }
+
+  #reportTime(nowMs: number): void {
+    const otherMs = this.#otherMs(nowMs);
+    const busyMs = Math.max(0, otherMs - this.#otherAtPostMs);
+    const idleMs = Math.max(0, otherMs - this.#otherAtDispatchMs - busyMs);
+    this.#otherAtDispatchMs = otherMs;
+    if (this.log.queue.waiting > 0) this.#windows.wasBusy(busyMs);
+    else this.#windows.hadRoom();
+    this.#windows.passed(nowMs - this.#dispatchedMs, this.#wasLogFull ? idleMs : 0);
+    this.#windows.resize(nowMs);
   }
 
   readonly #dispatch = (): void => {
@@ -60,6 +102,7 @@ export class FlowScheduler {
     // A commit takes several iterations. With a costly step in each, the log would get no time.
     const isYielding = log.queue.waiting > 0 && clock.setTimer !== undefined;
     const repaidMs = isYielding ? (nowMs - this.#dispatchedMs) / 2 : SLICE_MS;
+    this.#reportTime(nowMs);
     this.#isPosted = false;
     this.#dispatchedMs = nowMs;
     this.#timer?.cancel();
@@ -68,6 +111,7 @@ export class FlowScheduler {
     const endMs = this.chargedMs + SLICE_MS;
     while (this.chargedMs < endMs && log.serveNext());
     while (loop.serveNext());
+    this.#wasLogFull = log.queue.waiting > 0;
     if (loop.costly.usedMs === 0) return;
     if (isYielding) this.#timer = clock.setTimer?.(1, () => this.wake());
     else this.wake();

@@ -10,8 +10,10 @@ import type { Resource } from './resource.ts';
 import { QUANTUM_MS } from './share.ts';
 import type { Caller, CommandWaiter } from './submitter.ts';
 
-/** This many commands fill the window, if their expected cost cannot be trusted. */
-const UNTRUSTED_MAX = 3;
+/** The nth command beyond the trusted number of its kind takes n times this part of the window. */
+const UNTRUSTED_PART = 1 / 3;
+/** This many bytes fill a window, because a link or a disk may be far slower than apply. */
+const WINDOW_BYTES = 2 * 1024 * 1024;
 /** A held flow is read this far ahead. Less than one read, so that the rest stays unread. */
 const READ_AHEAD_BYTES = 16 * 1024;
 /** Input beyond this size is paid for in steps of its own, each for at most one read. */
@@ -149,18 +151,17 @@ export class Flow implements Waiting {
     this.#command = undefined;
     this.#inFlight++;
     this.#inFlightMs += ms;
-    const isTrusted = ++admission.kind.inFlight <= admission.kind.trusted;
+    const untrusted = Math.ceil(++admission.kind.inFlight - admission.kind.trusted);
     const knownMs = admission.kind.isMeasured ? ms : overheadMs(command.length);
-    submitted.roomMs = Math.max(
-      knownMs,
-      isTrusted ? 0 : (admission.budget?.limitMs ?? 0) / UNTRUSTED_MAX,
-    );
+    const part = Math.max(untrusted * UNTRUSTED_PART, command.length / WINDOW_BYTES);
+    submitted.roomMs = Math.max(knownMs, part * (admission.budget?.limitMs ?? 0));
     if (this.#allotment !== undefined) this.#allotment.commandsMs -= submitted.roomMs;
     admission.budget?.use(submitted.roomMs);
     submitted.chargedMs = Math.min(ms, submitted.roomMs);
     admission.lane?.charge(submitted.chargedMs);
     if (admission.lane === this.#allotment?.lane) admission.lane?.submitted(submitted);
-    return this.#host.submit(command, submitted, deferred);
+    submitted.sequence = this.#host.submit(command, submitted, deferred);
+    return submitted.sequence;
   }
 
   /**
@@ -252,12 +253,6 @@ export class Flow implements Waiting {
   settled(submitted: Submitted, error: LockstepError | undefined): void {
     invariant(this.#inFlight > 0, 'a command is answered twice');
     const scheduler = this.#scheduler;
-    if (error === undefined) {
-      const nowMs = scheduler.clock.monotonicMs();
-      scheduler.log.cheap.applied(submitted.atMs, nowMs);
-      scheduler.log.costly.applied(submitted.atMs, nowMs);
-      this.client.workMs += this.#host.applyMs();
-    }
     submitted.admission.budget?.use(-submitted.roomMs);
     submitted.admission.kind.settled();
     submitted.admission.lane?.settled(submitted);
@@ -267,14 +262,18 @@ export class Flow implements Waiting {
   }
 
   /** Called by `Submitted`, after its waiter, whose work is a part of the command's. */
-  measured({ admission, bytes, chargedMs }: Submitted): void {
+  measured({ admission, bytes, chargedMs, atMs, sequence }: Submitted): void {
+    const applyMs = this.#host.applyMs();
     const ms = takeWork() / WORK.ms;
-    const excessMs = ms + overheadMs(bytes) - chargedMs;
+    const extraMs = overheadMs(bytes);
+    const excessMs = ms + extraMs - chargedMs;
     // An unmeasured class gets no refund, because it kept other commands out of the window.
     if (admission.kind.isMeasured || excessMs > 0) admission.lane?.charge(excessMs);
     admission.kind.add(ms);
-    this.#record(ms + overheadMs(bytes));
-    this.client.workMs += overheadMs(bytes) - overheadMs(0);
+    this.#record(ms + extraMs);
+    this.client.workMs += applyMs + extraMs - overheadMs(0);
+    this.#scheduler.applied(admission.budget, atMs, ms + extraMs, applyMs + extraMs);
+    this.#host.answered(sequence);
   }
 
   #record(ms: number): void {
@@ -421,6 +420,7 @@ export class Submitted implements CommandWaiter {
   readonly bytes: number;
   readonly expectedMs: number;
   readonly atMs: number;
+  sequence: Sequence = 0;
   /** The part of the log's window that this command occupies. */
   roomMs = 0;
   /** What its lane has paid in advance: the expected cost, but no more than its room. */

@@ -7,13 +7,13 @@ import { Share } from './share.ts';
 const CHEAP_MS_MAX = 1 / 2;
 
 /** Time on the event loop, or room in the log. */
-export class Resource<B extends Budget = Budget> {
+export class Resource {
   readonly queue = new Share();
   readonly costClasses = new CostClasses();
-  readonly cheap: B;
-  readonly costly: B;
+  readonly cheap: Budget;
+  readonly costly: Budget;
 
-  constructor(cheap: B, costly: B) {
+  constructor(cheap: Budget, costly: Budget) {
     this.cheap = cheap;
     this.costly = costly;
   }

@@ -21,6 +21,8 @@ export interface Applying {
   ms(): number;
   /** The waiter of one of this member's commands, until it is called. */
   waiterOf(sequence: Sequence): CommandWaiter | undefined;
+  /** Lets the event loop run before the next transaction. */
+  endSlice?(): void;
 }
 
 /** The client that waits for a command. See docs/internals/late-requests.md. */

@@ -116,6 +116,7 @@ export class Loop implements LoopControl {
     const { parts } = this;
     const { engine, nowMs } = parts;
     parts.arrivals.beat(nowMs, parts.machine.appliedIndex);
+    parts.clients?.startsWork();
     this.#stepAppended(nowMs);
     this.#input.step(nowMs);
     const { pausedFor } = parts;

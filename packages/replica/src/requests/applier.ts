@@ -34,6 +34,7 @@ export class Applier {
   /** Apply is suspended, for example while a snapshot is installed. */
   #held = false;
   #startedMs = 0;
+  #endMs = 0;
   #chargedMs = 0;
   /** The total of clients' work when the last slice ended, if that slice left entries over. */
   #chargedAtPauseMs: number | undefined;
@@ -82,7 +83,7 @@ export class Applier {
     this.#startedMs = clock.monotonicMs();
     const clientsMs = chargedAtPauseMs === undefined ? 0 : chargedMs() - chargedAtPauseMs;
     const sliceMs = Math.max(LIMITS.applySliceMs, Math.min(SLICE_MS_MAX, clientsMs));
-    const endMs = this.#startedMs + sliceMs;
+    this.#endMs = this.#startedMs + sliceMs;
     for (;;) {
       if (this.#entry === undefined && !this.#beginNext(backlogBytesMax)) return false;
       this.#chargedMs = chargedMs();
@@ -91,10 +92,15 @@ export class Applier {
       if (!this.#machine.next()) this.#finish();
       // Check after every transaction, since any one may use its whole budget.
       this.#startedMs = clock.monotonicMs();
-      if (this.#startedMs < endMs) continue;
+      if (this.#startedMs < this.#endMs) continue;
       this.#chargedAtPauseMs = chargedMs();
       return true;
     }
+  }
+
+  /** Call it inside a transaction, which becomes the last one of its slice. */
+  endSlice(): void {
+    this.#endMs = this.#startedMs;
   }
 
   #beginNext(backlogBytesMax: number): boolean {

@@ -1,8 +1,10 @@
 import { type Index, probe } from '@lockstep/model';
+import { COSTLY_WINDOW_MS } from '../clients/windows.ts';
 
 /** Name of the gossip by which a member says that it is behind. Older versions ignore it. */
 const BEHIND = ':behind';
-const LAG_MS_MAX = 30;
+/** An uneven link delivers a whole window at once. A member that applies it is not behind. */
+const LAG_MS_MAX = 2 * COSTLY_WINDOW_MS;
 /** How long the others slow down after each such message. It is repeated well before that. */
 const SLOWED_MS = 100;
 const REPEAT_MS = 25;

@@ -34,10 +34,22 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: `${CLIENTS}/flow.ts`,
-        find: 'submitted.roomMs = Math.max( knownMs,',
+        find: 'submitted.roomMs = Math.max(knownMs,',
         replace: 'submitted.roomMs = Math.min(0,',
       },
     ],
+  },
+  {
+    name: 'window-ignores-link',
+    title: 'a lone client gets one small window per round trip, however long that is',
+    killedBy: ['LoneClientRuns'],
+    edits: [{ file: `${CLIENTS}/windows.ts`, find: '+ linkMs))', replace: '))' }],
+  },
+  {
+    name: 'window-trusts-meter',
+    title: 'a slow member admits as much work as a fast one',
+    killedBy: ['SlowWorkIsBounded'],
+    edits: [{ file: `${CLIENTS}/windows.ts`, find: '+ tookMs))', replace: '+ countedMs))' }],
   },
   {
     name: 'no-slow-start',

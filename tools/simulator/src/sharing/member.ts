@@ -58,6 +58,10 @@ export class Member {
   commitMs: number;
   /** Commits happen at multiples of this, as when commands share an entry. */
   batchMs = 0.001;
+  /** What the link adds to the commits of this moment. They stay in order. */
+  jitterMs = 0;
+  /** Work takes this many times as long as the meter counts, as before V8 has compiled it. */
+  slowness = 1;
   readonly #posted: (() => void)[] = [];
   readonly #timers: { atMs: number; callback(): void }[] = [];
   readonly #log: { atMs: number; request: Request; waiter: CommandWaiter }[] = [];
@@ -73,8 +77,9 @@ export class Member {
       applying: { ms: () => this.#appliedMs, waiterOf: () => undefined },
       submit: (_: Uint8Array, waiter?: CommandWaiter) => {
         this.#windowMs = (waiter as Admitted).admission.budget.limitMs;
+        const atMs = this.nowMs + this.commitMs + this.jitterMs;
         return this.#log.push({
-          atMs: Math.ceil((this.nowMs + this.commitMs) / this.batchMs) * this.batchMs,
+          atMs: Math.ceil(atMs / this.batchMs) * this.batchMs,
           request: this.#request,
           waiter: waiter!,
         });
@@ -165,14 +170,14 @@ export class Member {
       const { request, waiter } = this.#log.shift()!;
       takeWork();
       this.nowMs += overheadMs(request.bytes ?? 0);
-      this.#appliedMs = request.ms;
+      this.#appliedMs = request.ms * this.slowness;
       this.#work(request.ms);
       waiter.applied({ kind: 'done', result: undefined, revision: 0 });
     }
   }
 
   #work(ms: number): void {
-    this.nowMs += ms;
+    this.nowMs += ms * this.slowness;
     countWork(ms * WORK.ms);
   }
 }

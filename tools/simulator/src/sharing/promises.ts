@@ -1,11 +1,12 @@
 // The promises of decision 17, beside generated clients.
 import { Stream } from '../seed.ts';
 import { Draws } from './draws.ts';
-import { Member, type Program, type Request, times } from './member.ts';
+import { costOf, Member, type Program, type Request, times } from './member.ts';
 
 const HOST = '10.0.0.1';
 const QUIET_MS_MAX = 250;
 const ROUND_TRIPS_MAX = 8;
+const JITTER_MS_MAX = 50;
 export const SINGLE = {
   host: HOST,
   connections: 1,
@@ -63,6 +64,34 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
   QuietGoesFirst(member, draws) {
     const program = draws.program(draws.pick(HOST, HOST, HOST, 'other'));
     return quietBeside(member, program, QUIET_MS_MAX + program.dearestMs, draws.between(1, 400));
+  },
+
+  /** A pipeline takes little longer than its work, however slow and uneven the link is. */
+  LoneClientRuns(member, draws) {
+    const [request, commitMs] = [write('#add', draws.between(0.05, 10)), draws.between(1, 500)];
+    const [workMs, jitterMs] = [draws.between(200, 1000), draws.between(1, JITTER_MS_MAX)];
+    member.commitMs = commitMs;
+    const vary = (): void => {
+      member.jitterMs = draws.pick(0, draws.between(jitterMs / 2, jitterMs));
+      member.after(jitterMs, vary);
+    };
+    vary();
+    const connection = member.connect(HOST);
+    let left = Math.ceil(workMs / costOf(request));
+    times(left, () => connection.send(request, () => left--));
+    // The trust in a kind doubles with each round trip.
+    const boundMs = Math.round(2 * workMs + Math.log2(left) * (commitMs + jitterMs));
+    member.runFor(boundMs, () => left === 0);
+    return left > 0 && `${left} of a lone client's commands still wait after ${boundMs} ms`;
+  },
+
+  /** The program's scripts take far longer than the meter counts. */
+  SlowWorkIsBounded(member, draws) {
+    member.slowness = draws.between(2, 20);
+    const [connections, ms] = [draws.count(200), draws.between(10, 25)];
+    const request = inTurn(write('#cold', ms / member.slowness));
+    const program = { ...SINGLE, connections, depth: Math.ceil(200 / connections), request };
+    return quietBeside(member, program, QUIET_MS_MAX + ms);
   },
 
   /** The program sends the quiet client's own kind of request. */
