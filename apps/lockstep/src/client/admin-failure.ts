@@ -99,7 +99,8 @@ export function failureOfAnswer(address: string, status: number, text: string): 
     return failure('denied', status === 401 ? `${body.error}; ${next}` : why);
   }
   if (status === 421 || status === 429) return failure('denied', why);
-  if (status < 500) return failure('rejected', why);
+  // 507: the cluster or the tenant is full, so every member would refuse it.
+  if (status < 500 || status === 507) return failure('rejected', why);
   return failure('unavailable', why, body.outcome === 'failed');
 }
 
