@@ -63,6 +63,10 @@ const LEAN: Fixed = {
   ...{ hasTenants: false, hasUpgrade: false, hasCareless: false, restores: 0, losesTerms: false },
   ...{ hasVariedBridges: false, setsFirstLevel: false, compactsAutomatically: false },
 };
+const FEW_CLIENTS: Fixed = {
+  ...{ clientsPerNode: 1, thinkMs: 500, doorClients: 0, scriptClients: 0 },
+  ...{ bridgedClients: 0, consulClients: 0, repeatingClients: 0 },
+};
 /** Their clients pipeline, so a release can queue behind other requests. */
 const QUEUED_LOCKS = ['mutex', 'lockService', 'campaign', 'setNx', 'lockCommand'];
 const DEFAULT_TIMEOUTS = { electionMs: 1000, requestTimeoutMs: 7000 };
@@ -138,6 +142,11 @@ const TABLE = {
     weight: 2,
     ...cluster({ hasUpgrade: true, restores: 0 }),
     reaches: ['members rolled back', 'finalize refused', 'upgrade finalized'],
+  },
+  'quiet-upgrade': {
+    weight: 2,
+    ...cluster({ ...LEAN, ...FEW_CLIENTS, hasUpgrade: true, oldLevel: 3 }, withMajority),
+    reaches: ['members rolled back'],
   },
   restores: {
     weight: 2,
@@ -284,7 +293,7 @@ const TABLE = {
     weight: 2,
     ...callers((stream) => ({
       ...DEFAULT_TIMEOUTS,
-      programs: drawPrograms(stream, true).slice(0, 4),
+      programs: drawPrograms(stream, true).slice(0, stream.pick([1, 1, 4])),
       kinds: ['jam'],
     })),
     reaches: ['jam', 'requests given up'],

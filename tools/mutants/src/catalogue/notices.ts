@@ -44,7 +44,7 @@ export const NOTICES: readonly Mutant[] = [
   {
     name: 'notice-at-held-level',
     title: 'a leader sends a notice while the cluster can still be rolled back',
-    scenario: 'upgrade',
+    scenario: 'quiet-upgrade',
     killedBy: ['NoticeLevel'],
     edits: [
       {

@@ -7,6 +7,7 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'hold-ends-with-connection',
     title: 'only a connected member holds the feature level',
+    scenario: 'quiet-upgrade',
     killedBy: ['LevelHeld'],
     edits: [
       {
@@ -31,6 +32,7 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'first-level-ignores-peers',
     title: "a new cluster's first leader sets the level although its peers hold a lower one",
+    scenario: 'quiet-upgrade',
     killedBy: ['NothingNewerStored'],
     edits: [
       {

@@ -164,6 +164,8 @@ export class AimedFaults {
     for (const node of inOrder) {
       if (leader && node !== leader) this.#disconnect('mute', node.id, leader.id, forMs);
     }
+    // A busy leader reads all these frames in one iteration.
+    if (this.#stream.chance(0.5)) this.#after(forMs - 1, () => leader?.pause(30_000));
   }
 
   #disconnect(kind: AimedKind, member: number, other: number, forMs: number): void {
