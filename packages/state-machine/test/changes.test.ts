@@ -77,6 +77,20 @@ it.each<[string, (turn: number) => string]>([
   expect(driver.checkpoint.size).toBeLessThan(2000 + 200 + 300);
 });
 
+it('keeps the versions of quiet keys that together outweigh a busy one', () => {
+  const driver = open({ 'changes-max-bytes': 600_000 });
+  const quiet = Array.from({ length: 400 }, (_, at) => `c/service-${1000 + at}`);
+  for (const name of quiet) driver.do(put(name));
+  let copy = driver.reloaded();
+  for (let turn = 0; turn < 500; turn++) {
+    if (turn === 300) copy = driver.reloaded();
+    for (const one of [driver, copy]) one.do(put('c/busy'));
+  }
+  expect(versionsOf(driver, 'c/busy').length).toBeLessThan(200);
+  expect(quiet.filter((name) => versionsOf(driver, name).length !== 1)).toEqual([]);
+  expect(copy.machine.stateHash()).toBe(driver.machine.stateHash());
+});
+
 it('drops the same versions on a member that has loaded a checkpoint', () => {
   const driver = open({ 'changes-max-bytes': 40_000 });
   let copy = driver.reloaded();

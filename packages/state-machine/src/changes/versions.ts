@@ -30,6 +30,7 @@ const KINDS = ['change', 'bulk', 'erased key', 'erased prefix'] as const;
 const OVERHEAD_BYTES = 1000;
 /** Keys that agree in this many bytes share their room, and their gaps. */
 export const PATH_BYTES_MAX = 128;
+const TENANT_BYTES = 4;
 
 export interface Version {
   /** `bulk`: a flush, or a transaction that changed too much. Its key is a prefix. */
@@ -100,7 +101,7 @@ export class VersionIndex implements KeyspaceIndex<Version> {
   /** The oldest version of the key that takes the most room. There must be one. */
   mostDispensable(): Version {
     let oldest: Version | undefined;
-    this.#byPath.scan(this.#shares.heaviest()!, undefined, (_, version) => {
+    this.#byPath.scan(this.#shares.heaviest(TENANT_BYTES)!, undefined, (_, version) => {
       oldest = version;
       return false;
     });
