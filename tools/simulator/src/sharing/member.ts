@@ -97,6 +97,11 @@ export class Member {
     return { cancel: () => Object.assign(timer, { callback() {} }) };
   }
 
+  /** Another member is behind from now on, so the costly window is small. */
+  slowDown(): void {
+    this.#clients.slowDown(Number.POSITIVE_INFINITY);
+  }
+
   connect(host: string): Connection {
     const client = this.#clients.connect({ protocol: 'x', host, describe: () => ({}), close() {} });
     const flow = client.newFlow();

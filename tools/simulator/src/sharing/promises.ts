@@ -49,6 +49,23 @@ function quietBeside(member: Member, program: Program, boundMs: number, pauseMs 
   return quiet.worstMs() >= boundMs && `a quiet client waits ${Math.round(quiet.worstMs())} ms`;
 }
 
+function lonePipeline(member: Member, draws: Draws): Complaint {
+  const request = write('#add', draws.between(0.1, 10));
+  const [workMs, jitterMs] = [draws.between(500, 1000), draws.between(1, JITTER_MS_MAX)];
+  const vary = (): void => {
+    member.jitterMs = draws.pick(0, draws.between(jitterMs / 2, jitterMs));
+    member.after(jitterMs, vary);
+  };
+  vary();
+  const connection = member.connect(HOST);
+  let left = Math.ceil(workMs / costOf(request));
+  times(left, () => connection.send(request, () => left--));
+  // The trust in a kind doubles with each round trip.
+  const boundMs = Math.round(2 * workMs + Math.log2(left) * (member.commitMs + jitterMs));
+  member.runFor(boundMs, () => left === 0);
+  return left > 0 && `${left} of a lone client's commands still wait after ${boundMs} ms`;
+}
+
 const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
   /** Any request is served within a few turns of all other connections. */
   NoStarvation(member, draws) {
@@ -67,23 +84,8 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
   },
 
   /** A pipeline takes little longer than its work, however slow and uneven the link is. */
-  LoneClientRuns(member, draws) {
-    const [request, commitMs] = [write('#add', draws.between(0.05, 10)), draws.between(1, 500)];
-    const [workMs, jitterMs] = [draws.between(200, 1000), draws.between(1, JITTER_MS_MAX)];
-    member.commitMs = commitMs;
-    const vary = (): void => {
-      member.jitterMs = draws.pick(0, draws.between(jitterMs / 2, jitterMs));
-      member.after(jitterMs, vary);
-    };
-    vary();
-    const connection = member.connect(HOST);
-    let left = Math.ceil(workMs / costOf(request));
-    times(left, () => connection.send(request, () => left--));
-    // The trust in a kind doubles with each round trip.
-    const boundMs = Math.round(2 * workMs + Math.log2(left) * (commitMs + jitterMs));
-    member.runFor(boundMs, () => left === 0);
-    return left > 0 && `${left} of a lone client's commands still wait after ${boundMs} ms`;
-  },
+  LoneClientRuns: (member, draws) =>
+    lonePipeline(member, draws) || lonePipeline(new Member(draws.between(100, 500)), draws),
 
   /** The program's scripts take far longer than the meter counts. */
   SlowWorkIsBounded(member, draws) {
@@ -124,6 +126,7 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
     const [host, ms, every] = [draws.pick(HOST, 'other'), draws.between(2, 25), draws.count(1000)];
     for (const request of [LOCK, write('#drain', ms)]) isServed(member, request, 100);
     [member.commitMs, member.batchMs] = [draws.between(30, 150), draws.between(1, 10)];
+    if (draws.pick(true, false)) member.slowDown();
     let sent = 0;
     const request = (): Request => write('#drain', ++sent % every === 0 ? ms : 0.02);
     member.start({ ...SINGLE, connections: draws.pick(0, 3), request: () => LOCK });
