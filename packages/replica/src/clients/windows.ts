@@ -43,6 +43,8 @@ export class Windows {
   #roundTripMs: number | undefined;
   /** Covers the commits that take longer than the fastest. */
   #spareMs = 0;
+  /** It takes effect with the next command, so that a stalled log admits nothing more. */
+  #nextSpareMs = 0;
   #slowedUntilMs = Number.NEGATIVE_INFINITY;
   /** How much more busy time the recent costly commands can have caused outside their apply. */
   #outsideMs = 0;
@@ -51,6 +53,7 @@ export class Windows {
   applied(budget: Budget | undefined, countedMs: number, tookMs: number, waitedMs: number): void {
     (budget === this.cheap ? this.cheap : this.costly).worked(countedMs, tookMs);
     if (budget === this.costly) this.#outsideMs += OUTSIDE_MS_MAX;
+    this.#spareMs = this.#nextSpareMs;
     this.#roundTripMs = Math.min(this.#roundTripMs ?? waitedMs, waitedMs);
   }
 
@@ -68,10 +71,8 @@ export class Windows {
 
   /** Of `elapsedMs`, flows waited for room for `idleMs` while this member had nothing to do. */
   passed(elapsedMs: number, idleMs: number): void {
-    this.#spareMs = Math.max(
-      0,
-      Math.min(SPARE_MS_MAX, this.#spareMs + idleMs - IDLE_PART * elapsedMs),
-    );
+    const spareMs = this.#nextSpareMs + idleMs - IDLE_PART * elapsedMs;
+    this.#nextSpareMs = Math.max(0, Math.min(SPARE_MS_MAX, spareMs));
   }
 
   slowDown(untilMs: number): void {
@@ -82,7 +83,7 @@ export class Windows {
   resize(nowMs: number): void {
     const isSlowed = nowMs < this.#slowedUntilMs;
     const roundTripMs = this.#roundTripMs ?? 0;
-    if (isSlowed) this.#spareMs = 0;
+    if (isSlowed) [this.#spareMs, this.#nextSpareMs] = [0, 0];
     this.cheap.resize(roundTripMs, 1);
     this.costly.resize(roundTripMs + this.#spareMs, isSlowed ? SLOWED_BY : 1);
   }
