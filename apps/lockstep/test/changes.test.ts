@@ -267,7 +267,9 @@ describe.each(LEVELS)('at level %i', (level) => {
     let filled = 0;
     while ((await redis('SET', `fill${filled}`, 'x'.repeat(100_000))) === 'OK') filled++;
     const read = async () => [await redis('HGET', '/c/pool', 'max'), await redis('GET', '/c/new')];
-    await expect(run(`rollback /c/ --to ${revision} --yes`)).rejects.toThrow(/^(the store is full|EXECABORT)/);
+    await expect(run(`rollback /c/ --to ${revision} --yes`)).rejects.toThrow(
+      /^(the store is full|EXECABORT)/,
+    );
     expect(await read()).toEqual(['99', '1']);
     await redis('DEL', 'fill0', 'fill1');
     await run(`rollback /c/ --to ${revision} --yes`);
