@@ -269,6 +269,8 @@ export class Wires {
       // A live connection never duplicates or reorders frames.
       if (!link.broken || network === undefined || !network.life.alive) return;
       if (to.network === network && to.state !== 'down') return;
+      // Nor does it get past the handshake, which refuses a process on another disk.
+      if (network.greeting.dataDirectory !== to.network.greeting.dataDirectory) return;
       this.world.at(this.world.nowUs, network.life, channel, () => {
         this.strayFrames += 1;
         this.#deliver(network, link, from, frame, channel);
