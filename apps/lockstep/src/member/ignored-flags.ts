@@ -40,6 +40,8 @@ export function ignoredFlagCheck(
   return () => {
     const ignored = options().filter(isIgnored);
     if (ignored.length === 0) return [];
+    // The first command alone must not turn compaction off.
+    ignored.sort((a, b) => +!targets.get(a.option.name) - +!targets.get(b.option.name));
     const reason = ignored
       .map(
         ({ option: { name }, value }) =>
