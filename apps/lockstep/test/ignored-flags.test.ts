@@ -27,7 +27,7 @@ it('a change from compaction by age to compaction by count names both options', 
     {
       reason: expect.stringContaining('--auto-compaction-retention has no effect on n1'),
       remedy: expect.stringContaining(
-        `\`lockstep option ${PERIOD} 0\` and \`lockstep option ${REVISIONS} 1000\``,
+        `\`lockstep option ${REVISIONS} 1000\` and \`lockstep option ${PERIOD} 0\``,
       ),
     },
   ]);

@@ -26,8 +26,9 @@ it.runIf(process.platform === 'linux')('silent clients are asked whether they li
   await expect.poll(() => accepted.length).toBe(1);
   const [kind, centiseconds] = timersAt(listener.port)[0]!.split(':');
   expect(kind).toBe('02');
-  // The kernel rounds a timer up by as much as an eighth.
-  expect(Number.parseInt(centiseconds!, 16)).toBeLessThan(3500);
+  // After three minutes. The kernel rounds a timer up by as much as an eighth.
+  expect(Number.parseInt(centiseconds!, 16)).toBeGreaterThan(12_000);
+  expect(Number.parseInt(centiseconds!, 16)).toBeLessThan(20_500);
   client.destroy();
   accepted[0]!.destroy();
   await new Promise<void>((done) => listener.close(done));
