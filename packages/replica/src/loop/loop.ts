@@ -35,9 +35,17 @@ export class Loop implements LoopControl {
   readonly #deferrals: DeferralTimer;
   readonly #heartbeats: BusyHeartbeats;
   readonly #lag = new ApplyLag({
-    gossip: (name, payload) => this.parts.gossip(name, payload),
-    slowDown: (ms) => this.parts.clients?.slowDown(ms),
+    gossip: (name, payload) => {
+      this.#behindMs = this.parts.nowMs;
+      this.parts.gossip(name, payload);
+    },
+    slowDown: (ms) => {
+      this.#behindMs = this.parts.nowMs;
+      this.parts.clients?.slowDown(ms);
+    },
   });
+  /** When this member or another last reported that its apply is behind. */
+  #behindMs = Number.NEGATIVE_INFINITY;
   #posted = false;
   #applyDueMs = 0;
   #tickDue = false;
@@ -216,7 +224,9 @@ export class Loop implements LoopControl {
     const { parts } = this;
     const { electionMs, requestTimeoutMs } = parts.settings;
     const deadlineMs = Math.min(parts.forwarder.firstDeadlineMs, parts.reader.firstDeadlineMs);
-    if (nowMs - (deadlineMs - requestTimeoutMs) > LATE_MS) parts.arrivals.disrupted(nowMs);
+    // While a member applies a backlog, requests only wait behind other requests.
+    const sinceMs = Math.max(deadlineMs - requestTimeoutMs, this.#behindMs);
+    if (nowMs - sinceMs > LATE_MS) parts.arrivals.disrupted(nowMs);
     parts.forwarder.tick(nowMs, electionMs);
     parts.renewals.tick(nowMs, electionMs);
     parts.reader.tick(nowMs);
