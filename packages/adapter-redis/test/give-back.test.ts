@@ -4,6 +4,9 @@ import { RawClient } from './raw-client.ts';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
+/** The scheduler would let only two commands of a new kind into a stalled log. */
+const UNSCHEDULED = { isFair: false };
+
 const ask = (owner: string, mode = '') => `LOCK ACQUIRE l ${owner} PX 9000 ${mode}`;
 const JOIN = ask('bob', 'SHARED');
 const LEAVE = [ask('cid', 'SHARED'), 'LOCK RELEASE l bob'];
@@ -21,7 +24,7 @@ it.each([
   // All shares have one token: it does not tell the new one from that which is given back.
   ['SHARED', [...LEAVE, JOIN], 'cid,bob'],
 ])('a lock %s for bob, who is gone, behind %j', async (mode, meanwhile, holder) => {
-  const server = await openServer();
+  const server = await openServer(UNSCHEDULED);
   const { replica } = server;
   const open = () => RawClient.open(server.port);
   const [ann, gone, back] = await Promise.all([open(), open(), open()]);
@@ -49,7 +52,7 @@ it.each([
 });
 
 it('a share that comes again by the queue is not given back for the one before', async () => {
-  const server = await openServer();
+  const server = await openServer(UNSCHEDULED);
   const { replica } = server;
   const clients = await Promise.all([0, 1, 2, 3, 4].map(() => RawClient.open(server.port)));
   type Five = [RawClient, RawClient, RawClient, RawClient, RawClient];
