@@ -20,7 +20,7 @@ const { main, remove } = faultyBuild([
     `$& if ($1.key.includes('poison') || ($1.key === 'undeletable' && !$1.record) ||
       $1.key === 'only-' + process.pid) throw new TypeError('bad ' + $1.record?.value.text);`,
   ],
-  [/const \[added, length\] = \[reader.counter\(\)/, '$& + reader.skip(99)'],
+  [/const \[added\d*, length\d*\] = \[reader.counter\(\)/, '$& + reader.skip(99)'],
 ]);
 const scratch = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
 afterAll(() => {
