@@ -151,6 +151,37 @@ describe('the docs', () => {
   });
 });
 
+it('awaits are not tracked after withLock, nor while a program leads', async () => {
+  // Code after an await has an async id only while Node's promise hooks are on.
+  const program = `
+    import { executionAsyncId } from 'node:async_hooks';
+    import { connect } from '@lockstep/client';
+    const idAfterAwait = async () => (await 0, executionAsyncId());
+    const print = async () => console.log((await idAfterAwait()) !== (await idAfterAwait()));
+    const client = await connect({ endpoints: process.env.ENDPOINTS });
+    await client.withLock('outer', () => client.withLock('inner', () => 0));
+    await client.withLock('outer', () => Promise.reject()).catch(() => 0);
+    await print();
+    await client.lead('untracked', print);
+    await client.close();`;
+  const run = node('--input-type=module', '--eval', program);
+  expect([await run.exit, run.output]).toEqual([0, 'false\nfalse\n']);
+});
+
+it.runIf(process.platform === 'linux')('lock and elect report a release that fails', async () => {
+  const fail = async (command: string) => {
+    const wire = await member.wire();
+    const flags = ['--endpoints', wire.address, '--ttl', '120000'];
+    const run = node(MAIN, command, ...flags, command, '--', 'sh', '-c', 'echo started; read line');
+    await run.prints(/started/);
+    wire.reset('refuse');
+    run.child.stdin.end('\n');
+    expect(await run.exit).toBe(0);
+    expect(run.output).toContain(`could not release '${command}'; it expires within 120000 ms`);
+  };
+  await Promise.all([fail('lock'), fail('elect')]);
+});
+
 describe.runIf(process.platform === 'linux')('lockstep elect', () => {
   const elect = (endpoints: string, ...words: string[]) =>
     node(MAIN, 'elect', '--endpoints', endpoints, ...words);

@@ -1,4 +1,5 @@
 // The public types. All durations are in milliseconds.
+import type { LossReason } from './errors.ts';
 
 export interface ConnectOptions {
   /**
@@ -166,4 +167,24 @@ export interface Client extends AsyncDisposable {
   get(key: string, options?: CancelOptions): Promise<Buffer | null>;
   /** Cancels all waits, gives the holders `grace` to finish, and disconnects. */
   close(): Promise<void>;
+}
+
+/** The message on each channel `lockstep:EVENT` of `node:diagnostics_channel`. */
+export interface Diagnostics {
+  /** A member has answered on a new connection. */
+  connect: { endpoint: string };
+  /** The client has given up on this member, and tries the next. */
+  failover: { endpoint: string; reason: string };
+  /** A caller has asked for a hold. The names of `withLocks` are joined with commas. */
+  wait: { name: string; kind: 'lock' | 'semaphore' | 'election' };
+  /** A hold has begun, after `waited` milliseconds. */
+  grant: Diagnostics['wait'] & { token: number; waited: number };
+  /** The holder has ended a hold, after `held` milliseconds. */
+  release: Diagnostics['wait'] & {
+    token: number;
+    held: number;
+    outcome: 'released' | 'release-failed';
+  };
+  /** Something else has ended a hold. Each `grant` is followed by one `release` or one `loss`. */
+  loss: Diagnostics['wait'] & { token: number; held: number; reason: LossReason };
 }

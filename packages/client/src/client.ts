@@ -44,6 +44,7 @@ import { lead } from './recipes/lead.ts';
 import { readSnapshot } from './streams/key-cache.ts';
 import { Renewals } from './streams/renewals.ts';
 import { Watches } from './streams/watches.ts';
+import { Report, type WaitFailure } from './telemetry/report.ts';
 
 const JOINS_MAX = 64;
 
@@ -55,6 +56,11 @@ function optionsAndWork<Options, W>(rest: WorkArguments<Options, W>): [Partial<O
   if (typeof rest.at(-1) !== 'function')
     throw new TypeError('The last argument must be a function');
   return rest.length === 1 ? [{}, rest[0]] : rest;
+}
+
+function failureOf(error: unknown, { waitMs }: Claim): WaitFailure {
+  if (!(error instanceof LockBusyError)) return 'failed';
+  return waitMs === 0 ? 'busy' : 'timeout';
 }
 
 /** Resolves once a member with a quorum has answered and accepted the credentials. */
@@ -219,19 +225,26 @@ class EtcdClient implements Client {
 
   /** A waiter that loses its key joins again at the tail. */
   #hold<H extends KeyHold>(
-    Class: new (context: Context, place: Place, kind: Kind) => H,
+    Class: new (context: Context, place: Place, kind: Kind, report: Report) => H,
     claim: Claim,
     { signal }: CancelOptions,
     kind: Kind = 'manual',
   ): Promise<H> {
     const giveUpAt = clock.now() + claim.waitMs;
     return this.#request({ signal }, async (cancelled) => {
+      const report = new Report(claim.names, claim.kind);
       let place: Place | undefined;
-      while (!place)
-        place = await new Contender(this.#context, claim, cancelled, giveUpAt).acquire();
-      if (!cancelled.aborted) return new Class(this.#context, place, kind);
-      void place.leave();
-      throw cancelled.reason;
+      try {
+        while (!place)
+          place = await new Contender(this.#context, claim, cancelled, giveUpAt).acquire();
+        cancelled.throwIfAborted();
+      } catch (error) {
+        void place?.leave();
+        report.notGranted(cancelled.aborted ? 'cancelled' : failureOf(error, claim));
+        throw error;
+      }
+      report.granted(place.token);
+      return new Class(this.#context, place, kind, report);
     });
   }
 

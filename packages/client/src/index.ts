@@ -4,6 +4,7 @@ export type {
   Client,
   Config,
   ConnectOptions,
+  Diagnostics,
   Hold,
   HoldOptions,
   Leader,

@@ -40,6 +40,15 @@ describe('TLS', () => {
     expect(errors[0].message).toMatch(/certificate/);
     expect(errors[1].message).toMatch(/does not match/);
   });
+
+  it('names the client certificate when it is missing or not accepted', async () => {
+    const { cert, key } = await issue('self-signed', {});
+    const attempt = (own: object) =>
+      member.connect({ timeout: 4000, tls: { ca: tls.ca, ...own } }).catch((error) => error);
+    const [missing, foreign] = await Promise.all([attempt({}), attempt({ cert, key })]);
+    expect(missing.message).toMatch(/certificate required.*client certificate/);
+    expect(foreign.message).toMatch(/client certificate/);
+  });
 });
 
 describe('TLS with a CA that is no root', async () => {

@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { listEtcdLocks } from '../../adapter-etcd/src/index.ts';
 import { KvService } from '../../adapter-etcd/src/services/kv.ts';
 import { KV, LEASE, LOCK, MAINTENANCE } from '../../adapter-etcd/src/wire/api.ts';
+import { clock } from '../src/async/clock.ts';
 import { aborted, b, LONG, useMember } from './harness.ts';
 
 afterEach(() => vi.restoreAllMocks());
@@ -22,6 +23,23 @@ describe.each([
     expect(commits).toHaveBeenCalledTimes(10);
     await client.close();
     expect((await member.server.call(LEASE.leases)).leases).toEqual([]);
+  });
+
+  it.each(['free', 'awaited'])('a hold starts on a renewed lease: %s lock', async (name) => {
+    const client = await member.connect();
+    const first = await client.lock(name, LONG);
+    const take = () => client.withLock(name, LONG, ({ expiresIn }) => expiresIn);
+    const waiting = name === 'awaited' ? take() : void (await first.release());
+    await queued(name, waiting ? 2 : 0);
+    // The lease is 25 s old, and a renewal takes longer than a join.
+    vi.spyOn(clock, 'now').mockImplementation(() => performance.now() + 25_000);
+    const { replica } = member.server;
+    const renew = replica.renew.bind(replica);
+    vi.spyOn(replica, 'renew').mockImplementation((...args) => {
+      setTimeout(() => renew(...args), 200);
+    });
+    await first.release();
+    expect(await (waiting ?? take())).toBeGreaterThan(LONG.ttl - 20_000);
   });
 
   it('a holder renews beside 500 waiters, while each turn of the loop takes 30 ms', async () => {

@@ -9,7 +9,8 @@ export const LAYERS: Readonly<Record<string, string>> = {
     'wire state values acl scripting local commands procedures session client migration',
   'packages/adapter-zookeeper': 'wire state procedures local requests session admin migration',
   'packages/backup': 'target encryption format restore archiver',
-  'packages/client': 'api.ts errors.ts arguments.ts etcd.ts async connection streams queue recipes',
+  'packages/client':
+    'errors.ts api.ts arguments.ts etcd.ts async telemetry connection streams queue recipes',
   'packages/lua': 'runtime syntax compiler library',
   'packages/replica':
     'clients contract.ts engine.ts options.ts key-store.ts locks adapter.ts checkpoint log ' +

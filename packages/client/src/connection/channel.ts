@@ -12,6 +12,8 @@ import { FrameReader, framed } from './frames.ts';
 
 const WINDOW_BYTES = 4 * 1024 * 1024;
 const SESSION_MEGABYTES_MAX = 1024;
+const CLOSED = 'the connection was closed';
+const CERTIFICATE_HINT = 'if the member requires a client certificate, give one that its CA signed';
 const { NGHTTP2_CANCEL, NGHTTP2_REFUSED_STREAM } = http2.constants;
 
 export type Metadata = Readonly<Record<string, string>>;
@@ -39,8 +41,10 @@ export interface Channel {
   close(): void;
 }
 
-const messageOf = (error: Error): string =>
-  (error as AggregateError).errors?.map(messageOf).join(', ') ?? error.message.trim();
+/** OpenSSL's errors have their cause in `reason`, and a source position in `message`. */
+const messageOf = (error: Error & { library?: string; reason?: string }): string =>
+  (error as AggregateError).errors?.map(messageOf).join(', ') ??
+  ((error.library && error.reason) || error.message.trim());
 
 export class Http2Channel implements Channel {
   peer: string | undefined;
@@ -67,9 +71,17 @@ export class Http2Channel implements Channel {
     for (const source of [this.#socket, this.#session]) {
       source.on('error', (error: Error) => {
         this.#error ??= messageOf(error);
+        // After a TLS alert, Node closes neither the socket nor the session.
+        this.close();
       });
     }
-    this.#session.once('close', () => this.#startCalls());
+    this.#session.once('close', () => {
+      // In TLS 1.3, a server checks the client's certificate after the client's handshake.
+      if (this.#waiting && (this.#socket as tls.TLSSocket).authorized) {
+        this.#error = `${this.#error ?? CLOSED}; ${CERTIFICATE_HINT}`;
+      }
+      this.#startCalls();
+    });
     this.#session.once('remoteSettings', () => {
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(WINDOW_BYTES);
       this.#startCalls();
@@ -81,7 +93,7 @@ export class Http2Channel implements Channel {
     metadata: Metadata,
     receiver: Receiver<Reply>,
   ): Stream<Request> {
-    const call = new Call(method, receiver, () => this.#error ?? 'the connection was closed');
+    const call = new Call(method, receiver, () => this.#error ?? CLOSED);
     const start = (): void => call.start(this.#session, metadata);
     if (this.#waiting === undefined) start();
     else this.#waiting.push(start);

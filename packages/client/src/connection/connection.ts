@@ -7,6 +7,7 @@ import type { Signal } from '../async/trigger.ts';
 import { settled, waitFor } from '../async/wait.ts';
 import { ClientClosedError, UnknownOutcomeError, UnreachableError } from '../errors.ts';
 import { LOGIN, MEMBERS, type Method, TIME_TO_LIVE, TXN } from '../etcd.ts';
+import { events } from '../telemetry/events.ts';
 import { AddressOrder } from './address-order.ts';
 import { type Channel, Http2Channel } from './channel.ts';
 import { type Endpoint, endpointsOf } from './endpoints.ts';
@@ -65,6 +66,8 @@ export class Connection {
   #current: Promise<Session | undefined> | undefined;
   /** The result of `#current`, once it has one. */
   #ready: Session | undefined;
+  /** The last session that was reported as connected. */
+  #reported: Session | undefined;
   #endpointIndex = 0;
   #failuresInARow = 0;
   #answeredAt = 0;
@@ -209,8 +212,8 @@ export class Connection {
     return this.#answeredAt > 0 || !this.#wasRefused;
   }
 
-  /** Retires the session. Only the first report about a session has an effect. */
-  failed(session: Session, failure: Failure): void {
+  /** Retires the session, and publishes `reason`. Only the first call for a session has effect. */
+  failed(session: Session, failure: Failure, reason: string = describe(failure)): void {
     if (session.retired.aborted) return;
     // A last attempt that ran out of time must not hide a cause such as a bad certificate.
     const why = describe(failure);
@@ -221,7 +224,8 @@ export class Connection {
     // A member delays its refusal, so silence may be one too.
     const mayBeRefusal = needsLogin(failure) || why === SILENCE.details;
     this.#refusedSecret = mayBeRefusal ? this.#token : undefined;
-    if (this.canLogInAgain(failure)) this.#token = undefined;
+    const staysAtMember = this.canLogInAgain(failure);
+    if (staysAtMember) this.#token = undefined;
     else {
       this.#orders[this.#endpointIndex]!.failed(session.channel.peer);
       this.#endpointIndex = (this.#endpointIndex + 1) % this.#endpoints.length;
@@ -236,6 +240,7 @@ export class Connection {
         session.close();
       }, LINGER_MS)
       .unref();
+    if (!staysAtMember) events.failover.publish({ endpoint: session.address, reason });
   }
 
   close(): void {
@@ -272,7 +277,9 @@ export class Connection {
     try {
       this.#token = this.#readSecret?.(this.#refusedSecret).trim() ?? this.#token;
     } catch (error) {
-      this.failed(session, { code: status.UNKNOWN, details: `readSecret failed: ${error}` });
+      // The program's error may quote the secret, so its text is not published.
+      const reason = 'readSecret failed';
+      this.failed(session, { code: status.UNKNOWN, details: `${reason}: ${error}` }, reason);
       return undefined;
     }
     session.useToken(this.#token ?? '');
@@ -292,9 +299,14 @@ export class Connection {
     if ('reply' in outcome) this.#checkRevision(session, outcome.reply, least);
   }
 
+  /** Returns why the reply cannot be used, if it cannot. */
   #checkRevision(session: Session, reply: unknown, least: number): string | undefined {
     const details = this.#revisions.objectionTo(reply, least);
     if (details !== undefined) this.failed(session, { code: status.DATA_LOSS, details });
+    else if (session === this.#ready && session !== this.#reported) {
+      this.#reported = session;
+      events.connect.publish({ endpoint: session.address });
+    }
     return details;
   }
 }

@@ -1,7 +1,7 @@
 // What a caller asks for, and the rule that grants it given the older contenders.
 import { hostname } from 'node:os';
 import { inspect } from 'node:util';
-import type { HoldOptions, LeadOptions, LockOptions } from '../api.ts';
+import type { Diagnostics, HoldOptions, LeadOptions, LockOptions } from '../api.ts';
 import {
   checkFlag,
   checkMs,
@@ -14,6 +14,7 @@ import { RefusedError } from '../errors.ts';
 import { idOf, type KeyRange, type KeyValue, prefixRange } from '../etcd.ts';
 
 export interface Claim {
+  readonly kind: Diagnostics['wait']['kind'];
   readonly names: readonly string[];
   readonly shared: boolean;
   readonly value: string;
@@ -71,6 +72,7 @@ export function checkValue(what: string, value: unknown): string {
 }
 
 function claimOf(
+  kind: Claim['kind'],
   names: readonly string[],
   value: string,
   options: HoldOptions,
@@ -78,6 +80,7 @@ function claimOf(
 ): Claim {
   const { ttl = 15_000, margin, wait = Infinity } = options;
   return {
+    kind,
     names: checkNames(names),
     shared: false,
     value,
@@ -99,24 +102,24 @@ export function lockClaim(names: readonly string[], options: LockOptions): Claim
   const owner = ownerOf(options, 'shared');
   const { shared = false } = options;
   checkFlag('shared', shared);
-  return { ...claimOf(names, shared ? SHARED + owner : owner, options), shared };
+  return { ...claimOf('lock', names, shared ? SHARED + owner : owner, options), shared };
 }
 
 export function leadClaim(name: string, options: LeadOptions): Claim {
   checkOptions(options, ['ttl', 'margin', 'signal', 'value']);
-  return claimOf([name], checkValue('value', options.value ?? THIS_PROCESS), options);
+  return claimOf('election', [name], checkValue('value', options.value ?? THIS_PROCESS), options);
 }
 
 export function electionClaim(name: string, value: string, options: HoldOptions): Claim {
   checkOptions(options, HOLD_OPTIONS);
-  return claimOf([name], checkValue('value', value), options);
+  return claimOf('election', [name], checkValue('value', value), options);
 }
 
 export function semaphoreClaim(name: string, permits: number, options: LockOptions): Claim {
   if (!Number.isInteger(permits) || permits < 1 || permits > 1e9) {
     throw new RangeError(`permits must be an integer from 1 to 10^9, not ${inspect(permits)}`);
   }
-  return claimOf([name], `semaphore/${permits} ${ownerOf(options)}`, options, permits);
+  return claimOf('semaphore', [name], `semaphore/${permits} ${ownerOf(options)}`, options, permits);
 }
 
 function permitsOf({ value }: KeyValue): number | undefined {

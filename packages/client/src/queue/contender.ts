@@ -69,6 +69,7 @@ export class Contender {
     try {
       let position = await this.#join();
       const place = this.#place!;
+      let dueAt: number | undefined;
       while (isIntact(place)) {
         const blockers = position?.ahead.map((older) => blockersOf(claim, older));
         const busy = place.isFirst ? -1 : blockers?.findIndex(({ length }) => length > 0);
@@ -76,16 +77,21 @@ export class Contender {
           throw new LockBusyError(claim.names[busy]!, claim.waitMs);
         }
         if (!place.lease.isSafe) {
-          await this.#confirmation(place);
+          await this.#confirmation(place, () => place.lease.isSafe);
+          dueAt = undefined;
           place.isFirst = false;
           position = undefined;
         } else if (busy === undefined) position = await this.#look(place);
         else if (busy >= 0) {
           await this.#change(place, busy, blockers![busy]!, position!.revision);
+          place.lease.prepare();
           position = undefined;
         } else {
           place.isFirst = isExclusive(claim);
-          return place;
+          // The time is fixed, so that slow renewals cannot put the hold off for ever.
+          dueAt ??= clock.now();
+          if (place.lease.freshen(dueAt)) return place;
+          await this.#confirmation(place, () => !place.lease.isSafe || place.lease.freshen(dueAt!));
         }
       }
     } catch (error) {
@@ -110,7 +116,8 @@ export class Contender {
       if (renewals.isBehind) await waitFor(YIELD_MS, signal);
       const place = new Place(this.#context, this.#claim);
       this.#place = place;
-      if (!place.lease.isGranted) await place.lease.grant({ signal, since });
+      if (place.lease.isGranted) place.lease.prepare();
+      else await place.lease.grant({ signal, since });
       const { revision } = connection;
       const options = { signal, since, onUnanswered: place.joinWasUnanswered };
       // A caller that will not wait stays out of the queue, where it would make others look busy.
@@ -218,10 +225,10 @@ export class Contender {
     });
   }
 
-  /** A waiter keeps its queue position through an outage if its lease survives. */
-  async #confirmation(place: Place): Promise<void> {
+  /** Waits for a renewal. A waiter keeps its position through an outage if its lease survives. */
+  async #confirmation(place: Place, isDone: () => boolean): Promise<void> {
     const { connection } = this.#context;
-    const isKnown = (): boolean => place.lease.isSafe || !isIntact(place);
+    const isKnown = (): boolean => !isIntact(place) || isDone();
     await waitFor(connection.timeoutMs, this.#signal, (wake) => {
       place.onChange = () => isKnown() && wake();
       return [];

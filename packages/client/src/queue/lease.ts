@@ -12,8 +12,8 @@ import { LeaseDeadline } from './lease-deadline.ts';
 
 /** Renew after this share of (TTL - margin): a quarter of the TTL with the default margin. */
 const RENEWAL_SHARE = 3 / 8;
-/** A new user renews after this share already, so that its work has nearly all of the time. */
-const FRESH_SHARE = 1 / 20;
+/** A hold starts on a lease that has used at most this share, so that its work has the rest. */
+const FRESH_SHARE = 1 / 10;
 const REVOKE_MS = 1000;
 export const RETRY_PAUSE_MS = 1000;
 
@@ -37,6 +37,8 @@ export class Lease implements Renewable {
   #renewalTimer: NodeJS.Timeout | undefined;
   #deadlineTimer: NodeJS.Timeout | undefined;
   #requestedAt: number | undefined;
+  /** A contender waits for the confirmation of a renewal that was sent at this time or later. */
+  #demanded = -Infinity;
 
   constructor(context: Context, ttlMs: number, marginMs: number | undefined) {
     const id = (randomBytes(8).readBigUInt64BE() >> 1n) | 1n;
@@ -70,12 +72,25 @@ export class Lease implements Renewable {
     return ttlMs - (this.#marginMs ?? ttlMs / 3);
   }
 
-  /** `listener` is called when `isSafe` or `isGone` changes. It keeps the process running. */
+  /** `listener` is called when `isSafe`, `isGone` or `freshen` changes. It keeps Node running. */
   listen(listener: () => void): void {
     this.#listeners.add(listener);
     this.#deadlineTimer?.ref();
+  }
+
+  /** Renews early because a hold may start soon. In steady use, no hold then has to wait. */
+  prepare(): void {
     const ageMs = clock.now() - this.#deadline.sentAt;
-    if (this.isGranted && ageMs > this.#windowMs * FRESH_SHARE) this.#renew();
+    if (this.isSafe && ageMs > (this.#windowMs * FRESH_SHARE) / 2) this.#renew();
+  }
+
+  /** Renews until the lease is fresh enough for a hold that is due at `time`, and says if it is. */
+  freshen(time: number): boolean {
+    const oldest = time - this.#windowMs * FRESH_SHARE;
+    if (this.#deadline.sentAt >= oldest) return true;
+    this.#demanded = Math.max(this.#demanded, oldest);
+    this.#renew();
+    return false;
   }
 
   unlisten(listener: () => void): void {
@@ -110,14 +125,14 @@ export class Lease implements Renewable {
       this.gone();
       return;
     }
-    const wasSafe = this.isSafe;
+    const isAwaited = !this.isSafe || this.#deadline.sentAt < this.#demanded;
     this.#deadline.confirm(sentAt);
     this.#deadline.ttlMs = ttlMs;
     const dueInMs = this.#deadline.sentAt + this.#windowMs * RENEWAL_SHARE - clock.now();
     clock.clearTimeout(this.#renewalTimer);
     this.#renewalTimer = clock.setTimeout(this.#renew, Math.max(1, Math.ceil(dueInMs))).unref();
     this.#armDeadline();
-    if (!wasSafe) this.#notify();
+    if (isAwaited) this.#notify();
   }
 
   gone(): void {

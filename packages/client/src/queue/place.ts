@@ -43,6 +43,8 @@ export class Place {
   version = 1;
   /** A name whose key something else has deleted. */
   removed: string | undefined;
+  /** `leave` has not had the deletion of the keys confirmed. */
+  mayRemain = false;
   /** No older contender is left. */
   isFirst = false;
   /** This client's contender that is directly after this one, and waits for nothing else. */
@@ -100,8 +102,8 @@ export class Place {
   }
 
   /**
-   * Most places are left before that. The watch starts at the last read, so it misses nothing. The
-   * member scans all changes since then, which `readsFirst` spares it after a long delay.
+   * Watches the keys after `ms`, so that a short stay needs no watch. The watch starts at the last
+   * read and misses nothing. `readsFirst` reads again, so that the member scans fewer changes.
    */
   watchAfter(ms: number, readsFirst = false): void {
     if (this.#caches !== undefined) return;
@@ -151,8 +153,8 @@ export class Place {
     const { connection, closers } = this.#context;
     const { lease, keys } = this;
     this.#stop();
-    let mayRemain = !lease.isGone && (this.token !== 0 || this.#hasUnansweredJoin);
-    if (mayRemain) {
+    this.mayRemain = !lease.isGone && (this.token !== 0 || this.#hasUnansweredJoin);
+    if (this.mayRemain) {
       const heir = this.isFirst ? this.heir : undefined;
       const success: Operation[] = keys.map((key) => ({ delete: { key, prevKv: true } }));
       if (heir) success.push({ range: { key: heir.keys[0]! } });
@@ -167,7 +169,7 @@ export class Place {
       closers.add(closer);
       try {
         const reply = await connection.call(this.method, { success }, { timeoutMs, onUnanswered });
-        mayRemain = false;
+        this.mayRemain = false;
         this.#left(reply, isRepeated, heir);
       } catch {
         lease.retire();
@@ -178,7 +180,7 @@ export class Place {
     this.#wakeFollowers();
     this.#slot.free();
     const mayReturn = this.#hasUnansweredJoin;
-    if (mayRemain || mayReturn) void sweep(this.#context, lease, keys, mayReturn);
+    if (this.mayRemain || mayReturn) void sweep(this.#context, lease, keys, mayReturn);
   }
 
   #left({ responses, header }: TxnResponse, isRepeated: boolean, heir: Place | undefined): void {

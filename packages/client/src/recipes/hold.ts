@@ -5,8 +5,9 @@ import { waitFor } from '../async/wait.ts';
 import { LockLostError, type LossReason } from '../errors.ts';
 import { createdAt, type Operation, TXN } from '../etcd.ts';
 import type { Context } from '../queue/context.ts';
-import { runInScope } from '../queue/deadlocks.ts';
+import { Scope } from '../queue/deadlocks.ts';
 import type { Place } from '../queue/place.ts';
+import type { Report } from '../telemetry/report.ts';
 import { type HoldEvent, type Kind, STATES, type State, stateAfter } from './hold-states.ts';
 import { type Cause, Notice } from './notice.ts';
 
@@ -24,6 +25,7 @@ export class KeyHold implements Hold {
   /** The highest version of a key that this holder's own writes can have made. */
   protected version = 1;
   readonly #kind: Kind;
+  readonly #report: Report;
   readonly #stopping = new Notice();
   readonly #signal = new Notice();
   readonly #ended = new Notice();
@@ -34,7 +36,7 @@ export class KeyHold implements Hold {
   #expiresAt = Infinity;
   #onReleased: (() => void) | undefined;
 
-  constructor(context: Context, place: Place, kind: Kind) {
+  constructor(context: Context, place: Place, kind: Kind, report: Report) {
     this.names = place.claim.names;
     this.name = this.names[0]!;
     this.shared = place.claim.shared;
@@ -42,6 +44,7 @@ export class KeyHold implements Hold {
     this.context = context;
     this.place = place;
     this.#kind = kind;
+    this.#report = report;
     context.closers.add(this.#close);
     place.onChange = () => this.#check();
     place.watchAfter(WATCH_AFTER_MS);
@@ -95,12 +98,12 @@ export class KeyHold implements Hold {
   async run<T>(work: (hold: Hold) => T | Promise<T>): Promise<T> {
     const { place } = this;
     const isHeld = (): boolean => STATES[this.#state].isValid;
-    const scope = { cluster: this.context.connection.cluster, claim: place.claim, isHeld };
+    const scope = new Scope(this.context.connection.cluster, place.claim, isHeld);
     let result: T;
     try {
       this.#check();
       if (this.#signal.cause) throw this.#signal.cause.error();
-      result = await runInScope(scope, () => work(this));
+      result = await scope.run(() => this.#report.underHold(() => work(this)));
     } catch (error) {
       // Node's own functions wrap the reason of a signal in an AbortError.
       const { name, cause } = (error ?? {}) as Error;
@@ -108,6 +111,7 @@ export class KeyHold implements Hold {
       throw name === 'AbortError' && isOurs ? cause : error;
     } finally {
       await this.release();
+      scope.close();
     }
     const ending = this.#ended.cause!;
     if (ending.reason !== 'released') throw ending.error();
@@ -139,6 +143,7 @@ export class KeyHold implements Hold {
     if (now.signal) this.#signal.cause ??= cause;
     if (!now.isValid) this.#ended.cause ??= cause;
     // Last, because the program's listeners may use the hold.
+    if (before.isValid && !now.isValid) this.#reportEnd(reason);
     this.#ended.deliver();
     this.#signal.deliver();
     this.#stopping.deliver();
@@ -158,6 +163,17 @@ export class KeyHold implements Hold {
     else if (now >= this.#safeUntil) this.on('loss', this.#stopping.cause!.reason);
     else if (now >= lease.safeUntil) this.on('loss', 'unconfirmed');
     else if (version > this.version) this.on('step-down', 'step-down');
+  }
+
+  /** Only the answer to a release shows whether the hold has lasted. */
+  #reportEnd(reason: LossReason): void {
+    const { place } = this;
+    const onLeft = (): void => {
+      if (place.removed !== undefined) this.#report.lost('removed');
+      else this.#report.released(place.mayRemain ? 'release-failed' : 'released');
+    };
+    if (reason === 'released') void place.leave().then(onLeft);
+    else this.#report.lost(reason);
   }
 
   #causeOf(reason: LossReason): Cause {

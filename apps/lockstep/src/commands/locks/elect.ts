@@ -4,6 +4,7 @@ import { printable } from '@lockstep/model';
 import { connectWith, type EtcdFlags } from '../../client/etcd-client.ts';
 import { printJson } from '../../client/output.ts';
 import { EXIT_CODES } from '../../exit-code.ts';
+import { reportFailedReleases } from './etcd-lock/failed-release.ts';
 import { HeldJob, marginOf } from './etcd-lock/held-job.ts';
 import { catchSignals, exitCodeFor } from './job/job.ts';
 import { checkProcessControl } from './job/process-tree.ts';
@@ -25,6 +26,7 @@ export async function runElected(
   const { ttl, value = `${hostname()}:${process.pid}` } = flags;
   checkProcessControl();
   const client = await connectWith(flags);
+  reportFailedReleases(ttl, say);
   const interruption = new AbortController();
   const { signal } = interruption;
   let term: HeldJob | undefined;

@@ -6,6 +6,7 @@ import { connectWith, type EtcdFlags } from '../../../client/etcd-client.ts';
 import { EXIT_CODES } from '../../../exit-code.ts';
 import { catchSignals, exitCodeFor } from '../job/job.ts';
 import { checkProcessControl } from '../job/process-tree.ts';
+import { reportFailedReleases } from './failed-release.ts';
 import { HeldJob, marginOf } from './held-job.ts';
 
 /** Each lasts for the client's timeout. Together they match the Redis lock's 30 s. */
@@ -21,6 +22,7 @@ export async function runUnderEtcdLock(
 ): Promise<number> {
   if (command.length > 0) checkProcessControl();
   const client = await connectWith(flags);
+  reportFailedReleases(ttl, say);
   const interruption = new AbortController();
   const { signal } = interruption;
   let running: HeldJob | undefined;
