@@ -1,22 +1,24 @@
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
 import { addTenant } from '../support/tenants.ts';
 import { until } from '../support/until.ts';
 
-let cluster: Cluster;
-
-afterAll(() => cluster?.stop());
-
-it('Sentinel ports name the leader, and tell of the next', async () => {
+async function startWithSentinels(flags: string[]) {
   const ports = await freePorts(3);
   const portOf = ({ name }: Member) => ports[Number(name.slice(1)) - 1]!;
   const prepare = (member: Member) =>
     void (member.args as string[]).push('--listen-redis-sentinel', `127.0.0.1:${portOf(member)}`);
-  cluster = await Cluster.start(3, ['--redis-password=secret', '--redis-sentinel-no-auth'], {
-    prepare,
-  });
+  return { cluster: await Cluster.start(3, flags, { prepare }), portOf };
+}
+
+it('Sentinel ports name the leader, and tell of the next', async ({ onTestFinished }) => {
+  const { cluster, portOf } = await startWithSentinels([
+    '--redis-password=secret',
+    '--redis-sentinel-no-auth',
+  ]);
+  onTestFinished(() => cluster.stop());
   const lost = await cluster.leader();
   const staying = cluster.members.filter((member) => member !== lost);
   const open = async (port: number) => {
@@ -60,3 +62,51 @@ it('Sentinel ports name the leader, and tell of the next', async () => {
   expect(await plain.call('PING')).toContain('pong');
   for (const client of [...sentinels, plain, greedy, modest]) client.close();
 });
+
+it.for(['SIGTERM', 'SIGKILL', 'SIGSTOP', 'its last client leaves'] as const)(
+  'a master with clients stays through leader transfers and restarts of others, until %s',
+  async (end, { onTestFinished }) => {
+    const { cluster, portOf } = await startWithSentinels([]);
+    onTestFinished(() => cluster.stop());
+    const named = async (member: Member) => {
+      const sentinel = await RawClient.open(portOf(member));
+      const reply = await sentinel.call('SENTINEL', 'get-master-addr-by-name', 'mymaster');
+      sentinel.close();
+      return cluster.members.find(({ ports }) => reply.includes(`\r\n${ports.redis}\r\n`))?.name;
+    };
+    const master = await cluster.leader();
+    const others = cluster.members.filter((member) => member !== master);
+    for (const member of others)
+      await until(async () => (await named(member)) === master.name, 30_000);
+    const client = await RawClient.open(master.ports.redis);
+    await client.call('SET', 'k', 'v');
+    const listener = await RawClient.open(portOf(others[1]!));
+    await listener.call('SUBSCRIBE', '+switch-master');
+
+    for (const next of others) {
+      const { ports } = await cluster.leader();
+      const response = await fetch(`http://127.0.0.1:${ports.admin}/members`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ action: 'transfer-leader', member: (await next.status())!.self.id }),
+      });
+      expect(response.ok).toBe(true);
+      await until(async () => (await cluster.leader()) === next, 30_000);
+    }
+    await others[0]!.stop('SIGTERM');
+    others[0]!.start();
+    await until(async () => (await named(others[0]!).catch(() => undefined)) !== undefined, 30_000);
+    for (const member of cluster.members) expect(await named(member)).toBe(master.name);
+    expect(await listener.call('PING')).toContain('pong');
+
+    if (end === 'its last client leaves') client.close();
+    else if (end === 'SIGSTOP') master.signal(end);
+    else await master.stop(end);
+    expect(await listener.next()).toContain(
+      `${master.ports.redis} 127.0.0.1 ${others[1]!.ports.redis}\r`,
+    );
+    await expect.poll(() => named(others[0]!)).toBe(others[1]!.name);
+    if (end === 'SIGSTOP') master.signal('SIGCONT');
+    for (const each of [client, listener]) each.close();
+  },
+);

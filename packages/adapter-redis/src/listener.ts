@@ -90,6 +90,8 @@ export interface RedisServerHandle {
   /** The locks for which clients poll or subscribe, by the inspector's keys. */
   awaitedLocks?(): Iterable<string>;
   unqueuedWaiters?(): Iterable<UnqueuedWaiter>;
+  /** Call it first in a shutdown, so that Sentinel clients are sent to another member. */
+  markStopping?(): void;
   /**
    * Stops accepting requests, and closes each connection after its last reply. Calls `done` when
    * all are closed, which a blocked client can delay forever.
@@ -183,6 +185,7 @@ function handleOf(listener: Listener, core: RedisServer): RedisServerHandle {
     counts: () => core.counts(),
     awaitedLocks: () => core.awaitedLocks(),
     unqueuedWaiters: () => core.unqueuedWaiters(),
+    markStopping: () => core.markStopping(),
     drain(done) {
       listener.close(done);
       core.drain();

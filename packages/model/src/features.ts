@@ -111,6 +111,7 @@ export const FEATURES = {
   consulDeletedPrefixes: [8, 'Surplus tombstones are merged by prefix instead of being dropped.'],
   redisStoredKeepAlive: [8, '`CONFIG SET tcp-keepalive` sets a cluster option.'],
   redisPrefixes: [8, "`KEYS`, and a script's `SCAN`, read only the keys with the prefix."],
+  redisLastingMaster: [8, "Sentinel's master stays through a change of leader."],
   measuredCosts: [8, 'Lua tables, replies in scripts and sorted ranges cost fewer steps.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 

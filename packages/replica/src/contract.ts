@@ -192,6 +192,8 @@ export interface ReplicaStatus {
   readonly health: 'ok' | string;
   /** The log or the checkpoint cannot grow. */
   readonly diskFull?: boolean;
+  /** A write to the log has been under way for over an election timeout. */
+  readonly diskStuck?: boolean;
   /** Above 0 when this member has applied nothing for far longer than an idle cluster pauses:
    * writes do not complete here, even if reads do. */
   readonly stalledMs?: number;

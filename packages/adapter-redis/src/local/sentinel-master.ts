@@ -1,7 +1,8 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, type MemberId, NO_MEMBER } from '@lockstep/model';
 import { type TenantId, tenantsOf } from '@lockstep/tenants';
 import type { ServerContext } from './client-session.ts';
-import { type PublishedMember, servingMembers } from './modes.ts';
+import { MasterChoice } from './master-choice.ts';
+import { type PublishedMember, publishedMembers, servingMembers } from './modes.ts';
 import { notifyGuests, SWITCH_MASTER } from './sentinel-guests.ts';
 
 /** Bounds the names remembered for each tenant, because any client may ask for any name. */
@@ -11,18 +12,22 @@ const NAME_BYTES_MAX = 256;
 export const GUESTS: TenantId = -1;
 
 /**
- * The master that a Sentinel reports: the leader, or this member if the leader has no Redis port.
- * All members should report the same one, or clients that ask each (Redisson) keep switching. A
+ * The master that a Sentinel reports: the chosen one, or else the leader, or else this member. A
  * member without a majority reports none, so that clients ask the next Sentinel.
  */
 export function masterOf(server: ServerContext): PublishedMember | undefined {
   const { leader, member } = server.replica.status();
-  const all = servingMembers(server, server.masterPort ?? 'redis');
-  return all.find((one) => one.member === leader) ?? all.find((one) => one.member === member);
+  const { master } = server.masterNews.choice;
+  // The leader vouches for another master, even if this member has no connection to that one.
+  const isVouched = server.replica.inContact && leader !== NO_MEMBER && leader !== master;
+  const all = (isVouched ? publishedMembers : servingMembers)(server, server.masterPort ?? 'redis');
+  const find = (id: MemberId): PublishedMember | undefined => all.find((one) => one.member === id);
+  return find(master) ?? find(leader) ?? find(member);
 }
 
 /** Publishes +switch-master under the names that clients asked for: Jedis never asks again. */
 export class MasterNews {
+  readonly choice = new MasterChoice();
   /** By tenant; 0 for the other clients. */
   readonly #names = new Map<TenantId, Set<ByteString>>();
   #named: PublishedMember | undefined;
@@ -33,8 +38,9 @@ export class MasterNews {
     this.#names.set(tenant, names);
   }
 
-  /** Called when the leader, or contact with it, changes. */
-  changed(server: ServerContext): void {
+  /** Called when the leader, or contact with it, changes. `passedMs` is the length of a beat. */
+  changed(server: ServerContext, passedMs = 0): void {
+    this.choice.update(server, passedMs);
     const master = masterOf(server);
     if (master === undefined || master.member === this.#named?.member) return;
     const both = [this.#named ?? master, master].map(({ host, port }) => `${host} ${port}`);

@@ -35,6 +35,7 @@ import { AwaitedLocks } from '../local/locks/awaited.ts';
 import { publishFlushed, publishLock } from '../local/locks/channel.ts';
 import { LockHistory } from '../local/locks/history-view.ts';
 import { LockNews } from '../local/locks/news.ts';
+import { choosesMaster, MASTER_TOPIC } from '../local/master-choice.ts';
 import { publishMessage, publishNotification } from '../local/messages.ts';
 import { showCall } from '../local/monitor.ts';
 import { PubSub } from '../local/pubsub.ts';
@@ -212,6 +213,7 @@ export class RedisServer implements EventSink {
     }
     const session = new Session(this, wire, this.#nextId());
     this.#sessions.set(session.id, session);
+    if (choosesMaster(this.context)) this.context.masterNews.changed(this.context);
     return session;
   }
 
@@ -270,6 +272,12 @@ export class RedisServer implements EventSink {
       if (this.waits.hasWorkers) this.#grace ??= this.context.clock.setTimer(WORKER_GRACE_MS, end);
       else end();
     });
+  }
+
+  /** Makes the Sentinel ports name another master. */
+  markStopping(): void {
+    this.context.masterNews.choice.isStopping = true;
+    this.context.masterNews.changed(this.context);
   }
 
   close(): void {
@@ -445,6 +453,10 @@ export class RedisServer implements EventSink {
   }
 
   gossip(from: MemberId, protocol: string, payload: Uint8Array): void {
+    if (protocol === MASTER_TOPIC) {
+      this.context.masterNews.choice.received(this.context, from, payload);
+      this.context.masterNews.changed(this.context);
+    }
     if (protocol !== REDIS_PROTOCOL) return;
     try {
       this.#pubsub.receiveCounts(from, payload, this.context.clock.monotonicMs());
@@ -459,6 +471,7 @@ export class RedisServer implements EventSink {
     this.#beat = every(clock, BEAT_MS, () => {
       this.announcer.tick(clock.monotonicMs());
       this.outage.beat();
+      if (choosesMaster(this.context)) this.context.masterNews.changed(this.context, BEAT_MS);
       this.#idle.sweep(this.context);
     });
   }

@@ -39,6 +39,11 @@ export class LeaderHealth {
     return this.#electionsWithoutLeader > 2 * LAST_RESORT_ELECTIONS;
   }
 
+  get isDiskStuck(): boolean {
+    const { tickMs, electionMs } = this.#host.settings;
+    return this.#host.appender.stuckTicks * tickMs > electionMs;
+  }
+
   get #electionsWithoutLeader(): number {
     const { nowMs, settings } = this.#host;
     return (nowMs - this.#ledMs) / settings.electionMs;
@@ -88,8 +93,7 @@ export class LeaderHealth {
   #reason(nowMs: number): string | undefined {
     if (this.#host.checkpointLost) return 'its checkpoint is being replaced';
     if (this.#host.stalls.isUnhealthy(nowMs)) return 'its event loop stalls';
-    const { tickMs, electionMs } = this.#host.settings;
-    if (this.#host.appender.stuckTicks * tickMs > electionMs) return 'the disk is not responding';
+    if (this.isDiskStuck) return 'the disk is not responding';
     return this.#host.trust.outOfSpace ? 'no space is left on its disk' : undefined;
   }
 }

@@ -26,6 +26,7 @@ export function statusOf(parts: Parts): ReplicaStatus {
     pendingCommands: forwarder.pending.count,
     health: healthOf(parts),
     diskFull: parts.trust.outOfSpace,
+    diskStuck: parts.leaderHealth.isDiskStuck,
     stalledMs: parts.progress.stalledMs(machine),
     scrub: parts.scrubber.status,
     configuration: engine.configuration,

@@ -5,7 +5,7 @@ import type { JobEvent, Jobs } from './jobs.ts';
 
 type Event = 'error' | 'disconnect' | 'lost-hold' | 'left-taken' | JobEvent;
 
-/** How long a Sentinel client may take to follow a leader transfer. */
+/** How long a Sentinel client may take to leave a master that has restarted. */
 const MOVE_MS = 10_000;
 /** Redisson closes its connections to an old master, and resends an acquire that was under way. */
 const RESENT = /^the hold count is not 0|^no permit is left/;

@@ -145,7 +145,7 @@ class Day implements Scene {
     );
   }
 
-  masterMoves(): void {
+  #masterMoves(): void {
     for (const { protocol, copies } of this.#programs) {
       for (const copy of copies) if (protocol === 'redis' && copy.way === 'all') copy.masterMoves();
     }
@@ -165,8 +165,8 @@ class Day implements Scene {
     this.#servedSince = performance.now();
     this.log(`n${node + 1} serves`);
     for (const copy of copies) copy.nodeServes();
-    // The node may have led. Redisson 3 is slow to close its connections to an old master.
-    this.masterMoves();
+    // The node may have been the master. Redisson 3 is slow to close its connections to it.
+    this.#masterMoves();
   }
 
   async rush(): Promise<void> {

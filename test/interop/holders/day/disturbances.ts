@@ -10,8 +10,6 @@ export interface Scene {
   readonly random: Random;
   /** Counts an error if the operator's command fails. */
   operate(command: Promise<void>): Promise<void>;
-  /** Announces a leader transfer. */
-  masterMoves(): void;
   restart(node: number): Promise<void>;
   /** A burst of load. */
   rush(): Promise<void>;
@@ -54,7 +52,6 @@ export const DISTURBANCES = {
     const { service, log } = scene;
     if (service.transfer === undefined) return log('skipped: this server has no such command');
     const leader = await service.leader();
-    scene.masterMoves();
     await scene.operate(service.transfer(leader, node === leader ? (node + 1) % 3 : node));
   },
   async 'cold start'(scene, node) {

@@ -1,0 +1,76 @@
+// Which member the Sentinel ports name. As in Redis, a healthy master stays the master: at a switch,
+// Redisson resends its unanswered commands, and an acquire that is applied twice is never released.
+import { type MemberId, NO_MEMBER, utf8Bytes, utf8Text } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
+import { ELECTION_TIMEOUT_OPTION } from '@lockstep/state-machine';
+import type { ServerContext } from './client-session.ts';
+import { servingMembers } from './modes.ts';
+
+/** The payload is the sender's master in decimal, and `!` if the sender claims to stay master. */
+export const MASTER_TOPIC = 'redis-master';
+
+/** What a member has said holds for an election timeout and this long. */
+const MARGIN_MS = 200;
+
+/** Older members always name the leader. */
+export const choosesMaster = ({ replica: { state } }: ServerContext): boolean =>
+  state.featureLevel >= SINCE.redisLastingMaster &&
+  state.members().some(({ addresses }) => addresses['redis-sentinel'] !== undefined);
+
+/**
+ * A master that is healthy and has clients claims to stay. The leader names it while that claim
+ * holds, and otherwise itself. The others repeat the leader's choice, or clients that ask each
+ * Sentinel would keep switching. Any member accepts writes, so a disagreement is never unsafe.
+ */
+export class MasterChoice {
+  master: MemberId = NO_MEMBER;
+  isStopping = false;
+  /** Counts beats, so that a pause of this member makes no claim expire. */
+  #nowMs = 0;
+  #claim = { from: NO_MEMBER, untilMs: 0 };
+  #choice = { from: NO_MEMBER, untilMs: 0 };
+  #said = '';
+
+  received(server: ServerContext, from: MemberId, payload: Uint8Array): void {
+    const [, named, claims] = /^(\d+)(!?)$/.exec(utf8Text(payload)) ?? [];
+    if (named === undefined) return;
+    const { leader, member } = server.replica.status();
+    const untilMs = this.#nowMs + server.replica.state.option(ELECTION_TIMEOUT_OPTION) + MARGIN_MS;
+    if (from === leader) [this.master, this.#choice] = [Number(named), { from, untilMs }];
+    if (from === this.master) this.#claim = { from, untilMs: claims ? untilMs : 0 };
+    // The leader corrects a member that has just started.
+    if (member === leader && Number(named) !== this.master) this.#said = '';
+  }
+
+  /** Call it after any change, and at each beat with the beat's length. */
+  update(server: ServerContext, passedMs: number): void {
+    const { replica } = server;
+    const { leader, member, health, diskStuck } = replica.status();
+    if (!choosesMaster(server)) {
+      this.master = leader;
+      return;
+    }
+    this.#nowMs += passedMs;
+    const mayClaim = !this.isStopping && health === 'ok' && !diskStuck && hasClients(server);
+    const isClaimed = this.master === member ? mayClaim : this.#holds(this.#claim, this.master);
+    const serving = servingMembers(server, server.masterPort ?? 'redis');
+    const stays = isClaimed && serving.some((one) => one.member === this.master);
+    const mayChoose =
+      leader !== NO_MEMBER && replica.inContact && !this.#holds(this.#choice, leader);
+    if (mayChoose && !stays) this.master = leader;
+    const claims = this.master === member && mayClaim;
+    const text = `${this.master}${claims ? '!' : ''}`;
+    const isRepeated = passedMs > 0 && (claims || (leader === member && this.master !== member));
+    if (isRepeated || text !== this.#said) replica.gossip(MASTER_TOPIC, utf8Bytes(text));
+    this.#said = text;
+  }
+
+  #holds({ from, untilMs }: { from: MemberId; untilMs: number }, member: MemberId): boolean {
+    return from === member && this.#nowMs < untilMs;
+  }
+}
+
+function hasClients({ sessions }: ServerContext): boolean {
+  for (const { mode } of sessions.values()) if (mode === 'standalone') return true;
+  return false;
+}
