@@ -90,7 +90,7 @@ export class Input {
 
   /** Asks for room in the log. After false, the request is tried again when there is room. */
   maySubmit(kind: string, bytes: number): boolean {
-    this.#lacksRoom = !this.#session.flow.maySubmit(kind, bytes);
+    this.#lacksRoom = !this.#session.flow.maySubmit(kind, bytes, this.#parser.buffered);
     return !this.#lacksRoom;
   }
 

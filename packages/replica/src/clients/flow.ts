@@ -19,6 +19,8 @@ const READ_AHEAD_BYTES = 16 * 1024;
 /** Input beyond this size is paid for in steps of its own, each for at most one read. */
 const SHORT_INPUT_BYTES = 4096;
 const READ_BYTES = 64 * 1024;
+/** A short pipeline has at most this many commands after its first. */
+const FOLLOWERS_MAX = 15;
 
 /** What a command costs besides its apply: it is copied, checksummed, sent, stored and answered. */
 const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
@@ -64,6 +66,8 @@ export class Flow implements Waiting {
   #allotment: Allotment | undefined;
   #step: Admission | undefined;
   #command: Admission | undefined;
+  /** What is left of the short pipeline that is being submitted. */
+  #followers: { readonly first: Admission; count: number; ms: number } | undefined;
   /** Its use of the event loop since it was last idle. */
   #busyMs = 0;
   /** Its commands that are not yet applied, and their expected cost. */
@@ -131,10 +135,15 @@ export class Flow implements Waiting {
     return admission !== undefined;
   }
 
-  /** Like `mayRun`, for room in the log. */
-  maySubmit(kind: string, bytes: number): boolean {
+  /**
+   * Like `mayRun`, for room in the log. `restBytes` is the input behind this command. A short
+   * pipeline enters the log whole, as Redis runs it, or its own retry could come between its parts.
+   */
+  maySubmit(kind: string, bytes: number, restBytes = 0): boolean {
     const { log } = this.#scheduler;
     this.#command = this.#admit(log, this.#classOf(log, kind, bytes), overheadMs(bytes));
+    if (this.#command && this.#inFlight === 0 && restBytes > 0 && restBytes <= SHORT_INPUT_BYTES)
+      this.#followers = { first: this.#command, count: FOLLOWERS_MAX, ms: 2 * QUANTUM_MS };
     return this.#command !== undefined;
   }
 
@@ -294,6 +303,14 @@ export class Flow implements Waiting {
       return { kind, budget: undefined, lane: undefined };
     }
     const ms = kind.expectedMs + extraMs;
+    const followers = this.#followers;
+    if (followers !== undefined && kind === this.#defaultClass && followers.count-- > 0)
+      return { kind, budget: resource.cheap, lane: this.#step?.lane };
+    if (followers !== undefined && isLog && followers.count >= 0) {
+      // A new member has measured nothing, and plain commands are rarely costly.
+      followers.ms -= kind.isMeasured || kind.name.startsWith('#') ? ms : extraMs;
+      if (followers.ms >= 0) return { ...followers.first, kind };
+    }
     const allotment = this.#allotment;
     if (allotment !== undefined && (isLog ? allotment.commandsMs : allotment.stepsMs) > 0) {
       const { lane } = allotment;
@@ -336,7 +353,7 @@ export class Flow implements Waiting {
       }
     } finally {
       this.#state = 'idle';
-      this.#allotment = undefined;
+      this.#allotment = this.#followers = undefined;
       countWork(outerWork);
       scheduler.wake();
     }
