@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { RecentChanges } from '../src/requests/recent-changes.ts';
 import { RunQueue } from '../src/requests/run-queue.ts';
 
-it('a release does not give way to its own grant because an older request shares its entry', () => {
+function setUp(stampedMs) {
   const changes = new RecentChanges();
   const state = {
     appliedIndex: 0,
@@ -15,8 +15,13 @@ it('a release does not give way to its own grant because an older request shares
     changes,
     state: () => state,
     clockOffsetMs: () => 0,
-    stampedMs: () => 9000,
+    stampedMs,
   });
+  return { changes, state, queue };
+}
+
+it('a release does not give way to its own grant because an older request shares its entry', () => {
+  const { changes, state, queue } = setUp(() => 9000);
   const push = (first, ms, index) => {
     const run = { origin: 2, incarnation: 1, first, commands: [Uint8Array.of(1)] };
     queue.push(run, { earliestMs: ms, latestMs: ms, index }, ms);
@@ -35,4 +40,37 @@ it('a release does not give way to its own grant because an older request shares
   );
   queue.departed(2, { incarnation: 1, doubted });
   expect(queue.next(3500).newer.counts).toEqual([2, 0]);
+});
+
+/** Member 3 writes every 10 ms. Member 2 sends one late command at 1000, and its news lags. */
+function waitsBeside(lagMs) {
+  let nowMs = 900;
+  const { queue } = setUp((member) => nowMs - (member === 2 ? lagMs(nowMs) : 0));
+  const push = (origin, ms) => {
+    const run = { origin, incarnation: 1, first: nowMs, commands: [Uint8Array.of(1)] };
+    queue.push(run, { earliestMs: ms, latestMs: ms, index: 0 }, nowMs);
+  };
+  const longest = {};
+  for (; nowMs < 5000; nowMs += 10) {
+    push(3, nowMs);
+    if (nowMs === 1000) push(2, 500);
+    const batch = queue.next(nowMs);
+    if (batch === undefined) continue;
+    queue.proposed(batch, 0);
+    for (const { run, receivedMs } of batch.runs)
+      longest[run.origin] = Math.max(longest[run.origin] ?? 0, nowMs - receivedMs);
+  }
+  return { late: longest[2], others: longest[3] };
+}
+
+it('a late command waits until its member has reported since the commands before it', () => {
+  expect(waitsBeside(() => 0)).toEqual({ late: 30, others: 20 });
+});
+
+it('a member that falls silent holds the others up only briefly', () => {
+  expect(waitsBeside((nowMs) => nowMs - 1000)).toEqual({ late: undefined, others: 120 });
+});
+
+it('a link that stays slow delivers its late command, and holds no other up', () => {
+  expect(waitsBeside(() => 200)).toEqual({ late: 1200, others: 0 });
 });

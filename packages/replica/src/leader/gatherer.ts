@@ -3,7 +3,7 @@ import { LATE_MS, SINCE } from '@lockstep/model/internal';
 import { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import type { Data, Requests } from '../host.ts';
 import { DEPARTURES, encodeDepartures as encode } from '../requests/departures.ts';
-import type { Withdrawal } from '../requests/forwarder.ts';
+import { DEPARTURES_MS, type Withdrawal } from '../requests/forwarder.ts';
 import type { EntryTimes, Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { tickDue } from './leadership.ts';
@@ -197,7 +197,7 @@ export class Gatherer {
   }
 
   #forward(nowMs: number): void {
-    const { engine, outbox, arrivals } = this.#host;
+    const { engine, outbox, arrivals, forwarder, contact, options } = this.#host;
     const { leader } = engine;
     if (leader === NO_MEMBER || !this.#host.isLinked(leader)) return;
     const group = this.#takeRenewals(nowMs);
@@ -205,5 +205,10 @@ export class Gatherer {
     if (arrivals.isSettling(nowMs)) return;
     this.#reportDepartures(leader, nowMs);
     this.#takeRuns(leader, nowMs);
+    if (!forwarder.hasLate) return;
+    // The leader may be waiting to hear that no caller has gone. A new stamp says so.
+    const stamp = contact.sample(leader, nowMs, false, options.clock, DEPARTURES_MS / 2);
+    if (stamp !== undefined) outbox.add(leader, stamp);
+    this.#wakeIn(DEPARTURES_MS);
   }
 }

@@ -107,10 +107,11 @@ export class Contact {
     nowMs: number,
     quorum: boolean,
     clock: Pick<Clock, 'wallMs'>,
+    intervalMs = this.#sampleMs,
   ): ClockSample | undefined {
     const peer = this.#peer(member);
     const { sent, theirStampMs: echoMs } = peer;
-    if (sent !== undefined && nowMs - sent.stampMs < this.#sampleMs) {
+    if (sent !== undefined && nowMs - sent.stampMs < intervalMs) {
       const isNews = (quorum && !sent.quorum) || this.#isOutdated(sent.echoMs, echoMs);
       if (!isNews) return undefined;
     }

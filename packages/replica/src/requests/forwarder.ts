@@ -32,7 +32,7 @@ const CLEAN_UP: CommandWaiter = { applied: () => {}, failed: () => {} };
 const RUN_SPAN_MS = 25;
 
 /** How often the callers of pending commands are checked. */
-const DEPARTURES_MS = 10;
+export const DEPARTURES_MS = 10;
 /** A caller that closes this soon has not timed out and retried: it has sent and exited. */
 const EXIT_MS = 25;
 
@@ -50,6 +50,8 @@ const areApart = (a: Arrival, b: Arrival): boolean =>
  */
 export class Forwarder {
   readonly pending = new PendingCommands();
+  /** Whether a waiting caller's command was late when the callers were last checked. */
+  hasLate = false;
   readonly #member: MemberId;
   readonly #bytesMax: number;
   #incarnation: Incarnation;
@@ -218,6 +220,7 @@ export class Forwarder {
     if (nowMs < this.#departuresDueMs) return undefined;
     this.#departuresDueMs = nowMs + DEPARTURES_MS;
     const doubted = new Map<Sequence, Doubt>();
+    this.hasLate = false;
     const firsts = new Map<object, Sequence>();
     for (let sequence = this.pending.first; sequence < this.pending.next; sequence++) {
       const { caller, waiter, arrival } = this.pending.get(sequence)!;
@@ -227,6 +230,7 @@ export class Forwarder {
       const pipeline = caller.isGone ? caller.pipeline : undefined;
       if (pipeline && this.#broken.has(pipeline)) firsts.set(pipeline, BROKEN);
       const ageMs = nowMs - arrival.earliestMs;
+      this.hasLate ||= !isGone && ageMs > LATE_MS;
       const isDoubted = isGone ? ageMs > EXIT_MS : caller.timesOutSilently && ageMs >= silentAgeMs;
       if (pipeline && isDoubted && !firsts.has(pipeline)) firsts.set(pipeline, sequence);
       if (!isDoubted && !(pipeline && firsts.has(pipeline))) continue;

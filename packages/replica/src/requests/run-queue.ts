@@ -17,6 +17,12 @@ import type { DatedRun, RecentChanges } from './recent-changes.ts';
 
 /** What a member has said within this time counts as up to date. */
 const FRESH_MS = LATE_MS / 2;
+/** A caller closes before it retries elsewhere. Its first member reports that within this time. */
+const CLOSE_MS = 25;
+/** A link that stays slow is never up to date, so its runs wait only this long for that. */
+const LAGGING_MS_MAX = 1000;
+
+type News = 'known' | 'due' | 'awaited' | 'obsolete';
 
 const NO_DOUBT: Doubt = { pipeline: 0, hasDeparted: false, mayTake: false };
 
@@ -55,6 +61,8 @@ export class RunQueue {
   #queue: readonly Queued[] = NONE;
   /** No run in the log was received after this. */
   #frontierMs = Number.NEGATIVE_INFINITY;
+  /** The same for each origin. */
+  readonly #receivedMs = new Map<MemberId, number>();
   /** The last entry that may hold commands. */
   lastIndex: Index = 0;
 
@@ -134,6 +142,7 @@ export class RunQueue {
     const taken = runs.length === this.#queue.length ? undefined : new Set(runs);
     this.#queue = taken === undefined ? NONE : this.#queue.filter((queued) => !taken.has(queued));
     this.#frontierMs = Math.max(this.#frontierMs, runs.at(-1)!.receivedMs);
+    for (const { run, receivedMs } of runs) this.#receivedMs.set(run.origin, receivedMs);
     this.lastIndex = index;
     this.#options.changes.proposed(runs, index, this.#options.state().appliedIndex);
   }
@@ -157,11 +166,14 @@ export class RunQueue {
       const { origin } = run;
       // The log may hold its retry.
       const isLate = Math.max(frontierMs, receivedMs) - earliestMs > LATE_MS;
-      const news = isLate || isDoubted ? this.#news(queued, nowMs) : 'known';
+      let news = isLate || isDoubted ? this.#news(queued, nowMs) : 'known';
       if (news === 'obsolete') this.#queue = this.#queue.filter((other) => other !== queued);
       if (news === 'obsolete' || waiting.includes(origin)) continue;
       const isJudged =
         (isLate || isDoubted) && (this.#isStrict ? isLate || hasDeparted : isDoubted);
+      if (news === 'known' && isLate && !isJudged)
+        news = this.#newsSinceOthers(queued, runs, nowMs);
+      if (news === 'due') break;
       const isSame = origin === (runs[0] ?? queued).run.origin;
       // The strict rule does not see what other origins change within the entry.
       const awaitsLog =
@@ -188,7 +200,7 @@ export class RunQueue {
   }
 
   /** Whether the origin has said who still waits, and what became of their earlier commands. */
-  #news(queued: Queued, nowMs: number): 'known' | 'awaited' | 'obsolete' {
+  #news(queued: Queued, nowMs: number): News {
     const { run, link, receivedMs, pipeline } = queued;
     const stampedMs = this.#options.stampedMs(run.origin, link);
     const applied = this.#options.state().lastSequence(run.origin, run.incarnation);
@@ -201,6 +213,24 @@ export class RunQueue {
       return 'awaited';
     }
     return nowMs < queued.dueMs || (pipeline > 0 && pipeline <= applied) ? 'awaited' : 'known';
+  }
+
+  /**
+   * Whether the origin has reported since the other origins' runs, which may hold a retry. While
+   * that news is `due`, later runs wait too, or it would never catch up with them.
+   */
+  #newsSinceOthers(queued: Queued, before: readonly Queued[], nowMs: number): News {
+    const { origin } = queued.run;
+    const stampedMs = this.#options.stampedMs(origin, queued.link)!;
+    const isNewer = (from: MemberId, ms: number): boolean =>
+      from !== origin && ms + CLOSE_MS > stampedMs;
+    const mayFollowRetry =
+      before.some(({ run, receivedMs }) => isNewer(run.origin, receivedMs)) ||
+      [...this.#receivedMs].some(([from, ms]) => isNewer(from, ms));
+    if (!mayFollowRetry) return 'known';
+    probe('late run waits for news of a close');
+    if (stampedMs >= nowMs - FRESH_MS) return 'due';
+    return stampedMs < queued.receivedMs + LAGGING_MS_MAX ? 'awaited' : 'known';
   }
 
   get #isStrict(): boolean {
