@@ -22,8 +22,9 @@ export type AimedKind = (typeof AIMED_KINDS)[number] | 'pause' | 'jam';
 /**
  * What contenders and writers do. `spreads`: they connect in any of the ways. `floods`: they send
  * requests behind a backlog of their own, and work takes time. `silent`: they time out unseen.
+ * `just misses`: their time limit ends within milliseconds of the fault.
  */
-export type Habit = 'spreads' | 'floods' | 'silent';
+export type Habit = 'spreads' | 'floods' | 'silent' | 'just misses';
 
 export const HARMS = ['lost', 'cut', 'rotted'] as const;
 /** Files become unreadable, or the target cuts every snapshot. */

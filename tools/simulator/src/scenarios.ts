@@ -264,6 +264,25 @@ const TABLE = {
       ...['pipelines cut', 'pipelines cut in a failover'],
     ],
   },
+  'repeated-pipeline': {
+    weight: 1,
+    ...callers((stream) => ({
+      ...DEFAULT_TIMEOUTS,
+      programs: ['replaceList'],
+      kinds: [stream.pick(['cut', 'cut and reset', 'deaf', 'freeze', 'failover'] as const)],
+    })),
+    reaches: ['pipelines repeated'],
+  },
+  'near-miss': {
+    weight: 2,
+    ...callers((stream) => ({
+      ...DEFAULT_TIMEOUTS,
+      programs: [stream.pick(QUEUED_LOCKS)],
+      habits: ['just misses', 'spreads'],
+      kinds: [stream.pick(['mute', 'mute', 'cut', 'freeze', 'storm'] as const)],
+    })),
+    reaches: ['requests given up', 'late run waits for news of a close'],
+  },
   failover: {
     weight: 2,
     ...callers((stream) => ({

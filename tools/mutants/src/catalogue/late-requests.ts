@@ -475,6 +475,33 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'retry-outruns-news',
+    title:
+      "the leader puts a late command after other members' commands that are newer than its news",
+    scenario: 'near-miss',
+    killedBy: ['OneBeliever'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/run-queue.ts`,
+        find: "if (!mayFollowRetry) return 'known';",
+        replace: "return 'known';",
+      },
+    ],
+  },
+  {
+    name: 'short-pipeline-split',
+    title: 'the scheduler admits the commands of a short pipeline one by one',
+    scenario: 'repeated-pipeline',
+    killedBy: ['ShortPipelineWhole'],
+    edits: [
+      {
+        file: `${REPLICA}/clients/flow.ts`,
+        find: 'const FOLLOWERS_MAX = 15;',
+        replace: 'const FOLLOWERS_MAX = 0;',
+      },
+    ],
+  },
+  {
     name: 'hole-before-report',
     title: "the leader proposes a closed connection's commands before it knows of a hole",
     scenario: 'closed-pipeline',

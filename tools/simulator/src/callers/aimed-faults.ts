@@ -94,11 +94,12 @@ export class AimedFaults {
     );
   }
 
-  /** May strike this member or the leader. */
-  aim(member: SimNode): void {
+  /** May strike this member or the leader. With `aboutMs`, the fault lasts about that long. */
+  aim(member: SimNode, aboutMs?: number): void {
     const world = this.#world;
     this.#offers += 1;
-    const fault = this.#given === undefined ? this.#draw(member) : this.#due(this.#given, member);
+    const fault =
+      this.#given === undefined ? this.#draw(member, aboutMs) : this.#due(this.#given, member);
     if (fault === undefined) return;
     const { kind, forMs } = fault;
     const node = this.#target(fault.aim, member)!;
@@ -123,14 +124,16 @@ export class AimedFaults {
     return this.#target(next.aim, member)?.isUp ? given.shift() : undefined;
   }
 
-  #draw(member: SimNode): AimedFault | undefined {
+  #draw(member: SimNode, aboutMs: number | undefined): AimedFault | undefined {
     const [{ nowMs }, stream] = [this.#world, this.#stream];
     if (this.#kinds.length === 0 || nowMs < this.#nextMs || nowMs > this.#lastMs) return undefined;
     if (stream.chance(0.5)) return undefined;
     const kind = stream.pick(this.#kinds);
     const aim = kind === 'failover' || stream.chance(0.3) ? 'leader' : 'member';
     if (!this.#target(aim, member)?.isUp) return undefined;
-    const shortMs = SHORT_MS[kind];
+    const shortMs: [number, number] | undefined = aboutMs
+      ? [aboutMs - 12, aboutMs + 3]
+      : SHORT_MS[kind];
     const forMs = shortMs
       ? stream.between(...shortMs)
       : stream.pick(DURATIONS_MS) * (1 + stream.fraction() / 9);

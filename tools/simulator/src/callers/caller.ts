@@ -74,6 +74,7 @@ export class Caller {
     this.#habits = this.stage.settings.callers!.habits ?? [];
     if (this.#habits.includes('spreads') && !staysAtOne) this.way = this.stream.pick(WAYS);
     if (this.#habits.includes('silent')) this.limitMs = SILENT_MS_MIN;
+    if (this.#habits.includes('just misses')) this.limitMs = LIMIT_MS_MIN;
   }
 
   /** The visit that the next request will use. */
@@ -149,7 +150,8 @@ export class Caller {
 
   /** Offers the next request as the target of a fault. */
   *aim(): Task {
-    this.stage.faults.aim((yield* this.visit()).member.node);
+    const aboutMs = this.#habits.includes('just misses') ? this.limitMs : undefined;
+    this.stage.faults.aim((yield* this.visit()).member.node, aboutMs);
   }
 
   /** Repeats a request until it is answered. */

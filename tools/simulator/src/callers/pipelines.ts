@@ -1,6 +1,7 @@
 // Redis programs that send a long pipeline, and close before it is answered.
 import { COSTLY } from '../work.ts';
 import { type RedisConnection, RespError, type RespValue } from '../workload/redis-connection.ts';
+import { FIRST_FAULT_MS } from './aimed-faults.ts';
 import { type Caller, LIMIT_MS_MIN } from './caller.ts';
 import { first, type Task } from './task.ts';
 import { PATIENCE_MS } from './values.ts';
@@ -104,5 +105,34 @@ export function* loadAndClose(caller: Caller): Task {
     if (items.length < length)
       world.fail('SentIsApplied', `${list} has ${items.length} of ${length} items`);
     oracle.count(halfCloses ? 'half-closed loads' : 'loads with an exit');
+  }
+}
+
+/**
+ * ShortPipelineWhole: a client replaces a list, and repeats that on a new connection after each
+ * timeout. As in Redis, no attempt's commands come between those of another.
+ */
+export function* replaceList(caller: Caller): Task {
+  const { stage, stream, name } = caller;
+  const { world, faults, oracle } = stage;
+  caller.limitMs = PATIENCE_MS;
+  // The scheduler is most cautious with the first commands of a kind, so those should meet a fault.
+  yield* stage.sleep(FIRST_FAULT_MS);
+  while (!faults.areOver) {
+    const items = [...'abcde'.slice(0, stream.between(1, 5))];
+    const commands = [['DEL', name], ...items.map((item) => ['RPUSH', name, item])];
+    let connection = yield* caller.connect();
+    faults.aim(connection.adapters.node);
+    for (;;) {
+      const replies = send(connection, commands);
+      yield* stage.sleep(LIMIT_MS_MIN);
+      connection.socket.finish();
+      if (replies.filter((reply) => typeof reply === 'number').length === commands.length) break;
+      oracle.count('pipelines repeated');
+      const stays = connection.adapters.isOpen && stream.chance(0.7);
+      connection = yield* caller.connect(stays ? connection.adapters : undefined);
+    }
+    const found = yield* settled(caller, name);
+    if (`${found}` !== `${items}`) world.fail('ShortPipelineWhole', `${name} is ${found}`);
   }
 }

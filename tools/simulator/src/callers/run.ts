@@ -13,7 +13,7 @@ import { appendAndClose, waitAndIdle, writeBehindRead } from './cut-off.ts';
 import { finalizeAfterSilentDeath } from './finalizer.ts';
 import { Jobs } from './jobs.ts';
 import { runPatientCallers } from './patient.ts';
-import { closeAndOvertake, loadAndClose } from './pipelines.ts';
+import { closeAndOvertake, loadAndClose, replaceList } from './pipelines.ts';
 import { RECIPES } from './recipes.ts';
 import { createInSequence, writeAfterExpiry } from './rising-numbers.ts';
 import { Stage } from './stage.ts';
@@ -55,6 +55,7 @@ const PROGRAMS: Record<string, Program> = {
   createInSequence: alone(createInSequence),
   closeAndOvertake: alone(closeAndOvertake),
   loadAndClose: alone(loadAndClose),
+  replaceList: alone(replaceList),
   jobs: staged((stage) => new Jobs(stage).run()),
   stranded: staged(strandWaiters),
   comeback: staged(waitForComeback),
