@@ -274,7 +274,7 @@ const TABLE = {
     reaches: ['pipelines repeated'],
   },
   'near-miss': {
-    weight: 2,
+    weight: 1,
     ...callers((stream) => ({
       ...DEFAULT_TIMEOUTS,
       programs: [stream.pick(QUEUED_LOCKS)],

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Defects, type RunResult, runSeed } from '../src/index.ts';
 
-const SEEDS = 4;
+const SEEDS = 5;
 
 /** Three members, scripts only, subscribers at the first member, members that go and come. */
 function runScripts(seed: number, defects: Defects = {}): RunResult {
