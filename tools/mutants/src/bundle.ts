@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
-import { basename, relative, sep } from 'node:path';
+import { basename, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 import { applyEdits, type Mutant } from './mutant.ts';
+import { Switches } from './switches.ts';
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -16,35 +17,45 @@ const foreignPackages: Plugin = {
   },
 };
 
-/** Applies the mutant's edits while bundling, so that the files on disk stay unchanged. */
-function editing(mutant: Mutant, edited: Set<string>): Plugin {
-  const files = new Set(mutant.edits.map((edit) => edit.file));
-  return {
-    name: `mutant ${mutant.name}`,
-    setup: ({ onLoad }) => {
-      // Each match is a call from esbuild's process, so the filter names the files.
-      const names = [...files].map((file) => basename(file));
-      onLoad({ filter: new RegExp(`(${names.join('|')})$`) }, ({ path }) => {
-        const file = relative(ROOT, path).split(sep).join('/');
-        if (!files.has(file)) return undefined;
-        edited.add(file);
-        return { contents: applyEdits(mutant, file, readFileSync(path, 'utf8')), loader: 'ts' };
-      });
-    },
-  };
+const HUNT = new URL('../src/hunt.ts', import.meta.url);
+
+const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
+const filesOf = (mutants: readonly Mutant[]): string[] => [
+  ...new Set(mutants.flatMap(({ edits }) => edits.map(({ file }) => file))),
+];
+
+/** Bundles `entry` from the current sources and the mutant's edits. It needs no prior build. */
+export function bundle(outfile: string, mutant: Mutant | undefined, entry = HUNT): Promise<void> {
+  const files = filesOf(mutant ? [mutant] : []);
+  return bundleEdited(outfile, entry, files, (file) => applyEdits(mutant!, file, read(file)));
 }
 
-/**
- * Bundles the simulator and hunt.ts into one file, from the current sources and the mutant's edits.
- * It needs no prior build. Throws if an edit does not apply, or targets a file that the simulator
- * does not use. `entry` replaces hunt.ts.
- */
-export async function bundle(
+/** Bundles hunt.ts with all of the mutants that can have a switch, and returns those. */
+export async function bundleSwitched(outfile: string, all: readonly Mutant[]): Promise<Mutant[]> {
+  const sources = new Map(filesOf(all).map((file) => [file, new Switches(file, read(file))]));
+  const held = all.filter((mutant) => [...sources.values()].every((one) => one.canHold(mutant)));
+  await bundleEdited(outfile, HUNT, filesOf(held), (file) => sources.get(file)!.textWith(held));
+  return held;
+}
+
+/** The files on disk stay unchanged. Throws if the program does not use one of `files`. */
+async function bundleEdited(
   outfile: string,
-  mutant: Mutant | undefined,
-  entry: URL = new URL('../src/hunt.ts', import.meta.url),
+  entry: URL,
+  files: readonly string[],
+  textOf: (file: string) => string,
 ): Promise<void> {
-  const edited = new Set<string>();
+  const unused = new Set(files);
+  // Each match is a call from esbuild's process, so the filter names the files.
+  const filter = new RegExp(`\\W(${files.map((file) => basename(file)).join('|')})$`);
+  const editing: Plugin = {
+    name: 'mutants',
+    setup: ({ onLoad }) =>
+      onLoad({ filter }, ({ path }) => {
+        const file = relative(ROOT, path).split(sep).join('/');
+        return unused.delete(file) ? { contents: textOf(file), loader: 'ts' } : undefined;
+      }),
+  };
   await build({
     entryPoints: [fileURLToPath(entry)],
     outfile,
@@ -53,11 +64,8 @@ export async function bundle(
     format: 'esm',
     target: 'node20',
     conditions: ['@lockstep/source'],
-    plugins: [foreignPackages, ...(mutant === undefined ? [] : [editing(mutant, edited)])],
+    plugins: [foreignPackages, editing],
     logLevel: 'silent',
   });
-  for (const { file } of mutant?.edits ?? []) {
-    if (!edited.has(file))
-      throw new Error(`mutant ${mutant?.name}: nothing simulated uses ${file}`);
-  }
+  if (unused.size > 0) throw new Error(`nothing simulated uses the mutated ${[...unused]}`);
 }

@@ -1,99 +1,85 @@
-import { fork } from 'node:child_process';
+import { type ChildProcess, fork } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ScenarioName } from '@lockstep/simulator';
-import { bundle, ROOT } from './bundle.ts';
-import type { Catch, Miss } from './hunt.ts';
+import { bundle, bundleSwitched, ROOT } from './bundle.ts';
+import type { Outcome, Trial } from './hunt.ts';
 import type { Mutant } from './mutant.ts';
+import type { Kill } from './table.ts';
 
-export interface Range {
-  readonly first: number;
-  readonly last: number;
-  readonly cpuSeconds: number;
-}
+/** A typo in a mutant's text must not count as a kill. */
+const BROKEN = /ReferenceError|SyntaxError|is not a function/;
 
-/** Bundles mutants in a temporary directory, and simulates each in its own process. */
+/** Searches for one mutant at a time. All that have a switch share one process. */
 export class Hunter {
   readonly #directory = mkdtempSync(join(tmpdir(), 'lockstep-mutants-'));
-  /** Whether a seed fails without any mutant. Such a seed proves nothing about a mutant. */
-  readonly #failing = new Map<string, Promise<boolean>>();
-  readonly #bundles = new Map<Mutant | undefined, Promise<string>>();
+  readonly #file = join(this.#directory, 'switched.mjs');
+  readonly #switched: Promise<readonly Mutant[]>;
+  #shared: ChildProcess | undefined;
 
-  constructor() {
+  constructor(mutants: readonly Mutant[]) {
     symlinkSync(join(ROOT, 'node_modules'), join(this.#directory, 'node_modules'));
+    this.#switched = bundleSwitched(this.#file, mutants);
   }
 
   close(): void {
+    this.#shared?.kill();
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  /** Searches the range for a seed that fails because of the mutant. */
-  async hunt(mutant: Mutant, range: Range): Promise<Catch | Miss> {
-    const file = await this.#bundle(mutant);
-    const { scenario = 'mixed' } = mutant;
-    let spent = 0;
-    let seeds = 0;
-    let { first } = range;
-    for (;;) {
-      const left = { ...range, first, cpuSeconds: range.cpuSeconds - spent };
-      const found = await run(file, scenario, left, mutant.killedBy);
-      spent += found.cpuSeconds;
-      if (found.kind === 'missed') {
-        return { kind: 'missed', seeds: seeds + found.seeds, cpuSeconds: spent };
+  /** Runs seeds until one fails because of the mutant, or the CPU time is spent. */
+  async hunt(mutant: Mutant, seeds: Iterable<number>, seconds: number): Promise<Kill | undefined> {
+    const { name, scenario = 'mixed', killedBy } = mutant;
+    const own = (await this.#switched).includes(mutant) ? undefined : await this.#alone(mutant);
+    this.#shared ??= start(this.#file);
+    let [spent, tried] = [0, 0];
+    try {
+      for (const seed of seeds) {
+        if (spent > seconds) break;
+        const outcome = await run(own ?? this.#shared, { mutant: name, scenario, seed });
+        spent += outcome.cpuSeconds;
+        tried += 1;
+        if (outcome.violation === undefined) continue;
+        const { invariant, message } = outcome.violation;
+        if (killedBy?.includes(invariant) === false) continue;
+        if (BROKEN.test(message)) throw new Error(`mutant ${name} does not run: ${message}`);
+        // Never cached: it also shows that no earlier mutant has left the process damaged.
+        const { violation } = await run(this.#shared, { scenario, seed });
+        if (violation !== undefined) {
+          console.log(`seed ${seed} of ${scenario} fails without a mutant: ${violation.invariant}`);
+          continue;
+        }
+        const cpuSeconds = Math.round(spent * 10) / 10;
+        const line = message.split('\n')[0]?.slice(0, 160);
+        console.log(`${name}: ${invariant} at seed ${seed} after ${cpuSeconds} s: ${line}`);
+        return { seed, invariant, cpuSeconds };
       }
-      if (isBroken(found)) throw new Error(`mutant ${mutant.name} does not run: ${found.message}`);
-      if (!(await this.#failsAnyway(scenario, found.seed))) return { ...found, cpuSeconds: spent };
-      seeds += found.seed - first;
-      first = found.seed + 1;
+    } finally {
+      own?.kill();
     }
+    console.log(`${name}: SURVIVES ${tried} seeds, ${spent.toFixed(0)} s`);
+    return undefined;
   }
 
-  #failsAnyway(scenario: ScenarioName, seed: number): Promise<boolean> {
-    const name = `seed ${seed} of ${scenario}`;
-    const known = this.#failing.get(name);
-    if (known !== undefined) return known;
-    const once = { first: seed, last: seed, cpuSeconds: Number.POSITIVE_INFINITY };
-    const answer = this.#bundle(undefined)
-      .then((file) => run(file, scenario, once))
-      .then((result) => {
-        if (result.kind === 'missed') return false;
-        console.log(`${name} fails without any mutant: ${result.invariant}`);
-        return true;
-      });
-    this.#failing.set(name, answer);
-    return answer;
-  }
-
-  #bundle(mutant: Mutant | undefined): Promise<string> {
-    const file = join(this.#directory, `${mutant?.name ?? 'none'}.mjs`);
-    const bundled = this.#bundles.get(mutant) ?? bundle(file, mutant).then(() => file);
-    this.#bundles.set(mutant, bundled);
-    return bundled;
+  async #alone(mutant: Mutant): Promise<ChildProcess> {
+    const file = join(this.#directory, 'alone.mjs');
+    await bundle(file, mutant);
+    return start(file);
   }
 }
 
-/** A typo in a mutant's text must not count as a kill. */
-function isBroken({ message }: Catch): boolean {
-  return /ReferenceError|SyntaxError|is not a function/.test(message);
-}
+/** Each core has a job, so the collector's threads would only take time from another. */
+const start = (file: string): ChildProcess =>
+  fork(file, { execArgv: ['--single-threaded-gc', '--min-semi-space-size=32'] });
 
-function run(
-  file: string,
-  scenario: ScenarioName,
-  { first, last, cpuSeconds }: Range,
-  invariants: readonly string[] = [],
-): Promise<Catch | Miss> {
+function run(child: ChildProcess, trial: Trial): Promise<Outcome> {
   return new Promise((resolve, reject) => {
-    const child = fork(file, [...[scenario, first, last, cpuSeconds].map(String), ...invariants]);
-    let result: Catch | Miss | undefined;
-    child.on('message', (message) => {
-      result = message as Catch | Miss;
+    const fail = (cause: unknown, signal?: string | null): void =>
+      reject(new Error(`${JSON.stringify(trial)} ended without a result: ${signal ?? cause}`));
+    child.once('exit', fail).once('message', (outcome) => {
+      child.off('exit', fail);
+      resolve(outcome as Outcome);
     });
-    child.on('error', reject);
-    child.on('exit', (code, signal) => {
-      if (result !== undefined) resolve(result);
-      else reject(new Error(`${file} ended without a result: ${signal ?? code}`));
-    });
+    child.send(trial, (error) => error && fail(error));
   });
 }

@@ -96,49 +96,39 @@ function writeKills(found: ReadonlyMap<string, Kill | undefined>, { from, minute
   writeFileSync(KILLS, `${JSON.stringify(Object.fromEntries(kept), undefined, 2)}\n`);
 }
 
-async function killOf(hunter: Hunter, mutant: Mutant, plan: Plan, last: Kill | undefined) {
-  const cpuSeconds = plan.minutes * 60;
-  if (plan.known && last !== undefined) {
-    const range = { first: last.seed, last: last.seed, cpuSeconds: Number.POSITIVE_INFINITY };
-    const again = await hunter.hunt(mutant, range);
-    if (again.kind === 'caught') return { ...last, invariant: again.invariant };
-  }
-  const range = { first: plan.from, last: Number.MAX_SAFE_INTEGER, cpuSeconds };
-  const found = await hunter.hunt(mutant, range);
-  if (found.kind === 'missed') {
-    console.log(`${mutant.name}: SURVIVES ${found.seeds} seeds, ${found.cpuSeconds.toFixed(0)} s`);
-    return undefined;
-  }
-  const { seed, invariant, message } = found;
-  const time = Math.round(found.cpuSeconds * 10) / 10;
-  const line = message.split('\n')[0]?.slice(0, 160);
-  console.log(`${mutant.name}: ${invariant} at seed ${seed} after ${time} s: ${line}`);
-  return { seed, invariant, cpuSeconds: time };
+function* seedsOf({ known, from }: Plan, last: Kill | undefined): Iterable<number> {
+  const first = known ? last?.seed : undefined;
+  if (first !== undefined) yield first;
+  for (let seed = from; ; seed++) if (seed !== first) yield seed;
 }
 
 async function main(): Promise<number> {
   const plan = planTyped();
   if (plan === undefined) return 2;
   const kills = readKills();
-  const hunter = new Hunter();
   const isWhole = plan.mutants === MUTANTS;
   const unfinished = isWhole ? new Unfinished(UNFINISHED, MUTANTS) : undefined;
   const waiting = plan.mutants.filter((mutant) => unfinished?.has(mutant) ?? true);
   const count = waiting.length;
   if (count < plan.mutants.length) console.log(`continues the last run: ${count} mutants are left`);
   const found = new Map<string, Kill | undefined>();
-  const work = async (): Promise<void> => {
+  const hunters = waiting.slice(0, plan.jobs).map(() => new Hunter([...waiting]));
+  const work = async (hunter: Hunter): Promise<void> => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-      const kill = await killOf(hunter, mutant, plan, kills.get(mutant.name));
+      const last = kills.get(mutant.name);
+      let kill = await hunter.hunt(mutant, seedsOf(plan, last), plan.minutes * 60);
+      // The recorded time stays that of the search which found the seed.
+      if (plan.known && last && kill?.seed === last.seed)
+        kill = { ...last, invariant: kill.invariant };
       found.set(mutant.name, kill);
       writeKills(new Map([[mutant.name, kill]]), plan);
       if (kill !== undefined) unfinished?.killed(mutant);
     }
   };
   try {
-    await Promise.all(Array.from({ length: plan.jobs }, work));
+    await Promise.all(hunters.map(work));
   } finally {
-    hunter.close();
+    for (const hunter of hunters) hunter.close();
   }
   const survivors = [...found].flatMap(([name, kill]) => (kill === undefined ? name : []));
   const tried = plan.mutants.filter(({ name }) => found.has(name));

@@ -25,24 +25,31 @@ export interface Mutant {
   readonly scenario?: ScenarioName;
 }
 
-/**
- * Applies the mutant's edits for `file` to `text`. Throws if a `find` text does not occur exactly
- * once, which means that the mutant must be updated to the current code.
- */
+export interface Span {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Throws unless the edit's text occurs exactly once. */
+export function locate(mutant: Mutant, { file, find }: Edit, text: string): Span {
+  const matches = [...text.matchAll(patternOf(find))];
+  const [match] = matches;
+  if (match === undefined || matches.length !== 1) {
+    throw new Error(
+      `mutant ${mutant.name}: in ${file} this occurs ${matches.length} times, not once:\n` +
+        `${find}\nAdapt the mutant to the present code.`,
+    );
+  }
+  return { start: match.index, end: match.index + match[0].length };
+}
+
+/** Applies the mutant's edits for `file` to `text`. */
 export function applyEdits(mutant: Mutant, file: string, text: string): string {
   let changed = text;
   for (const edit of mutant.edits) {
     if (edit.file !== file) continue;
-    const matches = [...changed.matchAll(patternOf(edit.find))];
-    const [match] = matches;
-    if (match === undefined || matches.length !== 1) {
-      throw new Error(
-        `mutant ${mutant.name}: in ${file} this occurs ${matches.length} times, not once:\n` +
-          `${edit.find}\nAdapt the mutant to the present code.`,
-      );
-    }
-    const end = match.index + match[0].length;
-    changed = changed.slice(0, match.index) + edit.replace + changed.slice(end);
+    const { start, end } = locate(mutant, edit, changed);
+    changed = changed.slice(0, start) + edit.replace + changed.slice(end);
   }
   return changed;
 }

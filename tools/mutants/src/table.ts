@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts';
 export interface Kill {
   readonly seed: number;
   readonly invariant: string;
-  /** CPU time from the start of the process to the violation. */
+  /** CPU time of the search. */
   readonly cpuSeconds: number;
 }
 
