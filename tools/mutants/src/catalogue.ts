@@ -27,15 +27,18 @@ const foundIn = (scenario: ScenarioName, ...groups: (readonly Mutant[])[]): Muta
 
 /** All mutants, in the order of the table. */
 export const MUTANTS: readonly Mutant[] = [
-  foundIn('undeferred', ELECTIONS, LOG_MUTANTS, READS),
+  foundIn('elections', ELECTIONS, LOG_MUTANTS, READS),
   foundIn('deferral', DEFERRAL_MUTANTS),
-  foundIn('undeferred', NOTICES, MEMBERSHIP, SNAPSHOTS, STORAGE),
+  foundIn('elections', NOTICES),
+  foundIn('membership', MEMBERSHIP),
+  foundIn('undeferred', SNAPSHOTS),
+  foundIn('power-loss', STORAGE),
   foundIn('lost-term', TERMS),
   foundIn('undeferred', TIME, COMMANDS, LOCKS),
   foundIn('bridge', BRIDGE),
   foundIn('consul', CONSUL),
   foundIn('undeferred', ADAPTERS),
-  foundIn('careless', SHARING),
+  foundIn('scheduler', SHARING),
   foundIn('tenants', TENANTS),
   foundIn('upgrade', UPGRADES),
   foundIn('restores', UNDONE),

@@ -81,6 +81,7 @@ class Run {
   run(): RunResult {
     const [world, oracle, settings] = [this.#world, this.#oracle, this.#settings];
     const broken = settings.checksSharing && brokenPromises(world.seed)[0];
+    if (settings.checksSharing) oracle.count('scheduler checked');
     if (broken) world.fail(...broken);
     const reached = (node: SimNode | undefined, name: string): void => {
       oracle.probe(node, name);

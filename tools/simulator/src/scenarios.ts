@@ -67,6 +67,13 @@ const FEW_CLIENTS: Fixed = {
   ...{ clientsPerNode: 1, thinkMs: 500, doorClients: 0, scriptClients: 0 },
   ...{ bridgedClients: 0, consulClients: 0, repeatingClients: 0 },
 };
+
+/** Few clients on at least three members, under only these kinds of fault. */
+const focused = (kinds: readonly FaultKind[], fixed: Fixed = {}): Draws => ({
+  settings: (world) => withMajority(drawSettings(world, { ...LEAN, ...FEW_CLIENTS, ...fixed })),
+  faults: (world, settings, only = kinds) => drawFaults(world, settings, only),
+});
+
 /** Their clients pipeline, so a release can queue behind other requests. */
 const QUEUED_LOCKS = ['mutex', 'lockService', 'campaign', 'setNx', 'lockCommand'];
 const DEFAULT_TIMEOUTS = { electionMs: 1000, requestTimeoutMs: 7000 };
@@ -94,6 +101,89 @@ const TABLE = {
     weight: 2,
     ...cluster({ ...LEAN, consulClients: 0 }),
     reaches: ['lost leadership'],
+  },
+  elections: {
+    weight: 1,
+    ...focused([
+      'kill',
+      'mute',
+      'reset',
+      'slow disk',
+      'transfer',
+      'unheard candidate',
+      'leader in a minority',
+    ]),
+    reaches: ['log overwritten', 'former leader told of a later term'],
+  },
+  'diverging-logs': {
+    weight: 1,
+    ...focused(['isolate', 'mute', 'kill', 'transfer', 'stuck disk'], {
+      members: 3,
+      thinkMs: 100,
+      electionMs: 500,
+      tuning: { deferralMs: 5 },
+    }),
+    reaches: ['append conflicts', 'log overwritten'],
+  },
+  snapshots: {
+    weight: 1,
+    ...focused(['deaf', 'resets in a row', 'power loss at a disk call'], {
+      members: 3,
+      scriptClients: 2,
+      tuning: { logEntriesMax: 3, logEntriesTrailing: 0 },
+    }),
+    reaches: ['snapshot installed'],
+  },
+  'bridge-only': {
+    weight: 2,
+    ...focused(['reset'], {
+      members: 3,
+      clientsPerNode: 0,
+      bridgedClients: 2,
+      hasVariedBridges: true,
+      thinkMs: 100,
+    }),
+    reaches: ['bridged turn kept for its claimant', 'bridge unbind: done'],
+  },
+  minority: {
+    weight: 1,
+    ...focused(['leader in a minority'], { members: 5, thinkMs: 200 }),
+    reaches: each('read at ', 'a deposed leader', 'the follower of a deposed leader'),
+  },
+  membership: {
+    weight: 1,
+    ...focused(['exchange', 'replace', 'churn', 'demote'], { members: 3 }),
+    reaches: ['joint configuration in force'],
+  },
+  'power-loss': {
+    weight: 1,
+    ...focused(['power loss at a disk call', 'power loss in recovery', 'sync error'], {
+      members: 3,
+      segmentBytes: 4096,
+      thinkMs: 200,
+    }),
+    reaches: ['torn record cut'],
+  },
+  'bit-rot': {
+    weight: 1,
+    ...focused(['bit rot', 'last copies'], { members: 3 }),
+    reaches: ['log is damaged', 'log repaired'],
+  },
+  'lagging-member': {
+    weight: 1,
+    ...focused(['pause', 'deaf', 'mute'], {
+      members: 3,
+      clientsPerNode: 0,
+      doorClients: 1,
+      repeatingClients: 3,
+      thinkMs: 100,
+    }),
+    reaches: ['snapshot installed', 'lock confirmed to a repeating client'],
+  },
+  scheduler: {
+    weight: 2,
+    ...focused([], { checksSharing: true, faultsMs: 0 }),
+    reaches: ['scheduler checked'],
   },
   bridge: {
     weight: 2,

@@ -50,6 +50,7 @@ export const ADAPTERS: readonly Mutant[] = [
   },
   {
     name: 'ping-answered-after-pause',
+    scenario: 'lagging-member',
     title: 'a ping after a long silence is answered before its session is renewed',
     killedBy: ['LeaseNeverEarly'],
     edits: [
@@ -94,6 +95,7 @@ export const ADAPTERS: readonly Mutant[] = [
   },
   {
     name: 'messages-skipped-on-install',
+    scenario: 'snapshots',
     title: 'subscribers stay connected when a snapshot skips messages',
     edits: [
       {

@@ -53,6 +53,7 @@ export const BRIDGE: readonly Mutant[] = [
   },
   {
     name: 'fastest-poller-wins',
+    scenario: 'bridge-only',
     title: 'any poller can take the turn of another',
     killedBy: ['PollersGetTurns'],
     edits: [
@@ -122,8 +123,8 @@ export const BRIDGE: readonly Mutant[] = [
   },
   {
     name: 'bound-over-two-recipes',
+    scenario: 'bridge-only',
     title: 'a lock is bridged while Curator and kazoo both hold it',
-    scenario: 'varied-bridge',
     killedBy: ['OneHolder'],
     edits: [{ file: PROCEDURES, find: 'former.recipe !== one.recipe', replace: 'false' }],
   },

@@ -18,6 +18,7 @@ export const COMMANDS: readonly Mutant[] = [
   },
   {
     name: 'gap-applies',
+    scenario: 'elections',
     title: 'a run that leaves out numbers of its origin applies',
     edits: [
       {

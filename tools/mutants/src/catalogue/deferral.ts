@@ -7,18 +7,21 @@ const REPLICATION = 'packages/raft/src/replication.ts';
 export const DEFERRAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'quorum-deferred',
+    scenario: 'elections',
     title: 'a leader chooses too few followers for a quorum',
     killedBy: ['QuorumAtOnce'],
     edits: [{ file: DEFERRAL, find: 'missing > 0; missing--', replace: 'missing > 1; missing--' }],
   },
   {
     name: 'stalled-partner-kept',
+    scenario: 'elections',
     title: 'a follower that does not answer stays in the chosen quorum',
     killedBy: ['QuorumAtOnce'],
     edits: [{ file: DEFERRAL, find: 'peer.slow = true;', replace: '' }],
   },
   {
     name: 'awaited-commit-deferred',
+    scenario: 'elections',
     title: 'a follower hears late that its own command is committed',
     killedBy: ['AwaitedAtOnce'],
     edits: [
@@ -31,6 +34,7 @@ export const DEFERRAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-index-deferred',
+    scenario: 'elections',
     title: 'a follower gets a read index without the entries up to it',
     killedBy: ['AwaitedAtOnce'],
     edits: [
@@ -43,6 +47,7 @@ export const DEFERRAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'deferred-never-sent',
+    scenario: 'elections',
     title: 'a leader forgets what it has held back from an idle follower',
     killedBy: ['DeferralEnds'],
     edits: [
@@ -55,6 +60,7 @@ export const DEFERRAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'deferred-voter-confirms',
+    scenario: 'minority',
     title: 'a voter that was left out of a read round counts as having confirmed it',
     killedBy: ['LinearizableRead'],
     edits: [

@@ -91,6 +91,7 @@ export const ELECTIONS: readonly Mutant[] = [
   },
   {
     name: 'quorum-of-half',
+    scenario: 'membership',
     title: 'an election is won with half of the votes',
     edits: [
       {
@@ -146,6 +147,7 @@ export const ELECTIONS: readonly Mutant[] = [
   },
   {
     name: 'damaged-member-votes',
+    scenario: 'bit-rot',
     title: 'a member with a damaged log votes like any other',
     edits: [
       {

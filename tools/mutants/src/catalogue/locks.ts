@@ -75,6 +75,7 @@ export const LOCKS: readonly Mutant[] = [
   },
   {
     name: 'late-acquire-resets',
+    scenario: 'lagging-member',
     title: 'a late ACQUIRE sets the time and the connection of a lock',
     killedBy: ['ConfirmedStands'],
     edits: [
@@ -87,6 +88,7 @@ export const LOCKS: readonly Mutant[] = [
   },
   {
     name: 'late-extend-shortens',
+    scenario: 'lagging-member',
     title: 'a late EXTEND shortens a lock',
     killedBy: ['ConfirmedStands'],
     edits: [
@@ -99,6 +101,7 @@ export const LOCKS: readonly Mutant[] = [
   },
   {
     name: 'late-share-shortens',
+    scenario: 'lagging-member',
     title: 'a late request shortens a share',
     killedBy: ['ConfirmedStands'],
     edits: [
@@ -111,6 +114,7 @@ export const LOCKS: readonly Mutant[] = [
   },
   {
     name: 'grantee-never-late',
+    scenario: 'lagging-member',
     title: 'the connection that got a lock may shorten it after another has extended it',
     killedBy: ['ConfirmedStands'],
     edits: [
@@ -123,6 +127,7 @@ export const LOCKS: readonly Mutant[] = [
   },
   {
     name: 'lock-ends-with-first-lease',
+    scenario: 'lagging-member',
     title: 'a lock ends with one connection although another was promised it',
     killedBy: ['ConfirmedStands'],
     edits: [
@@ -135,6 +140,7 @@ export const LOCKS: readonly Mutant[] = [
   },
   {
     name: 'late-waiter-replaces',
+    scenario: 'lagging-member',
     title: 'a late request puts a live one out of the queue',
     killedBy: ['ConfirmedStands'],
     edits: [
@@ -147,6 +153,7 @@ export const LOCKS: readonly Mutant[] = [
   },
   {
     name: 'give-back-unconditional',
+    scenario: 'lagging-member',
     title: 'a member gives back a lock that its owner has asked for again',
     killedBy: ['ConfirmedStands'],
     edits: [
@@ -159,6 +166,7 @@ export const LOCKS: readonly Mutant[] = [
   },
   {
     name: 'subscription-confirmed-early',
+    scenario: 'lagging-member',
     title: 'SUBSCRIBE is confirmed before the other members can count it',
     killedBy: ['SubscriptionCounts'],
     edits: [
@@ -171,6 +179,7 @@ export const LOCKS: readonly Mutant[] = [
   },
   {
     name: 'subscribers-counted-stale',
+    scenario: 'lagging-member',
     title: 'PUBSUB NUMSUB is answered without a read index',
     killedBy: ['SubscriptionCounts'],
     edits: [

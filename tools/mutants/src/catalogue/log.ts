@@ -129,6 +129,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'previous-term-not-compared',
+    scenario: 'diverging-logs',
     title: 'an append is accepted whatever the term of the entry before it',
     edits: [
       {

@@ -19,6 +19,7 @@ export const NOTICES: readonly Mutant[] = [
   },
   {
     name: 'notice-during-change',
+    scenario: 'membership',
     title: 'a leader sends a notice while a configuration entry is not applied',
     killedBy: ['NoticeSettled'],
     edits: [
@@ -68,6 +69,7 @@ export const NOTICES: readonly Mutant[] = [
   },
   {
     name: 'notice-for-unmatched-log',
+    scenario: 'diverging-logs',
     title: 'a follower whose log differs gets a notice, and commits its own entries on it',
     killedBy: ['CommitNoticed', 'DurableQuorum', 'StateMachineSafety'],
     edits: [
@@ -83,6 +85,7 @@ export const NOTICES: readonly Mutant[] = [
   },
   {
     name: 'damaged-takes-notice',
+    scenario: 'bit-rot',
     title: 'a follower with a damaged log commits on a notice',
     killedBy: ['DamagedWaits'],
     edits: [{ file: NOTICE, find: 'if (!core.mayVote) return;', replace: '' }],
@@ -101,6 +104,7 @@ export const NOTICES: readonly Mutant[] = [
   },
   {
     name: 'follower-read-misses-notice',
+    scenario: 'diverging-logs',
     title: "a follower that confirms its own read gets the leader's commit index",
     killedBy: ['LinearizableRead'],
     edits: [

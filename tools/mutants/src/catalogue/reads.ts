@@ -17,6 +17,7 @@ export const READS: readonly Mutant[] = [
   },
   {
     name: 'read-without-quorum',
+    scenario: 'minority',
     title: 'a leader answers reads without asking a quorum whether it still leads',
     edits: [
       {
@@ -33,6 +34,7 @@ export const READS: readonly Mutant[] = [
   },
   {
     name: 'read-confirmed-by-its-asker',
+    scenario: 'minority',
     title: 'a leader takes itself and whoever forwards a read for a quorum, however many voters',
     edits: [
       {

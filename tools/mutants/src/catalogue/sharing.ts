@@ -5,6 +5,7 @@ const CLIENTS = 'packages/replica/src/clients';
 export const SHARING: readonly Mutant[] = [
   {
     name: 'no-scheduler',
+    scenario: 'careless',
     title: "clients' work starts at once, in the order of its arrival",
     killedBy: ['RenewerKeepsLease'],
     edits: [
@@ -143,6 +144,7 @@ export const SHARING: readonly Mutant[] = [
   },
   {
     name: 'held-session-lives',
+    scenario: 'careless',
     title: 'a ZooKeeper session is renewed for as long as it is held back',
     killedBy: ['SilentHolderExpires'],
     edits: [

@@ -93,6 +93,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-not-durable',
+    scenario: 'snapshots',
     title: 'a snapshot is acknowledged before it is on disk',
     edits: [
       {
@@ -104,6 +105,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
   },
   {
     name: 'expiry-hidden-by-snapshot',
+    scenario: 'lagging-member',
     title: 'a member does not learn from a snapshot that its incarnation has expired',
     edits: [
       {

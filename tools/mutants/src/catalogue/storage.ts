@@ -43,6 +43,7 @@ export const STORAGE: readonly Mutant[] = [
   },
   {
     name: 'damage-called-torn',
+    scenario: 'bit-rot',
     title: 'damage of what was durable is taken for a torn tail and cut off',
     edits: [
       {
@@ -65,6 +66,7 @@ export const STORAGE: readonly Mutant[] = [
   },
   {
     name: 'older-log-unnoticed',
+    scenario: 'undeferred',
     title: 'a member goes on although a peer saw it apply entries that its log lacks',
     edits: [
       { file: POSITIONS, find: 'if (index > lastIndex) return', replace: 'if (false) return' },
@@ -72,6 +74,7 @@ export const STORAGE: readonly Mutant[] = [
   },
   {
     name: 'older-incarnation-unnoticed',
+    scenario: 'undeferred',
     title: 'a member goes on in an incarnation that another copy of its directory has used',
     edits: [
       { file: POSITIONS, find: 'this.checkIncarnation(recorded);', replace: '' },
@@ -113,6 +116,7 @@ export const STORAGE: readonly Mutant[] = [
   },
   {
     name: 'group-keeps-first-state',
+    scenario: 'diverging-logs',
     title: 'of several hard states in one write the first one is kept',
     edits: [
       {

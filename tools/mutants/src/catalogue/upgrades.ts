@@ -44,6 +44,7 @@ export const UPGRADES: readonly Mutant[] = [
   },
   {
     name: 'newer-command-enters-log',
+    scenario: 'quiet-upgrade',
     title: "a command above the cluster's feature level is proposed",
     killedBy: ['NothingNewerStored'],
     edits: [
