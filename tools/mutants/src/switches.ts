@@ -1,5 +1,5 @@
 // Bundling, loading and warming up the simulator cost more than most searches. So one bundle holds
-// many mutants: a function starts with a mutated copy of its body, which `globalThis.mutant` selects.
+// many mutants: a function starts with mutated copies of its body. `globalThis.mutant` selects one.
 import { parseAst } from 'vite';
 import { applyEdits, locate, type Mutant, type Span } from './mutant.ts';
 

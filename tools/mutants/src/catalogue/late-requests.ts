@@ -153,6 +153,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   },
   {
     name: 'overtaken-applied',
+    scenario: 'frozen-member',
     title: 'apply keeps a late command that changes a newer value',
     killedBy: LATE_EFFECT,
     edits: [
