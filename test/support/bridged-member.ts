@@ -1,11 +1,12 @@
 // One in-process member with the ports of all four protocols, whose time passes only on request.
+
 import { onTestFinished } from 'vitest';
 import {
   CONSUL_NAMED_HOLDS,
   consulExtension,
   openConsul,
 } from '../../packages/adapter-consul/src/index.ts';
-import { ManualClock, random, scheduler } from '../../packages/adapter-consul/test/open-port.ts';
+import { random, scheduler } from '../../packages/adapter-consul/test/open-port.ts';
 import { ETCD, etcdExtension, startEtcdServer } from '../../packages/adapter-etcd/src/index.ts';
 import {
   redisExtension,
@@ -26,6 +27,7 @@ import {
   encodeUnbind,
 } from '../../packages/state-machine/src/index.ts';
 import { Etcd } from './etcd.ts';
+import { ManualClock } from './manual-clock.ts';
 import { Redis, RedisError, type Reply } from './redis.ts';
 import { BodyReader, body, Op, ZooKeeper } from './zookeeper.ts';
 

@@ -1,10 +1,12 @@
 // A member that starts attracts no client that another member could serve.
+
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
-import { connect, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
+import { accepts } from '../support/launcher.ts';
 import { freePorts } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { pass, until } from '../support/until.ts';
@@ -20,15 +22,6 @@ beforeAll(async () => {
   cluster = await Cluster.start(3, [], { env });
 });
 afterAll(() => cluster?.stop());
-
-function accepts(port: number): Promise<boolean> {
-  const socket = connect(port, '127.0.0.1');
-  const outcome = once(socket, 'connect').then(
-    () => true,
-    () => false,
-  );
-  return outcome.finally(() => socket.destroy());
-}
 
 /** Polls often, because the first milliseconds of an open port are what is tested. */
 async function opened(port: number): Promise<void> {

@@ -9,16 +9,15 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { decodePiece, readAll } from '@lockstep/backup';
 import { afterAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { timeOf } from '../src/cli/time.ts';
 import { lockstep, lockstepJson } from './run-command.ts';
 import { START_MS, WrittenArchive } from './written-archive.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'lockstep-archive-'));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = temporaryDirectory(afterAll, 'lockstep-archive-');
 const fresh = (): string => mkdtempSync(join(root, 'a'));
 const at = (seconds: number) => ['--at', new Date(START_MS + 1000 * seconds).toISOString()];
 

@@ -1,14 +1,13 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { claimPort, withoutTakenPorts } from '../src/settings/default-ports.ts';
 import { readServeSettings } from '../src/settings/sources.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'lockstep-default-ports-'));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryDirectory(afterAll, 'lockstep-default-ports-');
 const ZOO = { 'zoo-cfg': join(directory, 'zoo.cfg') };
 writeFileSync(ZOO['zoo-cfg'], 'clientPort=2182');
 const ETCD = { 'advertise-client-urls': 'http://127.0.0.1:2379' };

@@ -1,14 +1,13 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { withDualStack } from '../src/settings/dual-stack.ts';
 import { readServeSettings } from '../src/settings/sources.ts';
 
 type Given = Record<string, string>;
 
-const directory = mkdtempSync(join(tmpdir(), 'lockstep-dual-stack-'));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryDirectory(afterAll, 'lockstep-dual-stack-');
 
 function file(name: string, ...lines: string[]): string {
   writeFileSync(join(directory, name), lines.join('\n'));

@@ -1,15 +1,14 @@
 import { X509Certificate } from 'node:crypto';
 import * as fs from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { publishedAddresses } from '../src/adapters/registry.ts';
 import { openMemberData } from '../src/member/data.ts';
 import { readServeSettings } from '../src/settings/sources.ts';
 import { lockstep, lockstepJson } from './run-command.ts';
 
-const root = fs.mkdtempSync(join(tmpdir(), 'lockstep-init-'));
-afterAll(() => fs.rmSync(root, { recursive: true, force: true }));
+const root = temporaryDirectory(afterAll, 'lockstep-init-');
 
 let count = 0;
 const unused = () => join(root, `cluster ${count++}`);

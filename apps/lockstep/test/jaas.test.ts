@@ -1,13 +1,12 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { readServeSettings } from '../src/settings/sources.ts';
 import { JAAS_FILES, PROPERTIES, server } from './jaas-files.ts';
 
 const KEY = 'java.security.auth.login.config';
-const root = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
-afterAll(() => rmSync(root, { recursive: true }));
+const root = temporaryDirectory(afterAll, 'lockstep-test-');
 
 /** `DIR` in zoo.cfg stands for the directory of the files. */
 function read(files: Record<string, string | Buffer>, flags = {}, environment = {}) {

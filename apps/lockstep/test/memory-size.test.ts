@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { cgroupMemoryBytes } from '../src/member/cgroup-memory.ts';
 import {
   dataLimitBytes,
@@ -79,8 +79,7 @@ it.each([
   ['a container in version 1', '4:memory:/docker/1f\n', { 'memory/memory.stat': stat(500) }, 500],
   ['a system without cgroups', '', {}, Infinity],
 ])('reads the memory limit of %s', (_, cgroups, limits, bytes) => {
-  const root = mkdtempSync(join(tmpdir(), 'lockstep-cgroup-'));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = temporaryDirectory(onTestFinished, 'lockstep-cgroup-');
   const files = Object.entries(limits).map(([name, text]) => [`sys/fs/cgroup/${name}`, text]);
   for (const [name, text] of [['proc/self/cgroup', cgroups], ...files]) {
     mkdirSync(dirname(join(root, name)), { recursive: true });

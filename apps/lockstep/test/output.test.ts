@@ -1,7 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { pathOf } from '../src/cli/completion.ts';
 import { createProgram } from '../src/cli/program.ts';
 import { commandsBelow } from '../src/cli/shared-flags.ts';
@@ -113,8 +113,7 @@ describe('progress', () => {
 });
 
 it('config names the source of each value, and hides secrets', async ({ onTestFinished }) => {
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory(onTestFinished, 'lockstep-test-');
   const file = join(directory, 'member.yaml');
   writeFileSync(file, 'name: file\ndata-dir: /file\nlisten-etcd: none\nredis-password: s3cret\n');
   vi.stubEnv('LOCKSTEP_NAME', 'variable');

@@ -1,12 +1,10 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { operatedMember } from './operated-member.ts';
 
 it("a snapshot's summary counts keys, and not scripts or sessions", async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-snapshot-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory(onTestFinished, 'lockstep-snapshot-');
   const member = await operatedMember();
   await member.redis('HSET', 'report', 'a', 1, 'b', 2);
   await member.redis('SCRIPT', 'LOAD', 'return 1');

@@ -1,14 +1,14 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { homedir, tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { optionSeeds } from '../src/settings/option-seeds.ts';
 import { parseDuration } from '../src/settings/option-value.ts';
 import { variableOf } from '../src/settings/options.ts';
 import { readServeSettings } from '../src/settings/sources.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = temporaryDirectory(afterAll, 'lockstep-test-');
 
 function file(name: string, content: string | Buffer) {
   writeFileSync(join(directory, name), content);

@@ -1,13 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { lockstep } from './run-command.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'lockstep-wrong-place-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = temporaryDirectory(afterAll, 'lockstep-wrong-place-');
 
 it.for([
   ['status', 'no/such/backup'],

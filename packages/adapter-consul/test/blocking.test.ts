@@ -1,6 +1,7 @@
 import { SINCE } from '@lockstep/model/internal';
 import { encodeAdvanceRevision, encodeForceNewCluster } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { BlockingQueries } from '../src/local/blocking-queries.ts';
 import { encodeTxn, NEVER_OUTDATED } from '../src/procedures/txn.ts';
 import { TOMBSTONES_MAX } from '../src/state/entry-writes.ts';
@@ -8,7 +9,7 @@ import { keyIndexes } from '../src/state/indexes.ts';
 import { DELETED_PREFIXES, ENTRIES, TOMBSTONES } from '../src/state/keyspaces.ts';
 import { operation, type Verb } from '../src/state/operation.ts';
 import { TRUE } from '../src/wire/call.ts';
-import { apply, ManualClock, openPort, openReplica, random, scheduler } from './open-port.ts';
+import { apply, openPort, openReplica, random, scheduler } from './open-port.ts';
 
 const all = (verb: Verb, keys: string[]) =>
   encodeTxn({

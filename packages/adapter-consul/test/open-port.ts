@@ -7,6 +7,7 @@ import type { Clock } from '@lockstep/model';
 import { createLocalReplica, LocalCheckpoint, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine, encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { onTestFinished } from 'vitest';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { type ConsulOptions, consulExtension, type OpenConsul, openConsul } from '../src/index.ts';
 
 export const scheduler = { post: (callback: () => void) => void setImmediate(callback) };
@@ -14,32 +15,6 @@ export const random = {
   u32: () => randomInt(2 ** 32),
   fill: (bytes: Uint8Array) => void randomFillSync(bytes),
 };
-
-/** Timers run only in `advance`. */
-export class ManualClock implements Clock {
-  /** Added at each reading, so that the scheduler finds that work takes time. */
-  readingMs = 0;
-  #nowMs = 0;
-  readonly #timers = new Set<{ atMs: number; callback: () => void }>();
-  monotonicMs = () => {
-    this.#nowMs += this.readingMs;
-    return this.#nowMs;
-  };
-  wallMs = () => 1_800_000_000_000 + this.#nowMs;
-
-  setTimer(delayMs: number, callback: () => void) {
-    const timer = { atMs: this.#nowMs + delayMs, callback };
-    this.#timers.add(timer);
-    return { cancel: () => void this.#timers.delete(timer) };
-  }
-
-  advance(ms: number): void {
-    this.#nowMs += ms;
-    for (const timer of [...this.#timers]) {
-      if (timer.atMs <= this.#nowMs && this.#timers.delete(timer)) timer.callback();
-    }
-  }
-}
 
 export interface Answer {
   readonly status: number;

@@ -9,6 +9,7 @@ import {
   type TenantOptions,
 } from '@lockstep/tenants/testing';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
 import type { ConsulOptions } from '../src/index.ts';
 import { BlockingQueries, QUERIES_MAX } from '../src/local/blocking-queries.ts';
 import { ROUTES } from '../src/session/api.ts';
@@ -16,7 +17,7 @@ import { TENANT_RULES } from '../src/session/tenant-rules.ts';
 import { ENTRIES } from '../src/state/keyspaces.ts';
 import { VERBS } from '../src/state/operation.ts';
 import { type Call, TRUE } from '../src/wire/call.ts';
-import { type Answer, ManualClock, openPort, openReplica, random, scheduler } from './open-port.ts';
+import { type Answer, openPort, openReplica, random, scheduler } from './open-port.ts';
 
 const PATIENT = { timeout: 60_000, interval: 10 };
 const UNKNOWN_ID = '11111111-1111-4111-1111-111111111111';

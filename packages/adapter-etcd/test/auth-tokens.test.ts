@@ -1,11 +1,11 @@
 import { generateKeyPairSync } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Metadata } from '@grpc/grpc-js';
 import { SignJWT } from 'jose';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nodeClock, nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { WatchCreateRequest } from '../src/gen/rpc.ts';
 import { parseTokenOption } from '../src/local/auth/token-option.ts';
 import { WatchHub } from '../src/local/hub.ts';
@@ -15,8 +15,7 @@ import { AUTH, KV, WATCH } from '../src/wire/api.ts';
 import type { Call, RpcError } from '../src/wire/call.ts';
 import { b, countingRandom, EtcdFixture } from './etcd-fixture.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'auth-keys-'));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryDirectory(afterAll, 'auth-keys-');
 
 const file = (name: string, content: string | Buffer): string => {
   const path = join(directory, name);

@@ -1,12 +1,9 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { commandTable } from '../src/commands/command-table.ts';
-import { openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
 
 async function callerAt(level?: number): Promise<(line: string) => Promise<string>> {
-  const server = await openServer({}, undefined, level);
-  const client = await RawClient.open(server.port);
-  onTestFinished(() => server.close());
+  const { client } = await connected({}, undefined, level);
   return (line) => client.call(...line.split(' '));
 }
 

@@ -1,18 +1,13 @@
-import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type OpenServer, openServer } from './open-server.ts';
+import { beforeEach, expect, it } from 'vitest';
+import { connected } from './connected.ts';
+import type { OpenServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 let server: OpenServer;
 let client: RawClient;
 
 beforeEach(async () => {
-  server = await openServer();
-  client = await RawClient.open(server.port);
-});
-
-afterEach(async () => {
-  client.close();
-  await server.close();
+  ({ server, client } = await connected());
 });
 
 const setUser = (...rules: string[]) => client.call('ACL', 'SETUSER', 'ann', ...rules);

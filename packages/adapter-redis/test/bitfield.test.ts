@@ -1,13 +1,11 @@
 // The replies are compared with Redis in test/interop. This has what differs from Redis.
+
 import { LIMITS } from '@lockstep/model';
-import { expect, it, onTestFinished } from 'vitest';
-import { openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { expect, it } from 'vitest';
+import { connected } from './connected.ts';
 
 it('grows a string to the size limit, and changes nothing if one write goes beyond', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
-  onTestFinished(() => server.close());
+  const { client } = await connected();
   const call = (line: string) => client.call(...line.split(' '));
   const end = LIMITS.commandBytesMaxRedis;
 

@@ -3,6 +3,7 @@ import { keyspaceOf } from '../src/state/keyspaces.ts';
 import type { ScanIndex } from '../src/state/scan.ts';
 import { NAMES_MAX, OVER_BUDGET } from '../src/wire/errors.ts';
 import { ReplyWriter } from '../src/wire/reply-writer.ts';
+import { connected } from './connected.ts';
 import { ManualClock, nodeScheduler } from './node-ports.ts';
 import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
@@ -120,9 +121,7 @@ it('cuts long words for MONITOR and long names for CLIENT LIST', async () => {
 });
 
 it('has the very index back after a flush that was undone', async () => {
-  const server = await openServer();
-  onTestFinished(() => server.close());
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   await client.call('SET', 'k', 'v');
   const index = server.replica.state.index<ScanIndex>(keyspaceOf(0));
   const changed = vi.spyOn(index, 'changed');

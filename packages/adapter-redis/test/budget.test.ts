@@ -7,8 +7,7 @@ import type { CommandSpec, Execution } from '../src/state/command.ts';
 import { stringValue } from '../src/state/value.ts';
 import { OVER_BUDGET } from '../src/wire/errors.ts';
 import { OK } from '../src/wire/reply.ts';
-import { openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
 
 const TEXT = 'x'.repeat(60);
 
@@ -89,10 +88,7 @@ it.each([
 });
 
 it('refuses LCS of long strings before it makes their table', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   await client.call('SETRANGE', 'k', '1000000', 'x');
   expect(await client.call('LCS', 'k', 'k')).toBe(`-${OVER_BUDGET}\r\n`);
-  client.close();
-  await server.close();
 });

@@ -1,11 +1,10 @@
 import { expect, it } from 'vitest';
 import { elementKeyspaces } from '../src/state/collections.ts';
-import { openServer } from './open-server.ts';
-import { encode, RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
+import { encode } from './raw-client.ts';
 
 it('frees a large set by and by, and a new one of its name has none of its members', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   const members = Array.from({ length: 1000 }, (_, i) => `member-${i}`);
   await client.call('SADD', 'set', ...members);
   const kept = () => server.replica.state.size(elementKeyspaces[0]!);
@@ -18,24 +17,18 @@ it('frees a large set by and by, and a new one of its name has none of its membe
   for (; kept() > 0 && commands < 20; commands++) await client.call('SET', 'k', `${commands}`);
   expect(kept()).toBe(0);
   expect(commands).toBeLessThanOrEqual(10);
-  client.close();
-  await server.close();
 });
 
 it('frees a large list that is trimmed to nothing by and by', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   await client.call('RPUSH', 'list', ...Array.from({ length: 1000 }, (_, i) => `${i}`));
   expect(await client.call('LTRIM', 'list', '1', '0')).toBe('+OK\r\n');
   expect(await client.call('EXISTS', 'list')).toBe(':0\r\n');
   expect(server.replica.state.size(elementKeyspaces[0]!)).toBe(900 - 100);
-  client.close();
-  await server.close();
 });
 
 it('keeps a small hash in one record and a large one in many, with the same answers', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   const kept = () => server.replica.state.size(elementKeyspaces[0]!);
   const fields = Array.from({ length: 300 }, (_, i) => [`f${i}`, `${i}`]);
   for (const [i, words] of fields.entries()) {
@@ -55,13 +48,10 @@ it('keeps a small hash in one record and a large one in many, with the same answ
   expect(await client.call('EXISTS', 'hash')).toBe(':0\r\n');
   expect(await client.call('HGET', 'copy', 'f7')).toBe('$1\r\nx\r\n');
   expect(kept()).toBe(301);
-  client.close();
-  await server.close();
 });
 
 it('changes a large list at any place as an array would', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   const model = Array.from({ length: 200 }, (_, i) => `${i}`);
   await client.call('RPUSH', 'list', ...model);
   let seed = 7;
@@ -93,13 +83,10 @@ it('changes a large list at any place as an array would', async () => {
     expect(await client.next()).toBe(`${encode(model)}`);
   }
   expect(server.replica.state.size(elementKeyspaces[0]!)).toBe(model.length);
-  client.close();
-  await server.close();
 });
 
 it('keeps a large sorted set in the order of its scores', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   const scores = new Map<string, number>();
   for (let i = 0; i < 1500; i++) {
     const member = `m${(i * 7919) % 1100}`;
@@ -118,53 +105,39 @@ it('keeps a large sorted set in the order of its scores', async () => {
   expect(await client.call('ZRANK', 'zset', names[777]!)).toBe(':777\r\n');
   expect(await client.call('ZREMRANGEBYRANK', 'zset', '0', '899')).toBe(':900\r\n');
   expect(await client.call('ZRANGE', 'zset', '0', '-1')).toBe(`${encode(names.slice(900))}`);
-  client.close();
-  await server.close();
 });
 
 it('ends a set with its expiry', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   await client.call('SADD', 'set', 'a', 'b');
   await client.call('PEXPIRE', 'set', '100');
   server.clock.advance(200);
   server.replica.tick();
   expect(await client.call('SCARD', 'set')).toBe(':0\r\n');
   expect(server.replica.state.size(elementKeyspaces[0]!)).toBe(0);
-  client.close();
-  await server.close();
 });
 
 it('takes long members at random without doing more than it may', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   const long = 'x'.repeat(60_000);
   for (let i = 0; i < 20; i++) await client.call('SADD', 'set', `${i}${long}`);
   expect(await client.call('SRANDMEMBER', 'set', '-9000')).toContain('exceeds its budget');
   await client.call('MULTI');
   await client.call('SRANDMEMBER', 'set', '-9000');
   expect(await client.call('EXEC')).toContain('exceeds its budget');
-  client.close();
-  await server.close();
 });
 
 it('undoes a command that would write more elements than others can wait for', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   const items = new Array<string>(15_000).fill('x');
   expect(await client.call('RPUSH', 'list', ...items)).toContain('exceeds its budget');
   expect(await client.call('EXISTS', 'list')).toBe(':0\r\n');
   expect(server.replica.state.size(elementKeyspaces[0]!)).toBe(0);
-  client.close();
-  await server.close();
 });
 
 it('unites a set with itself twenty thousand times', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   await client.call('SADD', 'set', 'a');
   const same = new Array<string>(20_000).fill('set');
   expect(await client.call('SUNION', ...same)).toBe('*1\r\n$1\r\na\r\n');
-  client.close();
-  await server.close();
 });

@@ -1,5 +1,5 @@
 import { encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { encodeListpack } from '../src/values/dump/packed-lists.ts';
 import {
   encodeLength,
@@ -9,8 +9,9 @@ import {
 } from '../src/values/dump/payload.ts';
 import { readValue } from '../src/values/dump/values.ts';
 import { CommandError } from '../src/wire/errors.ts';
-import { type OpenServer, openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
+import type { OpenServer } from './open-server.ts';
+import type { RawClient } from './raw-client.ts';
 
 let server: OpenServer;
 let client: RawClient;
@@ -18,13 +19,7 @@ const call = (line: string) => client.call(...line.split(' '));
 const token = async (key: string) => Number((await call(`FENCE ${key}`)).slice(1));
 
 beforeEach(async () => {
-  server = await openServer();
-  client = await RawClient.open(server.port);
-});
-
-afterEach(async () => {
-  client.close();
-  await server.close();
+  ({ server, client } = await connected());
 });
 
 const FILLER = '\0'.repeat(100_001);

@@ -1,12 +1,8 @@
-import { expect, it, onTestFinished } from 'vitest';
-import { openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { expect, it } from 'vitest';
+import { connected } from './connected.ts';
 
 it('counts only the first 128 error codes', async () => {
-  const server = await openServer();
-  onTestFinished(() => server.close());
-  const client = await RawClient.open(server.port);
-  onTestFinished(() => client.close());
+  const { client } = await connected();
   for (let i = 0; i <= 200; i++) {
     await client.call('EVAL', 'return {err = ARGV[1]}', '0', `ORDER${i % 200} is taken`);
   }

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
-import { openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
 
 const NOT_ALLOWED = '-ERR This Redis command is not allowed from script';
 const UNKNOWN_DIRECTIVE = '-ERR Unknown option or number of arguments for CONFIG SET';
@@ -43,11 +42,8 @@ it.each([
   [1, 'CONFIG SET lock-barging yes', `${UNKNOWN_DIRECTIVE} - 'lock-barging'`],
   [1, 'CONFIG SET reported-version 8.4.0', `${UNKNOWN_DIRECTIVE} - 'reported-version'`],
 ])('at feature level %i, %s is answered %s', async (level, command, reply) => {
-  const server = await openServer({}, undefined, level);
-  const client = await RawClient.open(server.port);
+  const { client } = await connected({}, undefined, level);
   expect(await client.call(...command.split(' '))).toBe(`${reply}\r\n`);
-  client.close();
-  await server.close();
 });
 
 it.each([
@@ -56,12 +52,9 @@ it.each([
 ])('at feature level %i, SET with and without NX leave %i states', async (level, count) => {
   const hashes = new Set<string>();
   for (const condition of [[], ['NX']]) {
-    const server = await openServer({}, undefined, level);
-    const client = await RawClient.open(server.port);
+    const { server, client } = await connected({}, undefined, level);
     await client.call('SET', 'lock', 'me', 'PX', '1000', ...condition);
     hashes.add(server.replica.state.stateHash());
-    client.close();
-    await server.close();
   }
   expect(hashes.size).toBe(count);
 });

@@ -4,15 +4,13 @@ import { resolveCommand } from '../src/commands/command-table.ts';
 import { decodeFunctions, encodeFunctions } from '../src/values/dump/functions.ts';
 import { withFooter } from '../src/values/dump/payload.ts';
 import { CommandError } from '../src/wire/errors.ts';
-import { openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
 
 const library = (name: string, first: string): string =>
   `#!lua name=${name}\n${first}\nredis.register_function('${name}', function() return 1 end)`;
 
 it('counts what reading new libraries takes', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   const codes = Array.from({ length: 40 }, (_, i) =>
     library(`lib${i}`, 'for i = 1, 120000 do end'),
   );
@@ -25,19 +23,14 @@ it('counts what reading new libraries takes', async () => {
   const failing = library('lib', "for i = 1, 120000 do end error('no')");
   for (let i = 0; i < 40; i++) await client.call('FUNCTION', 'LOAD', failing);
   expect(await client.call('EXEC')).toContain(over);
-  client.close();
-  await server.close();
 });
 
 it('refuses a library that ends in a long error at once', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   const code = library('lib', "error(string.rep(' script: ', 40000) .. '\\n')");
   const began = performance.now();
   expect(await client.call('FUNCTION', 'LOAD', code)).toContain('Error registering functions');
   reportFigure('library with a long error, ms', performance.now() - began);
-  client.close();
-  await server.close();
 });
 
 it('takes no library while there is no space', () => {

@@ -1,11 +1,11 @@
 import { encodeSetOption } from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
+import { connected } from './connected.ts';
 import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 it('counts the keys that expire', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   const after = async (...commands: string[]) => {
     for (const command of commands) await client.call(...command.split(' '));
     return /db0:(.*)/.exec(await client.call('INFO', 'keyspace'))?.[1];
@@ -14,8 +14,6 @@ it('counts the keys that expire', async () => {
   expect(await after('PEXPIRE a 5000', 'PEXPIRE b 3000')).toBe('keys=2,expires=2,avg_ttl=4000');
   expect(await after('PERSIST a', 'DEL b')).toBe('keys=1,expires=0,avg_ttl=0');
   expect(await after('EXPIRE a 9', 'FLUSHDB', 'SET a 1')).toBe('keys=1,expires=0,avg_ttl=0');
-  client.close();
-  await server.close();
 });
 
 it('reports the limit and the traffic that redis_exporter reads', async () => {
@@ -45,20 +43,16 @@ it('reports the limit and the traffic that redis_exporter reads', async () => {
 });
 
 it('reports the version of Redis that it is told to', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   expect(await client.call('CONFIG', 'SET', 'reported-version', '8\r\n')).toContain('8.4.0');
   expect(await client.call('INFO', 'server')).toContain('redis_version:7.2.4\r\n');
   await client.call('CONFIG', 'SET', 'reported-version', '8.4.0');
   expect(await client.call('INFO', 'server')).toContain('redis_version:8.4.0\r\n');
   expect(await client.call('HELLO')).toContain('version\r\n$5\r\n8.4.0\r\n');
-  client.close();
-  await server.close();
 });
 
 it('keeps the newest slow commands while the length of SLOWLOG changes', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   let written = 0;
   const shownAfter = async (length: number, writes: number) => {
     await client.call('CONFIG', 'SET', 'slowlog-max-len', String(length));
@@ -72,6 +66,4 @@ it('keeps the newest slow commands while the length of SLOWLOG changes', async (
   // The command that turns SLOWLOG on is an entry too.
   expect(await shownAfter(3, 1)).toBe('k10 k9');
   expect(await shownAfter(0, 2)).toBeUndefined();
-  client.close();
-  await server.close();
 });

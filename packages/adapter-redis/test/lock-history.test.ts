@@ -1,9 +1,10 @@
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { adapterJournal } from '../../admin/src/history/lock-events.ts';
 import { LockMonitor } from '../../admin/src/index.ts';
 import { commandTable } from '../src/commands/command-table.ts';
 import { redisAdapter } from '../src/index.ts';
 import { LockHistory } from '../src/local/locks/history-view.ts';
+import { connected } from './connected.ts';
 import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -11,12 +12,7 @@ describe('LOCK HISTORY when its room is used up', () => {
   let server: OpenServer;
   let client: RawClient;
   beforeEach(async () => {
-    server = await openServer({});
-    client = await RawClient.open(server.port);
-  });
-  afterEach(async () => {
-    client.close();
-    await server.close();
+    ({ server, client } = await connected({}));
   });
 
   const history = async (name: string): Promise<string> =>
@@ -79,11 +75,8 @@ const namesIn = (reply: string): string =>
     .reverse()
     .join(' ');
 
-it('ends with a gap if the search runs out of time', async ({ onTestFinished }) => {
-  const server = await openServer({ journalOf });
-  const client = await RawClient.open(server.port);
-  onTestFinished(() => server.close());
-  onTestFinished(() => client.close());
+it('ends with a gap if the search runs out of time', async () => {
+  const { client } = await connected({ journalOf });
   await client.call('SET', 'n', 'me', 'NX', 'PX', '600000');
   const { journal } = monitor;
   journal.resume(journal.reached, '');

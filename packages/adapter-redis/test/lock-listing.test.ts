@@ -1,11 +1,9 @@
 import { expect, it } from 'vitest';
 import { redisAdapter } from '../src/index.ts';
-import { openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
 
 it('lists locks one record per step, each once although they change hands meanwhile', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   const names = Array.from({ length: 100 }, (_, i) => `lock-${i}`).sort();
   const takeAll = async (owner: string) => {
     await client.call('DEL', ...names);
@@ -19,6 +17,4 @@ it('lists locks one record per step, each once although they change hands meanwh
   }
   expect(step.value.map(({ name }) => name)).toEqual(names);
   expect(new Set(step.value.map(({ holder }) => holder))).toEqual(new Set(['first', 'second']));
-  client.close();
-  await server.close();
 });

@@ -2,18 +2,16 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { expect, it } from 'vitest';
+import { connected } from './connected.ts';
 import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
 it('holds reads too in a pause of everything', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   client.write('CLIENT PAUSE 5000\r\nINFO server\r\n');
   expect(await client.next()).toBe('+OK\r\n');
   server.clock.advance(5000);
   expect(await client.next()).toContain('uptime_in_seconds:5\r\n');
-  client.close();
-  await server.close();
 });
 
 function nextAccepted(): Promise<Socket> {

@@ -1,4 +1,5 @@
 // KEYS and SCAN with a pattern that has a fixed beginning.
+
 import { fromByteString } from '@lockstep/model';
 import { takeWork } from '@lockstep/model/internal';
 import { LocalImage, submitted } from '@lockstep/replica';
@@ -14,6 +15,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { redisExtension } from '../src/index.ts';
 import { ScanIndex } from '../src/state/scan.ts';
 import { OVER_BUDGET } from '../src/wire/errors.ts';
+import { connected } from './connected.ts';
 import { BOOTSTRAP, type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -22,9 +24,7 @@ const names = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}`);
 
 async function serve(keys: string[], level = FEATURE_LEVEL): Promise<OpenServer> {
-  const server = await openServer({}, undefined, level);
-  onTestFinished(() => server.close());
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected({}, undefined, level);
   for (let from = 0; from < keys.length; from += 5000) {
     await client.call('MSET', ...keys.slice(from, from + 5000).flatMap((key) => [key, 'v']));
   }

@@ -3,6 +3,7 @@ import { LocalImage } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { redisExtension } from '../src/index.ts';
+import { connected } from './connected.ts';
 import { BOOTSTRAP, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -94,8 +95,7 @@ describe('a member reloaded from its image', () => {
   });
 
   it('counts whoever shares a lock against the quota', async () => {
-    const server = await openServer();
-    const client = await RawClient.open(server.port);
+    const { server, client } = await connected();
     const { state } = server.replica;
     const before = state.liveBytes;
     for (const letter of 'abc') {
@@ -105,7 +105,5 @@ describe('a member reloaded from its image', () => {
     expect(state.liveBytes - before).toBeGreaterThan(30_000);
     await client.call('DEL', 'l');
     expect(state.liveBytes).toBe(before);
-    client.close();
-    await server.close();
   });
 });

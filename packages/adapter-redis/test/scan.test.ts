@@ -2,8 +2,7 @@ import type { LiveRecord } from '@lockstep/state-machine';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ScanIndex, scanHash } from '../src/state/scan.ts';
-import { openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
 
 const RECORD = { deadline: 0 } as LiveRecord;
 const add = (index: ScanIndex, key: string) => index.changed(key, undefined, RECORD);
@@ -108,14 +107,11 @@ describe('the scan index', () => {
 });
 
 it('KEYS names SCAN where it would hold up others', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   for (let i = 0; i < 6; i++) {
     const pairs = Array.from({ length: 10_000 }, (_, n) => [`${i}:${n}`, 'x']).flat();
     expect(await client.call('MSET', ...pairs)).toBe('+OK\r\n');
   }
   expect(await client.call('KEYS', '*:77')).toContain('reads 60000 keys: use SCAN');
   expect(await client.call('KEYS', '3:77')).toBe('*1\r\n$4\r\n3:77\r\n');
-  client.close();
-  await server.close();
 });

@@ -1,11 +1,11 @@
 import { compile, type Meter } from '@lockstep/lua';
 import { BudgetExceeded } from '@lockstep/state-machine';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { Sources } from '../src/scripting/script-sources.ts';
 import type { Execution } from '../src/state/command.ts';
 import { OVER_BUDGET } from '../src/wire/errors.ts';
-import { openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
+import type { RawClient } from './raw-client.ts';
 
 const TOO_LARGE = /too large to be compiled.*split it.*transaction-steps/;
 const dense = (statements: number) => `local a ${'a=1 '.repeat(statements)}`;
@@ -57,12 +57,7 @@ describe('what is kept compiled', () => {
 });
 
 async function connect(level = 2): Promise<RawClient> {
-  const server = await openServer({}, undefined, level);
-  const client = await RawClient.open(server.port);
-  onTestFinished(() => {
-    client.close();
-    return server.close();
-  });
+  const { client } = await connected({}, undefined, level);
   return client;
 }
 

@@ -1,18 +1,13 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { OVER_BUDGET } from '../src/wire/errors.ts';
-import { openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
+import type { RawClient } from './raw-client.ts';
 
 const OVER = `-${OVER_BUDGET}\r\n`;
 
 async function connect(level: number, steps = 1_000_000): Promise<RawClient> {
   const options = { 'transaction-steps': steps };
-  const server = await openServer({}, undefined, level, level, { options });
-  const client = await RawClient.open(server.port);
-  onTestFinished(() => {
-    client.close();
-    return server.close();
-  });
+  const { client } = await connected({}, undefined, level, level, { options });
   return client;
 }
 

@@ -1,18 +1,16 @@
 import { fromByteString } from '@lockstep/model';
 import { createStateMachine } from '@lockstep/state-machine';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { redisExtension } from '../src/index.ts';
-import { BOOTSTRAP, openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
+import { BOOTSTRAP } from './open-server.ts';
 
 const MAX = '9007199254740991';
 const SET_COUNT = ['XSETID', 's', '1-1', 'ENTRIESADDED'];
 const IN_SCRIPT = ['EVAL', 'return redis.call(unpack(ARGV))', '0'];
 
 async function streamAt(level: number) {
-  const server = await openServer({}, undefined, level);
-  const client = await RawClient.open(server.port);
-  onTestFinished(() => server.close());
+  const { server, client } = await connected({}, undefined, level);
   await client.call('XADD', 's', '1-1', 'a', 'b');
   const copy = async (): Promise<string> => {
     const payload = (await client.call('DUMP', 's')).replace(/^.*\r\n|\r\n$/g, '');

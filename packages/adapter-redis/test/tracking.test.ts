@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClientSession } from '../src/local/client-session.ts';
 import { type TrackingMode, TrackingTable } from '../src/local/tracking.ts';
 import type { PushReply } from '../src/wire/reply.ts';
+import { connected } from './connected.ts';
 import { openServer } from './open-server.ts';
 import { encode, RawClient } from './raw-client.ts';
 
@@ -73,8 +74,7 @@ describe('the tracking table', () => {
 
 describe('CLIENT TRACKING', () => {
   it('takes many prefixes, names two that overlap and refuses too many', async () => {
-    const server = await openServer();
-    const client = await RawClient.open(server.port);
+    const { client } = await connected();
     const track = (prefixes: readonly string[]) =>
       client.call(
         ...['CLIENT', 'TRACKING', 'ON', 'BCAST'],
@@ -90,13 +90,10 @@ describe('CLIENT TRACKING', () => {
     );
     expect(await track(many.map((prefix) => `y${prefix}`))).toBe('+OK\r\n');
     expect(await track(many.map((prefix) => `x${prefix}`))).toContain('ERR too many prefixes');
-    client.close();
-    await server.close();
   });
 
   it('tells of an own change between the replies around it', async () => {
-    const server = await openServer();
-    const client = await RawClient.open(server.port);
+    const { client } = await connected();
     await client.call('HELLO', '3');
     await client.call('CLIENT', 'TRACKING', 'ON');
     const commands = [
@@ -108,8 +105,6 @@ describe('CLIENT TRACKING', () => {
     expect([await client.next(), await client.next()]).toEqual(['_\r\n', '+OK\r\n']);
     expect(await client.next()).toBe('>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n');
     expect(await client.next()).toBe('$1\r\nv\r\n');
-    client.close();
-    await server.close();
   });
 
   it('tells of changes under each prefix by itself', async () => {

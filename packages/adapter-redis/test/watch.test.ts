@@ -4,12 +4,11 @@ import { MEMBER } from '../src/acl/user-table.ts';
 import { encodeWords } from '../src/procedures/encoding.ts';
 import { redisExtension } from '../src/procedures/procedures.ts';
 import { keyspaceOf } from '../src/state/keyspaces.ts';
-import { type OpenServer, openServer } from './open-server.ts';
-import { RawClient } from './raw-client.ts';
+import { connected } from './connected.ts';
+import type { OpenServer } from './open-server.ts';
 
 it('watches no more than fits into the entry of EXEC, which then does nothing', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { client } = await connected();
   const key = 'k'.repeat(1_000_000);
   for (let i = 0; i < 4; i++) expect(await client.call('WATCH', `${key}${i}`)).toBe('+OK\r\n');
   expect(await client.call('WATCH', `${key}4`)).toMatch(/^-ERR .* exceeds the limit/);
@@ -17,13 +16,10 @@ it('watches no more than fits into the entry of EXEC, which then does nothing', 
   await client.call('SET', 'unsafe', '1');
   expect(await client.call('EXEC')).toBe('*-1\r\n');
   expect(await client.call('EXISTS', 'unsafe')).toBe(':0\r\n');
-  client.close();
-  await server.close();
 });
 
 it('holds nothing under the token of a closed lock, which is nobody’s', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   await client.call('LOCK', 'ACQUIRE', 'l', 'ann', 'PX', '1000');
   await client.call('LOCK', 'FORCE', 'l', 'DELAY', '5000');
   const { token } = server.replica.state.lockNote(keyspaceOf(0), 'l')!;
@@ -31,8 +27,6 @@ it('holds nothing under the token of a closed lock, which is nobody’s', async 
   await client.call('MULTI');
   await client.call('SET', 'unsafe', '1');
   expect(await client.call('EXEC')).toBe('*-1\r\n');
-  client.close();
-  await server.close();
 });
 
 it.each([
@@ -41,8 +35,7 @@ it.each([
   [2, 'watched', '*-1\r\n'],
   [2, 'other', '*1\r\n:1\r\n'],
 ])('catches up before EXEC at level %i: %s was set and deleted', async (level, key, reply) => {
-  const server = await openServer({}, undefined, level);
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected({}, undefined, level);
   await client.call('WATCH', 'watched');
   await client.call('MULTI');
   // In the log before EXEC comes, and applied after.
@@ -54,8 +47,6 @@ it.each([
   expect(await client.next()).toBe('+QUEUED\r\n');
   server.replica.setContact(true);
   expect(await client.next()).toBe(reply);
-  client.close();
-  await server.close();
 });
 
 /** Commands of another member's client that get into the log just ahead of a procedure. */
@@ -81,8 +72,7 @@ it.each([
   ['redis.watch', 0, 'SET a 1, DEL a', '*-1\r\n'],
   ['redis.watch', 0, 'SET a 1', '*-1\r\n'],
 ])('EXEC whose %s is overtaken in database %i by %s', async (procedure, db, commands, reply) => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   const lines = 'SET present 1, SELECT 1, WATCH b, SELECT 0, WATCH a present, MULTI, INCR n';
   for (const line of lines.split(', ')) await client.call(...line.split(' '));
   overtake(server, procedure, db, commands);
@@ -90,19 +80,14 @@ it.each([
   await client.call('DEL', 'n');
   expect(server.replica.state.waiterCount(keyspaceOf(0), 'a')).toBe(0);
   expect(server.replica.state.waiterCount(keyspaceOf(1), 'b')).toBe(0);
-  client.close();
-  await server.close();
 });
 
 it('runs an EXEC that watches too many absent keys to queue waiters for them', async () => {
-  const server = await openServer();
-  const client = await RawClient.open(server.port);
+  const { server, client } = await connected();
   await client.call('WATCH', ...Array.from({ length: 10_001 }, (_, i) => `${i}`));
   await client.call('MULTI');
   await client.call('INCR', 'n');
   const submit = vi.spyOn(server.replica, 'submit');
   expect(await client.call('EXEC')).toBe('*1\r\n:1\r\n');
   expect(submit.mock.calls.length).toBe(1);
-  client.close();
-  await server.close();
 });

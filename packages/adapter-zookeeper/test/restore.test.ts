@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { readNodeTypes } from '../src/migration/restore/node-types.ts';
 import { ReplayedTree } from '../src/migration/restore/replayed-tree.ts';
 import {
@@ -18,8 +18,7 @@ import { childPath, parentPath } from '../src/wire/paths.ts';
 import { ServerWorld } from './server-world.ts';
 import { logFile, snapshotFile, type Txn, txn, txnBytes } from './zookeeper-files.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'zookeeper-files-'));
-afterAll(() => rmSync(root, { recursive: true }));
+const root = temporaryDirectory(afterAll, 'zookeeper-files-');
 
 function directoryOf(files: Record<string, Buffer>): string {
   const data = mkdtempSync(join(root, 'data-'));

@@ -1,11 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { CheckpointSnapshot } from '@lockstep/model';
 import { expect, onTestFinished, test } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { encryptTo, newKeyPair, openTarget } from '../src/index.ts';
 import { ArchivedWorld } from './archived-world.ts';
 
@@ -25,8 +23,7 @@ function usedBytes(): number {
 }
 
 test("the memory for an encrypted snapshot does not grow with the store's size", async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory(onTestFinished, 'lockstep-test-');
   const target = Object.assign(await openTarget(directory), { reading: 0 });
   // Virtual time must wait for the real files, or the jobs' limits run out.
   const awaited = <T>(call: Promise<T>): Promise<T> => {

@@ -3,19 +3,17 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
-  rmSync,
   statSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { MemoryTarget, openTarget, parseTarget } from '../src/index.ts';
 import { testTarget } from './target-suite.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'lockstep-target-'));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = temporaryDirectory(afterAll, 'lockstep-target-');
 const fresh = (): string => mkdtempSync(join(root, 'a'));
 
 describe('memory', () => testTarget(async () => new MemoryTarget()));

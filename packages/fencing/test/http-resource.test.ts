@@ -1,7 +1,7 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import {
   canonicalPath,
   type FenceStore,
@@ -74,8 +74,7 @@ describe.each(EXPRESS)('%s', (_, express) => {
   });
 
   it('marks that 0.2.0 stored still protect, and are not raised', async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'fences-'));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const directory = temporaryDirectory(onTestFinished, 'fences-');
     for (const name of ['/42', '/A%3Ab/', '/7?books=1']) {
       writeFileSync(join(directory, `${encodeURIComponent(name)}.mark`), '9\n');
     }

@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import {
   BLANK,
   commonGaps,
@@ -172,8 +171,7 @@ it('continues after a full disk, and warns once', async () => {
 });
 
 it('names the gap and writes its open file again when its folder is deleted', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'lockstep-history-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(onTestFinished, 'lockstep-history-');
   const { journal, files, fill, add, now, expectAccounted } = await open(directoryFiles(folder));
   await fill(900);
   rmSync(folder, { recursive: true });

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { type Listener, listen } from '../src/index.ts';
 
 const open = (path: string) =>
@@ -16,8 +16,7 @@ const open = (path: string) =>
   });
 
 describe('a Unix socket', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-'));
-  afterAll(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory(afterAll, 'lockstep-');
 
   it('is not taken from whoever listens on it', async () => {
     const path = join(directory, 'live');

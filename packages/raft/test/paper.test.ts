@@ -1,23 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import type { VoteRequest } from '../src/index.ts';
-import { accepted, append, entriesOf, only, SingleMember } from './single-member.ts';
+import { accepted, append, entriesOf, only, SingleMember, vote } from './single-member.ts';
 
 /** Tests named by the sections of "In Search of an Understandable Consensus Algorithm". */
 
 function voteRequest(rest: Partial<VoteRequest>): VoteRequest {
-  return {
-    kind: 'vote',
-    from: 2,
-    to: 1,
-    term: 1,
-    preVote: false,
-    transfer: false,
-    lastIndex: 0,
-    lastTerm: 0,
-    incarnation: 1,
-    campaign: 1,
-    ...rest,
-  };
+  return vote({ lastIndex: 0, lastTerm: 0, ...rest });
 }
 
 const termsOf = (member: SingleMember) => {

@@ -1,13 +1,7 @@
 import type { FileError, FileHandle, FileSystem } from '@lockstep/model';
 import { describe, expect, it } from 'vitest';
-import { MemoryDisk } from '../src/testing/memory-file-system.ts';
-import { seededRandom, Turns } from './turns.ts';
-
-function world(seed = 1) {
-  const turns = new Turns();
-  const disk = new MemoryDisk({ random: seededRandom(seed), scheduler: turns, clock: turns });
-  return { turns, disk };
-}
+import type { Turns } from './turns.ts';
+import { memoryWorld } from './virtual-fixtures.ts';
 
 /** Runs one operation to its end and gives its error (and value). */
 function run<T>(
@@ -38,7 +32,7 @@ const filled = (length: number, byte: number) => new Uint8Array(length).fill(byt
 describe('memory disk', () => {
   it('keeps synced sectors and synced names over a power loss', () => {
     for (let seed = 1; seed < 50; seed++) {
-      const { turns, disk } = world(seed);
+      const { turns, disk } = memoryWorld(seed);
       const fs = disk.mount();
       const file = create(turns, fs, 'a');
       run(turns, (done) => fs.write(file, [filled(3000, 7)], 0, (e) => done(e, 0)));
@@ -53,7 +47,7 @@ describe('memory disk', () => {
   it('keeps, drops and tears unsynced sectors independently', () => {
     const seen = new Set<string>();
     for (let seed = 1; seed < 200; seed++) {
-      const { turns, disk } = world(seed);
+      const { turns, disk } = memoryWorld(seed);
       const fs = disk.mount();
       const file = create(turns, fs, 'a');
       run(turns, (done) => fs.write(file, [filled(1536, 0)], 0, (e) => done(e, 0)));
@@ -75,7 +69,7 @@ describe('memory disk', () => {
   it('drops a name that was not synced with its directory, in some crashes', () => {
     const seen = new Set<string>();
     for (let seed = 1; seed < 50; seed++) {
-      const { turns, disk } = world(seed);
+      const { turns, disk } = memoryWorld(seed);
       const fs = disk.mount();
       create(turns, fs, 'old');
       run(turns, (done) => fs.syncDirectory('', (e) => done(e, 0)));
@@ -90,7 +84,7 @@ describe('memory disk', () => {
   it('syncs only what was written before the sync was called', () => {
     let lost = 0;
     for (let seed = 1; seed < 50; seed++) {
-      const { turns, disk } = world(seed);
+      const { turns, disk } = memoryWorld(seed);
       const fs = disk.mount();
       const file = create(turns, fs, 'a');
       run(turns, (done) => fs.syncDirectory('', (e) => done(e, 0)));
@@ -107,7 +101,7 @@ describe('memory disk', () => {
   });
 
   it('drops dirty pages when a sync fails, and later syncs succeed', () => {
-    const { turns, disk } = world();
+    const { turns, disk } = memoryWorld();
     const fs = disk.mount();
     const file = create(turns, fs, 'a');
     run(turns, (done) => fs.syncDirectory('', (e) => done(e, 0)));
@@ -121,7 +115,7 @@ describe('memory disk', () => {
   });
 
   it('fails a write beyond the capacity with ENOSPC', () => {
-    const { turns, disk } = world();
+    const { turns, disk } = memoryWorld();
     disk.capacityBytes = 1000;
     const fs = disk.mount();
     const file = create(turns, fs, 'a');
@@ -133,7 +127,7 @@ describe('memory disk', () => {
   });
 
   it('can be crashed before any operation, which then does not happen', () => {
-    const { turns, disk } = world();
+    const { turns, disk } = memoryWorld();
     const fs = disk.mount();
     disk.before = (operation) => {
       if (operation.kind === 'syncDirectory') disk.crash();
@@ -153,7 +147,7 @@ describe('memory disk', () => {
   });
 
   it('completes delayed operations of one file in order', () => {
-    const { turns, disk } = world();
+    const { turns, disk } = memoryWorld();
     const fs = disk.mount();
     const file = create(turns, fs, 'a');
     const order: string[] = [];

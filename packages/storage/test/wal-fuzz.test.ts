@@ -2,17 +2,10 @@ import type { Random } from '@lockstep/model';
 import type { AppendTask } from '@lockstep/raft';
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
-import { openLevelLog } from '../src/testing/level-log.ts';
-import {
-  LogDriver,
-  type LogFixture,
-  TEST_CONFIGURATION,
-  testEntries,
-} from '../src/testing/log-driver.ts';
-import { MemoryCheckpointDisk } from '../src/testing/memory-checkpoint-store.ts';
+import { LogDriver, TEST_CONFIGURATION, testEntries } from '../src/testing/log-driver.ts';
 import { CrashWorld, TINY } from './crash-world.ts';
-import { seededRandom, Turns } from './turns.ts';
-import { memoryLogFixture, walFixture } from './virtual-fixtures.ts';
+import { seededRandom } from './turns.ts';
+import { memoryLevelLogFixture, memoryLogFixture, walFixture } from './virtual-fixtures.ts';
 
 /** A task that a raft core could hand out on a log from `base` to `last`. */
 function randomTask(
@@ -126,22 +119,15 @@ describe('write-ahead log under bit rot', () => {
   });
 });
 
-async function levelFixture(): Promise<LogFixture> {
-  const turns = new Turns();
-  const disk = new MemoryCheckpointDisk({ random: seededRandom(1), scheduler: turns });
-  const open: LogFixture['open'] = (identity, bootstrap, handlers, done) => {
-    disk.mount().open('log', !disk.images.has('log'), (_error, store) => {
-      openLevelLog(store, { scheduler: turns })(identity, bootstrap, handlers, done);
-    });
-  };
-  return { open, drive: () => void turns.drain(), dispose: async () => {} };
-}
-
 describe('log stores side by side', () => {
   it('hold the same after the same random tasks and restarts', async () => {
     for (let seed = 1; seed <= rounds(8, 25); seed++) {
       const random = seededRandom(seed * 104729);
-      const fixtures = [await memoryLogFixture(), await walFixture(TINY), await levelFixture()];
+      const fixtures = [
+        await memoryLogFixture(),
+        await walFixture(TINY),
+        await memoryLevelLogFixture(),
+      ];
       let drivers = await Promise.all(fixtures.map((fixture) => new LogDriver(fixture).open()));
       for (let step = 0; step < 40; step++) {
         const log = drivers[0]!.log;

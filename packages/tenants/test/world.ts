@@ -1,7 +1,7 @@
 // A member with an adapter that checks nothing: its commands run whatever the test passes.
+
 import {
   BinaryWriter,
-  type Clock,
   type CommandSession,
   EMPTY_BYTES,
   fromByteString,
@@ -22,6 +22,7 @@ import {
   type Transaction,
 } from '@lockstep/state-machine';
 import { onTestFinished } from 'vitest';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { recount, tenantsExtension, tenantsOf, usageOf } from '../src/index.ts';
 import { setAuth } from '../src/testing/index.ts';
 
@@ -73,26 +74,6 @@ const CARELESS: Extension = {
   waiters: [{ name: 'never', serve: () => undefined }],
   leaseKinds: [{ kind: LeaseKind.Etcd, graceAfterElection: false, endsWithIncarnation: false }],
 };
-
-export class ManualClock implements Clock {
-  #nowMs = 0;
-  readonly #timers = new Set<{ atMs: number; callback: () => void }>();
-  monotonicMs = (): number => this.#nowMs;
-  wallMs = (): number => 1_800_000_000_000 + this.#nowMs;
-
-  setTimer(delayMs: number, callback: () => void) {
-    const timer = { atMs: this.#nowMs + delayMs, callback };
-    this.#timers.add(timer);
-    return { cancel: () => void this.#timers.delete(timer) };
-  }
-
-  advance(ms: number): void {
-    this.#nowMs += ms;
-    for (const timer of [...this.#timers]) {
-      if (timer.atMs <= this.#nowMs && this.#timers.delete(timer)) timer.callback();
-    }
-  }
-}
 
 export const grant = (tx: Transaction, id: number, ttlMs = 0): number =>
   tx.grantLease(LeaseKind.Etcd, BigInt(id), ttlMs, EMPTY_BYTES).handle;

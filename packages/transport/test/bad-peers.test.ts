@@ -3,12 +3,12 @@ import { afterEach, describe, expect, it } from 'vitest';
 import WebSocket from 'ws';
 import { closedAddress } from '../../../test/support/ports.ts';
 import { encodeHandshake, type Handshake } from '../src/handshake.ts';
-import { type Mesh, openMesh } from '../src/index.ts';
+import type { Mesh } from '../src/index.ts';
+import { CLUSTER, listen } from './meshes.ts';
 import { probe } from './network-suite.ts';
 
 const CLOSED = await closedAddress();
 
-const CLUSTER = '00000000000000aa';
 const opened: Mesh[] = [];
 const sockets: (WebSocket | Socket)[] = [];
 let lines: string[] = [];
@@ -25,19 +25,7 @@ async function openMember() {
 /** A member that listens, but takes no part yet. */
 async function openListening(): Promise<Mesh> {
   lines = [];
-  const mesh = await new Promise<Mesh>((resolve, reject) => {
-    openMesh(
-      {
-        listen: '127.0.0.1:0',
-        cluster: CLUSTER,
-        member: 2,
-        incarnation: 5,
-        dataDirectory: 'uuid-2',
-        refused: (text) => lines.push(text),
-      },
-      (error, open) => (error === undefined ? resolve(open) : reject(error)),
-    );
-  });
+  const mesh = await listen(2, { incarnation: 5, refused: (text) => lines.push(text) });
   opened.push(mesh);
   return mesh;
 }

@@ -1,39 +1,20 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { closedAddress } from '../../../test/support/ports.ts';
-import { type Mesh, type MeshOptions, openMesh } from '../src/index.ts';
-import { type Probe, probe } from './network-suite.ts';
+import type { Mesh, MeshOptions } from '../src/index.ts';
+import { startMesh } from './meshes.ts';
 
 const CLOSED = await closedAddress();
-
-const opened: Mesh[] = [];
 
 /** A started member of one cluster; `logs` are the lines it said. */
 async function start(member: number, options: Partial<MeshOptions> = {}) {
   const logs: string[] = [];
-  const mesh = await new Promise<Mesh>((resolve, reject) => {
-    const log = (text: string) => void logs.push(text);
-    openMesh(
-      {
-        ...{ listen: '127.0.0.1:0', cluster: '00000000000000aa', incarnation: 1, member, log },
-        ...{ dataDirectory: `uuid-${member}`, dialPatienceMs: 50 },
-        ...options,
-      },
-      (error, open) => (error === undefined ? resolve(open) : reject(error)),
-    );
-  });
-  opened.push(mesh);
-  const heard: Probe = probe(mesh);
-  mesh.start(heard.handler);
-  return { mesh, logs, ...heard };
+  const log = (text: string) => void logs.push(text);
+  return { logs, ...(await startMesh(member, { log, dialPatienceMs: 50, ...options })) };
 }
 
 const at = (id: number, { mesh }: { mesh: Mesh }) => [{ id, address: mesh.address }];
 
 describe('a member that is not known here', () => {
-  afterEach(async () => {
-    for (const mesh of opened.splice(0)) await new Promise<void>((done) => mesh.close(done));
-  });
-
   it('links itself when it may have joined meanwhile, and both can speak', async () => {
     const one = await start(1, { verify: () => undefined });
     const four = await start(4);
@@ -90,10 +71,6 @@ describe('a member that is not known here', () => {
 });
 
 describe('of two members that know each other', () => {
-  afterEach(async () => {
-    for (const mesh of opened.splice(0)) await new Promise<void>((done) => mesh.close(done));
-  });
-
   it('the larger id dials when the smaller cannot reach it', async () => {
     const one = await start(1);
     const two = await start(2);
@@ -124,7 +101,7 @@ describe('of two members that know each other', () => {
         })
         .toBeGreaterThan(0);
       expect(two.told).toEqual(['up 1/1']);
-      await new Promise<void>((done) => opened.pop()!.close(done));
+      await two.close();
     }
   });
 

@@ -4,9 +4,9 @@ import { Credentials } from '@lockstep/listener';
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { issue, Scratch } from '../../../test/support/pki.ts';
 import { freePort } from '../../../test/support/ports.ts';
-import { type Mesh, type MeshOptions, openMesh } from '../src/index.ts';
+import type { MeshOptions } from '../src/index.ts';
 import { isUsable, lookupAs } from '../src/locations.ts';
-import { probe } from './network-suite.ts';
+import { startMesh } from './meshes.ts';
 
 /** A DNS cache that never learns where members 2 and 3 are. */
 const dns = { stale: '' };
@@ -36,23 +36,11 @@ async function certified(host: string): Promise<Partial<MeshOptions>> {
 /** As behind a sidecar, the source address of its connections is not the one that it listens on. */
 async function start(member: number, options: Partial<MeshOptions> = {}) {
   const lines: string[] = [];
-  const mesh = await new Promise<Mesh>((resolve, reject) =>
-    openMesh(
-      {
-        ...{ listen: `127.0.0.1${member}:${port}`, cluster: '00000000000000aa', member },
-        ...{ incarnation: 1, dataDirectory: `uuid-${member}`, lookup },
-        log: (line) => void lines.push(line),
-        ...options,
-      },
-      (error, open) => (error === undefined ? resolve(open) : reject(error)),
-    ),
-  );
-  const close = () => new Promise<void>((done) => mesh.close(done));
-  onTestFinished(close);
-  const heard = probe(mesh);
-  mesh.start(heard.handler);
-  mesh.setPeers([1, 2, 3].map((id) => ({ id, address: `n${id}.test:${port}` })));
-  return { mesh, lines, close, ...heard };
+  const log = (line: string) => void lines.push(line);
+  const listen = `127.0.0.1${member}:${port}`;
+  const started = await startMesh(member, { listen, lookup, log, ...options });
+  started.mesh.setPeers([1, 2, 3].map((id) => ({ id, address: `n${id}.test:${port}` })));
+  return { lines, ...started };
 }
 
 describe.runIf(process.platform === 'linux')('two members that moved', () => {

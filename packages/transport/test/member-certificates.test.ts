@@ -1,19 +1,15 @@
 import { get } from 'node:https';
 import { type CredentialOptions, Credentials } from '@lockstep/listener';
-import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { DAY_MS, type Issued, issue, Scratch, type Shape } from '../../../test/support/pki.ts';
 import { closedAddress } from '../../../test/support/ports.ts';
-import { type Mesh, type MeshOptions, openMesh } from '../src/index.ts';
-import { probe } from './network-suite.ts';
+import type { MeshOptions } from '../src/index.ts';
+import { startMesh } from './meshes.ts';
 
 const CLOSED = await closedAddress();
 
 const scratch = new Scratch();
-const opened: Mesh[] = [];
 afterAll(() => scratch.remove());
-afterEach(async () => {
-  for (const mesh of opened.splice(0)) await new Promise<void>((done) => mesh.close(done));
-});
 
 const root = await issue('root', { isCa: true });
 const members = await issue('members', { isCa: true, issuer: root });
@@ -32,21 +28,8 @@ function credentialsOf(as: Issued, ca: string, more: Partial<CredentialOptions> 
 
 async function start(member: number, options: Partial<MeshOptions>) {
   const refused: string[] = [];
-  const mesh = await new Promise<Mesh>((resolve, reject) =>
-    openMesh(
-      {
-        ...{ listen: '127.0.0.1:0', cluster: '00000000000000aa', incarnation: 1, member },
-        ...{ dataDirectory: `uuid-${member}`, dialPatienceMs: 0 },
-        refused: (text) => void refused.push(text),
-        ...options,
-      },
-      (error, open) => (error === undefined ? resolve(open) : reject(error)),
-    ),
-  );
-  opened.push(mesh);
-  const heard = probe(mesh);
-  mesh.start(heard.handler);
-  return { mesh, refused, ...heard };
+  const given = { dialPatienceMs: 0, refused: (text: string) => void refused.push(text) };
+  return { refused, ...(await startMesh(member, { ...given, ...options })) };
 }
 
 interface Trust {

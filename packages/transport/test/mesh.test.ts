@@ -5,32 +5,18 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import WebSocket from 'ws';
 import { TestAuthority } from '../../../test/support/certificates.ts';
 import { closedAddress, freePort } from '../../../test/support/ports.ts';
-import { type Mesh, type MeshOptions, openMesh } from '../src/index.ts';
+import type { Mesh, MeshOptions } from '../src/index.ts';
+import { listen } from './meshes.ts';
 import { type NetworkWorld, networkSuite, probe } from './network-suite.ts';
 
 const CLOSED = await closedAddress();
 
 const opened: Mesh[] = [];
 
-function open(options: Partial<MeshOptions> & { member: number }): Promise<Mesh> {
-  return new Promise((resolve, reject) => {
-    openMesh(
-      {
-        listen: '127.0.0.1:0',
-        cluster: '00000000000000aa',
-        incarnation: 1,
-        dataDirectory: `uuid-${options.member}`,
-        ...options,
-      },
-      (error, mesh) => {
-        if (error !== undefined) reject(error);
-        else {
-          opened.push(mesh);
-          resolve(mesh);
-        }
-      },
-    );
-  });
+async function open(options: Partial<MeshOptions> & { member: number }): Promise<Mesh> {
+  const mesh = await listen(options.member, options);
+  opened.push(mesh);
+  return mesh;
 }
 
 async function until(condition: () => boolean): Promise<void> {

@@ -1,12 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { checkPublicNames } from '../src/public-names.ts';
 
 function refused(index: string) {
-  const root = mkdtempSync(join(tmpdir(), 'lockstep-names-'));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = temporaryDirectory(onTestFinished, 'lockstep-names-');
   const exports = {
     '.': { '@lockstep/source': './index.ts' },
     './internal': { '@lockstep/source': './more.ts' },

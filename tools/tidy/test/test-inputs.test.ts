@@ -1,8 +1,8 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestInputs } from '../../../scripts/nx/test-inputs.js';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 
 const PROJECTS = Object.entries({ a: [], b: ['@lockstep/c'], c: [] }).map(
   ([name, dependencies]) => ({ root: `packages/${name}`, name: `@lockstep/${name}`, dependencies }),
@@ -18,8 +18,7 @@ it.each([
   ["read('../../../docs/' + name)", ['**/*']],
   ["join(import.meta.dirname, '..', '..', '..')", ['**/*']],
 ])('nx reruns a test with %s after a change in %j', (test, inputs) => {
-  const root = mkdtempSync(join(tmpdir(), 'lockstep-inputs-'));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = temporaryDirectory(onTestFinished, 'lockstep-inputs-');
   const files = {
     'packages/a/test/a.test.ts': test,
     'packages/b/test/helper.ts': "import '@lockstep/c'",
