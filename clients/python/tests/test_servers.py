@@ -1,4 +1,4 @@
-"""Real Celery and gunicorn, which replace each worker after two jobs."""
+"""Real Celery, gunicorn and uvicorn. The prefork servers replace each worker after two jobs."""
 
 import json
 import os
@@ -6,63 +6,82 @@ import signal
 import socket
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 from pathlib import Path
 from subprocess import Popen
 
 import pytest
 
-import lockstep
-
-# Together they take longer than the master's TTL.
+# In prefork_app, they together take longer than the master's TTL.
 JOBS = 20
+GUNICORN = "gunicorn --no-control-socket -b fd://{fd}"
 
 
 @pytest.fixture
-def check(client, lockstep_server, request):
-    def check(command, run_jobs, **options):
-        name, broker = request.node.name, f"redis://{lockstep_server.addresses['redis']}"
-        env = dict(os.environ, ENDPOINTS=lockstep_server.etcd, BROKER=broker, MASTER_LOCK=name)
-        words = [sys.executable, "-m", *command.split()]
-        with Popen(words, env=env, cwd=Path(__file__).parent, process_group=0, **options) as master:
-            try:
-                jobs = sorted(run_jobs(broker))
-                times = [time for _, start, end, _, _ in jobs for time in (start, end)]
-                assert times == sorted(times)
-                assert len({pid for *_, pid, _ in jobs}) >= JOBS / 2
-                assert all(is_signalled for *_, is_signalled in jobs)
-                with pytest.raises(lockstep.LockBusyError), client.lock(name, wait=0):
-                    pass
-                # The workers run on, and none renews the master's lock.
-                master.send_signal(signal.SIGSTOP)
-                with client.lock(name, wait=60):
-                    pass
-            finally:
-                os.killpg(master.pid, signal.SIGKILL)
+def serve(lockstep_server, name):
+    """Starts a server, and checks that its jobs ran one by one, in the order of their tokens."""
 
-    return check
+    def get(path):
+        with closing(HTTPConnection(*listener.getsockname(), timeout=90)) as connection:
+            connection.request("GET", path)
+            return json.load(connection.getresponse())
 
-
-def test_celery(check):
-    celery = pytest.importorskip("celery")
-
-    def run_jobs(broker):
-        with celery.Celery(broker=broker, backend=broker) as app:
+    def run_tasks():
+        with pytest.importorskip("celery").Celery(broker=broker, backend=broker) as app:
             return [job.get(timeout=90) for job in [app.send_task("work") for _ in range(JOBS)]]
 
-    check("celery -A prefork_app:celery worker -P prefork -c 3 --max-tasks-per-child 2", run_jobs)
+    def serve(command, paths=("/",)):
+        words = command.format(fd=listener.fileno()).split()
+        pytest.importorskip(words[0])
+        env = dict(os.environ, ENDPOINTS=lockstep_server.etcd, BROKER=broker, MASTER_LOCK=name)
+        options = {"cwd": Path(__file__).parent, "pass_fds": [listener.fileno()]}
+        master = Popen([sys.executable, "-m", *words], env=env, process_group=0, **options)
+        stack.enter_context(master)
+        stack.callback(os.killpg, master.pid, signal.SIGKILL)
+        with ThreadPoolExecutor(6) as pool:
+            jobs = sorted(run_tasks() if words[0] == "celery" else pool.map(get, paths * JOBS))
+        times = [time for _, start, end, *_ in jobs for time in (start, end)]
+        assert times == sorted(times) and len({token for token, *_ in jobs}) == len(jobs)
+        return master, jobs
+
+    broker = f"redis://{lockstep_server.addresses['redis']}"
+    with socket.create_server(("127.0.0.1", 0)) as listener, ExitStack() as stack:
+        yield serve
 
 
-def test_gunicorn(check):
-    pytest.importorskip("gunicorn")
+@pytest.mark.parametrize(
+    "command",
+    [
+        "celery -A prefork_app:celery worker -P prefork -c 3 --max-tasks-per-child 2",
+        f"{GUNICORN} --preload -w 3 --max-requests 2 prefork_app:wsgi",
+    ],
+    ids=["celery", "gunicorn"],
+)
+def test_prefork(serve, command, name, is_free):
+    master, jobs = serve(command)
+    assert len({pid for *_, pid, _ in jobs}) >= JOBS / 2
+    assert all(is_signalled for *_, is_signalled in jobs)
+    assert not is_free(name)
+    # The workers run on, and none renews the master's lock.
+    master.send_signal(signal.SIGSTOP)
+    assert is_free(name, wait=60)
 
-    def get(_):
-        connection = HTTPConnection(*listener.getsockname(), timeout=90)
-        connection.request("GET", "/")
-        return json.load(connection.getresponse())
 
-    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor(3) as pool:
-        fd = listener.fileno()
-        flags = f"--preload -w 3 --max-requests 2 --no-control-socket -b fd://{fd}"
-        command = f"gunicorn {flags} prefork_app:wsgi"
-        check(command, lambda _: pool.map(get, range(JOBS)), pass_fds=[fd])
+@pytest.mark.parametrize(
+    "command",
+    [
+        "celery -A django_app:celery worker -P gevent -c 6",
+        f"{GUNICORN} -k gevent -w 2 django_app:wsgi",
+        f"{GUNICORN} -k gevent -w 2 --preload prefork_app:wsgi",
+    ],
+    ids=["celery", "gunicorn", "gunicorn that patches after the import"],
+)
+def test_gevent(serve, command):
+    serve(command)
+
+
+@pytest.mark.parametrize("loop", ["asyncio", "uvloop"])
+def test_fastapi(serve, loop):
+    paths = "/dependency", "/block", "/decorated/work"
+    serve(f"uvicorn --loop {loop} --fd {{fd}} fastapi_app:app", paths)

@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { PYTHON_CLIENT, wheelArguments } from '../../../scripts/workspace.js';
 import { PYTHON } from '../../support/python-client.ts';
 import { isLong } from '../../support/rounds.ts';
@@ -14,23 +14,40 @@ const directory = mkdtempSync(join(tmpdir(), 'lockstep-python-'));
 symlinkSync(join(ROOT, 'apps/lockstep/bin/lockstep.js'), join(directory, 'lockstep'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
+const TESTS = join(PYTHON_CLIENT, 'tests');
 const PIP_INSTALL = ['-m', 'pip', 'install', '--disable-pip-version-check'];
 
-async function pytest(python: string, path: string[], ...files: string[]): Promise<void> {
+async function pytest(python: string, path: string[], ...selection: string[]): Promise<void> {
   const env = [`PATH=${directory}:${process.env.PATH}`, `PYTHONPATH=${path.join(':')}`];
-  const tests = files.map((file) => join(PYTHON_CLIENT, 'tests', `test_${file}.py`));
-  const command = [python, '-m', 'pytest', '-q', '-pno:cacheprovider', ...tests];
+  const command = [python, '-m', 'pytest', '-q', '-pno:cacheprovider', ...selection];
   const output = await run(directory, 'env', ...env, 'timeout', '300', ...command);
   expect(output).toMatch(/^\d+ passed(?!.*skipped)/m);
 }
 
-it.runIf(testsWithFile(PYTHON))('the wheel passes the tests', async () => {
+async function installWheel(): Promise<string> {
   await run(directory, PYTHON, ...wheelArguments(directory), '--no-build-isolation');
   const wheel = readdirSync(directory).find((file) => file.endsWith('.whl'))!;
   const site = join(directory, 'site');
   await run(directory, PYTHON, ...PIP_INSTALL, '--no-index', '--no-deps', '-t', site, wheel);
-  await pytest(PYTHON, [site], 'client', 'fork');
-  if (isLong) await pytest(PYTHON, [site, join(TOOLS, 'prefork')], 'servers');
+  return site;
+}
+
+describe.runIf(testsWithFile(PYTHON))('the wheel', () => {
+  let site: string;
+  beforeAll(async () => {
+    site = await installWheel();
+  });
+
+  it('passes the quick tests', () =>
+    pytest(PYTHON, [site], TESTS, '-k', 'not test_servers and not busy_threads'));
+
+  describe.runIf(isLong).each(['3.11', '3.15'])('on Python %s', (version) => {
+    const python = join(TOOLS, `python-${version}/bin/python`);
+    it('passes all tests of the client', () =>
+      pytest(python, [site], TESTS, '-k', 'not test_servers'));
+    it('works under gunicorn, Celery and FastAPI', () =>
+      pytest(python, [site], TESTS, '-k', 'test_servers'));
+  });
 });
 
 it.runIf(isLong)('a git URL installs it with its dependencies', async () => {
@@ -38,5 +55,5 @@ it.runIf(isLong)('a git URL installs it with its dependencies', async () => {
   const python = join(directory, 'venv/bin/python');
   const url = `git+file://${ROOT}#subdirectory=clients/python`;
   await run(directory, python, ...PIP_INSTALL, url, 'pytest');
-  await pytest(python, [], 'client');
+  await pytest(python, [], join(TESTS, 'test_client.py'));
 });

@@ -1,4 +1,4 @@
-"""Fenced locks and leader election. `lockstep.aio` has the same for asyncio."""
+"""Fenced locks, leader election and configuration. `lockstep.aio` has the same for asyncio."""
 
 from . import aio
 from ._errors import (
@@ -7,19 +7,25 @@ from ._errors import (
     LockBusyError,
     LockLostError,
     RefusedError,
+    UnknownOutcomeError,
     UnreachableError,
 )
-from ._threads import Client, Hold, Signal, connect
+from ._reads import Leader
+from ._threads import Client, Config, Hold, Lock, Signal, connect
 
 __all__ = [
     "Client",
     "ClientClosedError",
     "ClientError",
+    "Config",
     "Hold",
+    "Leader",
+    "Lock",
     "LockBusyError",
     "LockLostError",
     "RefusedError",
     "Signal",
+    "UnknownOutcomeError",
     "UnreachableError",
     "aio",
     "connect",

@@ -3,10 +3,12 @@
 import os
 import re
 import socket
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import IPv6Address
 from math import inf
 from ssl import SSLContext
+
+from ._etcd import Fields
 
 ENDPOINT = re.compile(r"(?:(https?)://)?((?:[\w-]{1,63}\b\.?)++|\[[\da-f:.]+\])(?::(\d{1,5}))?/?")
 SECONDS_MAX = 2_147_483
@@ -71,8 +73,15 @@ class Settings:
 
 class Claim:
     def __init__(
-        self, name: str, value: str | None, ttl: float, margin: float | None, wait: float | None
+        self,
+        name: str,
+        value: str | None,
+        ttl: float,
+        margin: float | None,
+        wait: float | None,
+        is_term: bool = False,
     ) -> None:
+        self.is_term = is_term
         self.name = text("name", name)
         self.value = f"{socket.gethostname()}:{os.getpid()}" if value is None else value
         if text("An owner or value", self.value).startswith(READER):
@@ -80,3 +89,37 @@ class Claim:
         self.ttl = seconds("ttl", ttl, 1)
         self.margin = None if margin is None else seconds("margin", margin, 0.001, ttl - 0.5)
         self.wait = inf if wait is None else seconds("wait", wait, 0, inf)
+
+    def limit_wait(self, blocking: bool, timeout: float | None) -> None:
+        if blocking not in (True, False):
+            raise TypeError("blocking must be True or False; give seconds as timeout")
+        if not blocking:
+            if timeout is not None:
+                raise ValueError("timeout contradicts blocking=False")
+            self.wait = 0
+        elif timeout is not None:
+            self.wait = seconds("timeout", timeout, 0, inf)
+
+
+def writes_of(
+    lock: str, put: Mapping[str, str | bytes] | None, delete: Iterable[str]
+) -> list[Fields]:
+    def key_of(name: str) -> bytes:
+        if text("A key", name).startswith(f"{lock}/"):
+            raise ValueError(
+                f"Cannot write {name!r}: every key under {lock + '/'!r} is a contender for the "
+                "lock. Keep data under another prefix."
+            )
+        return name.encode()
+
+    if not isinstance(put, Mapping | None):
+        raise TypeError("put must be a dict of keys and their values")
+    if isinstance(delete, str | bytes) or not isinstance(delete, Iterable):
+        raise TypeError("delete must be a list of keys")
+    writes: list[Fields] = [{"delete": {"key": key_of(name)}} for name in delete]
+    for name, value in (put or {}).items():
+        if not isinstance(value, str | bytes):
+            raise TypeError(f"The value of {name!r} must be str or bytes")
+        data = value.encode() if isinstance(value, str) else value
+        writes.append({"put": {"key": key_of(name), "value": data}})
+    return writes

@@ -1,31 +1,44 @@
 """What the interfaces for threads and for asyncio have in common."""
 
+import asyncio
 import weakref
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from logging import ERROR
 from ssl import SSLContext
+from typing import TypeVar
 
-from ._arguments import Settings
+from ._arguments import Claim, Settings, writes_of
+from ._connection import Connection
 from ._engine import Engines
-from ._errors import ClientClosedError, UnreachableError
-from ._tenure import Latch, Tenure
+from ._errors import ClientClosedError, UnknownOutcomeError, UnreachableError
+from ._log import log
+from ._native import Latch, Outcome
+from ._tenure import State, Tenure
+
+T = TypeVar("T")
 
 
 class BaseSignal:
-    def __init__(self, tenure: Tenure, latch: Latch) -> None:
-        self._tenure, self._latch = tenure, latch
+    def __init__(self, tenure: Tenure, state: State) -> None:
+        self._tenure, self._state = tenure, state
+        self._latch = tenure.signal if state == State.SIGNALLED else tenure.stopping
 
     def is_set(self) -> bool:
-        return self._tenure.check() is not None or self._latch.done()
+        """Whether it has fired. Reads the clock, and sends no request."""
+        return bool(self._tenure.check() or self._tenure.why(self._state))
 
     __bool__ = is_set
 
 
 class BaseHold:
-    def __init__(self, tenure: Tenure) -> None:
-        self.name: str = tenure.claim.name
-        self.token: int = tenure.token
-        self._tenure = tenure
+    name: str
+    """The name of the lock or election."""
+    token: int
+    """The fencing token. Each later holder has a higher one."""
+
+    def __init__(self, client: "BaseClient", tenure: Tenure) -> None:
+        self.name, self.token = tenure.claim.name, tenure.token
+        self._engines, self._tenure = client._engines, tenure
 
     @property
     def expires_in(self) -> float:
@@ -33,9 +46,19 @@ class BaseHold:
         return self._tenure.expires_in
 
     def assert_held(self) -> None:
-        """Raises LockLostError if the hold has ended. Sends no request."""
-        if reason := self._tenure.check():
-            raise self._tenure.error(reason)
+        """Raises `LockLostError` if the hold has ended. Sends no request."""
+        self._tenure.assert_held()
+
+    def _commit(self, put: Mapping[str, str | bytes] | None, delete: Iterable[str]) -> Outcome[int]:
+        async def commit(connection: Connection) -> int:
+            try:
+                return await self._tenure.commit(connection, writes)
+            except asyncio.CancelledError:
+                raise UnknownOutcomeError("the client was closed") from None
+
+        writes = writes_of(self.name, put, delete)
+        self.assert_held()
+        return self._engines.current().call(commit)
 
 
 class BaseClient:
@@ -48,49 +71,53 @@ class BaseClient:
         timeout: float = 10,
         grace: float = 5,
     ) -> None:
-        self._settings = Settings(endpoints, tls, secret, timeout, grace)
-        self._engines = Engines(self._settings)
-        # The thread or task of each open block.
-        self._callers: dict[Tenure, object] = {}
-        self._is_closed = False
+        """Checks the arguments, and does not connect yet. All durations are in seconds.
+
+        Args:
+            endpoints: The members' etcd addresses, as `host:port` or `https://host:port`.
+                A string may list several with commas. They are tried in order.
+            tls: Use TLS with this context for all endpoints.
+            secret: A tenant's secret.
+            timeout: How long a request keeps trying members before an `UnreachableError`.
+            grace: How long a hold is still renewed after its holder was asked to stop.
+        """
+        self._engines = Engines(Settings(endpoints, tls, secret, timeout, grace))
+        self._tenures: set[Tenure] = set()
         # At exit, a daemon thread may still be working under its lock.
         weakref.finalize(self, self._engines.close).atexit = False
 
     def _assert_open(self) -> None:
-        if self._is_closed:
+        if self._engines.is_closed:
             raise ClientClosedError()
 
-    def _probe(self) -> Latch:
-        self._engines.current().submit(outcome := Latch())
-        return outcome
+    def _call(self, work: Callable[[Connection], Awaitable[T]]) -> Outcome[T]:
+        return self._engines.current().call(work)
 
-    def _begin(self, tenure: Tenure, caller: object) -> Latch:
-        self._assert_open()
-        self._callers[tenure] = caller
+    def _tenure(self, claim: Claim, caller: object) -> Tenure:
+        return Tenure(claim, self._engines.settings, caller)
+
+    def _begin(self, tenure: Tenure) -> Latch:
+        tenure.report.waiting()
+        self._tenures.add(tenure)
+        # The listener also keeps this client from being collected, which would close it.
+        tenure.left.listen(lambda: self._tenures.discard(tenure))
         self._engines.current().submit(tenure)
         return tenure.decided
 
-    @contextmanager
-    def _ending(self, tenure: Tenure) -> Iterator[bool]:
-        """Yields whether to wait for the release. A cancelled waiter leaves in the background."""
-        try:
-            if not tenure.is_inherited:
-                tenure.release()
-            yield not tenure.is_inherited and tenure.decided.done()
-        finally:
-            self._callers.pop(tenure, None)
-
-    def _close(self, caller: object) -> Latch | None:
+    def _close(self, *callers: object) -> Latch | None:
         """Returns what to wait for. A caller inside a block would wait for itself."""
-        self._is_closed = True
         self._engines.close()
-        blocks = self._callers.copy().items()
-        is_inside = any(each == caller and not tenure.is_inherited for tenure, each in blocks)
+        is_inside = any(each.caller in callers and each.is_open for each in self._tenures.copy())
         return None if is_inside else self._engines.current().ended
 
 
-def ends_lead(tenure: Tenure, error: Exception) -> bool:
+def ends_lead(tenure: Tenure | None, error: Exception) -> bool:
     """After the signal, any error is the work's way to stop."""
-    if tenure.token == 0:
-        return not isinstance(error, UnreachableError | ClientClosedError)
-    return not tenure.was_stopped()
+    if tenure is None:
+        return True
+    if tenure.token:
+        return not tenure.was_stopped()
+    if isinstance(error, UnreachableError):
+        name, message = tenure.claim.name, "Cannot campaign for %r, and will keep trying. %s"
+        log(ERROR, "wait", message, name, str(error), name=name, kind="election", outcome="failed")
+    return not isinstance(error, UnreachableError | ClientClosedError)

@@ -1,78 +1,124 @@
-"""Sends repeatable requests to one member at a time, and moves to the next one on failure."""
+"""Sends requests to one member at a time, and moves to the next one on failure."""
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Coroutine, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Coroutine
+from contextlib import ExitStack, suppress
+from itertools import cycle
 from time import monotonic
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
+from . import _log
 from ._arguments import Settings
-from ._errors import ClientError, RefusedError, UnreachableError
-from ._resolver import Name
-from ._session import FAILURES, Json, Session, had_no_effect
+from ._channel import UNKNOWN, Failure
+from ._endpoint import Endpoint
+from ._errors import ClientError, RefusedError, UnknownOutcomeError, UnreachableError
+from ._etcd import RANGE, TIME_TO_LIVE, TXN, Fields, Message, Method
+from ._session import SILENCE, Reply, Session
+
+T = TypeVar("T")
 
 ATTEMPT = 2.0
-# A member that was only slow may still answer for this long after the client has moved on.
-LINGER = 5.0
 PAUSE = 0.25
-# A watch whose connection has silently died delays its news by at most this.
+PROBE_AFTER = 1.0
+# A proxy may route the watches to another member than the probes. Its silence costs at most this.
 WATCH_MAX = 30.0
-CALLS_MAX = 16
+TXNS_MAX, CALLS_MAX = 64, 16
 # `lockstep bootstrap` and a restore start above this. A cluster that started empty does not.
 RAISED_REVISION_MIN = 2**32
+NO_LOGIN = ("invalid auth token", "user name is empty")
 
 
 class Answer(NamedTuple):
-    reply: Json
+    reply: Message
     sent_at: float
-    is_repeated: bool
+    session: Session
+
+    async def change(self, keys: list[bytes], until: float) -> None:
+        """Waits until the keys may differ from this answer."""
+        changed = Reply()
+
+        def receive(message: Message | Failure) -> None:
+            if isinstance(message, Failure) or message.events:
+                changed.settle(message)
+
+        with ExitStack() as watches:
+            for key in keys:
+                watch = self.session.watch({"key": key}, self.reply.header.revision, receive)
+                watches.enter_context(watch)
+            outcome = await changed.within(min(until - monotonic(), WATCH_MAX))
+        if isinstance(outcome, Failure) and outcome is not SILENCE:
+            await asyncio.sleep(min(until - monotonic(), PAUSE))
 
 
 class Connection:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
-        self._names = [Name() for _ in settings.urls]
-        self._session = Session(settings, self._names, 0)
-        # Each path has its own limit, so that renewals do not queue behind new locks.
-        self._turns = defaultdict[str, asyncio.Semaphore](lambda: asyncio.Semaphore(CALLS_MAX))
-        self._tasks: set[asyncio.Task[None]] = set()
+        # The session of the last answer.
+        self.proven: Session | None = None
+        self._session: Session | None = None
+        self._endpoints = cycle([Endpoint(url, settings.tls) for url in settings.urls])
+        # Each method has its own limit, so that renewals do not queue behind new locks.
+        self._turns = defaultdict[Method, asyncio.Semaphore](lambda: asyncio.Semaphore(CALLS_MAX))
+        self._turns[TXN] = asyncio.Semaphore(TXNS_MAX)
+        self._tasks: set[asyncio.Task[Any]] = set()
         self._failures: dict[str, str] = {}
-        self._answered_at = self._probed_at = 0.0
+        self._failures_in_a_row = 0
+        self._answered_at = self._connect_at = 0.0
         self._revision = 0
+        self.spawn(self._probe_for_watches())
 
-    def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def call(self, path: str, request: Json, patience: float = ATTEMPT) -> Answer:
-        since, timeout = monotonic(), self.settings.timeout
-        patience, attempts, refusals = min(patience, timeout / 3), 0, 0
-        async with self._turns[path]:
+    async def call(
+        self,
+        method: Method,
+        fields: Fields,
+        *,
+        patience: float = ATTEMPT,
+        since: float | None = None,
+        on_unanswered: Callable[[], object] = lambda: None,
+        once_if: Callable[[], None] | None = None,
+    ) -> Answer:
+        """Tries the members in turn, for `timeout` from `since`.
+
+        `on_unanswered` is called for each attempt that may have been applied, or may be later.
+        A request with `once_if` is not sent after such an attempt, or when `once_if` raises.
+        """
+        since, timeout = since or monotonic(), self.settings.timeout
+        patience, request = min(patience, timeout / 3), method.encode(fields)
+        async with self._turns[method]:
             # Time spent queued behind requests that the cluster answered does not count.
             give_up_at = max(since, self._answered_at) + timeout
-            while (sent_at := monotonic()) < give_up_at:
-                session, least = self._session, self._revision
-                attempts += 1
-                try:
-                    async with asyncio.timeout(min(patience, give_up_at - sent_at)):
-                        reply = await session.post(path, request)
-                except TimeoutError:
-                    self._failures.setdefault(session.url, "no answer in time")
+            while (left := give_up_at - monotonic()) > 0:
+                if (pause := self._connect_at - monotonic()) > 0:
+                    await asyncio.sleep(min(pause, left))
+                    continue
+                session = self._session or self._connect()
+                if await session.opened(min(patience, left)):
+                    sent_at, least, limit = monotonic(), self._revision, min(patience, left)
+                    if once_if:
+                        once_if()
+                        limit = max(left, ATTEMPT)
+                    try:
+                        reply = await session.call(method, request, limit, not once_if)
+                    except asyncio.CancelledError:
+                        on_unanswered()
+                        raise
+                    if method in (TXN, RANGE) and not isinstance(reply, Failure):
+                        reply = self._objection(session, reply.header.revision, least) or reply
+                    if not isinstance(reply, Failure):
+                        self._answered(session)
+                        return Answer(reply, sent_at, session)
+                    if not reply.had_no_effect:
+                        on_unanswered()
+                    raise_if_final(session, reply, is_repeatable=not once_if)
+                if session.failure and session.failure.why == SILENCE.why:
                     patience *= 1.5
-                except FAILURES as error:
-                    refusals += had_no_effect(error)
-                    self._failures[session.url] = " ".join(str(error).split())[:300]
-                else:
-                    if path == "kv/txn":
-                        self._check_revision(session, int(reply["header"]["revision"]), least)
-                    self._answered_at = monotonic()
-                    self._failures.clear()
-                    return Answer(reply, sent_at, attempts - refusals > 1)
-                self._move_on(session)
-                await asyncio.sleep(min(0.01 * attempts**2, PAUSE))
         raise self.unreachable()
 
     def unreachable(self) -> UnreachableError:
@@ -84,55 +130,74 @@ class Connection:
 
     async def probe(self) -> None:
         """A linearizable request that any tenant may send."""
-        self._probed_at = monotonic()
-        await self.call("lease/timetolive", {"ID": 0})
-
-    async def change(self, keys: Sequence[str], after: int, until: float) -> None:
-        """Waits until the keys should be read again."""
-        session, until = self._session, min(until, monotonic() + WATCH_MAX)
-        watch = self.spawn(self._watch(session, keys, after))
-        try:
-            while not watch.done() and session is self._session and monotonic() < until:
-                # A dead member looks like an idle watch.
-                if monotonic() - max(self._answered_at, self._probed_at) > ATTEMPT:
-                    with suppress(ClientError):
-                        await self.probe()
-                else:
-                    await asyncio.wait([watch], timeout=min(1, until - monotonic()))
-        finally:
-            watch.cancel()
+        await self.call(TIME_TO_LIVE, {"id": 0})
 
     async def close(self) -> None:
-        await asyncio.sleep(0)  # A task that has not started would skip its clean-up.
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
-        await self._session.http.close()
+        while self._tasks:
+            await asyncio.sleep(0)  # A task that has not started would skip its clean-up.
+            for task in self._tasks:
+                task.cancel()
+            session, self._session = self._session, None
+            await asyncio.gather(*self._tasks, return_exceptions=True)
+            if session:
+                session.close()
 
-    async def _watch(self, session: Session, keys: Sequence[str], after: int) -> None:
-        try:
-            await session.watch(keys, after)
-        except FAILURES:
-            await asyncio.sleep(PAUSE)
+    def _connect(self) -> Session:
+        self._session = session = Session(next(self._endpoints), self._failed)
+        self._connecting = self.spawn(session.connect(self.settings.secret))
+        return session
 
-    def _check_revision(self, session: Session, revision: int, least: int) -> None:
+    def _answered(self, session: Session) -> None:
+        self._answered_at, self._failures_in_a_row = monotonic(), 0
+        self._failures.clear()
+        if session is not self.proven and (session is self._session or not self.proven):
+            self.proven = session
+            _log.connected(session.endpoint.url)
+
+    def _failed(self, session: Session, why: str) -> None:
+        if session is not self._session:
+            return
+        url, self._session = session.endpoint.url, None
+        if url not in self._failures:
+            _log.failed_over(url, why)
+        # A last attempt that ran out of time must not hide a cause such as a bad certificate.
+        if url not in self._failures or why != SILENCE.why:
+            self._failures[url] = why
+        self._failures_in_a_row += 1
+        self._connect_at = monotonic() + min(0.01 * self._failures_in_a_row**2, PAUSE)
+        self._connecting.cancel()
+        self.spawn(session.close_when_idle())
+
+    async def _probe_for_watches(self) -> None:
+        """A dead member looks like an idle watch. A failed probe ends all watches."""
+        while True:
+            await asyncio.sleep(PROBE_AFTER)
+            is_quiet = monotonic() - self._answered_at >= PROBE_AFTER
+            if is_quiet and self._session and self._session.watches:
+                with suppress(ClientError):
+                    await self.probe()
+
+    def _objection(self, session: Session, revision: int, least: int) -> Failure | None:
         self._revision = max(self._revision, revision)
-        if revision < least:
-            # Counting past this client's revision proves nothing: others may have seen more.
-            self._revision = max(self._revision, RAISED_REVISION_MIN)
-            self._move_on(session)
-            raise RefusedError(
-                f"the cluster's revision has gone backwards to {revision}, so its tokens repeat; "
-                "restore its data or correct the endpoints, then connect a new client"
-            )
+        if revision >= least:
+            return None
+        # Counting past this client's revision proves nothing: others may have seen more.
+        self._revision = max(self._revision, RAISED_REVISION_MIN)
+        failure = Failure(
+            f"the cluster's revision has gone backwards to {revision}, so its tokens repeat; "
+            "restore its data or correct the endpoints, then connect a new client",
+            UNKNOWN,
+        )
+        session.fail(failure)
+        return failure
 
-    def _move_on(self, failed: Session) -> None:
-        if failed is self._session:
-            self._session = Session(self.settings, self._names, failed.number + 1)
-            self.spawn(self._retire(failed))
 
-    async def _retire(self, session: Session) -> None:
-        try:
-            await asyncio.sleep(LINGER)
-        finally:
-            await session.http.close()
+def raise_if_final(session: Session, failure: Failure, is_repeatable: bool) -> None:
+    """Also leaves the member, if another one may do better."""
+    if failure.is_transient:
+        session.fail(failure)
+    if not (is_repeatable or failure.had_no_effect):
+        raise UnknownOutcomeError(f"{session.endpoint.url}: {failure.why}")
+    if not failure.is_transient:
+        hint = "; the tenant's secret is missing, wrong or revoked"
+        raise RefusedError(failure.why + hint if failure.why.endswith(NO_LOGIN) else failure.why)

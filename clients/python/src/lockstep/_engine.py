@@ -1,93 +1,198 @@
-"""The thread that does a client's I/O in one process. Blocking work cannot delay its renewals."""
+"""The thread that does a client's I/O in one process. It runs none of the program's code.
+
+The program's threads share no mutex with it. They append a job, and wake it.
+"""
 
 import asyncio
+import select
 import selectors
-from collections.abc import Callable
-from threading import RLock, Thread
+from collections import deque
+from collections.abc import Awaitable, Callable
+from time import monotonic
+from typing import Any, TypeVar
 
 from ._arguments import Settings
 from ._connection import Connection
+from ._deadlocks import report_deadlocks
 from ._errors import ClientClosedError
-from ._tenure import Latch, Tenure, process
+from ._lease import Leases
+from ._log import on_client_thread
+from ._native import Latch, Outcome, on_this_loop, original, start_thread
+from ._session import Reply
+from ._tenure import Tenure, process
 
-# A child shares its parent's epoll set, and could unregister the parent's sockets.
-SELECTOR = getattr(selectors, "PollSelector", selectors.SelectSelector)
-CLEAN_UP_MAX = 1
+T = TypeVar("T")
+
+INSPECT_EVERY = 0.5
+# Below the 5 ms after which Python takes the GIL from a thread.
+POLL_EVERY = 0.002
+# Not epoll: a child shares its parent's set, and could unregister the parent's sockets.
+BaseSelector: Any = getattr(selectors, "PollSelector", selectors.SelectSelector)
+
+
+class Selector(BaseSelector):  # type: ignore[misc]
+    """Does not poll between callbacks that are ready.
+
+    Each system call gives the GIL away, and getting it back takes 5 ms for each busy thread.
+    """
+
+    def __init__(self) -> None:
+        if hasattr(select, "poll"):
+            self._selector_cls = original("select", "poll")
+        super().__init__()
+        self._poll_at = 0.0
+
+    def select(self, timeout: float | None = None) -> Any:
+        if timeout == 0 and monotonic() < self._poll_at:
+            return []
+        ready = super().select(timeout)
+        self._poll_at = monotonic() + POLL_EVERY
+        return ready
+
+
+class Call(Outcome[T]):
+    def __init__(self, work: Callable[[Connection], Awaitable[T]]) -> None:
+        super().__init__()
+        self._work = work
+
+    async def run(self, leases: Leases) -> None:
+        try:
+            self.value = await self._work(leases.connection)
+            self.set()
+        except (Exception, asyncio.CancelledError) as error:
+            self.abort(error if isinstance(error, Exception) else ClientClosedError())
+
+    def abort(self, error: BaseException) -> None:
+        self.error = error
+        self.set()
 
 
 class Engine:
     def __init__(self, settings: Settings) -> None:
         self.ended = Latch()
-        self._settings, self._mutex = settings, RLock()
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._jobs = asyncio.Queue[Tenure | Latch | None]()
-        self._is_closed = False
+        # Why it takes no more calls. Holders can still call after `close`.
+        self.failure: Exception | None = None
+        self.is_closed = False
+        self._settings = settings
+        self._jobs = deque[Tenure | Call[Any]]()
+        self._is_used = self._is_started = False
+        self._start_permits = [None]
+        self._wake: Callable[[], None] = lambda: None
 
-    def submit(self, job: Tenure | Latch) -> None:
-        """Runs a tenure. A latch receives the outcome of a probe."""
-        with self._mutex:
-            if self._is_closed:
-                raise ClientClosedError()
-            if self._loop is None:
-                loop = asyncio.SelectorEventLoop(SELECTOR())
-                Thread(target=self._run, args=[lambda: loop], name="lockstep", daemon=True).start()
-                self._loop = loop
-            self._loop.call_soon_threadsafe(self._jobs.put_nowait, job)
+    def call(self, work: Callable[[Connection], Awaitable[T]]) -> Outcome[T]:
+        self.submit(call := Call(work))
+        return call
+
+    def submit(self, job: Tenure | Call[Any]) -> None:
+        self._is_used = True
+        self._jobs.append(job)
+        if self.failure:
+            self._abort_jobs(ClientClosedError() if self.is_closed else self.failure)
+        else:
+            self._rouse()
 
     def close(self) -> None:
-        with self._mutex:
-            was_closed, self._is_closed = self._is_closed, True
-            if self._loop and not was_closed:
-                self._loop.call_soon_threadsafe(self._jobs.put_nowait, None)
-            elif not was_closed:
-                self.ended.set_result(None)
+        self.is_closed = True
+        if not self._is_used:
+            self._end(ClientClosedError())
+        elif not self.failure:
+            self._rouse()
 
-    def _run(self, loop: Callable[[], asyncio.AbstractEventLoop]) -> None:
-        with asyncio.Runner(loop_factory=loop) as runner:
+    def _rouse(self) -> None:
+        if not self._is_started:
+            start_thread(self._run)
+            self._is_started = True
+        self._wake()
+
+    def _run(self) -> None:
+        try:
+            self._start_permits.pop()
+        except IndexError:  # Two callers have each started a thread.
+            return
+        on_client_thread.set(True)
+        failure: Exception = ClientClosedError()
+        try:
+            with asyncio.Runner(loop_factory=lambda: asyncio.SelectorEventLoop(Selector())) as loop:
+                loop.run(self._serve())
+        except Exception as error:  # For example, the process can open no more files.
+            failure = error
+        self._end(failure)
+
+    def _end(self, failure: Exception) -> None:
+        self.failure = failure
+        self._abort_jobs(failure)
+        self.ended.set()
+
+    def _abort_jobs(self, failure: Exception) -> None:
+        while True:
             try:
-                runner.run(self._serve())
-            finally:
-                self.ended.set_result(None)
+                job = self._jobs.popleft()
+            except IndexError:
+                return
+            job.abort(failure)
 
     async def _serve(self) -> None:
-        connection = Connection(self._settings)
+        self._leases = leases = Leases(Connection(self._settings))
         running: dict[asyncio.Task[None], Tenure] = {}
-        while job := await self._jobs.get():
-            if isinstance(job, Latch):
-                connection.spawn(probe(connection, job))
-            else:
-                task = connection.spawn(serve(connection, job))
-                running[task] = job
-                task.add_done_callback(running.pop)
-        for tenure in running.values():
-            tenure.ask_to_stop("closed")
-        await asyncio.gather(*running, return_exceptions=True)
-        await connection.close()
+        woken, inspect_at, is_closing = Reply(), 0.0, False
+        self._wake = on_this_loop(lambda: woken.settle(None))
+
+        def on_done(task: asyncio.Task[None]) -> None:
+            del running[task]
+            if is_closing:
+                woken.settle(None)
+
+        while True:
+            while self._jobs:
+                job = self._jobs.popleft()
+                if isinstance(job, Call):
+                    leases.connection.spawn(job.run(leases))
+                elif self.is_closed:
+                    job.abort(ClientClosedError())
+                else:
+                    running[task := leases.connection.spawn(job.run(leases))] = job
+                    task.add_done_callback(on_done)
+                    del task
+                del job  # Its error may refer to the client, which could then not be collected.
+            if self.is_closed and not is_closing:
+                is_closing = True
+                for tenure in running.values():
+                    tenure.ask_to_stop("closed")
+            if is_closing and not running:
+                break
+            if monotonic() >= inspect_at:
+                inspect_at = monotonic() + INSPECT_EVERY
+                inspect(list(running.values()))
+            woken = Reply()
+            await woken.within(INSPECT_EVERY)
+        await leases.close()
+        await leases.connection.close()
 
 
-async def serve(connection: Connection, tenure: Tenure) -> None:
-    if clean_up := await tenure.run(connection):
-        await asyncio.wait([clean_up], timeout=CLEAN_UP_MAX)
-
-
-async def probe(connection: Connection, outcome: Latch) -> None:
-    try:
-        await connection.probe()
-        outcome.set_result(None)
-    except (Exception, asyncio.CancelledError) as error:
-        outcome.set_exception(error if isinstance(error, Exception) else ClientClosedError())
+def inspect(tenures: list[Tenure]) -> None:
+    for tenure in tenures:
+        tenure.inspect()
+    report_deadlocks(tenures)
 
 
 class Engines:
     """A child starts its own engine. It keeps its parent's, so that no finalizer closes that."""
 
     def __init__(self, settings: Settings) -> None:
-        self._settings = settings
-        self._by_process: dict[object, Engine] = {}
+        self.settings = settings
+        self.is_closed = False
+        self._engines: dict[object, Engine] = {}
 
     def current(self) -> Engine:
-        own = process()
-        return self._by_process.get(own) or self._by_process.setdefault(own, Engine(self._settings))
+        key: object = process()
+        while True:
+            engine = self._engines.get(key) or self._engines.setdefault(key, Engine(self.settings))
+            if self.is_closed and not engine.is_closed:
+                engine.close()
+            if engine.is_closed or not engine.failure:
+                return engine
+            key = engine  # It could not start, so it gets a successor.
 
     def close(self) -> None:
+        self.is_closed = True
         self.current().close()

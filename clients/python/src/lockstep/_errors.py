@@ -25,6 +25,13 @@ class LockBusyError(ClientError):
 class LockLostError(ClientError):
     """The hold has ended."""
 
+    lock: str
+    """The name of the lock or election."""
+    token: int
+    """The hold's fencing token."""
+    reason: Reason
+    """`unconfirmed`, `removed`, `step-down`, `released`, `closed` or `forked`."""
+
     def __init__(self, lock: str, token: int, reason: Reason) -> None:
         super().__init__(lock, token, reason)
         self.lock, self.token, self.reason = lock, token, reason
@@ -37,10 +44,22 @@ class UnreachableError(ClientError):
     """No member with a quorum answered in time."""
 
 
+class UnknownOutcomeError(ClientError):
+    """A `commit` was sent and not answered. It may take effect until the hold is released."""
+
+    def __str__(self) -> str:
+        return (
+            f"The outcome of the commit is unknown ({super().__str__()}). "
+            "To learn it, read the keys after the hold has ended."
+        )
+
+
 class RefusedError(ClientError):
     """The cluster refused the request: a wrong secret, no permission, no space."""
 
 
 class ClientClosedError(ClientError):
+    """The client was closed."""
+
     def __str__(self) -> str:
         return "The client is closed"

@@ -1,58 +1,192 @@
-"""The cluster starts a TTL no earlier than the request was sent, and never ends a lease early.
-So a lease lives at least until the send time of its last confirmed renewal plus the TTL."""
+"""Contenders with the same TTL and margin share a lease.
+
+The cluster starts a TTL no earlier than the request was sent, and never ends a lease early.
+So a lease lives at least until the send time of its last confirmed renewal plus the TTL.
+"""
 
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress
+from math import ceil, inf
 from time import monotonic
 
-from ._connection import ATTEMPT, PAUSE, Answer, Connection
+from ._arguments import Claim
+from ._connection import ATTEMPT, PAUSE, Connection
 from ._errors import ClientError, RefusedError, UnreachableError
+from ._etcd import GRANT, KEEP_ALIVE, REVOKE, TIME_TO_LIVE, TXN
+from ._session import Reply, Session
 
 # Of (TTL - margin). That is a quarter of the TTL with the default margin.
 RENEWAL_SHARE = 3 / 8
+# A new contender renews after this share already, so that its hold has nearly all of the TTL.
+FRESH_SHARE = 1 / 20
+IDLE_MAX = 5
+# The server recognizes numbers of up to nine digits.
+NUMBER_MAX = 999_999_999
+CLEAN_UP_MAX = 1
 
 
 class Lease:
-    def __init__(
-        self, connection: Connection, grant: Answer, margin: float | None, wake: Callable[[], None]
-    ) -> None:
-        self.id = int(grant.reply["ID"])
+    def __init__(self, connection: Connection, ttl: int, margin: float | None) -> None:
+        self.id, self.sent_at = 0, -inf
         self.is_gone = False
-        self._connection, self._sent_at, self._wake = connection, grant.sent_at, wake
-        self._ttl = int(grant.reply["TTL"])
-        self._window = self._ttl - (margin or self._ttl / 3)
-        self.renewals = connection.spawn(self._renew())
+        # It takes no new contenders, and is revoked after its last one.
+        self.is_retired = False
+        # Contenders so far, and those that have not left.
+        self.number = self.users = 0
+        self.keys: set[bytes] = set()
+        self._audited: Session | None = None
+        # The lease is renewed while it has a listener. Each is called after every renewal.
+        self.listeners: set[Callable[[], None]] = set()
+        self._connection, self._ttl, self._margin = connection, ttl, margin
+        self._granting = asyncio.Lock()
+        self._sweeps: list[asyncio.Task[None]] = []
+        self._renewal: asyncio.Task[None] | None = None
+        self._used_at, self._wake = monotonic(), Reply()
 
     @property
     def expires_at(self) -> float:
-        return 0 if self.is_gone else self._sent_at + self._ttl
+        return 0 if self.is_gone else self.sent_at + self._ttl
 
     @property
     def safe_until(self) -> float:
         """When only the margin is left."""
-        return self._sent_at + self._window
+        return self.sent_at + self._window
 
-    async def revoke(self) -> None:
-        """Deletes the key if it is still there, and makes a late join fail."""
+    @property
+    def fresh_until(self) -> float:
+        return self.sent_at + self._window * FRESH_SHARE
+
+    @property
+    def _window(self) -> float:
+        return self._ttl - (self._margin or self._ttl / 3)
+
+    async def prepare(self, since: float) -> None:
+        """Grants or refreshes it. Callers take turns, so a cancelled one fails no other."""
+        async with self._granting:
+            if not self.id:
+                grant = await self._connection.call(GRANT, {"ttl": self._ttl}, since=since)
+                self.id, self._ttl, self.sent_at = grant.reply.id, grant.reply.ttl, grant.sent_at
+                self._audited = grant.session
+                self._wake.settle(None)
+        if monotonic() > self.fresh_until:
+            self._start_renewal()
+
+    def free(self, key: bytes) -> None:
+        self.keys.discard(key)
+        self.users, self._used_at = self.users - 1, monotonic()
+        if self.is_retired:
+            self._wake.settle(None)
+
+    def retire(self) -> None:
+        self.is_retired = True
+        self._wake.settle(None)
+
+    def gone(self) -> None:
+        self.is_gone = True
+        self._notify()
+        self.retire()
+
+    def sweep(self, key: bytes, may_return: bool) -> None:
+        """Deletes a key that was left behind, which would last as long as other holds do."""
+        self.retire()
+        self._sweeps.append(self._connection.spawn(self._sweep(key, may_return)))
+
+    async def run(self) -> None:
+        while self.users or not (self.is_retired or monotonic() >= self._used_at + IDLE_MAX):
+            due_in = self.sent_at + self._window * RENEWAL_SHARE - monotonic()
+            if due_in <= 0 and self.id:
+                self._start_renewal()
+            self._wake = Reply()
+            await self._wake.within(min(due_in, IDLE_MAX) if due_in > 0 else IDLE_MAX)
+        self.is_retired = True
+        for task in filter(None, [self._renewal, *self._sweeps]):
+            task.cancel()
+        await self._revoke()
+
+    def _notify(self) -> None:
+        self._wake.settle(None)
+        for listener in list(self.listeners):
+            listener()
+
+    def _start_renewal(self) -> None:
+        if self._renewal is None or self._renewal.done():
+            self._renewal = self._connection.spawn(self._renew())
+
+    async def _renew(self) -> None:
+        patience = min(self._window / 5, ATTEMPT)
+        while self.listeners and not self.is_gone:
+            try:
+                answer = await self._connection.call(KEEP_ALIVE, {"id": self.id}, patience=patience)
+            except ClientError:
+                await asyncio.sleep(PAUSE)
+                continue
+            if answer.reply.ttl <= 0:
+                return self.gone()
+            self.sent_at = answer.sent_at
+            if answer.session is not self._audited:
+                self._connection.spawn(self._audit())
+            return self._notify()
+
+    async def _audit(self) -> None:
+        """A new connection may lead to a restored cluster, which has released keys again."""
+        with suppress(ClientError):
+            answer = await self._connection.call(TIME_TO_LIVE, {"id": self.id, "keys": True})
+            for key in set(answer.reply.keys) - self.keys:
+                if b"/%x-" % self.id in key:
+                    await self._connection.call(TXN, {"success": [{"delete": {"key": key}}]})
+            self._audited = answer.session
+
+    async def _sweep(self, key: bytes, may_return: bool) -> None:
+        while True:
+            try:
+                answer = await self._connection.call(TXN, {"success": [{"delete": {"key": key}}]})
+                if not may_return:
+                    return
+                await answer.change([key], inf)
+            except ClientError:
+                await asyncio.sleep(ATTEMPT)
+
+    async def _revoke(self) -> None:
+        """Deletes the keys that are still there, and makes a late join fail."""
         with suppress(RefusedError):
-            while not self.is_gone:
+            while self.id and not self.is_gone:
                 with suppress(UnreachableError):
-                    await self._connection.call("lease/revoke", {"ID": str(self.id)})
+                    await self._connection.call(REVOKE, {"id": self.id})
                     return
                 if monotonic() > self.expires_at:
                     return
 
-    async def _renew(self) -> None:
-        request, patience = {"ID": str(self.id)}, min(self._window / 5, ATTEMPT)
-        while True:
-            await asyncio.sleep(self._sent_at + self._window * RENEWAL_SHARE - monotonic())
-            try:
-                answer = await self._connection.call("lease/keepalive", request, patience)
-            except ClientError:
-                await asyncio.sleep(PAUSE)
-                continue
-            if int(answer.reply.get("TTL", 0)) <= 0:
-                self.is_gone = True
-                return self._wake()
-            self._sent_at = answer.sent_at
+
+class Leases:
+    def __init__(self, connection: Connection) -> None:
+        self.connection = connection
+        self._newest: dict[tuple[int, float | None], Lease] = {}
+        self._running: set[asyncio.Task[None]] = set()
+
+    def take(self, claim: Claim) -> tuple[Lease, str]:
+        """Returns a lease, and what follows its id in the contender's key."""
+        room = self.connection.proven.keys_per_lease if self.connection.proven else 0
+        terms = ceil(claim.ttl), claim.margin
+        if lease := self._newest.get(terms):
+            is_stale = lease.id and monotonic() >= lease.safe_until
+            if is_stale or lease.users >= room or lease.number >= NUMBER_MAX:
+                lease.retire()
+        if lease is None or lease.is_retired:
+            lease = self._newest[terms] = Lease(self.connection, *terms)
+            lease.is_retired = room == 0
+            self._running.add(task := self.connection.spawn(self._run(lease, terms)))
+            task.add_done_callback(self._running.discard)
+        lease.users, lease.number = lease.users + 1, lease.number + 1
+        return lease, f"-{lease.number}" if room else ""
+
+    async def close(self) -> None:
+        for lease in self._newest.values():
+            lease.retire()
+        if self._running:
+            await asyncio.wait(self._running, timeout=CLEAN_UP_MAX)
+
+    async def _run(self, lease: Lease, terms: tuple[int, float | None]) -> None:
+        await lease.run()
+        if self._newest.get(terms) is lease:
+            del self._newest[terms]

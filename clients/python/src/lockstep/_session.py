@@ -1,81 +1,180 @@
-"""HTTP connections to the JSON gateway on one member's etcd port."""
+"""One connection to one member, with one stream for transactions and one for watches."""
 
-import json
-import re
-from collections.abc import Sequence
-from typing import Any
+import asyncio
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from itertools import count
 
-import aiohttp
+from ._channel import Channel, Failure, Receiver
+from ._endpoint import Endpoint
+from ._etcd import PIPELINE, TXN, WATCH, Fields, Message, Method
 
-from ._arguments import Settings
-from ._errors import RefusedError
-from ._resolver import Name, Resolver
-
-Json = dict[str, Any]
-
-# gRPC's CANCELLED, DEADLINE_EXCEEDED, INTERNAL and UNAVAILABLE.
-TRANSIENT_CODES = (1, 4, 13, 14)
-TRANSIENT_TEXT = re.compile("(: too many requests|for learner|context deadline exceeded)$")
-NOT_STARTED = (": no leader", "for learner")
-NO_LOGIN = ("invalid auth token", "user name is empty")
-# After these, another member or a later attempt may succeed.
-FAILURES = (OSError, aiohttp.ClientError)
+PIPELINED_BYTES_MAX = 16_000
+SILENCE = Failure("no answer in time")
 
 
-def reply_of(line: bytes, status: int) -> Json:
-    try:
-        body = json.loads(line)
-    except ValueError:
-        body = None
-    match body:
-        case {"result": dict() as reply} | ({"header": _} as reply):
-            return dict(reply)
-        case {"code": code, "message": str(why)} | {
-            "error": {"code": code, "message": str(why)} | {"grpc_code": code, "message": str(why)}
-        }:
-            if code in TRANSIENT_CODES or TRANSIENT_TEXT.search(why):
-                raise ConnectionError(why)
-            hint = "; the tenant's secret is missing, wrong or revoked"
-            raise RefusedError(why + hint if why.endswith(NO_LOGIN) else why)
-    raise ConnectionError(f"not an etcd reply: HTTP {status} {line[:100]!r}")
+class Reply(asyncio.Future[Message | Failure]):
+    def settle(self, outcome: Message | Failure) -> None:
+        if not self.done():
+            self.set_result(outcome)
 
-
-def had_no_effect(error: Exception) -> bool:
-    return isinstance(error, aiohttp.ClientConnectorError) or str(error).endswith(NOT_STARTED)
+    async def within(self, seconds: float) -> Message | Failure:
+        """The loop reads before it runs timers, so a wait for the GIL is not taken for silence."""
+        timer = self.get_loop().call_later(seconds, self.settle, SILENCE)
+        try:
+            return await self
+        finally:
+            timer.cancel()
 
 
 class Session:
     """Each failover makes a new session, because a dead connection looks open for minutes."""
 
-    def __init__(self, settings: Settings, names: Sequence[Name], number: int) -> None:
-        turn, index = divmod(number, len(settings.urls))
-        resolver = Resolver(names[index], turn)
-        self.number, self.url = number, settings.urls[index]
-        # A member without a leader then refuses requests, instead of stalling them.
-        headers = {"Grpc-Metadata-hasleader": "true", "User-Agent": "lockstep-client-python"}
-        self.http = aiohttp.ClientSession(
-            f"{self.url}/v3/",
-            headers=headers | ({"Authorization": settings.secret} if settings.secret else {}),
-            timeout=aiohttp.ClientTimeout(),
-            connector=aiohttp.TCPConnector(
-                ssl=settings.tls or True, limit=0, resolver=resolver, use_dns_cache=False
-            ),
-        )
+    def __init__(self, endpoint: Endpoint, on_failure: Callable[["Session", str], None]) -> None:
+        self.endpoint, self._on_failure = endpoint, on_failure
+        self.failure: Failure | None = None
+        self.is_open = False
+        # 0 if contenders must not share a lease.
+        self.keys_per_lease = 0
+        self.watches: dict[int, Receiver] = {}
+        self._channel: Channel | None = None
+        self._pipeline = self._watch_stream = 0
+        self._ids = count(1)
+        self._waiting: list[Reply] = []
+        self._calls: set[Reply] = set()
+        self._pipelined: dict[int, Reply] = {}
+        # In the order of their requests, because a refusal does not name its watch.
+        self._creating = deque[int]()
 
-    async def post(self, path: str, request: Json) -> Json:
-        async with self.http.post(path, json=request, allow_redirects=False) as response:
-            return reply_of(await response.read(), response.status)
+    async def connect(self, secret: str | None) -> None:
+        headers = {
+            ":method": "POST",
+            ":scheme": self.endpoint.scheme,
+            ":authority": self.endpoint.authority,
+            "content-type": "application/grpc",
+            "te": "trailers",
+            "user-agent": "lockstep-client-python",
+            # A member without a leader then refuses requests, instead of stalling them.
+            "hasleader": "true",
+        }
+        if secret:
+            headers["authorization"] = secret
+        try:
+            self._channel = await self.endpoint.connect(lambda: Channel(headers, self._on_end))
+        except (OSError, ValueError) as error:
+            return self.fail(Failure(str(error) or "the connection was closed"))
+        if self._channel.failure:
+            return self._on_end(self._channel.failure)
+        self._pipeline = self._channel.open(PIPELINE, self._on_pipeline)
+        self._wake_waiting()
 
-    async def watch(self, keys: Sequence[str], after: int) -> None:
-        """Returns when a key changes. The event is not parsed, so its size does not matter."""
-        creates = ({"create_request": {"key": key, "start_revision": after + 1}} for key in keys)
-        body = "\n".join(map(json.dumps, creates))
-        async with self.http.post("watch", data=body, allow_redirects=False) as response:
-            seen = b""
-            async for chunk in response.content.iter_any():
-                seen = seen[-16:] + chunk
-                if b'"events"' in seen:
-                    return
-                if b'"canceled"' in seen:
-                    break
-        raise ConnectionError("the member ended the watch")
+    async def opened(self, patience: float) -> bool:
+        """Waits for the member's greeting. Time that connecting took does not count against it."""
+        while not (self.is_open or self.failure):
+            self._waiting.append(reply := Reply())
+            if await reply.within(patience) is SILENCE:
+                self.fail(SILENCE)
+        return self.failure is None
+
+    async def call(
+        self, method: Method, request: bytes, patience: float, is_repeatable: bool
+    ) -> Message | Failure:
+        assert self._channel
+        reply, is_small = Reply(), len(request) <= PIPELINED_BYTES_MAX
+        if method is TXN and self._pipeline and is_repeatable and is_small:
+            number = next(self._ids) % 2**31 + 1
+            self._pipelined[number] = reply
+            self._channel.write(self._pipeline, PIPELINE.encode({"id": number, "txn": request}))
+            return await reply.within(patience)
+        stream = self._channel.open(method, reply.settle)
+        self._channel.write(stream, request, is_last=True)
+        self._calls.add(reply)
+        outcome = SILENCE
+        try:
+            return (outcome := await reply.within(patience))
+        finally:
+            self._calls.discard(reply)
+            if outcome is SILENCE:
+                self._channel.cancel(stream)
+
+    @contextmanager
+    def watch(self, keys: Fields, after: int, receive: Receiver) -> Iterator[None]:
+        """`receive` gets each reply, and a Failure if the watch ends."""
+        assert self._channel
+        number = next(self._ids)
+        if self.failure:
+            receive(self.failure)
+        else:
+            self._watch_stream = self._watch_stream or self._channel.open(WATCH, self._on_watch)
+            self.watches[number] = receive
+            self._creating.append(number)
+            create = {**keys, "start_revision": after + 1, "watch_id": number}
+            self._channel.write(self._watch_stream, WATCH.encode({"create": create}))
+        try:
+            yield
+        finally:
+            if self.watches.pop(number, None):
+                cancel = {"cancel": {"watch_id": number}}
+                self._channel.write(self._watch_stream, WATCH.encode(cancel))
+
+    def fail(self, failure: Failure) -> None:
+        """Ends both streams. Other calls may still be answered until `close`."""
+        if self.failure:
+            return
+        # Whatever has ended the pipeline, its transactions may have been proposed.
+        self.failure = Failure(failure.why, is_unsent=False)
+        if self._channel:
+            self._channel.cancel(self._pipeline)
+            self._channel.cancel(self._watch_stream)
+        for reply in (*self._waiting, *self._pipelined.values()):
+            reply.settle(self.failure)
+        while self.watches:
+            self.watches.popitem()[1](self.failure)
+        self._on_failure(self, failure.why)
+
+    async def close_when_idle(self) -> None:
+        """A member that was only slow may still answer a commit or a renewal."""
+        try:
+            await asyncio.sleep(0)  # Sends the cancellations.
+            if self._calls:
+                await asyncio.wait(self._calls)
+        finally:
+            self.close()
+
+    def close(self) -> None:
+        if self._channel:
+            self._channel.close("the client left this member")
+
+    def _on_end(self, failure: Failure) -> None:
+        if self.endpoint.scheme == "https" and not self.is_open:
+            failure = Failure(f"{failure.why}; the member may require a valid client certificate")
+        if self._channel:
+            self.fail(failure)
+
+    def _on_pipeline(self, message: Message | Failure) -> None:
+        if not isinstance(message, Failure):
+            self.keys_per_lease = message.keys_per_lease
+            if reply := self._pipelined.pop(message.id, None):
+                has_reply = message.HasField("txn")
+                reply.settle(message.txn if has_reply else Failure(message.details, message.code))
+        elif self.is_open or message.is_transient:
+            return self.fail(message)
+        else:  # etcd, and Lockstep before 0.7, have no pipeline.
+            self._pipeline = 0
+        self.is_open = True
+        self._wake_waiting()
+
+    def _wake_waiting(self) -> None:
+        while self._waiting:
+            self._waiting.pop().settle(None)
+
+    def _on_watch(self, message: Message | Failure) -> None:
+        if isinstance(message, Failure):
+            return self.fail(message)
+        number = self._creating.popleft() if message.created else message.watch_id
+        if message.canceled:
+            if receive := self.watches.pop(number, None):
+                receive(Failure(message.cancel_reason))
+        elif receive := self.watches.get(number):
+            receive(message)

@@ -1,31 +1,40 @@
 """One call of `lock` or one term of `lead`, from the wait to the release.
 
 The states are those of the Node.js client. `run` is on the client's thread. The program's threads
-also call `check`, because after a pause they may run before the client's timers do.
+also call `check`, because after a pause they may run before the client's timers do. A change of
+state is one append to a list, so an exception from a signal handler cannot leave half of it.
 """
 
 import asyncio
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from contextlib import suppress
+from contextvars import ContextVar
 from enum import IntEnum
+from functools import partial
+from logging import WARNING
 from math import inf
-from threading import RLock
 from time import monotonic
+from typing import Any, NamedTuple
 
-from ._arguments import Claim
+from . import _log
+from ._arguments import Claim, Settings
 from ._connection import Connection
 from ._contender import Contender
 from ._errors import ClientClosedError, LockLostError, Reason
-from ._lease import Lease
+from ._etcd import TXN, Fields, created_at
+from ._lease import Lease, Leases
+from ._native import Latch, on_this_loop
+from ._report import Report
+from ._session import Reply
 
 State = IntEnum("State", "HELD FINISHING SIGNALLED EXPIRING LOST RELEASED")
-
 
 forks: list[None] = []
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=lambda: forks.append(None))
+
+entered = ContextVar[Sequence["Tenure"]]("lockstep", default=())
 
 
 def process() -> tuple[int, int]:
@@ -33,38 +42,67 @@ def process() -> tuple[int, int]:
     return os.getpid(), len(forks)
 
 
-class Latch(Future[None]):
-    """Threads and event loops can wait for it, and none can cancel it."""
+def enclosing() -> list["Tenure"]:
+    """The holds under which the caller runs."""
+    return [each for each in entered.get() if each.is_open]
 
-    def __init__(self) -> None:
-        super().__init__()
-        self.set_running_or_notify_cancel()
+
+class Move(NamedTuple):
+    state: State
+    reason: Reason
+    at: float
 
 
 class Tenure:
-    def __init__(self, claim: Claim, grace: float, is_term: bool) -> None:
-        self.claim, self.token = claim, 0
+    def __init__(self, claim: Claim, settings: Settings, caller: object) -> None:
+        self.claim, self.settings, self.caller, self.token = claim, settings, caller, 0
         self.decided, self.stopping, self.signal, self.left = Latch(), Latch(), Latch(), Latch()
-        # Why the signal has fired, and why the hold has ended.
-        self.alarm: Reason | None = None
-        self._ending: Reason | None = None
-        self._request: Reason = "closed"
+        self.report = Report(claim)
+        self.outer, self.since = enclosing(), monotonic()
+        self.is_block = False
+        # Cancels an asyncio block.
+        self.scope: asyncio.Timeout | None = None
+        # Returns None once nothing can end the block any more.
+        self.guard: Callable[[], object] = lambda: True
+        # What the work runs in executors, with the future that it awaits for each.
+        self.steps: dict[Future[Any], asyncio.Future[Any]] = {}
+        # Set when the work ends. The release waits for these steps.
+        self._last_steps: Sequence[Future[Any]] | None = None
+        self._moves: list[Move] = []
         self._failure: BaseException | None = None
-        self._grace, self._grace_ends, self._is_term = grace, inf, is_term
-        self._state, self._mutex, self._process = State.HELD, RLock(), process()
+        self._is_term, self._process = claim.is_term, process()
+        self._is_released = False
         self._lease: Lease | None = None
+        # Other holds may renew the lease after this one has stopped.
+        self._safe_until = self._expires_at = inf
         self._wake: Callable[[], object] = lambda: None
 
     @property
     def is_inherited(self) -> bool:
-        """A child touches no mutex or latch: another thread may have had it during the fork."""
         return process() != self._process
 
     @property
+    def is_open(self) -> bool:
+        """Whether its caller still waits or works."""
+        return self._last_steps is None and not self.is_inherited
+
+    @property
     def expires_in(self) -> float:
-        if self.is_inherited or self._lease is None or self._state == State.RELEASED:
+        if self.is_inherited or self._lease is None or self.why(State.RELEASED):
             return 0
-        return max(0, self._lease.expires_at - monotonic())
+        return max(0, min(self._lease.expires_at, self._expires_at) - monotonic())
+
+    @property
+    def alarm(self) -> Reason | None:
+        """Why the signal has fired."""
+        return self.why(State.SIGNALLED)
+
+    def why(self, state: State) -> Reason | None:
+        """Why the hold has reached or passed `state`, if it has."""
+        for move in self._moves:
+            if move.state >= state:
+                return move.reason
+        return None
 
     def error(self, reason: Reason) -> LockLostError:
         return LockLostError(self.claim.name, self.token, reason)
@@ -77,35 +115,50 @@ class Tenure:
             now = monotonic()
             if self._contender.is_removed or lease.is_gone:
                 self._move(State.LOST, "removed")
-            if now >= self._grace_ends:
-                self._move(State.EXPIRING if self._is_term else State.LOST, self._request)
-            if now >= lease.safe_until:
-                is_expiring = self._state == State.EXPIRING
-                self._move(State.LOST, self._request if is_expiring else "unconfirmed")
-            if now >= lease.expires_at:
+            if now >= self._grace_ends():
+                self._move(State.EXPIRING if self._is_term else State.LOST, self._moves[0].reason)
+            if now >= min(lease.safe_until, self._safe_until):
+                self._move(State.LOST, self.why(State.EXPIRING) or "unconfirmed")
+            if now >= min(lease.expires_at, self._expires_at):
                 self._move(State.RELEASED, "unconfirmed")
             if self._contender.is_rewritten:
                 self.ask_to_stop("step-down")
-        return self._ending
+        if self._last_steps is not None:
+            is_done = all(step.done() for step in self._last_steps)
+            self._move(State.RELEASED if is_done else State.SIGNALLED, "released")
+        return self.why(State.LOST)
 
     def ask_to_stop(self, reason: Reason) -> None:
         self._move(State.SIGNALLED if self._is_term else State.FINISHING, reason)
 
-    def release(self) -> None:
+    def release(self, after: Sequence[Future[Any]] = ()) -> None:
+        if self.is_open:
+            self._last_steps = after
+            for step in after:
+                step.add_done_callback(lambda _: self._wake())
         self.check()
-        self._move(State.RELEASED, "released")
 
-    def assert_granted(self) -> None:
+    def assert_held(self) -> None:
+        if reason := self.check():
+            raise self.error(reason)
+
+    def start_work(self) -> None:
+        """Called by the waiter once its wait is decided."""
         if self._failure:
             raise self._failure
+        self.report.granted(self.token)
         if reason := self.check() or self.alarm:
             raise self.error(reason)
+        entered.set([*enclosing(), self])
+
+    def loss(self) -> Reason | None:
+        if (reason := self.check()) and reason != "released":
+            return reason
+        return "removed" if self._lease and self._contender.is_removed else None
 
     def assert_lasted(self) -> None:
-        if (reason := self.check()) and reason != "released":
+        if reason := self.loss():
             raise self.error(reason)
-        if self._contender.is_removed:
-            raise self.error("removed")
 
     def was_stopped(self) -> bool:
         """Whether a term ended for another reason than its work. Then `lead` campaigns again."""
@@ -113,62 +166,104 @@ class Tenure:
             return False
         return self.alarm != "released" or self._contender.is_removed
 
-    async def run(self, connection: Connection) -> asyncio.Task[None] | None:
-        """Returns the clean-up that goes on after the release."""
-        loop, changed = asyncio.get_running_loop(), asyncio.Event()
-        self._wake = lambda: loop.call_soon_threadsafe(changed.set)
-        self._contender = Contender(connection, self.claim, changed.set)
+    def report_end(self) -> None:
+        """Reports in the caller's context if the release is over, and otherwise after it."""
+        self.report.work_ended()
+        if self.is_inherited or not self.token:
+            return
+        if self.left.is_set:
+            self.report.ended(self.loss(), self._is_released)
+        else:
+            self.left.listen(lambda: _log.later(self.report_end))
+
+    async def commit(self, connection: Connection, writes: list[Fields]) -> int:
+        request = {"compare": [created_at(self._contender.key, self.token)], "success": writes}
+        reply = (await connection.call(TXN, request, once_if=self.assert_held)).reply
+        if not reply.succeeded:
+            self._move(State.LOST, "removed")
+            self.assert_held()
+        return int(reply.header.revision)
+
+    def inspect(self) -> None:
+        """Completes what an exception has interrupted in the program's thread."""
+        if self.guard() is None and self.is_open:
+            name, message = self.claim.name, "Releasing %r, because its block was interrupted"
+            _log.log_later(WARNING, "release", message, name, name=name)
+            self.release()
+            self.left.listen(lambda: _log.later(self.report_end))
+        if self._moves or not self.is_open:
+            self._wake()
+
+    async def run(self, leases: Leases) -> None:
+        self._changed = Reply()
+        self._wake = on_this_loop(self._on_change)
+        self._contender = Contender(leases, self.claim, self._on_change)
         try:
-            waiting = connection.spawn(self._acquire(connection, changed.set))
-            waiting.add_done_callback(lambda _: changed.set())
-            while not waiting.done() and self._state == State.HELD:
-                await changed.wait()
-                changed.clear()
-            waiting.cancel()
-            await asyncio.wait([waiting])
-            self._failure = ClientClosedError() if waiting.cancelled() else waiting.exception()
-            if self._failure is None:
-                self.token, self._lease = self._contender.token, self._contender.lease
-            self.decided.set_result(None)
+            await self._wait(leases)
+            self.outer = []
+            self.decided.set()
             if self._lease:
-                await self._hold(self._lease, connection.spawn(self._contender.follow()), changed)
-            return await self._contender.leave()
+                await self._hold(self._lease, leases.connection.spawn(self._contender.follow()))
+            self._is_released = await self._contender.leave()
         finally:
-            self._move(State.RELEASED, "closed")
-            self.left.set_result(None)
+            self.abort(ClientClosedError())
 
-    async def _acquire(self, connection: Connection, wake: Callable[[], None]) -> None:
-        give_up_at = monotonic() + self.claim.wait
-        while not await self._contender.acquire(give_up_at):
+    def abort(self, error: BaseException) -> None:
+        """Wakes everything that still waits for this tenure."""
+        if not self.decided.is_set:
+            self._failure = error
+        self._move(State.RELEASED, "closed")
+        for latch in self.decided, self.stopping, self.signal, self.left:
+            latch.set()
+
+    async def _wait(self, leases: Leases) -> None:
+        waiting = leases.connection.spawn(self._acquire(leases))
+        waiting.add_done_callback(lambda _: self._on_change())
+        while not waiting.done() and not self._moves and self.is_open:
+            self._changed = Reply()
+            await self._changed
+        if waiting.cancel():
+            await asyncio.wait([waiting])
+        self._failure = ClientClosedError() if waiting.cancelled() else waiting.exception()
+        if self._failure is None:
+            self.token, self._lease = self._contender.token, self._contender.lease
+
+    async def _acquire(self, leases: Leases) -> None:
+        while not await self._contender.acquire(self.since + self.claim.wait):
             await self._contender.leave()
-            self._contender = Contender(connection, self.claim, wake)
+            self._contender = Contender(leases, self.claim, self._on_change)
 
-    async def _hold(self, lease: Lease, watch: asyncio.Task[None], changed: asyncio.Event) -> None:
-        while self._state < State.RELEASED:
-            due = lease.safe_until if self._state < State.LOST else lease.expires_at
-            if self._state < State.EXPIRING:
-                due = min(due, self._grace_ends)
-            else:
-                lease.renewals.cancel()
-            with suppress(TimeoutError):
-                await asyncio.wait_for(changed.wait(), due - monotonic())
-            changed.clear()
-            self.check()
+    async def _hold(self, lease: Lease, watch: asyncio.Task[None]) -> None:
+        is_reported = False
+        while True:
+            if (loss := self.loss()) and not is_reported:
+                is_reported = True
+                _log.later(partial(self.report.lost, loss))
+            is_over = self.why(State.RELEASED)
+            if self._moves:
+                self.stopping.set()
+            if self.alarm:
+                self.signal.set()
+            if is_over:
+                break
+            due = min(lease.safe_until, self._grace_ends())
+            if self.why(State.EXPIRING):
+                self._contender.stop_renewing()
+                self._safe_until = min(self._safe_until, lease.safe_until)
+                self._expires_at = min(self._expires_at, lease.expires_at)
+                due = self._expires_at if self.why(State.LOST) else self._safe_until
+            self._changed = Reply()
+            await self._changed.within(due - monotonic())
         watch.cancel()
+
+    def _on_change(self) -> None:
+        self._changed.settle(None)
+
+    def _grace_ends(self) -> float:
+        return self._moves[0].at + self.settings.grace if self._moves else inf
 
     def _move(self, state: State, reason: Reason) -> None:
         """A hold only moves down the table."""
-        with self._mutex:
-            before = self._state
-            if state <= before:
-                return
-            self._state = state
+        if not self.why(state):
+            self._moves.append(Move(state, reason, monotonic()))
             self._wake()
-            if before < State.LOST <= state:
-                self._ending = reason
-            if before < State.SIGNALLED <= state:
-                self.alarm = reason
-                self.signal.set_result(None)
-            if before == State.HELD:
-                self._request, self._grace_ends = reason, monotonic() + self._grace
-                self.stopping.set_result(None)

@@ -1,39 +1,191 @@
-"""The blocking interface."""
+"""The blocking interface, for threads and greenlets."""
 
-from collections.abc import Callable, Iterator
-from concurrent import futures
-from contextlib import contextmanager
-from inspect import iscoroutinefunction
-from threading import get_ident
-from typing import Self
+import inspect
+import threading
+from collections.abc import AsyncGenerator, Callable, Generator, Iterable, Iterator, Mapping
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from functools import partial, wraps
+from typing import Any, Self, TypeVar, cast
 
-from ._arguments import Claim
+from . import aio
+from ._arguments import Claim, text
 from ._base import BaseClient, BaseHold, BaseSignal, ends_lead
-from ._tenure import Tenure
+from ._blocks import BaseLock, guarded
+from ._config import BaseConfig
+from ._connection import Connection
+from ._errors import LockBusyError
+from ._native import Latch, can_block
+from ._reads import Leader, read_key, read_leader
+from ._tenure import State, Tenure
+
+T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
+
+# After Ctrl-C the process may exit, so an interrupted waiter gets this long to leave the queue.
+LEAVE_MAX = 1
+LAZY = Generator, AsyncGenerator, AbstractContextManager, AbstractAsyncContextManager
 
 
 class Signal(BaseSignal):
     """Like a `threading.Event` that only the client sets."""
 
     def wait(self, timeout: float | None = None) -> bool:
+        """Waits until it fires, for at most `timeout` seconds. Returns whether it has fired."""
         if not self.is_set():
-            futures.wait([self._latch], timeout)
+            self._latch.wait(timeout)
         return self.is_set()
 
 
 class Hold(BaseHold):
-    """`stopping` asks the work to finish soon, and `signal` tells it to stop now."""
+    """A lock or a term as leader. The client renews it until it ends."""
 
-    def __init__(self, tenure: Tenure) -> None:
-        super().__init__(tenure)
-        self.stopping = Signal(tenure, tenure.stopping)
-        self.signal = Signal(tenure, tenure.signal)
+    stopping: Signal
+    """Asks the work to finish soon: after a close or a step-down request, and with `signal`."""
+    signal: Signal
+    """Tells the work to stop now. It fires at the latest `margin` before the lease can expire."""
+
+    def __init__(self, client: BaseClient, tenure: Tenure) -> None:
+        super().__init__(client, tenure)
+        self.stopping = Signal(tenure, State.FINISHING)
+        self.signal = Signal(tenure, State.SIGNALLED)
+
+    def commit(
+        self, put: Mapping[str, str | bytes] | None = None, *, delete: Iterable[str] = ()
+    ) -> int:
+        """Writes and deletes keys atomically, if the cluster still has this hold.
+
+        Returns:
+            The revision of the change.
+
+        Raises:
+            LockLostError: The hold has ended, and nothing was written.
+            UnknownOutcomeError: The request was sent and not answered. It is not repeated.
+        """
+        return self._commit(put, delete).result()
+
+    def release(self) -> None:
+        """Ends the hold, from any thread. It may be repeated, and does not raise after a loss."""
+        end(self._tenure)
+
+
+class Lock(BaseLock):
+    """A named lock: a context manager, a decorator, or an object with `acquire` and `release`.
+
+    Threads can share one and use it many times. It is not re-entrant.
+    """
+
+    def acquire(self, blocking: bool = True, timeout: float | None = None) -> Hold | None:
+        """Takes the lock, which is then renewed until it is released or the client closes.
+
+        Args:
+            blocking: If false, do not wait for another holder.
+            timeout: Seconds to wait, in place of the lock's `wait`.
+
+        Returns:
+            The hold, or `None` if the lock was still taken.
+        """
+        try:
+            return self._wait(self._for_acquire(threading.get_ident(), blocking, timeout), False)
+        except LockBusyError:
+            return None
+
+    def release(self) -> None:
+        """Ends the hold that this thread has acquired.
+
+        Raises:
+            LockLostError: The hold had not lasted.
+            RuntimeError: This thread has not acquired the lock.
+        """
+        end(tenure := self._take(threading.get_ident()))
+        tenure.assert_lasted()
+
+    def __enter__(self) -> Hold:
+        """Waits for the lock. Raises `LockBusyError` when `wait` runs out."""
+        return self._wait(*self._for_block(threading.get_ident()))
+
+    @guarded
+    def __exit__(self, kind: object, *_: object, _tenure: Tenure | None = None) -> None:
+        """Releases the lock. Raises `LockLostError` if the hold had not lasted."""
+        end(tenure := _tenure or self._take(threading.get_ident(), or_oldest=True))
+        if kind is None and not tenure.claim.is_term:
+            tenure.assert_lasted()
+
+    def __call__(self, function: F) -> F:
+        """Holds the lock during each run of a function, an `async def` or a generator."""
+        if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
+            return cast(F, aio.Lock(self._client, self._claim)(cast(Any, function)))
+
+        def generate(*args: Any, **options: Any) -> Any:
+            with self:
+                return (yield from function(*args, **options))
+
+        def call(*args: Any, **options: Any) -> Any:
+            with self:
+                return finished(function, function(*args, **options))
+
+        return cast(F, wraps(function)(generate if inspect.isgeneratorfunction(function) else call))
+
+    def _wait(self, tenure: Tenure, is_paired: bool) -> Hold:
+        try:
+            self._client._begin(tenure).wait()
+            tenure.start_work()
+            if not is_paired:
+                self._remember(tenure)
+            return Hold(self._client, tenure)
+        except BaseException as error:
+            tenure.release()
+            tenure.report.gave_up(error)
+            end(tenure)
+            raise
+
+
+def end(tenure: Tenure) -> None:
+    try:
+        tenure.release()
+        if not tenure.is_inherited and can_block():
+            tenure.left.wait(None if tenure.decided.is_set else LEAVE_MAX)
+    finally:
+        tenure.report_end()
+
+
+def finished(function: Callable[..., T], result: T) -> T:
+    """Refuses a result whose code would run after the release, as from a wrapped `async def`."""
+    if inspect.iscoroutine(result):
+        result.close()
+    elif not isinstance(result, LAZY) or not yields(inspect.unwrap(function)):
+        return result
+    raise TypeError(
+        f"The function returned a {type(result).__name__}, which would run without the lock. "
+        "Take the lock inside it."
+    )
+
+
+def yields(function: object) -> bool:
+    return inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
+
+
+class Config(BaseConfig[T]):
+    """The keys under a prefix as one value that stays current. Leaving `with` closes it."""
+
+    def __iter__(self) -> Iterator[T]:
+        """Yields the current value and then each new one. A slow loop skips to the newest."""
+        seen = None
+        while found := self._after(seen):
+            if isinstance(found, Latch):
+                found.wait()
+            else:
+                yield (seen := found).value
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
 
 class Client(BaseClient):
-    """Threads and forked children can share one. It connects in `with`, or on first use."""
+    """Threads, greenlets and forked children can share one. It connects in `with`, or on use."""
 
-    @contextmanager
     def lock(
         self,
         name: str,
@@ -42,12 +194,17 @@ class Client(BaseClient):
         ttl: float = 15,
         margin: float | None = None,
         owner: str | None = None,
-    ) -> Iterator[Hold]:
-        """Holds the lock for a `with` block. Leaving it raises LockLostError after a loss."""
-        tenure = Tenure(Claim(name, owner, ttl, margin, wait), self._settings.grace, is_term=False)
-        with self._hold(tenure) as hold:
-            yield hold
-        tenure.assert_lasted()
+    ) -> Lock:
+        """Returns the lock, without taking it. Waiters are served in order of arrival.
+
+        Args:
+            name: The same name is the same lock in every client.
+            wait: Seconds to wait in the queue. By default there is no limit.
+            ttl: Seconds for which the lock outlives its last renewal, rounded up.
+            margin: Seconds between the signal and a possible expiry. Default: a third of `ttl`.
+            owner: Stored with the lock, for people who inspect it. Default: `hostname:pid`.
+        """
+        return Lock(self, partial(Claim, name, owner, ttl, margin, wait))
 
     def lead(
         self,
@@ -58,30 +215,66 @@ class Client(BaseClient):
         ttl: float = 15,
         margin: float | None = None,
     ) -> None:
-        """Runs `work` in each term as leader, until it ends by itself or the client closes."""
-        claim = Claim(name, value, ttl, margin, None)
-        if not callable(work) or iscoroutinefunction(work):
+        """Runs `work` in each term as leader, until it ends by itself or the client closes.
+
+        While the cluster is unreachable, it logs errors and keeps trying.
+
+        Args:
+            name: The election.
+            work: Gets the hold, and must return when `hold.signal` fires.
+            value: What `leader` returns to observers. Default: `hostname:pid`.
+            ttl: As in `lock`.
+            margin: As in `lock`.
+        """
+        claim = Claim(name, value, ttl, margin, None, is_term=True)
+        if not callable(work) or inspect.iscoroutinefunction(work):
             raise TypeError("work must be a plain function; lockstep.aio takes an async one")
         self._assert_open()
-        while not self._is_closed:
-            tenure = Tenure(claim, self._settings.grace, is_term=True)
+        while not self._engines.is_closed:
+            term = Lock(self, lambda: claim)
             try:
-                with self._hold(tenure) as hold:
-                    work(hold)
-                if tenure.is_inherited or tenure.alarm == "released":
+                with term as hold:
+                    finished(work, work(hold))
+                if hold._tenure.is_inherited or hold._tenure.alarm == "released":
                     return
             except Exception as error:
-                if ends_lead(tenure, error):
+                if ends_lead(term._term, error):
                     raise
 
+    def leader(self, name: str) -> Leader | None:
+        """Returns the current leader of an election, or `None`."""
+        return self._call(partial(read_leader, text("name", name))).result()
+
+    def get(self, key: str) -> bytes | None:
+        """Returns a key's value from a linearizable read, or `None` if it does not exist."""
+        return self._call(partial(read_key, text("key", key))).result()
+
+    def config(self, prefix: str, parse: Callable[[dict[str, bytes]], T]) -> Config[T]:
+        """Follows the keys under `prefix`. It never shows half of a transaction.
+
+        Args:
+            prefix: The start of the keys' names, such as `config/shop/`.
+            parse: Makes the value from the keys, whose names lack the prefix. If the first call
+                raises, `config` does too. Later calls run on a background thread, and an error
+                there keeps the last value.
+        """
+        config = Config(self, prefix, parse)
+        config._start(config._read().result())
+        return config
+
     def close(self) -> None:
-        """Cancels waits, asks the holders to finish, and waits for them."""
-        if ended := self._close(get_ident()):
-            ended.result()
+        """Cancels waits, asks the holders to finish, and waits for them.
+
+        It does not wait if the caller is a holder or waiter, so a signal handler can call it.
+        """
+        if (ended := self._close(threading.get_ident(), aio._caller())) and can_block():
+            ended.wait()
 
     def __enter__(self) -> Self:
+        """Connects. Raises `UnreachableError` or `RefusedError` if that fails."""
         try:
-            self._probe().result()
+            self._assert_open()
+            self._call(Connection.probe).result()
         except BaseException:
             self.close()
             raise
@@ -89,20 +282,6 @@ class Client(BaseClient):
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-    @contextmanager
-    def _hold(self, tenure: Tenure) -> Iterator[Hold]:
-        try:
-            self._begin(tenure, get_ident()).result()
-            tenure.assert_granted()
-            yield Hold(tenure)
-        finally:
-            with self._ending(tenure) as must_wait:
-                if must_wait:
-                    tenure.left.result()
-                elif tenure in self._callers and not tenure.is_inherited:
-                    # After Ctrl-C the process may exit, and leave its key in the queue.
-                    futures.wait([tenure.left], 1)
 
 
 connect = Client

@@ -1,44 +1,218 @@
-"""The interface for asyncio. A hold's signal also cancels its block."""
+"""The interface for asyncio. A hold's signal also cancels its block.
+
+If a cancelled block has left a step running in `asyncio.to_thread` or `run_in_executor`, the
+release waits for that step. The lock is renewed for at most `grace` meanwhile.
+"""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
-from typing import Self
+import inspect
+import threading
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
+from functools import partial, wraps
+from typing import Any, Self, TypeVar, cast
 
-from ._arguments import Claim
+from ._arguments import Claim, text
 from ._base import BaseClient, BaseHold, BaseSignal, ends_lead
-from ._tenure import Latch, Tenure
+from ._blocks import BaseLock, guarded
+from ._config import BaseConfig
+from ._connection import Connection
+from ._errors import LockBusyError
+from ._native import Latch, on_this_loop
+from ._reads import Leader, read_key, read_leader
+from ._steps import interrupted_steps, track_steps
+from ._tenure import State, Tenure
 
-__all__ = ["Client", "Hold", "Signal", "connect"]
+__all__ = ["Client", "Config", "Hold", "Lock", "Signal", "connect"]
+
+T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
 
 
 class Signal(BaseSignal):
     """Like an `asyncio.Event` that only the client sets."""
 
-    def __init__(self, tenure: Tenure, latch: Latch) -> None:
-        super().__init__(tenure, latch)
-        self._fired = asyncio.wrap_future(latch)
-
     async def wait(self, timeout: float | None = None) -> bool:
+        """Waits until it fires, for at most `timeout` seconds. Returns whether it has fired."""
         if not self.is_set():
-            await asyncio.wait([self._fired], timeout=timeout)
+            await self._latch.wait_async(timeout)
         return self.is_set()
 
 
 class Hold(BaseHold):
-    """`stopping` asks the work to finish soon, and `signal` tells it to stop now."""
+    """A lock or a term as leader. The client renews it until it ends."""
 
-    def __init__(self, tenure: Tenure) -> None:
-        super().__init__(tenure)
-        self.stopping = Signal(tenure, tenure.stopping)
-        self.signal = Signal(tenure, tenure.signal)
+    stopping: Signal
+    """Asks the work to finish soon: after a close or a step-down request, and with `signal`."""
+    signal: Signal
+    """Tells the work to stop now. It fires at the latest `margin` before the lease can expire."""
+
+    def __init__(self, client: BaseClient, tenure: Tenure) -> None:
+        super().__init__(client, tenure)
+        self.stopping = Signal(tenure, State.FINISHING)
+        self.signal = Signal(tenure, State.SIGNALLED)
+
+    async def commit(
+        self, put: Mapping[str, str | bytes] | None = None, *, delete: Iterable[str] = ()
+    ) -> int:
+        """Writes and deletes keys atomically, if the cluster still has this hold.
+
+        A commit that is cancelled may still be applied until the release.
+
+        Returns:
+            The revision of the change.
+
+        Raises:
+            LockLostError: The hold has ended, and nothing was written.
+            UnknownOutcomeError: The request was sent and not answered. It is not repeated.
+        """
+        return await self._commit(put, delete).result_async()
+
+    async def release(self) -> None:
+        """Ends the hold, from any task. It may be repeated, and does not raise after a loss."""
+        await _end(self._tenure)
+
+
+class Lock(BaseLock):
+    """A named lock: for `async with`, as a decorator, or with `acquire` and `release`.
+
+    Tasks can share one and use it many times. It is not re-entrant.
+    """
+
+    # These methods note their caller at once: `wait_for` and `shield` await in another task.
+
+    def acquire(
+        self, blocking: bool = True, timeout: float | None = None
+    ) -> Coroutine[Any, Any, Hold | None]:
+        """Takes the lock, which is then renewed until it is released or the client closes.
+
+        There is no block to cancel, so the work must check `hold.signal` itself.
+
+        Args:
+            blocking: If false, do not wait for another holder.
+            timeout: Seconds to wait, in place of the lock's `wait`.
+
+        Returns:
+            The hold, or `None` if the lock was still taken.
+        """
+
+        async def acquire(caller: object) -> Hold | None:
+            try:
+                return await self._wait(self._for_acquire(caller, blocking, timeout), False)
+            except LockBusyError:
+                return None
+
+        return acquire(_caller())
+
+    def release(self) -> Coroutine[Any, Any, None]:
+        """Ends the hold that this task has acquired.
+
+        Raises:
+            LockLostError: The hold had not lasted.
+            RuntimeError: This task has not acquired the lock.
+        """
+        return self.__aexit__(None, None, None, _tenure=self._take(_caller()))
+
+    def __aenter__(self) -> Coroutine[Any, Any, Hold]:
+        """Waits for the lock. Raises `LockBusyError` when `wait` runs out."""
+        return self._enter(*self._for_block(_caller()))
+
+    @guarded
+    def __aexit__(
+        self, kind: Any, error: Any, traceback: Any, _tenure: Tenure | None = None
+    ) -> Coroutine[Any, Any, None]:
+        """Releases the lock. Raises `LockLostError` if the hold had not lasted."""
+        tenure = _tenure or self._take(_caller(), or_oldest=True)
+        tenure.release(interrupted_steps(tenure))
+
+        async def leave() -> None:
+            try:
+                if tenure.scope:
+                    await tenure.scope.__aexit__(kind, error, traceback)
+            except TimeoutError:
+                raise tenure.error(tenure.alarm or "closed") from error
+            finally:
+                await _end(tenure)
+            if kind is None and not tenure.claim.is_term:
+                tenure.assert_lasted()
+
+        return leave()
+
+    def __call__(self, function: F) -> F:
+        """Holds the lock during each run of an `async def`."""
+        if inspect.isasyncgenfunction(function) or inspect.isgeneratorfunction(function):
+            raise TypeError("A lock cannot decorate this generator. Take the lock inside it.")
+
+        @wraps(function)
+        async def call(*args: Any, **options: Any) -> Any:
+            async with self:
+                return await function(*args, **options)
+
+        return cast(F, call)
+
+    async def _enter(self, tenure: Tenure, is_paired: bool) -> Hold:
+        hold = await self._wait(tenure, is_paired)
+        # A timeout can tell its own cancellation from the program's.
+        tenure.scope = scope = await asyncio.timeout(None).__aenter__()
+        tenure.signal.listen(on_this_loop(lambda: scope.reschedule(0) if tenure.is_open else None))
+        return hold
+
+    async def _wait(self, tenure: Tenure, is_paired: bool) -> Hold:
+        track_steps()
+        try:
+            await self._client._begin(tenure).wait_async()
+            tenure.start_work()
+            if not is_paired:
+                self._remember(tenure)
+            return Hold(self._client, tenure)
+        except BaseException as error:
+            tenure.release()
+            tenure.report.gave_up(error)
+            if not isinstance(error, GeneratorExit):
+                await _end(tenure)
+            raise
+
+
+def _caller() -> object:
+    try:
+        return asyncio.current_task()
+    except RuntimeError:  # No loop is running.
+        return threading.get_ident()
+
+
+async def _end(tenure: Tenure) -> None:
+    """A cancelled waiter leaves in the background. So does a lock whose step still runs."""
+    try:
+        tenure.release(interrupted_steps(tenure))
+        must_wait = tenure.why(State.RELEASED) or tenure.claim.is_term
+        if must_wait and tenure.decided.is_set and not tenure.is_inherited:
+            await tenure.left.wait_async()
+    finally:
+        tenure.report_end()
+
+
+class Config(BaseConfig[T]):
+    """The keys under a prefix as one value that stays current. Leaving `async with` closes it."""
+
+    async def __aiter__(self) -> AsyncIterator[T]:
+        """Yields the current value and then each new one. A slow loop skips to the newest."""
+        seen = None
+        while found := self._after(seen):
+            if isinstance(found, Latch):
+                await found.wait_async()
+            else:
+                yield (seen := found).value
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
 
 
 class Client(BaseClient):
     """It connects in `async with`, or on first use. It is not tied to one event loop."""
 
-    @asynccontextmanager
-    async def lock(
+    def lock(
         self,
         name: str,
         *,
@@ -46,12 +220,12 @@ class Client(BaseClient):
         ttl: float = 15,
         margin: float | None = None,
         owner: str | None = None,
-    ) -> AsyncIterator[Hold]:
-        """Holds the lock for a block. A loss cancels the block, and raises LockLostError."""
-        tenure = Tenure(Claim(name, owner, ttl, margin, wait), self._settings.grace, is_term=False)
-        async with self._hold(tenure) as hold:
-            yield hold
-        tenure.assert_lasted()
+    ) -> Lock:
+        """Returns the lock, without taking it. The arguments are those of `lockstep.Client.lock`.
+
+        A loss cancels the `async with` block, which then raises `LockLostError`.
+        """
+        return Lock(self, partial(Claim, name, owner, ttl, margin, wait))
 
     async def lead(
         self,
@@ -62,30 +236,50 @@ class Client(BaseClient):
         ttl: float = 15,
         margin: float | None = None,
     ) -> None:
-        """Runs `work` in each term as leader, until it ends by itself or the client closes."""
-        claim = Claim(name, value, ttl, margin, None)
+        """Runs `work` in each term as leader, until it ends by itself or the client closes.
+
+        A loss, a close or a step-down request cancels `work` at once, so clean up in `finally`.
+        The arguments are those of `lockstep.Client.lead`.
+        """
+        claim = Claim(name, value, ttl, margin, None, is_term=True)
         if not callable(work):
             raise TypeError("work must be an async function that takes the hold")
         self._assert_open()
-        while not self._is_closed:
-            tenure = Tenure(claim, self._settings.grace, is_term=True)
+        while not self._engines.is_closed:
+            term = Lock(self, lambda: claim)
             try:
-                async with self._hold(tenure) as hold:
+                async with term as hold:
                     await work(hold)
-                if tenure.is_inherited or tenure.alarm == "released":
+                if hold._tenure.is_inherited or hold._tenure.alarm == "released":
                     return
             except Exception as error:
-                if ends_lead(tenure, error):
+                if ends_lead(term._term, error):
                     raise
 
+    async def leader(self, name: str) -> Leader | None:
+        """Returns the current leader of an election, or `None`."""
+        return await self._call(partial(read_leader, text("name", name))).result_async()
+
+    async def get(self, key: str) -> bytes | None:
+        """Returns a key's value from a linearizable read, or `None` if it does not exist."""
+        return await self._call(partial(read_key, text("key", key))).result_async()
+
+    async def config(self, prefix: str, parse: Callable[[dict[str, bytes]], T]) -> Config[T]:
+        """Follows the keys under `prefix`. The arguments are those of `lockstep.Client.config`."""
+        config = Config(self, prefix, parse)
+        config._start(await config._read().result_async())
+        return config
+
     async def close(self) -> None:
-        """Cancels waits, asks the holders to finish, and waits for them."""
-        if ended := self._close(asyncio.current_task()):
-            await asyncio.wrap_future(ended)
+        """Cancels waits, asks the holders to finish, and waits unless the caller is one."""
+        if ended := self._close(_caller()):
+            await ended.wait_async()
 
     async def __aenter__(self) -> Self:
+        """Connects. Raises `UnreachableError` or `RefusedError` if that fails."""
         try:
-            await asyncio.wrap_future(self._probe())
+            self._assert_open()
+            await self._call(Connection.probe).result_async()
         except BaseException:
             await self.close()
             raise
@@ -93,27 +287,6 @@ class Client(BaseClient):
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
-
-    @asynccontextmanager
-    async def _hold(self, tenure: Tenure) -> AsyncIterator[Hold]:
-        # A timeout can tell its own cancellation from the program's.
-        scope, is_open = asyncio.timeout(None), True
-        try:
-            await asyncio.wrap_future(self._begin(tenure, asyncio.current_task()))
-            tenure.assert_granted()
-            async with scope:
-                fired = asyncio.wrap_future(tenure.signal)
-                fired.add_done_callback(lambda _: scope.reschedule(0) if is_open else None)
-                yield Hold(tenure)
-        except TimeoutError as error:
-            if scope.expired() and tenure.alarm:
-                raise tenure.error(tenure.alarm) from error.__cause__
-            raise
-        finally:
-            is_open = False
-            with self._ending(tenure) as must_wait:
-                if must_wait:
-                    await asyncio.wrap_future(tenure.left)
 
 
 connect = Client
