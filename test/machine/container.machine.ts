@@ -13,7 +13,7 @@ const [BUILD, RUN, STATUS] = blockOf('install.md', 'docker build')
   .replaceAll('\\\n', '')
   .split('\n') as [string, string, string];
 const MIB = 1024 * 1024;
-const MEMORY_PAGE = readFileSync(join(ROOT, 'docs/operations/memory.md'), 'utf8');
+const MEMORY_PAGE = readFileSync(join(ROOT, 'docs/operations/sizing.md'), 'utf8');
 const PROMISED_MIB = Number(/\| 512 MiB \| (\d+) MiB/.exec(MEMORY_PAGE)![1]);
 
 const workspace = new Workspace();

@@ -30,6 +30,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   import: { script: './zookeeper-import.ts', summary: 'An import from ZooKeeper' },
   'cut-over': { script: './redis-cut-over.ts', summary: 'Forwarding to Redis, and the cut-over' },
   restore: { script: './restore.ts', summary: 'A restore from a backup' },
+  sizing: { script: './sizing.ts', summary: 'Memory and disk for keys, locks and connections' },
   history: { script: './history.ts', summary: 'Queries of a large lock history' },
   console: { script: './console.ts', summary: 'What an open console costs its member' },
   'script-loops': { script: '../stalls/script-loops.ts', summary: 'Stalls by infinite Lua loops' },
