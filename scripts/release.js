@@ -78,6 +78,8 @@ async function release() {
   run('npm', ...pack, '--workspace=packages');
   run('python3', ...wheelArguments(DRAFT));
   run('helm', 'package', CHART, '--destination', DRAFT);
+  run('npm', 'run', 'site:build');
+  run('tar', '-czf', join(DRAFT, `lockstep-manual-${version}.tar.gz`), '-C', 'site/dist', '.');
   const server = join(DRAFT, `${name}-${version}`);
   const tarball = `${server}.tgz`;
   console.log('\n== the SBOM, the image and the checksums');

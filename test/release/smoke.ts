@@ -37,6 +37,12 @@ it('every file has a checksum that matches', async () => {
   );
 });
 
+it("the manual has this version's changelog", async () => {
+  const archive = `lockstep-manual-${VERSION}.tar.gz`;
+  const page = await run(DRAFT, 'tar', '-xzOf', archive, './CHANGELOG.html');
+  expect(page).toContain(`>${VERSION} <a class="header-anchor"`);
+});
+
 it('the server leads, and reports the version', async () => {
   expect(await run(directory, main, '--version')).toBe(`${VERSION}\n`);
   const status = await cluster.members[0]!.status();

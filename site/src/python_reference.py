@@ -1,0 +1,101 @@
+"""Prints the Python client's reference as Markdown. Usage: python_reference.py SOURCE_FOLDER
+
+It parses the source instead of importing it, so the client's dependencies need not be installed.
+"""
+
+import ast
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+Function = ast.FunctionDef | ast.AsyncFunctionDef
+PROTOCOLS = {"__init__", "__call__", "__enter__", "__aenter__", "__iter__", "__aiter__"}
+
+
+def statements(file: Path) -> list[ast.stmt]:
+    return ast.parse(file.read_text()).body
+
+
+def name_of(node: ast.stmt) -> str:
+    if isinstance(node, ast.Assign):
+        return ast.unparse(node.targets[0])
+    if isinstance(node, ast.AnnAssign):
+        return ast.unparse(node.target)
+    return getattr(node, "name", "")
+
+
+def definition(file: Path, name: str) -> tuple[Path, ast.stmt] | None:
+    """Follows relative imports. None for a module, or a name from another package."""
+    for node in reversed(statements(file)):
+        if name_of(node) == name:
+            return file, node
+        if isinstance(node, ast.ImportFrom) and node.level and node.module:
+            path = file.parents[node.level - 1].joinpath(*node.module.split("."))
+            source = path / "__init__.py" if path.is_dir() else path.with_suffix(".py")
+            for alias in node.names:
+                if (alias.asname or alias.name) == name:
+                    return definition(source, alias.name)
+    return None
+
+
+def members(file: Path, owner: ast.ClassDef) -> dict[str, ast.stmt]:
+    """Includes inherited members, and the attributes that the constructor sets."""
+    found: dict[str, ast.stmt] = {}
+    for base in reversed(owner.bases):
+        parent = definition(file, ast.unparse(base).partition("[")[0])
+        if parent and isinstance(parent[1], ast.ClassDef):
+            found |= members(parent[0], parent[1])
+    for node in owner.body:
+        found[name_of(node)] = node
+        if isinstance(node, ast.FunctionDef) and node.name == "__init__":
+            types = {arg.arg: arg.annotation for arg in node.args.args}
+            for step in node.body:
+                for part in ast.walk(step):
+                    if isinstance(part, ast.Attribute) and isinstance(part.ctx, ast.Store):
+                        kind = getattr(step, "annotation", None) or types.get(part.attr)
+                        text = part.attr + (f": {ast.unparse(kind)}" if kind else "")
+                        found.setdefault(part.attr, ast.parse(text).body[0])
+    return {name: node for name, node in found.items() if name[:1].isalpha() or name in PROTOCOLS}
+
+
+def signature(node: ast.stmt) -> str:
+    if isinstance(node, ast.ClassDef):
+        return f"class {node.name}({', '.join(map(ast.unparse, node.bases))})".removesuffix("()")
+    if not isinstance(node, Function):
+        return ast.unparse(node)
+    lines = [f"@{ast.unparse(one)}" for one in node.decorator_list]
+    keyword = "async def" if isinstance(node, ast.AsyncFunctionDef) else "def"
+    result = f" -> {ast.unparse(node.returns)}" if node.returns else ""
+    return "\n".join([*lines, f"{keyword} {node.name}({ast.unparse(node.args)}){result}"])
+
+
+def section(file: Path, name: str, node: ast.stmt, level: int) -> Iterator[str]:
+    yield f"{'#' * level} `{name}`\n\n```python\n{signature(node)}\n```"
+    if isinstance(node, Function | ast.ClassDef):
+        yield ast.get_docstring(node) or ""
+    if isinstance(node, ast.ClassDef):
+        for member, child in members(file, node).items():
+            yield from section(file, f"{name}.{member}", child, level + 1)
+
+
+def exports(file: Path) -> list[str]:
+    listed = definition(file, "__all__")
+    if listed and isinstance(listed[1], ast.Assign):
+        return list(ast.literal_eval(listed[1].value))
+    defined = [node.name for node in statements(file) if isinstance(node, Function | ast.ClassDef)]
+    return [name for name in defined if not name.startswith("_")]
+
+
+def page(package: Path) -> Iterator[str]:
+    yield "# Python client API"
+    for file in [package / "__init__.py", *sorted(package.glob("[a-z]*.py"))]:
+        yield f"## {package.name}.{file.stem}".removesuffix(".__init__")
+        yield ast.get_docstring(ast.parse(file.read_text())) or ""
+        for name in sorted(exports(file), key=lambda one: (one.endswith("Error"), one.swapcase())):
+            if found := definition(file, name):
+                yield from section(found[0], name, found[1], 3)
+            elif not (package / f"{name}.py").exists():
+                sys.exit(f"{file} exports {name}, but its definition was not found")
+
+
+print(*page(Path(sys.argv[1], "lockstep")), sep="\n\n")
