@@ -21,6 +21,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     summary: 'The pause in writes when the leader fails, beside etcd and ZooKeeper',
   },
   quiet: { script: './quiet/main.ts', summary: 'An idle cluster and a few locks, beside etcd' },
+  python: { script: './python/main.ts', summary: "The Python client's lock beside redis-py's" },
   count: { script: './count/main.ts', summary: 'Instructions for each lock cycle' },
   neighbours: { script: './neighbours/main.ts', summary: 'A quiet client beside a careless one' },
   scheduler: {
