@@ -143,6 +143,24 @@ def test_gevent(run, order):
     assert run(GEVENT, order) == ["20 True", "True"]
 
 
+GEVENT_CALLBACKS = """
+from gevent import monkey; monkey.patch_all()
+import gevent, logging, queue, sys, lockstep
+hubs, handler = queue.Queue(), logging.Handler()
+handler.emit = note = lambda _: hubs.put(gevent.get_hub())
+handler.addFilter(lambda record: record.lockstep_event == "connect")
+logging.basicConfig(level="INFO", handlers=[handler])
+with lockstep.connect(sys.argv[1]) as client, client.lock("callbacks") as hold:
+    client.config("green-config/", note)
+    hold.commit({"green-config/a": "1"})
+    print([hubs.get(timeout=20) is gevent.get_hub() for _ in range(3)])
+"""
+
+
+def test_gevent_runs_handlers_and_parse_where_their_sockets_work(run):
+    assert run(GEVENT_CALLBACKS) == ["[True, True, True]"]
+
+
 BUSY_THREADS = """
 import sys, threading, time, lockstep
 from concurrent.futures import ThreadPoolExecutor

@@ -14,7 +14,7 @@ from ._connection import PAUSE, Answer, Connection
 from ._errors import ClientError, RefusedError
 from ._etcd import RANGE, Message, prefix_range
 from ._log import log
-from ._native import Latch, Outcome, in_thread, on_this_loop
+from ._native import Latch, Outcome, in_background, on_this_loop
 from ._tenure import process
 
 T = TypeVar("T")
@@ -131,7 +131,7 @@ class BaseConfig(Generic[T]):
         keys, revision = keys_in(answer), answer.reply.header.revision
         replies = asyncio.Queue[Message | Failure]()
         if keys != self._keys:
-            await in_thread(partial(self._publish, follower, keys, revision)).wait_async()
+            await in_background(partial(self._publish, follower, keys, revision)).wait_async()
         with answer.session.watch(self._range, revision, replies.put_nowait):
             while not isinstance(reply := await replies.get(), Failure):
                 follower.connected, follower.failure = True, None
@@ -143,7 +143,9 @@ class BaseConfig(Generic[T]):
                     else:
                         keys[event.kv.key] = event.kv.value
                 if reply.events and replies.qsize() <= BACKLOG_MAX:
-                    await in_thread(partial(self._publish, follower, keys, revision)).wait_async()
+                    await in_background(
+                        partial(self._publish, follower, keys, revision)
+                    ).wait_async()
         if reply.why and not answer.session.failure:
             raise RefusedError(reply.why)
 

@@ -1,6 +1,7 @@
 """Opens connections to one endpoint. A DNS outage costs no hold."""
 
 import asyncio
+import encodings.idna  # noqa: F401 - Or our thread would import it, which is unsafe under gevent.
 import socket
 import ssl
 from collections.abc import Callable
@@ -9,7 +10,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from ._channel import Channel
-from ._native import Latch, in_thread, original
+from ._native import Latch, in_background, original, start_thread
 
 # After this, the last addresses are used.
 LOOKUP_MAX = 0.25
@@ -60,7 +61,7 @@ class Endpoint:
             return [str(ip_address(self._host))]
         except ValueError:
             if self._lookup is None or self._lookup.is_set:
-                self._lookup = in_thread(self._look_up)
+                self._lookup = in_background(self._look_up, start_thread)
         await self._lookup.wait_async(LOOKUP_MAX if self._addresses else None)
         return self._addresses
 

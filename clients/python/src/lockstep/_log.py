@@ -9,7 +9,7 @@ from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
 
-from ._native import Latch, in_thread
+from ._native import Latch, in_background
 
 logger = logging.getLogger("lockstep")
 
@@ -43,14 +43,14 @@ def log_later(level: int, event: str, message: str, *args: object, **facts: obje
 
 
 def later(report: Callable[[], object]) -> None:
-    """Runs reports in order on another thread, so that a slow handler delays no renewal."""
+    """Runs reports in order in the background, so that a slow handler delays no renewal."""
     backlog.append(report)
     start_writer()
 
 
 def start_writer() -> None:
     if backlog and writer.setdefault("turn", own := object()) is own:
-        in_thread(write)
+        in_background(write)
 
 
 def write() -> None:

@@ -4,6 +4,7 @@ gunicorn patches after it has imported a preloaded program, so every name is loo
 """
 
 import asyncio
+import os
 import sys
 import threading
 from collections.abc import Callable
@@ -18,6 +19,8 @@ T = TypeVar("T")
 
 # gevent raises LoopExit in a wait without a timer, because it cannot see the client's thread.
 SLEEP_MAX = 3600
+
+main_hubs: dict[int, Any] = {}
 
 
 def gevent() -> Any:
@@ -47,6 +50,9 @@ def start_thread(work: Callable[[], object]) -> None:
                 green.get_hub().destroy(destroy_loop=True)
 
     if green := gevent():
+        # The first hub imports modules. If two threads do that, gevent's import locks deadlock.
+        if (hub := green.get_hub()).main_hub:
+            main_hubs[os.getpid()] = hub
         original("_thread", "start_new_thread")(run_beside_gevent, ())
     else:
         threading.Thread(target=work, name="lockstep", daemon=True).start()
@@ -142,7 +148,16 @@ def on_this_loop(callback: Callable[[], object]) -> Callable[[], None]:
     return schedule
 
 
-def in_thread(work: Callable[[], object]) -> Latch:
+def start_callback(work: Callable[[], object]) -> None:
+    """Starts the program's code. Under gevent, its sockets work only in the main thread."""
+    green, hub = gevent(), main_hubs.get(os.getpid())
+    if hub is not None and green.monkey.is_module_patched("threading"):
+        hub.loop.run_callback_threadsafe(green.spawn, work)
+    else:
+        start_thread(work)
+
+
+def in_background(work: Callable[[], object], start: Callable[..., None] = start_callback) -> Latch:
     """Keeps slow code off the client's thread. An executor would stop with the main thread."""
     done = Latch()
 
@@ -153,7 +168,7 @@ def in_thread(work: Callable[[], object]) -> Latch:
             done.set()
 
     try:
-        start_thread(run)
+        start(run)
     except RuntimeError:  # The process is exiting, or has too many threads.
         run()
     return done

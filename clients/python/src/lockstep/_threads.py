@@ -255,7 +255,7 @@ class Client(BaseClient):
         Args:
             prefix: The start of the keys' names, such as `config/shop/`.
             parse: Makes the value from the keys, whose names lack the prefix. If the first call
-                raises, `config` does too. Later calls run on a background thread, and an error
+                raises, `config` does too. Later calls run in the background, and an error
                 there keeps the last value.
         """
         config = Config(self, prefix, parse)
