@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { type Defects, type RunResult, runSeed } from '../src/index.ts';
 
-const SEEDS = 5;
+const SEEDS = 4;
+/** In many runs no script has a subscriber. These four have one. */
+const FIRST_HEARD = 9;
 
 /** Three members, scripts only, subscribers at the first member, members that go and come. */
 function runScripts(seed: number, defects: Defects = {}): RunResult {
@@ -27,7 +29,7 @@ function runScripts(seed: number, defects: Defects = {}): RunResult {
 describe('scripts that branch on what members could see differently', () => {
   it('PUBLISH, TIME, SPOP, pairs(), order of keys, errors: equal state everywhere and after replay', () => {
     const seen = new Map<string, number>();
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (let seed = FIRST_HEARD; seed < FIRST_HEARD + SEEDS; seed++) {
       const { violation, counts } = runScripts(seed);
       expect(violation, `seed ${seed}`).toBe(undefined);
       for (const [name, count] of counts) seen.set(name, (seen.get(name) ?? 0) + count);
