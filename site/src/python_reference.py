@@ -4,12 +4,14 @@ It parses the source instead of importing it, so the client's dependencies need 
 """
 
 import ast
+import inspect
+import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
-PROTOCOLS = {"__init__", "__call__", "__enter__", "__aenter__", "__iter__", "__aiter__"}
+PROTOCOLS = {"__call__", "__enter__", "__aenter__", "__iter__", "__aiter__"}
 
 
 def statements(file: Path) -> list[ast.stmt]:
@@ -38,24 +40,39 @@ def definition(file: Path, name: str) -> tuple[Path, ast.stmt] | None:
     return None
 
 
-def members(file: Path, owner: ast.ClassDef) -> dict[str, ast.stmt]:
+def documented(body: list[ast.stmt]) -> Iterator[tuple[ast.stmt, str]]:
+    """Pairs each statement with its docstring. That of an attribute follows the attribute."""
+    for node, after in zip(body, [*body[1:], None], strict=True):
+        if isinstance(node, Function | ast.ClassDef):
+            yield node, ast.get_docstring(node) or ""
+        elif isinstance(after, ast.Expr) and isinstance(after.value, ast.Constant):
+            yield node, inspect.cleandoc(str(after.value.value))
+        else:
+            yield node, ""
+
+
+def members(file: Path, owner: ast.ClassDef) -> dict[str, tuple[ast.stmt, str]]:
     """Includes inherited members, and the attributes that the constructor sets."""
-    found: dict[str, ast.stmt] = {}
+    found: dict[str, tuple[ast.stmt, str]] = {}
     for base in reversed(owner.bases):
         parent = definition(file, ast.unparse(base).partition("[")[0])
         if parent and isinstance(parent[1], ast.ClassDef):
             found |= members(parent[0], parent[1])
-    for node in owner.body:
-        found[name_of(node)] = node
-        if isinstance(node, ast.FunctionDef) and node.name == "__init__":
-            types = {arg.arg: arg.annotation for arg in node.args.args}
-            for step in node.body:
-                for part in ast.walk(step):
-                    if isinstance(part, ast.Attribute) and isinstance(part.ctx, ast.Store):
-                        kind = getattr(step, "annotation", None) or types.get(part.attr)
-                        text = part.attr + (f": {ast.unparse(kind)}" if kind else "")
-                        found.setdefault(part.attr, ast.parse(text).body[0])
-    return {name: node for name, node in found.items() if name[:1].isalpha() or name in PROTOCOLS}
+    for node, text in documented(owner.body):
+        name = name_of(node)
+        # A constructor without a docstring is called only by the client.
+        if name[:1].isalpha() or name in PROTOCOLS or (name == "__init__" and text):
+            found[name] = node, text
+        if isinstance(node, ast.FunctionDef) and name == "__init__":
+            for step, about in documented(node.body):
+                for field in re.findall(r"\bself\.([a-z]\w*)", name_of(step)):
+                    found.setdefault(field, (ast.Expr(ast.Name(field)), about))
+    return found
+
+
+def markdown(docstring: str) -> str:
+    """Turns the indented entries of `Args:` and `Raises:` into lists."""
+    return re.sub(r"(?m)^    (\w+): ", r"- `\1`: ", docstring)
 
 
 def signature(node: ast.stmt) -> str:
@@ -69,13 +86,15 @@ def signature(node: ast.stmt) -> str:
     return "\n".join([*lines, f"{keyword} {node.name}({ast.unparse(node.args)}){result}"])
 
 
-def section(file: Path, name: str, node: ast.stmt, level: int) -> Iterator[str]:
-    yield f"{'#' * level} `{name}`\n\n```python\n{signature(node)}\n```"
-    if isinstance(node, Function | ast.ClassDef):
-        yield ast.get_docstring(node) or ""
+def section(heading: str, node: ast.stmt, text: str) -> str:
+    return f"{heading}\n\n```python\n{signature(node)}\n```\n\n{markdown(text)}"
+
+
+def sections(name: str, file: Path, node: ast.stmt) -> Iterator[str]:
+    yield section(f"### `{name}`", *next(documented([node])))
     if isinstance(node, ast.ClassDef):
-        for member, child in members(file, node).items():
-            yield from section(file, f"{name}.{member}", child, level + 1)
+        for member, (child, text) in members(file, node).items():
+            yield section(f"#### `{name}.{member}`", child, text)
 
 
 def exports(file: Path) -> list[str]:
@@ -93,7 +112,7 @@ def page(package: Path) -> Iterator[str]:
         yield ast.get_docstring(ast.parse(file.read_text())) or ""
         for name in sorted(exports(file), key=lambda one: (one.endswith("Error"), one.swapcase())):
             if found := definition(file, name):
-                yield from section(found[0], name, found[1], 3)
+                yield from sections(f"{file.stem}.{name}".removeprefix("__init__."), *found)
             elif not (package / f"{name}.py").exists():
                 sys.exit(f"{file} exports {name}, but its definition was not found")
 

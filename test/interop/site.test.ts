@@ -71,7 +71,8 @@ describe.runIf(testsWith('chromium'))('the site', () => {
   it.each([
     ['client', 'withSemaphore', 'Each later holder of a lock has a higher one'],
     ['fencing', 'FencedResource', 'StaleTokenError'],
-    ['python', 'def lock(', 'Hold.token'],
+    ['python', 'def lock(', 'Hold.token', 'aio.Client.lock'],
+    ['admin', 'StreamMessage', 'POST /api/unlock'],
   ])('has a reference for %s', async (library, ...texts) => {
     await visit(`/api/${library}.html`);
     for (const text of texts) expect(await page.textContent('main')).toContain(text);
