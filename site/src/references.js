@@ -26,7 +26,7 @@ async function writeTypeScript(library, name, entry = 'index.ts') {
     excludeExternals: true,
     excludeProtected: true,
     sort: ['source-order'],
-    groupOrder: ['Functions', 'Interfaces', 'Classes', '*'],
+    groupOrder: ['Functions', 'Interfaces', 'Classes', 'Properties', '*'],
     hidePageHeader: true,
     useCodeBlocks: true,
     expandParameters: true,

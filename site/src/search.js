@@ -7,7 +7,7 @@ export const search = {
     options: {
       // Each pair of neighbours is a term too, so that a phrase outranks its scattered words.
       tokenize: (text) => {
-        const filler = /^(an?|the|is|was|are|i|it|my|do|does|how|to|of|in|from|for|with)$/;
+        const filler = /^(an?|the|is|was|are|i|it|my|do|does|how|what|to|of|in|from|for|with)$/;
         const all = text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
         const words = all.filter((word) => !filler.test(word));
         return [...words, ...words.slice(1).map((word, at) => `${words[at]} ${word}`)];

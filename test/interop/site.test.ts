@@ -52,7 +52,7 @@ describe.runIf(testsWith('chromium'))('the site', () => {
   it.each([
     ['held up', '/docs/guides/errors-and-retries.html#a-request-was-held-up'],
     ['lost lock', '/docs/operations/troubleshooting.html#why-was-a-lock-lost'],
-    ['choose a machine', '/docs/operations/sizing.html#choose-a-machine'],
+    ['what machine do I need', '/docs/operations/sizing.html#choose-a-machine'],
   ])('finds "%s" first', async (words, target) => {
     await visit('/');
     await page.getByRole('button', { name: 'Search' }).click();
