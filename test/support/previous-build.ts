@@ -81,7 +81,8 @@ function build(release: Release, directory: string): void {
     void execFileSync(command, args, { cwd: directory, env, stdio: 'pipe', timeout: 300_000 });
   extractRelease(release, directory);
   run('npm', 'ci', '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund');
-  run('npx', 'tsc', '-b', 'apps/lockstep');
+  // Its types were checked when it was released.
+  run('npx', 'tsc', '-b', 'apps/lockstep', '--noCheck');
   // From 0.5.0 on, the command starts from a bundle.
   const bundler = join(directory, 'scripts/build-bundle.js');
   if (existsSync(bundler)) run(process.execPath, bundler);
