@@ -33,7 +33,7 @@ export const MUTANTS: readonly Mutant[] = [
   foundIn('membership', MEMBERSHIP),
   foundIn('undeferred', SNAPSHOTS),
   foundIn('power-loss', STORAGE),
-  foundIn('lost-term', TERMS),
+  foundIn('quiet-lost-term', TERMS),
   foundIn('undeferred', TIME, COMMANDS, LOCKS),
   foundIn('bridge', BRIDGE),
   foundIn('consul', CONSUL),
@@ -41,7 +41,7 @@ export const MUTANTS: readonly Mutant[] = [
   foundIn('scheduler', SHARING),
   foundIn('tenants', TENANTS),
   foundIn('upgrade', UPGRADES),
-  foundIn('restores', UNDONE),
+  foundIn('quiet-restores', UNDONE),
   foundIn('backup', ARCHIVE),
   foundIn('give-up', LATE_REQUESTS),
 ].flat();

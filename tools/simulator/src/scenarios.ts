@@ -125,6 +125,22 @@ const TABLE = {
     }),
     reaches: ['append conflicts', 'log overwritten'],
   },
+  'lost-frames': {
+    weight: 2,
+    ...focused(['kill', 'isolate'], {
+      members: 3,
+      thinkMs: 100,
+      electionMs: 500,
+      setsFirstLevel: true,
+      diskMeanUs: 3000,
+      tuning: { deferralMs: 5 },
+      weather: {
+        ...{ meanUs: 100, lossShare: 0.2, ghostShare: 0, damageShare: 0 },
+        ...{ tailShare: 0, tailUs: 0, bytesPerMs: 0 },
+      },
+    }),
+    reaches: ['append leaves a gap', 'run with numbers missing before it'],
+  },
   snapshots: {
     weight: 1,
     ...focused(['deaf', 'resets in a row', 'power loss at a disk call'], {
@@ -257,6 +273,16 @@ const TABLE = {
       'lost term',
     ),
     reaches: ['term taken from a copy', 'term learned from all members'],
+  },
+  'quiet-lost-term': {
+    weight: 1,
+    ...cluster({ ...LEAN, ...FEW_CLIENTS, losesTerms: true }, withMajority, 'lost term'),
+    reaches: ['term taken from a copy'],
+  },
+  'quiet-restores': {
+    weight: 1,
+    ...focused(['kill'], { members: 3, faultsMs: 4000, restores: 3 }),
+    reaches: ['recovered from a survivor'],
   },
   'lost-truncation': {
     weight: 5,

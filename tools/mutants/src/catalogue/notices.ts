@@ -63,6 +63,7 @@ export const NOTICES: readonly Mutant[] = [
   },
   {
     name: 'notice-outlives-term',
+    scenario: 'lost-frames',
     title: "a follower commits a later leader's entries on a former leader's notice",
     killedBy: ['CommitNoticed', 'DurableQuorum'],
     edits: [{ file: 'packages/raft/src/core.ts', find: 'this.leaderDurable = 0;', replace: '' }],
