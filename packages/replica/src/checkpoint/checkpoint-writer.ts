@@ -77,6 +77,8 @@ export interface CheckpointWriterOptions {
   readonly growthBytes?: number | undefined;
   /** Entries that only renew leases wait this long for a batch. Default: like other entries. */
   readonly renewalsMs?: number | undefined;
+  /** A larger backlog stops proposals and apply, so its renewals do not wait. */
+  readonly backlogBytesMax?: number;
   readonly flushBytes: number;
   /** A durable position is reported after this time, or after `syncBytes`. */
   readonly syncMs: number;
@@ -165,6 +167,7 @@ export class CheckpointWriter implements CheckpointSink {
     this.#position = position;
     const { clock, flushBytes, renewalsMs } = this.#options;
     if (this.#gathered.bytes >= flushBytes) this.#flush();
+    else if (this.backlogBytes > (this.#options.backlogBytesMax ?? Infinity)) this.#arm();
     // The log is preallocated, so it is a batch that finds a full disk in an idle cluster.
     else if (!onlyRenews || !renewalsMs || this.#closed || this.#store.isShortOfSpace) this.#arm();
     else this.#renewalsTimer ??= clock.setTimer(renewalsMs, () => this.hurry());

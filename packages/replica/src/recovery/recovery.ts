@@ -277,6 +277,7 @@ export function openWriter(
     intervalsMax: settings.imageFlushIntervalsMax,
     growthBytes: settings.flushGrowthBytes,
     renewalsMs: settings.renewalsFlushMs,
+    backlogBytesMax: settings.imageBacklogBytesMax,
     flushBytes: settings.imageFlushBytes,
     syncMs: settings.imageSyncMs,
     syncBytes: settings.imageSyncBytes,
