@@ -123,7 +123,7 @@ const TABLE = {
       electionMs: 500,
       tuning: { deferralMs: 5 },
     }),
-    reaches: ['append conflicts', 'log overwritten'],
+    reaches: ['log overwritten'],
   },
   'lost-frames': {
     weight: 2,
@@ -182,8 +182,9 @@ const TABLE = {
   },
   'bit-rot': {
     weight: 1,
-    ...focused(['bit rot', 'last copies'], { members: 3 }),
-    reaches: ['log is damaged', 'log repaired'],
+    // On all members, this much damage destroys every copy of a write: outside the fault model.
+    ...focused(['bit rot', 'last copies'], { members: 3, damage: 'within' }),
+    reaches: ['log is damaged', 'log repaired', 'install finished at start'],
   },
   'lagging-member': {
     weight: 1,
