@@ -176,7 +176,10 @@ export function handleVoteRequest(core: Core, request: VoteRequest): void {
  */
 function campaignInstead(core: Core): void {
   if (core.config.isIdle === undefined) return;
-  if (core.role === 'pre-candidate' && mayLead(core)) requestVotes(core);
+  if (core.role === 'pre-candidate' && mayLead(core)) {
+    probe('pre-candidate asks again');
+    requestVotes(core);
+  }
   if (core.leader === NO_MEMBER || lags(core) || !core.membership.isVoter(core.id)) return;
   probe('election in place of a member with an older log');
   if (core.membership.voters.size <= 3) campaign(core, 'pre-vote');

@@ -1,4 +1,4 @@
-import { LeaseKind, type Timer } from '@lockstep/model';
+import { LeaseKind, probe, type Timer } from '@lockstep/model';
 import { ELECTION_TIMEOUT_OPTION, type Lease } from '@lockstep/state-machine';
 import type { ServerContext } from '../local/client-session.ts';
 import { sessionLockTtl } from '../state/lock-session.ts';
@@ -136,6 +136,7 @@ export class SessionLease {
     this.#timer?.cancel();
     this.#withheld = undefined;
     this.#member.unconfirmed.delete(this);
+    if (leftMs <= 0 && !isAlone) probe('holder of an unrenewed session disconnected');
     if (leftMs > 0) this.#timer = clock.setTimer(Math.ceil(leftMs), () => this.check());
     else if (!isAlone) this.#connection.destroy();
     for (const send of withheld ?? []) send();

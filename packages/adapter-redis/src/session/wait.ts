@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, probe } from '@lockstep/model';
 import { encodeReleaseWaiter, type WaiterEvent } from '@lockstep/state-machine';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { CommandExecution, performRead } from '../procedures/execution.ts';
@@ -85,6 +85,7 @@ export class Wait {
     switch (reason) {
       case 'overdue':
       case 'cut off':
+        if (state === 'held') probe('outage ends a wait that the scheduler holds');
         this.#leave();
         this.#owner.answerWait(
           call,

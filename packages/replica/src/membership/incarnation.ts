@@ -118,6 +118,7 @@ export class IncarnationKeeper {
     // Notified adapters may submit at once, and the hello must get the first sequence.
     host.forwarder.restart(next, (cleanUps) => {
       this.hello();
+      if (cleanUps.length > 0) probe('clean-up outlives its incarnation');
       for (const command of cleanUps) host.forwarder.cleanUp(command);
     });
     this.#renewing = false;
