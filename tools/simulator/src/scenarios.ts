@@ -1,5 +1,5 @@
 // Everything that the simulator runs. A seed draws a row, and then the details within that row.
-import { drawBackup } from './archive/plan.ts';
+import { drawBackup, type FixedBackup } from './archive/plan.ts';
 import { WAYS } from './callers/caller.ts';
 import {
   type DrawCallers,
@@ -48,9 +48,9 @@ const callers = (draw: DrawCallers): Draws => ({
   faults: () => undefined,
 });
 
-const backup = (hasLastingFault: boolean): Draws => ({
-  settings: (world) => drawBackup(world, hasLastingFault).settings,
-  faults: (world) => drawBackup(world, hasLastingFault).faults,
+const backup = (hasLastingFault: boolean, fixed?: FixedBackup): Draws => ({
+  settings: (world) => drawBackup(world, hasLastingFault, fixed).settings,
+  faults: (world) => drawBackup(world, hasLastingFault, fixed).faults,
 });
 
 const withMajority = (drawn: Settings): Settings => ({
@@ -292,6 +292,20 @@ const TABLE = {
   },
   backup: { weight: 2, ...backup(false), reaches: ['claims of safety'] },
   'lasting-damage': { weight: 3, ...backup(true), reaches: ['archive sealed', 'archive cutting'] },
+  'older-damage': {
+    weight: 1,
+    ...backup(false, {
+      members: 1,
+      kinds: ['lost', 'rotted'],
+      schedule: { snapshotIntervalMs: 15_000, retentionMs: 150_000 },
+    }),
+    reaches: ['archive lost', 'archive rotted'],
+  },
+  'hung-uploader': {
+    weight: 1,
+    ...backup(false, { members: 3, kinds: ['hung'] }),
+    reaches: ['archive hung'],
+  },
   'give-up': {
     weight: 14,
     ...callers(givingUp),

@@ -52,16 +52,22 @@ export const ARCHIVE: readonly Mutant[] = [
     'left: chain',
     'left: []',
   ]),
-  mutant('older-gap-unseen', 'gaps before the newest snapshot are ignored', [
-    'checks',
-    'gap.before.index > snapshot!.last',
-    'true',
-  ]),
-  mutant('older-unread', 'pieces before the newest snapshot are never read', [
-    'checks',
-    'sinceDueMs < now - from',
-    'false',
-  ]),
+  {
+    ...mutant('older-gap-unseen', 'gaps before the newest snapshot are ignored', [
+      'checks',
+      'gap.before.index > snapshot!.last',
+      'true',
+    ]),
+    scenario: 'older-damage',
+  },
+  {
+    ...mutant('older-unread', 'pieces before the newest snapshot are never read', [
+      'checks',
+      'sinceDueMs < now - from',
+      'false',
+    ]),
+    scenario: 'older-damage',
+  },
   mutant('check-never-overdue', 'points count as safe while the target cannot be listed', [
     'checks',
     '(listedMs ?? ownMs) > LIST_WITHIN_MS',
@@ -92,11 +98,14 @@ export const ARCHIVE: readonly Mutant[] = [
     '#shared(file: string): void {',
     '#shared(file: string): void { return;',
   ]),
-  mutant('no-takeover', 'an uploader that hangs stays the uploader', [
-    'archive-state',
-    '|| log.isStalled || listing.isStalled',
-    '',
-  ]),
+  {
+    ...mutant('no-takeover', 'an uploader that hangs stays the uploader', [
+      'archive-state',
+      '|| log.isStalled || listing.isStalled',
+      '',
+    ]),
+    scenario: 'hung-uploader',
+  },
   mutant('no-time-limit', 'a job waits for ever', [
     'job',
     'run.idleMs += ms;',

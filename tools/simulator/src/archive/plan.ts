@@ -1,5 +1,5 @@
 // What a seed draws before a run of the continuous backup.
-import { BACKUP_KINDS, type BackupKind, LASTING } from '../plan-terms.ts';
+import { BACKUP_KINDS, type BackupKind, LASTING, type Schedule } from '../plan-terms.ts';
 import type { Pinned } from '../seed.ts';
 import { drawSettings, type Settings } from '../settings.ts';
 import type { World } from '../world.ts';
@@ -14,15 +14,23 @@ export interface BackupFault extends Pinned {
   kind?: BackupKind | (typeof LASTING)[number];
 }
 
+/** What a scenario does not leave to the seed. */
+export interface FixedBackup {
+  readonly members?: number;
+  readonly kinds?: readonly BackupKind[];
+  readonly schedule?: Partial<Schedule>;
+}
+
 export function drawBackup(
   world: World,
   hasLastingFault: boolean,
+  fixed: FixedBackup = {},
 ): { settings: Settings; faults: BackupFault[] } {
   const stream = world.stream('archive');
   const drawn = drawSettings(world);
-  const members = stream.pick([1, 1, 3]);
+  const members = fixed.members ?? stream.pick([1, 1, 3]);
   const tuning = { logEntriesMax: stream.pick([15, 100_000]), logEntriesTrailing: 5 };
-  const kinds = stream.shuffled(BACKUP_KINDS).slice(0, stream.pick([1, 2, 4, 8]));
+  const kinds = stream.shuffled(fixed.kinds ?? BACKUP_KINDS).slice(0, stream.pick([1, 2, 4, 8]));
   const lasting = hasLastingFault && world.stream('lasting').pick([...LASTING, 'sealed'] as const);
   const schedule = {
     snapshotIntervalMs: stream.pick([15_000, 50_000, HOUR_MS, HOUR_MS]),
@@ -35,6 +43,7 @@ export function drawBackup(
         snapshotIntervalMs: HOUR_MS,
         retentionMs: HOUR_MS,
       }),
+    ...fixed.schedule,
   };
   const length = stream.between(1, 3 * kinds.length);
   const faults = Array.from(
