@@ -126,3 +126,28 @@ it.each([
   const script = 'local t = {} for i = 0, 40000 do t[i] = i end return #t';
   expect(await client.call('EVAL', script, '0')).toBe(reply);
 });
+
+it.each([
+  ['LSET', 'l', '300', '7'],
+  ['LINSERT', 'l', 'BEFORE', '200', '7'],
+  ['LREM', 'l', '1', '100'],
+  ['EVAL', "redis.call('rpop', 'l') redis.call('rpush', 'l', 7)", '0'],
+  ['EVAL', "redis.call('lset', 'l', 0, 7) while true do redis.call('lpos', 'l', 'x') end", '0'],
+])('a repeated search of a long list agrees with LRANGE after %s %s', async (...change) => {
+  const client = await connect(8);
+  await fill(client, 600, "'rpush', 'l', i");
+  const search = (): Promise<string> => client.call('LPOS', 'l', '7', 'COUNT', '0');
+  await search();
+  await client.call(...change);
+  const items = (await client.call('LRANGE', 'l', '0', '-1')).match(/^\d+/gm)!;
+  const indexes = items.flatMap((item, index) => (item === '7' ? [`:${index}\r\n`] : []));
+  expect(await search()).toBe(`*${indexes.length}\r\n${indexes.join('')}`);
+});
+
+it('a repeated search of a long list spends as many steps as the first', async () => {
+  const client = await connect(8, 100_000);
+  await fill(client, 5000, "'rpush', 'l', i");
+  for (let round = 0; round < 3; round++) {
+    expect(await client.call('LINSERT', 'l', 'BEFORE', 'missing', 'x')).toBe(OVER);
+  }
+});

@@ -16,6 +16,7 @@ import {
   trimList,
 } from '../values/list-items.ts';
 import { gapsIn, removeInScript } from '../values/list-removals.ts';
+import { ListSearch } from '../values/list-search.ts';
 import {
   CommandError,
   NO_SUCH_KEY,
@@ -164,10 +165,11 @@ function indexesOf(
   const size = sizeOf(list);
   const found: number[] = [];
   const end = lookedAtMax === 0 ? size : Math.min(size, lookedAtMax);
+  const search = new ListSearch(execution, list);
   let passed = 0;
   for (let i = 0; i < end && (limit === 0 || found.length < limit); i++) {
     const at = fromTail ? size - 1 - i : i;
-    if (itemAt(execution, list, at) === text && ++passed > skip) found.push(at);
+    if (search.itemAt(at) === text && ++passed > skip) found.push(at);
   }
   return found;
 }

@@ -37,6 +37,9 @@ export function numberOf(key: ByteString): number {
   return number;
 }
 
+/** Positions in a page of `searchedPages`. */
+export const PAGE_ITEMS = 64;
+
 /** The elements of one large collection. */
 export interface ElementNames {
   /** Ordered by the hash of the name, so the order does not depend on history. */
@@ -45,6 +48,8 @@ export interface ElementNames {
   readonly scores: ScoreOrder;
   /** What they count against a tenant's quota. */
   memoryBytes: number;
+  /** A cache of the list items that searches have read, by position. A change drops its page. */
+  searchedPages?: Map<number, (ByteString | undefined)[]>;
 }
 
 export class ElementIndex implements KeyspaceIndex<ElementValue> {
@@ -70,6 +75,7 @@ export class ElementIndex implements KeyspaceIndex<ElementValue> {
     elements.memoryBytes -= recordMemory(this.#keyspace, key, before);
     const name = key.slice(ID_BYTES);
     elements.names.changed(name, before, after);
+    elements.searchedPages?.delete(Math.floor(numberOf(name) / PAGE_ITEMS));
     const [from, to] = [rankValue(before?.value), rankValue(after?.value)];
     if (from !== undefined) elements.scores.remove({ name, value: from });
     if (to !== undefined) elements.scores.add({ name, value: to });

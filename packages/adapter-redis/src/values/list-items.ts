@@ -28,12 +28,17 @@ export function itemAt(execution: Execution, list: Collection, index: number): B
   return readItem(execution, list, index);
 }
 
-function readItem(execution: Execution, list: Collection, index: number): ByteString {
-  const text = (
+/** It spends no steps. */
+export function storedItem(execution: Execution, list: Collection, index: number): ByteString {
+  return (
     list.elements === undefined
       ? elementValue(execution.reader, execution.db, list, numberKey(list.first + index))
       : list.elements[index]!.value
   ) as ByteString;
+}
+
+function readItem(execution: Execution, list: Collection, index: number): ByteString {
+  const text = storedItem(execution, list, index);
   execution.spendBytes(text.length);
   return text;
 }

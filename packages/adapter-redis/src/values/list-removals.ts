@@ -4,13 +4,15 @@
 import type { ByteString } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import type { LargeCollection } from '../state/value.ts';
-import { itemAt, removeItems } from './list-items.ts';
+import { removeItems } from './list-items.ts';
+import { ListSearch } from './list-search.ts';
 
 interface Removals {
   readonly list: LargeCollection;
   readonly gaps: number[];
-  /** The indexes of the items searched so far, by text, and how many of them are removed. */
+  /** The indexes of the first `indexed` items, by text, and how many of them are removed. */
   readonly found: Map<ByteString, { readonly indexes: number[]; removed: number }>;
+  indexed: number;
   searched: number;
 }
 
@@ -34,7 +36,13 @@ export function removeInScript(
 ): number | undefined {
   const lists = open.get(execution) ?? new Map<ByteString, Removals>();
   if (count >= 0 && text.length <= TEXT_BYTES_MAX) {
-    const removals: Removals = lists.get(key) ?? { list, gaps: [], found: new Map(), searched: 0 };
+    const removals: Removals = lists.get(key) ?? {
+      list,
+      gaps: [],
+      found: new Map(),
+      indexed: 0,
+      searched: 0,
+    };
     open.set(execution, lists.set(key, removals));
     const indexes = take(execution, removals, text, count || list.size);
     // Removing the last item deletes the key.
@@ -55,13 +63,17 @@ function take(execution: Execution, removals: Removals, text: ByteString, count:
   const { list, found } = removals;
   const matchesOf = (item: ByteString) =>
     found.get(item) ?? found.set(item, { indexes: [], removed: 0 }).get(item)!;
-  const matches = matchesOf(text);
-  const end = matches.removed + count;
-  for (; matches.indexes.length < end && removals.searched < list.size; removals.searched++) {
-    const item = itemAt(execution, list, removals.searched);
-    if (item.length <= TEXT_BYTES_MAX) matchesOf(item).indexes.push(removals.searched);
+  const search = new ListSearch(execution, list);
+  // Most scripts search a list once, so a search indexes only what the earlier ones have read.
+  for (; removals.indexed < removals.searched; removals.indexed++) {
+    const item = search.peek(removals.indexed);
+    if (item.length <= TEXT_BYTES_MAX) matchesOf(item).indexes.push(removals.indexed);
   }
-  const taken = matches.indexes.slice(matches.removed, end);
+  const matches = matchesOf(text);
+  const taken = matches.indexes.slice(matches.removed, matches.removed + count);
+  for (; taken.length < count && removals.searched < list.size; removals.searched++) {
+    if (search.itemAt(removals.searched) === text) taken.push(removals.searched);
+  }
   matches.removed += taken.length;
   return taken;
 }
