@@ -9,7 +9,7 @@ const packages = readdirSync(join(ROOT, 'packages')).map((name) => join(ROOT, 'p
 const inputs = [
   // npm writes this file whenever it installs.
   join(ROOT, 'node_modules', '.package-lock.json'),
-  ...['bundle.js', 'cache-code.js', 'constants.js', 'rewrites.js'].map((name) =>
+  ...['bundle.js', 'cache-code.js', 'compact.js', 'constants.js', 'rewrites.js'].map((name) =>
     join(ROOT, 'scripts', name),
   ),
   // tsc writes this file whenever it compiles a package.

@@ -2,9 +2,9 @@
 // each of its lines, and V8's code cache for it.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { SourceMap } from 'node:module';
 import { join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { compact } from './compact.js';
 import { withConstants } from './constants.js';
 
 /** These load files of their own by path. */
@@ -67,25 +67,6 @@ const inPlace = (root, edit) => ({
   },
 });
 
-/**
- * @param {readonly import('./constants.js').Line[]} lines
- * @param {import('node:module').SourceMapPayload} payload
- * @param {(source: string) => string} nameOf
- */
-function originsOf(lines, payload, nameOf) {
-  const map = new SourceMap(payload);
-  const indexes = new Map(payload.sources.map((source, index) => [source, index]));
-  const entries = lines.map(({ text, from }) => {
-    const entry = map.findEntry(from, text.length - text.trimStart().length);
-    return 'originalSource' in entry ? entry : undefined;
-  });
-  return {
-    files: payload.sources.map(nameOf),
-    file: entries.map((entry) => indexes.get(entry?.originalSource ?? '') ?? -1),
-    line: entries.map((entry) => (entry?.originalLine ?? 0) + 1),
-  };
-}
-
 /** @type {(unit: string) => string} */
 const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
 
@@ -122,9 +103,10 @@ export async function bundle(entry, directory, edit = (_, source) => source) {
     plugins: [inPlace(root, edit)],
   });
   const [map = '', output = ''] = outputFiles.map(({ text }) => text);
-  const lines = withConstants(output);
-  const script = `${OPENING}${lines.map(({ text }) => text).join('\n')}})`;
-  const origins = originsOf(lines, JSON.parse(map), (path) => inClone(root, resolve(draft, path)));
+  const { text, origins } = compact(withConstants(output), JSON.parse(map), (path) =>
+    inClone(root, resolve(draft, path)),
+  );
+  const script = `${OPENING}${text}})`;
   mkdirSync(draft, { recursive: true });
   // Node reads ASCII fastest. esbuild escapes everything but regular expressions and comments.
   writeFileSync(join(draft, 'lockstep.js'), script.replace(/[\x80-\uffff]/g, escaped));

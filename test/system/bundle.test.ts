@@ -4,6 +4,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { join } from 'node:path';
 import { build, transformSync } from 'esbuild';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { compact } from '../../scripts/compact.js';
 import { ASSIGNED_FIELDS, rewrite } from '../../scripts/rewrites.js';
 import { runSeed } from '../../tools/simulator/src/index.ts';
 import { expectSourceInStack, stackInside } from '../support/stack.ts';
@@ -76,6 +77,15 @@ it('encrypts where `require` cannot load ES modules, as on Node.js 22.11', () =>
   const words = ['--no-experimental-require-module', LOCKSTEP, 'backup', 'keygen', key];
   execFileSync(process.execPath, words);
   expect(readFileSync(key, 'utf8')).toContain('AGE-SECRET-KEY-');
+});
+
+it('code loses its indentation, and a template literal keeps it', () => {
+  const source = `function f(x) { if (x) { return \`a\n  b\n  \${x}\n   c \${x}\n \`; } }`;
+  const { code, map } = transformSync(source, { sourcemap: true });
+  const lines = code.split('\n').map((text, from) => ({ text, from }));
+  const { text } = compact(lines, JSON.parse(map), String);
+  expect(text).toContain('\nif (x) {\nreturn');
+  expect(new Function(`${text} return f(1);`)()).toBe('a\n  b\n  1\n   c 1\n ');
 });
 
 describe('private members with ordinary names', () => {

@@ -4,11 +4,10 @@
 // for modules.
 import { createRequire } from 'node:module';
 
-/** For each line of the bundle: an index into `files`, or -1, and the line in that file. */
 interface Origins {
   readonly files: readonly string[];
-  readonly file: readonly number[];
-  readonly line: readonly number[];
+  /** Two numbers for each line of the bundle: an index into `files`, or -1, and the line there. */
+  readonly places: Int32Array;
 }
 
 type Bundle = (
@@ -23,7 +22,7 @@ const require = createRequire(import.meta.url);
 const { existsSync, readFileSync } = require('node:fs') as typeof import('node:fs');
 const { fileURLToPath } = require('node:url') as typeof import('node:url');
 const { Script } = require('node:vm') as typeof import('node:vm');
-const { crc32 } = require('node:zlib') as typeof import('node:zlib');
+const { crc32, inflateSync } = require('node:zlib') as typeof import('node:zlib');
 
 const SCRIPT_NAME = 'lockstep-bundle';
 const FRAME = /^ {4}at .*/gm;
@@ -41,10 +40,16 @@ function readIfPresent(name: string): Buffer | undefined {
 /** A damaged table must not hide the error whose stack is being read. */
 function parseOrigins(json: Buffer | undefined): Origins {
   try {
-    const { files, file, line } = JSON.parse(String(json)) as Origins;
-    return { files: [...files], file: [...file], line: [...line] };
+    const { files, steps } = JSON.parse(String(json)) as { files: string[]; steps: string };
+    // The file has each number's difference from that of the line before.
+    const bytes = inflateSync(Buffer.from(steps, 'base64'));
+    const places = new Int32Array(bytes.length / 4);
+    for (let i = 0; i < places.length; i++) {
+      places[i] = (i < 2 ? 0 : places[i - 2]!) + bytes.readInt32LE(4 * i);
+    }
+    return { files: [...files], places };
   } catch {
-    return { files: [], file: [], line: [] };
+    return { files: [], places: new Int32Array() };
   }
 }
 
@@ -55,9 +60,9 @@ function nameSourcesInStacks(): void {
   let origins: Origins | undefined;
   const originOf = (position: string, inScript: string): string => {
     origins ??= parseOrigins(json);
-    const index = Number(inScript) - 1;
-    const file = origins.files[origins.file[index] ?? -1];
-    return file === undefined ? position : `${file}:${origins.line[index]}`;
+    const index = 2 * (Number(inScript) - 1);
+    const file = origins.files[origins.places[index] ?? -1];
+    return file === undefined ? position : `${file}:${origins.places[index + 1]}`;
   };
   const prepare = Error.prepareStackTrace;
   Error.prepareStackTrace = (error, frames) => {
