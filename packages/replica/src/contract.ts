@@ -92,6 +92,9 @@ export interface Replica {
   readonly serving: boolean;
   /** See `hasJoined`. Defaults to `serving`. */
   readonly joined?: boolean | undefined;
+  /** As in `status`, for checks that run several times a second. */
+  readonly stalledMs?: number | undefined;
+  readonly diskFull?: boolean | undefined;
 
   /** Transfers leadership to `target`, or to the most caught-up voter. */
   transferLeadership(

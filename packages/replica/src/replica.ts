@@ -314,6 +314,14 @@ class Member implements MemberReplica {
     this.#parts.gossip(topic, payload);
   }
 
+  get stalledMs(): number {
+    return this.#parts.progress.stalledMs(this.#parts.machine);
+  }
+
+  get diskFull(): boolean {
+    return this.#parts.trust.outOfSpace;
+  }
+
   status(): ReplicaStatus {
     return statusOf(this.#parts);
   }

@@ -1,6 +1,8 @@
 import type { Credentials } from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
+import { every } from '@lockstep/model/internal';
 import type { MemberReplica } from '@lockstep/replica';
+import { nodeClock } from '@lockstep/replica/node';
 import type { InitialCluster } from './initial-cluster.ts';
 import { askPeers, type DescribedMember } from './introduction.ts';
 import { membershipRefusal } from './joining.ts';
@@ -40,16 +42,16 @@ export function watchMembership(
     }
   };
   let asking = false;
-  const timer = setInterval(() => {
+  const timer = every(nodeClock, intervalMs, () => {
     if (asking || replica.inContact) return;
     asking = true;
     void look().finally(() => {
       asking = false;
     });
-  }, intervalMs);
+  });
   return {
     close(done) {
-      clearInterval(timer);
+      timer.cancel();
       done();
     },
   };

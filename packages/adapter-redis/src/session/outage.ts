@@ -28,7 +28,8 @@ export class Outage {
     const isCutOff = isLost && replica.joined !== false;
     const isNew = isCutOff && !this.#wasCutOff;
     this.#wasCutOff = isLost;
-    this.#beats = replica.inContact && !replica.status().stalledMs ? 0 : this.#beats + 1;
+    const stalledMs = replica.stalledMs ?? replica.status().stalledMs;
+    this.#beats = replica.inContact && !stalledMs ? 0 : this.#beats + 1;
     const isStalled = this.#beats > 2 || isCutOff;
     // Sentinel clients look for the new master only when their connection closes.
     const hasSentinels = isNew && publishedMembers(this.#server, 'redis-sentinel').length > 0;

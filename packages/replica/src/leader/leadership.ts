@@ -70,7 +70,7 @@ export class LeaderDuties {
     const { incarnation } = host.forwarder;
     // One at a time: wait until the last one has been applied.
     if (machine.appliedIndex >= this.#renewedUpTo) {
-      const id = engine.status().id;
+      const id = host.settings.member;
       const group = dueMemberRenewals(machine, contact, id, incarnation, clusterClock.now, nowMs);
       if (group !== undefined) {
         proposer.takeRenewals(group);
