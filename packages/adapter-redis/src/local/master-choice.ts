@@ -1,4 +1,4 @@
-// Which member the Sentinel ports name. As in Redis, a healthy master stays the master: at a switch,
+// Which member the Sentinel ports name. As in Redis, a healthy master stays: at each switch,
 // Redisson resends its unanswered commands, and an acquire that is applied twice is never released.
 import { type MemberId, NO_MEMBER, utf8Bytes, utf8Text } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
