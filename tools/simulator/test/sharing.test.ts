@@ -5,10 +5,10 @@ import { brokenPromises, inTurn, isServed, SINGLE, write } from '../src/sharing/
 
 /** Pools whose scripts cost as much as the quiet client's renewal. */
 const REGRESSIONS = [4841, 6258, 6395, 7662, 1_798_731_291];
-/** Scripts that are always new, beside commands that keep the window small. */
-const SMALL_WINDOW = 1_798_801_138;
+/** Scripts that are always new: beside commands that keep the window small, and of 340 kB. */
+const NEW_KINDS = [1_798_801_138, 1_798_850_015];
 
-it.each([...times(isLong ? 1000 : 40, (index) => index + 1), ...REGRESSIONS, SMALL_WINDOW])(
+it.each([...times(isLong ? 1000 : 40, (index) => index + 1), ...REGRESSIONS, ...NEW_KINDS])(
   'the scheduler keeps its promises beside the clients of seed %i',
   (seed) => expect(brokenPromises(seed)).toEqual([]),
 );

@@ -41,8 +41,9 @@ interface Progress {
 }
 
 export const BYTES = new Uint8Array(1_000_000);
-/** The first command of a kind counts as the third of the window that it holds, up to 4 ms. */
-const newKindMs = (windowMs: number): number => Math.min(4, windowMs / 3);
+/** A kind's first command counts as its third of the window, up to 4 ms plus its overhead. */
+const newKindMs = (windowMs: number, bytes = 0): number =>
+  Math.min(4 + overheadMs(bytes), windowMs / 3);
 const PARSE_MS = 0.005;
 /** What a command takes besides its apply. */
 const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
@@ -143,7 +144,7 @@ export class Member {
             unanswered.delete(wait);
             const isNew = next.type === 'write' && !kinds.has(next.kind);
             kinds.add(next.kind);
-            workMs += Math.max(costOf(next), isNew ? newKindMs(windowMs) : 0);
+            workMs += Math.max(costOf(next), isNew ? newKindMs(windowMs, next.bytes) : 0);
             worstMs = Math.max(worstMs, this.nowMs - wait.sentMs);
             if (connection !== kept) connection.close();
             resting.push(() => sendAfter(pauseMs));
