@@ -78,7 +78,7 @@ it.for(['SIGTERM', 'SIGKILL', 'SIGSTOP', 'its last client leaves'] as const)(
     const others = cluster.members.filter((member) => member !== master);
     for (const member of others)
       await until(async () => (await named(member)) === master.name, 30_000);
-    const client = await RawClient.open(master.ports.redis);
+    let client = await RawClient.open(master.ports.redis);
     await client.call('SET', 'k', 'v');
     const listener = await RawClient.open(portOf(others[1]!));
     await listener.call('SUBSCRIBE', '+switch-master');
@@ -96,6 +96,9 @@ it.for(['SIGTERM', 'SIGKILL', 'SIGSTOP', 'its last client leaves'] as const)(
     await others[0]!.stop('SIGTERM');
     others[0]!.start();
     await until(async () => (await named(others[0]!).catch(() => undefined)) !== undefined, 30_000);
+    client.close();
+    for (const member of cluster.members) await named(member);
+    client = await RawClient.open(master.ports.redis);
     for (const member of cluster.members) expect(await named(member)).toBe(master.name);
     expect(await listener.call('PING')).toContain('pong');
 

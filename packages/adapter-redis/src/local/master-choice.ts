@@ -11,6 +11,8 @@ export const MASTER_TOPIC = 'redis-master';
 
 /** What a member has said holds for an election timeout and this long. */
 const MARGIN_MS = 200;
+/** Clients that reconnect, or connect for each job, return within this time. */
+const UNUSED_MS = 3000;
 
 /** Older members always name the leader. */
 export const choosesMaster = ({ replica: { state } }: ServerContext): boolean =>
@@ -29,6 +31,7 @@ export class MasterChoice {
   #nowMs = 0;
   #claim = { from: NO_MEMBER, untilMs: 0 };
   #choice = { from: NO_MEMBER, untilMs: 0 };
+  #usedUntilMs = 0;
   #said = '';
 
   received(server: ServerContext, from: MemberId, payload: Uint8Array): void {
@@ -51,7 +54,9 @@ export class MasterChoice {
       return;
     }
     this.#nowMs += passedMs;
-    const mayClaim = !this.isStopping && health === 'ok' && !diskStuck && hasClients(server);
+    if (hasClients(server)) this.#usedUntilMs = this.#nowMs + UNUSED_MS;
+    const isUsed = this.#nowMs < this.#usedUntilMs;
+    const mayClaim = !this.isStopping && health === 'ok' && !diskStuck && isUsed;
     const isClaimed = this.master === member ? mayClaim : this.#holds(this.#claim, this.master);
     const serving = servingMembers(server, server.masterPort ?? 'redis');
     const stays = isClaimed && serving.some((one) => one.member === this.master);
