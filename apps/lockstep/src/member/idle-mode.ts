@@ -5,6 +5,8 @@ import type { Clock, Revision } from '@lockstep/model';
 import { every } from '@lockstep/model/internal';
 
 const CHECK_MS = 1000;
+/** A smaller heap must grow again, so a pause between bursts does not count. */
+const IDLE_CHECKS = 30;
 /** Reads create no revision, so an idle member must also use less than this part of a core. */
 const IDLE_SHARE = 0.05;
 
@@ -16,19 +18,31 @@ function processorMs(): number {
   return (user + system) / 1000;
 }
 
+interface Runtime {
+  readonly v8: string;
+  processorMs(): number;
+  setFlags(flags: string): void;
+}
+
+const RUNTIME: Runtime = { v8: process.versions.v8, processorMs, setFlags: setFlagsFromString };
+
 /** Has V8 return memory while the member is idle. */
 export function followIdleness(
   clock: Clock,
   revision: () => Revision,
+  runtime: Runtime = RUNTIME,
 ): { close(done: () => void): void } {
-  if (!process.versions.v8.startsWith(V8_VERSION)) return { close: (done) => done() };
-  let last = { revision: revision(), ms: processorMs() };
-  let wasIdle = false;
+  if (!runtime.v8.startsWith(V8_VERSION)) return { close: (done) => done() };
+  let last = { revision: revision(), ms: runtime.processorMs() };
+  let quietChecks = 0;
   const timer = every(clock, CHECK_MS, () => {
-    const now = { revision: revision(), ms: processorMs() };
-    const isIdle = now.revision === last.revision && now.ms - last.ms < IDLE_SHARE * CHECK_MS;
-    if (isIdle !== wasIdle) setFlagsFromString(`--${isIdle ? '' : 'no-'}memory-saver-mode`);
-    [last, wasIdle] = [now, isIdle];
+    const now = { revision: revision(), ms: runtime.processorMs() };
+    const isQuiet = now.revision === last.revision && now.ms - last.ms < IDLE_SHARE * CHECK_MS;
+    const wasIdle = quietChecks >= IDLE_CHECKS;
+    quietChecks = isQuiet ? quietChecks + 1 : 0;
+    const isIdle = quietChecks >= IDLE_CHECKS;
+    if (isIdle !== wasIdle) runtime.setFlags(`--${isIdle ? '' : 'no-'}memory-saver-mode`);
+    last = now;
   });
   return {
     close(done) {
