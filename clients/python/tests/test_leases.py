@@ -2,6 +2,7 @@
 
 import json
 from base64 import b64encode
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from http.client import HTTPConnection
 
@@ -59,3 +60,15 @@ def test_a_released_key_that_a_restore_brings_back_is_deleted(lockstep_server, n
         lockstep_server.disconnect()
         lockstep_server.reconnect()
         assert is_free(name, wait=10)
+
+
+def test_a_waiter_starts_its_hold_on_a_fresh_lease(client, name):
+    first = client.lock(name).acquire()
+    with ThreadPoolExecutor() as pool:
+        waiter = pool.submit(client.lock(name).acquire)
+        first.signal.wait(0.7)
+        aged = first.expires_in
+        first.release()
+    left = waiter.result().expires_in
+    waiter.result().release()
+    assert left > aged

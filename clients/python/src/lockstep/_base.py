@@ -8,6 +8,7 @@ from ssl import SSLContext
 from typing import TypeVar
 
 from ._arguments import Claim, Settings, writes_of
+from ._callers import Caller
 from ._connection import Connection
 from ._engine import Engines
 from ._errors import ClientClosedError, UnknownOutcomeError, UnreachableError
@@ -39,6 +40,7 @@ class BaseHold:
     def __init__(self, client: "BaseClient", tenure: Tenure) -> None:
         self.name, self.token = tenure.claim.name, tenure.token
         self._engines, self._tenure = client._engines, tenure
+        tenure.hold = weakref.ref(self)
 
     @property
     def expires_in(self) -> float:
@@ -93,7 +95,7 @@ class BaseClient:
     def _call(self, work: Callable[[Connection], Awaitable[T]]) -> Outcome[T]:
         return self._engines.current().call(work)
 
-    def _tenure(self, claim: Claim, caller: object) -> Tenure:
+    def _tenure(self, claim: Claim, caller: Caller) -> Tenure:
         return Tenure(claim, self._engines.settings, caller)
 
     def _begin(self, tenure: Tenure) -> Latch:
@@ -104,10 +106,24 @@ class BaseClient:
         self._engines.current().submit(tenure)
         return tenure.decided
 
-    def _close(self, *callers: object) -> Latch | None:
+    def _disown(self, caller: Caller) -> list[Tenure]:
+        """At the end of `with client`, the caller is done with what it has acquired.
+
+        Returns what to release now. Other work may have the other holds, so `close` waits for them.
+        """
+        own = [each for each in self._tenures.copy() if each.caller == caller]
+        acquired = [each for each in own if each.entry == "acquire"]
+        for tenure in acquired:
+            tenure.is_disowned = True
+        return [each for each in acquired if each.token and not each.hold()]
+
+    def _close(self, *callers: Caller) -> Latch | None:
         """Returns what to wait for. A caller inside a block would wait for itself."""
         self._engines.close()
-        is_inside = any(each.caller in callers and each.is_open for each in self._tenures.copy())
+        is_inside = any(
+            each.caller in callers and each.is_open and not each.is_disowned
+            for each in self._tenures.copy()
+        )
         return None if is_inside else self._engines.current().ended
 
 

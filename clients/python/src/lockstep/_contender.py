@@ -59,9 +59,9 @@ class Contender:
         self.lease = lease
         lease.listeners.add(self._on_lease)
         await lease.prepare(since)
-        self.key, renewed_at = f"{claim.name}/{lease.id:x}{suffix}".encode(), lease.sent_at
+        self.key = f"{claim.name}/{lease.id:x}{suffix}".encode()
         lease.keys.add(self.key)
-        older = await self._join(lease)
+        older, due_at = await self._join(lease), inf
         while not (self.is_removed or self.is_rewritten or lease.is_gone):
             if older and monotonic() >= give_up_at:
                 raise self._busy()
@@ -71,7 +71,9 @@ class Contender:
             elif older:
                 await self._last_read.change([older[0], self.key], give_up_at)
             elif older is not None:
-                if since <= lease.fresh_until or lease.sent_at > renewed_at:
+                # The time is fixed, so that slow renewals cannot put the hold off for ever.
+                due_at = min(due_at, monotonic())
+                if lease.freshen(due_at):
                     return True
                 await self._renewal()
             try:

@@ -1,4 +1,4 @@
-"""The thread that does a client's I/O in one process. It runs none of the program's code.
+"""The thread that does a client's I/O in one process. Of the program, it runs only finalizers.
 
 The program's threads share no mutex with it. They append a job, and wake it.
 """
@@ -17,7 +17,15 @@ from ._deadlocks import report_deadlocks
 from ._errors import ClientClosedError
 from ._lease import Leases
 from ._log import on_client_thread
-from ._native import Latch, Outcome, on_this_loop, original, start_thread
+from ._native import (
+    Latch,
+    Outcome,
+    client_threads,
+    native_thread,
+    on_this_loop,
+    original,
+    start_thread,
+)
 from ._session import Reply
 from ._tenure import Tenure, process
 
@@ -110,6 +118,7 @@ class Engine:
         except IndexError:  # Two callers have each started a thread.
             return
         on_client_thread.set(True)
+        client_threads.add(native_thread())
         failure: Exception = ClientClosedError()
         try:
             with asyncio.Runner(loop_factory=lambda: asyncio.SelectorEventLoop(Selector())) as loop:
@@ -117,6 +126,7 @@ class Engine:
         except Exception as error:  # For example, the process can open no more files.
             failure = error
         self._end(failure)
+        client_threads.discard(native_thread())
 
     def _end(self, failure: Exception) -> None:
         self.failure = failure

@@ -18,7 +18,7 @@ from ._session import Reply, Session
 
 # Of (TTL - margin). That is a quarter of the TTL with the default margin.
 RENEWAL_SHARE = 3 / 8
-# A new contender renews after this share already, so that its hold has nearly all of the TTL.
+# A hold starts within this share after a renewal, so that it has nearly all of the TTL.
 FRESH_SHARE = 1 / 20
 IDLE_MAX = 5
 # The server recognizes numbers of up to nine digits.
@@ -54,10 +54,6 @@ class Lease:
         return self.sent_at + self._window
 
     @property
-    def fresh_until(self) -> float:
-        return self.sent_at + self._window * FRESH_SHARE
-
-    @property
     def _window(self) -> float:
         return self._ttl - (self._margin or self._ttl / 3)
 
@@ -69,8 +65,14 @@ class Lease:
                 self.id, self._ttl, self.sent_at = grant.reply.id, grant.reply.ttl, grant.sent_at
                 self._audited = grant.session
                 self._wake.settle(None)
-        if monotonic() > self.fresh_until:
+        self.freshen(monotonic())
+
+    def freshen(self, due_at: float) -> bool:
+        """Whether a hold that is due then may start. Renews early, so that few have to wait."""
+        age, limit = due_at - self.sent_at, self._window * FRESH_SHARE
+        if age > limit / 2:
             self._start_renewal()
+        return age <= limit
 
     def free(self, key: bytes) -> None:
         self.keys.discard(key)

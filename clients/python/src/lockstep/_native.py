@@ -19,8 +19,11 @@ T = TypeVar("T")
 
 # gevent raises LoopExit in a wait without a timer, because it cannot see the client's thread.
 SLEEP_MAX = 3600
+NO_ANSWER = "This finalizer cannot wait for the cluster. Close its generator or object explicitly."
 
 main_hubs: dict[int, Any] = {}
+# The pid and native id of each client's thread.
+client_threads: set[tuple[int, int]] = set()
 
 
 def gevent() -> Any:
@@ -35,8 +38,19 @@ def original(module: str, name: str) -> Any:
     return getattr(import_module(module), name)
 
 
+def native_thread() -> tuple[int, int]:
+    return os.getpid(), threading.get_native_id()
+
+
+def can_be_answered() -> bool:
+    """A finalizer may run on a client's own thread, or at exit when that thread has stopped."""
+    return not sys.is_finalizing() and native_thread() not in client_threads
+
+
 def can_block() -> bool:
     """gevent may run a signal handler in its hub, which must not wait."""
+    if not can_be_answered():
+        return False
     return not (green := gevent()) or green.getcurrent() is not green.get_hub()
 
 
@@ -49,6 +63,8 @@ def start_thread(work: Callable[[], object]) -> None:
             with suppress(Exception):
                 green.get_hub().destroy(destroy_loop=True)
 
+    if sys.is_finalizing():  # Python 3.11 would wait for ever for the thread to start.
+        raise RuntimeError(NO_ANSWER)
     if green := gevent():
         # The first hub imports modules. If two threads do that, gevent's import locks deadlock.
         if (hub := green.get_hub()).main_hub:
@@ -86,6 +102,8 @@ class Latch:
     def wait(self, timeout: float | None = None) -> None:
         if self.is_set:
             return
+        if not can_be_answered():
+            raise RuntimeError(NO_ANSWER)
         until = inf if timeout is None else monotonic() + timeout
         sleep, wake = sleeper()
         try:

@@ -15,10 +15,11 @@ from functools import partial
 from logging import WARNING
 from math import inf
 from time import monotonic
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from . import _log
 from ._arguments import Claim, Settings
+from ._callers import Caller
 from ._connection import Connection
 from ._contender import Contender
 from ._errors import ClientClosedError, LockLostError, Reason
@@ -44,7 +45,7 @@ def process() -> tuple[int, int]:
 
 def enclosing() -> list["Tenure"]:
     """The holds under which the caller runs."""
-    return [each for each in entered.get() if each.is_open]
+    return [each for each in entered.get() if each.token and each.is_open]
 
 
 class Move(NamedTuple):
@@ -54,15 +55,18 @@ class Move(NamedTuple):
 
 
 class Tenure:
-    def __init__(self, claim: Claim, settings: Settings, caller: object) -> None:
+    def __init__(self, claim: Claim, settings: Settings, caller: Caller) -> None:
         self.claim, self.settings, self.caller, self.token = claim, settings, caller, 0
         self.decided, self.stopping, self.signal, self.left = Latch(), Latch(), Latch(), Latch()
         self.report = Report(claim)
         self.outer, self.since = enclosing(), monotonic()
-        self.is_block = False
+        self.entry: Literal["with", "enter", "acquire"] = "acquire"
+        self.is_disowned = False
+        # Returns the program's `Hold`, while that exists.
+        self.hold: Callable[[], object] = lambda: None
         # Cancels an asyncio block.
         self.scope: asyncio.Timeout | None = None
-        # Returns None once nothing can end the block any more.
+        # Is false once nothing can end the block any more.
         self.guard: Callable[[], object] = lambda: True
         # What the work runs in executors, with the future that it awaits for each.
         self.steps: dict[Future[Any], asyncio.Future[Any]] = {}
@@ -76,6 +80,7 @@ class Tenure:
         # Other holds may renew the lease after this one has stopped.
         self._safe_until = self._expires_at = inf
         self._wake: Callable[[], object] = lambda: None
+        self._enter_context()
 
     @property
     def is_inherited(self) -> bool:
@@ -149,7 +154,7 @@ class Tenure:
         self.report.granted(self.token)
         if reason := self.check() or self.alarm:
             raise self.error(reason)
-        entered.set([*enclosing(), self])
+        self._enter_context()
 
     def loss(self) -> Reason | None:
         if (reason := self.check()) and reason != "released":
@@ -186,8 +191,11 @@ class Tenure:
 
     def inspect(self) -> None:
         """Completes what an exception has interrupted in the program's thread."""
-        if self.guard() is None and self.is_open:
-            name, message = self.claim.name, "Releasing %r, because its block was interrupted"
+        if not self.guard() and self.is_open:
+            name, message = (
+                self.claim.name,
+                "Releasing %r, because its block ended without __exit__",
+            )
             _log.log_later(WARNING, "release", message, name, name=name)
             self.release()
             self.left.listen(lambda: _log.later(self.report_end))
@@ -255,6 +263,10 @@ class Tenure:
             self._changed = Reply()
             await self._changed.within(due - monotonic())
         watch.cancel()
+
+    def _enter_context(self) -> None:
+        """For the caller and for the waiter, which `wait_for` and `shield` make another task."""
+        entered.set([*(each for each in entered.get() if each.is_open and each is not self), self])
 
     def _on_change(self) -> None:
         self._changed.settle(None)

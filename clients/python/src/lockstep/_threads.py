@@ -1,7 +1,6 @@
 """The blocking interface, for threads and greenlets."""
 
 import inspect
-import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from functools import partial, wraps
@@ -11,6 +10,7 @@ from . import aio
 from ._arguments import Claim, text
 from ._base import BaseClient, BaseHold, BaseSignal, ends_lead
 from ._blocks import BaseLock, guarded
+from ._callers import this_task, this_thread
 from ._config import BaseConfig
 from ._connection import Connection
 from ._errors import LockBusyError
@@ -23,6 +23,8 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 # After Ctrl-C the process may exit, so an interrupted waiter gets this long to leave the queue.
 LEAVE_MAX = 1
+# A release gives up sooner, unless this is a finalizer that holds up the client's thread.
+RELEASE_MAX = 6
 LAZY = Generator, AsyncGenerator, AbstractContextManager, AbstractAsyncContextManager
 
 
@@ -85,7 +87,7 @@ class Lock(BaseLock):
             The hold, or `None` if the lock was still taken.
         """
         try:
-            return self._wait(self._for_acquire(threading.get_ident(), blocking, timeout), False)
+            return self._wait(self._for_acquire(this_thread(), blocking, timeout))
         except LockBusyError:
             return None
 
@@ -96,17 +98,17 @@ class Lock(BaseLock):
             LockLostError: The hold had not lasted.
             RuntimeError: This thread has not acquired the lock.
         """
-        end(tenure := self._take(threading.get_ident()))
+        end(tenure := self._for_release(this_thread()))
         tenure.assert_lasted()
 
     def __enter__(self) -> Hold:
         """Waits for the lock. Raises `LockBusyError` when `wait` runs out."""
-        return self._wait(*self._for_block(threading.get_ident()))
+        return self._wait(self._for_block(this_thread()))
 
     @guarded
     def __exit__(self, kind: object, *_: object, _tenure: Tenure | None = None) -> None:
         """Releases the lock. Raises `LockLostError` if the hold had not lasted."""
-        end(tenure := _tenure or self._take(threading.get_ident(), or_oldest=True))
+        end(tenure := self._for_exit(this_thread(), _tenure))
         if kind is None and not tenure.claim.is_term:
             tenure.assert_lasted()
 
@@ -125,12 +127,11 @@ class Lock(BaseLock):
 
         return cast(F, wraps(function)(generate if inspect.isgeneratorfunction(function) else call))
 
-    def _wait(self, tenure: Tenure, is_paired: bool) -> Hold:
+    def _wait(self, tenure: Tenure) -> Hold:
         try:
             self._client._begin(tenure).wait()
             tenure.start_work()
-            if not is_paired:
-                self._remember(tenure)
+            self._remember(tenure)
             return Hold(self._client, tenure)
         except BaseException as error:
             tenure.release()
@@ -143,7 +144,7 @@ def end(tenure: Tenure) -> None:
     try:
         tenure.release()
         if not tenure.is_inherited and can_block():
-            tenure.left.wait(None if tenure.decided.is_set else LEAVE_MAX)
+            tenure.left.wait(RELEASE_MAX if tenure.decided.is_set else LEAVE_MAX)
     finally:
         tenure.report_end()
 
@@ -267,7 +268,7 @@ class Client(BaseClient):
 
         It does not wait if the caller is a holder or waiter, so a signal handler can call it.
         """
-        if (ended := self._close(threading.get_ident(), aio._caller())) and can_block():
+        if (ended := self._close(this_thread(), this_task())) and can_block():
             ended.wait()
 
     def __enter__(self) -> Self:
@@ -281,6 +282,8 @@ class Client(BaseClient):
         return self
 
     def __exit__(self, *_: object) -> None:
+        for tenure in self._disown(this_thread()):
+            end(tenure)
         self.close()
 
 

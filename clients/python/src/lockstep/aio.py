@@ -6,7 +6,6 @@ release waits for that step. The lock is renewed for at most `grace` meanwhile.
 
 import asyncio
 import inspect
-import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
 from functools import partial, wraps
 from typing import Any, Self, TypeVar, cast
@@ -14,6 +13,7 @@ from typing import Any, Self, TypeVar, cast
 from ._arguments import Claim, text
 from ._base import BaseClient, BaseHold, BaseSignal, ends_lead
 from ._blocks import BaseLock, guarded
+from ._callers import this_task
 from ._config import BaseConfig
 from ._connection import Connection
 from ._errors import LockBusyError
@@ -95,13 +95,13 @@ class Lock(BaseLock):
             The hold, or `None` if the lock was still taken.
         """
 
-        async def acquire(caller: object) -> Hold | None:
+        async def acquire(tenure: Tenure) -> Hold | None:
             try:
-                return await self._wait(self._for_acquire(caller, blocking, timeout), False)
+                return await self._wait(tenure)
             except LockBusyError:
                 return None
 
-        return acquire(_caller())
+        return acquire(self._for_acquire(this_task(), blocking, timeout))
 
     def release(self) -> Coroutine[Any, Any, None]:
         """Ends the hold that this task has acquired.
@@ -110,18 +110,22 @@ class Lock(BaseLock):
             LockLostError: The hold had not lasted.
             RuntimeError: This task has not acquired the lock.
         """
-        return self.__aexit__(None, None, None, _tenure=self._take(_caller()))
+        return self._leave(self._for_release(this_task()), None, None, None)
 
     def __aenter__(self) -> Coroutine[Any, Any, Hold]:
         """Waits for the lock. Raises `LockBusyError` when `wait` runs out."""
-        return self._enter(*self._for_block(_caller()))
+        return self._enter(self._for_block(this_task()))
 
     @guarded
     def __aexit__(
         self, kind: Any, error: Any, traceback: Any, _tenure: Tenure | None = None
     ) -> Coroutine[Any, Any, None]:
         """Releases the lock. Raises `LockLostError` if the hold had not lasted."""
-        tenure = _tenure or self._take(_caller(), or_oldest=True)
+        return self._leave(self._for_exit(this_task(), _tenure), kind, error, traceback)
+
+    def _leave(
+        self, tenure: Tenure, kind: Any, error: Any, traceback: Any
+    ) -> Coroutine[Any, Any, None]:
         tenure.release(interrupted_steps(tenure))
 
         async def leave() -> None:
@@ -149,20 +153,19 @@ class Lock(BaseLock):
 
         return cast(F, call)
 
-    async def _enter(self, tenure: Tenure, is_paired: bool) -> Hold:
-        hold = await self._wait(tenure, is_paired)
+    async def _enter(self, tenure: Tenure) -> Hold:
+        hold = await self._wait(tenure)
         # A timeout can tell its own cancellation from the program's.
         tenure.scope = scope = await asyncio.timeout(None).__aenter__()
         tenure.signal.listen(on_this_loop(lambda: scope.reschedule(0) if tenure.is_open else None))
         return hold
 
-    async def _wait(self, tenure: Tenure, is_paired: bool) -> Hold:
+    async def _wait(self, tenure: Tenure) -> Hold:
         track_steps()
         try:
             await self._client._begin(tenure).wait_async()
             tenure.start_work()
-            if not is_paired:
-                self._remember(tenure)
+            self._remember(tenure)
             return Hold(self._client, tenure)
         except BaseException as error:
             tenure.release()
@@ -170,13 +173,6 @@ class Lock(BaseLock):
             if not isinstance(error, GeneratorExit):
                 await _end(tenure)
             raise
-
-
-def _caller() -> object:
-    try:
-        return asyncio.current_task()
-    except RuntimeError:  # No loop is running.
-        return threading.get_ident()
 
 
 async def _end(tenure: Tenure) -> None:
@@ -272,7 +268,7 @@ class Client(BaseClient):
 
     async def close(self) -> None:
         """Cancels waits, asks the holders to finish, and waits unless the caller is one."""
-        if ended := self._close(_caller()):
+        if ended := self._close(this_task()):
             await ended.wait_async()
 
     async def __aenter__(self) -> Self:
@@ -286,6 +282,8 @@ class Client(BaseClient):
         return self
 
     async def __aexit__(self, *_: object) -> None:
+        for tenure in self._disown(this_task()):
+            await _end(tenure)
         await self.close()
 
 
