@@ -17,7 +17,7 @@ from h2.settings import SettingCodes
 from ._etcd import Message, Method
 
 # gRPC's status codes.
-CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE = 1, 2, 4, 12, 13, 14
+CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE = 1, 2, 4, 13, 14
 NOT_PROPOSED = (": no leader", ": too many requests", "for learner")
 WINDOW_BYTES = 4 * 1024 * 1024
 MESSAGE_HEAD, FRAME_HEAD, GOAWAY = 5, 9, 7
@@ -37,6 +37,8 @@ class Failure:
         )
         self.had_no_effect = is_unsent or not (self.is_transient or code == UNKNOWN)
 
+
+ONLY_HTTP1 = Failure("the peer does not pass gRPC")
 
 # Gets each reply, and a Failure when the stream ends.
 Receiver = Callable[[Message | Failure], object]
@@ -91,22 +93,28 @@ class Channel(asyncio.Protocol):
                 self._flush_soon()
 
     def close(self, why: str) -> None:
+        self._abort(Failure(why, is_unsent=False))
+
+    def _abort(self, failure: Failure) -> None:
         transport, self._transport = self._transport, None
         if transport:
             transport.abort()
-            self._end_after(0, Failure(why, is_unsent=False))
+            self._end_after(0, failure)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
 
     def connection_lost(self, error: Exception | None) -> None:
-        self._transport = None
-        self._end_after(0, Failure(str(error or "") or "the connection was closed"))
+        if self.failure is not ONLY_HTTP1:
+            self._transport = None
+            self._end_after(0, Failure(str(error or "") or "the connection was closed"))
 
     def data_received(self, data: bytes) -> None:
         self._input += data
+        if self._input.startswith(b"HTTP/1."):
+            return self._abort(ONLY_HTTP1)
         try:
-            while len(self._input) >= FRAME_HEAD:
+            while self._transport and len(self._input) >= FRAME_HEAD:
                 size = int.from_bytes(self._input[:3])
                 if size > self._http.max_inbound_frame_size:
                     return self.close(f"not an etcd reply over HTTP/2: {bytes(self._input[:40])!r}")
@@ -129,6 +137,8 @@ class Channel(asyncio.Protocol):
                     self._on_data(number, event.data)
                 case events.ResponseReceived() | events.TrailersReceived():
                     if failure := failure_in({str(k): str(v) for k, v in event.headers}):
+                        if failure is ONLY_HTTP1:
+                            return self._abort(failure)
                         self._end(event.stream_id, failure)
                 case events.StreamEnded() | events.StreamReset():
                     self._end(event.stream_id, Failure("the member ended the stream"))
@@ -177,5 +187,5 @@ def failure_in(headers: dict[str, str]) -> Failure | None:
         return Failure(unquote(headers.get("grpc-message", f"gRPC status {code}")), code)
     if (status := headers.get(":status", "200")) == "200":
         return None
-    code = UNIMPLEMENTED if status == "404" else UNAVAILABLE
-    return Failure(f"not an etcd reply: HTTP {status}", code)
+    # A member answers 404 to a gRPC call that a proxy has forwarded in HTTP/1.1.
+    return ONLY_HTTP1 if status == "404" else Failure(f"not an etcd reply: HTTP {status}")

@@ -4,12 +4,14 @@ import asyncio
 import encodings.idna  # noqa: F401 - Or our thread would import it, which is unsafe under gevent.
 import socket
 import ssl
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from functools import partial
 from ipaddress import ip_address
 from typing import Any
 from urllib.parse import urlsplit
 
 from ._channel import Channel
+from ._gateway import Link
 from ._native import Latch, in_background, original, start_thread
 
 # After this, the last addresses are used.
@@ -20,14 +22,14 @@ class Http2Context:
     """Offers HTTP/2 only for our connections: the program may use its context for HTTP/1.1 too."""
 
     def __init__(self, context: ssl.SSLContext) -> None:
-        self._context = context
+        self.context = context
 
     def wrap_bio(self, *args: Any, **options: Any) -> ssl.SSLObject:
-        self._context.set_alpn_protocols(["h2"])
+        self.context.set_alpn_protocols(["h2"])
         try:
-            return self._context.wrap_bio(*args, **options)
+            return self.context.wrap_bio(*args, **options)
         finally:
-            self._context.set_alpn_protocols([])
+            self.context.set_alpn_protocols([])
 
 
 class Endpoint:
@@ -43,8 +45,11 @@ class Endpoint:
         self._last = self._failure = ""
         self._lookup: Latch | None = None
 
-    async def connect(self, create: Callable[[], Channel]) -> Channel:
-        """Starts with a name's next address each time, because a frozen member still accepts."""
+    async def connect(self, create: Callable[[], Channel]) -> Channel | None:
+        """Starts with a name's next address each time, because a frozen member still accepts.
+
+        Returns None if the peer refuses HTTP/2 in the TLS handshake.
+        """
         loop, found = asyncio.get_running_loop(), await self._resolve()
         failure = OSError(self._failure)
         for address in sorted(found, key=lambda each: (each <= self._last, each)):
@@ -52,9 +57,16 @@ class Endpoint:
             try:
                 return (await loop.create_connection(create, address, self._port, **self._tls))[1]
             except OSError as error:
+                if "no application protocol" in str(error):
+                    return None
                 # A certificate's fault says more than the next address's refusal.
                 failure = failure if isinstance(failure, ssl.SSLError) else error
         raise failure
+
+    def http1_connector(self) -> Callable[[], Awaitable[Link]]:
+        """Opens more connections to the address that was tried last."""
+        tls = self._tls and self._tls | {"ssl": self._tls["ssl"].context}
+        return partial(asyncio.open_connection, self._last, self._port, **tls)
 
     async def _resolve(self) -> list[str]:
         try:

@@ -43,6 +43,9 @@ SCHEMA = {
     "LeaseReply": "int64 id 2, int64 ttl 3",
     "TimeToLiveReply": "repeated bytes keys 5",
 }
+# How the JSON gateway's names differ, by message or by field.
+JSON_NAMES = {"Operation": "request_{}", "Result": "response_{}", "Watch": "{}_request"}
+JSON_WORDS = {"id": "ID", "ttl": "TTL", "delete": "delete_range"}
 
 
 def build_classes() -> dict[str, Any]:
@@ -52,6 +55,7 @@ def build_classes() -> dict[str, Any]:
         message = file.message_type.add(name=title)
         for *repeated, kind, name, number in map(str.split, fields.split(",")):
             field = message.field.add(name=name, number=int(number))
+            field.json_name = JSON_NAMES.get(title, "{}").format(JSON_WORDS.get(name, name))
             field.label = field.LABEL_REPEATED if repeated else field.LABEL_OPTIONAL
             if kind in SCHEMA:
                 field.type, field.type_name = field.TYPE_MESSAGE, f".{kind}"
@@ -69,6 +73,7 @@ class Method(NamedTuple):
     path: str
     request: str
     reply: str
+    json_path: str = ""
 
     def encode(self, fields: Fields) -> bytes:
         return bytes(CLASSES[self.request](**fields).SerializeToString())
@@ -77,13 +82,15 @@ class Method(NamedTuple):
         return CLASSES[self.reply].FromString(data)
 
 
-RANGE = Method("/etcdserverpb.KV/Range", "Range", "RangeReply")
-TXN = Method("/etcdserverpb.KV/Txn", "Txn", "TxnReply")
-WATCH = Method("/etcdserverpb.Watch/Watch", "Watch", "WatchReply")
-GRANT = Method("/etcdserverpb.Lease/LeaseGrant", "Grant", "LeaseReply")
-REVOKE = Method("/etcdserverpb.Lease/LeaseRevoke", "Lease", "LeaseReply")
-KEEP_ALIVE = Method("/etcdserverpb.Lease/LeaseKeepAlive", "Lease", "LeaseReply")
-TIME_TO_LIVE = Method("/etcdserverpb.Lease/LeaseTimeToLive", "Lease", "TimeToLiveReply")
+RANGE = Method("/etcdserverpb.KV/Range", "Range", "RangeReply", "kv/range")
+TXN = Method("/etcdserverpb.KV/Txn", "Txn", "TxnReply", "kv/txn")
+WATCH = Method("/etcdserverpb.Watch/Watch", "Watch", "WatchReply", "watch")
+GRANT = Method("/etcdserverpb.Lease/LeaseGrant", "Grant", "LeaseReply", "lease/grant")
+REVOKE = Method("/etcdserverpb.Lease/LeaseRevoke", "Lease", "LeaseReply", "lease/revoke")
+KEEP_ALIVE = Method("/etcdserverpb.Lease/LeaseKeepAlive", "Lease", "LeaseReply", "lease/keepalive")
+TIME_TO_LIVE = Method(
+    "/etcdserverpb.Lease/LeaseTimeToLive", "Lease", "TimeToLiveReply", "lease/timetolive"
+)
 PIPELINE = Method("/lockstep.Client/Pipeline", "Pipeline", "PipelineReply")
 
 OLDEST_FIRST = {"sort_target": 2, "sort_order": 1}

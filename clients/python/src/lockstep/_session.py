@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count
 
-from ._channel import Channel, Failure, Receiver
+from ._channel import ONLY_HTTP1, Channel, Failure, Receiver
 from ._endpoint import Endpoint
 from ._etcd import PIPELINE, TXN, WATCH, Fields, Message, Method
+from ._gateway import Gateway
 
 PIPELINED_BYTES_MAX = 16_000
 SILENCE = Failure("no answer in time")
@@ -38,7 +39,7 @@ class Session:
         # 0 if contenders must not share a lease.
         self.keys_per_lease = 0
         self.watches: dict[int, Receiver] = {}
-        self._channel: Channel | None = None
+        self._channel: Channel | Gateway | None = None
         self._pipeline = self._watch_stream = 0
         self._ids = count(1)
         self._waiting: list[Reply] = []
@@ -48,7 +49,7 @@ class Session:
         self._creating = deque[int]()
 
     async def connect(self, secret: str | None) -> None:
-        headers = {
+        self._headers = headers = {
             ":method": "POST",
             ":scheme": self.endpoint.scheme,
             ":authority": self.endpoint.authority,
@@ -61,11 +62,14 @@ class Session:
         if secret:
             headers["authorization"] = secret
         try:
-            self._channel = await self.endpoint.connect(lambda: Channel(headers, self._on_end))
+            channel = await self.endpoint.connect(lambda: Channel(headers, self._on_end))
         except (OSError, ValueError) as error:
             return self.fail(Failure(str(error) or "the connection was closed"))
-        if self._channel.failure:
-            return self._on_end(self._channel.failure)
+        if channel is None or channel.failure is ONLY_HTTP1:
+            return self._use_gateway()
+        self._channel = channel
+        if channel.failure:
+            return self._on_end(channel.failure)
         self._pipeline = self._channel.open(PIPELINE, self._on_pipeline)
         self._wake_waiting()
 
@@ -146,7 +150,15 @@ class Session:
         if self._channel:
             self._channel.close("the client left this member")
 
+    def _use_gateway(self) -> None:
+        """Only for this session: a balancer without members may also answer in HTTP/1.1."""
+        self._channel = Gateway(self.endpoint.http1_connector(), self._headers)
+        self._pipeline, self.is_open = 0, True
+        self._wake_waiting()
+
     def _on_end(self, failure: Failure) -> None:
+        if failure is ONLY_HTTP1 and not self.is_open:
+            return
         if self.endpoint.scheme == "https" and not self.is_open:
             failure = Failure(f"{failure.why}; the member may require a valid client certificate")
         if self._channel:
@@ -158,6 +170,8 @@ class Session:
             if reply := self._pipelined.pop(message.id, None):
                 has_reply = message.HasField("txn")
                 reply.settle(message.txn if has_reply else Failure(message.details, message.code))
+        elif message is ONLY_HTTP1 and not self.is_open:
+            return self._use_gateway()
         elif self.is_open or message.is_transient:
             return self.fail(message)
         else:  # etcd, and Lockstep before 0.7, have no pipeline.

@@ -192,10 +192,7 @@ class Tenure:
     def inspect(self) -> None:
         """Completes what an exception has interrupted in the program's thread."""
         if not self.guard() and self.is_open:
-            name, message = (
-                self.claim.name,
-                "Releasing %r, because its block ended without __exit__",
-            )
+            name, message = self.claim.name, "Releasing %r: its block ended without __exit__"
             _log.log_later(WARNING, "release", message, name, name=name)
             self.release()
             self.left.listen(lambda: _log.later(self.report_end))
