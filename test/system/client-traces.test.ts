@@ -2,9 +2,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { context, propagation, SpanStatusCode, trace } from '@opentelemetry/api';
+import * as sdk from '@opentelemetry/sdk-trace-node';
 import { build } from 'esbuild';
-import { afterAll, expect, it } from 'vitest';
-import { useMember } from '../../packages/client/test/harness.ts';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { LONG, useMember } from '../../packages/client/test/harness.ts';
 import { run } from '../support/tarballs.ts';
 
 const member = useMember();
@@ -95,4 +97,23 @@ it('the client works where OpenTelemetry is not installed', async () => {
     connect({ endpoints: '${member.address}' }).then((client) =>
       client.withLock('plain', () => console.log('held')).then(() => client.close()));`;
   expect(await runBundled(program, ['@opentelemetry/*'])).toBe('held\n');
+});
+
+it('a hold whose release fails is an error', async () => {
+  const exporter = new sdk.InMemorySpanExporter();
+  new sdk.NodeTracerProvider({
+    spanProcessors: [new sdk.SimpleSpanProcessor(exporter)],
+  }).register();
+  onTestFinished(() => {
+    for (const api of [trace, context, propagation]) api.disable();
+  });
+  const wire = await member.wire();
+  const client = await member.connect({ endpoints: wire.address, timeout: 2000 });
+  await client.withLock('stuck', LONG, () => wire.reset('refuse'));
+  wire.reset();
+  await client.close();
+  expect(exporter.getFinishedSpans().at(-1)).toMatchObject({
+    attributes: { 'lockstep.outcome': 'release-failed' },
+    status: { code: SpanStatusCode.ERROR },
+  });
 });

@@ -41,7 +41,7 @@ export class Report {
   }
 
   released(outcome: Diagnostics['release']['outcome']): void {
-    this.#spans?.end({ 'lockstep.outcome': outcome }, false);
+    this.#spans?.end({ 'lockstep.outcome': outcome }, outcome === 'release-failed');
     if (events.release.hasSubscribers) events.release.publish({ ...this.#hold(), outcome });
   }
 
