@@ -10,6 +10,7 @@ import threading
 import weakref
 from collections.abc import Callable
 from functools import partial
+from types import FrameType
 from typing import Any, TypeVar, cast
 
 from ._arguments import Claim
@@ -25,10 +26,16 @@ exits: dict[object, weakref.ref[partial[Any]]] = {}
 
 def site(owner: object, depth: int) -> object:
     """The lock or its class, and the thread and function that use it."""
-    try:
-        return id(owner), threading.get_ident(), id(sys._getframe(depth + 1).f_code)
-    except ValueError:  # The caller is not Python code.
-        return object()
+    frame = sys._getframe(depth).f_back
+    while frame and is_helper(frame):
+        frame = frame.f_back
+    return id(owner), threading.get_ident(), frame and id(frame.f_code)
+
+
+def is_helper(frame: FrameType) -> bool:
+    """From Python 3.15, an ExitStack looks methods up through private functions."""
+    is_private = frame.f_code.co_name.startswith("_")
+    return is_private and frame.f_globals.get("__name__") in ("contextlib", "inspect")
 
 
 class BaseLock:

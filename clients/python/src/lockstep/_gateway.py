@@ -20,6 +20,7 @@ Link = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 # Shorter than proxies keep a connection, so that none is closed just as it is used again.
 IDLE_MAX = 1
 READ_BYTES = 256 * 1024
+URL_SAFE = str.maketrans("+/", "-_")
 
 
 class Gateway:
@@ -135,7 +136,7 @@ class Gateway:
 
 def decode(method: Method, status: int, text: bytes) -> Message | Failure:
     try:
-        body: Any = json.loads(text, object_hook=mark_deletion)
+        body: Any = json.loads(text, object_hook=for_protobuf)
     except ValueError:
         body = None
     match body:
@@ -147,5 +148,10 @@ def decode(method: Method, status: int, text: bytes) -> Message | Failure:
     return Failure(f"not an etcd reply: HTTP {status}")
 
 
-def mark_deletion(fields: Fields) -> Fields:
+def for_protobuf(fields: Fields) -> Fields:
+    """Its parser expects URL-safe base64, and our schema has a flag for an event's type."""
+    for name in fields.keys() & {"key", "value"}:
+        fields[name] = str(fields[name]).translate(URL_SAFE)
+    if isinstance(keys := fields.get("keys"), list):
+        fields["keys"] = [str(key).translate(URL_SAFE) for key in keys]
     return fields | {"deleted": True} if fields.get("type") == "DELETE" else fields
