@@ -35,3 +35,21 @@ it('dates a request after everything that was applied before it was read', () =>
   applied = 7;
   expect([acquire.index, arrivals.now(2).index]).toEqual([6, 7]);
 });
+
+it.each([
+  [60, true],
+  [0, false],
+])('a member that runs for %i ms between two freezes looks for closes again: %s', (ms, waits) => {
+  let [nowMs, timer] = [0, () => {}];
+  const setTimer = (_, run) => {
+    timer = run;
+    return { cancel() {} };
+  };
+  const arrivals = new Arrivals({ monotonicMs: () => nowMs, setTimer }, () => {});
+  for (const passedMs of [400, ms / 3, ms / 3, ms / 3, 400]) {
+    nowMs += passedMs;
+    if (passedMs < 400) timer();
+    arrivals.beat(nowMs, 1);
+  }
+  expect(arrivals.isSettling(nowMs)).toBe(waits);
+});

@@ -101,7 +101,7 @@ export class Arrivals {
     this.#parts.push({ earliestMs: this.#beatMs, index: this.#index, polls: this.#polls + POLLS });
     this.#date(nowMs);
     if (nowMs - this.#beatMs > LATE_MS) {
-      if (this.#beatMs - this.thawedMs > FREEZE_MS && !this.isSettling(nowMs)) {
+      if (this.#beatMs - this.thawedMs >= SETTLING_MS_MAX && !this.isSettling(nowMs)) {
         this.#firstThawedMs = nowMs;
         this.#settledPolls = this.#polls + POLLS + 1;
       }
