@@ -28,6 +28,29 @@ const afterStall = (request: string): string =>
 export const DIFFERENCES: readonly Difference[] = [
   ...CLIENT_DIFFERENCES,
   ...[
+    'a lock SHARED for bob, who is gone, behind ["LOCK ACQUIRE l cid PX 9000 SHARED","LOCK RELEASE l bob","LOCK ACQUIRE l bob PX 9000 SHARED"]',
+    'a share that comes again by the queue is not given back for the one before',
+  ].map(
+    (test): Difference => ({
+      releases: ['0.5.0', '0.6.0', '0.7.0'],
+      file: `${REDIS}/give-back.test.ts`,
+      test,
+      error: 'Test timed out',
+      reason: 'internals',
+      why: 'Its set-up waits for more commands in a stalled log than the scheduler admits.',
+    }),
+  ),
+  ...['BRPOP q 0', 'BLMOVE q taken RIGHT LEFT 0', 'BZPOPMIN q 0', 'XREAD BLOCK 0 STREAMS q 0'].map(
+    (pop): Difference => ({
+      releases: ['0.7.0'],
+      file: `${REDIS}/stopping.test.ts`,
+      test: `a stopping member gives ${pop} no job, and serves its other connection`,
+      error: "Cannot read properties of undefined (reading '1')",
+      reason: 'internals',
+      why: "It mocks the workers' timer, which starts only after their waits have left the log.",
+    }),
+  ),
+  ...[
     'answers a read-only script that never ends, alone and behind a write',
     'lets all scripts of an EXEC share one budget',
     'refuses a reply of many copies of a large value, in MULTI and alone',

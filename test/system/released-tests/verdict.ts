@@ -6,7 +6,7 @@ export interface Difference {
   readonly test: string;
   /** Part of the message, so that another failure of the same test is not excused. */
   readonly error: string;
-  readonly reason: 'corrected result' | 'rule for late requests' | 'version or level';
+  readonly reason: 'corrected result' | 'rule for late requests' | 'version or level' | 'internals';
   readonly why: string;
 }
 
