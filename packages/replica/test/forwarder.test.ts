@@ -136,3 +136,15 @@ describe('the window of the forwarder', () => {
     expect(forwarder.peek(1, 100, 100)).toMatchObject({ first: 2 });
   });
 });
+
+it.each([
+  ['stops', (forwarder) => forwarder.abandon('STOPPING')],
+  ['is removed', (forwarder) => forwarder.end()],
+])('a member that %s does not give the sequence of its hello to a clean-up', (_, end) => {
+  const forwarder = new Forwarder(1, 1, 1000);
+  const cleanUp = () => forwarder.cleanUp(Uint8Array.of(2));
+  forwarder.submit(Uint8Array.of(1), { applied() {}, failed: cleanUp }, 1000);
+  end(forwarder);
+  cleanUp();
+  expect(forwarder.pending.count).toBe(0);
+});

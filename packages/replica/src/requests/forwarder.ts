@@ -66,7 +66,7 @@ export class Forwarder {
   #progressMs = 0;
   /** The target said that it does not lead. Wait for a new leader or the progress timeout. */
   #refused = false;
-  /** This member was removed, so the results of its commands are ignored. */
+  /** This member stops or was removed, so it numbers no commands and ignores their results. */
   #over = false;
   /** Pipelines that have lost a command. */
   readonly #broken = new WeakSet<object>();
@@ -117,7 +117,7 @@ export class Forwarder {
   }
 
   cleanUp(command: Uint8Array): void {
-    this.submit(command, CLEAN_UP, Number.POSITIVE_INFINITY);
+    if (!this.#over) this.submit(command, CLEAN_UP, Number.POSITIVE_INFINITY);
   }
 
   /** True while deferred commands wait for another command. */
@@ -375,6 +375,7 @@ export class Forwarder {
 
   /** Fails all commands: with UNKNOWN_OUTCOME if a leader may hold them, otherwise with `code`. */
   abandon(code: 'NOT_READY' | 'STOPPING', beforeWaiters?: () => void): void {
+    this.#over ||= code === 'STOPPING';
     this.#next = 1;
     this.#firstDeferred = 1;
     this.#expired = 1;
