@@ -1,13 +1,14 @@
 import { setFlagsFromString } from 'node:v8';
 
-/** By V8 version, because the flags differ and V8 prints an error for an unknown one. */
+/**
+ * By V8 version, because the flags differ and V8 prints an error for an unknown one. Node.js 24
+ * needs none: its middle tier, Maglev, already compiles after 400 calls.
+ */
 const FLAGS: Readonly<Record<string, readonly string[]>> = {
   // Node.js 20
   '11.3': ['--interrupt-budget=8000'],
   // Node.js 22
   '12.4': ['--invocation-count-for-turbofan=400', '--minimum-invocations-after-ic-update=100'],
-  // Node.js 24, whose middle tier, Maglev, would wait for 400 calls
-  '13.6': ['--invocation-count-for-maglev=40', '--minimum-invocations-after-ic-update=30'],
 };
 
 /**

@@ -71,7 +71,6 @@ import { hintPeerAddresses, warnOfEditedList } from '../../member/ensemble.ts';
 import { checkForForeignData } from '../../member/foreign-data.ts';
 import { allocateYoung, boundHeapGrowth } from '../../member/heap-growth.ts';
 import { openJournal } from '../../member/history.ts';
-import { followIdleness } from '../../member/idle-mode.ts';
 import { ignoredFlagCheck } from '../../member/ignored-flags.ts';
 import {
   configurationOf,
@@ -284,7 +283,6 @@ export async function serve(
     known.heard,
   );
   const openness = watchUnprotectedPorts(adapters, context, zoo);
-  background.push(followIdleness(nodeClock, () => replica.state.revision));
   const space = new SpaceMonitor(replica, nodeClock, log, memoryLimit);
   const release = (): Promise<void> => journal.flush().then(() => data.release());
   stopOnSignal(
