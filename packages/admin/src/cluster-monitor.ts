@@ -93,7 +93,6 @@ export class ClusterMonitor {
     this.addCheck(() => this.clients?.tick() ?? []);
     this.addCheck(() => tenantAlarms(replica.state));
     this.addCheck(() => spaceAlarms(replica.state));
-    this.addCheck(() => backupAlarms(this.nameOf(replica.member), this.backup()));
     this.#quorumLoss = quorumLossOf(replica, clock);
     this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
     this.#unsubscribe = replica.subscribe(
@@ -247,8 +246,9 @@ export class ClusterMonitor {
 
   #ownAlarms(status: ReplicaStatus): Alarm[] {
     const { replica, clock, instruments, certificates, peersSecured = false } = this.#options;
+    const name = this.nameOf(replica.member);
     const alarms = ownAlarms({
-      name: this.nameOf(replica.member),
+      name,
       status,
       quorum: replica.inContact,
       nowMs: clock.wallMs(),
@@ -260,7 +260,7 @@ export class ClusterMonitor {
       members: replica.state.members(),
       nameOf: this.nameOf,
     });
-    return [...alarms, ...this.#checked];
+    return [...alarms, ...backupAlarms(name, this.backup()), ...this.#checked];
   }
 
   #busyShare(): number {

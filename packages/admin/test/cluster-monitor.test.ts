@@ -4,6 +4,7 @@ import { changeMembership } from '@lockstep/replica';
 import { encodeSetMemoryLimit, encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { type TestMember, World } from '../../replica/test/test-world.ts';
+import type { BackupView } from '../src/api.ts';
 import { ClusterMonitor, type ClusterMonitorOptions, Instruments } from '../src/index.ts';
 
 const DAY = 86_400_000;
@@ -59,6 +60,15 @@ describe('the cluster monitor', () => {
       expect(lines(member)).toContain(`info n${leader.id} is the leader in term 1.`);
       expect(lines(member)).not.toMatch(/^(warn|error)/m);
     }
+  });
+
+  it('raises and clears an alarm about the backup in the view that shows its cause', () => {
+    const { a, monitor, alarms } = watched();
+    const backup = { behindMs: 0, without: [] } as unknown as BackupView;
+    monitor(a).backup = () => ({ ...backup, failure: 'the target is full' });
+    expect(alarms(a)).toEqual([`backup-failing n${a.id}`]);
+    monitor(a).backup = () => backup;
+    expect(alarms(a)).toEqual([]);
   });
 
   it('names the new leader and the member that is down', () => {

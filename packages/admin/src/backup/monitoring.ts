@@ -90,7 +90,7 @@ export const backupRoute = (view: () => ClusterView): ApiRoute => ({
   path: '/api/backup',
   answer: async (): Promise<BackupReport> => {
     const { self, backup, alarms } = view();
-    // The monitor's alarms are a second old, so those that follow from `backup` are made anew.
+    // Other members' alarms are a second old, so those that follow from `backup` replace them.
     const own = backupAlarms(self, backup);
     const isReplaced = ({ id, member }: Alarm): boolean =>
       (backup !== undefined && (id === 'backup-damaged' || id === 'backup-unchecked')) ||
