@@ -165,11 +165,11 @@ export class CheckpointWriter implements CheckpointSink {
     );
     this.#midEntry = false;
     this.#position = position;
-    const { clock, flushBytes, renewalsMs } = this.#options;
+    const { clock, flushBytes, renewalsMs, backlogBytesMax = Infinity } = this.#options;
+    const mayWait = onlyRenews && !this.#closed && this.backlogBytes <= backlogBytesMax;
     if (this.#gathered.bytes >= flushBytes) this.#flush();
-    else if (this.backlogBytes > (this.#options.backlogBytesMax ?? Infinity)) this.#arm();
     // The log is preallocated, so it is a batch that finds a full disk in an idle cluster.
-    else if (!onlyRenews || !renewalsMs || this.#closed || this.#store.isShortOfSpace) this.#arm();
+    else if (!mayWait || !renewalsMs || this.#store.isShortOfSpace) this.#arm();
     else this.#renewalsTimer ??= clock.setTimer(renewalsMs, () => this.hurry());
   }
 
