@@ -35,6 +35,11 @@ export class PeerInput implements NetworkHandler {
 
   linkUp(info: LinkInfo): void {
     const parts = this.#parts;
+    if (info.member === parts.engine.leader && parts.forwarder.firstDeadlineMs < Infinity) {
+      const before = parts.met.get(info.member) ?? info;
+      if (before.incarnation < info.incarnation)
+        probe('leader restarts while commands wait for it');
+    }
     parts.links.set(info.member, info);
     parts.met.set(info.member, info);
     parts.contact.linkChanged(info.member);

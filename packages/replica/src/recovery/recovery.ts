@@ -156,6 +156,12 @@ class Recovery {
       // The log ends before the checkpoint. Or the record that replaced its tail was lost, and it
       // holds entries there that were never committed.
       probe('install finished at start');
+      const { health, configuration } = this.#state;
+      if (
+        health === 'damaged' &&
+        `${configuration.learners}` !== `${position.configuration.learners}`
+      )
+        probe('checkpoint with other learners replaces a damaged log');
       this.#finish(machine, writer, this.#logStart, false, position);
     } else {
       this.#finish(machine, writer, position, false);

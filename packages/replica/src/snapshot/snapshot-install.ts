@@ -94,6 +94,7 @@ export class SnapshotInstall {
     const { configuration } = this.#meta;
     invariant(!host.applier.midEntry, 'a snapshot replaces the state inside an entry');
     probe('snapshot installed');
+    if (host.engine.role === 'leader') probe('leader installs a snapshot');
     host.options.log?.(`installed snapshot at index ${this.#meta.index}`, 'snapshot');
     host.installState(machine, writer);
     writer.restart(this.#meta);

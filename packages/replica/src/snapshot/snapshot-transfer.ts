@@ -9,7 +9,7 @@ import {
 import { encodeFrame, type SnapshotBegin, type SnapshotMessage } from '@lockstep/transport';
 import type { Peers } from '../host.ts';
 import type { LeaderHealth } from '../leader/leader-health.ts';
-import { isVoter } from '../membership/next-configuration.ts';
+import { isVoter, membersOf } from '../membership/next-configuration.ts';
 import { nextCheckpointName } from '../recovery/recovery.ts';
 import { type InstallHost, SnapshotInstall } from './snapshot-install.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
@@ -339,6 +339,10 @@ export class SnapshotTransfer {
     const former = host.options.directory.image;
     this.#receiver = undefined;
     invariant(!this.#installing, 'two snapshots are installed at once');
+    if (host.checkpointLost && host.leaderHealth.lastResortFailed) {
+      const hasChange = membersOf(meta.configuration).size !== membersOf(host.configuration).size;
+      if (hasChange) probe('snapshot with other members arrives while no member can be elected');
+    }
     this.#installing = true;
     this.#last = { from, stream, index: meta.index };
     const install = new SnapshotInstall(host, this.#checkpointName, meta, (failure) => {
