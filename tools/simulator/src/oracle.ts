@@ -174,6 +174,7 @@ export class Oracle implements Observer {
     if (node === undefined) return;
     this.#world.trace(() => `n${node.id} probe: ${name}`);
     if (name === 'follower commits on a notice') this.notices.used(node);
+    if (name === 'leader installs a snapshot') this.cores.leaderInstalls(node);
     if (name === 'incarnation expired') this.#incarnations.noticed(node.replica!);
     // ImageWhole: on an undamaged disk, checkpoint and log are consistent after any crash.
     if (name !== 'image set aside' || node.damaged || node.isWiped) return;

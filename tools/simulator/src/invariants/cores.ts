@@ -21,6 +21,8 @@ interface Seen {
   /** Index of the configuration that was compared last. */
   configuredAt: Index;
   events: number;
+  /** This leader has installed a snapshot in the current event. */
+  hasInstalled?: boolean;
 }
 
 /**
@@ -46,6 +48,10 @@ export class Cores {
     this.#seen.delete(node.id);
   }
 
+  leaderInstalls(node: SimNode): void {
+    this.#seen.get(node.id)!.hasInstalled = true;
+  }
+
   /** Call after each event of this member. */
   touched(node: SimNode): void {
     const { replica } = node;
@@ -60,7 +66,10 @@ export class Cores {
     }
     const led = seen.leads && seen.term === raft.term;
     this.#checkTerm(node, seen);
-    if (led && seen.leads && raft.commit > seen.commit) {
+    // A snapshot's index was committed before, so the leader has counted no replicas for it.
+    const isInstalled = seen.hasInstalled && raft.commit === replica.state.appliedIndex;
+    seen.hasInstalled = false;
+    if (led && seen.leads && raft.commit > seen.commit && !isInstalled) {
       const applied = [seen.applied, replica.state.appliedIndex] as const;
       this.#logs.commits(node, raft.commit, applied);
     }
