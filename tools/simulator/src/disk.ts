@@ -4,6 +4,9 @@ import type { Stream } from './seed.ts';
 import { beginLife, type Life, type World } from './world.ts';
 
 const STALL_MS_MAX = 4000;
+const SEGMENT_HEADER_BYTES = 4096;
+const RECORD_TRAILER = 'LpTsrEnd';
+const LAST_RECORDS_BYTES = 512;
 
 export interface DiskSpeed {
   /** Mean duration of a sync. Other file operations take a twentieth of it. */
@@ -166,15 +169,16 @@ export class SimDisk {
     return this.files.capacityBytes !== Number.POSITIVE_INFINITY;
   }
 
-  /** Flips one bit in the log or in a checkpoint. Returns false if there is nothing to damage. */
-  rot(medium: 'log' | 'checkpoint'): boolean {
+  /** Flips one bit in the log or in a checkpoint. Returns false if it has damaged nothing. */
+  rot(medium: 'log' | 'checkpoint', mayLoseEnd: () => boolean): boolean {
+    if (medium === 'checkpoint') return this.#rotCheckpoint();
     // Half of the damage hits the newest bytes, which a quorum may depend on.
-    return medium === 'log' ? this.#rotLog(this.#stream.chance(0.5)) : this.#rotCheckpoint();
+    return this.#rotLog(this.#stream.chance(0.5), mayLoseEnd);
   }
 
   /** Flips one bit near the end of the log. */
-  rotEnd(): boolean {
-    return this.#rotLog(true);
+  rotEnd(mayLoseEnd: () => boolean): boolean {
+    return this.#rotLog(true, mayLoseEnd);
   }
 
   logFiles(): string[] {
@@ -182,14 +186,17 @@ export class SimDisk {
     return names.map((name) => `wal/${name}`);
   }
 
-  #rotLog(isLast: boolean): boolean {
+  #rotLog(isLast: boolean, mayLoseEnd: () => boolean): boolean {
     const paths = this.logFiles();
     if (paths.length === 0) return false;
     const path = isLast ? paths.sort().at(-1)! : this.#stream.pick(paths);
     const inode = this.files.names.file(path)!;
     if (inode.size === 0) return false;
-    const written = inode.read(0, inode.size).findLastIndex((byte) => byte !== 0) + 1;
+    const bytes = inode.read(0, inode.size);
+    const written = bytes.findLastIndex((byte) => byte !== 0) + 1;
     const at = isLast ? written - 1 - this.#stream.below(200) : this.#stream.below(inode.size);
+    const isEnd = path === paths.sort().at(-1) && hitsEnd(bytes.subarray(0, written), at);
+    if (isEnd && !mayLoseEnd()) return false;
     this.files.flipBit(path, Math.max(0, at), this.#stream.below(8));
     return true;
   }
@@ -221,4 +228,14 @@ export class SimDisk {
     }
     return us / 1000;
   }
+}
+
+/**
+ * Whether damage at this offset of the newest segment can hide where the log ended. That is so for
+ * the header, and for the last record with entries, which a few small records may follow.
+ */
+function hitsEnd(written: Uint8Array, at: number): boolean {
+  if (at < SEGMENT_HEADER_BYTES) return true;
+  const beforeLastRecords = Buffer.from(written.subarray(at, -LAST_RECORDS_BYTES));
+  return at < written.length && !beforeLastRecords.includes(RECORD_TRAILER);
 }

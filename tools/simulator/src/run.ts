@@ -66,7 +66,7 @@ class Run {
       this.#upgrade?.join(node);
       node.start();
     });
-    this.#nemesis = new Nemesis({ world, wires, nodes: this.#nodes, membership, settings });
+    this.#nemesis = new Nemesis({ world, wires, nodes: this.#nodes, membership, oracle, settings });
     if (startsUndisturbed(settings)) {
       watchFirstReads(world, oracle.commands, () => this.#nemesis.struck.size === 0);
     }

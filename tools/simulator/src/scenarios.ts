@@ -182,8 +182,7 @@ const TABLE = {
   },
   'bit-rot': {
     weight: 1,
-    // On all members, this much damage destroys every copy of a write: outside the fault model.
-    ...focused(['bit rot', 'last copies'], { members: 3, damage: 'within' }),
+    ...focused(['bit rot', 'last copies'], { members: 3 }),
     reaches: ['log is damaged', 'log repaired', 'install finished at start'],
   },
   'lagging-member': {

@@ -75,7 +75,7 @@ function rot(field: Battlefield, { fault, node, stream }: Strike, atRest: boolea
     : field.nodes.find((each) => field.atlas.mayDamage(each, medium));
   if (victim === undefined || !field.membership.survivesDamage(victim)) return;
   if (atRest) victim.crash(true);
-  if (victim.disk.rot(medium)) {
+  if (victim.disk.rot(medium, () => field.atlas.admitLostEnd(victim))) {
     field.world.trace(() => `n${victim.id}: its ${medium} rots`);
     victim.damaged = true;
     // A running member stops when it finds damage. A starting member must repair it.
@@ -113,7 +113,7 @@ function lastCopies(field: Battlefield, { fault }: Strike): void {
     // Another member may have lost its disk meanwhile. Both faults together could lose data.
     if (membership.hasShrunk) return;
     victim.crash(true);
-    victim.damaged ||= victim.disk.rotEnd();
+    victim.damaged ||= victim.disk.rotEnd(() => atlas.admitLostEnd(victim));
     field.later(10, () => field.revive(victim));
   });
 }

@@ -1,5 +1,6 @@
 import type { Wires } from '../network.ts';
 import type { SimNode } from '../node.ts';
+import type { Oracle } from '../oracle.ts';
 import type { Stream } from '../seed.ts';
 import type { Settings } from '../settings.ts';
 import type { World } from '../world.ts';
@@ -42,6 +43,7 @@ export interface NemesisOptions {
   readonly wires: Wires;
   readonly nodes: readonly SimNode[];
   readonly membership: Membership;
+  readonly oracle: Oracle;
   readonly settings: Settings;
 }
 
@@ -60,13 +62,13 @@ export class Nemesis implements Battlefield {
   /** How many faults struck, by kind. */
   readonly struck = new Map<string, number>();
 
-  constructor({ world, wires, nodes, membership, settings }: NemesisOptions) {
+  constructor({ world, wires, nodes, membership, oracle, settings }: NemesisOptions) {
     this.world = world;
     this.wires = wires;
     this.nodes = nodes;
     this.membership = membership;
     membership.allowsLateDamage = settings.losesTerms === true;
-    this.atlas = new Atlas(world, settings.members, settings.damage);
+    this.atlas = new Atlas(world, oracle, settings.members, settings.damage);
     this.#initialMembers = nodes.length;
   }
 

@@ -174,6 +174,17 @@ export class Logs {
     return this.#of(member).durable.holds(index, term);
   }
 
+  /** Whether `member` has on disk every committed entry, and the whole log of `other`. */
+  covers(member: MemberId, other: MemberId): boolean {
+    const { last, terms } = this.#of(other).durable;
+    const { lastIndex } = this.#history;
+    return (
+      this.isDurable(member, last, terms[last] ?? 0) &&
+      this.isDurable(member, lastIndex, this.#history.termAt(lastIndex) ?? 0) &&
+      this.isDurable(member, this.#followerCommit.index, this.#followerCommit.term)
+    );
+  }
+
   /** Index of the last configuration entry that the member has written, or 0. */
   lastChange(member: MemberId): Index {
     return this.#of(member).changes.at(-1) ?? 0;
