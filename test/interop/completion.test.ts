@@ -1,13 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { lockstep } from '../../apps/lockstep/test/run-command.ts';
+import { temporaryDirectory } from '../support/directories.ts';
 import { testsWith } from '../support/tools.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = temporaryDirectory(afterAll, 'lockstep-test-');
 
 const CASES = [
   ['lockstep unl', 'unlock'],

@@ -1,20 +1,19 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { get, request } from 'node:http';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client, credentials, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
+import { temporaryDirectory } from '../support/directories.ts';
 import { closedAddress, closedObserver, freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { until } from '../support/until.ts';
 import { ZooKeeper } from '../support/zookeeper.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = temporaryDirectory(afterAll, 'lockstep-test-');
 
 /** The member sees every TCP client at an address of another machine. */
 const preload = join(root, 'remote.cjs');

@@ -1,15 +1,14 @@
-import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { appendSafely, command, onDirectory, reported, restoredText } from '../support/backup.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
+import { temporaryDirectory } from '../support/directories.ts';
 import { hangingMount, testsWithMount } from '../support/hanging-mount.ts';
 import { previousBuild, RELEASES } from '../support/previous-build.ts';
 import { isLong } from '../support/rounds.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = temporaryDirectory(afterAll, 'lockstep-test-');
 
 async function start(...args: Parameters<typeof Cluster.start>): Promise<Cluster> {
   const cluster = await Cluster.start(...args);

@@ -1,11 +1,11 @@
 // Lints and renders the Helm chart. `.ci/long kubernetes` runs it.
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { violations } from '../kubernetes/history.ts';
+import { temporaryDirectory } from '../support/directories.ts';
 import { ROOT } from '../support/tarballs.ts';
 import { TOOLS, testsWith } from '../support/tools.ts';
 
@@ -154,8 +154,7 @@ describe.runIf(existsSync(HELM) || testsWith('helm'))('the chart', () => {
   });
 
   it("renders the same from the required values alone, as with 0.6.0's and --reuse-values", () => {
-    const copy = mkdtempSync(join(tmpdir(), 'lockstep-chart-'));
-    onTestFinished(() => rmSync(copy, { recursive: true }));
+    const copy = temporaryDirectory(onTestFinished, 'lockstep-chart-');
     cpSync(join(ROOT, CHART), copy, { recursive: true });
     const values = read(`${CHART}/values.yaml`);
     const { required } = read(`${CHART}/values.schema.json`);

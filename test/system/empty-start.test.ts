@@ -1,18 +1,17 @@
 // A member that has lost its data must not form a second cluster, which would repeat tokens.
 import { execFile } from 'node:child_process';
 import * as fs from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { appendSafely } from '../support/backup.ts';
 import { Cluster, MAIN, Member, type MemberPorts } from '../support/cluster.ts';
+import { temporaryDirectory } from '../support/directories.ts';
 import { freePortRange } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { until } from '../support/until.ts';
 
-const root = fs.mkdtempSync(join(tmpdir(), 'lockstep-empty-'));
-afterAll(() => fs.rmSync(root, { recursive: true, force: true }));
+const root = temporaryDirectory(afterAll, 'lockstep-empty-');
 
 const run = async (file: string, ...words: string[]) =>
   (await promisify(execFile)(file, words)).stdout;

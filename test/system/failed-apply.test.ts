@@ -1,10 +1,10 @@
 // Builds with bugs in apply and in a row's reader, and the steps of docs/operations/recovery.md.
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { appendSafely, command, redisCall, restoredText } from '../support/backup.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
+import { temporaryDirectory } from '../support/directories.ts';
 import { Etcd } from '../support/etcd.ts';
 import { faultyBuild } from '../support/faulty-build.ts';
 import { freePort } from '../support/ports.ts';
@@ -22,10 +22,9 @@ const { main, remove } = faultyBuild([
   ],
   [/const \[added\d*, length\d*\] = \[reader.counter\(\)/, '$& + reader.skip(99)'],
 ]);
-const scratch = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
+const scratch = temporaryDirectory(afterAll, 'lockstep-test-');
 afterAll(() => {
   remove();
-  rmSync(scratch, { recursive: true });
 });
 
 const lockstep = (...words: string[]) => command(words, { main });

@@ -1,12 +1,11 @@
 // A member that has no data yet must not answer from its empty state.
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { AUTH, HEALTH, MAINTENANCE, WATCH } from '../../packages/adapter-etcd/src/wire/api.ts';
 import { MAIN, Member } from '../support/cluster.ts';
+import { temporaryDirectory } from '../support/directories.ts';
 import { Etcd, Watch } from '../support/etcd.ts';
 import { freePorts } from '../support/ports.ts';
 import { previousBuild, RELEASES } from '../support/previous-build.ts';
@@ -15,7 +14,7 @@ import { until } from '../support/until.ts';
 
 /** Three initial members, none of them started. */
 async function initialMembers() {
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-first-'));
+  const directory = temporaryDirectory(onTestFinished, 'lockstep-first-');
   const free = await freePorts(15);
   const initial = [0, 1, 2].map((i) => `n${i + 1}=127.0.0.1:${free[i * 5]}`).join();
   const members = [0, 1, 2].map((i) => {
@@ -30,7 +29,6 @@ async function initialMembers() {
   });
   onTestFinished(async () => {
     await Promise.all(members.map((member) => member.stop()));
-    rmSync(directory, { recursive: true, force: true });
   });
   return members;
 }

@@ -1,13 +1,13 @@
 // One member with low limits. Each refusal must reach the log, `doctor`, INFO and the metrics.
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { lockstep } from '../../apps/lockstep/test/run-command.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
+import { temporaryDirectory } from '../support/directories.ts';
 import { freePort } from '../support/ports.ts';
 import { CLOSED, RawClient } from '../support/redis.ts';
 import { testsWith } from '../support/tools.ts';
@@ -20,7 +20,7 @@ const TOO_MANY = '-ERR max number of clients reached\r\n';
 const PATIENCE = { timeout: 60_000 };
 
 describe.runIf(testsWith('prlimit'))('a client that is refused', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-limits-'));
+  const directory = temporaryDirectory(afterAll, 'lockstep-limits-');
   const clients: { close(): void }[] = [];
   let cluster: Cluster;
   let member: Member;
@@ -68,7 +68,6 @@ describe.runIf(testsWith('prlimit'))('a client that is refused', () => {
   afterAll(async () => {
     for (const client of clients) client.close();
     await cluster?.stop();
-    rmSync(directory, { recursive: true });
   });
 
   it('at jute.maxbuffer is reported', async () => {

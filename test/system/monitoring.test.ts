@@ -1,9 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
+import { temporaryDirectory } from '../support/directories.ts';
 import { DASHBOARD_QUERIES, RULE_TESTS_FILE, RULES } from '../support/monitoring-files.ts';
 import { closedAddress, closedObserver } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
@@ -11,10 +11,9 @@ import { isLong } from '../support/rounds.ts';
 import { until } from '../support/until.ts';
 import { ZooKeeper } from '../support/zookeeper.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
+const root = temporaryDirectory(afterAll, 'lockstep-test-');
 const zooCfg = join(root, 'zoo.cfg');
 writeFileSync(zooCfg, 'reconfigEnabled=true\nskipACL=yes\n');
-afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const get = (member: Member, path: string, headers = {}) =>
   fetch(`http://127.0.0.1:${member.ports.admin}${path}`, { headers });

@@ -1,23 +1,22 @@
 // Commands against scripted admin ports: members that are paused, old, or fail at a bad moment.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { freePort } from '../../../test/support/ports.ts';
 import { adminTokenFor, useAdminToken } from '../src/client/credentials.ts';
 import { lockstep, lockstepJson } from './run-command.ts';
 
 const DOWN = `127.0.0.1:${await freePort()}`;
-const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
+const directory = temporaryDirectory(afterAll, 'lockstep-test-');
 const servers: Server[] = [];
 afterEach(() => vi.unstubAllEnvs());
 afterAll(() => {
   for (const server of servers) server.close().closeAllConnections();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 const reply = (response: ServerResponse, body: object, status = 200) =>

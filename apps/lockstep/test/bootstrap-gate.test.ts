@@ -1,18 +1,16 @@
-import { mkdtempSync, rmSync, utimesSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { utimesSync } from 'node:fs';
 import { LockstepError } from '@lockstep/model';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { BootstrapGate } from '../src/member/bootstrap-gate.ts';
 import { nodeClock } from '../src/member/node-ports.ts';
 import type { Settings } from '../src/settings/settings.ts';
 
 it('a waiting member gives up ten minutes after its directory was last touched', () => {
-  const path = mkdtempSync(join(tmpdir(), 'lockstep-gate-'));
+  const path = temporaryDirectory(onTestFinished, 'lockstep-gate-');
   const clock = vi.spyOn(nodeClock, 'monotonicMs').mockReturnValue(0);
   onTestFinished(() => {
     clock.mockRestore();
-    rmSync(path, { recursive: true });
   });
   const gate = new BootstrapGate({ name: 'n1', 'data-dir': path } as Settings, () => {});
   const atMinute = (minute: number) => (): void => {

@@ -1,12 +1,12 @@
 // A temporary error of the target is never damage.
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { Archive, openTarget } from '@lockstep/backup';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { s3Environment } from '../../../test/support/s3.ts';
 import { lockstepJson } from './run-command.ts';
 import { WrittenArchive } from './written-archive.ts';
@@ -15,7 +15,7 @@ const PLACE = 's3://bucket';
 
 /** Serves three pieces over S3. The first reads of the second one fail. */
 async function serveFailing(status: number, code: string, times: number): Promise<string> {
-  const root = mkdtempSync(join(tmpdir(), 'lockstep-busy-'));
+  const root = temporaryDirectory(onTestFinished, 'lockstep-busy-');
   const archive = new WrittenArchive(join(root, 'bucket'));
   const paths = [
     await archive.entry(10, 100).snapshot(),
@@ -41,7 +41,6 @@ async function serveFailing(status: number, code: string, times: number): Promis
   onTestFinished(() => {
     vi.unstubAllEnvs();
     server.close();
-    rmSync(root, { recursive: true, force: true });
   });
   return root;
 }

@@ -1,7 +1,5 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { openMemberData } from '../src/member/data.ts';
 import { hex64, initialClusterOf, overruledFlags } from '../src/member/initial-cluster.ts';
 import { judgeList } from '../src/member/updated-list.ts';
@@ -28,11 +26,7 @@ describe('the initial members of a cluster', () => {
 });
 
 describe('an existing data directory', () => {
-  let path: string;
-  beforeAll(() => {
-    path = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
-  });
-  afterAll(() => rmSync(path, { recursive: true, force: true }));
+  const path = temporaryDirectory(afterAll, 'lockstep-test-');
 
   const open = async (flags: Record<string, string> = {}) => {
     const settings = settingsOf({ 'data-dir': path, ...flags });

@@ -1,13 +1,13 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer as createHttps } from 'node:https';
 import { type AddressInfo, createServer, type Server } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { afterAll, describe, expect, it } from 'vitest';
 import { BoltWriter } from '../../../packages/adapter-etcd/src/backup/bolt-writer.ts';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { closedAddress } from '../../../test/support/ports.ts';
 import { askStatus, trustMembers } from '../src/client/admin-client.ts';
 import { RedisMember } from '../src/client/redis-member.ts';
@@ -18,7 +18,7 @@ import { openSecurity } from '../src/settings/security.ts';
 import { resolveSettings } from '../src/settings/settings.ts';
 import { lockstep } from './run-command.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
+const directory = temporaryDirectory(afterAll, 'lockstep-test-');
 const authority = await openAuthority(directory);
 const member = await issueCertificate(directory, authority, 'member', ['127.0.0.1']);
 const ada = await issueCertificate(directory, authority, 'ada');
@@ -37,7 +37,6 @@ async function listen(server: Server) {
 }
 afterAll(() => {
   for (const server of servers) server.close();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 const [ca, cert, key] = [cacert, member.cert, member.key].map((file) => readFileSync(file));

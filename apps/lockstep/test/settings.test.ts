@@ -1,7 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { publishedAddresses } from '../src/adapters/registry.ts';
 import { cipherSuites } from '../src/settings/cipher-suites.ts';
 import { readConfigFile } from '../src/settings/config-file.ts';
@@ -219,11 +219,7 @@ describe('option values', () => {
 });
 
 describe('the configuration file', () => {
-  let directory: string;
-  beforeAll(() => {
-    directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
-  });
-  afterAll(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory(afterAll, 'lockstep-test-');
 
   const read = (text: string): Record<string, string> => {
     const path = join(directory, 'lockstep.yaml');

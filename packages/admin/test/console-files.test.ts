@@ -1,11 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { type OpenAdmin, openAdmin } from './open-admin.ts';
 
-const parent = mkdtempSync(join(tmpdir(), 'lockstep-console-'));
+const parent = temporaryDirectory(afterAll, 'lockstep-console-');
 const consoleDirectory = join(parent, 'built');
 let opened: OpenAdmin;
 const url = (path: string) => `http://127.0.0.1:${opened.admin.port}${path}`;
@@ -15,7 +15,6 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await opened.close();
-  rmSync(parent, { recursive: true });
 });
 
 it('says that the console is not built, and how to build it', async () => {

@@ -10,18 +10,14 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { FencedResource, FileFenceStore } from '../src/index.ts';
 import { testFenceStore } from './suite.ts';
 
 describe('marks in files', () => {
-  let directory: string;
-  beforeAll(() => {
-    directory = mkdtempSync(join(tmpdir(), 'fences-'));
-  });
-  afterAll(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory(afterAll, 'fences-');
 
   let count = 0;
   testFenceStore(() => new FileFenceStore(join(directory, String(count++))));

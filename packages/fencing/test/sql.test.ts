@@ -1,14 +1,13 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import sqlite from 'node-sqlite3-wasm';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { guardedUpdate, type Query, raiseMark, SqlFenceStore } from '../src/index.ts';
 import { testTransactions } from './sql-suite.ts';
 import { testFenceStore } from './suite.ts';
 
 describe('marks in SQLite', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'fences-sql-'));
+  const directory = temporaryDirectory(afterAll, 'fences-sql-');
   const database = new sqlite.Database(join(directory, 'shop.db'));
   const query: Query = async (text, values) => database.all(text, [...values] as never) as never;
   const store = new SqlFenceStore('sqlite', query);
@@ -22,7 +21,6 @@ describe('marks in SQLite', () => {
   });
   afterAll(() => {
     database.close();
-    rmSync(directory, { recursive: true, force: true });
   });
 
   testFenceStore(async () => {

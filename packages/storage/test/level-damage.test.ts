@@ -1,13 +1,13 @@
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CheckpointStore, FileError } from '@lockstep/model';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { rounds } from '../../../test/support/rounds.ts';
 import { LevelCheckpointDirectory } from '../src/level-checkpoint-directory.ts';
 import { liveTables } from '../src/level-manifest.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'lockstep-level-'));
+const root = temporaryDirectory(afterAll, 'lockstep-level-');
 const images = new LevelCheckpointDirectory(root, { writeBufferBytes: 64 * 1024 });
 const bytes = (text: string) => Buffer.from(text);
 
@@ -31,8 +31,6 @@ beforeAll(async () => {
   await close(store);
   await close((await open('whole')).store);
 });
-
-afterAll(() => rmSync(root, { recursive: true }));
 
 it('opens an image that is whole', async () => {
   const { error, store } = await open('whole');
