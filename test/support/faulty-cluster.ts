@@ -72,6 +72,12 @@ export class FaultyCluster {
     }
   }
 
+  /** Holds back what `from` sends to `to`. The other direction still works. */
+  delayOneWay(from: Member, to: Member): void {
+    const sender = this.#ids.get(from)!;
+    this.#network.silence(sender, this.#ids.get(to)!, sender);
+  }
+
   losePackets(member: Member, isLost: () => boolean): void {
     for (const other of this.others(member)) {
       this.#network.lose(this.#ids.get(member)!, this.#ids.get(other)!, isLost);

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
+import { FaultyCluster } from '../support/faulty-cluster.ts';
 import { freePorts } from '../support/ports.ts';
 import { addTenant } from '../support/tenants.ts';
 import { until } from '../support/until.ts';
@@ -11,6 +12,17 @@ async function startWithSentinels(flags: string[]) {
   const prepare = (member: Member) =>
     void (member.args as string[]).push('--listen-redis-sentinel', `127.0.0.1:${portOf(member)}`);
   return { cluster: await Cluster.start(3, flags, { prepare }), portOf };
+}
+
+async function transferLeader(cluster: Cluster, next: Member): Promise<void> {
+  const { ports } = await cluster.leader();
+  const response = await fetch(`http://127.0.0.1:${ports.admin}/members`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ action: 'transfer-leader', member: (await next.status())!.self.id }),
+  });
+  expect(response.ok).toBe(true);
+  await until(async () => (await cluster.leader()) === next, 30_000);
 }
 
 it('Sentinel ports name the leader, and tell of the next', async ({ onTestFinished }) => {
@@ -83,16 +95,7 @@ it.for(['SIGTERM', 'SIGKILL', 'SIGSTOP', 'its last client leaves'] as const)(
     const listener = await RawClient.open(portOf(others[1]!));
     await listener.call('SUBSCRIBE', '+switch-master');
 
-    for (const next of others) {
-      const { ports } = await cluster.leader();
-      const response = await fetch(`http://127.0.0.1:${ports.admin}/members`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ action: 'transfer-leader', member: (await next.status())!.self.id }),
-      });
-      expect(response.ok).toBe(true);
-      await until(async () => (await cluster.leader()) === next, 30_000);
-    }
+    for (const next of others) await transferLeader(cluster, next);
     await others[0]!.stop('SIGTERM');
     others[0]!.start();
     await until(async () => (await named(others[0]!).catch(() => undefined)) !== undefined, 30_000);
@@ -113,3 +116,25 @@ it.for(['SIGTERM', 'SIGKILL', 'SIGSTOP', 'its last client leaves'] as const)(
     for (const each of [client, listener]) each.close();
   },
 );
+
+it('replaces a master that cannot hear the leader, before it disconnects its clients', async ({
+  onTestFinished,
+}) => {
+  const faulty = await FaultyCluster.start();
+  onTestFinished(() => faulty.stop());
+  const master = await faulty.cluster.leader();
+  const leader = faulty.others(master)[0]!;
+  const client = await RawClient.open(master.ports.redis);
+  await client.call('SET', 'k', 'v');
+  const listener = await RawClient.open(faulty.sentinelPort(leader));
+  await listener.call('SUBSCRIBE', '+switch-master');
+  await transferLeader(faulty.cluster, leader);
+  expect(await listener.call('PING')).toContain('pong');
+
+  faulty.delayOneWay(leader, master);
+  expect(await listener.next()).toContain(
+    `${master.ports.redis} 127.0.0.1 ${leader.ports.redis}\r`,
+  );
+  expect(await client.call('PING')).toBe('+PONG\r\n');
+  for (const each of [client, listener]) each.close();
+});

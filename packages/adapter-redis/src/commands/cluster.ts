@@ -1,6 +1,12 @@
 import type { ByteString } from '@lockstep/model';
 import type { ClientSession, ServerContext, SessionCommand } from '../local/client-session.ts';
-import { type PublishedMember, publishedMembers, servingMembers } from '../local/modes.ts';
+import {
+  nodeId,
+  ownNodeId,
+  type PublishedMember,
+  publishedMembers,
+  servingMembers,
+} from '../local/modes.ts';
 import type { TenantRule } from '../state/command.ts';
 import { NO_LEADER } from '../wire/errors.ts';
 import { keySlot, SLOTS } from '../wire/key-slot.ts';
@@ -18,9 +24,9 @@ interface Shard {
 
 /** Undefined while no leader with a published address is known. */
 function shardOf(server: ServerContext): Shard | undefined {
-  const members = servingMembers(server, 'redis-cluster');
-  const { leader } = server.replica.status();
-  const master = members.find(({ member }) => member === leader);
+  const status = server.replica.status();
+  const members = servingMembers(server, 'redis-cluster', status);
+  const master = members.find(({ member }) => member === status.leader);
   if (master === undefined) return undefined;
   return { master, replicas: members.filter((one) => one !== master) };
 }
@@ -29,15 +35,16 @@ function slots({ server }: ClientSession): Reply {
   const shard = shardOf(server);
   if (shard === undefined) return [];
   const nodes = [shard.master, ...shard.replicas];
-  return [[0, SLOTS - 1, ...nodes.map(({ host, port, id }): Reply => [host, port, id, []])]];
+  return [[0, SLOTS - 1, ...nodes.map((one): Reply => [one.host, one.port, nodeId(one), []])]];
 }
 
 function shards({ server }: ClientSession): Reply {
   const shard = shardOf(server);
   if (shard === undefined) return [];
   const offset = server.replica.state.appliedIndex;
-  const nodes = [shard.master, ...shard.replicas].map(({ host, port, id }, i): Reply => {
-    const items: Reply[] = ['id', id, 'port', port, 'ip', host, 'endpoint', host];
+  const nodes = [shard.master, ...shard.replicas].map((one, i): Reply => {
+    const { host, port } = one;
+    const items: Reply[] = ['id', nodeId(one), 'port', port, 'ip', host, 'endpoint', host];
     items.push('role', i === 0 ? 'master' : 'replica', 'replication-offset', offset);
     items.push('health', 'online');
     return { kind: 'map', items };
@@ -51,10 +58,10 @@ function nodes({ server }: ClientSession): Reply {
   const { term } = server.replica.status();
   const lines = [shard.master, ...shard.replicas].map((one, i) => {
     const myself = one.member === server.replica.member ? 'myself,' : '';
-    const role = i === 0 ? 'master -' : `slave ${shard.master.id}`;
+    const role = i === 0 ? 'master -' : `slave ${nodeId(shard.master)}`;
     const owned = i === 0 ? ` 0-${SLOTS - 1}` : '';
     const address = `${one.host}:${one.port}@${one.port + 10_000}`;
-    return `${one.id} ${address} ${myself}${role} 0 0 ${term} connected${owned}\n`;
+    return `${nodeId(one)} ${address} ${myself}${role} 0 0 ${term} connected${owned}\n`;
   });
   return { kind: 'verbatim', format: 'txt', text: lines.join('') };
 }
@@ -78,13 +85,6 @@ function info({ server }: ClientSession): Reply {
   return { kind: 'verbatim', format: 'txt', text };
 }
 
-function myId({ server }: ClientSession): Reply {
-  const own = publishedMembers(server, 'redis-cluster').find(
-    ({ member }) => member === server.replica.member,
-  );
-  return own?.id ?? server.runId;
-}
-
 type Row = readonly [
   name: string,
   arity: number,
@@ -98,7 +98,13 @@ const rows: readonly Row[] = [
   ['shards', 2, 'open', 'Describes the one shard.', shards],
   ['nodes', 2, 'open', 'Describes the members.', nodes],
   ['info', 2, 'open', 'Describes the state.', info],
-  ['myid', 2, 'open', 'Identifies this member.', myId],
+  [
+    'myid',
+    2,
+    'open',
+    'Identifies this member.',
+    ({ server }) => ownNodeId(server, 'redis-cluster'),
+  ],
   ['reset', -2, 'closed', 'Refused: `lockstep member` changes the cluster.', () => NO_RESET],
   ['keyslot', 3, 'open', 'Slot of a key.', (_, argv) => keySlot(argv[2]!)],
 ];

@@ -1,13 +1,24 @@
 import type { ByteString } from '@lockstep/model';
 import type { ClientSession, ServerContext, SessionCommand } from '../local/client-session.ts';
-import { type PublishedMember, publishedMembers } from '../local/modes.ts';
+import { nodeId, ownNodeId, type PublishedMember, publishedMembers } from '../local/modes.ts';
 import { GUESTS, masterOf } from '../local/sentinel-master.ts';
 import { unknownCommand } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply, status } from '../wire/reply.ts';
 import { container, noKeys } from './row.ts';
 
-function fields(name: ByteString, { host, port, id }: PublishedMember, flags: string): Reply[] {
-  return ['name', name, 'ip', host, 'port', String(port), 'runid', id, 'flags', flags];
+function fields(name: ByteString, one: PublishedMember, flags: string): Reply[] {
+  return [
+    'name',
+    name,
+    'ip',
+    one.host,
+    'port',
+    String(one.port),
+    'runid',
+    nodeId(one),
+    'flags',
+    flags,
+  ];
 }
 
 function masterFields(server: ServerContext, name: ByteString): Reply | undefined {
@@ -24,7 +35,7 @@ function otherSentinels({ server }: ClientSession): Reply {
   const others = publishedMembers(server, 'redis-sentinel').filter(
     ({ member }) => member !== server.replica.member,
   );
-  return others.map((one) => ({ kind: 'map', items: fields(one.id, one, 'sentinel') }));
+  return others.map((one) => ({ kind: 'map', items: fields(nodeId(one), one, 'sentinel') }));
 }
 
 type Row = readonly [
@@ -65,15 +76,7 @@ const rows: readonly Row[] = [
   ['sentinels', 3, 'Lists the other members.', otherSentinels],
   ['replicas', 3, 'There are none: every member takes writes.', () => []],
   ['slaves', 3, 'There are none: every member takes writes.', () => []],
-  [
-    'myid',
-    2,
-    'Identifies this member.',
-    ({ server }) =>
-      publishedMembers(server, 'redis-sentinel').find(
-        ({ member }) => member === server.replica.member,
-      )?.id ?? server.runId,
-  ],
+  ['myid', 2, 'Identifies this member.', ({ server }) => ownNodeId(server, 'redis-sentinel')],
   [
     'ckquorum',
     3,

@@ -2,6 +2,7 @@
 // Redisson resends its unanswered commands, and an acquire that is applied twice is never released.
 import { type MemberId, NO_MEMBER, utf8Bytes, utf8Text } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
+import type { ReplicaStatus } from '@lockstep/replica';
 import { ELECTION_TIMEOUT_OPTION } from '@lockstep/state-machine';
 import type { ServerContext } from './client-session.ts';
 import { servingMembers } from './modes.ts';
@@ -46,9 +47,9 @@ export class MasterChoice {
   }
 
   /** Call it after any change, and at each beat with the beat's length. */
-  update(server: ServerContext, passedMs: number): void {
+  update(server: ServerContext, status: ReplicaStatus, passedMs: number): void {
     const { replica } = server;
-    const { leader, member, health, diskStuck } = replica.status();
+    const { leader, member, health, diskStuck } = status;
     if (!choosesMaster(server)) {
       this.master = leader;
       return;
@@ -58,7 +59,7 @@ export class MasterChoice {
     const isUsed = this.#nowMs < this.#usedUntilMs;
     const mayClaim = !this.isStopping && health === 'ok' && !diskStuck && isUsed;
     const isClaimed = this.master === member ? mayClaim : this.#holds(this.#claim, this.master);
-    const serving = servingMembers(server, server.masterPort ?? 'redis');
+    const serving = servingMembers(server, server.masterPort ?? 'redis', status);
     const stays = isClaimed && serving.some((one) => one.member === this.master);
     const mayChoose =
       leader !== NO_MEMBER && replica.inContact && !this.#holds(this.#choice, leader);
@@ -66,7 +67,9 @@ export class MasterChoice {
     const claims = this.master === member && mayClaim;
     const text = `${this.master}${claims ? '!' : ''}`;
     const isRepeated = passedMs > 0 && (claims || (leader === member && this.master !== member));
-    if (isRepeated || text !== this.#said) replica.gossip(MASTER_TOPIC, utf8Bytes(text));
+    // Without contact, a claim expires. Withdrawing it at once would move the master in elections.
+    if ((isRepeated && replica.inContact) || text !== this.#said)
+      replica.gossip(MASTER_TOPIC, utf8Bytes(text));
     this.#said = text;
   }
 

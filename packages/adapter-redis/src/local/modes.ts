@@ -1,4 +1,5 @@
 import { type ByteString, LeaseKind, type MemberId } from '@lockstep/model';
+import type { ReplicaStatus } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import { sha1 } from '../wire/sha1.ts';
 import type { PortMode } from '../wire/wire.ts';
@@ -36,8 +37,17 @@ export interface PublishedMember {
   readonly member: MemberId;
   readonly host: ByteString;
   readonly port: number;
-  /** 40 hex digits, always the same for a member. */
-  readonly id: ByteString;
+  readonly dataDirectory: MemberRecord['dataDirectory'];
+}
+
+/** 40 hex digits, always the same for a member. */
+export const nodeId = ({ member, dataDirectory }: PublishedMember): ByteString =>
+  sha1(`${member}:${dataDirectory}`);
+
+/** This member's id, as the ports under `name` report it. */
+export function ownNodeId(server: ServerContext, name: string): ByteString {
+  const own = publishedMembers(server, name).find(({ member }) => member === server.replica.member);
+  return own === undefined ? server.runId : nodeId(own);
 }
 
 /** Voters that publish an address under `name`: `redis`, `redis-sentinel` or `redis-cluster`. */
@@ -49,10 +59,13 @@ export function publishedMembers(server: ServerContext, name: string): Published
 }
 
 /** The published members that can serve, as far as this member knows. None without a quorum. */
-export function servingMembers(server: ServerContext, name: string): PublishedMember[] {
+export function servingMembers(
+  server: ServerContext,
+  name: string,
+  { peers }: ReplicaStatus,
+): PublishedMember[] {
   const { replica } = server;
   if (!replica.inContact) return [];
-  const { peers } = replica.status();
   return publishedMembers(server, name).filter(({ member }) => {
     if (member === replica.member) return true;
     const hasLease = replica.state.leaseById(LeaseKind.Member, BigInt(member)) !== undefined;
@@ -69,5 +82,5 @@ function publishedMember(
   const split = address.lastIndexOf(':');
   const host = address.slice(0, split).replace(/^\[|\]$/g, '');
   const port = Number(address.slice(split + 1));
-  return [{ member: id, host, port, id: sha1(`${id}:${dataDirectory}`) }];
+  return [{ member: id, host, port, dataDirectory }];
 }

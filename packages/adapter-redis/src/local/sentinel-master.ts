@@ -1,4 +1,5 @@
 import { type ByteString, type MemberId, NO_MEMBER } from '@lockstep/model';
+import type { ReplicaStatus } from '@lockstep/replica';
 import { type TenantId, tenantsOf } from '@lockstep/tenants';
 import type { ServerContext } from './client-session.ts';
 import { MasterChoice } from './master-choice.ts';
@@ -15,12 +16,19 @@ export const GUESTS: TenantId = -1;
  * The master that a Sentinel reports: the chosen one, or else the leader, or else this member. A
  * member without a majority reports none, so that clients ask the next Sentinel.
  */
-export function masterOf(server: ServerContext): PublishedMember | undefined {
-  const { leader, member } = server.replica.status();
+export function masterOf(
+  server: ServerContext,
+  status: ReplicaStatus = server.replica.status(),
+): PublishedMember | undefined {
+  const { leader, member } = status;
   const { master } = server.masterNews.choice;
   // The leader vouches for another master, even if this member has no connection to that one.
   const isVouched = server.replica.inContact && leader !== NO_MEMBER && leader !== master;
-  const all = (isVouched ? publishedMembers : servingMembers)(server, server.masterPort ?? 'redis');
+  const all = (isVouched ? publishedMembers : servingMembers)(
+    server,
+    server.masterPort ?? 'redis',
+    status,
+  );
   const find = (id: MemberId): PublishedMember | undefined => all.find((one) => one.member === id);
   return find(master) ?? find(leader) ?? find(member);
 }
@@ -40,8 +48,9 @@ export class MasterNews {
 
   /** Called when the leader, or contact with it, changes. `passedMs` is the length of a beat. */
   changed(server: ServerContext, passedMs = 0): void {
-    this.choice.update(server, passedMs);
-    const master = masterOf(server);
+    const status = server.replica.status();
+    this.choice.update(server, status, passedMs);
+    const master = masterOf(server, status);
     if (master === undefined || master.member === this.#named?.member) return;
     const both = [this.#named ?? master, master].map(({ host, port }) => `${host} ${port}`);
     this.#named = master;
