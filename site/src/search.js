@@ -20,6 +20,8 @@ export const search = {
       // Pages for users come before the references, and those before pages for contributors.
       boostDocument: (id) => {
         if (/\/(internals|decisions|tools|test)\/|CHANGELOG/.test(id)) return 0.3;
+        // Each library's page has an "Install" section too.
+        if (id.endsWith('/install.html#install')) return 2;
         return /\/(guides|operations|client|python)\//.test(id) ? 1 : 0.6;
       },
     },

@@ -51,6 +51,8 @@ describe.runIf(testsWith('chromium'))('the site', () => {
 
   it.each([
     ['held up', '/docs/guides/errors-and-retries.html#a-request-was-held-up'],
+    ['install', '/docs/install.html#install'],
+    ['no longer held', '/docs/operations/troubleshooting.html#why-was-a-lock-lost'],
     ['lost lock', '/docs/operations/troubleshooting.html#why-was-a-lock-lost'],
     ['what machine do I need', '/docs/operations/sizing.html#choose-a-machine'],
   ])('finds "%s" first', async (words, target) => {
