@@ -1,4 +1,4 @@
-import type { FileError } from '@lockstep/model';
+import { type FileError, probe } from '@lockstep/model';
 import { type FileOperation, MemoryCheckpointDisk, MemoryDisk } from '@lockstep/storage';
 import type { Stream } from './seed.ts';
 import { beginLife, type Life, type World } from './world.ts';
@@ -32,6 +32,7 @@ export class SimDisk {
   readonly speed: DiskSpeed;
   readonly #world: World;
   readonly #stream: Stream;
+  readonly #flipped = new Set<string>();
   #life: Life;
   #callsLeft = Number.POSITIVE_INFINITY;
   /** Until this time, reads of the log may return wrong bytes. */
@@ -197,7 +198,11 @@ export class SimDisk {
     const at = isLast ? written - 1 - this.#stream.below(200) : this.#stream.below(inode.size);
     const isEnd = path === paths.sort().at(-1) && hitsEnd(bytes.subarray(0, written), at);
     if (isEnd && !mayLoseEnd()) return false;
-    this.files.flipBit(path, Math.max(0, at), this.#stream.below(8));
+    const bit = [path, Math.max(0, at), this.#stream.below(8)] as const;
+    // A second flip would repair the log.
+    if (this.#flipped.has(bit.join())) probe('rotten bit drawn again');
+    else this.files.flipBit(...bit);
+    this.#flipped.add(bit.join());
     return true;
   }
 
