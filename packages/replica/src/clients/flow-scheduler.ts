@@ -101,7 +101,7 @@ export class FlowScheduler {
     const nowMs = clock.monotonicMs();
     // A commit takes several iterations. With a costly step in each, the log would get no time.
     const isYielding = log.queue.waiting > 0 && clock.setTimer !== undefined;
-    const repaidMs = isYielding ? (nowMs - this.#dispatchedMs) / 2 : SLICE_MS;
+    const repaidMs = isYielding ? Math.min(SLICE_MS, (nowMs - this.#dispatchedMs) / 2) : SLICE_MS;
     this.#reportTime(nowMs);
     this.#isPosted = false;
     this.#dispatchedMs = nowMs;

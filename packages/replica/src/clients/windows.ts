@@ -10,8 +10,10 @@ const SPARE_MS_MAX = 128;
 const IDLE_PART = 1 / 8;
 /** While another member is behind, the costly window is this many times smaller. */
 const SLOWED_BY = 16;
-/** The most that a command is assumed to take outside its apply, and all recent ones together. */
+/** Outside its apply, a command is assumed to take at most this, or that multiple of its work. */
 const OUTSIDE_MS_MAX = 0.5;
+const OUTSIDE_FACTOR = 8;
+/** The same for all recent commands together. */
 const ALL_OUTSIDE_MS_MAX = 4 * COSTLY_WINDOW_MS;
 
 /** The counted work that this member gets through in `aheadMs` and the time of the link. */
@@ -52,12 +54,13 @@ export class Windows {
   /** Call it for each command. Its work is `countedMs` by the meter, and `tookMs` by the clock. */
   applied(budget: Budget | undefined, countedMs: number, tookMs: number, waitedMs: number): void {
     (budget === this.cheap ? this.cheap : this.costly).worked(countedMs, tookMs);
-    if (budget === this.costly) this.#outsideMs += OUTSIDE_MS_MAX;
+    if (budget === this.costly)
+      this.#outsideMs += Math.max(OUTSIDE_MS_MAX, OUTSIDE_FACTOR * countedMs);
     this.#spareMs = this.#nextSpareMs;
     this.#roundTripMs = Math.min(this.#roundTripMs ?? waitedMs, waitedMs);
   }
 
-  /** Frames, log records, checkpoints and replies take time outside steps and apply. */
+  /** Time outside steps and apply: frames, checkpoints, replies and waits for the processor. */
   wasBusy(ms: number): void {
     const mostMs = Math.min(ALL_OUTSIDE_MS_MAX, this.#outsideMs);
     this.#outsideMs = Math.max(0, mostMs - ms);
