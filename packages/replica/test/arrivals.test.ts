@@ -53,3 +53,24 @@ it.each([
   }
   expect(arrivals.isSettling(nowMs)).toBe(waits);
 });
+
+it.each([
+  [[130], true],
+  [[130, 5, 5], true],
+  [[130, 5, 5, 5], false],
+  [[130, 130, 130, 130], false],
+  [[130, 5, 400, 5, 5], true],
+])('after polls that are %j ms apart, a member still looks for closes: %s', (gaps, waits) => {
+  let [nowMs, timer] = [0, () => {}];
+  const setTimer = (_, run) => {
+    timer = run;
+    return { cancel() {} };
+  };
+  const arrivals = new Arrivals({ monotonicMs: () => nowMs, setTimer }, () => {});
+  for (const passedMs of gaps) {
+    nowMs += passedMs;
+    timer();
+    arrivals.beat(nowMs, 1);
+  }
+  expect(arrivals.isSettling(nowMs)).toBe(waits);
+});

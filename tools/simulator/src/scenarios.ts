@@ -413,6 +413,11 @@ const TABLE = {
     })),
     reaches: ['requests given up', 'late run waits for news of a close'],
   },
+  'short-freeze': {
+    weight: 2,
+    ...callers(() => ({ ...DEFAULT_TIMEOUTS, programs: ['shortFreeze'] })),
+    reaches: ['locks taken during a short freeze', 'overtaken command undone'],
+  },
   failover: {
     weight: 2,
     ...callers((stream) => ({

@@ -33,6 +33,7 @@ export class Arrivals {
   #freeze: Arrival | undefined;
   /** The freezes that it consists of, each with the poll by which its bytes are read. */
   #parts: { readonly earliestMs: number; readonly index: Index; readonly polls: number }[] = [];
+  /** Counted from the first of those freezes. */
   #polls = 0;
   #settledPolls = 0;
   #pollsLeft = 0;
@@ -63,6 +64,10 @@ export class Arrivals {
   /** True just after a freeze, until the sockets have reported which callers have gone. */
   isSettling(nowMs: number): boolean {
     if (this.#freeze === undefined) return false;
+    return this.#polls <= POLLS || this.#followsLongFreeze(nowMs);
+  }
+
+  #followsLongFreeze(nowMs: number): boolean {
     return this.#polls < this.#settledPolls || nowMs - this.#firstThawedMs < SETTLING_MS_MAX;
   }
 
@@ -96,12 +101,13 @@ export class Arrivals {
     probe('requests dated back to a freeze');
     if (this.#freeze === undefined) {
       this.#parts = [];
+      this.#polls = this.#settledPolls = 0;
       this.#awaitPoll();
     }
     this.#parts.push({ earliestMs: this.#beatMs, index: this.#index, polls: this.#polls + POLLS });
     this.#date(nowMs);
     if (nowMs - this.#beatMs > LATE_MS) {
-      if (this.#beatMs - this.thawedMs >= SETTLING_MS_MAX && !this.isSettling(nowMs)) {
+      if (this.#beatMs - this.thawedMs >= SETTLING_MS_MAX && !this.#followsLongFreeze(nowMs)) {
         this.#firstThawedMs = nowMs;
         this.#settledPolls = this.#polls + POLLS + 1;
       }

@@ -490,6 +490,15 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'short-freeze-hides-close',
+    title: 'after a short freeze, a member forwards requests before it has looked for closes',
+    scenario: 'short-freeze',
+    killedBy: ['OneBeliever'],
+    edits: [
+      { file: `${REPLICA}/clients/arrivals.ts`, find: 'this.#polls <= POLLS ||', replace: '' },
+    ],
+  },
+  {
     name: 'short-pipeline-split',
     title: 'the scheduler admits the commands of a short pipeline one by one',
     scenario: 'repeated-pipeline',

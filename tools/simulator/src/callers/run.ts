@@ -16,6 +16,7 @@ import { runPatientCallers } from './patient.ts';
 import { closeAndOvertake, loadAndClose, replaceList } from './pipelines.ts';
 import { RECIPES } from './recipes.ts';
 import { createInSequence, writeAfterExpiry } from './rising-numbers.ts';
+import { giveUpInShortFreeze } from './short-freeze.ts';
 import { Stage } from './stage.ts';
 import { strandWaiters } from './stranded.ts';
 import type { Task } from './task.ts';
@@ -56,6 +57,7 @@ const PROGRAMS: Record<string, Program> = {
   closeAndOvertake: alone(closeAndOvertake),
   loadAndClose: alone(loadAndClose),
   replaceList: alone(replaceList),
+  shortFreeze: alone(giveUpInShortFreeze),
   jobs: staged((stage) => new Jobs(stage).run()),
   stranded: staged(strandWaiters),
   comeback: staged(waitForComeback),
