@@ -66,7 +66,7 @@ export class Flow implements Waiting {
   #allotment: Allotment | undefined;
   #step: Admission | undefined;
   #command: Admission | undefined;
-  /** What is left of the short pipeline that is being submitted. */
+  /** What is left of the short pipeline that is in flight. Its end may come in a later read. */
   #followers: { readonly first: Admission; count: number; ms: number } | undefined;
   /** Its use of the event loop since it was last idle. */
   #busyMs = 0;
@@ -139,10 +139,10 @@ export class Flow implements Waiting {
    * Like `mayRun`, for room in the log. `restBytes` is the input behind this command. A short
    * pipeline enters the log whole, as Redis runs it, or its own retry could come between its parts.
    */
-  maySubmit(kind: string, bytes: number, restBytes = 0): boolean {
+  maySubmit(kind: string, bytes: number, restBytes = Infinity): boolean {
     const { log } = this.#scheduler;
     this.#command = this.#admit(log, this.#classOf(log, kind, bytes), overheadMs(bytes));
-    if (this.#command && this.#inFlight === 0 && restBytes > 0 && restBytes <= SHORT_INPUT_BYTES)
+    if (this.#command && this.#inFlight === 0 && restBytes <= SHORT_INPUT_BYTES)
       this.#followers = { first: this.#command, count: FOLLOWERS_MAX, ms: 2 * QUANTUM_MS };
     return this.#command !== undefined;
   }
@@ -266,6 +266,7 @@ export class Flow implements Waiting {
     submitted.admission.kind.settled();
     submitted.admission.lane?.settled(submitted);
     this.#inFlightMs = --this.#inFlight === 0 ? 0 : this.#inFlightMs - submitted.expectedMs;
+    if (this.#inFlight === 0) this.#followers = undefined;
     scheduler.isLeaderless = error?.code === 'NO_LEADER' || error?.code === 'UNKNOWN_OUTCOME';
     if (scheduler.log.queue.waiting > 0) scheduler.wake();
   }
@@ -353,7 +354,7 @@ export class Flow implements Waiting {
       }
     } finally {
       this.#state = 'idle';
-      this.#allotment = this.#followers = undefined;
+      this.#allotment = undefined;
       countWork(outerWork);
       scheduler.wake();
     }
@@ -367,6 +368,7 @@ export class Flow implements Waiting {
       probe('flow waits for room in the log');
       this.#host.flushDeferred?.();
     } else probe('flow waits for the event loop');
+    this.#followers = undefined;
     this.#state = 'held';
     this.client.held(nowMs);
     kind!.waiting++;
