@@ -111,6 +111,8 @@ export class RecentChanges implements Protector {
       byOrigin(holds, origin),
       byOrigin(values, origin),
     ];
+    // Only the leader that proposed a change knows when its request arrived.
+    const undatedHolds = ownHolds.filter(({ arrivedMs }) => arrivedMs === Number.NEGATIVE_INFINITY);
     const keys = new Set<number>();
     const counts = new Map<DatedRun | undefined, number | 'all'>();
     const list = (changes: Change[], isNewer: (change: Change) => boolean): void => {
@@ -128,6 +130,8 @@ export class RecentChanges implements Protector {
         list(holds, (change) => isAfter(change) && change.ms > run.latestMs);
       if (hasValues) list(otherValues, (change) => isAfter(change, MARGIN_MS));
       if (isDoubted) list(ownHolds, arrivedLater);
+      if (isDoubted)
+        list(undatedHolds, (change) => isAfter(change) && change.ms > run.latestMs + MARGIN_MS);
       if (hasDeparted) list(ownValues, arrivedLater);
       const isUnknown =
         isAfter(this.#holds.forgotten) || (hasValues && isAfter(this.#values.forgotten));
