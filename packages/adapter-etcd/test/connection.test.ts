@@ -202,12 +202,14 @@ describe('the bandwidth probe of grpc-go', () => {
     vi.useRealTimers();
   });
 
-  it('is answered after 100 ms between small calls, and delays nothing else', async () => {
+  it('is answered after 10 s between small calls, and delays nothing else', async () => {
     const keepAlive = Buffer.alloc(8);
     const other = frame(FrameType.ping, 0, 0, keepAlive);
     expect(await send(probe, other, ...call(1, 100))).toEqual([keepAlive]);
     expect(socket.frames(FrameType.data)).toHaveLength(1);
-    vi.advanceTimersByTime(100);
+    vi.advanceTimersByTime(9999);
+    expect(await send()).toEqual([keepAlive]);
+    vi.advanceTimersByTime(1);
     expect(await send()).toEqual([keepAlive, body]);
   });
 
@@ -219,7 +221,7 @@ describe('the bandwidth probe of grpc-go', () => {
 
   it('is answered as often as it was sent', async () => {
     await send(probe, probe, probe);
-    vi.advanceTimersByTime(100);
+    vi.advanceTimersByTime(10_000);
     expect(await send()).toEqual([body, body, body]);
   });
 });
