@@ -1,14 +1,17 @@
 import { setFlagsFromString } from 'node:v8';
 
-/**
- * By V8 version, because the flags differ and V8 prints an error for an unknown one. Node.js 24
- * needs none: its middle tier, Maglev, already compiles after 400 calls.
- */
+/** By V8 version, because the flags differ and V8 prints an error for an unknown one. */
 const FLAGS: Readonly<Record<string, readonly string[]>> = {
   // Node.js 20
   '11.3': ['--interrupt-budget=8000'],
   // Node.js 22
   '12.4': ['--invocation-count-for-turbofan=400', '--minimum-invocations-after-ic-update=100'],
+  // Node.js 24. Its cheap middle tier, Maglev, comes early, so the costly top tier can wait.
+  '13.6': [
+    '--invocation-count-for-maglev=50',
+    '--minimum-invocations-after-ic-update=30',
+    '--invocation-count-for-turbofan=10000',
+  ],
 };
 
 /**
