@@ -37,6 +37,8 @@ export interface HeadlineOptions extends RestartOptions, PickedRows {
 }
 
 const WARM_UP_CLIENTS = 50;
+/** A side that rests through the other's whole warm-up is slower in the first row. */
+const WARM_UP_TURN_MS = 1000;
 const ROW_WARM_UP_MS = 2000;
 
 type Both<T> = readonly [ours: T, baseline: T];
@@ -56,11 +58,13 @@ async function warmUp(sides: Both<Side>, rows: readonly Row[], options: Headline
     const isFloor = row.baseline === 'floor';
     const clients = Math.max(row.clients, WARM_UP_CLIENTS);
     const loads = loadsOf(isFloor ? row : { ...row, clients, members: 'spread' }, options);
-    for (const side of [0, 1] as const) {
-      const generator = await startGenerator(sides[side], loads[side]);
-      await generator.turn(options.warmUpMs / distinct.size / (isFloor ? 2 : 1));
-      await generator.close();
+    const generators = await Promise.all(sides.map((side, i) => startGenerator(side, loads[i]!)));
+    const totalMs = options.warmUpMs / distinct.size / (isFloor ? 2 : 1);
+    const turns = Math.ceil(totalMs / WARM_UP_TURN_MS);
+    for (let turn = 0; turn < turns; turn++) {
+      for (const generator of generators) await generator.turn(totalMs / turns);
     }
+    await Promise.all(generators.map((generator) => generator.close()));
   }
 }
 

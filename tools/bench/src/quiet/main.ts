@@ -1,4 +1,4 @@
-// What a cluster costs when it is idle, and when it takes a few locks. No side is warmed up.
+// What a cluster costs when it is idle, and when it takes a few locks.
 import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { buildProgram } from '../headline/program.ts';
@@ -6,7 +6,7 @@ import { type Side, startBaseline, startLockstepSide } from '../headline/sides.t
 import { format, line, median } from '../headline/table.ts';
 import { countOf, existingPath, text } from '../options.ts';
 import { printRuntime } from '../runtime.ts';
-import { LOCKS_PER_SECOND, startPacedClients } from './paced-clients.ts';
+import { LOCKS_PER_SECOND, type PacedClients, startPacedClients } from './paced-clients.ts';
 import { residentMib, type Usage, usageDuring } from './usage.ts';
 
 const USAGE = `npm run bench -- quiet [options]    (Linux only)
@@ -14,35 +14,49 @@ const USAGE = `npm run bench -- quiet [options]    (Linux only)
   --idle N        seconds of the idle measurement (default 30)
   --turns N       turns of each side with locks (default 4)
   --seconds N     of each turn (default 10)
+  --later N       seconds of the same load before the turns are repeated (default 180)
   --against FILE  also measure another build's apps/lockstep/dist/main.js
   --port N        the first of 300 ports on loopback (default 25000)`;
 
-interface Figures {
-  readonly idle: Usage;
-  readonly mib: number;
+interface Locking {
   readonly turns: Usage[];
   readonly latencies: number[];
 }
 
-const percentile = ({ latencies }: Figures, share: number): number =>
+interface Figures {
+  readonly idle: Usage;
+  readonly mib: number;
+  readonly first: Locking;
+  readonly later: Locking;
+}
+
+type Row = [title: string, digits: number, read: (figures: Figures) => number];
+
+const percentile = ({ latencies }: Locking, share: number): number =>
   latencies.toSorted((a, b) => a - b)[Math.floor(latencies.length * share)]!;
 
-const LOCKS = `${LOCKS_PER_SECOND} locks a second`;
-const ROWS: readonly [title: string, digits: number, read: (figures: Figures) => number][] = [
+const cpuPercent = ({ turns }: Locking): number => median(turns.map((turn) => turn.cpuPercent));
+
+const lockRows = (title: string, phase: 'first' | 'later'): Row[] => [
+  [`${title}: processor, % of a core`, 1, (figures) => cpuPercent(figures[phase])],
+  [`${title}: median, ms`, 1, (figures) => percentile(figures[phase], 0.5)],
+  [`${title}: p99, ms`, 1, (figures) => percentile(figures[phase], 0.99)],
+];
+
+const ROWS: readonly Row[] = [
   ['Idle: processor, % of a core', 1, ({ idle }) => idle.cpuPercent],
   ['Idle: wake-ups a second', 0, ({ idle }) => idle.wakeUpsPerSecond],
   ['Idle: KiB written a second', 0, ({ idle }) => idle.kibPerSecond],
   ["Idle: one member's memory, MiB", 0, ({ mib }) => mib],
-  [`${LOCKS}: processor, % of a core`, 1, ({ turns }) => median(turns.map((t) => t.cpuPercent))],
-  [`${LOCKS}: median, ms`, 1, (figures) => percentile(figures, 0.5)],
-  [`${LOCKS}: p99, ms`, 1, (figures) => percentile(figures, 0.99)],
+  ...lockRows(`${LOCKS_PER_SECOND} locks a second`, 'first'),
+  ...lockRows('The same, later', 'later'),
 ];
 
 function readOptions() {
   const { values } = parseArgs({
     options: {
       ...{ settle: text('45'), idle: text('30'), turns: text('4'), seconds: text('10') },
-      ...{ against: text(''), port: text('25000'), help: { type: 'boolean' } },
+      ...{ later: text('180'), against: text(''), port: text('25000'), help: { type: 'boolean' } },
     },
   });
   if (values.help) return undefined;
@@ -52,6 +66,7 @@ function readOptions() {
     idleMs: 1000 * countOf('idle', values.idle, 1, 3600),
     turns: countOf('turns', values.turns, 1, 1000),
     turnMs: 1000 * countOf('seconds', values.seconds, 1, 3600),
+    laterMs: 1000 * countOf('later', values.later, 0, 3600),
     against: values.against === '' ? undefined : existingPath('against', values.against),
     port: countOf('port', values.port, 1, 65_000),
   };
@@ -59,16 +74,12 @@ function readOptions() {
 
 type Options = NonNullable<ReturnType<typeof readOptions>>;
 
-/** The sides are idle together, and then take turns with the locks. */
-async function measure(sides: readonly Side[], options: Options): Promise<Figures[]> {
-  await setTimeout(options.settleMs);
-  const all = await Promise.all(
-    sides.map(async (side): Promise<Figures> => {
-      const idle = await usageDuring(side, () => setTimeout(options.idleMs));
-      return { idle, mib: residentMib(side), turns: [], latencies: [] };
-    }),
-  );
-  const clients = await Promise.all(sides.map(startPacedClients));
+async function takeTurns(
+  sides: readonly Side[],
+  clients: readonly PacedClients[],
+  options: Options,
+): Promise<Locking[]> {
+  const all = sides.map((): Locking => ({ turns: [], latencies: [] }));
   for (let turn = 1; turn <= options.turns; turn++) {
     for (const [i, side] of sides.entries()) {
       const { turns, latencies } = all[i]!;
@@ -76,8 +87,24 @@ async function measure(sides: readonly Side[], options: Options): Promise<Figure
       turns.push(await usageDuring(side, work));
     }
   }
-  for (const each of clients) each.close();
   return all;
+}
+
+/** The sides are idle together, and then take turns with the locks: at first, and again later. */
+async function measure(sides: readonly Side[], options: Options): Promise<Figures[]> {
+  await setTimeout(options.settleMs);
+  const rests = await Promise.all(
+    sides.map(async (side) => {
+      const idle = await usageDuring(side, () => setTimeout(options.idleMs));
+      return { idle, mib: residentMib(side) };
+    }),
+  );
+  const clients = await Promise.all(sides.map(startPacedClients));
+  const first = await takeTurns(sides, clients, options);
+  await Promise.all(clients.map((each, i) => each.turn(options.turns + 1 + i, options.laterMs)));
+  const later = await takeTurns(sides, clients, options);
+  for (const each of clients) each.close();
+  return rests.map((rest, i) => ({ ...rest, first: first[i]!, later: later[i]! }));
 }
 
 function printTable(all: readonly Figures[]): void {
