@@ -219,6 +219,13 @@ describe('the bandwidth probe of grpc-go', () => {
     expect(await send(probe)).toEqual([body, body]);
   });
 
+  it('leaves no timer that keeps a closed connection in memory', async () => {
+    await send(probe);
+    socket.destroy();
+    await turn();
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
   it('is answered as often as it was sent', async () => {
     await send(probe, probe, probe);
     vi.advanceTimersByTime(10_000);

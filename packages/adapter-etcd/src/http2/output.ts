@@ -105,10 +105,15 @@ export class Output {
   #releaseProbe(): void {
     const probe = this.#probe;
     if (probe === undefined || this.#isFinishing) return;
-    this.#probe = undefined;
+    this.dropProbe();
     this.#bytesSinceProbe = 0;
-    clearTimeout(probe.timer);
     this.control(probe.answer);
+  }
+
+  /** Call it when the connection ends, which the probe's timer would keep in memory. */
+  dropProbe(): void {
+    clearTimeout(this.#probe?.timer);
+    this.#probe = undefined;
   }
 
   /** Closes the socket after the pending output. */
