@@ -156,7 +156,6 @@ export class Http2Connection implements BudgetHolder {
     this.#isOver = true;
     this.#unfinished.hold(this, 0);
     this.#streams.close();
-    this.#output.dropProbe();
   }
 
   #fail(error: unknown): void {

@@ -45,10 +45,10 @@ export const HTTP2_LIMITS = {
   answerMsMax: 20_000,
   /**
    * The answer to a bandwidth probe is delayed this long, unless `probeBytesMax` bytes were sent
-   * since the last answer. That is a quarter of a client's initial window. grpc-go has no time limit
-   * for the answer, and a late one only lowers an estimate that later probes raise.
+   * since the last answer. That is a quarter of a client's initial window. A delay of seconds
+   * would spoil the client's estimate of the round trip, and slow its next large read.
    */
-  probeDelayMsMax: 10_000,
+  probeDelayMsMax: 100,
   probeBytesMax: 16_384,
   /** The time that a client has to read the last frames of a connection. */
   farewellMsMax: 1000,

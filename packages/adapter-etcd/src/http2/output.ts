@@ -105,15 +105,10 @@ export class Output {
   #releaseProbe(): void {
     const probe = this.#probe;
     if (probe === undefined || this.#isFinishing) return;
-    this.dropProbe();
-    this.#bytesSinceProbe = 0;
-    this.control(probe.answer);
-  }
-
-  /** Call it when the connection ends, which the probe's timer would keep in memory. */
-  dropProbe(): void {
-    clearTimeout(this.#probe?.timer);
     this.#probe = undefined;
+    this.#bytesSinceProbe = 0;
+    clearTimeout(probe.timer);
+    this.control(probe.answer);
   }
 
   /** Closes the socket after the pending output. */
