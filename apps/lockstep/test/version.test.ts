@@ -19,7 +19,8 @@ it.each([
   ['0.4.0+dev', 5, '0.5.0'],
   ['0.6.0-dev', 6, '0.6.0'],
   ['0.7.0-dev', 7, '0.7.0'],
-  ['0.8.0-dev', 8, '0.8.0-dev'],
+  ['0.8.0-dev', 8, '0.8.0'],
+  ['0.9.0-dev', 9, '0.9.0-dev'],
 ])('a member that reports %s at level %i runs %s', (version, featureLevel, release) => {
   expect(releaseOf({ version, featureLevel })).toBe(release);
 });
