@@ -113,6 +113,8 @@ export const FEATURES = {
   redisPrefixes: [8, "`KEYS`, and a script's `SCAN`, read only the keys with the prefix."],
   redisLastingMaster: [8, "Sentinel's master stays through a change of leader."],
   measuredCosts: [8, 'Lua tables, replies in scripts and sorted ranges cost fewer steps.'],
+
+  largeRequests: [9, 'A request that cannot loop is limited by its size, not by the step budget.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**
