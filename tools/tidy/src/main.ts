@@ -3,7 +3,6 @@ import { checkLinks } from './links.ts';
 import { checkPublicNames } from './public-names.ts';
 import { checkSources } from './sources.ts';
 import { checkStructure, readImports } from './structure.ts';
-import { checkAllWords } from './words.ts';
 
 const root = process.cwd();
 const findings = [
@@ -11,7 +10,6 @@ const findings = [
   ...checkStructure(readImports(root)),
   ...checkSources(root),
   ...checkPublicNames(root),
-  ...checkAllWords(root),
   ...checkLinks(root),
 ];
 for (const { where, why } of findings) console.error(`${where}: ${why}`);

@@ -17,7 +17,7 @@ const IMPURE = /\b(Date\.now|new Date|Math\.random|setTimeout|setInterval|setImm
 const REPLICATED = /^packages\/(model|raft|state-machine|lua|adapter-\w+)\/src\//;
 /** The last digit of these functions' results depends on the JavaScript engine. */
 const INEXACT = /\bMath\.(a?(sin|cos|tan)h?|atan2|cbrt|exp|expm1|hypot|log|log10|log1p|log2|pow)\b/;
-export const PRODUCT = /^(apps|packages)\/[\w-]+\/src\//;
+const PRODUCT = /^(apps|packages)\/[\w-]+\/src\//;
 /** A feature level as a number. 0 stands for a member that has not started. */
 const BARE_LEVEL = /(const \w*LEVEL =|\b(since|level):|[fF]eatureLevel [<>]=?) [1-9]/;
 const COMMENT = /^\s*(\*|\/\/|\/\*)/;
