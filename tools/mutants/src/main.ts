@@ -20,7 +20,7 @@ Each kill is recorded in tools/mutants/kills.json. A full run lists the mutants 
 in tools/mutants/unfinished.json, and the next run continues with them. Delete that file to run all.
 `;
 
-/** The last kill of each mutant, the input of `--known`. */
+/** The seed that last killed each mutant, the input of `--known`. */
 const KILLS = join(ROOT, 'tools/mutants/kills.json');
 const UNFINISHED = join(ROOT, 'tools/mutants/unfinished.json');
 
@@ -74,30 +74,23 @@ function mutantOf(name: string): Mutant {
   return found;
 }
 
-function readKills(): Map<string, Kill> {
-  return new Map(Object.entries(JSON.parse(readFileSync(KILLS, 'utf8')) as Record<string, Kill>));
+function readKills(): Map<string, number> {
+  return new Map(Object.entries(JSON.parse(readFileSync(KILLS, 'utf8')) as Record<string, number>));
 }
 
-/** Writes in catalogue order, so that the file changes only where the kills do. */
-function writeKills(found: ReadonlyMap<string, Kill | undefined>, { from, minutes }: Plan): void {
+/** Writes in catalogue order, so that the file changes only where the seeds do. */
+function recordKill(mutant: Mutant, kill: Kill): void {
   // Read the file again: another partial run may have written it meanwhile.
-  const kills = readKills();
-  for (const [name, kill] of found) {
-    const last = kills.get(name);
-    // Keep the recorded kill if this search started after it or had too little time.
-    const isShort = last !== undefined && (from > last.seed || minutes * 60 < 2 * last.cpuSeconds);
-    if (kill !== undefined) kills.set(name, kill);
-    else if (!isShort) kills.delete(name);
-  }
+  const kills = readKills().set(mutant.name, kill.seed);
   const kept = MUTANTS.flatMap(({ name }) => {
-    const kill = kills.get(name);
-    return kill === undefined ? [] : [[name, kill] as const];
+    const seed = kills.get(name);
+    return seed === undefined ? [] : [[name, seed] as const];
   });
   writeFileSync(KILLS, `${JSON.stringify(Object.fromEntries(kept), undefined, 2)}\n`);
 }
 
-function* seedsOf({ known, from }: Plan, last: Kill | undefined): Iterable<number> {
-  const first = known ? last?.seed : undefined;
+function* seedsOf({ known, from }: Plan, last: number | undefined): Iterable<number> {
+  const first = known ? last : undefined;
   if (first !== undefined) yield first;
   for (let seed = from; ; seed++) if (seed !== first) yield seed;
 }
@@ -116,13 +109,11 @@ async function main(): Promise<number> {
   const work = async (hunter: Hunter): Promise<void> => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const last = kills.get(mutant.name);
-      let kill = await hunter.hunt(mutant, seedsOf(plan, last), plan.minutes * 60);
-      // The recorded time stays that of the search which found the seed.
-      if (plan.known && last && kill?.seed === last.seed)
-        kill = { ...last, invariant: kill.invariant };
+      const kill = await hunter.hunt(mutant, seedsOf(plan, last), plan.minutes * 60);
       found.set(mutant.name, kill);
-      writeKills(new Map([[mutant.name, kill]]), plan);
-      if (kill !== undefined) unfinished?.killed(mutant);
+      if (kill === undefined) continue;
+      recordKill(mutant, kill);
+      unfinished?.killed(mutant);
     }
   };
   try {
