@@ -24,6 +24,7 @@ import {
   toByteString,
   utf8Bytes,
 } from '@lockstep/model';
+import { unmappedIp } from '@lockstep/model/internal';
 import type {
   ClientCounts,
   LockJournal,
@@ -273,6 +274,6 @@ function probeWhileUnread(socket: Socket, clock: Clock): Timer {
 }
 
 function endpoint(address: string | undefined, port: number | undefined): string {
-  const host = (address ?? '').replace(/^::ffff:/, '');
+  const host = unmappedIp(address ?? '');
   return host.includes(':') ? `[${host}]:${port ?? 0}` : `${host}:${port ?? 0}`;
 }

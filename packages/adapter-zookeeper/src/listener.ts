@@ -13,12 +13,12 @@ import {
 } from '@lockstep/listener';
 import { onDismissal } from '@lockstep/listener/internal';
 import type { LockstepError, Scheduler } from '@lockstep/model';
+import { unmappedIp } from '@lockstep/model/internal';
 import { startAdminServers } from './admin/admin-server.ts';
 import { ZookeeperServer } from './core.ts';
 import { type ClientAuth, resolveSettings, type ZookeeperServerOptions } from './local/settings.ts';
 import type { Server } from './session/server.ts';
 import type { Session } from './session/session.ts';
-import { plainAddress } from './wire/addresses.ts';
 import { subjectNames } from './wire/subject-name.ts';
 import type { Wire } from './wire/wire.ts';
 
@@ -149,7 +149,7 @@ function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {
   const isVerified = socket instanceof TLSSocket && socket.authorized && clientAuth !== 'none';
   const [certificateName, ...certificateAliases] = isVerified ? namesOf(socket) : [];
   return {
-    address: plainAddress(socket.remoteAddress ?? ''),
+    address: unmappedIp(socket.remoteAddress ?? ''),
     port: socket.remotePort ?? 0,
     isSecure: socket instanceof TLSSocket,
     trusted: isTrustedSocket(socket),

@@ -1,5 +1,6 @@
 // Counts the clients that this process refuses or disconnects at a limit. Such a client often gets
 // no error, so the member's log, alarms, metrics and INFO report them.
+import { unmappedIp } from '@lockstep/model/internal';
 
 export const LIMIT_NAMES = [
   'open-files',
@@ -45,6 +46,6 @@ export function countRefusal(limit: LimitName, client = 'a client'): void {
 
 /** Takes a host without a port, because the port differs with each attempt. */
 export function clientOn(protocol: string, host?: string): string {
-  const from = host ? ` from ${host.replace(/^::ffff:(?=\d+\.)/, '')}` : '';
+  const from = host ? ` from ${unmappedIp(host)}` : '';
   return `a client${from} on the ${protocol} port`;
 }

@@ -3,6 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import { unmappedIp } from '@lockstep/model/internal';
 
 const LOOPBACK = /^(?:::ffff:)?127\.|^::1$/;
 
@@ -70,7 +71,7 @@ export const isAdministratorSocket = (socket: Socket): boolean =>
 /** The client's address and the name in its certificate, for the audit log. */
 export function describeSocket(socket: Socket): string {
   if (unixSockets.has(socket)) return 'a Unix socket';
-  const address = socket.remoteAddress?.replace(/^::ffff:/, '') ?? 'unknown';
+  const address = unmappedIp(socket.remoteAddress ?? 'unknown');
   const name = certificates.get(socket)?.name;
   return name === undefined ? address : `${address} with certificate ${JSON.stringify(name)}`;
 }

@@ -13,4 +13,5 @@ export { countLate, LATE_OUTCOMES, type LateOutcome, lateOutcomes } from './late
 export { NONE, withItem, withoutFirst } from './lists.ts';
 export { Queue } from './queue.ts';
 export { quotedKey } from './quoted-key.ts';
+export { unmappedIp } from './unmapped-ip.ts';
 export { countWork, takeWork, WORK, watchWork, withoutCounting } from './work-meter.ts';

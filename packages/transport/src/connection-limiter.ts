@@ -1,5 +1,6 @@
 import type { Server, Socket } from 'node:net';
 import { clientOn, countRefusal } from '@lockstep/listener/internal';
+import { unmappedIp } from '@lockstep/model/internal';
 
 /** Limits open connections per IP address, so that one client cannot use them all. */
 export class ConnectionLimiter {
@@ -52,5 +53,5 @@ export function limitConnections(
 
 /** Omits the port, which differs with each attempt. */
 export function originOf(socket: Socket): string {
-  return socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '') ?? 'an incoming connection';
+  return unmappedIp(socket.remoteAddress ?? 'an incoming connection');
 }

@@ -3,6 +3,7 @@
 // answer: the host name, the port, and the checks of certificate and member stay the same.
 import { type AddressInfo, isIP, type LookupFunction, type Socket } from 'node:net';
 import type { MemberId } from '@lockstep/model';
+import { unmappedIp } from '@lockstep/model/internal';
 
 /** As the member itself reports it. A connection's source address may be that of a proxy. */
 export type Location = readonly [member: MemberId, ip: string, port: number];
@@ -18,8 +19,6 @@ const WILDCARD = /^[0:.]+$/;
 const LOOPBACK = /^127\.|^::1$/;
 const LINK_LOCAL = /^(169\.254\.|fe80:)/i;
 
-const unmapped = (ip: string): string => ip.replace(/^::ffff:(?=\d+\.)/, '');
-
 export function isLocation(value: unknown): value is Location {
   if (!Array.isArray(value)) return false;
   const [member, ip, port] = value;
@@ -28,7 +27,7 @@ export function isLocation(value: unknown): value is Location {
 
 export function ownLocation(member: MemberId, bound: AddressInfo, tcp: Socket): Location {
   const ip = WILDCARD.test(bound.address) ? (tcp.localAddress ?? '') : bound.address;
-  return [member, unmapped(ip), bound.port];
+  return [member, unmappedIp(ip), bound.port];
 }
 
 /** Whether a member that listens on `bound` may try the location for the peer at `address`. */
@@ -36,7 +35,7 @@ export function isUsable([, ip, port]: Location, address: string, bound: Address
   const [, name, namedPort] = /^([^:]+):(\d+)$/.exec(address) ?? [];
   // An IP address needs no DNS, and another port means that a proxy or NAT is in between.
   if (name === undefined || isIP(name) !== 0 || Number(namedPort) !== port) return false;
-  if (ip !== unmapped(ip) || WILDCARD.test(ip) || LINK_LOCAL.test(ip)) return false;
+  if (ip !== unmappedIp(ip) || WILDCARD.test(ip) || LINK_LOCAL.test(ip)) return false;
   return !LOOPBACK.test(ip) || LOOPBACK.test(bound.address);
 }
 

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { certificateNameOf } from '@lockstep/listener';
 import { EMPTY_BYTES, type LeaseHandle, type Principal } from '@lockstep/model';
+import { unmappedIp } from '@lockstep/model/internal';
 import {
   type Client,
   type ClientDescription,
@@ -45,7 +46,7 @@ export class HttpConnection implements Connection {
 
   constructor(socket: Socket, clients: Clients) {
     this.socket = socket;
-    this.host = socket.remoteAddress?.replace(/^::ffff:/, '') ?? '';
+    this.host = unmappedIp(socket.remoteAddress ?? '');
     this.port = socket.remotePort;
     this.certificateName = certificateNameOf(socket);
     this.client = clients.connect(this);

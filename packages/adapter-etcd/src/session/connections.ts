@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { certificateNameOf, isAdministratorSocket } from '@lockstep/listener';
 import { httpBytesOf } from '@lockstep/listener/internal';
+import { unmappedIp } from '@lockstep/model/internal';
 import type { EtcdServer } from '../local/server.ts';
 import type { ClientConnection } from '../wire/connection.ts';
 
@@ -8,7 +9,7 @@ const connections = new WeakMap<Socket, ClientConnection>();
 
 /** Makes an accepted socket a client of the scheduler until it closes. */
 export function register(server: EtcdServer, socket: Socket): ClientConnection {
-  const host = socket.remoteAddress?.replace(/^::ffff:/, '') ?? 'unix';
+  const host = unmappedIp(socket.remoteAddress ?? 'unix');
   const certificateName = certificateNameOf(socket);
   const connection: ClientConnection = server.connect({
     host,

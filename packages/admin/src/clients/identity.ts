@@ -1,5 +1,6 @@
 import { isIPv6, SocketAddress } from 'node:net';
 import type { ByteString } from '@lockstep/model';
+import { unmappedIp } from '@lockstep/model/internal';
 import { type Client, keyText, memberName, type Replica } from '@lockstep/replica';
 import type { ClientIdentity } from '../api.ts';
 
@@ -12,7 +13,7 @@ const textOf = (bytes: ByteString): string =>
 export function canonicalHost(host: string): string {
   if (!isIPv6(host) || host.includes('%')) return host;
   const { address } = new SocketAddress({ address: host, family: 'ipv6' });
-  return address.replace(/^::ffff:(?=\d+\.)/, '');
+  return unmappedIp(address);
 }
 
 /** With the incarnation, an id from before a restart cannot name another client. */

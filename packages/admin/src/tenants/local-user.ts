@@ -1,6 +1,7 @@
 // Which user has opened a loopback connection, according to Linux's tables of TCP sockets.
 import { readFile } from 'node:fs/promises';
 import { isIPv4, type Socket } from 'node:net';
+import { unmappedIp } from '@lockstep/model/internal';
 
 const TABLES = ['/proc/net/tcp', '/proc/net/tcp6'];
 /** The kernel can skip a row while other sockets come and go. */
@@ -56,7 +57,7 @@ const word = (bytes: readonly number[]): string =>
 
 function endPattern(address: string, port: number): string {
   if (address === '::1') return `0{24}${word([0, 0, 0, 1])}:${hex(port, 4)}`;
-  const plain = address.replace(/^::ffff:/, '');
+  const plain = unmappedIp(address);
   if (!isIPv4(plain)) return '(?!)';
   const mapped = `0{16}${word([0, 0, 255, 255])}`;
   return `(?:${mapped})?${word(plain.split('.').map(Number))}:${hex(port, 4)}`;
