@@ -191,6 +191,15 @@ describe('memory', () => {
     expect(await text('GET kv/a?raw')).toBe('hello');
   });
 
+  it('is kept, or the request is refused, if its headers exceed the limit of Node.js', async () => {
+    const { ask, raw, text } = await openPort();
+    await ask('PUT kv/a', 'old');
+    const headers = `Host: a\r\n${'a: b\r\n'.repeat(4200)}Content-Length: 5`;
+    const request = Buffer.from(`PUT /v1/kv/a HTTP/1.1\r\n${headers}\r\n\r\nhello`);
+    const status = String(await once(raw(request), 'data')).split(' ')[1];
+    expect(['200 hello', '431 old']).toContain(`${status} ${await text('GET kv/a?raw')}`);
+  });
+
   it('is bounded for unfinished bodies, which do not keep locks from passing', async () => {
     const { ask, clock, raw, session, text } = await openPort();
     const unfinished = Buffer.from(head(VALUE_BYTES_MAX) + 'v'.repeat(VALUE_BYTES_MAX - 1));

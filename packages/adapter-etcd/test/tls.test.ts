@@ -38,7 +38,9 @@ afterEach(() => vi.restoreAllMocks());
 function put(as: CertificateFiles | undefined, name = 'a'): Promise<unknown> {
   const [cert, key] = as === undefined ? [] : [readFileSync(as.cert), readFileSync(as.key)];
   const channel = credentials.createSsl(readFileSync(authority.ca), key, cert);
-  const client = new Client(`127.0.0.1:${server.handle.port}`, channel);
+  // grpc-js would send the IP address as the server name, which Node.js 26 refuses to do.
+  const named = { 'grpc.ssl_target_name_override': 'localhost' };
+  const client = new Client(`127.0.0.1:${server.handle.port}`, channel, named);
   const { path, request: asked, response } = etcdApi.KV.put;
   const message = { ...asked.decode(new Uint8Array(0)), key: Buffer.from(name) };
   const encode = (one: typeof message): Buffer => encodeMessage(asked, one);

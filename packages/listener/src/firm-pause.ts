@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { NODE_READ_HOOKS, replaceReadHooks } from './node-internals.ts';
 
 /** After a chunk of this size, more input is likely to wait. A full TLS record is larger. */
 const LARGE_CHUNK_BYTES = 8 * 1024;
@@ -12,7 +13,7 @@ const passesThrough = (socket: Socket): boolean =>
  * large chunk leaves the rest in the kernel. After a small one it reads on, to notice a disconnect.
  */
 export function pauseFirmly(socket: Socket): void {
-  const { push, _read: read } = socket;
+  const { push, read } = NODE_READ_HOOKS;
   let isStopped = false;
   /** The size of the read that waits for the resume. */
   let heldSize: number | undefined;
@@ -22,7 +23,7 @@ export function pauseFirmly(socket: Socket): void {
     heldSize = undefined;
     if (size !== undefined) read.call(socket, size);
   };
-  socket.push = (chunk: Buffer | null, encoding?: BufferEncoding): boolean => {
+  const pushOrStop = (chunk: Buffer | null, encoding?: BufferEncoding): boolean => {
     const isLarge = chunk !== null && chunk.length >= LARGE_CHUNK_BYTES;
     // `push` would emit the chunk too, and then spend a tick on restarting a read that is running.
     if (chunk !== null && !isLarge && passesThrough(socket) && socket.emit('data', chunk))
@@ -36,8 +37,9 @@ export function pauseFirmly(socket: Socket): void {
     }
     return wantsMore && !isStopped;
   };
-  socket._read = (size: number): void => {
+  const readUnlessStopped = (size: number): void => {
     if (isStopped) heldSize = size;
     else read.call(socket, size);
   };
+  replaceReadHooks(socket, { push: pushOrStop, read: readUnlessStopped });
 }

@@ -1,16 +1,12 @@
 // A Node.js server binds one address. The addresses here pass their connections to such a server.
 import { lookup } from 'node:dns';
 import { createServer, isIP, type Server } from 'node:net';
+import { redirectConnections } from './node-internals.ts';
 
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
 }
-
-/** The part of a server's handle that Node's own cluster module passes connections to. */
-type Accepting = Server & {
-  _handle: { onconnection(status: number, client?: { close(): void }): void } | null;
-};
 
 /**
  * Listens at another address for `server`. Its options and connection limit apply, which they would
@@ -22,14 +18,11 @@ export function acceptFor(
   failed: (error: NodeJS.ErrnoException) => void,
   listening: () => void = () => {},
 ): Server {
-  const further = createServer() as Accepting;
+  const further = createServer();
   return further.on('error', failed).listen(endpoint, () => {
-    further._handle!.onconnection = (status, client) => {
-      const handle = (server as Accepting)._handle;
-      if (handle === null) client?.close();
-      else handle.onconnection(status, client);
-    };
-    listening();
+    const error = redirectConnections(further, server);
+    if (error === undefined) listening();
+    else further.close(() => failed(error));
   });
 }
 

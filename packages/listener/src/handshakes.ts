@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { Server } from 'node:tls';
 import { HandshakeQueue } from './handshake-queue.ts';
 import { countRefusal } from './limit-refusals.ts';
+import { connectionStarterOf } from './node-internals.ts';
 
 /** Without the time in the queue. Node.js's timeout restarts with each byte and closes nothing. */
 const HANDSHAKE_MS_MAX = 10_000;
@@ -80,7 +81,7 @@ export function watchHandshakes(
     `${localAddress} ${remoteAddress} ${remotePort}`;
   const shaking = new Map<string, { socket: Socket; end(step: 'done' | 'failed'): void }>();
   const queue = new HandshakeQueue();
-  const startTls = server.listeners('connection').at(-1) as (socket: Socket) => void;
+  const startTls = connectionStarterOf(server);
   server.off('connection', startTls);
   server.on('connection', (socket: Socket) => {
     const [name, pool] = [nameOf(socket), poolOf()];

@@ -2,6 +2,7 @@
 export { clientPlaces, limitClients, whenFilesRunShort } from './client-files.ts';
 export { dismissCrowd, onDismissal } from './dismissals.ts';
 export { observeTakenAddresses } from './further-addresses.ts';
+export { HTTP_HEADERS_MAX } from './http-server.ts';
 export { closeWhenVanished } from './keep-alive.ts';
 export {
   clientOn,
@@ -10,6 +11,7 @@ export {
   limitRefusals,
   observeLimitRefusals,
 } from './limit-refusals.ts';
+export { connectionStarterOf } from './node-internals.ts';
 export { holdBody, holdRequest, httpBytesOf } from './open-requests.ts';
 export { createSlicer, paced, settled } from './slicer.ts';
 export { limitBodyStall } from './slow-body.ts';

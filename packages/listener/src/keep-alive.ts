@@ -2,17 +2,36 @@
 // nothing to send: with a reply under way, Linux retransmits for 15 minutes. Node.js cannot set
 // TCP_USER_TIMEOUT, so this reads the kernel's table of connections instead.
 import { readFile } from 'node:fs/promises';
-import { type Socket, SocketAddress } from 'node:net';
+import { type Server, Socket, SocketAddress } from 'node:net';
 import { endianness } from 'node:os';
 
+/** The kernel probes after `idleMs` of silence, and gives up after `count` unanswered probes. */
+interface Probes {
+  readonly idleMs: number;
+  readonly intervalMs: number;
+  readonly count: number;
+}
+
+/** Node.js 26 takes an interval and a count. Older versions always send `QUICK_PROBES`. */
+const CAN_SPACE_PROBES = Socket.prototype.setKeepAlive.length >= 4;
+const QUICK_PROBES = { intervalMs: 1000, count: 10 };
+/** An idle time up to this asks to find a vanished client soon, so it gets `QUICK_PROBES`. */
+const QUICK_IDLE_MS_MAX = 30_000;
+
 /**
- * Idle time before keep-alive probes. Node.js then sends ten, one each second, where etcd's and
- * Consul's go on for minutes. So this is about as long as those bear a frozen client, and still
- * shorter than the four minutes after which some NAT gateways forget a connection.
+ * As in etcd and Consul. The early probe keeps a gateway from dropping an idle watch, and the slow
+ * repeats let a frozen client come back. Their builds with Go 1.23 or later repeat twice as fast.
+ */
+const EARLY_PROBES: Probes = { idleMs: 30_000, intervalMs: 30_000, count: 9 };
+
+/**
+ * The idle time where Node.js cannot space the probes. An early probe would then drop a client that
+ * is frozen for 40 s. This is about as long as etcd and Consul bear one, and still shorter than the
+ * four minutes after which some NAT gateways forget a connection.
  */
 export const KEEP_ALIVE_MS = 180_000;
 const CHECK_MS = 5000;
-/** Three checks in a row span ten seconds, as the probes do. */
+/** Three checks in a row span ten seconds, as `QUICK_PROBES` do. */
 const CHECKS_MAX = 3;
 
 /** Established, with bytes to send: local port, remote host and port, retransmissions, probes. */
@@ -20,7 +39,7 @@ const SENDING = /:(\w{4}) (\w+):(\w{4}) 01 (?!0{8})\S+ \S+ (\w+) +\d+ +(\d+)/g;
 
 interface Watch {
   readonly currentIdleMs: () => number;
-  idleMs: number;
+  probes: Probes;
   silentMs: number;
   bytesRead: number;
   acknowledgedBytes: number;
@@ -30,6 +49,31 @@ interface Watch {
 const watches = new Map<Socket, Watch>();
 let timer: NodeJS.Timeout | undefined;
 
+function setProbes(socket: Socket, { idleMs, intervalMs, count }: Probes): void {
+  const setKeepAlive: (enable: boolean, ...timing: number[]) => void = socket.setKeepAlive;
+  setKeepAlive.call(socket, idleMs > 0, idleMs, intervalMs, count);
+}
+
+/** Replaces the `KEEP_ALIVE_MS` of the server's connections with `EARLY_PROBES`, if Node.js can. */
+export function probeEarly(server: Server): void {
+  if (!CAN_SPACE_PROBES) return;
+  server.prependListener('connection', (socket) => {
+    // An HTTP server can be handed any stream.
+    if (socket instanceof Socket) setProbes(socket, EARLY_PROBES);
+  });
+}
+
+/** As in Redis, three probes together last as long as the idle time before them. */
+function probesAfter(idleMs: number): Probes {
+  const isQuick = !CAN_SPACE_PROBES || idleMs <= QUICK_IDLE_MS_MAX;
+  return isQuick ? { idleMs, ...QUICK_PROBES } : { idleMs, intervalMs: idleMs / 3, count: 3 };
+}
+
+/** The silence after which the checks begin, so that they end when the probes would. */
+function firstCheckMs({ idleMs, intervalMs, count }: Probes): number {
+  return idleMs + intervalMs * count - (CHECKS_MAX - 1) * CHECK_MS;
+}
+
 /**
  * Closes it if the client is silent for `currentIdleMs()` and then acknowledges nothing. 0: never.
  * The time is read again while the client is silent, so it can depend on what the client holds.
@@ -38,13 +82,12 @@ export function closeWhenVanished(socket: Socket, currentIdleMs: () => number): 
   if (socket.remotePort === undefined) return;
   const watch: Watch = {
     currentIdleMs,
-    idleMs: KEEP_ALIVE_MS,
+    probes: restartProbes(socket, currentIdleMs()),
     silentMs: 0,
     bytesRead: 0,
     acknowledgedBytes: 0,
     failedChecks: 0,
   };
-  updateIdleTime(socket, watch);
   watches.set(socket, watch);
   socket.on('close', forget);
   if (timer === undefined) timer = setTimeout(check, CHECK_MS).unref();
@@ -52,10 +95,16 @@ export function closeWhenVanished(socket: Socket, currentIdleMs: () => number): 
 
 function updateIdleTime(socket: Socket, watch: Watch): void {
   const idleMs = watch.currentIdleMs();
-  if (idleMs === watch.idleMs) return;
-  watch.idleMs = idleMs;
-  // Some versions of Node.js ignore a call that changes only the delay.
-  socket.setKeepAlive(false).setKeepAlive(idleMs > 0, idleMs);
+  if (idleMs !== watch.probes.idleMs) watch.probes = restartProbes(socket, idleMs);
+}
+
+function restartProbes(socket: Socket, idleMs: number): Probes {
+  const probes = probesAfter(idleMs);
+  // Some versions of Node.js ignore a call that changes only the delay. A TLS socket also ignores
+  // `false` at first, because it does not know that its TCP socket has keep-alive.
+  socket.setKeepAlive(idleMs === 0, KEEP_ALIVE_MS);
+  setProbes(socket, probes);
+  return probes;
 }
 
 function forget(this: Socket): void {
@@ -69,7 +118,8 @@ function suspects(): (readonly [Socket, Watch, number])[] {
     watch.silentMs = socket.bytesRead === watch.bytesRead ? watch.silentMs + CHECK_MS : 0;
     watch.bytesRead = socket.bytesRead;
     if (watch.silentMs > 0) updateIdleTime(socket, watch);
-    if (watch.idleMs === 0 || watch.silentMs < watch.idleMs) watch.failedChecks = 0;
+    const { probes } = watch;
+    if (probes.idleMs === 0 || watch.silentMs < firstCheckMs(probes)) watch.failedChecks = 0;
     else if (socket.bytesWritten > watch.acknowledgedBytes) {
       found.push([socket, watch, socket.bytesWritten]);
     }

@@ -6,7 +6,8 @@ import type { Credentials } from './credentials.ts';
 import { pauseFirmly } from './firm-pause.ts';
 import { acceptFor, expectedHostsOf, reportTakenAddress } from './further-addresses.ts';
 import type { OnHandshake } from './handshakes.ts';
-import { KEEP_ALIVE_MS } from './keep-alive.ts';
+import { KEEP_ALIVE_MS, probeEarly } from './keep-alive.ts';
+import { hasReadHooks, listenNow } from './node-internals.ts';
 import { secure, tlsOptions } from './secure-server.ts';
 import { removeStaleSocket, SOCKET_PATH_BYTES_MAX, socketPathOf } from './socket-file.ts';
 import type { StartGate } from './start-gate.ts';
@@ -57,10 +58,12 @@ export function listen(
   onSocket: (socket: Socket) => void,
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
+  const canPauseFirmly = hasReadHooks();
   const server = createSocketServer(options, (socket) => {
-    pauseFirmly(socket);
+    if (canPauseFirmly) pauseFirmly(socket);
     onSocket(socket);
   });
+  probeEarly(server);
   limitClients(server, options.flag.replace(/^--listen-/, ''), options.whenFull);
   bind(server, options, done);
 }
@@ -215,8 +218,6 @@ function bindFirst(
   else start();
 }
 
-type ListenNow = (host: string, port: number, ipVersion: 4 | 6, backlog: number) => void;
-
 /**
  * Closes a bound server until the gate opens, because only a refused connection makes every client
  * and load balancer try another member. The first bind has reported a bad address. If another
@@ -227,7 +228,7 @@ function listenWhenOpen(
   gate: StartGate,
   explained: (error: Error) => Error,
 ): () => void {
-  const { address: host, port, family } = server.address() as AddressInfo;
+  const bound = server.address() as AddressInfo;
   const failed = (error: Error): never => {
     throw explained(error);
   };
@@ -235,10 +236,7 @@ function listenWhenOpen(
   let isCancelled = false;
   const listenAgain = (): void => {
     server.once('error', failed).once('listening', () => server.off('error', failed));
-    // `listen` binds in a later tick. A health check could pass first, and its client be refused.
-    const { _listen2: listenNow } = server as Server & { _listen2?: ListenNow };
-    if (listenNow === undefined) server.listen({ host, port, backlog: BACKLOG });
-    else listenNow.call(server, host, port, family === 'IPv6' ? 6 : 4, BACKLOG);
+    listenNow(server, bound, BACKLOG);
   };
   server.close(() => {
     if (!isCancelled) cancel = gate.whenOpen(listenAgain);

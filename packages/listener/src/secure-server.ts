@@ -1,10 +1,12 @@
 import { constants, randomBytes } from 'node:crypto';
-import type { PeerCertificate, SecureContext, Server, TLSSocket, TlsOptions } from 'node:tls';
+import type { PeerCertificate, Server, TLSSocket, TlsOptions } from 'node:tls';
+import { unmappedIp } from '@lockstep/model/internal';
 import { commonNameOf } from './certificate-name.ts';
 import { presentedChain } from './chain.ts';
 import { clientHandshakesOf } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
 import { HandshakePool, type OnHandshake, watchHandshakes } from './handshakes.ts';
+import { trustIntermediates } from './node-internals.ts';
 import { openFilesMax } from './open-files.ts';
 import { RefusalLog } from './refusal-log.ts';
 import { noteCertificate } from './trust.ts';
@@ -42,9 +44,7 @@ export function secure<S extends Server>(
 ): S {
   const refusals = new RefusalLog(credentials.log, () => performance.now());
   const refused = (address: string | undefined, reason: string): void =>
-    refusals.add(
-      `${address?.replace(/^::ffff:(?=\d+\.)/, '') ?? 'a client'} was refused: ${reason}`,
-    );
+    refusals.add(`${unmappedIp(address ?? 'a client')} was refused: ${reason}`);
   followRenewals(server, credentials);
   const hasExpired = endSessionsAtExpiry(server);
   const serve = server.listeners('secureConnection');
@@ -101,12 +101,6 @@ function followRenewals(server: Server, credentials: Credentials): void {
     server.setSecureContext(tlsOptions(credentials));
     if (secrets.allowPartialTrustChain) trustIntermediates(server);
   });
-}
-
-/** A Node.js server ignores `allowPartialTrustChain`, and does not accept a prepared context. */
-function trustIntermediates(server: Server): void {
-  const { _sharedCreds } = server as Server & { _sharedCreds?: SecureContext };
-  _sharedCreds?.context.setAllowPartialTrustChain?.();
 }
 
 /**

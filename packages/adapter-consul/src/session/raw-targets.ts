@@ -5,6 +5,7 @@ import { createServer, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
+import { connectionStarterOf } from '@lockstep/listener/internal';
 
 export interface ParseError extends NodeJS.ErrnoException {
   /** The last read, and the position in it at which the parser failed. */
@@ -17,7 +18,7 @@ const METHOD = /(GET|PUT|DELETE|HEAD|OPTIONS|POST|PATCH) $/;
 const METHOD_BYTES_MAX = 'OPTIONS '.length;
 
 /** Node.js's own listener, which gives a connection a parser of the server in `this`. */
-const [startParser] = createServer().listeners('connection');
+const startParser = connectionStarterOf(createServer());
 
 /** The bytes from the failed request on. Undefined for other errors, or if its start is gone. */
 export function requestWithRawTarget({
@@ -63,7 +64,7 @@ export class Relay extends Duplex {
 
   start(server: Server): void {
     this.#endFormer();
-    if (!this.destroyed) startParser!.call(server, this);
+    if (!this.destroyed) startParser.call(server, this);
   }
 
   /** Frees the failed parser. */

@@ -1,6 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '@lockstep/listener';
-import { holdRequest } from '@lockstep/listener/internal';
+import { HTTP_HEADERS_MAX, holdRequest } from '@lockstep/listener/internal';
 import { tenantsOf } from '@lockstep/tenants';
 import { AggregatorRegistry } from 'prom-client';
 import type { EtcdServer } from '../local/server.ts';
@@ -72,6 +72,7 @@ export function createHttpServer(
     if (!answerProbe(server, url, response)) text(response, 404, NOT_FOUND);
     return undefined;
   });
+  http.maxHeadersCount = HTTP_HEADERS_MAX;
   // This server is handed its connections, and Node.js checks their timeouts only after
   // 'listening'.
   http.emit('listening');

@@ -71,8 +71,3 @@ export function isInSubnet(address: ByteString, subnet: ByteString): boolean {
   }
   return true;
 }
-
-/** Converts an IPv4-mapped address from a dual-stack socket to plain IPv4. */
-export function plainAddress(address: string): string {
-  return address.startsWith('::ffff:') && address.includes('.') ? address.slice(7) : address;
-}
