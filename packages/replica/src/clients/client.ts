@@ -74,9 +74,9 @@ export class Client {
   readonly #host: ClientHost;
   readonly #flows = new Set<Flow>();
   #tenant: string | undefined;
-  #heldFlows = 0;
-  #heldSinceMs = 0;
-  #heldMs = 0;
+  #throttledFlows = 0;
+  #throttledSinceMs = 0;
+  #throttledMs = 0;
   #hasEnded = false;
 
   constructor(id: number, connection: Connection, host: ClientHost) {
@@ -103,10 +103,15 @@ export class Client {
     this.group = this.#host.regroup(this);
   }
 
-  /** For how long the scheduler has held back at least one of its flows. */
+  /** For how long the scheduler has throttled at least one of its flows. */
+  get throttledMs(): number {
+    if (this.#throttledFlows === 0) return this.#throttledMs;
+    return this.#throttledMs + this.#host.scheduler.clock.monotonicMs() - this.#throttledSinceMs;
+  }
+
+  /** The same as `throttledMs`. */
   get heldMs(): number {
-    if (this.#heldFlows === 0) return this.#heldMs;
-    return this.#heldMs + this.#host.scheduler.clock.monotonicMs() - this.#heldSinceMs;
+    return this.throttledMs;
   }
 
   /** Use separate flows for requests that may run in any order. */
@@ -125,16 +130,28 @@ export class Client {
     this.#host.ended(this);
   }
 
-  /** Called by `Flow`, as are `held` and `released`. */
+  /** Called by `Flow`. */
   forget(flow: Flow): void {
     this.#flows.delete(flow);
   }
 
-  held(nowMs: number): void {
-    if (this.#heldFlows++ === 0) this.#heldSinceMs = nowMs;
+  /** Called by `Flow`. */
+  flowThrottled(nowMs: number): void {
+    if (this.#throttledFlows++ === 0) this.#throttledSinceMs = nowMs;
   }
 
+  /** @deprecated Use `flowThrottled`. */
+  held(nowMs: number): void {
+    this.flowThrottled(nowMs);
+  }
+
+  /** @deprecated Use `flowResumed`. */
   released(nowMs: number): void {
-    if (--this.#heldFlows === 0) this.#heldMs += nowMs - this.#heldSinceMs;
+    this.flowResumed(nowMs);
+  }
+
+  /** Called by `Flow`. */
+  flowResumed(nowMs: number): void {
+    if (--this.#throttledFlows === 0) this.#throttledMs += nowMs - this.#throttledSinceMs;
   }
 }

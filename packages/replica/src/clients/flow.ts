@@ -14,7 +14,7 @@ import type { Caller, CommandWaiter } from './submitter.ts';
 const UNTRUSTED_PART = 1 / 3;
 /** This many bytes fill a window, because a link or a disk may be far slower than apply. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
-/** A held flow is read this far ahead. Less than one read, so that the rest stays unread. */
+/** A throttled flow is read this far ahead. Less than one read, so that the rest stays unread. */
 const READ_AHEAD_BYTES = 16 * 1024;
 /** Input beyond this size is paid for in steps of its own, each for at most one read. */
 const SHORT_INPUT_BYTES = 4096;
@@ -58,7 +58,7 @@ export class Flow implements Waiting {
   readonly #scheduler: FlowScheduler;
   #tasks: (Task | undefined)[] = [];
   #next = 0;
-  #state: 'idle' | 'running' | 'held' = 'idle';
+  #state: 'idle' | 'running' | 'throttled' = 'idle';
   #isClosed = false;
   /** Default cost class, for steps without their own. */
   readonly #defaultClass = new CostClass();
@@ -85,8 +85,13 @@ export class Flow implements Waiting {
   }
 
   /** True while a task waits for the scheduler. Stop reading from the client meanwhile. */
+  get isThrottled(): boolean {
+    return this.#state === 'throttled';
+  }
+
+  /** The same as `isThrottled`. */
   get isHeld(): boolean {
-    return this.#state === 'held';
+    return this.isThrottled;
   }
 
   /** Tasks that have not finished. */
@@ -121,7 +126,7 @@ export class Flow implements Waiting {
 
   /** Whether to stop reading from a client of which this much is buffered. */
   hasEnough(bufferedBytes: number): boolean {
-    return this.isHeld && bufferedBytes >= READ_AHEAD_BYTES;
+    return this.isThrottled && bufferedBytes >= READ_AHEAD_BYTES;
   }
 
   /**
@@ -207,9 +212,9 @@ export class Flow implements Waiting {
    */
   linger(close: () => void, limitMs: number = LATE_MS): void {
     const { clock } = this.#scheduler;
-    const leftMs = this.isHeld ? this.#backlogSinceMs! + limitMs - clock.monotonicMs() : 0;
+    const leftMs = this.isThrottled ? this.#backlogSinceMs! + limitMs - clock.monotonicMs() : 0;
     const giveUp = (): void => {
-      if (this.isHeld && !this.#isClosed) countLate('withdrawn');
+      if (this.isThrottled && !this.#isClosed) countLate('withdrawn');
       close();
     };
     const timer = leftMs > 0 && clock.setTimer?.(leftMs, giveUp);
@@ -237,15 +242,18 @@ export class Flow implements Waiting {
 
   /** Called by the scheduler. */
   resume(): void {
-    invariant(this.#state === 'held', 'a flow is resumed although it does not wait');
-    this.client.released(this.#scheduler.clock.monotonicMs());
+    invariant(this.#state === 'throttled', 'a flow is resumed although it does not wait');
+    this.client.flowResumed(this.#scheduler.clock.monotonicMs());
     this.#awaited!.kind!.waiting--;
     this.#awaited!.kind!.unplaced?.delete(this);
     this.#allotment = this.#awaited;
     this.#proceed();
   }
 
-  /** Its kind has been measured. In the old lane, its own retry could overtake it by seconds. */
+  /**
+   * Moves a waiting flow to the lane for its measured cost. Unmeasured requests can wait for
+   * seconds, so the client's retry could otherwise run first.
+   */
   changeLane(): void {
     const { resource, lane: old, kind, extraMs } = this.#awaited!;
     const lane = this.#laneFor(
@@ -369,8 +377,8 @@ export class Flow implements Waiting {
       this.#host.flushDeferred?.();
     } else probe('flow waits for the event loop');
     this.#followers = undefined;
-    this.#state = 'held';
-    this.client.held(nowMs);
+    this.#state = 'throttled';
+    this.client.flowThrottled(nowMs);
     kind!.waiting++;
     lane.push(this);
     if (kind!.isMeasured) return;

@@ -4,6 +4,8 @@ import { Share } from './share.ts';
 
 /** The largest demand of each lane. */
 const SIZES_MS = [1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4, Number.POSITIVE_INFINITY];
+const UNMEASURED_COMMANDS = SIZES_MS.length;
+const UNMEASURED_SCRIPTS = SIZES_MS.length + 1;
 const LONG_STREAK = 16;
 /** A kind is crowded while this many flows wait with it. */
 const CROWD = 16;
@@ -41,20 +43,36 @@ export class Lane extends Share {
   }
 }
 
-/** The lanes of one tenant or address for one resource. */
-export class Lanes extends Share {
-  readonly #lanes: Lane[] = [];
+/**
+ * A cheap request must not wait behind costly ones. Unmeasured kinds have two further sizes: one
+ * for commands, and one for scripts, of which a client can invent any number.
+ */
+function sizeOf({ isMeasured, name }: CostClass, demandMs: number): number {
+  if (isMeasured) return SIZES_MS.findIndex((largestMs) => demandMs <= largestMs);
+  return name.startsWith('#') ? UNMEASURED_SCRIPTS : UNMEASURED_COMMANDS;
+}
 
-  /**
-   * Many connections can fill any lane with requests that cost as much as a lock. So crowded kinds
-   * have their own lanes, as do connections with no, a short or a long streak of small requests.
-   */
-  laneFor({ isMeasured, name, waiting }: CostClass, demandMs: number, streak: number): Lane {
-    let size = isMeasured ? 0 : SIZES_MS.length + Number(name.startsWith('#'));
-    while (isMeasured && demandMs > SIZES_MS[size]!) size++;
-    const history = Number(streak > 0) + Number(streak >= LONG_STREAK);
-    const index = 6 * size + 3 * Number(waiting >= CROWD) + history;
-    this.#lanes[index] ??= new Lane(this, SIZES_MS[size]);
-    return this.#lanes[index];
+/** A pool of connections can fill a lane with one kind that costs as much as a lock request. */
+type Crowding = 'sparse' | 'crowded';
+const crowdingOf = ({ waiting }: CostClass): Crowding => (waiting < CROWD ? 'sparse' : 'crowded');
+
+/** A lock client sends only small requests. New connections, and costly ones, queue apart. */
+type Streak = 'none' | 'short' | 'long';
+function streakOf(smallRequests: number): Streak {
+  if (smallRequests === 0) return 'none';
+  return smallRequests < LONG_STREAK ? 'short' : 'long';
+}
+
+/** The lanes of one tenant or address for one resource: one for each size, crowding and streak. */
+export class Lanes extends Share {
+  readonly #bySize: Record<Crowding, Partial<Record<Streak, Lane>>>[] = [];
+
+  laneFor(kind: CostClass, demandMs: number, smallRequests: number): Lane {
+    const size = sizeOf(kind, demandMs);
+    const streak = streakOf(smallRequests);
+    this.#bySize[size] ??= { sparse: {}, crowded: {} };
+    const lanes = this.#bySize[size][crowdingOf(kind)];
+    lanes[streak] ??= new Lane(this, SIZES_MS[size]);
+    return lanes[streak];
   }
 }

@@ -71,8 +71,8 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: `${CLIENTS}/lanes.ts`,
-        find: 'while (isMeasured && demandMs > SIZES_MS[size]!) size++;',
-        replace: 'if (isMeasured) size = SIZES_MS.length - 1;',
+        find: 'SIZES_MS.findIndex((largestMs) => demandMs <= largestMs)',
+        replace: 'SIZES_MS.length - 1',
       },
     ],
   },
@@ -80,7 +80,7 @@ export const SHARING: readonly Mutant[] = [
     name: 'crowd-shares-lane',
     title: "a renewal queues behind a pool's other script of the same cost",
     killedBy: ['CrowdStaysApart'],
-    edits: [{ file: `${CLIENTS}/lanes.ts`, find: 'Number(waiting >= CROWD)', replace: '0' }],
+    edits: [{ file: `${CLIENTS}/lanes.ts`, find: 'crowdingOf(kind)', replace: "'sparse'" }],
   },
   {
     name: 'turns-are-free',
