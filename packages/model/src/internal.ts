@@ -1,6 +1,5 @@
 // For Lockstep's own packages. Any release may change these names.
 export { annotated, HAS_ANNOTATION, isAnnotated, readAnnotation } from './annotation.ts';
-export { type Arrival, hasDeparted, LATE_MS } from './arrival.ts';
 export { bisect } from './bisect.ts';
 export { setBounded } from './bounded-map.ts';
 export { asBuffer, BufferView } from './buffer-view.ts';
@@ -9,7 +8,11 @@ export { every } from './every.ts';
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, FEATURES, SINCE } from './features.ts';
 export { formatBytes } from './format-bytes.ts';
 export { millisecondsOf, parseGoDuration } from './go-duration.ts';
-export { countLate, LATE_OUTCOMES, type LateOutcome, lateOutcomes } from './late-outcomes.ts';
+export type { Arrival } from './late/arrival.ts';
+export { countLate, LATE_OUTCOMES, type LateOutcome, lateOutcomes } from './late/outcomes.ts';
+export * from './late/rules.ts';
+export { judgedState, storedState } from './late/stored-state.ts';
+export * from './late/time-limits.ts';
 export { NONE, withItem, withoutFirst } from './lists.ts';
 export { Queue } from './queue.ts';
 export { quotedKey } from './quoted-key.ts';

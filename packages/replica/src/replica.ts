@@ -220,7 +220,7 @@ class Member implements MemberReplica {
     const parts = this.#parts;
     const refusal = this.#refusal() ?? parts.forwarder.refusal() ?? this.#tooNew(command);
     if (refusal !== undefined) {
-      parts.forwarder.dropped(waiter?.caller);
+      parts.forwarder.reports.lost(waiter?.caller);
       this.#refuse(waiter, refusal);
       return 0;
     }
@@ -384,7 +384,7 @@ class Member implements MemberReplica {
     }
     parts.abandon();
     this.#views.abandon();
-    parts.applier.hold(true);
+    parts.applier.setPaused(true);
     const finish = () => {
       if (parts.stopped) {
         done();

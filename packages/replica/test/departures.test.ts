@@ -2,13 +2,13 @@ import { BinaryWriter } from '@lockstep/model';
 import { expect, it } from 'vitest';
 import { BROKEN, decodeDepartures, encodeDepartures } from '../src/requests/departures.ts';
 
-const HELD_UP = { pipeline: 0, hasDeparted: true, mayTake: false };
+const HELD_UP = { pipeline: 0, state: 'departed-in-fault' };
 
 it('reports each kind of doubt, and shows 0.7.0 only the callers that were held up', () => {
   const doubted = new Map([
-    [5, { pipeline: 5, hasDeparted: true, mayTake: true }],
+    [5, { pipeline: 5, state: 'departed' }],
     [6, HELD_UP],
-    [7, { pipeline: BROKEN, hasDeparted: false, mayTake: false }],
+    [7, { pipeline: BROKEN, state: 'doubted' }],
   ]);
   const payload = encodeDepartures({ incarnation: 2, doubted });
   expect(decodeDepartures(payload)).toEqual({ incarnation: 2, doubted });

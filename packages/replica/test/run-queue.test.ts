@@ -36,7 +36,7 @@ it('a release does not give way to its own grant because an older request shares
   push(2, 100, 0);
   push(3, 3100, 1);
   const doubted = new Map(
-    [2, 3].map((at) => [at, { pipeline: 0, hasDeparted: at === 3, mayTake: false }]),
+    [2, 3].map((at) => [at, { pipeline: 0, state: at === 3 ? 'departed-in-fault' : 'doubted' }]),
   );
   queue.departed(2, { incarnation: 1, doubted });
   expect(queue.next(3500).newer.counts).toEqual([2, 0]);

@@ -1,5 +1,5 @@
 import { type ByteString, LockstepError } from '@lockstep/model';
-import { countLate, countWork, hasDeparted, WORK } from '@lockstep/model/internal';
+import { countLate, countWork, LATE_MS, WORK } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';
@@ -455,7 +455,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     if (closed && this.blocking === call) return true;
     // The client also waited while this member was frozen.
     const sinceMs = Math.min(call.submittedMs, call.arrival?.earliestMs ?? call.submittedMs);
-    return hasDeparted(this.isGone && !call.isReading, sinceMs, server.clock.monotonicMs());
+    return server.clock.monotonicMs() - sinceMs > LATE_MS && this.isGone && !call.isReading;
   }
 
   /** The client already has an error or a timeout for this command. */

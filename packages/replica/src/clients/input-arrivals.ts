@@ -1,10 +1,8 @@
-import type { Arrival } from '@lockstep/model/internal';
+import { type Arrival, RESUMING_MS } from '@lockstep/model/internal';
 import type { Arrivals } from './arrivals.ts';
 
 /** Further chunks count as part of the last one, which makes them older than they are. */
 const CHUNKS_MAX = 256;
-/** What is read this soon after a pause may have waited in the socket. */
-const RESUMING_MS = 100;
 /** A read of a whole TLS record, or more, may have left bytes in the socket. */
 const FULL_READ_BYTES = 16 * 1024;
 

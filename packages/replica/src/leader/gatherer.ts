@@ -1,9 +1,9 @@
 import { type MemberId, NO_MEMBER, probe, type RenewalGroup, type Timer } from '@lockstep/model';
-import { LATE_MS, SINCE } from '@lockstep/model/internal';
+import { LATE_MS, REPORT_MS, SINCE } from '@lockstep/model/internal';
 import { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import type { Data, Requests } from '../host.ts';
 import { DEPARTURES, encodeDepartures as encode } from '../requests/departures.ts';
-import { DEPARTURES_MS, type Withdrawal } from '../requests/forwarder.ts';
+import type { Withdrawal } from '../requests/forwarder.ts';
 import type { EntryTimes, Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { tickDue } from './leadership.ts';
@@ -145,8 +145,9 @@ export class Gatherer {
 
   #reportDepartures(leader: MemberId, nowMs: number): void {
     const { forwarder, outbox, settings, machine, arrivals } = this.#host;
-    const ageMs = machine.option(LATE_REQUEST_AGE_OPTION);
-    const departures = forwarder.takeDepartures(nowMs, ageMs, arrivals.disruptedMs);
+    const silentAgeMs = machine.option(LATE_REQUEST_AGE_OPTION);
+    const circumstances = { nowMs, silentAgeMs, disruptedMs: arrivals.disruptedMs };
+    const departures = forwarder.reports.take(forwarder.incarnation, circumstances);
     if (departures === undefined || !this.#datesRuns) return;
     if (leader === settings.member) this.#proposer.queue.departed(leader, departures);
     else outbox.add(leader, { kind: 'gossip', door: DEPARTURES, payload: encode(departures) });
@@ -205,10 +206,10 @@ export class Gatherer {
     if (arrivals.isSettling(nowMs)) return;
     this.#reportDepartures(leader, nowMs);
     this.#takeRuns(leader, nowMs);
-    if (!forwarder.hasLate) return;
+    if (!forwarder.reports.hasLate) return;
     // The leader may be waiting to hear that no caller has gone. A new stamp says so.
-    const stamp = contact.sample(leader, nowMs, false, options.clock, DEPARTURES_MS / 2);
+    const stamp = contact.sample(leader, nowMs, false, options.clock, REPORT_MS / 2);
     if (stamp !== undefined) outbox.add(leader, stamp);
-    this.#wakeIn(DEPARTURES_MS);
+    this.#wakeIn(REPORT_MS);
   }
 }

@@ -60,7 +60,7 @@ export class Loop implements LoopControl {
 
   start(): void {
     const { parts } = this;
-    if (parts.checkpointLost) parts.applier.hold(true);
+    if (parts.checkpointLost) parts.applier.setPaused(true);
     parts.repair.start();
     parts.membership.updatePeers(parts.configuration);
     parts.options.network.start(this.#input);
@@ -157,7 +157,7 @@ export class Loop implements LoopControl {
     if (appliedIndex > applied) {
       engine.appliedTo(appliedIndex);
       parts.log.setApplied(appliedIndex, parts.configuration);
-      if (parts.forwarder.hasDepartureNews) this.wake();
+      if (parts.forwarder.reports.isUrgent) this.wake();
     }
     // Reporting a lag slows the clients of all members. Do not report one if apply only waits for
     // the disk, or if no client here would notice it.

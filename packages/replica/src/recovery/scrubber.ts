@@ -169,6 +169,6 @@ export class Scrubber {
     }
     this.#checkpointDamage = '';
     host.discardCheckpoint();
-    host.applier.hold(true);
+    host.applier.setPaused(true);
   }
 }

@@ -32,7 +32,7 @@ export class Applier {
   #hasCommands = false;
   #onlyRenews = false;
   /** Apply is suspended, for example while a snapshot is installed. */
-  #held = false;
+  #isPaused = false;
   #startedMs = 0;
   #endMs = 0;
   #chargedMs = 0;
@@ -67,8 +67,8 @@ export class Applier {
     return this.#entry !== undefined;
   }
 
-  hold(held: boolean): void {
-    this.#held = held;
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
   }
 
   /**
@@ -105,7 +105,7 @@ export class Applier {
 
   #beginNext(backlogBytesMax: number): boolean {
     const entry = this.#queue.first;
-    if (entry === undefined || this.#held) return false;
+    if (entry === undefined || this.#isPaused) return false;
     const writer = this.#options.writer();
     if (writer.backlogBytes > backlogBytesMax) return false;
     this.#queue.shift();
@@ -148,6 +148,6 @@ export class Applier {
     this.#configuration = configuration;
     while (this.#queue.length > 0 && this.#queue.first!.index <= index) this.#queue.shift();
     this.#entry = undefined;
-    this.#held = false;
+    this.#isPaused = false;
   }
 }

@@ -1,20 +1,22 @@
-// Only a command's member knows whether its caller still waits, so it tells the leader.
+// Only a command's origin knows whether its caller still waits, so it reports that to the leader.
 import { BinaryReader, BinaryWriter, type Incarnation, type Sequence } from '@lockstep/model';
+import type { CallerState } from '@lockstep/model/internal';
 
 /** The name of that gossip. */
 export const DEPARTURES = ':departures';
 
+/** Stands for a connection that is open, or whose commands do not depend on each other. */
+export const NO_PIPELINE = 0;
 /** Stands for a pipeline that has lost a command. */
 export const BROKEN = Number.POSITIVE_INFINITY;
 
 export interface Doubt {
-  /** Its closed connection's first pending sequence, `BROKEN`, or else 0. */
+  readonly state: CallerState;
+  /** Its closed connection's first pending sequence, `BROKEN` or `NO_PIPELINE`. */
   readonly pipeline: number;
-  /** It is late, and its caller is known to have gone. */
-  readonly hasDeparted: boolean;
-  /** It has departed, but has only waited behind other requests in a healthy member. */
-  readonly mayTake: boolean;
 }
+
+export const NO_DOUBT: Doubt = { state: 'waiting', pipeline: NO_PIPELINE };
 
 /** All of a member's pending commands whose callers may have given up. */
 export interface Departures {
@@ -23,31 +25,49 @@ export interface Departures {
 }
 
 export const isSameDoubt = (a: Doubt | undefined, b: Doubt | undefined): boolean =>
-  a?.pipeline === b?.pipeline && a?.hasDeparted === b?.hasDeparted && a?.mayTake === b?.mayTake;
+  a?.pipeline === b?.pipeline && a?.state === b?.state;
 
-/** 0.7.0 sends and reads only the positive sequences. */
+// A report is a list of 64-bit floats, and the first is the incarnation. Release 0.7.0 knows only
+// the state `departed-in-fault`, and takes each further number for the sequence of such a command.
+// So whatever it must ignore is negative, and matches no sequence. A command has three numbers:
+//
+//   state               first       second             third
+//   doubted             -sequence   hidden(pipeline)   hidden(0)
+//   departed            -sequence   hidden(pipeline)   hidden(1)
+//   departed-in-fault   sequence    hidden(pipeline)   hidden(0)
+
+/** Turns 0, 1, 2 into -1, -2, -3, and back. */
+const hidden = (number: number): number => -1 - number;
+
 export function encodeDepartures({ incarnation, doubted }: Departures): Uint8Array {
   const writer = new BinaryWriter(8 + 24 * doubted.size).f64(incarnation);
-  for (const [sequence, { pipeline, hasDeparted, mayTake }] of doubted) {
-    writer.f64(hasDeparted && !mayTake ? sequence : -sequence);
-    writer.f64(-1 - pipeline).f64(-1 - Number(mayTake));
+  for (const [sequence, { state, pipeline }] of doubted) {
+    writer.f64(state === 'departed-in-fault' ? sequence : -sequence);
+    writer.f64(hidden(pipeline)).f64(hidden(state === 'departed' ? 1 : 0));
   }
   return writer.take();
 }
 
 export function decodeDepartures(payload: Uint8Array): Departures {
   const reader = new BinaryReader(payload);
-  const numbers = Array.from({ length: payload.length >> 3 }, () => reader.f64());
+  const [incarnation = 0, ...numbers] = Array.from({ length: payload.length >> 3 }, () =>
+    reader.f64(),
+  );
+  const hasOnlySequences = numbers.every((number) => number > 0);
+  return { incarnation, doubted: hasOnlySequences ? fromSequences(numbers) : fromTriples(numbers) };
+}
+
+/** As 0.7.0 sends it. */
+const fromSequences = (sequences: readonly Sequence[]): Departures['doubted'] =>
+  new Map(sequences.map((one) => [one, { state: 'departed-in-fault', pipeline: NO_PIPELINE }]));
+
+function fromTriples(numbers: readonly number[]): Departures['doubted'] {
   const doubted = new Map<Sequence, Doubt>();
-  const width = numbers[2]! < 0 ? 3 : 1;
-  for (let at = 1; at + width <= numbers.length; at += width) {
-    const [sequence = 0, pipeline = -1, flag = -1] = numbers.slice(at, at + width);
-    const mayTake = flag < -1;
-    doubted.set(Math.abs(sequence), {
-      pipeline: -1 - pipeline,
-      hasDeparted: sequence > 0 || mayTake,
-      mayTake,
-    });
+  for (let at = 0; at + 3 <= numbers.length; at += 3) {
+    const [first, second, third] = [numbers[at]!, numbers[at + 1]!, numbers[at + 2]!];
+    let state: CallerState = first > 0 ? 'departed-in-fault' : 'doubted';
+    if (hidden(third) > 0) state = 'departed';
+    doubted.set(Math.abs(first), { state, pipeline: hidden(second) });
   }
-  return { incarnation: numbers[0] ?? 0, doubted };
+  return doubted;
 }

@@ -10,10 +10,10 @@ import {
   type Sequence,
   type Term,
 } from '@lockstep/model';
-import { type Arrival, countLate, LATE_MS, NONE, withItem } from '@lockstep/model/internal';
+import { type Arrival, countLate, NONE, RUN_SPAN_MS, withItem } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import type { Caller, CommandWaiter } from '../contract.ts';
-import { BROKEN, type Departures, type Doubt, isSameDoubt } from './departures.ts';
+import type { CommandWaiter } from '../contract.ts';
+import { CallerReports } from './caller-reports.ts';
 import { type PendingCommand, PendingCommands } from './pending-commands.ts';
 
 /** The leader to which this member's commands are sent. */
@@ -27,14 +27,6 @@ interface Target {
 const NOBODY: Target = { leader: NO_MEMBER, link: 0, term: 0 };
 
 const CLEAN_UP: CommandWaiter = { applied: () => {}, failed: () => {} };
-
-/** The commands of a run share one arrival, so they must have arrived this close together. */
-const RUN_SPAN_MS = 25;
-
-/** How often the callers of pending commands are checked. */
-export const DEPARTURES_MS = 10;
-/** A caller that closes this soon has not timed out and retried: it has sent and exited. */
-const EXIT_MS = 25;
 
 /** Which departed callers' commands lose their bodies. `takers` spares those that take nothing. */
 export type Withdrawal = 'all' | 'takers' | 'none';
@@ -50,8 +42,7 @@ const areApart = (a: Arrival, b: Arrival): boolean =>
  */
 export class Forwarder {
   readonly pending = new PendingCommands();
-  /** Whether a waiting caller's command was late when the callers were last checked. */
-  hasLate = false;
+  readonly reports = new CallerReports(this.pending);
   readonly #member: MemberId;
   readonly #bytesMax: number;
   #incarnation: Incarnation;
@@ -68,11 +59,6 @@ export class Forwarder {
   #refused = false;
   /** This member stops or was removed, so it numbers no commands and ignores their results. */
   #over = false;
-  /** Pipelines that have lost a command. */
-  readonly #broken = new WeakSet<object>();
-  /** What the target knows. Undefined if that is nothing, or if it may have missed something. */
-  #reported: Departures | undefined;
-  #departuresDueMs = 0;
 
   constructor(member: MemberId, incarnation: Incarnation, bytesMax: number) {
     this.#member = member;
@@ -110,9 +96,7 @@ export class Forwarder {
   ): Sequence {
     const sequence = this.pending.push(command, waiter, deadlineMs, arrival);
     if (!deferred) this.flush();
-    // The leader must hear of a doubt before it gets the command.
-    const isOld = arrival !== undefined && arrival.earliestMs + LATE_MS < this.#departuresDueMs;
-    if (isOld || waiter?.caller?.isGone) this.#departuresDueMs = 0;
+    this.reports.submitted(waiter?.caller, arrival);
     return sequence;
   }
 
@@ -147,8 +131,8 @@ export class Forwarder {
     this.#next = this.pending.first;
     this.#bytesSent = 0;
     this.#refused = false;
-    this.#reported = undefined;
-    this.#departuresDueMs = 0;
+    this.reports.forgetReport();
+    this.reports.checkAtOnce();
     this.#progressMs = nowMs;
   }
 
@@ -194,60 +178,15 @@ export class Forwarder {
 
   #withdrawIfLate(command: PendingCommand, lateBeforeMs: number, withdrawal: Withdrawal): void {
     const caller = command.caller!;
-    const followsGap = caller.pipeline !== undefined && this.#broken.has(caller.pipeline);
+    const followsHole = this.reports.followsHole(caller);
     const isJudged = withdrawal === 'none' || (withdrawal === 'takers' && caller.takesNothing);
     const isWithdrawn =
       !isJudged && !caller.isReading && command.arrival.earliestMs <= lateBeforeMs;
-    // A command that has timed out leaves a gap too.
-    if (!isWithdrawn && !followsGap && command.command.length > 0) return;
+    // A command that has timed out leaves a hole too.
+    if (!isWithdrawn && !followsHole && command.command.length > 0) return;
     probe('command of a departed caller withdrawn');
-    this.dropped(caller);
+    this.reports.lost(caller);
     this.pending.empty(command);
-  }
-
-  /** A command of that caller was not applied. If it has closed, none of its later ones will be. */
-  dropped(caller: Caller | undefined): void {
-    if (caller?.isGone && caller.pipeline !== undefined) this.#broken.add(caller.pipeline);
-  }
-
-  /** The leader holds back a closed connection's commands until it hears of the earlier ones. */
-  get hasDepartureNews(): boolean {
-    return this.#departuresDueMs === 0 && this.#reported !== undefined;
-  }
-
-  /** The doubted callers' commands, unless the target knows them already. */
-  takeDepartures(nowMs: number, silentAgeMs: number, disruptedMs: number): Departures | undefined {
-    if (nowMs < this.#departuresDueMs) return undefined;
-    this.#departuresDueMs = nowMs + DEPARTURES_MS;
-    const doubted = new Map<Sequence, Doubt>();
-    this.hasLate = false;
-    const firsts = new Map<object, Sequence>();
-    for (let sequence = this.pending.first; sequence < this.pending.next; sequence++) {
-      const { caller, waiter, arrival } = this.pending.get(sequence)!;
-      if (caller === undefined) continue;
-      // Without a waiter, it is past its deadline.
-      const isGone = caller.isGone || waiter === undefined;
-      const pipeline = caller.isGone ? caller.pipeline : undefined;
-      if (pipeline && this.#broken.has(pipeline)) firsts.set(pipeline, BROKEN);
-      const ageMs = nowMs - arrival.earliestMs;
-      this.hasLate ||= !isGone && ageMs > LATE_MS;
-      const isDoubted = isGone ? ageMs > EXIT_MS : caller.timesOutSilently && ageMs >= silentAgeMs;
-      if (pipeline && isDoubted && !firsts.has(pipeline)) firsts.set(pipeline, sequence);
-      if (!isDoubted && !(pipeline && firsts.has(pipeline))) continue;
-      const hasDeparted = isGone && !caller.isReading && ageMs > LATE_MS;
-      const mayTake = hasDeparted && arrival.earliestMs > disruptedMs;
-      doubted.set(sequence, {
-        pipeline: pipeline ? firsts.get(pipeline)! : 0,
-        hasDeparted,
-        mayTake,
-      });
-    }
-    const known = this.#reported;
-    const departures = { incarnation: this.#incarnation, doubted };
-    this.#reported = doubted.size === 0 ? undefined : departures;
-    if (known === undefined) return this.#reported;
-    const isKnown = [...doubted].every(([at, doubt]) => isSameDoubt(doubt, known.doubted.get(at)));
-    return doubted.size > 0 && isKnown ? undefined : departures;
   }
 
   arrivalOf(run: Run): Arrival {
@@ -298,8 +237,8 @@ export class Forwarder {
     this.#bytesSent = Math.max(0, this.#bytesSent - command.length);
     if (this.#next < pending.first) this.#next = pending.first;
     const reason = outcome.kind === 'void' ? outcome.reason : undefined;
-    if (this.#reported?.doubted.has(sequence)) this.#departuresDueMs = 0;
-    if (reason === 'overtaken' || reason === 'empty') this.dropped(caller);
+    this.reports.ended(sequence);
+    if (reason === 'overtaken' || reason === 'empty') this.reports.lost(caller);
     if (reason === 'overtaken') countLate(caller?.isGone || !waiter ? 'departed' : 'refused');
     else if (reason === 'empty' && waiter !== undefined) countLate('withdrawn');
     if (waiter === undefined) caller?.appliedLate?.(outcome);
@@ -315,7 +254,7 @@ export class Forwarder {
     if (pending.first <= sequence && pending.count > 0) probe('outcomes hidden by a snapshot');
     while (pending.first <= sequence && pending.count > 0) {
       const { waiter, caller } = pending.shift();
-      this.dropped(caller);
+      this.reports.lost(caller);
       waiter?.failed(error);
       caller?.skipped?.();
     }
@@ -373,17 +312,17 @@ export class Forwarder {
     this.abandon('NOT_READY');
   }
 
-  /** Fails all commands: with UNKNOWN_OUTCOME if a leader may hold them, otherwise with `code`. */
+  /** Fails all commands: with UNKNOWN_OUTCOME if a leader may have them, otherwise with `code`. */
   abandon(code: 'NOT_READY' | 'STOPPING', beforeWaiters?: () => void): void {
     this.#over ||= code === 'STOPPING';
     this.#next = 1;
     this.#firstDeferred = 1;
     this.#expired = 1;
     this.#bytesSent = 0;
-    this.#reported = undefined;
+    this.reports.forgetReport();
     const abandoned = this.pending.reset();
     beforeWaiters?.();
-    for (const { caller } of abandoned) this.dropped(caller);
+    for (const { caller } of abandoned) this.reports.lost(caller);
     for (const { waiter, isSent } of abandoned) {
       waiter?.failed(new LockstepError(isSent ? 'UNKNOWN_OUTCOME' : code));
     }

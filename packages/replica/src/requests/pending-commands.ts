@@ -14,7 +14,7 @@ export interface PendingCommand {
   readonly arrival: Arrival;
   /** Monotonic time at which the request times out. */
   readonly deadlineMs: number;
-  /** True once any leader may hold a copy with its body: the outcome is then unknown. */
+  /** True once any leader may have a copy with its body: the outcome is then unknown. */
   isSent: boolean;
 }
 
@@ -44,7 +44,7 @@ export class PendingCommands {
     return this.#next - this.#first;
   }
 
-  /** Bytes of the bodies held for resending. */
+  /** Bytes of the bodies kept for resending. */
   get bytes(): number {
     return this.#bytes;
   }

@@ -55,7 +55,7 @@ export class Proposer {
   #commands: readonly Uint8Array[] = NONE;
   #tick = false;
   #term: Term = 0;
-  /** Size and time of the last entry that held members' commands. */
+  /** Size and time of the last entry that had members' commands. */
   readonly lastEntry = { commands: 0, madeMs: 0 };
 
   constructor(member: MemberId, queue: RunQueue, unreachable: () => LogEntry['unreachable']) {
@@ -137,12 +137,12 @@ export class Proposer {
   }
 
   /**
-   * Proposes everything gathered. `held`: back-pressure lets only renewals and leader's commands
+   * Proposes everything gathered. With `delaysRuns`, only renewals and the leader's commands get
    * through. Returns how many entries were made.
    */
-  propose(engine: Engine, times: () => EntryTimes, held: boolean, nowMs: number): number {
+  propose(engine: Engine, times: () => EntryTimes, delaysRuns: boolean, nowMs: number): number {
     for (let count = 0; ; count++) {
-      const batch = held ? undefined : this.queue.next(nowMs);
+      const batch = delaysRuns ? undefined : this.queue.next(nowMs);
       const hasOther = this.#renewals.length > 0 || this.#commands.length > 0 || this.#tick;
       if (batch === undefined && !hasOther) return count;
       const entry = this.#build(times(), batch);

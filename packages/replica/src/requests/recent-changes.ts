@@ -1,22 +1,24 @@
-import type { Index, LogEntry, MemberId, Run } from '@lockstep/model';
-import { type Arrival, LATE_MS, Queue } from '@lockstep/model/internal';
+import type { Index, MemberId, Run } from '@lockstep/model';
+import {
+  type Arrival,
+  CLOCK_DRIFT,
+  CLOCK_MARGIN_MS,
+  DRIFT_FREE_MS,
+  hasDeparted,
+  Queue,
+  undoes,
+} from '@lockstep/model/internal';
 import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
 import { type Protector, protect } from '@lockstep/state-machine/internal';
 import { type Change, ChangeRing, type Place } from './change-ring.ts';
 import type { Doubt } from './departures.ts';
 
-/** Covers the error of comparing two members' times. */
-const MARGIN_MS = LATE_MS / 2;
-/** Two members' clocks may differ in speed by this much. */
-const DRIFT = 0.25;
-/** The margins cover the drift of this much time. */
-const DRIFT_FREE_MS = 1000;
+/** Only the leader that proposed a change knows when its request arrived. */
+const UNDATED = Number.NEGATIVE_INFINITY;
 
 /** The times are on this member's clock. */
 export interface DatedRun extends Arrival, Doubt {
   readonly run: Run;
-  /** Its callers may have given up. */
-  readonly isDoubted: boolean;
 }
 
 /** What the last entries have changed. Every member keeps this, because it may lead next. */
@@ -76,7 +78,7 @@ export class RecentChanges implements Protector {
       const isIn = run.origin === origin && sequence < run.first + run.commands.length;
       if (isIn && proposed.first!.index === index) return earliestMs;
     }
-    return Number.NEGATIVE_INFINITY;
+    return UNDATED;
   }
 
   value(hash: number): void {
@@ -88,57 +90,69 @@ export class RecentChanges implements Protector {
   }
 
   /**
-   * What has changed since each of an origin's runs arrived; undefined for one that is not judged.
-   * A connection's commands keep their order, so the origin's own changes count only if their
-   * requests arrived later. After a freeze, arrivals do not show which came first.
+   * The changes that are newer than each of an origin's runs. The first `count` keys concern a run,
+   * or `all` possible ones if this member does not remember that far back.
+   *
+   * Another origin's change is newer if it reached the log after the run arrived. The origin's own
+   * changes are mostly a pipeline's earlier commands, so they are newer only if their requests
+   * arrived later. Arrivals do not show that after a fault, or to a new leader. An own hold is then
+   * newer if it reached the log after the run was read.
    */
   since(
     origin: MemberId,
-    runs: readonly (DatedRun | undefined)[],
+    runs: readonly DatedRun[],
     isStrict: boolean,
     nowMs: number,
-  ): Pick<NonNullable<LogEntry['newer']>, 'keys' | 'counts'> {
-    const late = runs.filter((run) => run !== undefined);
-    // Each run's keys include those of the runs before it here.
-    late.sort(
-      (a, b) =>
-        +a.hasDeparted - +b.hasDeparted || b.earliestMs - a.earliestMs || b.latestMs - a.latestMs,
-    );
-    const oldest = late.reduce((index, run) => Math.min(index, run.index), Infinity);
+  ): { keys: number[]; counts: Map<DatedRun, number | 'all'> } {
+    const needsValues = ({ state }: DatedRun): boolean =>
+      isStrict || undoes(state, 'replacesValue');
+    const oldest = runs.reduce((index, run) => Math.min(index, run.index), Infinity);
     const holds = this.#holds.after(oldest);
-    const values = isStrict || late.at(-1)!.hasDeparted ? this.#values.after(oldest) : [];
-    const [[otherHolds, ownHolds], [otherValues, ownValues]] = [
-      byOrigin(holds, origin),
-      byOrigin(values, origin),
-    ];
-    // Only the leader that proposed a change knows when its request arrived.
-    const undatedHolds = ownHolds.filter(({ arrivedMs }) => arrivedMs === Number.NEGATIVE_INFINITY);
+    const values = runs.some(needsValues) ? this.#values.after(oldest) : [];
+    const [otherHolds, ownHolds] = byOrigin(holds, origin);
+    const [otherValues, ownValues] = byOrigin(values, origin);
+    const undatedHolds = ownHolds.filter(({ arrivedMs }) => arrivedMs === UNDATED);
     const keys = new Set<number>();
-    const counts = new Map<DatedRun | undefined, number | 'all'>();
+    const counts = new Map<DatedRun, number | 'all'>();
+    /** Moves the newest changes to `keys`. Each run inherits the keys of the runs before it. */
     const list = (changes: Change[], isNewer: (change: Change) => boolean): void => {
       while (changes.length > 0 && isNewer(changes.at(-1)!)) keys.add(changes.pop()!.hash);
     };
-    for (const run of late) {
-      const { earliestMs, index, isDoubted, hasDeparted } = run;
-      const sinceMs = earliestMs - DRIFT * Math.max(0, nowMs - earliestMs - DRIFT_FREE_MS);
-      const isAfter = (change: Pick<Change, 'index' | 'ms'>, marginMs = 0): boolean =>
-        change.index > index && change.ms > sinceMs - marginMs;
-      const arrivedLater = ({ arrivedMs }: Change): boolean => arrivedMs > earliestMs + MARGIN_MS;
-      const hasValues = isStrict || hasDeparted;
+    for (const run of runs.toSorted(byFewestNewer)) {
+      const { state } = run;
+      const isAfter = loggedAfterArrival(run, nowMs);
+      const isAfterRead = (change: Change, marginMs = 0): boolean =>
+        isAfter(change) && change.ms > run.latestMs + marginMs;
+      const arrivedLater = ({ arrivedMs }: Change): boolean =>
+        arrivedMs > run.earliestMs + CLOCK_MARGIN_MS;
       list(otherHolds, isAfter);
-      if (hasDeparted && !run.mayTake)
-        list(holds, (change) => isAfter(change) && change.ms > run.latestMs);
-      if (hasValues) list(otherValues, (change) => isAfter(change, MARGIN_MS));
-      if (isDoubted) list(ownHolds, arrivedLater);
-      if (isDoubted)
-        list(undatedHolds, (change) => isAfter(change) && change.ms > run.latestMs + MARGIN_MS);
-      if (hasDeparted) list(ownValues, arrivedLater);
+      if (state === 'departed-in-fault') list(holds, isAfterRead);
+      if (needsValues(run)) list(otherValues, (change) => isAfter(change, CLOCK_MARGIN_MS));
+      if (state !== 'waiting') {
+        list(ownHolds, arrivedLater);
+        list(undatedHolds, (change) => isAfterRead(change, CLOCK_MARGIN_MS));
+      }
+      if (hasDeparted(state)) list(ownValues, arrivedLater);
       const isUnknown =
-        isAfter(this.#holds.forgotten) || (hasValues && isAfter(this.#values.forgotten));
+        isAfter(this.#holds.forgotten) || (needsValues(run) && isAfter(this.#values.forgotten));
       counts.set(run, isUnknown ? 'all' : keys.size);
     }
-    return { keys: [...keys], counts: runs.map((run) => counts.get(run) ?? 'not-late') };
+    return { keys: [...keys], counts };
   }
+}
+
+const byFewestNewer = (a: DatedRun, b: DatedRun): number =>
+  Number(hasDeparted(a.state)) - Number(hasDeparted(b.state)) ||
+  b.earliestMs - a.earliestMs ||
+  b.latestMs - a.latestMs;
+
+/** The arrival was measured on another clock, so this errs towards an earlier one by its drift. */
+function loggedAfterArrival(
+  { earliestMs, index }: Arrival,
+  nowMs: number,
+): (change: Pick<Change, 'index' | 'ms'>, marginMs?: number) => boolean {
+  const sinceMs = earliestMs - CLOCK_DRIFT * Math.max(0, nowMs - earliestMs - DRIFT_FREE_MS);
+  return (change, marginMs = 0) => change.index > index && change.ms > sinceMs - marginMs;
 }
 
 /** The others' changes in the order of the log, and that origin's in the order of their arrival. */

@@ -8,23 +8,33 @@ import {
   probe,
   type Run,
 } from '@lockstep/model';
-import { type Arrival, LATE_MS, NONE, SINCE, withItem } from '@lockstep/model/internal';
+import {
+  type Arrival,
+  awaitsReport,
+  CLOSE_MS,
+  FRESH_MS,
+  hasDeparted,
+  LAGGING_MS_MAX,
+  LATE_MS,
+  NONE,
+  undoes,
+  withItem,
+} from '@lockstep/model/internal';
 import type { StateMachine } from '@lockstep/state-machine';
-import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
-import { BROKEN, type Departures, type Doubt, isSameDoubt } from './departures.ts';
+import { BROKEN, type Departures, isSameDoubt, NO_DOUBT, NO_PIPELINE } from './departures.ts';
+import { listNewer, ruleOf } from './newer-lists.ts';
 import { NEVER_LATE } from './pending-commands.ts';
 import type { DatedRun, RecentChanges } from './recent-changes.ts';
 
-/** What a member has said within this time counts as up to date. */
-const FRESH_MS = LATE_MS / 2;
-/** A caller closes before it retries elsewhere. Its first member reports that within this time. */
-const CLOSE_MS = 25;
-/** A link that stays slow is never up to date, so its runs wait only this long for that. */
-const LAGGING_MS_MAX = 1000;
-
-type News = 'known' | 'due' | 'awaited' | 'obsolete';
-
-const NO_DOUBT: Doubt = { pipeline: 0, hasDeparted: false, mayTake: false };
+/** What the leader does with a queued run while it fills an entry. */
+type Step =
+  | 'propose'
+  /** This run and its origin's later ones wait. Other origins' runs pass them. */
+  | 'delay origin'
+  /** The entry ends before this run. */
+  | 'delay all'
+  /** It is applied already, or its origin will send it again. */
+  | 'discard';
 
 export interface RunQueueOptions {
   readonly changes: RecentChanges;
@@ -51,9 +61,42 @@ export interface Batch {
   readonly newer: LogEntry['newer'];
 }
 
+/** The entry that is being filled. */
+class Draft {
+  runs: readonly Queued[] = NONE;
+  judged: Set<Queued> | undefined;
+  /** No run in the log or in this entry was received after this. */
+  frontierMs: number;
+  #hasSeveralOrigins = false;
+  #bytes = 0;
+  #commands = 0;
+
+  constructor(frontierMs: number) {
+    this.frontierMs = frontierMs;
+  }
+
+  hasOtherOriginThan(origin: MemberId): boolean {
+    return this.#hasSeveralOrigins || (this.runs[0]?.run.origin ?? origin) !== origin;
+  }
+
+  /** False if the entry is full. Its first run always fits. */
+  addIfFits(queued: Queued, isJudged: boolean): boolean {
+    const { commands, origin } = queued.run;
+    for (const command of commands) this.#bytes += command.length + 8;
+    this.#commands += commands.length;
+    const isFull = this.#bytes > LIMITS.entryBytesMax || this.#commands > LIMITS.entryCommandsMax;
+    if (isFull && this.runs.length > 0) return false;
+    if (isJudged) this.judged = (this.judged ?? new Set<Queued>()).add(queued);
+    this.#hasSeveralOrigins = this.hasOtherOriginThan(origin);
+    this.runs = withItem(this.runs, queued);
+    this.frontierMs = Math.max(this.frontierMs, queued.receivedMs);
+    return true;
+  }
+}
+
 /**
  * The runs that wait on the leader for an entry. If a run's callers are doubted, its entry lists
- * the newer changes that it must not undo. See docs/internals/late-requests.md.
+ * the newer changes that it must not undo. The model's late/rules.ts explains why.
  */
 export class RunQueue {
   readonly #options: RunQueueOptions;
@@ -63,7 +106,7 @@ export class RunQueue {
   #frontierMs = Number.NEGATIVE_INFINITY;
   /** The same for each origin. */
   readonly #receivedMs = new Map<MemberId, number>();
-  /** The last entry that may hold commands. */
+  /** The last entry that may have commands. */
   lastIndex: Index = 0;
 
   constructor(options: RunQueueOptions) {
@@ -89,10 +132,8 @@ export class RunQueue {
       index,
       link,
       receivedMs,
-      isDoubted: false,
-      hasDeparted: false,
-      mayTake: false,
-      pipeline: 0,
+      state: 'waiting',
+      pipeline: NO_PIPELINE,
       dueMs: receivedMs,
     };
     // A former incarnation's runs would wait for news that never comes.
@@ -126,8 +167,9 @@ export class RunQueue {
         kept.fill(EMPTY_BYTES);
       }
       const run = { origin, incarnation, first: first + from, commands: kept };
+      // A command without a body needs no judging.
       const isDoubted = doubt !== undefined && doubt.pipeline !== BROKEN;
-      parts.push({ ...queued, run, isDoubted, ...(isDoubted ? doubt : NO_DOUBT) });
+      parts.push({ ...queued, run, ...(isDoubted ? doubt : NO_DOUBT) });
       from = to;
     }
     return parts;
@@ -147,130 +189,93 @@ export class RunQueue {
     this.#options.changes.proposed(runs, index, this.#options.state().appliedIndex);
   }
 
-  /**
-   * The runs that may be proposed now. They stay queued until `proposed`. The leader must have
-   * applied all earlier entries before it can list what has overtaken a run.
-   */
+  /** The runs that may be proposed now. They stay queued until `proposed`. */
   next(nowMs: number): Batch | undefined {
     if (this.#queue.length === 0) return undefined;
-    let runs: readonly Queued[] = NONE;
-    let judged: (Queued | undefined)[] | undefined;
-    let waiting: readonly MemberId[] = NONE;
-    const isKnown = this.#options.state().appliedIndex >= this.lastIndex;
-    let frontierMs = this.#frontierMs;
-    let isAlone = true;
-    let bytesLeft: number = LIMITS.entryBytesMax;
-    let commandsLeft: number = LIMITS.entryCommandsMax;
+    const draft = new Draft(this.#frontierMs);
+    let delayed: readonly MemberId[] = NONE;
     for (const queued of this.#queue) {
-      const { run, earliestMs, receivedMs, isDoubted, hasDeparted } = queued;
-      const { origin } = run;
-      // The log may hold its retry.
-      const isLate = Math.max(frontierMs, receivedMs) - earliestMs > LATE_MS;
-      let news = isLate || isDoubted ? this.#news(queued, nowMs) : 'known';
-      if (news === 'obsolete') this.#queue = this.#queue.filter((other) => other !== queued);
-      if (news === 'obsolete' || waiting.includes(origin)) continue;
-      const isJudged =
-        (isLate || isDoubted) && (this.#isStrict ? isLate || hasDeparted : isDoubted);
-      if (news === 'known' && isLate && !isJudged)
-        news = this.#newsSinceOthers(queued, runs, nowMs);
-      if (news === 'due') break;
-      const isSame = origin === (runs[0] ?? queued).run.origin;
-      // The strict rule does not see what other origins change within the entry.
-      const awaitsLog =
-        (isJudged || isDoubted) && !(isKnown && ((isAlone && isSame) || this.#judgesHolds));
-      if (news === 'awaited' || awaitsLog) {
-        if (news === 'known' && runs.length === 0) break;
-        waiting = withItem(waiting, origin);
-        continue;
+      const { origin } = queued.run;
+      // Its caller may have timed out and repeated it, so the repeat may already be in the log.
+      const isLate = Math.max(draft.frontierMs, queued.receivedMs) - queued.earliestMs > LATE_MS;
+      let step: Step = 'propose';
+      if (awaitsReport(queued.state, isLate)) {
+        this.#postponeIfOriginIsSilent(queued, nowMs);
+        step = this.#waitForReport(queued, nowMs);
       }
-      for (const command of run.commands) bytesLeft -= command.length + 8;
-      commandsLeft -= run.commands.length;
-      if ((bytesLeft < 0 || commandsLeft < 0) && runs.length > 0) break;
-      if (isJudged) {
-        judged ??= [];
-        judged[runs.length] = queued;
-      }
-      runs = withItem(runs, queued);
-      isAlone &&= isSame;
-      frontierMs = Math.max(frontierMs, receivedMs);
+      if (step === 'discard') this.#queue = this.#queue.filter((other) => other !== queued);
+      if (step === 'discard' || delayed.includes(origin)) continue;
+      const isJudged = this.#isJudged(queued, isLate);
+      if (step === 'propose' && (isJudged || queued.state !== 'waiting'))
+        step = this.#waitForApply(queued, draft);
+      else if (step === 'propose' && isLate) step = this.#waitForClose(queued, draft, nowMs);
+      if (step === 'delay origin') delayed = withItem(delayed, origin);
+      else if (step === 'delay all' || !draft.addIfFits(queued, isJudged)) break;
     }
-    return runs.length === 0
-      ? undefined
-      : { runs, newer: judged && this.#newer(runs, judged, nowMs) };
+    const { runs, judged } = draft;
+    if (runs.length === 0) return undefined;
+    const options = this.#options;
+    return {
+      runs,
+      newer: judged && listNewer(options.changes, options.state(), runs, judged, nowMs),
+    };
   }
 
-  /** Whether the origin has said who still waits, and what became of their earlier commands. */
-  #news(queued: Queued, nowMs: number): News {
-    const { run, link, receivedMs, pipeline } = queued;
+  /** Whether apply compares the run's commands with newer changes. */
+  #isJudged({ state }: Queued, isLate: boolean): boolean {
+    if (state === 'waiting' && !isLate) return false;
+    if (ruleOf(this.#options.state()) === 'strict') return isLate || hasDeparted(state);
+    return undoes(state, 'endsHold');
+  }
+
+  #isOriginSilent({ run, link, receivedMs }: Queued, nowMs: number): boolean {
     const stampedMs = this.#options.stampedMs(run.origin, link);
+    return stampedMs !== undefined && stampedMs < Math.min(receivedMs, nowMs - FRESH_MS);
+  }
+
+  /** A member that thaws sends frames before it has read its clients' sockets. Give it time. */
+  #postponeIfOriginIsSilent(queued: Queued, nowMs: number): void {
+    if (this.#isOriginSilent(queued, nowMs))
+      queued.dueMs = nowMs + Math.min(FRESH_MS, nowMs - queued.receivedMs);
+  }
+
+  /** The origin must have said who still waits, and what became of their earlier commands. */
+  #waitForReport(queued: Queued, nowMs: number): Step {
+    const { run, link, pipeline, dueMs } = queued;
     const applied = this.#options.state().lastSequence(run.origin, run.incarnation);
-    // A live origin resends on its new connection.
-    if (stampedMs === undefined || run.first + run.commands.length <= applied + 1)
-      return 'obsolete';
-    if (stampedMs < Math.min(receivedMs, nowMs - FRESH_MS)) {
-      // A member that thaws sends frames before it has read its clients' sockets.
-      queued.dueMs = nowMs + Math.min(FRESH_MS, nowMs - receivedMs);
-      return 'awaited';
-    }
-    return nowMs < queued.dueMs || (pipeline > 0 && pipeline <= applied) ? 'awaited' : 'known';
+    const isDisconnected = this.#options.stampedMs(run.origin, link) === undefined;
+    if (isDisconnected || run.first + run.commands.length <= applied + 1) return 'discard';
+    if (this.#isOriginSilent(queued, nowMs) || nowMs < dueMs) return 'delay origin';
+    // The report is older than the outcome of the pipeline's first command.
+    const mayFollowHole = pipeline !== NO_PIPELINE && pipeline <= applied;
+    return mayFollowHole ? 'delay origin' : 'propose';
+  }
+
+  /** The leader must have applied all earlier entries before it can list what is newer. */
+  #waitForApply({ run }: Queued, draft: Draft): Step {
+    const state = this.#options.state();
+    // Only the rule for holds sees what other origins change within the entry.
+    const needsOwnEntry = draft.hasOtherOriginThan(run.origin) && ruleOf(state) !== 'holds';
+    if (state.appliedIndex >= this.lastIndex && !needsOwnEntry) return 'propose';
+    return draft.runs.length === 0 ? 'delay all' : 'delay origin';
   }
 
   /**
-   * Whether the origin has reported since the other origins' runs, which may hold a retry. While
-   * that news is `due`, later runs wait too, or it would never catch up with them.
+   * For a late run whose callers seem to wait. Any run of another origin may be a retry, whose
+   * caller closed just before. So the origin must have reported since those runs. While that report
+   * is about to come, all later runs wait too, or it would never catch up with them.
    */
-  #newsSinceOthers(queued: Queued, before: readonly Queued[], nowMs: number): News {
+  #waitForClose(queued: Queued, draft: Draft, nowMs: number): Step {
     const { origin } = queued.run;
     const stampedMs = this.#options.stampedMs(origin, queued.link)!;
     const isNewer = (from: MemberId, ms: number): boolean =>
       from !== origin && ms + CLOSE_MS > stampedMs;
     const mayFollowRetry =
-      before.some(({ run, receivedMs }) => isNewer(run.origin, receivedMs)) ||
+      draft.runs.some(({ run, receivedMs }) => isNewer(run.origin, receivedMs)) ||
       [...this.#receivedMs].some(([from, ms]) => isNewer(from, ms));
-    if (!mayFollowRetry) return 'known';
+    if (!mayFollowRetry) return 'propose';
     probe('late run waits for news of a close');
-    if (stampedMs >= nowMs - FRESH_MS) return 'due';
-    return stampedMs < queued.receivedMs + LAGGING_MS_MAX ? 'awaited' : 'known';
-  }
-
-  get #isStrict(): boolean {
-    return this.#options.state().option(LATE_REQUESTS_OPTION) === 'strict';
-  }
-
-  get #judgesHolds(): boolean {
-    return this.#options.state().featureLevel >= SINCE.lateHolds && !this.#isStrict;
-  }
-
-  #newer(
-    runs: readonly Queued[],
-    judged: readonly (Queued | undefined)[],
-    nowMs: number,
-  ): LogEntry['newer'] {
-    probe('late run proposed');
-    const { revision, featureLevel } = this.#options.state();
-    const counts = runs.map((): number | 'all' | 'not-late' => 'not-late');
-    const isDetailed = featureLevel >= SINCE.closedPipelines;
-    const lists = runs.map(({ hasDeparted, mayTake }) =>
-      isDetailed && mayTake
-        ? { start: 0, hasDeparted, mayTake }
-        : { start: 0, hasDeparted: hasDeparted && !mayTake },
-    );
-    let keys: readonly number[] = NONE;
-    // A list's runs inherit each other's keys, so an old request must not precede a departed one.
-    const listOf = ({ run, hasDeparted }: Queued): number =>
-      hasDeparted && this.#judgesHolds ? -run.origin : run.origin;
-    for (const list of new Set(judged.flatMap((queued) => (queued ? listOf(queued) : [])))) {
-      const own = Array.from(judged, (one) => (one && listOf(one) === list ? one : undefined));
-      const origin = Math.abs(list);
-      const since = this.#options.changes.since(origin, own, this.#isStrict, nowMs);
-      for (const [at, count] of since.counts.entries()) {
-        if (count === 'not-late') continue;
-        counts[at] = count;
-        lists[at]!.start = keys.length;
-      }
-      keys = keys.concat(since.keys);
-    }
-    const pipelines = isDetailed ? runs.map((one) => one.pipeline) : undefined;
-    return { revision, keys, counts, runs: this.#judgesHolds ? lists : undefined, pipelines };
+    if (stampedMs >= nowMs - FRESH_MS) return 'delay all';
+    return stampedMs < queued.receivedMs + LAGGING_MS_MAX ? 'delay origin' : 'propose';
   }
 }

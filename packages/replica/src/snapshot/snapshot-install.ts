@@ -58,7 +58,7 @@ export class SnapshotInstall {
 
   #switch(machine: StateMachine, writer: CheckpointWriter): void {
     const host = this.#host;
-    host.applier.hold(true);
+    host.applier.setPaused(true);
     if (host.applier.midEntry) {
       // The current entry ends within a few iterations, and no new one begins.
       host.options.scheduler.post(() => {
@@ -67,7 +67,7 @@ export class SnapshotInstall {
       return;
     }
     if (this.#meta.index < this.#appliedByEngine || this.#overtaken(machine)) {
-      host.applier.hold(host.checkpointLost);
+      host.applier.setPaused(host.checkpointLost);
       host.wake();
       probe('snapshot overtaken by the log');
       this.#done('overtaken by the log');

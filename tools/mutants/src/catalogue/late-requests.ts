@@ -18,7 +18,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/clients/arrivals.ts`,
-        find: 'if (this.#freeze !== undefined) return { ...this.#freeze, latestMs };',
+        find: 'if (backlogStart !== undefined) return { ...backlogStart, latestMs };',
         replace: '',
       },
     ],
@@ -67,8 +67,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['NeverRefused', 'FailoverInvisible'],
     edits: [
       {
-        file: `${REPLICA}/requests/run-queue.ts`,
-        find: "this.#options.state().option(LATE_REQUESTS_OPTION) === 'strict'",
+        file: `${REPLICA}/requests/newer-lists.ts`,
+        find: "cluster.option(LATE_REQUESTS_OPTION) === 'strict'",
         replace: 'true',
       },
     ],
@@ -81,8 +81,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/run-queue.ts`,
-        find: 'isLate || hasDeparted : isDoubted',
-        replace: 'isLate || hasDeparted : true',
+        find: "return undoes(state, 'endsHold');",
+        replace: 'return true;',
       },
     ],
   },
@@ -120,7 +120,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${MACHINE}/transaction/late/late-command.ts`,
-        find: 'if (!this.#mayTake && this.#takes) return true;',
+        find: 'if (this.#forbidsTaking && this.#takes) return true;',
         replace: '',
       },
     ],
@@ -384,8 +384,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['PipelineOrder'],
     edits: [
       {
-        file: `${REPLICA}/requests/forwarder.ts`,
-        find: 'this.#broken.add(caller.pipeline);',
+        file: `${REPLICA}/requests/caller-reports.ts`,
+        find: 'this.#broken.add(pipeline);',
         replace: ';',
       },
     ],
@@ -430,7 +430,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: LATE_EFFECT,
     edits: [
       {
-        file: `${REPLICA}/requests/forwarder.ts`,
+        file: `${REPLICA}/requests/caller-reports.ts`,
         find: 'ageMs >= silentAgeMs',
         replace: 'false',
       },
@@ -443,9 +443,9 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['NeverRefused'],
     edits: [
       {
-        file: `${REPLICA}/requests/forwarder.ts`,
-        find: 'isGone && !caller.isReading',
-        replace: 'isGone',
+        file: `${REPLICA}/requests/caller-reports.ts`,
+        find: 'isGone && caller.isReading === true',
+        replace: 'false',
       },
     ],
   },
@@ -470,7 +470,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
-        find: "if (reason === 'overtaken' || reason === 'empty') this.dropped(caller);",
+        find: "if (reason === 'overtaken' || reason === 'empty') this.reports.lost(caller);",
         replace: '',
       },
     ],
@@ -484,8 +484,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/run-queue.ts`,
-        find: "if (!mayFollowRetry) return 'known';",
-        replace: "return 'known';",
+        find: "if (!mayFollowRetry) return 'propose';",
+        replace: "return 'propose';",
       },
     ],
   },
@@ -495,7 +495,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     scenario: 'short-freeze',
     killedBy: ['OneBeliever'],
     edits: [
-      { file: `${REPLICA}/clients/arrivals.ts`, find: 'this.#polls <= POLLS ||', replace: '' },
+      { file: `${REPLICA}/clients/freeze-watch.ts`, find: 'this.#polls <= POLLS ||', replace: '' },
     ],
   },
   {
@@ -519,7 +519,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/run-queue.ts`,
-        find: 'pipeline > 0 && pipeline <= applied',
+        find: 'pipeline !== NO_PIPELINE && pipeline <= applied',
         replace: 'false',
       },
     ],

@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { type CallerState, undoes } from '@lockstep/model/internal';
 import type {
   ChangeEvent,
   LateCommand,
@@ -32,23 +33,29 @@ export type JudgedTransaction = Transaction & { readonly events: readonly StateE
 const endOf = ({ deadline }: LiveRecord): number => deadline || Number.POSITIVE_INFINITY;
 
 /**
- * Judges one late command by its effects. It must not end or shorten a newer hold. If its caller
- * has gone, it must also not replace a newer value. Unless `mayTake`, it must take nothing.
+ * Finds the effects of one command whose caller may have given up. The model's late/rules.ts says
+ * which of them undo it. Ending a newer hold always does, because a waiting caller has no judge.
  */
 export class LateJudge implements LateCommand {
   readonly #tx: JudgedTransaction;
   readonly #newer: Newer;
-  readonly #hasDeparted: boolean;
-  readonly #mayTake: boolean;
+  readonly #state: CallerState;
   readonly #checked = new Set<ByteString>();
   readonly #merged = new Set<StateEvent | undefined>();
   #takes = false;
 
-  constructor(tx: JudgedTransaction, newer: Newer, hasDeparted: boolean, mayTake: boolean) {
+  constructor(tx: JudgedTransaction, newer: Newer, state: CallerState) {
     this.#tx = tx;
     this.#newer = newer;
-    this.#hasDeparted = hasDeparted;
-    this.#mayTake = mayTake;
+    this.#state = state;
+  }
+
+  get #protectsValues(): boolean {
+    return undoes(this.#state, 'replacesValue');
+  }
+
+  get #forbidsTaking(): boolean {
+    return undoes(this.#state, 'takes');
   }
 
   checked(key: ByteString): void {
@@ -69,7 +76,7 @@ export class LateJudge implements LateCommand {
 
   /** Call this after the procedure, and before waiters are served. */
   get isForbidden(): boolean {
-    if (!this.#mayTake && this.#takes) return true;
+    if (this.#forbidsTaking && this.#takes) return true;
     const { events } = this.#tx;
     const timed = timedKeys(events);
     const created = new Set<number>();
@@ -97,20 +104,20 @@ export class LateJudge implements LateCommand {
   #forbidsMembers(marked: MemberMark, timed: ReadonlySet<ByteString>): boolean {
     const { keyspace, key, names, effect, isNew } = marked;
     const areHolds = marked.areHolds === 'if-timed' ? timed.has(key) : marked.areHolds;
-    if (!this.#mayTake && areHolds && isNew) return true;
+    if (this.#forbidsTaking && areHolds && isNew) return true;
     // A holder's count of holds is no shared counter.
     const mayConflict =
       effect === 'adjusted'
         ? areHolds && this.hasChecked(key)
-        : this.#hasDeparted || (areHolds && effect === 'removed');
+        : this.#protectsValues || (areHolds && effect === 'removed');
     return mayConflict && this.#hasNewer(keyHash(keyspace, key), names);
   }
 
   #forbidsNew({ keyspace, key, record }: ChangeEvent, hash: number): boolean {
     const newer = this.#newer;
     const isHold = holderOf(keyspace, record, this.#tx.lockNote(keyspace, key)) !== undefined;
-    if (!this.#mayTake && isHold) return true;
-    if (this.#hasDeparted) return newer.has(hash) || newer.has(keyspace.id);
+    if (this.#forbidsTaking && isHold) return true;
+    if (this.#protectsValues) return newer.has(hash) || newer.has(keyspace.id);
     // A contender that has deleted its key before the key existed has given this command up.
     const isContender = isHold && keyspace.lock === undefined && this.#tx.session === undefined;
     return isContender && newer.has(memberHash(hash, ABSENCE));
@@ -124,14 +131,14 @@ export class LateJudge implements LateCommand {
     if (members !== undefined) {
       // Several holders share one deadline, which their library keeps long enough for each.
       const staysShared = members.length > 1 && record?.token === previous.token;
-      const mayConflict = this.#hasDeparted || (previous.deadline !== 0 && !staysShared);
+      const mayConflict = this.#protectsValues || (previous.deadline !== 0 && !staysShared);
       const endsAll = record?.token !== previous.token && !this.hasChecked(key);
       return mayConflict && (this.#hasNewer(hash, members) || (endsAll && newer.has(hash)));
     }
     // A large collection's record does not name its holders.
     const isCollection = lock !== undefined && lock.ownerOf(previous.value) === undefined;
     const mayHaveHolders = isCollection && previous.deadline !== 0;
-    if (holder === undefined) return (this.#hasDeparted || mayHaveHolders) && newer.has(hash);
+    if (holder === undefined) return (this.#protectsValues || mayHaveHolders) && newer.has(hash);
     if (lock !== undefined) {
       const isKept = record !== undefined && lock.ownerOf(record.value) === holder;
       if (isKept && endOf(record) >= endOf(previous)) return false;
@@ -140,7 +147,8 @@ export class LateJudge implements LateCommand {
       const isKept =
         record !== undefined && (record.lease === previous.lease || previous.version > 1);
       // A session's epoch already orders its own commands.
-      if (isKept || previous.lease === session?.lease) return this.#hasDeparted && newer.has(hash);
+      if (isKept || previous.lease === session?.lease)
+        return this.#protectsValues && newer.has(hash);
     }
     return (
       newer.wasPassedOn(previous) ||
@@ -150,6 +158,6 @@ export class LateJudge implements LateCommand {
 
   #hasNewer(hash: number, names: readonly ByteString[]): boolean {
     const isNewer = (name: ByteString): boolean => this.#newer.has(memberHash(hash, name));
-    return names.some(isNewer) || (this.#hasDeparted && isNewer(ALL_MEMBERS));
+    return names.some(isNewer) || (this.#protectsValues && isNewer(ALL_MEMBERS));
   }
 }

@@ -1,4 +1,5 @@
 import { type LogEntry, type MemberId, probe, type Revision } from '@lockstep/model';
+import { judgedState, undoes } from '@lockstep/model/internal';
 import type {
   AppliedTransaction,
   CommandOutcome,
@@ -65,10 +66,13 @@ export class Overtaking {
     const [listed, judged, { origin }] = [this.#listed[run], this.#runs?.[run], tx];
     this.#judge = undefined;
     if (listed === undefined || judged === undefined) return undefined;
-    const { hasDeparted, mayTake = !hasDeparted } = judged;
+    const state = judgedState(judged);
+    const isOthers = (changes: Map<number, MemberId>, hash: number): boolean =>
+      (changes.get(hash) ?? origin) !== origin;
+    // After a fault, the order of an origin's own commands does not show which arrived first.
     const isInEntry = (hash: number): boolean =>
-      (mayTake ? (this.#holds.get(hash) ?? origin) !== origin : this.#holds.has(hash)) ||
-      (hasDeparted && (this.#values.get(hash) ?? origin) !== origin);
+      (state === 'departed-in-fault' ? this.#holds.has(hash) : isOthers(this.#holds, hash)) ||
+      (undoes(state, 'replacesValue') && isOthers(this.#values, hash));
     const changes = [this.#holds, this.#values];
     const newer: Newer = {
       get isEmpty(): boolean {
@@ -77,7 +81,7 @@ export class Overtaking {
       has: (hash) => listed.has(hash) || isInEntry(hash),
       wasPassedOn: listed.wasPassedOn,
     };
-    this.#judge = new LateJudge(tx, newer, hasDeparted, mayTake);
+    this.#judge = new LateJudge(tx, newer, state);
     return this.#judge;
   }
 

@@ -1,0 +1,115 @@
+// The origin's step for late requests. The model's late/rules.ts explains all steps.
+import type { Incarnation, Sequence } from '@lockstep/model';
+import { type Arrival, callerState, LATE_MS, REPORT_MS } from '@lockstep/model/internal';
+import type { Caller } from '../contract.ts';
+import { BROKEN, type Departures, type Doubt, isSameDoubt, NO_PIPELINE } from './departures.ts';
+import type { PendingCommands } from './pending-commands.ts';
+
+const AT_ONCE = 0;
+
+export interface Circumstances {
+  readonly nowMs: number;
+  /** The option `late-request-age`. */
+  readonly silentAgeMs: number;
+  /** When this member was last frozen, cut off or slow to commit. */
+  readonly disruptedMs: number;
+}
+
+/** The caller's connection, if the rule against holes applies to it. */
+const closedPipelineOf = (caller: Caller | undefined): object | undefined =>
+  caller?.isGone ? caller.pipeline : undefined;
+
+/** Watches the callers of this member's pending commands, and says what the leader must hear. */
+export class CallerReports {
+  /** Whether a waiting caller's command was late when the callers were last checked. */
+  hasLate = false;
+  readonly #pending: PendingCommands;
+  /** Closed connections that have lost a command. */
+  readonly #broken = new WeakSet<object>();
+  /** What the leader knows. Undefined if that is nothing, or if it may have missed something. */
+  #reported: Departures | undefined;
+  #checkDueMs = AT_ONCE;
+
+  constructor(pending: PendingCommands) {
+    this.#pending = pending;
+  }
+
+  /** The leader delays a closed connection's commands until it hears of the earlier ones. */
+  get isUrgent(): boolean {
+    return this.#checkDueMs === AT_ONCE && this.#reported !== undefined;
+  }
+
+  /** The leader must hear of a doubt before it gets the command. */
+  submitted(caller: Caller | undefined, arrival: Arrival | undefined): void {
+    const isOld = arrival !== undefined && arrival.earliestMs + LATE_MS < this.#checkDueMs;
+    if (isOld || caller?.isGone) this.checkAtOnce();
+  }
+
+  ended(sequence: Sequence): void {
+    if (this.#reported?.doubted.has(sequence)) this.checkAtOnce();
+  }
+
+  /** A command of that caller was not applied. If it has closed, none of its later ones will be. */
+  lost(caller: Caller | undefined): void {
+    const pipeline = closedPipelineOf(caller);
+    if (pipeline !== undefined) this.#broken.add(pipeline);
+  }
+
+  followsHole(caller: Caller): boolean {
+    const pipeline = closedPipelineOf(caller);
+    return pipeline !== undefined && this.#broken.has(pipeline);
+  }
+
+  forgetReport(): void {
+    this.#reported = undefined;
+  }
+
+  checkAtOnce(): void {
+    this.#checkDueMs = AT_ONCE;
+  }
+
+  /** The report to send, unless the leader knows it already. */
+  take(incarnation: Incarnation, circumstances: Circumstances): Departures | undefined {
+    if (circumstances.nowMs < this.#checkDueMs) return undefined;
+    this.#checkDueMs = circumstances.nowMs + REPORT_MS;
+    const doubted = this.#check(circumstances);
+    const known = this.#reported;
+    const departures = { incarnation, doubted };
+    this.#reported = doubted.size === 0 ? undefined : departures;
+    if (known === undefined) return this.#reported;
+    const isKnown = [...doubted].every(([at, doubt]) => isSameDoubt(doubt, known.doubted.get(at)));
+    return doubted.size > 0 && isKnown ? undefined : departures;
+  }
+
+  #check({ nowMs, silentAgeMs, disruptedMs }: Circumstances): Map<Sequence, Doubt> {
+    const doubted = new Map<Sequence, Doubt>();
+    /** Each closed connection's value of `Doubt.pipeline`. */
+    const pipelines = new Map<object | undefined, number>();
+    this.hasLate = false;
+    for (let sequence = this.#pending.first; sequence < this.#pending.next; sequence++) {
+      const { caller, waiter, arrival } = this.#pending.get(sequence)!;
+      if (caller === undefined) continue;
+      const ageMs = nowMs - arrival.earliestMs;
+      // Without a waiter, it is past its deadline.
+      const isGone = caller.isGone || waiter === undefined;
+      this.hasLate ||= !isGone && ageMs > LATE_MS;
+      const state = callerState({
+        ageMs,
+        isGone,
+        isReading: isGone && caller.isReading === true,
+        mayHaveLeftUnseen: caller.timesOutSilently === true && ageMs >= silentAgeMs,
+        hasMetFault: arrival.earliestMs <= disruptedMs,
+      });
+      const closed = closedPipelineOf(caller);
+      if (closed !== undefined && !pipelines.has(closed)) {
+        if (this.#broken.has(closed)) pipelines.set(closed, BROKEN);
+        else if (state !== 'waiting') pipelines.set(closed, sequence);
+      }
+      const pipeline = pipelines.get(closed) ?? NO_PIPELINE;
+      if (state === 'waiting' && pipeline === NO_PIPELINE) continue;
+      // However young a command is, it must not be applied after a hole.
+      doubted.set(sequence, { state: state === 'waiting' ? 'doubted' : state, pipeline });
+    }
+    return doubted;
+  }
+}

@@ -1,0 +1,71 @@
+// Packs the newer changes of an entry's judged runs into `LogEntry.newer`. Runs share lists of
+// hashes: each has the start of its list, and the number of hashes that concern it.
+import { type LogEntry, type MemberId, probe } from '@lockstep/model';
+import { hasDeparted, NONE, SINCE, storedState } from '@lockstep/model/internal';
+import type { StateMachine } from '@lockstep/state-machine';
+import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
+import type { DatedRun, RecentChanges } from './recent-changes.ts';
+
+type Cluster = Pick<StateMachine, 'revision' | 'featureLevel' | 'option'>;
+
+/**
+ * `holds` is the table in the model's late/rules.ts. By the other two, any change of a listed key
+ * is undone: `keys` is the rule of feature level 6, and `strict` also judges callers that wait.
+ */
+export function ruleOf(cluster: Cluster): 'holds' | 'keys' | 'strict' {
+  if (cluster.option(LATE_REQUESTS_OPTION) === 'strict') return 'strict';
+  return cluster.featureLevel >= SINCE.lateHolds ? 'holds' : 'keys';
+}
+
+/**
+ * The runs that share a list. They inherit each other's hashes, so departed callers have their own:
+ * their release must not give way to its own grant because that is newer than an older request.
+ */
+interface List {
+  readonly origin: MemberId;
+  readonly isForDeparted: boolean;
+  readonly runs: DatedRun[];
+}
+
+function listsOf(judged: Iterable<DatedRun>, separatesDeparted: boolean): List[] {
+  const lists: List[] = [];
+  for (const dated of judged) {
+    const { origin } = dated.run;
+    const isForDeparted = separatesDeparted && hasDeparted(dated.state);
+    const list = lists.find((one) => one.origin === origin && one.isForDeparted === isForDeparted);
+    if (list === undefined) lists.push({ origin, isForDeparted, runs: [dated] });
+    else list.runs.push(dated);
+  }
+  return lists;
+}
+
+export function listNewer(
+  changes: RecentChanges,
+  cluster: Cluster,
+  runs: readonly DatedRun[],
+  judged: Iterable<DatedRun>,
+  nowMs: number,
+): LogEntry['newer'] {
+  probe('late run proposed');
+  const rule = ruleOf(cluster);
+  const places = new Map<DatedRun, { start: number; count: number | 'all' }>();
+  let keys: readonly number[] = NONE;
+  for (const list of listsOf(judged, rule === 'holds')) {
+    const newer = changes.since(list.origin, list.runs, rule === 'strict', nowMs);
+    for (const [run, count] of newer.counts) places.set(run, { start: keys.length, count });
+    keys = keys.concat(newer.keys);
+  }
+  const hasPipelines = cluster.featureLevel >= SINCE.closedPipelines;
+  const stored = runs.map((run) => ({
+    start: places.get(run)?.start ?? 0,
+    // The older format has no state `departed`.
+    ...storedState(run.state === 'departed' && !hasPipelines ? 'doubted' : run.state),
+  }));
+  return {
+    revision: cluster.revision,
+    keys,
+    counts: runs.map((run) => places.get(run)?.count ?? 'not-late'),
+    runs: rule === 'holds' ? stored : undefined,
+    pipelines: hasPipelines ? runs.map(({ pipeline }) => pipeline) : undefined,
+  };
+}
