@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { defineConfig, type TestUserConfig } from 'vitest/config';
+import { failureReporter } from './scripts/nx/failures.js';
 import { fromBuild } from './test/support/from-build.ts';
 import { NOT_QUICK_UNIT, QUICK_SIMULATION, QUICK_SYSTEM } from './test/support/quick.ts';
 import { SpreadingSequencer } from './test/support/sequencer.ts';
@@ -118,6 +119,7 @@ const QUICK_NOTE =
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
 
 const report = process.env.LOCKSTEP_TEST_REPORT;
+const failures = process.env.LOCKSTEP_TEST_FAILURES;
 
 export default defineConfig(({ mode }) => ({
   test: {
@@ -125,6 +127,7 @@ export default defineConfig(({ mode }) => ({
       'default',
       ...(report ? ['json'] : []),
       ...(mode === 'quick' ? [{ onTestRunEnd: () => console.log(QUICK_NOTE) }] : []),
+      ...(failures ? [failureReporter(failures)] : []),
     ],
     ...(report && { outputFile: report }),
     sequence: { sequencer: SpreadingSequencer },
