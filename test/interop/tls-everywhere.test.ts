@@ -11,7 +11,7 @@ import { createCluster, createSentinel } from 'redis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { OPTIONS } from '../../apps/lockstep/src/settings/options.ts';
 import { lockstep } from '../../apps/lockstep/test/run-command.ts';
-import { MAIN, Member, type MemberPorts } from '../support/cluster.ts';
+import { BIN, Member, type MemberPorts } from '../support/cluster.ts';
 import { freePortRange, freePorts } from '../support/ports.ts';
 import { TOOLS } from '../support/tools.ts';
 import { until } from '../support/until.ts';
@@ -31,7 +31,7 @@ let tls: { ca: Buffer; cert: Buffer; key: Buffer };
 
 const run = promisify(execFile);
 const admin = (...words: string[]) =>
-  run(join(dir, 'admin/run'), [process.execPath, MAIN, ...words]);
+  run(join(dir, 'admin/run'), [process.execPath, BIN, ...words]);
 const prints = (text: string) =>
   until(
     () => member.output.includes(text) || !member.running,
@@ -58,6 +58,7 @@ beforeAll(async () => {
   writeFileSync(zoo, `dataDir=${dir}/n1/data\n${http}\n`);
   const words = ['--config', config, '--zoo-cfg', zoo, ...flags];
   member = new Member('n1', {} as MemberPorts, words, { LOCKSTEP_REDIS_SENTINEL_NO_AUTH: 'true' });
+  member.main = BIN;
   member.start();
   await prints('is ready');
   [password] = /lst_\w+/.exec((await admin('tenant', 'add', 'pay')).stdout)!;

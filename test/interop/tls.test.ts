@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { CertificateFiles } from '../../apps/lockstep/src/commands/run/certificates.ts';
 import { SocketClient } from '../../packages/adapter-zookeeper/test/socket-client.ts';
 import { TestAuthority } from '../support/certificates.ts';
-import { Cluster, MAIN, type Member } from '../support/cluster.ts';
+import { BIN, Cluster, type Member } from '../support/cluster.ts';
 import { JVM_FLAGS } from '../support/java.ts';
 import { freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
@@ -37,6 +37,7 @@ beforeAll(async () => {
     ...[`--${side}trusted-ca-file`, authority.ca],
   ]);
   cluster = await Cluster.start(3, certificates, {
+    main: BIN,
     env: (name) => ({
       LOCKSTEP_LISTEN_REDIS_TLS: `127.0.0.1:${redisPorts[indexOf(name)]}`,
       LOCKSTEP_LISTEN_ZOOKEEPER_TLS: `127.0.0.1:${zookeeperPorts[indexOf(name)]}`,
@@ -76,7 +77,7 @@ describe('members that know each other by certificates', () => {
     const peer = ['--peer', `127.0.0.1:${newcomer.ports.peer}`];
     const told = await run(
       process.execPath,
-      MAIN,
+      BIN,
       'member',
       'add',
       newcomer.name,
@@ -186,8 +187,8 @@ it('lockstep itself asks members over TLS', async () => {
   const trusting = ['--cacert', authority.ca, ...shown(ada)];
   const redis = ['--redis', `rediss://127.0.0.1:${redisPorts[1]}`];
   const held = ['lock', ...redis, 'tls', '--', 'sh', '-c', 'echo token $LOCKSTEP_TOKEN'];
-  expect(await run(process.execPath, MAIN, ...trusting, ...held)).toMatch(/^token \d+$/);
-  expect(await run(process.execPath, MAIN, ...held)).toMatch(/^failed: .*CERT/);
+  expect(await run(process.execPath, BIN, ...trusting, ...held)).toMatch(/^token \d+$/);
+  expect(await run(process.execPath, BIN, ...held)).toMatch(/^failed: .*CERT/);
 });
 
 it.runIf(testsWith('redis-cli'))('redis-cli is served with a certificate only', async () => {

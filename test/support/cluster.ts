@@ -21,6 +21,13 @@ export const MAIN =
 /** What members run: this build, or the `main.js` of another that LOCKSTEP_SERVER names. */
 export const SERVER: string = process.env.LOCKSTEP_SERVER ?? MAIN;
 
+/**
+ * The command as npm installs it. On a machine with much memory it moves a member to a larger heap,
+ * by `execve` or in a worker thread. Tests of starts, signals, TLS and crashes run this.
+ */
+export const BIN: string =
+  process.env.LOCKSTEP_SERVER ?? built('../../apps/lockstep/bin/lockstep.js');
+
 export interface MemberPorts {
   readonly peer: number;
   readonly etcd: number;

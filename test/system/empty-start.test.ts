@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { appendSafely } from '../support/backup.ts';
-import { Cluster, MAIN, Member, type MemberPorts } from '../support/cluster.ts';
+import { BIN, Cluster, Member, type MemberPorts } from '../support/cluster.ts';
 import { temporaryDirectory } from '../support/directories.ts';
 import { freePortRange } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
@@ -15,7 +15,7 @@ const root = temporaryDirectory(afterAll, 'lockstep-empty-');
 
 const run = async (file: string, ...words: string[]) =>
   (await promisify(execFile)(file, words)).stdout;
-const LOCKSTEP = [process.execPath, MAIN] as const;
+const LOCKSTEP = [process.execPath, BIN] as const;
 const BOTH_WAYS = /`lockstep snapshot restore`.*higher.*`lockstep bootstrap`/;
 
 const prints = (member: Member, text: RegExp) =>
@@ -41,6 +41,7 @@ async function deployment(...names: string[]) {
   const members = names.map(
     (name) => new Member(name, {} as MemberPorts, ['--config', join(dir, name, 'lockstep.yaml')]),
   );
+  for (const member of members) member.main = BIN;
   const stop = async () => void (await Promise.all(members.map((member) => member.stop())));
   onTestFinished(stop);
   const admin = (...words: string[]) => run(join(dir, 'admin/run'), ...LOCKSTEP, ...words);
@@ -94,7 +95,7 @@ it("a second copy of a member's folder repeats no token, and a day later forms n
 
 it('a member with a backup does not start empty before its volume is mounted', async () => {
   const [archive, share, volume] = ['archive', 'share', 'volume'].map((name) => join(root, name));
-  const cluster = await Cluster.start(1, ['--backup-to', archive]);
+  const cluster = await Cluster.start(1, ['--backup-to', archive], { main: BIN });
   onTestFinished(() => cluster.stop());
   const [member] = cluster.members;
   const data = join(cluster.directory, 'n1');

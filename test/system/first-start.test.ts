@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { AUTH, HEALTH, MAINTENANCE, WATCH } from '../../packages/adapter-etcd/src/wire/api.ts';
-import { MAIN, Member } from '../support/cluster.ts';
+import { BIN, Member } from '../support/cluster.ts';
 import { temporaryDirectory } from '../support/directories.ts';
 import { Etcd, Watch } from '../support/etcd.ts';
 import { freePorts } from '../support/ports.ts';
@@ -27,6 +27,7 @@ async function initialMembers() {
       ...['--request-timeout', '60s'],
     ]);
   });
+  for (const member of members) member.main = BIN;
   onTestFinished(async () => {
     await Promise.all(members.map((member) => member.stop()));
   });
@@ -76,7 +77,7 @@ describe('a new cluster', () => {
     n2.start();
     expect(await Promise.all(replies)).toEqual([1, 'OK']);
     expect(await levelOf(n1)).toBe(FEATURE_LEVEL);
-    const locks = [MAIN, 'locks', '--admin', `127.0.0.1:${n1.ports.admin}`];
+    const locks = [BIN, 'locks', '--admin', `127.0.0.1:${n1.ports.admin}`];
     expect(execFileSync(process.execPath, locks, { encoding: 'utf8' })).toMatch(/job.*me/);
 
     if (previous.main === undefined) return;
@@ -84,7 +85,7 @@ describe('a new cluster', () => {
     n3.start();
     await prints(n3, `n3 supports feature level 3, the cluster is at ${FEATURE_LEVEL}: upgrade it`);
     await n3.stop('SIGTERM');
-    n3.main = MAIN;
+    n3.main = BIN;
     await started(n3);
     expect((await etcdAt(n3).call(MAINTENANCE.status)).header!.revision).toBeGreaterThan(1);
     expect(await (await redisAt(n3)).call('GET', 'job')).toBe('me');

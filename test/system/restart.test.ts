@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../support/cluster.ts';
+import { BIN, Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis } from '../support/redis.ts';
 import { until } from '../support/until.ts';
@@ -8,7 +8,7 @@ import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 describe('all members are stopped and started', () => {
   let cluster: Cluster;
   beforeAll(async () => {
-    cluster = await Cluster.start();
+    cluster = await Cluster.start(3, [], { main: BIN });
   });
   afterAll(() => cluster?.stop());
 

@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { expect, it } from 'vitest';
 import { TestAuthority } from '../support/certificates.ts';
-import { Member } from '../support/cluster.ts';
+import { BIN, Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
 import { connectFrame } from '../support/zookeeper.ts';
@@ -58,6 +58,7 @@ it.concurrent.for(['plain', 'TLS'])(
       );
     }
     const member = new Member('n1', { peer: 0, etcd: 0, zookeeper: 0, redis: 0, admin: 0 }, flags);
+    member.main = BIN;
     const sockets: Socket[] = [];
     onTestFinished(async () => {
       for (const socket of sockets) socket.destroy();

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster, MAIN, type Member } from '../support/cluster.ts';
+import { BIN, Cluster, type Member } from '../support/cluster.ts';
 import { memberEnvironment, spawnTied } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
@@ -24,7 +24,7 @@ const hasNamespaces = spawnSync('unshare', [...AS_PID_1, 'true']).status === 0;
 describe('probes and signals', () => {
   let cluster: Cluster;
   beforeAll(async () => {
-    cluster = await Cluster.start(2);
+    cluster = await Cluster.start(2, [], { main: BIN });
   });
   afterAll(() => cluster?.stop());
 
@@ -43,7 +43,7 @@ describe('probes and signals', () => {
     'PID 1 that waits to join is live, not ready, and stops on %s',
     async (signal) => {
       const joiner = await cluster.newcomer();
-      const words = [...AS_PID_1, process.execPath, MAIN, ...joiner.args];
+      const words = [...AS_PID_1, process.execPath, BIN, ...joiner.args];
       const outer = spawnTied('unshare', words, { env: memberEnvironment() });
       await answers(joiner, '/livez', 200);
       expect([await probe(joiner, '/livez'), await probe(joiner, '/readyz')]).toEqual([200, 503]);
@@ -55,7 +55,7 @@ describe('probes and signals', () => {
 
   it('a starting member stops when the demo that started it is gone', async () => {
     const joiner = await cluster.newcomer();
-    const child = spawnTied(process.execPath, [MAIN, ...joiner.args], {
+    const child = spawnTied(process.execPath, [BIN, ...joiner.args], {
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });
     child.disconnect();

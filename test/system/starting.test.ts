@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { Cluster, type Member } from '../support/cluster.ts';
+import { BIN, Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { accepts } from '../support/launcher.ts';
 import { freePorts } from '../support/ports.ts';
@@ -19,7 +19,7 @@ const portsOf = ({ name, ports }: Member) => ({ ...ports, consul: consulPortOf(n
 let cluster: Cluster;
 beforeAll(async () => {
   const env = (name: string) => ({ LOCKSTEP_LISTEN_CONSUL: `127.0.0.1:${consulPortOf(name)}` });
-  cluster = await Cluster.start(3, [], { env });
+  cluster = await Cluster.start(3, [], { env, main: BIN });
 });
 afterAll(() => cluster?.stop());
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { logFile, txn } from '../../../../packages/adapter-zookeeper/test/zookeeper-files.ts';
-import { Cluster, MAIN } from '../../../../test/support/cluster.ts';
+import { BIN, Cluster } from '../../../../test/support/cluster.ts';
 import { memberEnvironment, spawnTied } from '../../../../test/support/processes.ts';
 import { isLong } from '../../../../test/support/rounds.ts';
 import { testsWith } from '../../../../test/support/tools.ts';
@@ -17,7 +17,7 @@ import { listing, STRACE_FLAGS, TracedDisk, type Tree, writeTree } from './trace
 
 /** Runs the command under strace. A member is stopped once it is ready. */
 async function traced(flags: string[], words: string[]) {
-  const command = ['setpriv', '--pdeathsig', 'KILL', process.execPath, MAIN, ...words];
+  const command = ['setpriv', '--pdeathsig', 'KILL', process.execPath, BIN, ...words];
   const env = { ...memberEnvironment(), UV_USE_IO_URING: '0' };
   const child = spawnTied('strace', [...flags, ...command], { env });
   let text = '';
