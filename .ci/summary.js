@@ -31,20 +31,21 @@ const tests = files.flatMap(({ part, tests }) => tests.map((test) => ({ ...test,
 const passed = tests.filter(({ status }) => status === 'passed');
 const skipped = tests.filter(({ status }) => status !== 'passed' && status !== 'failed');
 
-for (const { fullName } of skipped.filter(({ part }) => part === 'quick')) {
+for (const { fullName } of skipped.filter(({ part }) => part.startsWith('quick'))) {
   failures.push(`npm test must skip nothing (see test/support/quick.ts), but skipped: ${fullName}`);
 }
 
 // The simulation tests attach the digest of each run to their result.
-// The first part ran on Node.js 20, and another must have repeated its runs on 24.
+// The first part ran on Node.js 20, and at least one other line must have repeated each of its runs.
 const runs = tests.filter(({ meta }) => meta?.digest !== undefined);
 const compared = runs.filter(({ part }) => part === parts[0]);
 if (compared.length === 0) failures.push('no simulation test reported a digest');
 for (const { fullName: name, meta } of compared) {
-  const on20 = meta.digest;
-  const on24 = runs.find(({ part, fullName }) => part !== parts[0] && fullName === name)?.meta
-    .digest;
-  if (on20 !== on24) failures.push(`digests ${on20} and ${on24} on Node.js 20 and 24: ${name}`);
+  const repeats = runs.filter(({ part, fullName }) => part !== parts[0] && fullName === name);
+  if (repeats.length === 0) failures.push(`no other Node.js repeated: ${name}`);
+  for (const { part } of repeats.filter((repeat) => repeat.meta.digest !== meta.digest)) {
+    failures.push(`the digests of ${parts[0]} and ${part} differ: ${name}`);
+  }
 }
 
 console.log('The slowest files, from their first test to their last:');
@@ -56,7 +57,7 @@ const count = (kind) => starts.filter((name) => name.startsWith(`${kind}-`)).len
 console.log(
   `Started ${count('cluster')} clusters, ${count('member')} member processes and ${count('jvm')} JVMs.`,
 );
-console.log(`Compared the digests of ${compared.length} simulator runs between Node.js 20 and 24.`);
+console.log(`Compared the digests of ${compared.length} simulator runs between Node.js versions.`);
 for (const failure of failures) console.log(`FAILED ${failure}`);
 console.log(`${skipped.length} skipped`);
 console.log(`${passed.length} passed, ${failures.length} failed`);
