@@ -219,3 +219,15 @@ describe('large ranges in a transaction', () => {
     await server.close();
   });
 });
+
+it.each([
+  [8, TOO_MANY],
+  [9, 'no error'],
+])('at level %i, as many puts as --max-txn-ops allows get: %s', async (featureLevel, result) => {
+  const server = await EtcdFixture.open({ featureLevel });
+  server.replica.submit(encodeRaiseFeatureLevel(featureLevel));
+  server.replica.submit(encodeSetOption('transaction-steps', 10_000));
+  const refusal = await server.refusal(KV.txn, { success: nest([128], (n) => put(`k${n}`)) });
+  await server.close();
+  expect(refusal).toBe(result);
+});

@@ -114,7 +114,10 @@ export const FEATURES = {
   redisLastingMaster: [8, "Sentinel's master stays through a change of leader."],
   measuredCosts: [8, 'Lua tables, replies in scripts and sorted ranges cost fewer steps.'],
 
-  largeRequests: [9, 'A request that cannot loop is limited by its size, not by the step budget.'],
+  largeRequests: [9, "Redis's plain commands get many budgets, and each script its own."],
+  etcdFreeWrites: [9, "A transaction's puts, and its deletions of single keys, cost no steps."],
+  zookeeperLargeFrames: [9, '`jute.maxbuffer` can exceed 4,000,000 bytes.'],
+  commandParts: [9, 'A large command can enter the log in parts.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

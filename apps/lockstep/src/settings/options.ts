@@ -13,8 +13,8 @@ export interface Option {
   readonly doc: string;
 }
 
-/** The most that one log entry can carry without delaying other entries for long. */
-const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
+/** Half of a peer frame, which may carry other entries too. */
+const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 
 /** With the revision floor added, a larger bump would give tokens that Lua prints rounded. */
 export const BUMP_MAX: number = 9 * 10 ** 13;
@@ -349,7 +349,7 @@ export const OPTIONS = [
   },
   {
     name: 'max-txn-ops',
-    type: { kind: 'integer', min: 1, max: 10_000 },
+    type: { kind: 'integer', min: 1, max: 100_000 },
     default: '128',
     scope: 'member',
     doc: 'Maximum number of operations in an etcd transaction.',

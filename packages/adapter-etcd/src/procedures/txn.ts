@@ -1,5 +1,5 @@
 import { type ByteString, invariant } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { countWork, SINCE } from '@lockstep/model/internal';
 import {
   BudgetExceeded,
   FENCED_WRITE,
@@ -104,6 +104,12 @@ function checkWrites(
   return error;
 }
 
+/** `--max-txn-ops` bounds the number of writes, so only the scheduler has to count them. */
+function spendOnWrite(reader: StateReader, work: Work): void {
+  if (reader.featureLevel >= SINCE.etcdFreeWrites) countWork(COST.put / 2);
+  else work.spend(COST.put);
+}
+
 function checkPut(
   access: Access,
   reader: StateReader,
@@ -111,7 +117,8 @@ function checkPut(
   deleted: readonly KeyRange[],
   work: Work,
 ): EtcdErrorName | undefined {
-  work.spend(COST.put + (step.previous ? previousCost(reader, step.key) : 0));
+  spendOnWrite(reader, work);
+  if (step.previous) work.spend(previousCost(reader, step.key));
   const keeps = step.ignoreValue || step.ignoreLease;
   if (keeps) work.spend(deleted.length);
   if (keeps && deleted.some((range) => contains(range, step.key))) return 'KEY_NOT_FOUND';
@@ -125,7 +132,7 @@ function previousCost(reader: StateReader, key: ByteString): number {
 
 function spendDeletion(reader: StateReader, step: DeleteOperation, work: Work): void {
   const { from, to, single } = keyRange(step.key, step.rangeEnd);
-  work.spend(COST.put);
+  spendOnWrite(reader, work);
   if (single) {
     if (step.previous) work.spend(previousCost(reader, from));
     return;

@@ -40,7 +40,7 @@ export function checkTxn(request: TxnRequest, operationsMax: number): EtcdErrorN
   if (error !== undefined) return error;
   if (!mayConflict(request.success) && !mayConflict(request.failure)) return undefined;
   // etcd limits only each level, but nested levels multiply, so bound the total work too.
-  const effort: Effort = { left: FOOTPRINT_EFFORT_MAX };
+  const effort: Effort = { left: Math.max(FOOTPRINT_EFFORT_MAX, 2 * operationsMax) };
   return footprint(request.success, effort).error ?? footprint(request.failure, effort).error;
 }
 

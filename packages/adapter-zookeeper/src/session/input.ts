@@ -1,4 +1,5 @@
 import { LIMITS } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import { type Request, readRequest } from '../requests/codec.ts';
 import { QUEUED_READS_MAX } from '../requests/costs.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -20,7 +21,9 @@ export class Input {
 
   constructor(session: Session) {
     this.#session = session;
-    this.unread = new FrameAssembler(session.server.settings.frameBytesMax);
+    const { frameBytesMax, largeFrameBytesMax = frameBytesMax } = session.server.settings;
+    const isRaised = session.server.state.featureLevel >= SINCE.zookeeperLargeFrames;
+    this.unread = new FrameAssembler(isRaised ? largeFrameBytesMax : frameBytesMax);
   }
 
   hear(): void {
