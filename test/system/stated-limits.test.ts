@@ -1,13 +1,16 @@
 // The figures of docs/reference/limits.md. Each size works, a larger one is refused, and that is reported.
+
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { lockstep } from '../../apps/lockstep/test/run-command.ts';
 import type { RequestOp } from '../../packages/adapter-etcd/src/gen/rpc.ts';
 import { KV } from '../../packages/adapter-etcd/src/wire/api.ts';
+import type { Words } from '../../tools/simulator/src/wire/resp.ts';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
+import { encodeBatch, expectBatch, inMulti } from '../support/redis-batch.ts';
 import { isLong } from '../support/rounds.ts';
 import { BodyReader, body, multiError, Op, ZooKeeper } from '../support/zookeeper.ts';
 
@@ -41,13 +44,9 @@ const loop = (count: number, call: string): string[] => [
   '0',
 ];
 
-async function redis(...commands: string[][]): Promise<void> {
-  const client = await Redis.open(member.ports.redis);
-  const replies = Promise.all(client.pipeline([['FLUSHALL'], ...commands]));
-  for (const reply of await replies.finally(() => client.close())) {
-    if (reply instanceof Error) throw reply;
-  }
-}
+const sendAll = (commands: readonly Words[]): Promise<void> =>
+  expectBatch(member.ports.redis, encodeBatch([['FLUSHALL'], ...commands]));
+const redis = (...commands: string[][]): Promise<void> => sendAll(commands);
 
 async function http(port: number, method: string, path: string, text: string): Promise<string> {
   const response = await fetch(`http://127.0.0.1:${port}${path}`, { method, body: text });
@@ -86,27 +85,13 @@ type Row = [
 
 const ROWS: Row[] = [
   [
-    '| Arguments per command | 25,000',
-    25_000,
-    25_001,
+    '| Arguments per command | 210,000',
+    210_000,
+    210_001,
     SIZE,
     (n) => redis(['EXISTS', ...names(n - 1)]),
   ],
-  ['Redis 4 MiB', 4095, 4096, SIZE, (n) => redis(['SET', 'k', 'x'.repeat(n * KIB)])],
-  [
-    '(`MSET`, `DEL`) | 12,000',
-    12_000,
-    12_400,
-    STEPS,
-    (n) => redis(mset(names(n)), ['DEL', ...names(n)]),
-  ],
-  [
-    '7,000 written or removed',
-    7000,
-    12_000,
-    STEPS,
-    (n) => redis(['SADD', 's', ...names(n)], ['SREM', 's', ...names(n)]),
-  ],
+  ['Redis 20 MiB', 20_479, 20_480, SIZE, (n) => redis(['SET', 'k', 'x'.repeat(n * KIB)])],
   ['10,000 reading calls', 10_000, 20_000, STEPS, (n) => redis(loop(n, "'get', 'k'"))],
   ['5,000 writing calls', 5000, 10_000, STEPS, (n) => redis(loop(n, "'set', 'k', 'v'"))],
   [
@@ -153,24 +138,30 @@ const ROWS: Row[] = [
 
 const COSTLY_ROWS: Row[] = [
   [
-    '| Commands per `MULTI` | 10,000',
-    10_000,
-    10_001,
+    '| Commands per `MULTI` | 110,000',
+    110_000,
+    110_001,
     SIZE,
-    (n) => redis(['MULTI'], ...names(n).map((key) => ['SET', key, 'v']), ['EXEC']),
+    (n) => sendAll(inMulti(names(n).map((key) => ['SET', key, 'v']))),
   ],
-  ['40,000 read', 40_000, 45_000, STEPS, (n) => redis(...added(n, 'SADD', 's'), ['SMEMBERS', 's'])],
   [
-    '18,000 sorted',
-    18_000,
-    25_000,
+    '500,000 elements read',
+    500_000,
+    700_000,
     STEPS,
-    (n) => redis(...added(n, 'RPUSH', 'l'), ['SORT', 'l', 'ALPHA']),
+    (n) => redis(...added(n, 'SADD', 's'), ['SMEMBERS', 's']),
   ],
   [
-    'up to 50,000 keys',
-    50_000,
-    50_001,
+    '400,000 written',
+    400_000,
+    650_000,
+    STEPS,
+    (n) => redis(['MULTI'], ...added(n, 'SADD', 's'), ['EXEC']),
+  ],
+  [
+    'up to 500,000 keys',
+    500_000,
+    500_001,
     SIZE,
     (n) => redis(...inBatches(names(n), 5000).map(mset), ['KEYS', '*']),
   ],

@@ -35,22 +35,24 @@ it('serves others in the middle of a pipeline that takes long', async () => {
 });
 
 it.each([
-  ['arguments', ['PING'], ['EXISTS', ...numbers(NAMES_MAX)]],
-  ['watched keys', ['WATCH', 'a', 'b'], ['WATCH', ...numbers(NAMES_MAX - 1)]],
-  ['subscriptions', ['PSUBSCRIBE', 'a', 'b'], ['SUBSCRIBE', ...numbers(NAMES_MAX - 1)]],
-])('refuses too many %s', async (what, before, words) => {
-  const [client] = await connect();
+  ['arguments', 8, ['PING'], ['EXISTS', ...numbers(NAMES_MAX)]],
+  ['arguments', 9, ['PING'], ['BLPOP', ...numbers(NAMES_MAX)]],
+  ['watched keys', 9, ['WATCH', 'a', 'b'], ['WATCH', ...numbers(NAMES_MAX - 1)]],
+  ['subscriptions', 9, ['PSUBSCRIBE', 'a', 'b'], ['SUBSCRIBE', ...numbers(NAMES_MAX - 1)]],
+])('refuses too many %s at level %i', async (what, level, before, words) => {
+  const [client] = await connect({}, level);
   await client.call(...before);
   if (what === 'subscriptions') await client.next();
   expect(await client.call(...words)).toContain(`more than ${NAMES_MAX} ${what}`);
 });
 
 it.each([
-  ['GET k', 10_001],
-  [`EXISTS ${numbers(5000).join(' ')}`, 10],
-  ['COMMAND', 17],
-])('refuses a MULTI that holds too much (%#)', async (line, count) => {
-  const [client] = await connect();
+  ['GET k', 10_001, 8],
+  [`EXISTS ${numbers(5000).join(' ')}`, 10, 8],
+  [`EXISTS${' k'.repeat(25_000)}`, 40, 9],
+  ['COMMAND', 17, 9],
+])('refuses a MULTI that holds too much (%#)', async (line, count, level) => {
+  const [client] = await connect({}, level);
   client.write(`MULTI\r\n${`${line}\r\n`.repeat(count)}`);
   for (let i = 0; i < count; i++) if ((await client.next())[0] !== '+') expect.fail(`at ${i}`);
   expect(await client.next()).toContain('in MULTI would hold up others');

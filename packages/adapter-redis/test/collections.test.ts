@@ -127,13 +127,20 @@ it('takes long members at random without doing more than it may', async () => {
   expect(await client.call('EXEC')).toContain('exceeds its budget');
 });
 
-it('undoes a command that would write more elements than others can wait for', async () => {
-  const { server, client } = await connected();
-  const items = new Array<string>(15_000).fill('x');
-  expect(await client.call('RPUSH', 'list', ...items)).toContain('exceeds its budget');
-  expect(await client.call('EXISTS', 'list')).toBe(':0\r\n');
-  expect(server.replica.state.size(elementKeyspaces[0]!)).toBe(0);
-});
+it.each([
+  [8, 1_000_000],
+  [9, 20_000],
+])(
+  'at level %i, undoes a command that writes too many elements for %i steps',
+  async (level, steps) => {
+    const options = { 'transaction-steps': steps };
+    const { server, client } = await connected({}, undefined, level, level, { options });
+    const items = new Array<string>(15_000).fill('x');
+    expect(await client.call('RPUSH', 'list', ...items)).toContain('exceeds its budget');
+    expect(await client.call('EXISTS', 'list')).toBe(':0\r\n');
+    expect(server.replica.state.size(elementKeyspaces[0]!)).toBe(0);
+  },
+);
 
 it('unites a set with itself twenty thousand times', async () => {
   const { client } = await connected();

@@ -22,6 +22,11 @@ beforeEach(async () => {
   ({ server, client } = await connected());
 });
 
+/** The prices are the same at level 9, where a request has 64 budgets. */
+async function useOneBudget(): Promise<void> {
+  ({ server, client } = await connected({}, undefined, 8));
+}
+
 const FILLER = '\0'.repeat(100_001);
 
 it.each([
@@ -55,6 +60,7 @@ it('reads a damaged body or refuses it, and fails in no other way', async () => 
 });
 
 it('keeps the former value when there is too much to restore', async () => {
+  await useOneBudget();
   await call('SET k v');
   const payload = withFooter(`\x01${encodeLength(20_000)}${FILLER.slice(0, 20_000)}`);
   expect(await client.call('RESTORE', 'k', '0', payload, 'REPLACE')).toContain('budget');
@@ -99,6 +105,7 @@ it('leaves what unpacks to far more than was sent to the budget of its transacti
 });
 
 it('counts what FUNCTION RESTORE unpacks, also in vain', async () => {
+  await useOneBudget();
   await call('MULTI');
   const payload = withFooter(`\xf5${PACKED}?`);
   for (let i = 0; i < 10; i++) await client.call('FUNCTION', 'RESTORE', payload);
@@ -106,6 +113,7 @@ it('counts what FUNCTION RESTORE unpacks, also in vain', async () => {
 });
 
 it('refuses to restore a stream of 3000 entries', async () => {
+  await useOneBudget();
   const entries = numbers(3000, 1).flatMap((ms) => [2, ms, 0, 'v', 4]);
   const node = encodeString(encodeListpack([3000, 0, 1, 'f', 0, ...entries]));
   const body = `\x0f\x01\x10${'\0'.repeat(16)}${node}${encodeLength(3000).repeat(2)}\0\0`;
@@ -113,11 +121,13 @@ it('refuses to restore a stream of 3000 entries', async () => {
 });
 
 it('refuses to dump 18,000 elements', async () => {
+  await useOneBudget();
   for (const from of [0, 6000, 12_000]) await client.call('SADD', 'k', ...numbers(6000, from));
   expect((await call('DUMP k')).slice(0, 100)).toContain('budget');
 });
 
 it('counts the elements of small collections for SWAPDB', async () => {
+  await useOneBudget();
   await client.call('RPUSH', 'k', ...numbers(128));
   await client.call('EVAL', "for i = 1, 2000 do redis.call('COPY', 'k', i) end", '0');
   expect(await call('SWAPDB 0 1')).toContain('budget');

@@ -9,8 +9,8 @@ import { connected } from './connected.ts';
 const library = (name: string, first: string): string =>
   `#!lua name=${name}\n${first}\nredis.register_function('${name}', function() return 1 end)`;
 
-it('counts what reading new libraries takes', async () => {
-  const { client } = await connected();
+it.each([8, 9])('at level %i, counts what reading new libraries takes', async (level) => {
+  const { client } = await connected({}, undefined, level);
   const codes = Array.from({ length: 40 }, (_, i) =>
     library(`lib${i}`, 'for i = 1, 120000 do end'),
   );
@@ -22,7 +22,8 @@ it('counts what reading new libraries takes', async () => {
   await client.call('MULTI');
   const failing = library('lib', "for i = 1, 120000 do end error('no')");
   for (let i = 0; i < 40; i++) await client.call('FUNCTION', 'LOAD', failing);
-  expect(await client.call('EXEC')).toContain(over);
+  // From level 9 on, each command has its own budget.
+  expect(await client.call('EXEC')).toContain(level < 9 ? over : '*40');
 });
 
 it('refuses a library that ends in a long error at once', async () => {

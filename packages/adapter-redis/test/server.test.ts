@@ -253,8 +253,8 @@ describe('the server', () => {
     expect(replica.status().health).toBe('ok');
   });
 
-  it('lets all scripts of an EXEC share one budget', async () => {
-    await open();
+  it('lets all scripts of an EXEC share one budget at level 8', async () => {
+    server = await openServer({}, undefined, 8);
     const client = await connect();
     await client.call('MULTI');
     const script = "redis.call('set', KEYS[1], 'v') for i = 1, 300000 do end";
@@ -385,14 +385,17 @@ describe('the server', () => {
     expect(await reader.call('PING')).toBe('+PONG\r\n');
   });
 
-  it('refuses what is too large for one entry, and goes on', async () => {
-    await open();
+  it.each([
+    [8, 2_500_000, /^-ERR command of 5\d+ bytes/],
+    [9, 10_500_000, /^-ERR command of 21\d+ bytes exceeds the limit of 20971520 bytes: send less/],
+  ])('at level %i, refuses two values of %i bytes, and goes on', async (level, bytes, refusal) => {
+    server = await openServer({}, undefined, level);
     const client = await connect();
-    const half = 'x'.repeat(2_500_000);
-    expect(await client.call('MSET', 'a', half, 'b', half)).toMatch(/^-ERR command of 5\d+ bytes/);
+    const half = 'x'.repeat(bytes);
+    expect(await client.call('MSET', 'a', half, 'b', half)).toMatch(refusal);
     await client.call('MULTI');
     expect(await client.call('SET', 'a', half)).toBe('+QUEUED\r\n');
-    expect(await client.call('SET', 'b', half)).toMatch(/^-ERR command of 5\d+ bytes/);
+    expect(await client.call('SET', 'b', half)).toMatch(refusal);
     expect(await client.call('EXEC')).toMatch(/^-EXECABORT/);
     expect(await client.call('EXISTS', 'a', 'b')).toBe(':0\r\n');
   });

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { connected } from './connected.ts';
 import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
@@ -26,6 +27,15 @@ async function fill(key: string): Promise<void> {
   for (let ms = 1; ms <= ENTRIES; ms++) expect(await client.next()).toBe(bulk(`${ms}-0`));
 }
 
+it.each([
+  [8, 'exceeds its budget'],
+  [9, ':0'],
+])('at level %i, XDEL of 15,000 ids gets %j', async (level, reply) => {
+  const { client } = await connected({}, undefined, level);
+  await client.call('XADD', 'short', '2', 'n', '2');
+  expect(await client.call('XDEL', 'short', ...Array(15_000).fill('1'))).toContain(reply);
+});
+
 it('finds, counts and removes entries of a long stream', async () => {
   await fill('long');
   const ids = Array.from({ length: ENTRIES }, (_, i) => i + 1);
@@ -40,8 +50,6 @@ it('finds, counts and removes entries of a long stream', async () => {
   expect(await client.call('XREVRANGE', 'long', '1501', '-', 'COUNT', '2')).toBe(
     array([1501, 1498].map(entry)),
   );
-  const tooMany = Array.from({ length: 15_000 }, () => '1');
-  expect(await client.call('XDEL', 'long', ...tooMany)).toContain('exceeds its budget');
   expect(await client.call('COPY', 'long', 'copy')).toBe(':1\r\n');
   expect(await client.call('XTRIM', 'long', 'MINID', '1990')).toBe(`:${1989 - 3}\r\n`);
   expect(await client.call('XLEN', 'long')).toBe(':11\r\n');

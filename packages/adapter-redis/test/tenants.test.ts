@@ -36,13 +36,15 @@ async function delayed(reply: Promise<string>): Promise<string> {
   return reply.finally(() => clearInterval(timer));
 }
 
-beforeEach(async () => {
-  server = await openServer();
+async function start(level?: number): Promise<void> {
+  server = await openServer({}, undefined, level);
   pay = await addTenant(server.replica, 'pay');
   const prefixes = [{ space: 'redis', prefix: 'common:', isReadOnly: true }];
   shop = await addTenant(server.replica, 'shop', { prefixes });
   [admin, a, b] = [await connect(), await logIn(pay), await logIn(shop)];
-});
+}
+
+beforeEach(() => start());
 afterEach(() => server.close());
 
 it.each([4, 5])(
@@ -248,7 +250,12 @@ it('scans all its keys among many others, with cursors that are no foreign hash'
   expect(found.sort()).toEqual(keys('shop', 50).sort());
 });
 
-it('lists its keys with KEYS, however many another tenant has', async () => {
+it.each([
+  [8, /^-ERR KEYS .*use SCAN/],
+  [9, /^\*55000\r/],
+])('at level %i, KEYS lists its keys however many another tenant has', async (level, ownReply) => {
+  await server.close();
+  await start(level);
   for (let batch = 0; batch < 11; batch++) {
     await a.call(
       'MSET',
@@ -261,7 +268,7 @@ it('lists its keys with KEYS, however many another tenant has', async () => {
   );
   expect(replies).toEqual([OK, '*1\r\n$7\r\nshop:ab\r\n', ':1\r\n']);
   expect((await say(b, 'KEYS *')).match(/\w+:\w+/g)!.sort()).toEqual(['shop:a', 'shop:b']);
-  expect(await say(a, 'KEYS *')).toMatch(/^-ERR KEYS .*use SCAN/);
+  expect((await say(a, 'KEYS *')).slice(0, 100)).toMatch(ownReply);
 });
 
 it('gets the events of its own keys only', async () => {

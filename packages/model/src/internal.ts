@@ -17,4 +17,12 @@ export { NONE, withItem, withoutFirst } from './lists.ts';
 export { Queue } from './queue.ts';
 export { quotedKey } from './quoted-key.ts';
 export { unmappedIp } from './unmapped-ip.ts';
-export { countWork, takeWork, WORK, watchWork, withoutCounting } from './work-meter.ts';
+export {
+  countWork,
+  noteProgress,
+  takeWork,
+  WORK,
+  watchOtherWork,
+  watchWork,
+  withoutCounting,
+} from './work-meter.ts';

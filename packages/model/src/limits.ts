@@ -3,6 +3,7 @@ export const LIMITS = {
   /** Largest command by protocol, checked before it is proposed. */
   commandBytesMaxEtcd: 1.5 * 1024 * 1024,
   commandBytesMaxZooKeeper: 1024 * 1024,
+  /** From feature level 9 on, the Redis adapter takes more, and sends it in parts. */
   commandBytesMaxRedis: 4 * 1024 * 1024,
   /** Reading from a connection pauses beyond any of these. */
   connectionRequestsInFlightMax: 1000,

@@ -21,6 +21,8 @@ export interface Clock {
    * share a wake-up with others, so this is for periodic checks and not for deadlines.
    */
   every?(intervalMs: number, callback: () => void): Timer;
+  /** Calls back every few milliseconds from inside long work, during which no timer can fire. */
+  whileBusy?(callback: () => void): Timer;
 }
 
 export interface Random {

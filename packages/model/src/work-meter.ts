@@ -23,7 +23,10 @@ export const WORK = {
 const WATCH_STEPS = 4 * WORK.ms;
 
 const meter = { steps: 0, unwatchedSteps: 0 };
-let watcher: (() => void) | undefined;
+const otherWatchers = new Set<() => void>();
+let watcher: (() => void) | undefined = () => {
+  for (const callback of otherWatchers) callback();
+};
 
 /** Runs the task, and calls back from inside it after every few milliseconds of work. */
 export function watchWork<T>(task: { run(): T }, callback: () => void): T {
@@ -37,8 +40,19 @@ export function watchWork<T>(task: { run(): T }, callback: () => void): T {
   }
 }
 
+/** Like `watchWork`, for the process's work outside of it. Returns the function that ends this. */
+export function watchOtherWork(callback: () => void): () => void {
+  otherWatchers.add(callback);
+  return () => void otherWatchers.delete(callback);
+}
+
 export function countWork(steps: number): void {
   meter.steps += steps;
+  noteProgress(steps);
+}
+
+/** For a long loop whose work is counted before or after it. Only the watcher hears of this. */
+export function noteProgress(steps: number = WORK.event): void {
   meter.unwatchedSteps += steps;
   if (meter.unwatchedSteps < WATCH_STEPS) return;
   meter.unwatchedSteps = 0;

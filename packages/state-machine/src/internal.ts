@@ -28,13 +28,14 @@ export { KeyTable } from './records/key-table.ts';
 export { MEMORY_COST } from './records/memory-cost.ts';
 export { OrderedMap } from './records/ordered-map.ts';
 export { failedStepOf } from './steps.ts';
-export { liveBytesMax } from './store/capacity.ts';
+export { liveBytesMax, memoryLimitOf } from './store/capacity.ts';
 export {
   compactAutomatically,
   compactedChanges,
   oldBytesPerFreeByte,
 } from './store/history-room.ts';
 export { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from './store/option-table.ts';
+export { COMMAND_PARTS, encodePart } from './system/command-parts.ts';
 export { timeOfFloor } from './system/revision-floor.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';

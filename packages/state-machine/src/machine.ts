@@ -72,6 +72,7 @@ import { TRANSACTION_STEPS_OPTION } from './store/option-table.ts';
 import { MachineRegistry } from './store/registry.ts';
 import { StoreReader } from './store/state-reader.ts';
 import { Store } from './store/store.ts';
+import { isLastPart, joinParts, PARTS_EXTENSION } from './system/command-parts.ts';
 import { HashRing } from './system/hash-ring.ts';
 import { HELLO } from './system/hello.ts';
 import { endIncarnation } from './system/incarnation.ts';
@@ -96,7 +97,11 @@ const COMMAND_COST_FACTOR = 16;
 export function createStateMachine(options: StateMachineOptions): StateMachine {
   return new Machine({
     ...options,
-    extensions: [CHANGES_EXTENSION, ...new Set(options.extensions.flatMap(withUsed))],
+    extensions: [
+      CHANGES_EXTENSION,
+      PARTS_EXTENSION,
+      ...new Set(options.extensions.flatMap(withUsed)),
+    ],
   });
 }
 
@@ -397,15 +402,34 @@ class Machine extends StoreReader implements StateMachine {
     let outcome: CommandOutcome;
     if (reason !== undefined) outcome = voided(reason);
     else if (this.#overtaking?.followsHole(this.#run, origin)) outcome = voided('overtaken');
-    else if (command.length > 0 && this.#steps.begin(command, at, this.#run))
-      outcome = this.#execute(run, sequence, command);
-    else outcome = voided('empty');
+    else {
+      const whole =
+        command.length > 0 && isLastPart(command) ? this.#join(origin, command) : command;
+      if (whole === undefined) outcome = voided('malformed');
+      else if (whole.length > 0 && this.#steps.begin(whole, at, this.#run))
+        outcome = this.#execute(run, sequence, whole);
+      else outcome = voided('empty');
+    }
     this.#overtaking?.ended(this.#run, origin, outcome);
     sink.result(origin, incarnation, sequence, outcome);
     if (!this.#opening) return;
     // The hello has been applied, so the duplicate table can now check its run.
     this.#opening = false;
     this.#judge(run);
+  }
+
+  /** The parts are dropped in a transaction of their own, because the command may be undone. */
+  #join(origin: MemberId, lastPart: Uint8Array): Uint8Array | undefined {
+    this.#beginOwn();
+    try {
+      const command = joinParts(this.#tx, origin, lastPart);
+      this.#tx.commit();
+      // The leader could check only the heads of the parts.
+      return command && this.knows(command) ? command : undefined;
+    } catch (error) {
+      if (error instanceof BinaryFormatError) return undefined;
+      throw error;
+    }
   }
 
   knows(command: Uint8Array): boolean {

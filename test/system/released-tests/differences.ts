@@ -16,6 +16,12 @@ const BUDGET_ADVICE = {
   why: 'The error lacked the next step. It begins as before.',
 } as const;
 
+const LARGE_REQUEST = {
+  releases: ['0.5.0', '0.6.0', '0.7.0', '0.8.0'],
+  reason: 'corrected result',
+  why: 'It expects the refusal of a request that Redis serves.',
+} as const;
+
 const ONE_HOLDER = {
   releases: ['0.6.0'],
   file: 'test/system/one-holder/one-holder.test.ts',
@@ -27,6 +33,24 @@ const afterStall = (request: string): string =>
 
 export const DIFFERENCES: readonly Difference[] = [
   ...CLIENT_DIFFERENCES,
+  {
+    ...LARGE_REQUEST,
+    file: `${REDIS}/server.test.ts`,
+    test: 'the server > lets all scripts of an EXEC share one budget',
+    error: '*20',
+  },
+  {
+    ...LARGE_REQUEST,
+    file: `${REDIS}/server.test.ts`,
+    test: 'the server > refuses what is too large for one entry, and goes on',
+    error: 'ERR command of 5',
+  },
+  {
+    ...LARGE_REQUEST,
+    file: `${REDIS}/streams.test.ts`,
+    test: 'finds, counts and removes entries of a long stream',
+    error: "to contain 'exceeds its budget'",
+  },
   ...[
     'a lock SHARED for bob, who is gone, behind ["LOCK ACQUIRE l cid PX 9000 SHARED","LOCK RELEASE l bob","LOCK ACQUIRE l bob PX 9000 SHARED"]',
     'a share that comes again by the queue is not given back for the one before',
@@ -52,7 +76,6 @@ export const DIFFERENCES: readonly Difference[] = [
   ),
   ...[
     'answers a read-only script that never ends, alone and behind a write',
-    'lets all scripts of an EXEC share one budget',
     'refuses a reply of many copies of a large value, in MULTI and alone',
     'counts the bytes that changes of a large value go through',
     'spends the budget on patterns that take long to match',

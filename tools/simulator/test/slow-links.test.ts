@@ -1,17 +1,18 @@
 // Each kind of transfer between members, with production's sizes and timeouts, on virtual time.
-import { encodeWords } from '@lockstep/adapter-redis';
+import { encodeWords, RedisServer } from '@lockstep/adapter-redis';
 import { BinaryWriter } from '@lockstep/model';
 import { onlyVoters } from '@lockstep/replica';
 import { encodeAddMember } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { isLong } from '../../../test/support/rounds.ts';
-import { NodeClock } from '../src/clock.ts';
+import { NodeClock, schedulerOf } from '../src/clock.ts';
 import { SimCluster } from '../src/cluster.ts';
 import type { SimNode } from '../src/node.ts';
 import { UNOBSERVED } from '../src/observer.ts';
 import { PROFILES } from '../src/profiles.ts';
 import { SCENARIOS } from '../src/scenarios.ts';
 import type { Settings } from '../src/settings.ts';
+import { encodeCommand } from '../src/wire/resp.ts';
 import { World } from '../src/world.ts';
 
 const MB = 1_000_000;
@@ -55,6 +56,32 @@ class ThreeMembers {
     this.submit(node, encodeWords(new BinaryWriter(64), ORIGIN, words));
   }
 
+  /** Returns a function that sends a command on a new Redis connection, and collects its reply. */
+  redisAt(node: SimNode): (...words: string[]) => { text: string } {
+    const server = new RedisServer({
+      replica: node.replica!,
+      clock: node.clock.clockOf(node.life),
+      random: this.world.stream('redis'),
+      scheduler: schedulerOf(this.world, node.life),
+      ...{ password: '', port: 6379, clientsMax: 10_000, log() {} },
+    });
+    return (...words) => {
+      const reply = { text: '' };
+      const session = server.accept({
+        ...{ address: '127.0.0.1:1', localAddress: '127.0.0.1:6379', unsentBytes: () => 0 },
+        ...{ end() {}, destroy() {}, pause() {}, resume() {} },
+        write: (bytes) => (reply.text += Buffer.from(bytes).toString()),
+      });
+      session!.receive(encodeCommand(words));
+      return reply;
+    };
+  }
+
+  narrow(kbits: number, roundTripMs: number): void {
+    const link = { bytesPerMs: kbits / 8, latencyUs: 500 * roundTripMs };
+    Object.assign(this.#cluster.wires.weather, link);
+  }
+
   store(bytes: number): void {
     while (this.#storedBytes < bytes) {
       this.write(this.leader, 50_000);
@@ -68,7 +95,7 @@ class ThreeMembers {
     const { raft } = this.leader.replica!;
     const { term } = raft;
     const bytesPerMs = kbits / 8;
-    Object.assign(this.#cluster.wires.weather, { bytesPerMs, latencyUs: 500 * roundTripMs });
+    this.narrow(kbits, roundTripMs);
     this.wait((1.5 * bytes) / bytesPerMs + 8000);
     this.write(this.follower, 1);
     this.wait(2000);
@@ -119,6 +146,23 @@ describe.each(LINKS)('at %i kbit/s with a round trip of %i ms', (kbits, roundTri
     const cluster = new ThreeMembers();
     cluster.write(cluster.follower, MB);
     cluster.expectTransfer(2 * MB, kbits, roundTripMs);
+  });
+
+  it('a lock is renewed while a large Redis request travels from its follower', () => {
+    const cluster = new ThreeMembers();
+    const { term } = cluster.leader.replica!.raft;
+    const send = cluster.redisAt(cluster.follower);
+    send('SET', 'lock', 'me', 'PX', '10000');
+    cluster.narrow(kbits, roundTripMs);
+    const large = send('SET', 'large', 'x'.repeat(kbits > 256 ? 20 * MB : 1.1 * MB));
+    for (let round = 0; round < 200 && large.text === ''; round++) {
+      const renewal = send('PEXPIRE', 'lock', '10000');
+      cluster.wait(3000);
+      expect(renewal.text).toBe(':1\r\n');
+    }
+    expect(large.text).toBe('+OK\r\n');
+    expect(cluster.world.violation).toBeUndefined();
+    expect(cluster.follower.replica!.raft.term).toBe(term);
   });
 
   it('a damaged log is repaired', () => {

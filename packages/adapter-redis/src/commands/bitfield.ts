@@ -1,7 +1,9 @@
 // BITFIELD reads and writes integers of any width in a string. Bit 0 is the first byte's highest.
-import { type ByteString, LIMITS } from '@lockstep/model';
+
+import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution, KeyUse } from '../state/command.ts';
+import { valueBytesMax } from '../state/request-limits.ts';
 import { getText, updateText } from '../values/access.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, narrow, parseInteger, requireInteger } from '../wire/integer.ts';
@@ -151,7 +153,7 @@ function perform(execution: Execution, key: ByteString, operations: readonly Ope
   const writes = operations.filter(({ verb }) => verb !== 'GET');
   const length = writes.reduce((most, { field }) => Math.max(most, spanOf(field).end), text.length);
   const grows = length > text.length;
-  if (grows && length > LIMITS.commandBytesMaxRedis) throw new CommandError(TOO_LONG);
+  if (grows && length > valueBytesMax(execution.reader)) throw new CommandError(TOO_LONG);
   const bits = new Bits(text);
   let hasChanged = false;
   const replies = operations.map((operation): Reply => {

@@ -145,6 +145,8 @@ function withAllFields(spec: SessionCommand): SessionCommand {
     served: spec.served,
     seesSubscribers: spec.seesSubscribers,
     trims: spec.trims === true,
+    isOpenEnded:
+      spec.isOpenEnded ?? (spec.categories.includes('scripting') || spec.flags.includes('admin')),
     subcommands,
   } satisfies Record<Exclude<keyof SessionCommand, 'door'>, unknown> as SessionCommand;
 }

@@ -13,6 +13,7 @@ import type { Execution, TenantRule } from '../state/command.ts';
 import { idleTimeout, keepAlive } from '../state/idle-timeout.ts';
 import { lockDelay, parseDelays, showDelays } from '../state/lock-delay.ts';
 import { audit, normalizeNotifyFlags, notifyKeyspaceEvents } from '../state/notification.ts';
+import { valueBytesMax } from '../state/request-limits.ts';
 import { reportedVersion } from '../state/version.ts';
 import { fenceKeySuffix } from '../state/virtual-token.ts';
 import { writing } from '../values/access.ts';
@@ -35,6 +36,8 @@ function get(session: ClientSession, argv: readonly ByteString[]): Reply {
     const option = optionOf(name, state);
     if (option !== undefined) all.set(name, String(state.option(option)));
   }
+  if (state.featureLevel >= SINCE.largeRequests)
+    all.set('proto-max-bulk-len', `${valueBytesMax(state)}`);
   // The rules of lock delays have other tenants' prefixes.
   if (session.tenant !== undefined) all.delete('lock-delay');
   const patterns = argv.slice(2).map((pattern) => pattern.toLowerCase());

@@ -174,16 +174,22 @@ function indexOf(execution: Execution): ScanIndex {
 
 /** Reading this many keys takes about 30 ms. */
 export const KEYS_MAX = 50_000;
+const PLAIN_KEYS_MAX = 500_000;
+
+/** How many keys KEYS may read outside a script. */
+export const plainKeysMax = (featureLevel: number): number =>
+  featureLevel >= SINCE.largeRequests ? PLAIN_KEYS_MAX : KEYS_MAX;
 
 /** In hash order, the same on every member. */
 function keys(execution: Execution, argv: readonly ByteString[]): Reply {
   const pattern = argv[1]!;
   const { reader, db } = execution;
   const index = indexOf(execution);
-  const prefixed = prefixedKeys(execution, index, pattern, KEYS_MAX);
+  const keysMax = execution.inScript ? KEYS_MAX : plainKeysMax(reader.featureLevel);
+  const prefixed = prefixedKeys(execution, index, pattern, keysMax);
   if (prefixed !== undefined) return prefixed;
   const size = reader.size(keyspaceOf(db));
-  if (size > KEYS_MAX && reader.featureLevel >= SINCE.redisKeysLimit) {
+  if (size > keysMax && reader.featureLevel >= SINCE.redisKeysLimit) {
     const count = seesAllKeys(execution) ? size : "all tenants'";
     return error(`ERR KEYS would hold up others while it reads ${count} keys: use SCAN`);
   }

@@ -93,11 +93,15 @@ function lcs(execution: Execution, argv: readonly ByteString[]): Reply {
 const { read } = family(['string'], SINCE.redisCommands);
 
 /** LCS key key [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN]. */
-export const lcsCommand: CommandSpec = read(
-  'lcs',
-  -3,
-  READ,
-  keysAt(TWO_KEYS, 'RO access'),
-  'Finds the longest common subsequence of two strings.',
-  lcs,
-);
+export const lcsCommand: CommandSpec = {
+  ...read(
+    'lcs',
+    -3,
+    READ,
+    keysAt(TWO_KEYS, 'RO access'),
+    'Finds the longest common subsequence of two strings.',
+    lcs,
+  ),
+  // Its table grows with the product of the lengths.
+  isOpenEnded: true,
+};

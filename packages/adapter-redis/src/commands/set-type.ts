@@ -1,4 +1,4 @@
-import { type ByteString, distinctNames } from '@lockstep/model';
+import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { type Collection, type Element, sizeOf } from '../state/value.ts';
@@ -148,10 +148,15 @@ function* union(
   execution: Execution,
   sets: readonly (Collection | undefined)[],
 ): Generator<ByteString> {
+  const seen = execution.reader.featureLevel >= SINCE.largeRequests && new NameMap<true>();
   for (const [i, set] of sets.entries()) {
     for (const member of members(execution, set)) {
-      // Search the earlier sets for duplicates: a copy of them would be work outside the budget.
-      if (sets.findIndex((each, j) => j === i || has(execution, each, member)) === i) yield member;
+      // Older levels search the earlier sets for duplicates, and pay for each search.
+      const isNew = seen
+        ? !seen.has(member)
+        : sets.findIndex((each, j) => j === i || has(execution, each, member)) === i;
+      if (seen) seen.set(member, true);
+      if (isNew) yield member;
     }
   }
 }

@@ -1,7 +1,8 @@
-import { type ByteString, LIMITS } from '@lockstep/model';
+import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { CommandSpec, DataCommand, Execution, KeyUse } from '../state/command.ts';
 import { bridgedOwner, bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
+import { valueBytesMax } from '../state/request-limits.ts';
 import { getText, isFree, replaceText, updateText } from '../values/access.ts';
 import { formatSum, parseLongDouble } from '../values/long-double.ts';
 import { CommandError, NOT_A_FLOAT, NOT_AN_INTEGER, OVERFLOW, wrongArity } from '../wire/errors.ts';
@@ -69,7 +70,7 @@ function msetnx(execution: Execution, argv: readonly ByteString[]): Reply {
 
 function append(execution: Execution, argv: readonly ByteString[]): Reply {
   const text = (getText(execution, argv[1]!) ?? '') + argv[2]!;
-  if (text.length > LIMITS.commandBytesMaxRedis) throw new CommandError(TOO_LONG);
+  if (text.length > valueBytesMax(execution.reader)) throw new CommandError(TOO_LONG);
   updateText(execution, argv[1]!, text);
   execution.notify('$', 'append', argv[1]!);
   return text.length;
@@ -95,7 +96,7 @@ function setrange(execution: Execution, argv: readonly ByteString[]): Reply {
   const piece = argv[3]!;
   const text = getText(execution, argv[1]!) ?? '';
   if (piece.length === 0) return text.length;
-  if (offset + piece.length > LIMITS.commandBytesMaxRedis) throw new CommandError(TOO_LONG);
+  if (offset + piece.length > valueBytesMax(execution.reader)) throw new CommandError(TOO_LONG);
   const head = text.slice(0, offset).padEnd(offset, '\0');
   const next = head + piece + text.slice(offset + piece.length);
   updateText(execution, argv[1]!, next, false);

@@ -1,4 +1,5 @@
 // The form of Redis commands in the log.
+
 import {
   BinaryReader,
   BinaryWriter,
@@ -9,6 +10,7 @@ import {
   type Token,
   writeCommandHead,
 } from '@lockstep/model';
+import { noteProgress } from '@lockstep/model/internal';
 import type { ClientIdentity } from '../state/command.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import type { Request } from '../wire/codec.ts';
@@ -103,10 +105,12 @@ function readArgv(reader: BinaryReader): ByteString[] {
   // Each argument takes a byte or more, so a damaged count allocates little before it fails.
   const argv = new Array<ByteString>(Math.min(count, reader.remaining));
   for (let i = 0; i < count; i++) argv[i] = reader.byteString();
+  noteProgress();
   return argv;
 }
 
 function writeArgv(writer: BinaryWriter, argv: readonly ByteString[]): void {
+  noteProgress();
   writer.varint(argv.length);
   for (const argument of argv) writer.byteString(argument);
 }

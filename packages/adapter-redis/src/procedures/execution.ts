@@ -6,7 +6,7 @@ import {
   type Principal,
   type WallTimeMs,
 } from '@lockstep/model';
-import { countWork, SINCE } from '@lockstep/model/internal';
+import { countWork, noteProgress, SINCE } from '@lockstep/model/internal';
 import {
   BudgetExceeded,
   type StateReader,
@@ -34,6 +34,7 @@ import {
   REDIS_PROTOCOL,
   reportsMisses,
 } from '../state/notification.ts';
+import { BUDGETS_MAX, requestLimits, TENANT_BUDGETS_MAX } from '../state/request-limits.ts';
 import { scanHash } from '../state/scan.ts';
 import type { RedisRecord } from '../state/value.ts';
 import { lockOfVirtualKey, virtualRecord, writtenVirtualKey } from '../state/virtual-token.ts';
@@ -42,6 +43,7 @@ import { CommandError, OUT_OF_MEMORY, OVER_BUDGET } from '../wire/errors.ts';
 import { Matcher } from '../wire/glob.ts';
 import { type ErrorReply, error, OK, type Reply, replyBytes } from '../wire/reply.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
+import type { RequestBudget } from './request-budget.ts';
 import { StepCredit } from './step-credit.ts';
 
 /** Bytes of arguments, values and replies that cost one step of the budget. */
@@ -59,11 +61,9 @@ const FAILURE_STEPS = 100;
 const FAILURE_FACTOR = 16;
 /** Steps per `keymiss` notification, which every member publishes. */
 const KEY_MISS_STEPS = 40;
-/** The most budgets with credit. A read outside the log sends no heartbeats, so it gets fewer. */
-const BUDGETS_MAX = 64;
+/** The most budgets for a read outside the log. */
 const READ_BUDGETS_MAX = 16;
-/** One tenant must not stall the others for seconds. */
-const TENANT_BUDGETS_MAX = 8;
+
 /** Sees each command that is about to run, also those inside another. It may throw. */
 export interface CommandWatcher {
   before(execution: Execution, spec: CommandSpec, argv: readonly ByteString[]): void;
@@ -82,6 +82,8 @@ export interface ExecutionOptions {
   readonly isQueued?: boolean;
   /** Shared by the commands of an EXEC. Default: a new allowance. */
   readonly allowance?: Allowance;
+  /** Shared by the commands of an EXEC. Without it, they have one `transaction-steps` in all. */
+  readonly budget?: RequestBudget | undefined;
   /** Random seed for a read outside the log. */
   readonly seed?: number;
   /** Receives a script's calls when they are not emitted as events. */
@@ -103,6 +105,7 @@ export class CommandExecution implements Execution {
   readonly #principal: Principal;
   readonly #isQueued: boolean;
   #allowance: Allowance | undefined;
+  readonly #budget: RequestBudget | undefined;
   readonly #seed: number | undefined;
   readonly #called: ExecutionOptions['called'];
   readonly #watcher: CommandWatcher | undefined;
@@ -114,6 +117,8 @@ export class CommandExecution implements Execution {
   #spent = 0;
   #readCredit = 0;
   #credit: StepCredit | undefined;
+  /** The request's steps that the running open-ended command may not use. */
+  #withheld = 0;
   #depth = 0;
 
   constructor(options: ExecutionOptions) {
@@ -131,6 +136,14 @@ export class CommandExecution implements Execution {
     this.#called = options.called;
     this.#watcher = options.watcher;
     this.#seed = options.seed;
+    this.#budget = options.budget;
+    if (this.#budget?.isGranted === false) this.#grant(this.#budget);
+  }
+
+  #grant(budget: RequestBudget): void {
+    budget.isGranted = true;
+    const { budgets } = requestLimits(this.reader, this.tenant !== undefined);
+    this.#extendBudget((budgets - 1) * budget.steps);
   }
 
   /** Created lazily, because most commands run no script. */
@@ -186,10 +199,18 @@ export class CommandExecution implements Execution {
     const steps = cost(argv);
     this.spend(steps);
     this.#credit?.spendOnBytes(steps - argv.length);
+    if (this.inScript) this.#budget?.spendOnBytes(steps - argv.length);
     const written = featureLevel >= SINCE.redisCosts ? writtenKeys(spec, argv) : 0;
     if (written !== 0) this.spend(WRITTEN_KEY_STEPS * written);
     this.#watcher?.before(this, spec, argv);
+    if (spec.isOpenEnded === true && !this.inScript) this.#withholdSteps(argv.length);
     return this.#run(spec, argv);
+  }
+
+  #withholdSteps(words: number): void {
+    if (this.#budget === undefined) return;
+    this.#withheld = Math.max(0, this.stepsLeft - this.#budget.openEndedSteps(words));
+    this.#extendBudget(-this.#withheld);
   }
 
   #run(spec: CommandSpec, argv: readonly ByteString[]): Reply {
@@ -206,8 +227,14 @@ export class CommandExecution implements Execution {
       }
       return failure.reply;
     } finally {
-      if (--this.#depth === 0 && this.#credit !== undefined) this.#endCredit(this.#credit);
+      if (--this.#depth === 0) this.#endCommand();
     }
+  }
+
+  #endCommand(): void {
+    if (this.#credit !== undefined) this.#endCredit(this.#credit);
+    if (this.#withheld > 0) this.#extendBudget(this.#withheld);
+    this.#withheld = 0;
   }
 
   /** The later commands of an EXEC do not inherit unused credit. */
@@ -218,7 +245,7 @@ export class CommandExecution implements Execution {
   }
 
   #extendBudget(steps: number): void {
-    const budget = this.reader.option(TRANSACTION_STEPS_OPTION);
+    const budget = this.#budget?.steps ?? this.reader.option(TRANSACTION_STEPS_OPTION);
     const most = this.tx === undefined ? READ_BUDGETS_MAX : BUDGETS_MAX;
     const budgetMax = budget * (this.tenant === undefined ? most : TENANT_BUDGETS_MAX);
     if (this.tx !== undefined) this.tx.extendBudget?.(steps, budgetMax);
@@ -226,7 +253,7 @@ export class CommandExecution implements Execution {
   }
 
   get #readBudget(): number {
-    return this.reader.option(TRANSACTION_STEPS_OPTION) + this.#readCredit;
+    return (this.#budget?.steps ?? this.reader.option(TRANSACTION_STEPS_OPTION)) + this.#readCredit;
   }
 
   /** As in Redis, a script that has begun to write is not stopped halfway. */
@@ -265,6 +292,10 @@ export class CommandExecution implements Execution {
     return this.tx?.stepsLeft ?? this.#readBudget - this.#spent;
   }
 
+  get byteStepsLeft(): number {
+    return this.#budget?.byteStepsLeft ?? Number.POSITIVE_INFINITY;
+  }
+
   spend(steps: number): void {
     if (this.tx !== undefined) {
       this.tx.spend(steps);
@@ -277,13 +308,16 @@ export class CommandExecution implements Execution {
   }
 
   spendBytes(bytes: number): void {
+    noteProgress();
     if (bytes < BYTES_PER_STEP) return;
     const steps = Math.floor(bytes / BYTES_PER_STEP);
     this.spend(steps);
     this.#credit?.spendOnBytes(steps);
+    this.#budget?.spendOnBytes(steps);
   }
 
   get(key: ByteString): RedisRecord | undefined {
+    noteProgress();
     const lock = lockOfVirtualKey(this.reader, key);
     if (!isVisible(this, lock ?? key)) return undefined;
     if (lock !== undefined) return virtualRecord(this.reader, this.db, lock);

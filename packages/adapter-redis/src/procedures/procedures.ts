@@ -65,6 +65,7 @@ import { settingReaders } from './key-settings.ts';
 import { runAttempts } from './legacy.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
 import { type QueuedCommand, runQueued } from './queued-commands.ts';
+import { newRequestBudget } from './request-budget.ts';
 import { StrictAttempts } from './strict-attempts.ts';
 import { loggedExecution } from './tracked-execution.ts';
 
@@ -74,7 +75,8 @@ function runOne(
   watcher?: CommandWatcher,
 ): Reply {
   const { time, wall, principal } = tx;
-  const options = { reader: tx, tx, time, wall, principal, db, client, watcher };
+  const budget = newRequestBudget(tx);
+  const options = { reader: tx, tx, time, wall, principal, db, client, watcher, budget };
   return runCommand(loggedExecution(options), argv);
 }
 
@@ -145,7 +147,11 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     const allowance = { ...DEFAULT_BUDGET };
     const options = { reader: tx, tx, time, wall, principal, client, nested: true, allowance };
     const run = (watcher?: CommandWatcher): Reply[] =>
-      runQueued({ ...options, watcher, isQueued: true }, commands, turns);
+      runQueued(
+        { ...options, watcher, isQueued: true, budget: newRequestBudget(tx) },
+        commands,
+        turns,
+      );
     const replies = tx.bridge?.isActive ? runBridged(tx, commands, run) : run();
     freeDropped(tx);
     return replies;

@@ -43,8 +43,10 @@ export function runQueued(
   const results: Reply[] = [];
   let options = first;
   const runUpTo = (end: number) => {
+    let inDatabase: ExecutionOptions | undefined;
     for (const { db, argv } of commands.slice(results.length, end)) {
-      results.push(runCommand(loggedExecution({ ...options, db }), argv, permissionLost));
+      if (inDatabase?.db !== db) inDatabase = { ...options, db };
+      results.push(runCommand(loggedExecution(inDatabase), argv, permissionLost));
     }
   };
   for (const { after, principal, tracked } of steps) {

@@ -14,6 +14,7 @@ const TOO_LARGE = error(
 );
 /** Transaction steps per script in an EXEC: starting a run takes microseconds. */
 const USE_STEPS = 200;
+const COMPARED_BYTES_PER_STEP = 64;
 /** Script steps for hashing a text and caching it. */
 const TEXT_STEPS = 6000;
 /** Script steps per byte of a `#!` line, which is split into words. */
@@ -53,7 +54,7 @@ export class Sources<T extends object> {
     const paid = this.#paid.get(execution.allowance) ?? new Map<ByteString, T | ErrorReply>();
     execution.spend(USE_STEPS);
     // Looking up a long text compares it byte by byte.
-    execution.spendBytes(text.length);
+    execution.spend(Math.floor(text.length / COMPARED_BYTES_PER_STEP));
     const result = paid.get(text) ?? this.#payFor(execution, text);
     this.#paid.set(execution.allowance, paid.set(text, result));
     return result;

@@ -1,4 +1,4 @@
-import { type ByteString, LIMITS } from '@lockstep/model';
+import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { looksLikeSecret } from '@lockstep/tenants';
 import { noPermission } from '../acl/access.ts';
@@ -10,9 +10,10 @@ import type { Denial } from '../state/command.ts';
 import { arityFits, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';
 import { DATABASES } from '../state/keyspace-numbers.ts';
+import { BASIC_LIMITS, type RequestLimits, requestLimits } from '../state/request-limits.ts';
 import { countRefusal } from '../values/stream-count.ts';
 import type { Request } from '../wire/codec.ts';
-import { NAMES_MAX, NO_AUTH, tooLarge, tooMany } from '../wire/errors.ts';
+import { NO_AUTH, tooLarge, tooMany } from '../wire/errors.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
 import { administrationRefusal } from './administration.ts';
 import { asGuest } from './guest-commands.ts';
@@ -53,8 +54,11 @@ export function admit(
   sizeBytes: number,
   simple: ReadonlyMap<string, SessionCommand>,
 ): SessionCommand | ErrorReply | 'close' {
-  if (sizeBytes > LIMITS.commandBytesMaxRedis) return tooLarge(sizeBytes);
-  if (request.count > NAMES_MAX) return tooMany('arguments');
+  if (sizeBytes > BASIC_LIMITS.bytes || request.count > BASIC_LIMITS.words) {
+    const { bytes, words } = limitsOf(session, request);
+    if (sizeBytes > bytes) return tooLarge(sizeBytes, bytes);
+    if (request.count > words) return tooMany('arguments', words);
+  }
   const name = request.argument(0);
   const known = simple.get(name);
   const level = session.server.replica.state.featureLevel;
@@ -65,6 +69,13 @@ export function admit(
   // Cross-protocol attack: a web page can make a browser send an HTTP request to this port.
   if (isErrorReply(resolved)) return /^(post|host:)$/i.test(name) ? 'close' : resolved;
   return asGuest(session, resolved) ?? refusal(session, resolved, request) ?? resolved;
+}
+
+/** A connection or a waiter keeps its command's arguments, so those get only the basic limits. */
+function limitsOf({ server, tenant }: ClientSession, request: Request): RequestLimits {
+  const spec = commandTable.get(request.argument(0).toLowerCase());
+  if (spec?.run === undefined || spec.blocks !== undefined) return BASIC_LIMITS;
+  return requestLimits(server.replica.state, tenant !== undefined);
 }
 
 /** Also resolves the command inside GUARD, which would otherwise put passwords in the log. */

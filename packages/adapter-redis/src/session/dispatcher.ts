@@ -1,5 +1,5 @@
-import { type ByteString, LockstepError } from '@lockstep/model';
-import { countLate, countWork, LATE_MS, WORK } from '@lockstep/model/internal';
+import { type ByteString, LIMITS, LockstepError } from '@lockstep/model';
+import { countLate, countWork, LATE_MS, SINCE, WORK } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';
@@ -7,6 +7,7 @@ import type { OpenTransaction, SessionCommand } from '../local/client-session.ts
 import { showCommand } from '../local/monitor.ts';
 import { encodeTransaction, encodeWords } from '../procedures/encoding.ts';
 import { CommandExecution, performRead } from '../procedures/execution.ts';
+import { FULL_LIMITS } from '../state/request-limits.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import type { Request, RequestParser } from '../wire/codec.ts';
 import {
@@ -16,6 +17,7 @@ import {
   outOfMemory,
   replyOf,
   TENANT_DENIED,
+  tooLarge,
   WRONG_PASSWORD,
 } from '../wire/errors.ts';
 import { error, isQueued, NULL_ARRAY, type Reply, replyBytes } from '../wire/reply.ts';
@@ -48,6 +50,9 @@ interface Parts {
   readonly preconditions: Preconditions;
   readonly lease: SessionLease;
 }
+
+/** The limit on an EXEC with the lock names that CLIENT FENCE adds. It fits a peer frame. */
+const GUARDED_BYTES_MAX = 3 * FULL_LIMITS.bytes;
 
 const mayOpenLease = ({ spec, held }: LoggedCall): boolean =>
   spec.identified === true || held !== undefined;
@@ -312,18 +317,28 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     const call = new LoggedCall(this, base, session.db, argv);
     const identity = base.tracked ? this.#tracking.identity : session.identity;
     const sender = mayRunScript(spec) ? withAdminRight(session, identity) : identity;
-    this.#enter(call, encodeCommand(session, sender, this.#core.encoder, readOnly, spec, request));
+    const command = encodeCommand(session, sender, this.#core.encoder, readOnly, spec, request);
+    this.#enter(call, command, this.#isLarge(call) ? kindOf(spec, request) : undefined);
     return call;
   }
 
-  #enter(call: LoggedCall, command: Uint8Array): void {
+  /** A request of this size leaves its connection no room, so no later one overtakes its parts. */
+  #isLarge({ sizeBytes, spec }: LoggedCall): boolean {
+    if (sizeBytes < LIMITS.connectionBytesInFlightMax || spec.blocks !== undefined) return false;
+    return this.#session.server.replica.state.featureLevel >= SINCE.commandParts;
+  }
+
+  /** `largeKind` is the scheduler's kind of a command that may have to go in parts. */
+  #enter(call: LoggedCall, command: Uint8Array, largeKind: string | undefined): void {
     this.#logged++;
     this.#replies.push(call);
     call.command = command;
     call.arrival = this.#session.flow.client.input.before(this.#parser.buffered);
     if (call.argv !== undefined || mayOpenLease(call))
       call.submittedMs = this.#session.server.clock.monotonicMs();
-    call.sequence = this.#session.flow.submit(command, call);
+    const { flow } = this.#session;
+    if (largeKind === undefined) call.sequence = flow.submit(command, call);
+    else this.#core.largeCommands.add({ flow, call, kind: largeKind });
   }
 
   #exec(spec: SessionCommand, size: number): boolean {
@@ -351,17 +366,24 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
 
   #submitTransaction(
     spec: SessionCommand,
-    { held, posted, sizeBytes: size }: OpenTransaction,
+    transaction: OpenTransaction,
     watched: readonly WatchedKey[],
   ): void {
     const session = this.#session;
+    const { held, posted, sizeBytes } = transaction;
     const run = new HeldRun(session, held);
+    const size = sizeBytes + run.guardBytes;
+    if (size > GUARDED_BYTES_MAX) {
+      this.#answer(spec, tooLarge(size, GUARDED_BYTES_MAX), 0);
+      return;
+    }
     const call = new LoggedCall(this, this.#base(spec, size), session.db, undefined, run);
     // Later requests must wait for the changes that EXEC makes to the connection.
     if (run.hasOwn) this.blocking = call;
     const { client, commands, steps } = run;
     const args = { client, watched, posted, commands, turns: steps };
-    this.#enter(call, encodeTransaction(this.#core.encoder, session.principal, args));
+    const command = encodeTransaction(this.#core.encoder, session.principal, args);
+    this.#enter(call, command, this.#isLarge(call) ? kindOfTransaction(transaction) : undefined);
   }
 
   #base(spec: SessionCommand, sizeBytes: number) {

@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { noteProgress, SINCE } from '@lockstep/model/internal';
 import { permissionLost } from '../acl/access.ts';
 import { auth, hello, select } from '../commands/connection.ts';
 import { guard } from '../commands/fencing.ts';
@@ -46,6 +46,8 @@ export class HeldRun {
   readonly commands: QueuedCommand[] = [];
   readonly steps: LocalStep[] = [];
   readonly client: ClientIdentity | undefined;
+  /** What CLIENT FENCE adds to the commands: each write names the lock. */
+  guardBytes = 0;
   readonly #session: ClientSession;
   readonly #steps: Step[] = [];
   readonly #replies: Reply[] = [];
@@ -68,6 +70,7 @@ export class HeldRun {
   }
 
   #plan(trial: TrialOptions, { spec, argv }: HeldCommand): void {
+    noteProgress();
     const local = CHOICES.get(spec.name);
     if (local !== undefined && forbids(trial, spec, { argv: () => [...argv] }) === undefined) {
       runLocal(trial, { local }, argv);
@@ -76,7 +79,9 @@ export class HeldRun {
     const tracked = remembersReads(trial);
     this.#steps.push({ spec, argv, db, tracked });
     if (spec.local === undefined) {
-      this.commands.push({ db, argv: guardedWords(lockInterest, spec, argv) });
+      const words = guardedWords(lockInterest, spec, argv);
+      if (words !== argv) this.guardBytes += lockInterest.guard!.key.length;
+      this.commands.push({ db, argv: words });
     } else if (this.#isReported)
       this.steps.push({ after: this.commands.length, principal, tracked });
   }

@@ -1,18 +1,25 @@
+import { countRefusal } from '@lockstep/listener/internal';
 import { LIMITS } from '@lockstep/model';
 import type { ClientSession } from '../local/client-session.ts';
+import { requestLimits } from '../state/request-limits.ts';
 import { isProtocolError, type Request, type RequestParser } from '../wire/codec.ts';
 import { error } from '../wire/reply.ts';
 import type { Wire } from '../wire/wire.ts';
+import { clientAt } from './connection.ts';
 import type { Dispatcher } from './dispatcher.ts';
+import type { Multi } from './multi.ts';
 import type { ReplyQueue } from './reply-queue.ts';
+import type { RequestHolder, RequestMemory } from './request-memory.ts';
 
 /** Many clients write a whole pipeline before they read, so pausing early would deadlock. */
 const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 
-type InputOwner = Pick<ClientSession, 'closed' | 'flow' | 'end'>;
+type InputOwner = Pick<ClientSession, 'closed' | 'flow' | 'end' | 'destroy' | 'server'> & {
+  readonly multi: Multi;
+};
 
 /** Buffers and parses what a connection sends, and starts one request per step of its flow. */
-export class Input {
+export class Input implements RequestHolder {
   /** The client has half-closed the connection. */
   hasSentAll = false;
   readonly #parser: RequestParser;
@@ -29,6 +36,9 @@ export class Input {
   readonly #wire: Wire;
   readonly #replies: ReplyQueue;
   readonly #dispatcher: Dispatcher;
+  readonly #memory: RequestMemory;
+  /** The memory of the request that started last, until it is answered. */
+  #startedBytes = 0;
 
   constructor(
     session: InputOwner,
@@ -36,17 +46,20 @@ export class Input {
     parser: RequestParser,
     replies: ReplyQueue,
     dispatcher: Dispatcher,
+    memory: RequestMemory,
   ) {
     this.#session = session;
     this.#wire = wire;
     this.#parser = parser;
     this.#replies = replies;
     this.#dispatcher = dispatcher;
+    this.#memory = memory;
   }
 
   receive(chunk: Buffer): void {
     this.#session.flow.client.input.received(chunk.length, !this.#hasInput);
     this.#chunk = chunk;
+    this.#parser.bytesMax = requestLimits(this.#session.server.replica.state).bytes;
     this.#session.flow.received(chunk.length);
     this.proceed();
     this.#takeChunk();
@@ -55,6 +68,11 @@ export class Input {
 
   /** Starts the requests that can start, as soon as the scheduler allows it. */
   proceed(): void {
+    if (this.#startedBytes > 0 && this.#replies.length === 0) {
+      // Its next request queues behind those of other connections.
+      this.#startedBytes = 0;
+      this.#memory.hold(this, 0);
+    }
     if (this.#isScheduled || this.#session.closed) return;
     if (!this.#hasInput || !this.#dispatcher.mayStart()) {
       this.#rest();
@@ -120,14 +138,44 @@ export class Input {
       }
       request = parsed;
     }
+    const bytes = request.sizeBytes + this.#session.multi.queuedBytes;
     const started = this.#dispatcher.start(request);
     this.#waiting = started ? undefined : request;
-    return started;
+    if (!started) return false;
+    // A blocked command may stay for ever, and must not keep other connections from being read.
+    const isBrief = this.#session.multi.open === undefined && this.#dispatcher.wait === undefined;
+    this.#startedBytes = isBrief && this.#replies.length > 0 ? bytes : 0;
+    this.#parser.release();
+    return true;
   }
 
-  /** Pauses the socket while no request can start and too much input is buffered. */
+  get isBeingServed(): boolean {
+    const isUnanswered = this.#replies.unanswered !== undefined;
+    return isUnanswered || this.#waiting !== undefined || this.#session.flow.isHeld;
+  }
+
+  readAgain(): void {
+    this.#pauseOrResume();
+  }
+
+  giveUp(): void {
+    countRefusal('buffer-memory', clientAt(this.#wire.address));
+    this.#session.destroy();
+  }
+
   #throttle(): void {
-    const full = this.#session.flow.hasEnough(this.#parser.buffered) || this.#isFull();
+    if (this.#session.closed) return;
+    const unstarted = this.#waiting?.sizeBytes ?? this.#parser.incompleteBytes;
+    this.#memory.hold(this, unstarted + this.#session.multi.queuedBytes + this.#startedBytes);
+    this.#pauseOrResume();
+  }
+
+  /** Pauses the socket while this connection, or the whole member, has buffered too much input. */
+  #pauseOrResume(): void {
+    const full =
+      this.#session.flow.hasEnough(this.#parser.buffered) ||
+      this.#isFull() ||
+      !this.#memory.mayRead(this);
     if (full === this.#paused || this.#session.closed) return;
     this.#paused = full;
     this.#session.flow.client.input.setPaused(full);

@@ -1,3 +1,4 @@
+import { noteProgress } from '@lockstep/model/internal';
 import { resolveCommand } from '../commands/command-table.ts';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { commandWords } from '../procedures/encoding.ts';
@@ -27,6 +28,7 @@ export function countLookups(
   const keys = keysOf(spec, argv, (words) => resolveCommand(words, state.featureLevel));
   const isReported = reportsMisses(state, spec);
   for (const key of keys ?? []) {
+    noteProgress();
     const isFound = state.get(keyspaceOf(db), lockOfVirtualKey(state, key) ?? key) !== undefined;
     count(server, isFound);
     if (!isFound && isReported) server.keyMisses.notify(db, key, principal);

@@ -1,4 +1,3 @@
-import { LIMITS } from '@lockstep/model';
 import type {
   ClientSession,
   MultiState,
@@ -7,24 +6,29 @@ import type {
 } from '../local/client-session.ts';
 import { catchUp } from '../local/watch-registry.ts';
 import { hasFlag } from '../state/command.ts';
+import { type RequestLimits, requestLimits } from '../state/request-limits.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import type { Request } from '../wire/codec.ts';
-import { NAMES_MAX, tooLarge, tooMany } from '../wire/errors.ts';
-import { QUEUED, type Reply } from '../wire/reply.ts';
+import { tooLarge, tooMany } from '../wire/errors.ts';
+import { type ErrorReply, QUEUED, type Reply } from '../wire/reply.ts';
 
 /** Added to the size of each queued command. */
 const HELD_OVERHEAD_BYTES = 16;
 
-/** EXEC runs all commands without yielding. */
-const COMMANDS_MAX = 10_000;
-const WORDS_MAX = 2 * NAMES_MAX;
+/** The memory of a queued command and of each of its arguments, besides their bytes. */
+const COMMAND_BYTES = 100;
+const WORD_BYTES = 32;
+
 /** No step budget covers connection commands, and some list all commands or connections. */
 const SLOW_LOCAL_MAX = 16;
 
-function excessOf({ sizeBytes, commands, words, slowLocal }: OpenTransaction) {
-  if (sizeBytes > LIMITS.commandBytesMaxRedis) return tooLarge(sizeBytes);
-  if (commands > COMMANDS_MAX) return tooMany('commands in MULTI', COMMANDS_MAX);
-  if (words > WORDS_MAX) return tooMany('arguments in MULTI', WORDS_MAX);
+function excessOf(
+  { sizeBytes, commands, words, slowLocal }: OpenTransaction,
+  { bytes, queuedCommands, queuedWords }: RequestLimits,
+): ErrorReply | undefined {
+  if (sizeBytes > bytes) return tooLarge(sizeBytes, bytes);
+  if (commands > queuedCommands) return tooMany('commands in MULTI', queuedCommands);
+  if (words > queuedWords) return tooMany('arguments in MULTI', queuedWords);
   if (slowLocal <= SLOW_LOCAL_MAX) return undefined;
   return tooMany('commands like INFO, CLIENT or SUBSCRIBE in MULTI', SLOW_LOCAL_MAX);
 }
@@ -51,7 +55,8 @@ export class Multi implements MultiState {
     open.commands++;
     open.words += request.count;
     if (spec.local !== undefined && !hasFlag(spec, 'fast')) open.slowLocal++;
-    const excess = excessOf(open);
+    const { server, tenant } = this.#session;
+    const excess = excessOf(open, requestLimits(server.replica.state, tenant !== undefined));
     if (excess !== undefined) {
       open.held.length = 0;
       open.failed = true;
@@ -60,6 +65,13 @@ export class Multi implements MultiState {
     const argv = request.argv();
     open.held.push({ spec, argv: spec.sealed?.(argv) ?? argv });
     return QUEUED;
+  }
+
+  /** The memory of the queued commands. */
+  get queuedBytes(): number {
+    const { open } = this;
+    if (open === undefined || open.held.length === 0) return 0;
+    return open.sizeBytes + COMMAND_BYTES * open.commands + WORD_BYTES * open.words;
   }
 
   /** Whether EXEC needs the log. */

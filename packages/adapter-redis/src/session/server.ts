@@ -12,7 +12,7 @@ import {
   type Sequence,
   type Timer,
 } from '@lockstep/model';
-import { every, LATE_MS } from '@lockstep/model/internal';
+import { every, LATE_MS, noteProgress } from '@lockstep/model/internal';
 import {
   type ClientCounts,
   type Clients,
@@ -46,17 +46,21 @@ import { TrackingTable } from '../local/tracking.ts';
 import { WatchTable } from '../local/watch-registry.ts';
 import { encodeEndConnection } from '../procedures/encoding.ts';
 import type { ExecutionOptions } from '../procedures/execution.ts';
+import { newRequestBudget } from '../procedures/request-budget.ts';
 import { databaseOf } from '../state/keyspaces.ts';
 import { type CalledEvent, REDIS_PROTOCOL, type RedisEvent } from '../state/notification.ts';
 import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';
+import { requestMemoryMax } from '../state/request-limits.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
 import type { Wire } from '../wire/wire.ts';
 import { AuditQueue } from './audit-queue.ts';
 import { clientAt } from './connection.ts';
 import { IdleConnections } from './idle-connections.ts';
 import { KeyMisses } from './key-miss.ts';
+import { LargeCommands } from './large-commands.ts';
 import { Outage } from './outage.ts';
 import type { ReadTimes } from './read-queue.ts';
+import { RequestMemory } from './request-memory.ts';
 import { Session } from './session.ts';
 import { MemberLease } from './session-lease.ts';
 import { SubscriptionAnnouncer } from './subscription-announcer.ts';
@@ -102,6 +106,8 @@ export class RedisServer implements EventSink {
   readonly #idle = new IdleConnections();
   readonly memberLease: MemberLease;
   readonly backlogs: Backlogs;
+  readonly largeCommands: LargeCommands;
+  readonly requestMemory: RequestMemory;
   readonly announcer: SubscriptionAnnouncer;
   /** Commands without subcommands or wrapping, by their lower-case and upper-case names. */
   readonly simple: ReadonlyMap<string, SessionCommand> = simpleCommands();
@@ -137,6 +143,8 @@ export class RedisServer implements EventSink {
     this.waits = new WaitTable(replica);
     this.audits = new AuditQueue(options.audit, options.scheduler);
     this.backlogs = new Backlogs(clock);
+    this.largeCommands = new LargeCommands(clock);
+    this.requestMemory = new RequestMemory(clock, () => requestMemoryMax(replica.state));
     this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
     const settings = initialSettings(port).set('maxclients', String(options.clientsMax));
     const statistics: ServerStatistics = {
@@ -248,6 +256,7 @@ export class RedisServer implements EventSink {
       client: session.identity,
       seed: this.#options.random.u32(),
       called: this.#called,
+      budget: newRequestBudget(this.context.replica.state),
     };
   }
 
@@ -256,6 +265,7 @@ export class RedisServer implements EventSink {
     this.context.statistics.bytesIn += session.flow.client.bytesIn;
     this.context.statistics.bytesOut += session.flow.client.bytesOut;
     this.backlogs.forget(session);
+    this.largeCommands.forget(session.flow);
   }
 
   /** True while the events of this member's command `sequence` are being dispatched. */
@@ -313,6 +323,7 @@ export class RedisServer implements EventSink {
   }
 
   #event(event: StateEvent, transaction: AppliedTransaction): void {
+    noteProgress();
     switch (event.kind) {
       case 'change': {
         if (event.keyspace === userKeyspace && this.#usersSeen !== transaction) {

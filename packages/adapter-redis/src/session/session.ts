@@ -107,7 +107,14 @@ export class Session implements ClientSession, Consumer {
       preconditions: this.#preconditions,
       lease: this.#lease,
     });
-    this.#input = new Input(this, wire, this.#parser, this.#replies, this.#dispatcher);
+    this.#input = new Input(
+      this,
+      wire,
+      this.#parser,
+      this.#replies,
+      this.#dispatcher,
+      core.requestMemory,
+    );
     this.#auth.reset();
     this.#parser.limited = !this.authenticated;
   }
@@ -189,7 +196,7 @@ export class Session implements ClientSession, Consumer {
   /** The socket is gone. As in Redis, the requests that were read from it still run. */
   disconnected(): void {
     if (this.closed || this.#linger !== undefined) return;
-    if (!this.#input.hasUnstarted || this.#replies.ending) {
+    if (!this.#isSendingParts && (!this.#input.hasUnstarted || this.#replies.ending)) {
       this.close();
       return;
     }
@@ -199,10 +206,15 @@ export class Session implements ClientSession, Consumer {
     this.drained();
   }
 
+  get #isSendingParts(): boolean {
+    return this.#core.largeCommands.has(this.flow);
+  }
+
   #closeIfStuck(): void {
     const { requests } = this.flow.client;
     this.#linger = this.server.clock.setTimer(LINGER_MS, () => {
-      const isServed = this.flow.client.requests > requests || this.flow.isHeld;
+      const isServed =
+        this.flow.client.requests > requests || this.flow.isHeld || this.#isSendingParts;
       if (isServed && this.server.replica.inContact) this.#closeIfStuck();
       else {
         if (this.#input.hasUnstarted) countLate('withdrawn');
@@ -425,6 +437,7 @@ export class Session implements ClientSession, Consumer {
     this.server.watches.clear(this.multi);
     this.#lease.end();
     this.#core.forget(this);
+    this.#core.requestMemory.hold(this.#input, 0);
     this.wait?.end('abandoned');
     this.flow.close();
     this.#outputFlow.close();

@@ -1,7 +1,7 @@
 // A tenant's KEYS in a database that is too large to read at once, perhaps through others' keys.
 import type { ByteString, Sliced } from '@lockstep/model';
 import { type Flow, readIndex } from '@lockstep/replica';
-import { KEYS_MAX } from '../commands/keys.ts';
+import { KEYS_MAX, plainKeysMax } from '../commands/keys.ts';
 import type { ClientSession } from '../local/client-session.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import type { ScanIndex } from '../state/scan.ts';
@@ -11,7 +11,6 @@ import { Matcher } from '../wire/glob.ts';
 import { error, type Reply } from '../wire/reply.ts';
 
 const PAGE_KEYS = 256;
-const TOO_MANY = error(`ERR KEYS reads at most ${KEYS_MAX} keys of a tenant: use SCAN`);
 
 export const needsSlicedKeys = ({ tenant, server, db }: ClientSession): boolean =>
   tenant !== undefined && server.replica.state.size(keyspaceOf(db)) > KEYS_MAX;
@@ -35,13 +34,15 @@ export function listKeysInSlices(
 /** Like a full SCAN, it may miss or include keys that are written meanwhile. */
 function* slicedKeys(session: ClientSession, pattern: ByteString): Sliced<Reply> {
   const found: ByteString[] = [];
+  const keysMax = plainKeysMax(session.server.replica.state.featureLevel);
   let [from, own] = [0, 0];
   do {
     const { server, db, tenant } = session;
     const page = server.replica.state.index<ScanIndex>(keyspaceOf(db)).page(from, PAGE_KEYS);
     for (const key of page.keys) {
       if (!tenant!.may('read', REDIS_NAMES, key, db)) continue;
-      if (++own > KEYS_MAX) return TOO_MANY;
+      if (++own > keysMax)
+        return error(`ERR KEYS reads at most ${keysMax} keys of a tenant: use SCAN`);
       const matcher = new Matcher();
       if (matcher.matches(pattern, key)) found.push(key);
       if (matcher.isSpent) return error(OVER_BUDGET);

@@ -144,6 +144,11 @@ export interface CommandSpec {
   ) => ByteString[] | undefined;
   /** It trims a collection, and so gets step credit even outside a script. */
   readonly trims?: boolean;
+  /**
+   * The size of its request does not bound its work, so it gets a single budget. That holds for
+   * all of `@scripting` and `@admin` without this field.
+   */
+  readonly isOpenEnded?: boolean;
   /** EXEC depends on this command's result (WATCH). */
   readonly watches?: boolean;
   /** The log entry includes the client's identity, which LOCK shows to others. */
@@ -232,6 +237,8 @@ export interface Execution {
   /** Charges steps to the budget. Throws BudgetExceeded when it is used up. */
   spend(steps: number): void;
   readonly stepsLeft: number;
+  /** The most that `spendBytes` may still charge, whatever `stepsLeft` is. */
+  readonly byteStepsLeft?: number;
   /** Charges for bytes of values that are scanned or built. */
   spendBytes(bytes: number): void;
   /** Emits a keyspace notification of class `letter`. */

@@ -75,7 +75,8 @@ function inOrder(execution: Execution, value: Collection): Iterable<Element> {
 function* byHash(execution: Execution, value: LargeCollection): Generator<Element> {
   const { reader, db } = execution;
   for (const name of everyKey(elementsOf(reader, db, value).names)) {
-    yield { name, value: elementValue(reader, db, value, name)! };
+    // A set's members have no values to look up.
+    yield { name, value: value.kind === 'set' ? null : elementValue(reader, db, value, name)! };
   }
 }
 

@@ -24,11 +24,12 @@ export class PageBudget {
   #keptSteps: number;
 
   constructor(execution: Execution, pattern: ByteString) {
-    const { tx, reader, nested, stepsLeft } = execution;
+    const { tx, reader, nested, stepsLeft, byteStepsLeft = stepsLeft } = execution;
+    const usable = Math.min(stepsLeft, byteStepsLeft);
     this.#execution = execution;
     this.#pattern = pattern;
     const mayShorten = tx === undefined || reader.featureLevel >= SINCE.redisShortPages;
-    if (mayShorten) this.#keptSteps = nested ? Math.ceil(stepsLeft / 2) : 0;
+    if (mayShorten) this.#keptSteps = stepsLeft - (nested ? Math.floor(usable / 2) : usable);
     else this.#keptSteps = Number.NEGATIVE_INFINITY;
   }
 

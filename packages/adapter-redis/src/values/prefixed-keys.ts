@@ -1,6 +1,6 @@
 // KEYS and SCAN for a pattern with a fixed beginning. They pay only for the keys that begin so.
 import type { ByteString } from '@lockstep/model';
-import { countWork, SINCE, WORK } from '@lockstep/model/internal';
+import { countWork, noteProgress, SINCE, WORK } from '@lockstep/model/internal';
 import type { Execution } from '../state/command.ts';
 import { type ScanIndex, type ScanPage, scanHash } from '../state/scan.ts';
 import { REDIS_NAMES } from '../state/tenant-names.ts';
@@ -38,7 +38,10 @@ function inHashOrder(keys: readonly ByteString[], from = 0): Hashed[] {
   return keys
     .map((key) => ({ key, hash: scanHash(key) }))
     .filter(({ hash }) => hash >= from)
-    .sort((a, b) => a.hash - b.hash || (a.key < b.key ? -1 : 1));
+    .sort((a, b) => {
+      noteProgress(1);
+      return a.hash - b.hash || (a.key < b.key ? -1 : 1);
+    });
 }
 
 /** The reply of KEYS. Undefined without a prefix, or if over `countMax` keys begin with it. */

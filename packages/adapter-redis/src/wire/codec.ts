@@ -52,6 +52,9 @@ export interface ProtocolError {
 
 const LINE_BYTES_MAX = 64 * 1024;
 const ARGUMENTS_MAX = 1024 * 1024;
+/** Redis refuses a longer bulk too. */
+const REDIS_BULK_BYTES_MAX = 512 * 1024 * 1024;
+const KEPT_BYTES_MAX = 1024 * 1024;
 const UNAUTHENTICATED_ARGUMENTS_MAX = 10;
 const UNAUTHENTICATED_BULK_BYTES_MAX = 16_384;
 const BUFFER_BYTES_MIN = 16 * 1024;
@@ -70,6 +73,8 @@ const DOLLAR = 0x24;
 export class RequestParser {
   /** Applies much smaller limits. Set while the client still has to authenticate. */
   limited = false;
+  /** The limit on a command. A request may take twice as much, with its arguments' lengths. */
+  bytesMax: number = LIMITS.commandBytesMaxRedis;
   readonly request = new Request();
   #buffer: Buffer = Buffer.alloc(0);
   /** Whether we may write after `#end`. False for a chunk that came from the caller. */
@@ -86,6 +91,19 @@ export class RequestParser {
   /** Bytes received and not yet parsed. */
   get buffered(): number {
     return this.#end - this.#start + this.#partsBytes;
+  }
+
+  /** Bytes of a request whose end has not been parsed yet. */
+  get incompleteBytes(): number {
+    return this.#argumentsLeft > 0 ? this.buffered : 0;
+  }
+
+  /** Call it when the request has been used, so that an idle connection keeps no large buffer. */
+  release(): void {
+    if (this.#buffer.length <= KEPT_BYTES_MAX || this.buffered > 0) return;
+    this.request.clear();
+    this.request.buffer = Buffer.alloc(0);
+    this.#adopt(this.request.buffer, 0, false);
   }
 
   /** Free bytes at the end of the buffer. */
@@ -227,7 +245,7 @@ export class RequestParser {
       this.#at = end + 2;
       this.#bulkLength = -1;
       this.#argumentsLeft--;
-      if (this.#at - this.#start > REQUEST_BYTES_MAX) return this.#tooLarge(this.#at);
+      if (this.#at - this.#start > 2 * this.bytesMax) return this.#tooLarge(this.#at);
     }
     request.buffer = this.#buffer;
     this.#start = this.#at;
@@ -245,9 +263,10 @@ export class RequestParser {
       return protocolError(`expected '$', got '${found}'`);
     }
     const length = this.#number(this.#at + 1, end);
-    if (length === undefined || length < 0 || length > LIMITS.commandBytesMaxRedis) {
+    if (length === undefined || length < 0 || length > REDIS_BULK_BYTES_MAX) {
       return protocolError('invalid bulk length');
     }
+    if (length > this.bytesMax) return this.#overLimit();
     if (this.limited && length > UNAUTHENTICATED_BULK_BYTES_MAX) {
       return protocolError('unauthenticated bulk length');
     }
@@ -282,13 +301,17 @@ export class RequestParser {
 
   /** Refuses an oversized request before all of it has arrived. */
   #tooLarge(end: number): ProtocolError | undefined {
-    if (end - this.#start <= REQUEST_BYTES_MAX) return undefined;
-    return protocolError('invalid bulk length');
+    if (end - this.#start <= 2 * this.bytesMax) return undefined;
+    return this.#overLimit();
+  }
+
+  /** Members of a mixed cluster give the same reply, so only a raised limit is named. */
+  #overLimit(): ProtocolError {
+    const reason = 'invalid bulk length';
+    if (this.bytesMax === LIMITS.commandBytesMaxRedis) return protocolError(reason);
+    return protocolError(`${reason}: the limit is ${this.bytesMax} bytes, send less at a time`);
   }
 }
-
-/** Room for the command limit and the lengths around many small arguments. */
-const REQUEST_BYTES_MAX = 2 * LIMITS.commandBytesMaxRedis;
 
 export function isProtocolError(value: Request | ProtocolError): value is ProtocolError {
   return 'text' in value;

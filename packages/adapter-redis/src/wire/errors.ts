@@ -69,13 +69,17 @@ export function wrongArity(name: ByteString): ErrorReply {
   return error(`ERR wrong number of arguments for '${name}' command`);
 }
 
-export function tooLarge(sizeBytes: number): ErrorReply {
-  const limit = LIMITS.commandBytesMaxRedis;
-  return error(`ERR command of ${sizeBytes} bytes exceeds the limit of ${limit} bytes`);
+export function tooLarge(
+  sizeBytes: number,
+  limit: number = LIMITS.commandBytesMaxRedis,
+): ErrorReply {
+  const text = `ERR command of ${sizeBytes} bytes exceeds the limit of ${limit} bytes`;
+  // Members of a mixed cluster give the same reply.
+  return error(limit > LIMITS.commandBytesMaxRedis ? `${text}: send less at a time` : text);
 }
 
 /**
- * Limits a request's arguments, and a connection's watched keys and subscriptions. Each takes a
+ * Limits the names that a connection keeps, such as watched keys and subscriptions. Each takes a
  * microsecond or two, and all are processed without yielding.
  */
 export const NAMES_MAX = 25_000;

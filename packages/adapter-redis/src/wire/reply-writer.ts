@@ -1,5 +1,5 @@
 import { type ByteString, InvariantError, writeByteString } from '@lockstep/model';
-import { BufferView } from '@lockstep/model/internal';
+import { BufferView, noteProgress } from '@lockstep/model/internal';
 import { pairsOf, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
@@ -8,6 +8,8 @@ export type Protocol = 2 | 3;
 const CHUNK_BYTES_MIN = 512;
 const CHUNK_BYTES_MAX = 16 * 1024;
 const ROOM_BYTES_MIN = 64;
+/** An idle connection must not keep the buffer of a large reply. */
+const KEPT_BYTES_MAX = 1024 * 1024;
 const CR = 0x0d;
 const LF = 0x0a;
 const SPACE = 0x20;
@@ -34,7 +36,7 @@ export class ReplyWriter {
   /** The bytes since the last take; the caller owns them. */
   take(): Buffer {
     const bytes = new BufferView(this.#memory, this.#buffer.byteOffset + this.#taken, this.length);
-    if (this.#buffer.length - this.#at < ROOM_BYTES_MIN) {
+    if (this.#buffer.length - this.#at < ROOM_BYTES_MIN || this.#buffer.length > KEPT_BYTES_MAX) {
       const size = Math.max(CHUNK_BYTES_MIN, Math.min(CHUNK_BYTES_MAX, 2 * bytes.length));
       this.#buffer = Buffer.allocUnsafe(size);
       this.#memory = this.#buffer.buffer;
@@ -142,7 +144,10 @@ export class ReplyWriter {
 
   #items(mark: string, count: number, items: readonly Reply[], protocol: Protocol): void {
     this.#line(mark, `${count}`);
-    for (const item of items) this.write(item, protocol);
+    for (const item of items) {
+      noteProgress();
+      this.write(item, protocol);
+    }
   }
 
   #bulk(mark: string, text: ByteString): void {

@@ -65,6 +65,7 @@ export class Loop implements LoopControl {
     parts.membership.updatePeers(parts.configuration);
     parts.options.network.start(this.#input);
     this.#startTicks();
+    this.#heartbeats.start();
     this.wake();
   }
 
@@ -81,6 +82,7 @@ export class Loop implements LoopControl {
     parts.gatherer.stop();
     parts.arrivals.stop();
     this.#deferrals.stop();
+    this.#heartbeats.stop();
     parts.writer.close();
     parts.snapshots.close();
     parts.scrubber.close();
@@ -125,6 +127,7 @@ export class Loop implements LoopControl {
     const { engine, nowMs } = parts;
     parts.arrivals.beat(nowMs, parts.machine.appliedIndex);
     parts.clients?.startsWork();
+    this.#heartbeats.iterates(nowMs);
     this.#stepAppended(nowMs);
     this.#input.step(nowMs);
     const { pausedFor } = parts;
@@ -152,7 +155,7 @@ export class Loop implements LoopControl {
     this.#deferrals.arm(nowMs);
     parts.appender.write();
     const applied = parts.machine.appliedIndex;
-    const more = !this.#postponesApply(nowMs) && this.#heartbeats.during(parts.applier, nowMs);
+    const more = !this.#postponesApply(nowMs) && this.#heartbeats.during(parts.applier);
     const { appliedIndex } = parts.machine;
     if (appliedIndex > applied) {
       engine.appliedTo(appliedIndex);

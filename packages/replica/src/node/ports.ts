@@ -3,6 +3,7 @@ import './optimizer.ts';
 import { randomFillSync } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Clock, Random, Scheduler, Timer } from '@lockstep/model';
+import { watchOtherWork } from '@lockstep/model/internal';
 import { Pulse } from './pulse.ts';
 
 /** Node fires a timer with a longer delay at once. */
@@ -30,6 +31,7 @@ export const nodeClock: Clock = {
     return { cancel: setLongTimer(delayMs, callback) };
   },
   every: (intervalMs, callback) => pulse.every(intervalMs, callback),
+  whileBusy: (callback) => ({ cancel: watchOtherWork(callback) }),
 };
 
 /** Random bytes are fetched in bulk: a call takes as long for four bytes as for all of these. */

@@ -1,4 +1,5 @@
 import type { MemberId, Revision } from '@lockstep/model';
+import { noteProgress, WORK } from '@lockstep/model/internal';
 import type { AppliedTransaction } from '@lockstep/state-machine';
 import type { EventSink } from '../contract.ts';
 
@@ -40,7 +41,10 @@ export class Subscribers {
   }
 
   transaction(transaction: AppliedTransaction): void {
-    for (const sink of this.#ofTransactions) sink.transaction(transaction);
+    for (const sink of this.#ofTransactions) {
+      noteProgress(WORK.visit * transaction.events.length);
+      sink.transaction(transaction);
+    }
   }
 
   skipped(from: Revision, to: Revision): void {

@@ -14,3 +14,9 @@ export function liveBytesMax(reader: StateReader): number {
   if (share < MEMORY_SHARE_MIN) return store.quotaBytes;
   return Math.min(store.quotaBytes, Math.ceil(Math.max(1, store.liveBytes) / share));
 }
+
+/** The lowest memory limit among the voters, or Infinity. */
+export function memoryLimitOf(reader: StateReader): number {
+  const { store } = reader as StateReader & { store: Store };
+  return store.memoryLimitBytes || Number.POSITIVE_INFINITY;
+}

@@ -147,7 +147,7 @@ export class RecordWrites {
     const old = table.generation;
     if (old.slots.size === 0) return;
     const revision = tx.revisionFor(keyspace);
-    for (const { slot, record } of tx.changes()) {
+    for (const { slot, record } of this.#changesSinceClear(keyspace)) {
       if (slot.generation === old && record?.token === revision) {
         this.#noteDropped(keyspace, slot.key, revision);
       }
@@ -170,6 +170,13 @@ export class RecordWrites {
       table.lastRevision = Math.max(table.lastRevision, revision);
       store.garbage.push({ keys: old.slots.keys(), prefix: old.prefix, generation: old });
     });
+  }
+
+  /** Searching all changes for each clear would make a long MULTI take quadratic time. */
+  #changesSinceClear(keyspace: AnyKeyspace): RecordChange[] {
+    const { events } = this.#tx;
+    const last = events.findLastIndex((one) => one.kind === 'clear' && one.keyspace === keyspace);
+    return events.slice(last + 1).filter((event) => event instanceof RecordChange);
   }
 
   #noteDropped(keyspace: AnyKeyspace, key: ByteString, token: Token): void {

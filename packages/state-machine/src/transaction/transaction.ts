@@ -16,7 +16,7 @@ import {
   type Term,
   type Token,
 } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, noteProgress, WORK } from '@lockstep/model/internal';
 import {
   type AnyKeyspace,
   BudgetExceeded,
@@ -196,6 +196,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
   }
 
   changed(change: RecordChange): void {
+    noteProgress();
     this.tell(change);
     this.#steps[this.#stepCount++] = change;
   }

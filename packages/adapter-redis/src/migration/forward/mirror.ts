@@ -1,10 +1,12 @@
 // Keeps a session in the state of a forwarded connection, so that it can take over at the switch.
+
 import type { ByteString } from '@lockstep/model';
 import { encodeCall } from '../../client/resp-client.ts';
 import { resolveCommand } from '../../commands/command-table.ts';
 import { admit, isErrorReply } from '../../session/admission.ts';
 import { runLocal } from '../../session/held-commands.ts';
 import type { Session } from '../../session/session.ts';
+import { FULL_LIMITS } from '../../state/request-limits.ts';
 import { type Request, RequestParser } from '../../wire/codec.ts';
 import { error, isError, type Reply } from '../../wire/reply.ts';
 
@@ -58,6 +60,7 @@ const NO_COMMANDS = new Map();
 
 function requestOf(argv: Words): Request {
   const parser = new RequestParser();
+  parser.bytesMax = FULL_LIMITS.bytes;
   parser.append(Buffer.from(encodeCall(argv), 'latin1'));
   return parser.next() as Request;
 }

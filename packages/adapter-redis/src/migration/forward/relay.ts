@@ -4,6 +4,7 @@ import { type Flow, type Replica, readIndex } from '@lockstep/replica';
 import { encodeCall } from '../../client/resp-client.ts';
 import { keepAliveMs } from '../../session/idle-connections.ts';
 import type { Session } from '../../session/session.ts';
+import { requestLimits } from '../../state/request-limits.ts';
 import { isProtocolError, type Request, RequestParser } from '../../wire/codec.ts';
 import { NO_AUTH } from '../../wire/errors.ts';
 import { error, isError, type Reply } from '../../wire/reply.ts';
@@ -201,6 +202,7 @@ export class Relay {
 
   #next(): boolean {
     this.#parser.limited = !this.#session.authenticated;
+    this.#parser.bytesMax = requestLimits(this.#session.server.replica.state).bytes;
     const request = this.#waiting ?? this.#parser.next();
     if (request === undefined) return false;
     if (isProtocolError(request)) {

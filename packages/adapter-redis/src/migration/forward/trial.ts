@@ -1,4 +1,5 @@
 // Finds out whether Lockstep would accept a command, without running it.
+
 import type { ByteString } from '@lockstep/model';
 import {
   BudgetExceeded,
@@ -11,6 +12,7 @@ import { commandTable, resolveCommand } from '../../commands/command-table.ts';
 import { CommandExecution } from '../../procedures/execution.ts';
 import { isErrorReply } from '../../session/admission.ts';
 import { hasFlag } from '../../state/command.ts';
+import { requestLimits } from '../../state/request-limits.ts';
 import { isError } from '../../wire/reply.ts';
 import type { Words } from './mirror.ts';
 
@@ -22,7 +24,7 @@ const ABOUT_DATA = /no such key|not found|index out of range/i;
 const SCRIPT_CALL = /\b(?:redis|server)\.p?call\s{0,9}\(\s{0,99}['"]([\w.-]{1,40})['"]\s{0,9}[,)]/g;
 
 /** A command checks its arguments before its first write, which this transaction interrupts. */
-function unwritable(reader: StateReader): Transaction {
+function unwritable(reader: StateReader, budgets: number): Transaction {
   const reading = {
     featureLevel: reader.featureLevel,
     outOfSpace: false,
@@ -30,7 +32,7 @@ function unwritable(reader: StateReader): Transaction {
     extendBudget: undefined,
     get: reader.get.bind(reader),
     option: reader.option.bind(reader),
-    stepsLeft: reader.option(TRANSACTION_STEPS_OPTION),
+    stepsLeft: budgets * reader.option(TRANSACTION_STEPS_OPTION),
     spend(steps: number): void {
       reading.stepsLeft -= steps;
       if (reading.stepsLeft < 0) throw new BudgetExceeded('the trial has used its budget');
@@ -48,7 +50,8 @@ export function accepts(reader: StateReader, argv: Words): boolean {
   if (isErrorReply(spec)) return false;
   if (spec.run === undefined) return true;
   const context = { time: 0, wall: Date.now(), db: 0, principal: MEMBER, nested: true };
-  const execution = new CommandExecution({ ...context, reader, tx: unwritable(reader) });
+  const budgets = spec.isOpenEnded ? 1 : requestLimits(reader).budgets;
+  const execution = new CommandExecution({ ...context, reader, tx: unwritable(reader, budgets) });
   try {
     const reply = execution.perform(spec, spec.sealed?.(argv) ?? argv);
     return !isError(reply) || !reply.text.startsWith('ERR') || ABOUT_DATA.test(reply.text);

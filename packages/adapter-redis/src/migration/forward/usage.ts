@@ -1,4 +1,4 @@
-import { LIMITS, printable } from '@lockstep/model';
+import { printable } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { resolveCommand } from '../../commands/command-table.ts';
@@ -7,6 +7,7 @@ import { forbids, isErrorReply } from '../../session/admission.ts';
 import type { Session } from '../../session/session.ts';
 import { forwardingOf, type Use, withUse } from '../../state/forwarding.ts';
 import { scriptKeyspace } from '../../state/keyspaces.ts';
+import { requestLimits } from '../../state/request-limits.ts';
 import type { Request } from '../../wire/codec.ts';
 import type { Words } from './mirror.ts';
 import { takeStep } from './steps.ts';
@@ -67,7 +68,8 @@ export class Usage {
     if (isErrorReply(spec)) {
       return [spec.text.startsWith('ERR unknown') ? titleOf(argv) : refusedPart(state, argv)];
     }
-    if (bytes > LIMITS.commandBytesMaxRedis) return [`${titleOf(argv)} of more than 4 MiB`];
+    const { bytes: bytesMax } = requestLimits(state);
+    if (bytes > bytesMax) return [`${titleOf(argv)} of more than ${bytesMax / 2 ** 20} MiB`];
     const request = { argv: () => argv } as Request;
     if (forbids(session, spec, request) ?? administrationRefusal(session, spec, request)) {
       return [`${titleOf(argv)} as the user ${session.user}`];

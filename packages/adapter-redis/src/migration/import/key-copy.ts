@@ -196,7 +196,7 @@ const msLeft = ({ expiresAtMs }: SourceKey): number | undefined =>
   expiresAtMs === undefined ? undefined : Math.max(0, Math.ceil(expiresAtMs - performance.now()));
 
 const tooLarge = (what: string): LeftOut =>
-  new LeftOut(`with ${what} of more than 4 MiB, the most that Lockstep takes at once`);
+  new LeftOut(`with ${what} of more than 4 MiB, the most that an import copies at once`);
 
 const FILLS = {
   list: { command: 'RPUSH', words: 1 },

@@ -58,7 +58,7 @@ export async function measureKey(
   const size = await source.attempt(TYPES[type as KeyType].size, key);
   if (size instanceof Error && !isWrongType(size)) throw size;
   if (type === 'string' && isTooLarge(Number(size), key)) {
-    throw new LeftOut('of more than 4 MiB, the most that Lockstep keeps in one string');
+    throw new LeftOut('of more than 4 MiB, the most that an import copies in one string');
   }
   return { type: type as KeyType, size: Number(size) || 0 };
 }

@@ -1,0 +1,120 @@
+// A large command can enter the log in parts. Nothing overtakes an entry on a peer connection, so
+// 16 MiB in one entry would hold up every renewal for as long as the link needs to carry them.
+//
+// A member sends the parts of one command at a time, and the state keeps them. The last part takes
+// the command's place in the log: apply joins the parts, drops them, and runs the result like any
+// other command. So the command is still one transaction, and has no effect before its last part.
+import {
+  BinaryReader,
+  BinaryWriter,
+  type ByteString,
+  copyBytes,
+  decodeCommand,
+  EMPTY_BYTES,
+  type MemberId,
+  ProcedureFamily,
+  writeCommandHead,
+} from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
+import type { Extension, KeyspaceDefinition, Procedure, Transaction } from '../contract.ts';
+
+const PART = ProcedureFamily.System + 40;
+const LAST_PART = ProcedureFamily.System + 41;
+/** The parts of an abandoned command are dropped this long after the newest one. */
+const KEPT_MS = 10 * 60_000;
+
+interface Part {
+  /** Its position in the command. */
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+/** `MEMBER/OFFSET` is a part. `MEMBER/` is empty, and has the deadline of that member's parts. */
+export const COMMAND_PARTS: KeyspaceDefinition<Uint8Array> = {
+  id: 0x0800,
+  name: 'system/command-parts',
+  since: SINCE.commandParts,
+  unnumbered: true,
+  // A full store must still take a large deletion.
+  isUncounted: true,
+  leftByRestore: true,
+  history: false,
+  ordered: true,
+  codec: {
+    encode: (writer, bytes) => void writer.bytes(bytes),
+    decode: (reader) => copyBytes(reader.bytes()),
+    sizeBytes: (bytes) => bytes.length,
+  },
+  expired: dropParts,
+};
+
+const prefixOf = (origin: MemberId): ByteString => `${origin}/`;
+
+function dropParts(tx: Transaction, prefix: ByteString): void {
+  tx.deleteRange(COMMAND_PARTS, prefix, `${prefix}\xff`);
+}
+
+/** The command that carries up to `length` bytes of `command`, from `offset` on. */
+export function encodePart(command: Uint8Array, offset: number, length: number): Uint8Array {
+  const bytes = command.subarray(offset, offset + length);
+  const procedure = offset + length < command.length ? PART : LAST_PART;
+  const writer = writeCommandHead(new BinaryWriter(bytes.length + 32), procedure, 1);
+  return writer.u32(offset).raw(bytes).take();
+}
+
+const decodePart = (reader: BinaryReader): Part => ({ offset: reader.u32(), bytes: reader.rest() });
+
+export const isLastPart = (command: Uint8Array): boolean =>
+  command[0]! + command[1]! * 256 === LAST_PART && command[2] === 1;
+
+/**
+ * Drops a member's parts, and returns the command that `lastPart` completes. Undefined if a part is
+ * missing. Throws BinaryFormatError, before it writes, if `lastPart` is malformed.
+ */
+export function joinParts(
+  tx: Transaction,
+  origin: MemberId,
+  lastPart: Uint8Array,
+): Uint8Array | undefined {
+  const last = decodePart(new BinaryReader(decodeCommand(lastPart).args));
+  const prefix = prefixOf(origin);
+  const parts: Uint8Array[] = [];
+  let offset = 0;
+  while (offset < last.offset) {
+    const part = tx.get(COMMAND_PARTS, prefix + offset)?.value;
+    if (!part?.length) break;
+    parts.push(part);
+    offset += part.length;
+  }
+  dropParts(tx, prefix);
+  return offset === last.offset ? Buffer.concat([...parts, last.bytes]) : undefined;
+}
+
+const part: Procedure<Part, undefined> = {
+  id: PART,
+  version: 1,
+  name: 'system.part',
+  readOnly: false,
+  since: SINCE.commandParts,
+  decode: decodePart,
+  run(tx, { offset, bytes }): undefined {
+    const prefix = prefixOf(tx.origin);
+    if (offset === 0) dropParts(tx, prefix);
+    tx.put(COMMAND_PARTS, prefix + offset, copyBytes(bytes));
+    tx.put(COMMAND_PARTS, prefix, EMPTY_BYTES, { deadline: tx.time + KEPT_MS });
+  },
+};
+
+/** It is registered so that members accept it. Apply runs the joined command in its place. */
+const lastPart: Procedure<Part, undefined> = {
+  ...part,
+  id: LAST_PART,
+  name: 'system.last-part',
+  run: () => undefined,
+};
+
+export const PARTS_EXTENSION: Extension = {
+  name: 'command-parts',
+  keyspaces: [COMMAND_PARTS],
+  procedures: [part, lastPart],
+};
