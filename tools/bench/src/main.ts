@@ -28,6 +28,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     script: './scheduler/main.ts',
     summary: "A lone client's pipeline, and a quiet client's longest wait in a new cluster",
   },
+  bulk: { script: './bulk/main.ts', summary: 'Large reads, deletions and MULTIs, beside Redis' },
   import: { script: './zookeeper-import.ts', summary: 'An import from ZooKeeper' },
   'cut-over': { script: './redis-cut-over.ts', summary: 'Forwarding to Redis, and the cut-over' },
   restore: { script: './restore.ts', summary: 'A restore from a backup' },
