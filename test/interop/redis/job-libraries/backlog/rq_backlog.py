@@ -1,0 +1,29 @@
+import logging
+from datetime import datetime, timezone
+
+from redis import Redis
+from rq import Queue, Retry, SimpleWorker
+from rq.scheduler import RQScheduler
+
+from tally import JOBS, URL, attempt, report
+
+logging.disable(logging.ERROR)
+redis = Redis.from_url(URL)
+queue = Queue(connection=redis)
+
+now = datetime.now(timezone.utc)
+with redis.pipeline() as batch:
+    for number in range(JOBS):
+        queue.enqueue_at(now, attempt, number, ttl=86400, retry=Retry(max=1), pipeline=batch)
+    batch.execute()
+scheduler = RQScheduler([queue], connection=redis)
+scheduler.acquire_locks()
+while queue.count < JOBS:
+    scheduler.enqueue_scheduled_jobs()
+# The default worker differs only in that it forks for each job.
+SimpleWorker([queue], connection=redis).work(burst=True)
+
+queue.enqueue_many([Queue.prepare_data(attempt, (number,)) for number in range(JOBS)])
+queued = queue.count
+queue.empty()
+report(queued, queue.count)
