@@ -151,7 +151,7 @@ export class Input implements RequestHolder {
 
   get isBeingServed(): boolean {
     const isUnanswered = this.#replies.unanswered !== undefined;
-    return isUnanswered || this.#waiting !== undefined || this.#session.flow.isHeld;
+    return isUnanswered || this.#waiting !== undefined || this.#session.flow.isThrottled;
   }
 
   readAgain(): void {

@@ -214,7 +214,7 @@ export class Session implements ClientSession, Consumer {
     const { requests } = this.flow.client;
     this.#linger = this.server.clock.setTimer(LINGER_MS, () => {
       const isServed =
-        this.flow.client.requests > requests || this.flow.isHeld || this.#isSendingParts;
+        this.flow.client.requests > requests || this.flow.isThrottled || this.#isSendingParts;
       if (isServed && this.server.replica.inContact) this.#closeIfStuck();
       else {
         if (this.#input.hasUnstarted) countLate('withdrawn');
