@@ -1,6 +1,6 @@
 // From feature level 8, a command can carry bytes for the state machine itself, such as its author.
 // They follow the flags in its head, so that adding them needs no decoding.
-import { type BinaryReader, BinaryWriter } from './binary.ts';
+import { BinaryReader, BinaryWriter } from './binary.ts';
 
 export const HAS_ANNOTATION = 2;
 const FLAGS_AT = 3;
@@ -24,3 +24,6 @@ export function annotated(command: Uint8Array, annotation: Uint8Array): Uint8Arr
 /** Call it just after the flags were read. The result is a view of the command. */
 export const readAnnotation = (reader: BinaryReader, flags: number): Uint8Array | undefined =>
   flags & HAS_ANNOTATION ? reader.bytes() : undefined;
+
+export const annotationOf = (command: Uint8Array): Uint8Array | undefined =>
+  readAnnotation(new BinaryReader(command, FLAGS_AT + 1), command[FLAGS_AT]!);

@@ -1,5 +1,11 @@
 // For Lockstep's own packages. Any release may change these names.
-export { annotated, HAS_ANNOTATION, isAnnotated, readAnnotation } from './annotation.ts';
+export {
+  annotated,
+  annotationOf,
+  HAS_ANNOTATION,
+  isAnnotated,
+  readAnnotation,
+} from './annotation.ts';
 export { bisect } from './bisect.ts';
 export { setBounded } from './bounded-map.ts';
 export { asBuffer, BufferView } from './buffer-view.ts';

@@ -15,6 +15,7 @@ import {
   type Erased,
   encodeAnnotation,
   encodeErase,
+  encodePart,
   encodeTrack,
   gapUntil,
   VERSIONS,
@@ -36,7 +37,7 @@ const TRACKABLE: Extension = { ...TOY, settings: new Map([[PLAIN, reader]]) };
 
 function open(options: Record<string, number> = {}, level = 8, prefix = 'c/'): Driver {
   const driver = new Driver([TRACKABLE]);
-  for (const member of [1, 2, 3]) driver.hello(member, 1, { featureLevel: 8 });
+  for (const member of [1, 2, 3]) driver.hello(member, 1, { featureLevel: Math.max(8, level) });
   driver.apply(
     encodeRaiseFeatureLevel(level),
     encodeTrack({ keyspace: PLAIN.id, prefix, removes: false }),
@@ -149,6 +150,14 @@ it('stores the author with the change, and applies no command whose condition fa
   expect(versionsOf(driver.reloaded())).toMatchObject([{ key: 'c/a', author: 'me' }]);
   const malformed = annotated(command(put('c/a')), Uint8Array.of(1));
   expect(driver.apply(malformed)).toEqual([{ kind: 'void', reason: 'malformed' }]);
+});
+
+it('stores the author of a command that came in parts', () => {
+  const driver = open({}, 9);
+  const whole = command(put('c/a', 'x'.repeat(100)));
+  for (let offset = 0; offset < whole.length; offset += 50)
+    driver.apply(annotated(encodePart(whole, offset, 50), encodeAnnotation('me')));
+  expect(versionsOf(driver.reloaded())).toMatchObject([{ key: 'c/a', author: 'me' }]);
 });
 
 it('stores nothing, and takes no author, below level 8', () => {

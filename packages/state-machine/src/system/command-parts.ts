@@ -15,7 +15,7 @@ import {
   ProcedureFamily,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { annotated, annotationOf, SINCE } from '@lockstep/model/internal';
 import type { Extension, KeyspaceDefinition, Procedure, Transaction } from '../contract.ts';
 
 const PART = ProcedureFamily.System + 40;
@@ -87,7 +87,14 @@ export function joinParts(
     offset += part.length;
   }
   dropParts(tx, prefix);
-  return offset === last.offset ? Buffer.concat([...parts, last.bytes]) : undefined;
+  if (offset !== last.offset) return undefined;
+  return withAnnotationOf(lastPart, Buffer.concat([...parts, last.bytes]));
+}
+
+/** A member adds the author to what it submits, so only the parts have one. */
+function withAnnotationOf(part: Uint8Array, command: Uint8Array): Uint8Array {
+  const annotation = annotationOf(part);
+  return annotation === undefined ? command : annotated(command, annotation);
 }
 
 const part: Procedure<Part, undefined> = {
