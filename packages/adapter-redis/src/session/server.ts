@@ -193,8 +193,6 @@ export class RedisServer implements EventSink {
         replica.submit(encodeEndConnection(connection));
       },
     };
-    // The simulator's recorded seeds depend on the number of values that a server draws.
-    random.u32();
     this.context.gate.shares.limitConnections(options.clientsMax, REDIS_PROTOCOL);
     this.announcer = new SubscriptionAnnouncer(this.context, this.scheduler);
     this.#pubsub.changed = (...count) => this.announcer.changedCount(...count);
