@@ -118,6 +118,8 @@ export const FEATURES = {
   etcdFreeWrites: [9, "A transaction's puts, and its deletions of single keys, cost no steps."],
   zookeeperLargeFrames: [9, '`jute.maxbuffer` can exceed 4,000,000 bytes.'],
   commandParts: [9, 'A large command can enter the log in parts.'],
+  orderedRenewals: [9, 'A member tells the leader which renewals precede a doubted command.'],
+  replacedValues: [9, 'A late overwrite that gives way to a newer one leaves no hole.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

@@ -50,6 +50,9 @@ import { type ReplicaOptions, settingsOf } from './options.ts';
 import { type Recovered, type RecoveryHandlers, recover } from './recovery/recovery.ts';
 import { NEVER_LATE } from './requests/pending-commands.ts';
 
+/** A read index belongs to the process, not to its incarnation. */
+const READER = { outlivesIncarnation: true };
+
 /** A replica that its owner can stop. */
 export interface MemberReplica extends Replica {
   /** Read-only access to the engine, for the simulator's invariants. */
@@ -218,7 +221,8 @@ class Member implements MemberReplica {
 
   submit(command: Uint8Array, waiter?: CommandWaiter, deferred = false): Sequence {
     const parts = this.#parts;
-    const refusal = this.#refusal() ?? parts.forwarder.refusal() ?? this.#tooNew(command);
+    const refusal =
+      this.#refusal(waiter?.caller) ?? parts.forwarder.refusal() ?? this.#tooNew(command);
     if (refusal !== undefined) {
       parts.forwarder.reports.lost(waiter?.caller);
       this.#refuse(waiter, refusal);
@@ -265,7 +269,7 @@ class Member implements MemberReplica {
 
   barrier(waiter: ReadIndexWaiter): void {
     const parts = this.#parts;
-    const refusal = this.#refusal();
+    const refusal = this.#refusal(READER);
     if (refusal !== undefined) this.#refuse(waiter, refusal);
     else if (parts.reader.add(waiter, this.#deadlineMs)) parts.wake();
     else this.#refuse(waiter, new LockstepError('OVERLOADED', parts.reader.count));
@@ -414,9 +418,12 @@ class Member implements MemberReplica {
     this.#later(() => waiter?.failed(error));
   }
 
-  #refusal(): LockstepError | undefined {
+  #refusal(caller?: Pick<Caller, 'outlivesIncarnation'>): LockstepError | undefined {
     if (this.#stopping) return new LockstepError('STOPPING');
-    return this.#parts.incarnations.ready ? undefined : new LockstepError('NOT_READY');
+    const { ready, isRemoved } = this.#parts.incarnations;
+    return ready || (caller?.outlivesIncarnation && !isRemoved)
+      ? undefined
+      : new LockstepError('NOT_READY');
   }
 
   /** Refuses a command above the cluster's feature level. */

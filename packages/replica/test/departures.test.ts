@@ -1,6 +1,7 @@
 import { BinaryWriter } from '@lockstep/model';
 import { expect, it } from 'vitest';
-import { BROKEN, decodeDepartures, encodeDepartures } from '../src/requests/departures.ts';
+import { BROKEN, decodeDoubts, encodeDoubts } from '../src/requests/departures.ts';
+import { decodeDepartures, encodeDepartures } from '../src/requests/legacy.ts';
 
 const HELD_UP = { pipeline: 0, state: 'departed-in-fault' };
 
@@ -22,4 +23,15 @@ it.each([[[]], [[4]], [[4, 5, 9]]])('reads the report %j of 0.7.0', (sequences) 
   expect([...decodeDepartures(writer.take()).doubted]).toEqual(
     sequences.map((at) => [at, HELD_UP]),
   );
+});
+
+it('reports the order of requests from level 9 on, and refuses an unknown state', () => {
+  const doubted = new Map([
+    [5, { pipeline: 5, state: 'departed', orderedBelow: 3 }],
+    [6, { ...HELD_UP, orderedBelow: 0 }],
+    [7, { pipeline: BROKEN, state: 'doubted', orderedBelow: 7 }],
+  ]);
+  const payload = encodeDoubts({ incarnation: 2, doubted });
+  expect(decodeDoubts(payload)).toEqual({ incarnation: 2, doubted });
+  expect(() => decodeDoubts(payload.with(2, 3))).toThrow('the state of a caller is unknown');
 });

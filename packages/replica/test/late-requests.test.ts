@@ -266,3 +266,27 @@ it('the late writes of all members share an entry, and a departed one still give
   expect(indexes[0]).toBe(indexes[1]);
   for (const { journal } of world.members) expect(journal).toEqual(['key']);
 });
+
+describe('after its member has lost its lease, a request', () => {
+  function cutOff(featureLevel?: number) {
+    const { world, time, leader, one } = started({ featureLevel });
+    world.isolate(one);
+    const callers = [
+      request(one, 'waits', undefined, { outlivesIncarnation: true }),
+      request(one, 'has gone', undefined, { outlivesIncarnation: true, isGone: true }),
+      request(one, 'needs its incarnation'),
+    ];
+    time.advance(4000);
+    world.rejoin(one);
+    time.advance(2000);
+    return { isDone: callers.map(({ outcome }) => outcome === 'done'), applied: leader.journal };
+  }
+
+  it.each([8, 9])('is applied once at level %i, if its caller still waits', (level) => {
+    expect(cutOff(level)).toEqual({ isDone: [true, false, false], applied: ['waits'] });
+  });
+
+  it('fails at an older level', () => {
+    expect(cutOff(7)).toEqual({ isDone: [false, false, false], applied: [] });
+  });
+});

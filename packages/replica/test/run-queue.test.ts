@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { PendingCommands } from '../src/requests/pending-commands.ts';
 import { RecentChanges } from '../src/requests/recent-changes.ts';
 import { RunQueue } from '../src/requests/run-queue.ts';
 
@@ -40,6 +41,35 @@ it('a release does not give way to its own grant because an older request shares
   );
   queue.departed(2, { incarnation: 1, doubted });
   expect(queue.next(3500).newer.counts).toEqual([2, 0]);
+});
+
+it.each([
+  ['an earlier renewal', false, 2, 0],
+  ['a renewal that may have overtaken it', false, 1, 2],
+  ['a renewal of which an older origin says nothing', false, undefined, 2],
+  ['an earlier grant', true, 2, 2],
+])("a new leader judges a release after its origin's hold: %s", (_, isNew, orderedBelow, count) => {
+  for (const callerState of ['doubted', 'departed-in-fault']) {
+    const { changes, state, queue } = setUp(() => 9000);
+    const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], areHolds: true, isNew };
+    const events = [{ kind: 'door', door: 'late-mark', payload }];
+    changes.record(state, { origin: 2, sequence: 1, events }, 5000);
+    const run = { origin: 2, incarnation: 1, first: 2, commands: [Uint8Array.of(1)] };
+    queue.push(run, { earliestMs: 2000, latestMs: 2000, index: 0 }, 5100);
+    const doubted = new Map([[2, { pipeline: 0, state: callerState, orderedBelow }]]);
+    queue.departed(2, { incarnation: 1, doubted });
+    expect(queue.next(5100).newer.counts).toEqual([count]);
+  }
+});
+
+it("a command is ordered after earlier requests, but not after another connection's later one", () => {
+  const pending = new PendingCommands();
+  const [slow, quick] = [{}, {}];
+  const submit = (connection, submitted) =>
+    pending.get(pending.push(Uint8Array.of(1), { caller: { connection } }, 0, { submitted }))
+      .orderedBelow;
+  expect([submit(slow, 0), submit(slow, 0), submit(quick, 2)]).toEqual([1, 2, 3]);
+  expect([submit(slow, 0), submit(slow, 0), submit(slow, 5)]).toEqual([3, 3, 6]);
 });
 
 /** Member 3 writes every 10 ms. Member 2 sends one late command at 1000, and its news lags. */

@@ -51,4 +51,6 @@ export {
 } from './tenancy/shares.ts';
 export { OutOfSpace } from './transaction/growth.ts';
 export { ALL_MEMBERS, confirmKey, mark } from './transaction/late/marks.ts';
+export { leavesHole } from './transaction/late/overtaking.ts';
+export { markOverwrite } from './transaction/late/overwrites.ts';
 export { type Protector, protect } from './transaction/late/protection.ts';

@@ -82,6 +82,7 @@ import { Ledger } from './tenancy/ledger.ts';
 import { enterAs, refusalAfter } from './tenancy/tenant-command.ts';
 import { fitsWhenFull, OutOfSpace } from './transaction/growth.ts';
 import { Overtaking } from './transaction/late/overtaking.ts';
+import { markSkipped } from './transaction/late/overwrites.ts';
 import { MachineTransaction, type TransactionHead } from './transaction/transaction.ts';
 import { WaiterWrites } from './waiters/waiter-writes.ts';
 
@@ -512,7 +513,14 @@ class Machine extends StoreReader implements StateMachine {
   #undoOvertaken(): CommandOutcome {
     const tx = this.#tx;
     probe('overtaken command undone');
+    const replaced = this.#overtaking?.replaced;
     tx.undo();
+    if (replaced !== undefined) {
+      tx.begin(this.#head);
+      markSkipped(tx, tx.origin, replaced);
+      this.#commit(0, 0);
+      return { kind: 'void', reason: 'overtaken', isReplaced: true };
+    }
     if (tx.session !== undefined) {
       tx.begin(this.#head);
       tx.attachLease(tx.session.lease);

@@ -24,13 +24,13 @@ const SCRIPTS = {
   PERMIT: "if tonumber(redis.call('get', KEYS[1])) > 0 then return redis.call('decr', KEYS[1]) end",
 };
 
-/** `K` stands for the key, and semicolons separate commands. */
+/** `K` stands for the key, and `K2` for another. Semicolons separate commands. */
 const commands = (lines, key) =>
   lines
     .split('; ')
     .filter(Boolean)
     .map((line) => {
-      const [name, ...args] = line.split(' ').map((word) => (word === 'K' ? key : word));
+      const [name, ...args] = line.split(' ').map((word) => word.replace(/^K(?=\d?$)/, key));
       return name in SCRIPTS ? ['EVAL', SCRIPTS[name], '1', ...args] : [name, ...args];
     });
 
@@ -54,6 +54,11 @@ const APPLIED = [
   [share('a'), 'LOCK RELEASE K a', share('b'), 'GET K', 'b'],
   ['JOIN K a', 'RENEW K a', 'JOIN K b; LEAVE K b', 'HKEYS K', ['a']],
   ['JOIN K a', 'LEAVE K a', 'JOIN K b', 'HKEYS K', ['b']],
+  // A value that a newer one has replaced is no hole
+  ['', 'SET K2 a; RPUSH K a', 'SET K2 b; RPUSH K b', 'LLEN K', 2],
+  ['SET K a NX EX 600', 'SET K2 a EX 600; DEL K', 'DEL K2', 'EXISTS K', 0],
+  ['', 'MSET K2 a K3 a; INCR K', 'SETEX K2 600 b; SET K3 b', 'GET K', '1'],
+  ['', 'HSET K f a; HSET K g a', 'HSET K f b', 'HGET K g', 'a'],
 ];
 // The last two are the answers if the caller waits, and if it has gone.
 const APPLIED_IF_WAITING = [
@@ -70,6 +75,9 @@ const APPLIED_IF_WAITING = [
   ['', 'JOIN K a', 'JOIN K b', 'HLEN K', 2, 1],
   ['', share('a'), share('b'), 'GET K', 'b,a', 'b'],
   // No holes
+  ['', 'SET K2 10; INCR K', 'INCR K2', 'GET K', '1', null],
+  ['', 'MSET K2 a K3 a; INCR K', 'SET K2 b', 'GET K', '1', null],
+  ['', 'DEL K2; INCR K', 'HSET K2 f b', 'GET K', '1', null],
   ['', 'DEL K; RPUSH K a', 'DEL K; RPUSH K a', 'LLEN K', 1, 1],
   ['', 'SET K 10 NX EX 600; DECR K', '', 'GET K', '9', null],
   ['', 'INCR K; SET K 10; INCR K; INCR K', 'SET K 20', 'GET K', '12', '21'],

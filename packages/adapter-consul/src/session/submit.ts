@@ -62,6 +62,10 @@ class WriteWaiter<R> implements Caller, CommandWaiter {
     return this;
   }
 
+  get outlivesIncarnation(): boolean {
+    return true;
+  }
+
   get isGone(): boolean {
     return this.#call.isAbandoned;
   }

@@ -24,6 +24,10 @@ export class CallWaiter implements Caller, CommandWaiter {
     this.#waiter = waiter;
   }
 
+  get outlivesIncarnation(): boolean {
+    return true;
+  }
+
   get isGone(): boolean {
     return this.#call.cancelled;
   }

@@ -64,6 +64,7 @@ import { forwardingCopy, forwardingStep } from './forwarding.ts';
 import { settingReaders } from './key-settings.ts';
 import { runAttempts } from './legacy.ts';
 import { isRefusedWhenFull } from './out-of-space.ts';
+import { markOverwrites } from './overwrites.ts';
 import { type QueuedCommand, runQueued } from './queued-commands.ts';
 import { newRequestBudget } from './request-budget.ts';
 import { StrictAttempts } from './strict-attempts.ts';
@@ -106,6 +107,7 @@ const command: Procedure<CommandArguments, Reply> = {
   run(tx, args) {
     if (isForwarding(tx)) return FORWARDED;
     const reply = tx.bridge?.isActive ? runOneBridged(tx, args) : runOne(tx, args);
+    markOverwrites(tx, args, reply);
     freeDropped(tx);
     return reply;
   },

@@ -61,9 +61,11 @@ export class Call implements CallBase {
 }
 
 export interface CallOwner {
-  /** The client has closed at least its side of the connection. */
+  /** The client or this member has closed at least one side of the connection. */
   readonly isGone: boolean;
+  readonly hasClientClosed: boolean;
   readonly isReading: boolean;
+  readonly outlivesIncarnation: boolean;
   appliedLate(call: LoggedCall, outcome: CommandOutcome): void;
   skipped(call: LoggedCall): void;
   applied(call: LoggedCall, outcome: CommandOutcome): void;
@@ -122,12 +124,25 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
     return true;
   }
 
+  get connection(): object {
+    return this.owner;
+  }
+
+  get outlivesIncarnation(): boolean {
+    return this.owner.outlivesIncarnation;
+  }
+
+  renumbered(sequence: Sequence): void {
+    this.sequence = sequence;
+  }
+
   get takesNothing(): boolean {
     return this.spec.takesNothing;
   }
 
+  /** If the member closes, each command gets its own error, as on an open connection. */
   get pipeline(): object | undefined {
-    return this.owner.isGone ? this.owner : undefined;
+    return this.owner.hasClientClosed ? this.owner : undefined;
   }
 
   appliedLate(outcome: CommandOutcome): void {

@@ -114,6 +114,14 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     return this.#session.closed || this.#session.hasSentAll;
   }
 
+  get hasClientClosed(): boolean {
+    return this.isGone && !this.#session.wasClosedByMember;
+  }
+
+  get outlivesIncarnation(): boolean {
+    return this.#session.outlivesIncarnation;
+  }
+
   get isReading(): boolean {
     return !this.#session.closed && this.#replies.isRead;
   }

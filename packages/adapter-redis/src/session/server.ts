@@ -452,13 +452,14 @@ export class RedisServer implements EventSink {
     this.#usersChanged();
   }
 
-  /** A new incarnation closes all connections, because their locks and waiters are gone. */
+  /** A new incarnation closes the connections that have lost something with the old one. */
   changed(): void {
     this.context.masterNews.changed(this.context);
     const { incarnation } = this.context.replica;
     if (incarnation === this.#incarnation) return;
     this.#incarnation = incarnation;
-    for (const session of [...this.#sessions.values()]) session.destroy();
+    for (const session of [...this.#sessions.values()])
+      if (!session.outlivesIncarnation) session.destroy();
   }
 
   gossip(from: MemberId, protocol: string, payload: Uint8Array): void {

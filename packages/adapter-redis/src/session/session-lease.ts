@@ -81,6 +81,10 @@ export class SessionLease {
     this.#id = BigInt(connection.id);
   }
 
+  get wasOpened(): boolean {
+    return this.#keeper !== undefined;
+  }
+
   get isUnconfirmed(): boolean {
     return this.#withheld !== undefined;
   }

@@ -60,6 +60,8 @@ export class Session implements ClientSession, Consumer {
   activeMs: number;
   lastCommand = 'NULL';
   closed = false;
+  /** This member has closed the connection, and its client had not. */
+  wasClosedByMember = false;
   #linger: Timer | undefined;
   readonly #auth: Authentication;
   readonly #tracking: ReadTracking = new ReadTracking(this);
@@ -125,6 +127,11 @@ export class Session implements ClientSession, Consumer {
 
   get buffers(): ClientSession['buffers'] {
     return { qbuf: this.#parser.buffered, qbufFree: this.#parser.room, ...this.#replies.buffers };
+  }
+
+  /** SESSION locks, places in queues and subscriptions end with the member's incarnation. */
+  get outlivesIncarnation(): boolean {
+    return !this.#lease.wasOpened && !this.wait?.isInQueue && !this.subscribed;
   }
 
   get blocked(): boolean {
@@ -421,6 +428,7 @@ export class Session implements ClientSession, Consumer {
 
   destroy(): void {
     if (this.closed) return;
+    this.wasClosedByMember = !this.hasSentAll;
     this.#replies.destroy();
     this.close();
   }

@@ -69,6 +69,10 @@ export class Pending implements Caller, CommandWaiter, ReadIndexWaiter {
     return this.head.arrival;
   }
 
+  get outlivesIncarnation(): boolean {
+    return true;
+  }
+
   get isGone(): boolean {
     return this.session.isOver || this.session.hasHungUp;
   }

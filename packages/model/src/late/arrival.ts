@@ -7,4 +7,6 @@ export interface Arrival {
   readonly latestMs: number;
   /** The member had applied this entry before the request arrived. */
   readonly index: Index;
+  /** The member had submitted this many commands by then. Other members do not get this. */
+  readonly submitted?: number;
 }

@@ -38,7 +38,11 @@ export interface CallerSigns {
   readonly isGone: boolean;
   /** It has closed only its own side, and still accepts replies. */
   readonly isReading: boolean;
-  /** It may have given up without a sign: its Redis request is older than `late-request-age`. */
+  /**
+   * It may have given up without a sign. Its Redis request is older than `late-request-age`. Or the
+   * origin was away for so long that its own lease has ended, which voids its pending commands. It
+   * sends those of waiting callers again, with their first arrival.
+   */
   readonly mayHaveLeftUnseen: boolean;
   /** The origin has been frozen, cut off or slow to commit since the request arrived. */
   readonly hasMetFault: boolean;
@@ -77,9 +81,14 @@ export type Effect =
  * so a program can send its result and its release, and exit. Old log entries replay by this
  * table: a change needs a feature level.
  *
- * An undone command can take others with it. A closed connection's commands apply *without a hole*:
- * once one is lost, so are all later ones. Otherwise a repeated `DEL list`, `RPUSH list a` would
- * lose its `DEL`, and double the list.
+ * An undone command can take others with it. If a client has closed its connection, its commands
+ * apply *without a hole*: once one is lost, so are all later ones. Otherwise `SET n 10 NX`,
+ * `DECR n` could leave -1, and nobody would get an error. Two losses are no hole:
+ *
+ * - The member has closed a Redis connection. Its callers count as gone, but each has got an error,
+ *   and they may be unrelated tasks that share the connection.
+ * - A plain overwrite gives way to a newer one of the same value. The result is the same as if both
+ *   had been applied in order. A later command that builds on that value is undone, and is a hole.
  */
 const VERDICTS: Record<CallerState, Record<Effect, 'apply' | 'undo'>> = {
   waiting: { endsHold: 'apply', replacesValue: 'apply', takes: 'apply' },

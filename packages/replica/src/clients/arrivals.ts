@@ -11,13 +11,16 @@ export class Arrivals {
   disruptedMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Clock;
   readonly #applied: () => Index;
+  readonly #submitted: () => number;
   readonly #freezes: FreezeWatch;
-  /** The start of the last iteration, and what was applied then. */
+  /** The start of the last iteration, and what was applied and submitted then. */
   #beatMs: number;
   #index: Index = 0;
+  #beatSubmitted = 0;
   #newest: Arrival | undefined;
 
-  constructor(clock: Clock, wake: () => void, applied?: () => Index) {
+  constructor(clock: Clock, wake: () => void, applied?: () => Index, submitted = (): number => 0) {
+    this.#submitted = submitted;
     this.#applied = applied ?? (() => this.#index);
     this.#clock = clock;
     this.#freezes = new FreezeWatch(clock, wake);
@@ -34,6 +37,7 @@ export class Arrivals {
     this.#noticeFreeze(nowMs);
     this.#beatMs = nowMs;
     this.#index = applied;
+    this.#beatSubmitted = this.#submitted();
   }
 
   disrupted(nowMs: number): void {
@@ -56,9 +60,11 @@ export class Arrivals {
     if (backlogStart !== undefined) return { ...backlogStart, latestMs };
     // With an older index, a release would seem to precede the grant that its caller has just got.
     const index = this.#applied();
-    if (this.#newest?.index !== index || latestMs - this.#newest.latestMs > ARRIVAL_RESOLUTION_MS) {
-      this.#newest = { earliestMs: latestMs, latestMs, index };
-    }
+    const submitted = this.#submitted();
+    const newest = this.#newest;
+    const isSame = newest?.index === index && newest.submitted === submitted;
+    if (isSame && latestMs - newest.latestMs <= ARRIVAL_RESOLUTION_MS) return newest;
+    this.#newest = { earliestMs: latestMs, latestMs, index, submitted };
     return this.#newest;
   }
 
@@ -77,7 +83,10 @@ export class Arrivals {
 
   #noticeFreeze(nowMs: number): void {
     if (nowMs - this.#beatMs <= FREEZE_MS) return;
-    this.#freezes.thawed({ earliestMs: this.#beatMs, index: this.#index }, nowMs);
+    this.#freezes.thawed(
+      { earliestMs: this.#beatMs, index: this.#index, submitted: this.#beatSubmitted },
+      nowMs,
+    );
     this.disruptedMs = Math.max(this.disruptedMs, this.thawedMs);
     this.#beatMs = nowMs;
   }

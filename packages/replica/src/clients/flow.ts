@@ -473,6 +473,11 @@ export class Submitted implements CommandWaiter {
     return this.#waiter?.caller;
   }
 
+  renumbered(sequence: Sequence): void {
+    this.sequence = sequence;
+    this.#waiter?.renumbered?.(sequence);
+  }
+
   applied(outcome: CommandOutcome): void {
     this.flow.settled(this, undefined);
     this.#waiter?.applied(outcome);

@@ -39,6 +39,10 @@ export interface Caller {
   readonly takesNothing?: boolean | undefined;
   /** @deprecated It has no effect. */
   readonly countsWait?: boolean | undefined;
+  /** Shared by commands that are submitted in the order in which their client has sent them. */
+  readonly connection?: object | undefined;
+  /** Its command needs nothing that ends with the member's incarnation, so the next can send it. */
+  readonly outlivesIncarnation?: boolean | undefined;
   /** Shared by one connection's commands, which apply without a hole once it has closed. */
   readonly pipeline?: object | undefined;
   /** Called if the command is applied after its waiter got UNKNOWN_OUTCOME. */
@@ -50,6 +54,8 @@ export interface Caller {
 export interface CommandWaiter {
   /** With a caller, a command that was held up can fail with HELD_UP. */
   readonly caller?: Caller | undefined;
+  /** Called if the command gets a sequence in a new incarnation. See `outlivesIncarnation`. */
+  renumbered?(sequence: Sequence): void;
   /** Called when this member applies the command. */
   applied(outcome: CommandOutcome): void;
   /**

@@ -2,8 +2,9 @@ import { type MemberId, NO_MEMBER, probe, type RenewalGroup, type Timer } from '
 import { LATE_MS, REPORT_MS, SINCE } from '@lockstep/model/internal';
 import { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import type { Data, Requests } from '../host.ts';
-import { DEPARTURES, encodeDepartures as encode } from '../requests/departures.ts';
+import { DOUBTS, encodeDoubts } from '../requests/departures.ts';
 import type { Withdrawal } from '../requests/forwarder.ts';
+import { DEPARTURES, encodeDepartures } from '../requests/legacy.ts';
 import type { EntryTimes, Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { tickDue } from './leadership.ts';
@@ -150,7 +151,14 @@ export class Gatherer {
     const departures = forwarder.reports.take(forwarder.incarnation, circumstances);
     if (departures === undefined || !this.#datesRuns) return;
     if (leader === settings.member) this.#proposer.queue.departed(leader, departures);
-    else outbox.add(leader, { kind: 'gossip', door: DEPARTURES, payload: encode(departures) });
+    else if (machine.featureLevel >= SINCE.orderedRenewals)
+      outbox.add(leader, { kind: 'gossip', door: DOUBTS, payload: encodeDoubts(departures) });
+    else
+      outbox.add(leader, {
+        kind: 'gossip',
+        door: DEPARTURES,
+        payload: encodeDepartures(departures),
+      });
   }
 
   #wakeIn(ms: number): void {

@@ -130,6 +130,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
       options.clock,
       () => this.wake(),
       () => this.machine.appliedIndex,
+      () => this.forwarder.pending.submitted,
     );
     this.changes.restart(this.machine.appliedIndex, this.nowMs);
     const queue = new RunQueue({

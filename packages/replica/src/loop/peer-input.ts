@@ -10,7 +10,8 @@ import type { Message } from '@lockstep/raft';
 import { decodeFrame, type PeerMessage, type SnapshotMessage } from '@lockstep/transport';
 import { LOG_REPAIR } from '../recovery/log-repair-message.ts';
 import type { ApplyLag } from '../requests/apply-lag.ts';
-import { DEPARTURES, decodeDepartures } from '../requests/departures.ts';
+import { DOUBTS, decodeDoubts } from '../requests/departures.ts';
+import { DEPARTURES, decodeDepartures } from '../requests/legacy.ts';
 import type { Parts } from './parts.ts';
 
 /** When its connection to the leader closes, a follower campaigns after 50–200 ms. */
@@ -146,6 +147,8 @@ export class PeerInput implements NetworkHandler {
         return;
       case 'gossip':
         if (message.door === LOG_REPAIR) repair.received(link.member, message.payload);
+        else if (message.door === DOUBTS || message.door === DEPARTURES)
+          this.#doubts(link, message.door, message.payload);
         else this.#gossip(link.member, message.door, message.payload);
         return;
       default:
@@ -157,12 +160,21 @@ export class PeerInput implements NetworkHandler {
     }
   }
 
+  #doubts(link: LinkInfo, topic: string, payload: Uint8Array): void {
+    const decode = topic === DOUBTS ? decodeDoubts : decodeDepartures;
+    try {
+      this.#parts.proposer.queue.departed(link.member, decode(payload));
+    } catch (error) {
+      if (!(error instanceof BinaryFormatError)) throw error;
+      const reason = `report from member ${link.member} is malformed: ${error.message}`;
+      this.#parts.options.network.reset(link, reason);
+    }
+  }
+
   /** The adapters get the topics that no part knows. */
   #gossip(from: MemberId, topic: string, payload: Uint8Array): void {
     const { idleMembers, rollCall, positions, membership, subscribers } = this.#parts;
-    if (topic === DEPARTURES) this.#parts.proposer.queue.departed(from, decodeDepartures(payload));
     const isOwn =
-      topic === DEPARTURES ||
       idleMembers.received(from, topic, payload) ||
       this.#lag.received(topic) ||
       rollCall.received(from, topic, payload) ||

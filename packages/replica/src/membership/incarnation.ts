@@ -7,8 +7,9 @@ import {
   type MemberId,
   probe,
 } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Configuration } from '@lockstep/raft';
-import type { CommandOutcome, HelloOutcome } from '@lockstep/state-machine';
+import type { CommandOutcome, HelloOutcome, StateMachine } from '@lockstep/state-machine';
 import type { Host, Requests } from '../host.ts';
 import { isMember } from './next-configuration.ts';
 
@@ -20,6 +21,7 @@ const REFUSALS = {
 } as const satisfies Record<Exclude<HelloOutcome, 'accepted' | 'old'>, ErrorCode>;
 
 interface IncarnationHost extends Host, Requests {
+  readonly machine: Pick<StateMachine, 'lastSequence' | 'featureLevel'>;
   readonly configuration: Configuration;
   readonly membership: { readonly isRemoved: boolean; readonly isDismissed: boolean };
   readonly positions: {
@@ -29,8 +31,8 @@ interface IncarnationHost extends Host, Requests {
 }
 
 /**
- * Opens this member's incarnation with a `hello`. When the cluster voids it, fails its commands,
- * notifies the adapters so that they close their clients, and starts a new one.
+ * Opens this member's incarnation with a `hello`. When the cluster voids it, starts a new one,
+ * and notifies the adapters so that they close the clients that relied on the old one.
  */
 export class IncarnationKeeper {
   readonly #host: IncarnationHost;
@@ -43,7 +45,11 @@ export class IncarnationKeeper {
     this.#host = host;
   }
 
-  /** While a new incarnation is being written no command can be numbered. */
+  get isRemoved(): boolean {
+    return this.#removed;
+  }
+
+  /** False while a new incarnation is being written: a command that is numbered now is void. */
   get ready(): boolean {
     return !this.#renewing && !this.#removed;
   }
@@ -108,6 +114,17 @@ export class IncarnationKeeper {
     options.directory.nextIncarnation((error, next) => this.#renewed(error, next));
   }
 
+  /**
+   * The ended incarnation applies nothing more, so its last sequence shows that no pending command
+   * was applied. Older levels cannot keep a waiting caller's command from ending a newer hold.
+   */
+  get #mayResubmit(): boolean {
+    const { machine, forwarder, settings } = this.#host;
+    const last = machine.lastSequence(settings.member, forwarder.incarnation);
+    const areVoid = last > 0 && last < forwarder.pending.first;
+    return areVoid && machine.featureLevel >= SINCE.closedPipelines;
+  }
+
   #renewed(error: FileError | undefined, next: Incarnation): void {
     const host = this.#host;
     if (host.stopped) return;
@@ -116,11 +133,14 @@ export class IncarnationKeeper {
       return;
     }
     // Notified adapters may submit at once, and the hello must get the first sequence.
-    host.forwarder.restart(next, (cleanUps) => {
+    const begin = (cleanUps: Uint8Array[]): void => {
       this.hello();
       if (cleanUps.length > 0) probe('clean-up outlives its incarnation');
       for (const command of cleanUps) host.forwarder.cleanUp(command);
-    });
+    };
+    const mayResubmit = this.#mayResubmit;
+    if (mayResubmit) host.forwarder.reports.returnedMs = host.nowMs;
+    host.forwarder.restart(next, begin, mayResubmit);
     this.#renewing = false;
     host.renewals.abandon('NOT_READY', next);
     host.subscribers.changed();

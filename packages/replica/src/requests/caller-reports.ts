@@ -23,6 +23,12 @@ const closedPipelineOf = (caller: Caller | undefined): object | undefined =>
 export class CallerReports {
   /** Whether a waiting caller's command was late when the callers were last checked. */
   hasLate = false;
+  /**
+   * When this member last replaced an incarnation whose lease had ended. It was away for seconds,
+   * so it may have missed that the callers of earlier requests gave up. That doubt belongs to the
+   * request, not to its command: an adapter may make a further attempt for the same request.
+   */
+  returnedMs = Number.NEGATIVE_INFINITY;
   readonly #pending: PendingCommands;
   /** Closed connections that have lost a command. */
   readonly #broken = new WeakSet<object>();
@@ -42,7 +48,11 @@ export class CallerReports {
   /** The leader must hear of a doubt before it gets the command. */
   submitted(caller: Caller | undefined, arrival: Arrival | undefined): void {
     const isOld = arrival !== undefined && arrival.earliestMs + LATE_MS < this.#checkDueMs;
-    if (isOld || caller?.isGone) this.checkAtOnce();
+    if (isOld || caller?.isGone || this.#predatesIncarnation(arrival)) this.checkAtOnce();
+  }
+
+  #predatesIncarnation(arrival: Arrival | undefined): boolean {
+    return arrival !== undefined && arrival.latestMs <= this.returnedMs;
   }
 
   ended(sequence: Sequence): void {
@@ -87,7 +97,7 @@ export class CallerReports {
     const pipelines = new Map<object | undefined, number>();
     this.hasLate = false;
     for (let sequence = this.#pending.first; sequence < this.#pending.next; sequence++) {
-      const { caller, waiter, arrival } = this.#pending.get(sequence)!;
+      const { caller, waiter, arrival, orderedBelow } = this.#pending.get(sequence)!;
       if (caller === undefined) continue;
       const ageMs = nowMs - arrival.earliestMs;
       // Without a waiter, it is past its deadline.
@@ -97,7 +107,9 @@ export class CallerReports {
         ageMs,
         isGone,
         isReading: isGone && caller.isReading === true,
-        mayHaveLeftUnseen: caller.timesOutSilently === true && ageMs >= silentAgeMs,
+        mayHaveLeftUnseen:
+          this.#predatesIncarnation(arrival) ||
+          (caller.timesOutSilently === true && ageMs >= silentAgeMs),
         hasMetFault: arrival.earliestMs <= disruptedMs,
       });
       const closed = closedPipelineOf(caller);
@@ -108,7 +120,11 @@ export class CallerReports {
       const pipeline = pipelines.get(closed) ?? NO_PIPELINE;
       if (state === 'waiting' && pipeline === NO_PIPELINE) continue;
       // However young a command is, it must not be applied after a hole.
-      doubted.set(sequence, { state: state === 'waiting' ? 'doubted' : state, pipeline });
+      doubted.set(sequence, {
+        state: state === 'waiting' ? 'doubted' : state,
+        pipeline,
+        orderedBelow,
+      });
     }
     return doubted;
   }

@@ -1,7 +1,7 @@
-import type { Index, MemberId } from '@lockstep/model';
+import type { Index, MemberId, Sequence } from '@lockstep/model';
 
 const CHANGES_MAX = 131_072;
-const FIELDS = 5;
+const FIELDS = 6;
 
 /** Where a transaction is in the log. */
 export interface Place {
@@ -15,6 +15,8 @@ export interface Place {
 
 export interface Change extends Readonly<Place> {
   readonly hash: number;
+  /** Its command's sequence if it has only renewed or confirmed a hold, or else 0. */
+  readonly renewal: Sequence;
 }
 
 /** The newest changes. They are stored as numbers, because every write adds some. */
@@ -23,20 +25,25 @@ export class ChangeRing {
   readonly forgotten = { index: 0, ms: 0 };
   #fields = new Float64Array(64 * FIELDS);
   #count = 0;
+  readonly #capacity: number;
+
+  constructor(capacity = CHANGES_MAX) {
+    this.#capacity = capacity;
+  }
 
   restart(index: Index, ms: number): void {
     this.#count = 0;
     Object.assign(this.forgotten, { index, ms });
   }
 
-  add({ index, ms, arrivedMs, origin }: Place, hash: number): void {
-    const at = (this.#count++ % CHANGES_MAX) * FIELDS;
+  add({ index, ms, arrivedMs, origin }: Place, hash: number, renewal: Sequence = 0): void {
+    const at = (this.#count++ % this.#capacity) * FIELDS;
     let fields = this.#fields;
     if (at === fields.length) {
       fields = new Float64Array(2 * at);
       fields.set(this.#fields);
       this.#fields = fields;
-    } else if (this.#count > CHANGES_MAX) {
+    } else if (this.#count > this.#capacity) {
       this.forgotten.index = fields[at]!;
       this.forgotten.ms = fields[at + 1]!;
     }
@@ -45,13 +52,14 @@ export class ChangeRing {
     fields[at + 2] = arrivedMs;
     fields[at + 3] = origin;
     fields[at + 4] = hash;
+    fields[at + 5] = renewal;
   }
 
   /** The changes after that entry, oldest first. */
   after(index: Index): Change[] {
     const [fields, changes]: [Float64Array, Change[]] = [this.#fields, []];
-    for (let next = this.#count - 1; next >= Math.max(0, this.#count - CHANGES_MAX); next--) {
-      const at = (next % CHANGES_MAX) * FIELDS;
+    for (let next = this.#count - 1; next >= Math.max(0, this.#count - this.#capacity); next--) {
+      const at = (next % this.#capacity) * FIELDS;
       if (fields[at]! <= index) break;
       changes.push({
         index: fields[at]!,
@@ -59,6 +67,7 @@ export class ChangeRing {
         arrivedMs: fields[at + 2]!,
         origin: fields[at + 3]!,
         hash: fields[at + 4]!,
+        renewal: fields[at + 5]!,
       });
     }
     return changes.reverse();

@@ -12,6 +12,7 @@ import {
 } from '@lockstep/model';
 import { type Arrival, countLate, NONE, RUN_SPAN_MS, withItem } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
+import { leavesHole } from '@lockstep/state-machine/internal';
 import type { CommandWaiter } from '../contract.ts';
 import { CallerReports } from './caller-reports.ts';
 import { type PendingCommand, PendingCommands } from './pending-commands.ts';
@@ -30,6 +31,9 @@ const CLEAN_UP: CommandWaiter = { applied: () => {}, failed: () => {} };
 
 /** Which departed callers' commands lose their bodies. `takers` spares those that take nothing. */
 export type Withdrawal = 'all' | 'takers' | 'none';
+
+const isStillWanted = ({ waiter, caller }: PendingCommand): boolean =>
+  waiter !== undefined && caller?.outlivesIncarnation === true && !caller.isGone;
 
 const areApart = (a: Arrival, b: Arrival): boolean =>
   Math.abs(a.earliestMs - b.earliestMs) > RUN_SPAN_MS ||
@@ -238,7 +242,7 @@ export class Forwarder {
     if (this.#next < pending.first) this.#next = pending.first;
     const reason = outcome.kind === 'void' ? outcome.reason : undefined;
     this.reports.ended(sequence);
-    if (reason === 'overtaken' || reason === 'empty') this.reports.lost(caller);
+    if (leavesHole(outcome)) this.reports.lost(caller);
     if (reason === 'overtaken') countLate(caller?.isGone || !waiter ? 'departed' : 'refused');
     else if (reason === 'empty' && waiter !== undefined) countLate('withdrawn');
     if (waiter === undefined) caller?.appliedLate?.(outcome);
@@ -292,18 +296,33 @@ export class Forwarder {
   }
 
   /**
-   * Fails the old incarnation's commands. Sequences restart at 1. `begin` gets the old clean-ups,
-   * and runs before the waiters, which may submit more.
+   * Begins a new incarnation, whose sequences restart at 1. `begin` gets the old clean-ups, and
+   * runs before the waiters, which may submit more.
+   *
+   * If the pending commands `areVoid` for certain, those whose callers still wait are submitted
+   * again, with their first arrival and deadline. All others fail.
    */
-  restart(incarnation: Incarnation, begin?: (cleanUps: Uint8Array[]) => void): void {
+  restart(
+    incarnation: Incarnation,
+    begin?: (cleanUps: Uint8Array[]) => void,
+    areVoid = false,
+  ): void {
     invariant(incarnation > this.#incarnation, `incarnation ${incarnation} is not newer`);
     this.#incarnation = incarnation;
-    const cleanUps: Uint8Array[] = [];
-    for (let sequence = this.pending.first; sequence < this.pending.next; sequence++) {
-      const { waiter, command } = this.pending.get(sequence)!;
-      if (waiter === CLEAN_UP) cleanUps.push(command);
+    const former = this.#reset();
+    begin?.(former.filter(({ waiter }) => waiter === CLEAN_UP).map(({ command }) => command));
+    const failed: PendingCommand[] = [];
+    for (const command of former) {
+      if (areVoid && isStillWanted(command)) this.#resubmit(command);
+      else failed.push(command);
     }
-    this.abandon('NOT_READY', () => begin?.(cleanUps));
+    this.#fail(failed, 'NOT_READY');
+  }
+
+  #resubmit({ command, waiter, deadlineMs, arrival }: PendingCommand): void {
+    probe('command outlives its incarnation');
+    const sequence = this.submit(command, waiter, deadlineMs, false, arrival);
+    waiter!.renumbered?.(sequence);
   }
 
   /** Called when this member has been removed: none of its commands will apply. */
@@ -313,15 +332,21 @@ export class Forwarder {
   }
 
   /** Fails all commands: with UNKNOWN_OUTCOME if a leader may have them, otherwise with `code`. */
-  abandon(code: 'NOT_READY' | 'STOPPING', beforeWaiters?: () => void): void {
+  abandon(code: 'NOT_READY' | 'STOPPING'): void {
     this.#over ||= code === 'STOPPING';
+    this.#fail(this.#reset(), code);
+  }
+
+  #reset(): PendingCommand[] {
     this.#next = 1;
     this.#firstDeferred = 1;
     this.#expired = 1;
     this.#bytesSent = 0;
     this.reports.forgetReport();
-    const abandoned = this.pending.reset();
-    beforeWaiters?.();
+    return this.pending.reset();
+  }
+
+  #fail(abandoned: readonly PendingCommand[], code: 'NOT_READY' | 'STOPPING'): void {
     for (const { caller } of abandoned) this.reports.lost(caller);
     for (const { waiter, isSent } of abandoned) {
       waiter?.failed(new LockstepError(isSent ? 'UNKNOWN_OUTCOME' : code));

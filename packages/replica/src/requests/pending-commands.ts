@@ -12,6 +12,8 @@ export interface PendingCommand {
   /** Undefined for the member's own commands. */
   readonly caller: Caller | undefined;
   readonly arrival: Arrival;
+  /** See `Doubt.orderedBelow`. */
+  readonly orderedBelow: Sequence;
   /** Monotonic time at which the request times out. */
   readonly deadlineMs: number;
   /** True once any leader may have a copy with its body: the outcome is then unknown. */
@@ -30,6 +32,14 @@ export class PendingCommands {
   #first: Sequence = 1;
   #next: Sequence = 1;
   #bytes = 0;
+  #submitted = 0;
+  /** For each connection: how many of all submitted commands precede its next request. */
+  readonly #ordered = new WeakMap<object, number>();
+
+  /** The number of commands so far, in all incarnations. */
+  get submitted(): number {
+    return this.#submitted;
+  }
 
   /** Lowest sequence not yet applied. Equals `next` when nothing is pending. */
   get first(): Sequence {
@@ -57,17 +67,32 @@ export class PendingCommands {
   ): Sequence {
     if (this.count === this.#slots.length) this.#grow();
     const sequence = this.#next++;
+    const caller = waiter?.caller;
+    const overtakers = this.#countOvertakers(caller?.connection, arrival);
+    this.#submitted++;
     this.#slots[sequence & this.#mask] = {
       sequence,
       command,
       waiter,
-      caller: waiter?.caller,
+      caller,
+      orderedBelow: Math.max(0, sequence - overtakers),
       arrival,
       deadlineMs,
       isSent: false,
     };
     this.#bytes += command.length;
     return sequence;
+  }
+
+  /**
+   * How many of the last commands may belong to later requests than this one. Those that were
+   * submitted before it arrived do not. Nor do its own connection's that follow them directly.
+   */
+  #countOvertakers(connection: object | undefined, arrival: Arrival): number {
+    if (connection === undefined) return this.#submitted;
+    const ordered = Math.max(arrival.submitted ?? 0, this.#ordered.get(connection) ?? 0);
+    if (ordered === this.#submitted) this.#ordered.set(connection, ordered + 1);
+    return this.#submitted - ordered;
   }
 
   get(sequence: Sequence): PendingCommand | undefined {

@@ -1,4 +1,4 @@
-import type { Index, MemberId, Run } from '@lockstep/model';
+import type { Index, MemberId, Run, Sequence } from '@lockstep/model';
 import {
   type Arrival,
   CLOCK_DRIFT,
@@ -8,13 +8,18 @@ import {
   Queue,
   undoes,
 } from '@lockstep/model/internal';
-import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
+import type { AppliedTransaction, StateEvent, StateView } from '@lockstep/state-machine';
 import { type Protector, protect } from '@lockstep/state-machine/internal';
 import { type Change, ChangeRing, type Place } from './change-ring.ts';
 import type { Doubt } from './departures.ts';
 
 /** Only the leader that proposed a change knows when its request arrived. */
 const UNDATED = Number.NEGATIVE_INFINITY;
+
+/** If an overwrite is forgotten, the command that gives way to it leaves a hole. */
+const OVERWRITES_MAX = 16_384;
+
+const isWaiterEvent = ({ kind }: StateEvent): boolean => kind === 'waiter';
 
 /** The times are on this member's clock. */
 export interface DatedRun extends Arrival, Doubt {
@@ -25,17 +30,20 @@ export interface DatedRun extends Arrival, Doubt {
 export class RecentChanges implements Protector {
   readonly #values = new ChangeRing();
   readonly #holds = new ChangeRing();
+  readonly #overwrites = new ChangeRing(OVERWRITES_MAX);
   /** When this member's log reached each index that is not applied yet. */
   #appended = new Queue<{ readonly index: Index; readonly ms: number }>();
   #lastIndex: Index = 0;
   /** The runs that this member has proposed, until they are applied. */
   readonly #proposed = new Queue<{ readonly index: Index; readonly dated: DatedRun }>();
   readonly #place: Place = { origin: 0, index: 0, ms: 0, arrivedMs: 0 };
+  #renewal: Sequence = 0;
 
   /** The state after that entry came from a checkpoint or snapshot. */
   restart(index: Index, ms: number): void {
     this.#values.restart(index, ms);
     this.#holds.restart(index, ms);
+    this.#overwrites.restart(index, ms);
   }
 
   appended(first: Index, last: Index, applied: Index, ms: number): void {
@@ -58,6 +66,9 @@ export class RecentChanges implements Protector {
     place.index = state.appliedIndex + 1;
     place.ms = this.#appendedMs(place.index) ?? nowMs;
     place.arrivedMs = this.#arrivedMs(place.index, transaction);
+    // A session's new node and a waiter's turn are grants, even if they are not reported as such.
+    const mayGrant = transaction.session !== undefined || transaction.events.some(isWaiterEvent);
+    this.#renewal = mayGrant ? 0 : transaction.sequence;
     protect(state, transaction, this);
   }
 
@@ -85,8 +96,12 @@ export class RecentChanges implements Protector {
     this.#values.add(this.#place, hash);
   }
 
-  hold(hash: number): void {
-    this.#holds.add(this.#place, hash);
+  hold(hash: number, isGrant: boolean): void {
+    this.#holds.add(this.#place, hash, isGrant ? 0 : this.#renewal);
+  }
+
+  overwrite(hash: number): void {
+    this.#overwrites.add(this.#place, hash);
   }
 
   /**
@@ -96,7 +111,8 @@ export class RecentChanges implements Protector {
    * Another origin's change is newer if it reached the log after the run arrived. The origin's own
    * changes are mostly a pipeline's earlier commands, so they are newer only if their requests
    * arrived later. Arrivals do not show that after a fault, or to a new leader. An own hold is then
-   * newer if it reached the log after the run was read.
+   * newer if it reached the log after the run was read, unless it is only a renewal that the origin
+   * reports as an earlier request. So a holder's release does not give way to its own renewal.
    */
   since(
     origin: MemberId,
@@ -111,7 +127,14 @@ export class RecentChanges implements Protector {
     const values = runs.some(needsValues) ? this.#values.after(oldest) : [];
     const [otherHolds, ownHolds] = byOrigin(holds, origin);
     const [otherValues, ownValues] = byOrigin(values, origin);
-    const undatedHolds = ownHolds.filter(({ arrivedMs }) => arrivedMs === UNDATED);
+    const overwrites =
+      runs.some(({ state }) => hasDeparted(state)) && !isStrict
+        ? this.#overwrites.after(oldest)
+        : [];
+    const [otherOverwrites, ownOverwrites] = byOrigin(overwrites, origin);
+    const ownInLogOrder = holds.filter((change) => change.origin === origin);
+    const own = byRenewal(ownInLogOrder);
+    const undated = byRenewal(ownInLogOrder.filter(({ arrivedMs }) => arrivedMs === UNDATED));
     const keys = new Set<number>();
     const counts = new Map<DatedRun, number | 'all'>();
     /** Moves the newest changes to `keys`. Each run inherits the keys of the runs before it. */
@@ -119,20 +142,28 @@ export class RecentChanges implements Protector {
       while (changes.length > 0 && isNewer(changes.at(-1)!)) keys.add(changes.pop()!.hash);
     };
     for (const run of runs.toSorted(byFewestNewer)) {
-      const { state } = run;
+      const { state, orderedBelow = 0 } = run;
       const isAfter = loggedAfterArrival(run, nowMs);
-      const isAfterRead = (change: Change, marginMs = 0): boolean =>
-        isAfter(change) && change.ms > run.latestMs + marginMs;
+      const listSinceRead = ({ grants, renewals }: Holds, marginMs: number): void => {
+        const isNewer = (change: Change): boolean =>
+          isAfter(change) && change.ms > run.latestMs + marginMs;
+        list(grants, isNewer);
+        list(renewals, (change) => isNewer(change) && change.renewal >= orderedBelow);
+      };
       const arrivedLater = ({ arrivedMs }: Change): boolean =>
         arrivedMs > run.earliestMs + CLOCK_MARGIN_MS;
       list(otherHolds, isAfter);
-      if (state === 'departed-in-fault') list(holds, isAfterRead);
+      if (state === 'departed-in-fault') listSinceRead(own, 0);
       if (needsValues(run)) list(otherValues, (change) => isAfter(change, CLOCK_MARGIN_MS));
       if (state !== 'waiting') {
         list(ownHolds, arrivedLater);
-        list(undatedHolds, (change) => isAfterRead(change, CLOCK_MARGIN_MS));
+        listSinceRead(undated, CLOCK_MARGIN_MS);
       }
-      if (hasDeparted(state)) list(ownValues, arrivedLater);
+      if (hasDeparted(state)) {
+        list(ownValues, arrivedLater);
+        list(otherOverwrites, (change) => isAfter(change, CLOCK_MARGIN_MS));
+        list(ownOverwrites, arrivedLater);
+      }
       const isUnknown =
         isAfter(this.#holds.forgotten) || (needsValues(run) && isAfter(this.#values.forgotten));
       counts.set(run, isUnknown ? 'all' : keys.size);
@@ -140,6 +171,13 @@ export class RecentChanges implements Protector {
     return { keys: [...keys], counts };
   }
 }
+
+type Holds = Record<'grants' | 'renewals', Change[]>;
+
+const byRenewal = (holds: readonly Change[]): Holds => ({
+  grants: holds.filter(({ renewal }) => renewal === 0),
+  renewals: holds.filter(({ renewal }) => renewal !== 0),
+});
 
 const byFewestNewer = (a: DatedRun, b: DatedRun): number =>
   Number(hasDeparted(a.state)) - Number(hasDeparted(b.state)) ||

@@ -169,7 +169,11 @@ export class RunQueue {
       const run = { origin, incarnation, first: first + from, commands: kept };
       // A command without a body needs no judging.
       const isDoubted = doubt !== undefined && doubt.pipeline !== BROKEN;
-      parts.push({ ...queued, run, ...(isDoubted ? doubt : NO_DOUBT) });
+      const orderedBelow = kept.reduce(
+        (lowest, _, at) => Math.min(lowest, doubted.get(run.first + at)?.orderedBelow ?? 0),
+        run.first,
+      );
+      parts.push({ ...queued, run, ...(isDoubted ? doubt : NO_DOUBT), orderedBelow });
       from = to;
     }
     return parts;

@@ -20,7 +20,13 @@ import type { ApplyStep } from './step.ts';
 export type CommandOutcome =
   | { readonly kind: 'done'; readonly result: unknown; readonly revision: Revision }
   /** Not applied. A refusal by a bridge, a tenant's quota or a condition also has a `cause`. */
-  | { readonly kind: 'void'; readonly reason: VoidReason; readonly cause?: string };
+  | {
+      readonly kind: 'void';
+      readonly reason: VoidReason;
+      readonly cause?: string;
+      /** It was overtaken, but the state is as if it had been applied in time. */
+      readonly isReplaced?: true;
+    };
 
 export type VoidReason =
   | 'duplicate'

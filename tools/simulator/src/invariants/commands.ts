@@ -114,6 +114,11 @@ export class Commands {
     this.#open.add(submission);
     const watched: CommandWaiter = {
       caller: waiter.caller,
+      renumbered: (sequence) => {
+        this.#markNeverApplied(submission, 'renumbered');
+        submission.key = `${node.id}/${replica.incarnation}/${sequence}`;
+        waiter.renumbered?.(sequence);
+      },
       applied: (outcome) => {
         if (!life.alive || !this.#settle(submission)) return;
         this.#acknowledge(submission, outcome);
@@ -210,17 +215,21 @@ export class Commands {
     this.#ackedIndex = Math.max(this.#ackedIndex, at.index);
   }
 
-  #fail({ key, node }: Submission, error: LockstepError): void {
+  #fail(submission: Submission, error: LockstepError): void {
     if (error.outcome === 'unknown') {
       this.unknown += 1;
       return;
     }
     this.refused += 1;
+    this.#markNeverApplied(submission, error.code);
+  }
+
+  #markNeverApplied({ key, node }: Submission, why: string): void {
     // A wiped member reuses sequence numbers, so its keys can match its predecessor's commands.
     if (key === '' || node.isWiped) return;
     this.#refused.add(key);
     if (this.#history.resultOf(key) !== undefined) {
-      this.#world.fail('FailedForCertain', `command ${key} failed (${error.code}) but applied`);
+      this.#world.fail('FailedForCertain', `command ${key} failed (${why}) but applied`);
     }
   }
 

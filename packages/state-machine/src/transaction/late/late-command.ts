@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { type CallerState, undoes } from '@lockstep/model/internal';
+import { type CallerState, SINCE, undoes } from '@lockstep/model/internal';
 import type {
   ChangeEvent,
   LateCommand,
@@ -19,11 +19,14 @@ import {
   membersOf,
   timedKeys,
 } from './marks.ts';
+import { buildsOnSkipped, replacedOverwrites } from './overwrites.ts';
 
 /** What has changed since a late command arrived. */
 export interface Newer {
   readonly isEmpty: boolean;
-  has(hash: number): boolean;
+  /** The leader could not tell, so `has` is true for every hash. */
+  readonly isUnknown: boolean;
+  readonly has: (hash: number) => boolean;
   /** An expiry that the leader had not applied may have passed this lock to a waiter. */
   wasPassedOn(record: LiveRecord | undefined): boolean;
 }
@@ -58,6 +61,19 @@ export class LateJudge implements LateCommand {
     return undoes(this.#state, 'takes');
   }
 
+  get #knowsOverwrites(): boolean {
+    return (
+      this.#protectsValues &&
+      !this.#newer.isUnknown &&
+      this.#tx.featureLevel >= SINCE.replacedValues
+    );
+  }
+
+  /** Defined if undoing the command leaves no hole. */
+  get replaced(): readonly number[] | undefined {
+    return this.#knowsOverwrites ? replacedOverwrites(this.#tx.events, this.#newer.has) : undefined;
+  }
+
   checked(key: ByteString): void {
     this.#checked.add(key);
   }
@@ -77,7 +93,12 @@ export class LateJudge implements LateCommand {
   /** Call this after the procedure, and before waiters are served. */
   get isForbidden(): boolean {
     if (this.#forbidsTaking && this.#takes) return true;
-    const { events } = this.#tx;
+    const { events, origin } = this.#tx;
+    if (
+      this.#knowsOverwrites &&
+      events.some((one) => buildsOnSkipped(one, origin, this.#newer.has))
+    )
+      return true;
     const timed = timedKeys(events);
     const created = new Set<number>();
     return events.some((event) => {

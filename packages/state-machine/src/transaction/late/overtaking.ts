@@ -13,6 +13,11 @@ import { protect } from './protection.ts';
 /** Stands for more than one origin. */
 const SEVERAL: MemberId = -1;
 
+/** Whether a closed connection loses its later commands after this outcome. */
+export const leavesHole = (outcome: CommandOutcome): boolean =>
+  outcome.kind === 'void' &&
+  (outcome.reason === 'empty' || (outcome.reason === 'overtaken' && !outcome.isReplaced));
+
 /** Judges the late runs of one entry. See docs/internals/late-requests.md. */
 export class Overtaking {
   /** For each run: what the leader has listed; undefined if it is not late. */
@@ -40,6 +45,7 @@ export class Overtaking {
       lists.set(start, positions);
       return {
         isEmpty: count === 0 && afterExpiry <= revision,
+        isUnknown: count === 'all',
         has: (hash) => count === 'all' || (positions.get(hash) ?? count) < count,
         wasPassedOn: (record) =>
           record !== undefined &&
@@ -57,8 +63,8 @@ export class Overtaking {
   }
 
   ended(run: number, origin: MemberId, outcome: CommandOutcome): void {
-    const isLost = outcome.kind === 'void' && ['overtaken', 'empty'].includes(outcome.reason);
-    if (isLost && this.#pipelines?.[run]) this.#broken.add(`${origin} ${this.#pipelines[run]}`);
+    if (leavesHole(outcome) && this.#pipelines?.[run])
+      this.#broken.add(`${origin} ${this.#pipelines[run]}`);
   }
 
   /** A command of that run starts. The result is its `Transaction.late`. */
@@ -78,6 +84,7 @@ export class Overtaking {
       get isEmpty(): boolean {
         return listed.isEmpty && !changes.some((one) => [...one.keys()].some(isInEntry));
       },
+      isUnknown: listed.isUnknown,
       has: (hash) => listed.has(hash) || isInEntry(hash),
       wasPassedOn: listed.wasPassedOn,
     };
@@ -92,6 +99,11 @@ export class Overtaking {
     return this.#judge?.isForbidden ?? events.some((event) => changesNewerKey(event, listed));
   }
 
+  /** The overwrites of the command that must be undone, if newer ones have replaced them all. */
+  get replaced(): readonly number[] | undefined {
+    return this.#judge?.replaced;
+  }
+
   /** A command of that run has written. Every member must report the same ones. */
   committed(run: number, state: StateReader, applied: AppliedTransaction): void {
     const hasDeparted = this.#runs?.[run]?.hasDeparted;
@@ -102,6 +114,7 @@ export class Overtaking {
       void changes.set(hash, (changes.get(hash) ?? origin) === origin ? origin : SEVERAL);
     protect(state, applied, {
       value: (hash) => add(this.#values, hash),
+      overwrite: (hash) => add(this.#values, hash),
       hold: (hash, isGrant) => {
         // A caller that has gone relies on no confirmation, but its release can serve a waiter.
         if (isGrant || !hasDeparted) add(this.#holds, hash);

@@ -11,6 +11,7 @@ import {
   memberHash,
   timedKeys,
 } from './marks.ts';
+import { overwritesOf } from './overwrites.ts';
 
 /** A change of more members counts as a change of all, so that it displaces no other changes. */
 const MEMBERS_MAX = 16;
@@ -20,6 +21,8 @@ export interface Protector {
   value(hash: number): void;
   /** A hold was granted, or else confirmed. */
   hold(hash: number, isGrant: boolean): void;
+  /** See overwrites.ts. */
+  overwrite(hash: number): void;
 }
 
 /** Reports the values and holds that a transaction has just changed. */
@@ -28,6 +31,8 @@ export function protect(state: StateReader, applied: AppliedTransaction, to: Pro
   for (const event of applied.events) {
     if (event.kind === 'change') protectRecord(state, applied, event, to);
     if (event.kind === 'clear' && !event.keyspace.unnumbered) to.value(event.keyspace.id);
+    const overwrites = overwritesOf(event);
+    if (overwrites !== undefined) for (const hash of overwrites) to.overwrite(hash);
     const marked = markOf(event);
     if (marked === undefined) continue;
     const { keyspace, key } = marked;
