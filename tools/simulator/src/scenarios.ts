@@ -320,6 +320,47 @@ const TABLE = {
     ...callers(() => ({ ...DEFAULT_TIMEOUTS, programs: ['exiter'], kinds: ['pause'] })),
     reaches: ['exits in a pause: pop', 'exits in a pause: release'],
   },
+  'shared-status': {
+    weight: 1,
+    ...callers(() => ({
+      ...DEFAULT_TIMEOUTS,
+      logEntriesMax: 100_000,
+      programs: ['finishAndExit'],
+      habits: ['floods'],
+      kinds: ['pause'],
+    })),
+    reaches: each('status increased by ', 'nobody', 'the job', 'the other'),
+  },
+  unrivalled: {
+    weight: 3,
+    ...callers((stream) => ({
+      ...DEFAULT_TIMEOUTS,
+      logEntriesMax: 100_000,
+      programs: ['unrivalled'],
+      kinds: [
+        stream.pick([
+          'freeze',
+          'freeze the others',
+          'cut',
+          'cut and reset',
+          'mute',
+          'failover',
+        ] as const),
+      ],
+    })),
+    reaches: ['unrivalled effects', 'incarnation expired'],
+  },
+  'unrivalled-sentinel': {
+    weight: 1,
+    ...callers(() => ({
+      ...DEFAULT_TIMEOUTS,
+      addresses: { 'redis-sentinel': '127.0.0.1:26379' },
+      logEntriesMax: 100_000,
+      programs: ['unrivalled'],
+      kinds: ['freeze the others'],
+    })),
+    reaches: ['unrivalled commands cut off'],
+  },
   'frozen-member': {
     weight: 1,
     ...callers((stream) => ({
@@ -412,6 +453,15 @@ const TABLE = {
       kinds: [stream.pick(['mute', 'mute', 'cut', 'freeze', 'storm'] as const)],
     })),
     reaches: ['requests given up', 'late run waits for news of a close'],
+  },
+  'long-absence': {
+    weight: 1,
+    ...callers((stream) => ({
+      ...DEFAULT_TIMEOUTS,
+      programs: ['longAbsence'],
+      kinds: [stream.pick(['mute', 'cut', 'cut and reset'] as const)],
+    })),
+    reaches: ['locks kept through an absence', 'command outlives its incarnation'],
   },
   'short-freeze': {
     weight: 2,

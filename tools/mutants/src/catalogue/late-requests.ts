@@ -133,8 +133,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/loop/peer-input.ts`,
-        find: 'if (topic === DEPARTURES)',
-        replace: 'if (false)',
+        find: 'this.#parts.proposer.queue.departed(link.member, decode(payload));',
+        replace: '',
       },
     ],
   },
@@ -470,7 +470,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
-        find: "if (reason === 'overtaken' || reason === 'empty') this.reports.lost(caller);",
+        find: 'if (leavesHole(outcome)) this.reports.lost(caller);',
         replace: '',
       },
     ],
@@ -534,6 +534,89 @@ export const LATE_REQUESTS: readonly Mutant[] = [
         file: `${REPLICA}/clients/arrivals.ts`,
         find: 'const index = this.#applied();',
         replace: 'const index = this.#index;',
+      },
+    ],
+  },
+  {
+    name: 'own-close-breaks-pipeline',
+    title: 'a connection that its member closes loses all commands after an undone one',
+    scenario: 'unrivalled-sentinel',
+    killedBy: ['NoRivalNoHarm'],
+    edits: [
+      {
+        file: `${REDIS}/call.ts`,
+        find: 'this.owner.hasClientClosed',
+        replace: 'this.owner.isGone',
+      },
+    ],
+  },
+  {
+    name: 'own-renewal-counts-as-newer',
+    title: "a new leader takes a holder's earlier renewal for a newer hold",
+    scenario: 'unrivalled-sentinel',
+    killedBy: ['NoRivalNoHarm'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/recent-changes.ts`,
+        find: 'change.renewal >= orderedBelow',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    name: 'request-ends-with-incarnation',
+    title: 'a new incarnation fails the commands of callers that wait',
+    scenario: 'unrivalled',
+    killedBy: ['NoRivalNoHarm'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/forwarder.ts`,
+        find: 'areVoid && isStillWanted(command)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'resubmitted-not-doubted',
+    title: 'a release that a new incarnation sends again ends a newer hold',
+    scenario: 'long-absence',
+    killedBy: ['OneBeliever'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/caller-reports.ts`,
+        find: 'this.#predatesIncarnation(arrival) ||',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'replaced-value-leaves-hole',
+    title: 'a value that a newer one has replaced drops the commands after it',
+    scenario: 'shared-status',
+    killedBy: ['SentIsApplied'],
+    edits: [
+      { file: `${MACHINE}/machine.ts`, find: 'this.#overtaking?.replaced', replace: 'undefined' },
+    ],
+  },
+  {
+    name: 'skipped-value-built-on',
+    title: 'a command builds on the newer value that has replaced its own',
+    scenario: 'shared-status',
+    killedBy: ['NoHoles'],
+    edits: [
+      { file: `${MACHINE}/machine.ts`, find: 'markSkipped(tx, tx.origin, replaced);', replace: '' },
+    ],
+  },
+  {
+    name: 'increment-counts-as-overwrite',
+    title: 'a value that gives way to an increment leaves no hole',
+    scenario: 'shared-status',
+    killedBy: ['NoHoles'],
+    edits: [
+      {
+        file: `${MACHINE}/transaction/late/overwrites.ts`,
+        find: 'overwrites.every(isListed)',
+        replace: 'true',
       },
     ],
   },

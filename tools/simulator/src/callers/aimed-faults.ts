@@ -59,6 +59,11 @@ export class AimedFaults {
     this.#lastMs = settings.faultsMs;
   }
 
+  /** When the last fault ends. */
+  get healedMs(): number {
+    return this.#healedMs;
+  }
+
   /** The time until the present faults and their aftermath have passed. */
   get remainingMs(): number {
     return Math.max(0, this.#healedMs + AFTERMATH_MS - this.#world.nowMs);

@@ -53,6 +53,8 @@ export class Caller {
   /** The share of closes and cancellations that arrive only after the fault. */
   stuckShare: number;
   way: (typeof WAYS)[number] = 'one';
+  /** It neither closes nor cancels what it gives up. */
+  neverCloses = false;
   firstFailure: string | undefined;
   #visit: Visit | undefined;
   #habits: readonly Habit[] = [];
@@ -88,6 +90,10 @@ export class Caller {
       if (others.length === 0) yield* this.stage.sleep(100);
       else this.#turnTo({ member: this.stream.pick(others) });
     }
+  }
+
+  startAt(member: MemberAdapters): void {
+    this.#turnTo({ member });
   }
 
   #turnTo(visit: Visit): void {
@@ -168,7 +174,7 @@ export class Caller {
     this.firstFailure ??= why;
     // Only its age, or the strict rule, protects against a caller that leaves unseen.
     const isOld = visit.redis !== undefined && why === 'timeout' && this.limitMs >= SILENT_MS_MIN;
-    if (isOld && this.#habits.includes('silent')) {
+    if (this.neverCloses || (isOld && this.#habits.includes('silent'))) {
       this.stage.oracle.count('silent timeouts');
       return;
     }

@@ -1,4 +1,5 @@
 // Redis programs that send a long pipeline, and close before it is answered.
+import { leaderOf } from '../faults/leader.ts';
 import { COSTLY } from '../work.ts';
 import { type RedisConnection, RespError, type RespValue } from '../workload/redis-connection.ts';
 import { FIRST_FAULT_MS } from './aimed-faults.ts';
@@ -65,6 +66,70 @@ export function* closeAndOvertake(caller: Caller): Task {
     if (hole >= 0) world.fail('NoHoles', `${list} lacks ${hole}, and has ${items[hole]}`);
     if (items.length !== setsAt) continue;
     oracle.count(term() > firstTerm ? 'pipelines cut in a failover' : 'pipelines cut');
+  }
+}
+
+/**
+ * A job sets a status that all workers share, stores its results, releases its lock and exits,
+ * while its member pauses and another worker sets the status too. SentIsApplied: only the status is
+ * lost. NoHoles: unless the job goes on to build on its status, or the other worker has.
+ */
+export function* finishAndExit(caller: Caller): Task {
+  const { stage, stream, name } = caller;
+  const { world, faults, oracle } = stage;
+  caller.limitMs = PATIENCE_MS;
+  yield* stage.sleep(FIRST_FAULT_MS);
+  for (let round = 0; !faults.areOver; round++) {
+    const [key, lock] = [`${name}:${round}:status`, `${name}:${round}:lock`];
+    const list = `${stream.pick([name, `${COSTLY} ${name}`])}:${round}`;
+    const [set, add, get] = stream.pick([
+      [
+        ['SET', key],
+        ['INCR', key],
+        ['GET', key],
+      ],
+      [
+        ['SETEX', key, '600'],
+        ['INCR', key],
+        ['GET', key],
+      ],
+      [
+        ['HSET', key, 'f'],
+        ['HINCRBY', key, 'f', '1'],
+        ['HGET', key, 'f'],
+      ],
+    ] as const);
+    const adder = stream.pick(['nobody', 'nobody', 'the job', 'the other'] as const);
+    const job = yield* caller.connect();
+    const { node } = job.adapters;
+    const other = yield* caller.connect(stage.members.find((member) => member.node !== node));
+    yield* first((resume) => job.ask(['SETNX', lock, name], resume));
+    yield* stage.sleep(300);
+    if (node === leaderOf(stage.nodes)) continue;
+    faults.aim(node);
+    yield* stage.sleep(30);
+    if (!faults.wasFrozen(node, world.nowMs + 300)) continue;
+    const results = appends(caller, list, stream.pick([1, 1, 30]), -1);
+    send(job, [
+      [...set, '10'],
+      ...results,
+      ...(adder === 'the job' ? [[...add]] : []),
+      ['DEL', lock],
+    ]);
+    job.socket.finish();
+    send(other, [adder === 'the other' ? [...add] : [...set, '20'], ['RPUSH', list, 'other']]);
+    const stored = (yield* settled(caller, list)).length - 1;
+    const found = [yield* caller.redis(...get), stored, yield* caller.redis('EXISTS', lock)];
+    const expected = {
+      nobody: [20, results.length, 0],
+      'the job': [20, results.length, 1],
+      'the other': [1, 0, 1],
+    }[adder];
+    if (`${found}` !== `${expected}`) {
+      const what = `${adder} adds to ${key}: status, results and lock are ${found}`;
+      world.fail(adder === 'nobody' ? 'SentIsApplied' : 'NoHoles', what);
+    }
+    oracle.count(`status increased by ${adder}`);
   }
 }
 

@@ -24,7 +24,8 @@ const { KV, LEASE, LOCK, ELECTION } = etcdApi;
 /** Longer than any run. */
 const TTL_SECONDS = 3600;
 const ALWAYS: Belief = () => true;
-const RELEASE = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0";
+export const RELEASE =
+  "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0";
 
 /** A read lock in a hash with a field for each reader, as Redisson keeps it. */
 export const READ_LOCK = [

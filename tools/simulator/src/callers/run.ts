@@ -12,14 +12,16 @@ import { Contest, enterAndLeave } from './contest.ts';
 import { appendAndClose, waitAndIdle, writeBehindRead } from './cut-off.ts';
 import { finalizeAfterSilentDeath } from './finalizer.ts';
 import { Jobs } from './jobs.ts';
+import { giveUpInLongAbsence } from './long-absence.ts';
 import { runPatientCallers } from './patient.ts';
-import { closeAndOvertake, loadAndClose, replaceList } from './pipelines.ts';
+import { closeAndOvertake, finishAndExit, loadAndClose, replaceList } from './pipelines.ts';
 import { RECIPES } from './recipes.ts';
 import { createInSequence, writeAfterExpiry } from './rising-numbers.ts';
 import { giveUpInShortFreeze } from './short-freeze.ts';
 import { Stage } from './stage.ts';
 import { strandWaiters } from './stranded.ts';
 import type { Task } from './task.ts';
+import { workWithoutRival } from './unrivalled.ts';
 import {
   increment,
   keepWaiting,
@@ -56,7 +58,10 @@ const PROGRAMS: Record<string, Program> = {
   createInSequence: alone(createInSequence),
   closeAndOvertake: alone(closeAndOvertake),
   loadAndClose: alone(loadAndClose),
+  finishAndExit: alone(finishAndExit),
+  unrivalled: alone(workWithoutRival),
   replaceList: alone(replaceList),
+  longAbsence: alone(giveUpInLongAbsence),
   shortFreeze: alone(giveUpInShortFreeze),
   jobs: staged((stage) => new Jobs(stage).run()),
   stranded: staged(strandWaiters),

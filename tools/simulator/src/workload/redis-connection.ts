@@ -12,6 +12,9 @@ export class RespError {
 
 export type RespValue = string | number | null | RespError | readonly RespValue[];
 
+export const isUnknownOutcome = (value: RespValue | undefined): boolean =>
+  value instanceof RespError && value.text.includes('may or may not have been applied');
+
 /** Receives undefined if the connection closed before the reply. */
 export type RespReply = (value: RespValue | undefined) => void;
 
@@ -27,6 +30,8 @@ export interface RedisListener {
 export class RedisConnection implements ClientEnd {
   readonly socket: SimSocket;
   readonly adapters: MemberAdapters;
+  /** False: an unknown outcome is an error reply like any other. */
+  closesIfUnknown = true;
   readonly #listener: RedisListener;
   readonly #input = new ReplySplitter();
   readonly #waiting: RespReply[] = [];
@@ -72,7 +77,7 @@ export class RedisConnection implements ClientEnd {
     this.#input.push(chunk);
     for (let bytes = this.#input.next(); bytes !== undefined; bytes = this.#input.next()) {
       const value = decodeReply(bytes, 'latin1', RespError);
-      if (value instanceof RespError && value.text.includes('may or may not have been applied')) {
+      if (this.closesIfUnknown && isUnknownOutcome(value)) {
         // These clients treat an unknown outcome like a lost connection.
         this.socket.close();
         this.closed();
