@@ -402,8 +402,10 @@ it('erases old values, also those of level 7, and records who did', async () => 
   const { secret } = await addTenant(replica, 'pay');
   await expect(run(`erase pay/a --yes --secret ${secret}`)).rejects.toThrow('tenant pay may not');
   await expect(run('erase /c/a')).rejects.toThrow('add --yes');
-  await expect(run('erase /other --yes')).rejects.toThrow("stores no old value of '/other'");
-  expect(await run('erase /c/a --yes --reason leak')).toContain('from 2 changes');
+  await expect(run('erase /other --yes')).rejects.toThrow(
+    "no recorded change has an old value of '/other'",
+  );
+  expect(await run('erase /c/a --yes --reason leak')).toContain('from 3 changes');
   const listed = await run('changes /c/');
   expect(listed).not.toContain('hunter');
   expect(listed).toMatch(

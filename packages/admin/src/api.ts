@@ -266,7 +266,7 @@ export interface KeyEntry {
   /** The whole key. A folder ends with its separator, and is the `prefix` of the next level. */
   readonly key: string;
   readonly folder: boolean;
-  /** Only with `flat=1`. */
+  /** Only with `flat=1`, and only if no ACL hides the key's value. */
   readonly record?: KeyRecord;
 }
 

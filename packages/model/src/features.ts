@@ -120,6 +120,7 @@ export const FEATURES = {
   commandParts: [9, 'A large command can enter the log in parts.'],
   orderedRenewals: [9, 'A member tells the leader which renewals precede a doubted command.'],
   replacedValues: [9, 'A late overwrite that gives way to a newer one leaves no hole.'],
+  unchangedWrites: [9, 'A write that leaves a tracked key as it was is not recorded.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

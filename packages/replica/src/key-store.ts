@@ -15,9 +15,15 @@ export interface KeyStore {
   readonly separators: string;
   /**
    * For an unordered keyspace: at least the keys with the prefix, in any order. Unless `deep`, a
-   * folder may replace the keys in it. The state can change during the iteration.
+   * folder may replace the keys in it. The state can change during the iteration. A store with
+   * ACLs leaves out the children of each key that fails `mayList`.
    */
-  candidates?(state: StateView, prefix: ByteString, deep: boolean): Iterable<ByteString>;
+  candidates?(
+    state: StateView,
+    prefix: ByteString,
+    deep: boolean,
+    mayList?: (key: ByteString) => boolean,
+  ): Iterable<ByteString>;
   read(state: StateView, key: ByteString): KeyContent | undefined;
   /**
    * What each key counts against the quota, if the keyspace's own keys and records do not show it.
@@ -50,8 +56,20 @@ export interface Settings {
   encode(writes: readonly SettingWrite[], featureLevel?: number): Uint8Array;
   /** A setting's `access` as users know it, without secrets. */
   describeAccess?(access: Uint8Array): string;
+  /** Tells whether a setting's `access` lets this caller read it. Without it, any does. */
+  readCheckFor?(caller: CallerProofs): (access: Uint8Array) => boolean;
   /** A sentence that says why the protocol's usual clients write no key with this prefix. */
   warningFor?(prefix: ByteString): string | undefined;
+}
+
+/** What a caller of the admin port has shown, if it is no administrator. */
+interface CallerProofs {
+  readonly address: string;
+  readonly tenant: string | undefined;
+  /** Absent if the tenant has sent a certificate or the console's cookie instead. */
+  readonly secret: string | undefined;
+  /** A verified client certificate, in DER. */
+  readonly certificate: Uint8Array | undefined;
 }
 
 export interface SettingWrite extends Pick<Setting, 'form' | 'access' | 'counter'> {

@@ -20,7 +20,7 @@ export function declareChanges(program: Command): void {
   const keyCommand = (name: string, description: string): Command =>
     command(name, description)
       .argument('<key>', 'A key, or a prefix that ends with /, : or *.', someText)
-      .option('--prefix', 'Take <key> as a prefix.');
+      .option('--prefix', 'Take <key> as a prefix: /app then includes /apple.');
 
   command('track', 'Record the changes of the keys with a prefix, or list the tracked prefixes.')
     .argument('[prefix]', "The prefix. '*' is all keys.", someText)
@@ -50,10 +50,7 @@ export function declareChanges(program: Command): void {
   keyCommand('rollback', 'Put tracked keys back as they were, in one transaction.')
     .requiredOption('--to <time|revision>', 'A revision, or a time such as 5m or 12:11.', targetOf)
     .option('--dry-run', 'Only show the difference.')
-    .option(
-      '--partial',
-      'If a lease, lock or child blocks a key, roll back the others and exit with 1.',
-    )
+    .option('--partial', 'If a key cannot be restored, roll back the others and exit with 1.')
     .option('-y, --yes', 'Do not ask.')
     .addOption(reasonOption())
     .action(async (key: string, { to, ...flags }: RollbackFlags & { to: number | TypedTime }) => {

@@ -26,6 +26,7 @@ import {
 import { ErrorCode } from '../wire/errors.ts';
 import { Permission } from '../wire/opcodes.ts';
 import { isValidPath, parentPath } from '../wire/paths.ts';
+import { readCheckFor } from './read-check.ts';
 
 const MODES = ['persistent', 'ephemeral', 'container', 'ttl'] as const;
 const PERMISSION_LETTERS = [
@@ -67,9 +68,15 @@ function factsOf(node: NodeValue): Record<string, string> {
   };
 }
 
-function* pathsBelow(state: StateView, prefix: ByteString, deep: boolean): Iterable<ByteString> {
+function* pathsBelow(
+  state: StateView,
+  prefix: ByteString,
+  deep: boolean,
+  mayList?: (path: ByteString) => boolean,
+): Iterable<ByteString> {
   const parents = [prefix === '' ? '/' : parentPath(`${prefix}x`)];
   for (let parent = parents.pop(); parent !== undefined; parent = parents.pop()) {
+    if (mayList?.(parent) === false) continue;
     for (const key of childrenIndex(state).family(parent).keys) {
       const path = key.slice(1);
       yield path;
@@ -95,6 +102,7 @@ export const zookeeperKeyStore: KeyStore = {
   candidates: pathsBelow,
   settings: {
     ...settingReader,
+    readCheckFor,
     describeAccess: (access) => aclText(readAcl(new BinaryReader(access))),
     encode(writes, featureLevel = 0) {
       const nodes = writes.map(({ key, value, form, access, counter = 0, ifRevision }) => ({

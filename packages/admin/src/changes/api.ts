@@ -68,10 +68,16 @@ export interface RollbackPlan {
   readonly id: string;
   readonly revision: number;
   readonly steps: readonly SettingDifference[];
-  /** Locks, keys that have or had a lease, and the parents of keys that stay. */
+  /** Locks, keys that have or had a lease, the parents of keys that stay, and `obstacles`. */
   readonly leftAlone: readonly string[];
   /** Those of `leftAlone` that are or were settings, so that the result differs from the target. */
   readonly unrestored?: readonly string[];
+  /** Those of `unrestored` that no lease, lock or child blocks, such as an erased value. */
+  readonly obstacles?: readonly { readonly key: string; readonly reason: string }[];
+  /** The name matches no key, present or recorded, or only an empty parent of `changedFolder`. */
+  readonly unmatched?: true;
+  /** The key is unchanged, but keys under this prefix, its name and a separator, have changed. */
+  readonly changedFolder?: string;
   /** As in `TrackedList`. */
   readonly warning?: string;
 }
@@ -80,6 +86,10 @@ export interface RollbackPlan {
 export interface EraseReply {
   /** The number of changes that have lost a value, apart from those from below feature level 8. */
   readonly erased: number;
+  /** The number of changes from below feature level 8 whose values are hidden now, up to 1,000. */
+  readonly hidden?: number;
+  /** The key's name and a separator, if the keys with that prefix have old values, which stay. */
+  readonly keptFolder?: string;
   /** The erasure is recorded at this revision. */
   readonly revision: number;
   /** The protocol keeps old values of its own, until it is compacted. */

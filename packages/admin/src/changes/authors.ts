@@ -27,7 +27,10 @@ export function authorOf(replica: Replica, client?: Client, admin?: AdminCaller)
   const reason = admin?.reason?.slice(0, REASON_LENGTH_MAX) ?? '';
   if (client === undefined) return { client: '', reason };
   const identity = identityOf(replica, client);
-  const user = identity.user ?? client.connection.certificateName ?? admin?.login;
+  // All Redis clients that name no user share this one.
+  const isShared = identity.protocol === 'redis' && identity.user === 'default';
+  const ownUser = isShared ? undefined : identity.user;
+  const user = ownUser ?? client.connection.certificateName ?? admin?.login;
   return { client: encodeClient({ ...identity, ...(user && { user }) }), reason };
 }
 

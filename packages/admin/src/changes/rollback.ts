@@ -1,5 +1,6 @@
 // Each change has the value before it. So the old state of a key is in its first change after the
 // target, and a rollback needs no record from before the target.
+
 import { createHash } from 'node:crypto';
 import type { Span } from '@lockstep/journal/internal';
 import type { ByteString, Revision } from '@lockstep/model';
@@ -20,6 +21,7 @@ import {
 } from '@lockstep/state-machine/internal';
 import { reasonText } from '../history/gap-reasons.ts';
 import { FOREVER } from '../history/question.ts';
+import { aclRefusal, type KeyAcls } from '../keys/key-acls.ts';
 import { ApiError } from '../route.ts';
 import { spaceOf } from '../tenants/tenant-scope.ts';
 import type { RollbackPlan, SettingDifference } from './api.ts';
@@ -27,12 +29,15 @@ import type { ChangeQuestion, Place, Scope, SearchChanges } from './question.ts'
 import { undoneSpans } from './search.ts';
 import { shownSides } from './shown.ts';
 
-const KEYS_MAX = 1000;
+/** With more, the rollback itself could be too large to record. */
+const KEYS_MAX = 5000;
 /** What a changed key counts besides its name and value. */
 const KEY_COST = 200;
 const BYTES_MAX = 16 * 1024 * 1024;
 const PAGE_CHANGES = 10_000;
 const PLAN_MS = 10_000;
+
+const NOT_KEPT: Side = { value: undefined, form: '', isLeased: false };
 
 type Rollback = Scope & Pick<ChangeQuestion, 'after' | 'since'>;
 
@@ -104,9 +109,8 @@ async function formerKeys(
         throw new ApiError(409, why, 'restore the keys from a backup');
       }
       if (kind !== 'change') continue;
-      if (isKeyCut) throw notKept(key);
       oldest = changedAt;
-      const [side] = decodeSides(sides);
+      const side = isKeyCut ? NOT_KEPT : decodeSides(sides)[0];
       const newer = former.get(key);
       bytes += sizeOf(side) - sizeOf(newer?.side) + (newer ? 0 : KEY_COST + key.length);
       // Views would keep the value after the change in memory too.
@@ -125,27 +129,34 @@ const sizeOf = (side: Side): number => side?.value?.length ?? 0;
 const copyOf = (bytes: Uint8Array | undefined) => bytes && new Uint8Array(bytes);
 const parentOf = (key: ByteString): ByteString => key.slice(0, key.lastIndexOf('/'));
 
-function notKept(key: ByteString): ApiError {
-  const why = `the old state of '${keyText(key)}' was not kept (size or type), or was erased`;
-  return new ApiError(409, why, 'roll back the other keys by name');
-}
-
-/** In a tree, old data must not come back under other access rules. */
-function checkAccess(
+/** Why each key that cannot get its old state back cannot, apart from leases and children. */
+function obstaclesOf(
+  state: StateReader,
+  store: KeyStore,
   read: (key: ByteString) => Side,
   puts: readonly SettingWrite[],
-  restoresAccess: boolean,
-): void {
-  const restored = new Set(puts.map(({ key }) => key));
-  for (const put of puts) {
+): Map<ByteString, string> {
+  const obstacles = new Map<ByteString, string>();
+  const restored = new Set<ByteString>();
+  function reasonAgainst(put: SettingWrite): string | undefined {
+    const name = `'${keyText(put.key)}'`;
+    if (put.value === undefined)
+      return `the old state of ${name} was not kept (size or type), or was erased`;
+    if (!spaceOf(store)?.isTree) return undefined;
+    // Old data must not come back under other access rules.
     const [present, parent] = [read(put.key), parentOf(put.key)];
-    if (!restoresAccess && present && !hasSameAccess(put, present))
-      throw new ApiError(409, `'${keyText(put.key)}' has another ACL now`, 'give it its old ACL');
-    if (parent !== '' && !restored.has(parent) && read(parent) === undefined) {
-      const why = `the parent '${keyText(parent)}' does not exist`;
-      throw new ApiError(409, why, 'roll it back too, or create it with the right ACL');
-    }
+    if (!keepsVersions(state, store.keyspace) && present && !hasSameAccess(put, present))
+      return `${name} has another ACL now`;
+    const hasParent = parent === '' || restored.has(parent) || read(parent) !== undefined;
+    return hasParent ? undefined : `the parent '${keyText(parent)}' does not exist`;
   }
+  // Parents come before their children.
+  for (const put of puts) {
+    const reason = reasonAgainst(put);
+    if (reason === undefined) restored.add(put.key);
+    else obstacles.set(put.key, reason);
+  }
+  return obstacles;
 }
 
 function isAsBefore(old: Side, present: Side): boolean {
@@ -181,6 +192,7 @@ export async function planRollback(
   search: SearchChanges,
   store: KeyStore,
   rollback: Rollback,
+  acls: KeyAcls,
 ): Promise<[RollbackPlan, SettingWrite[]]> {
   const { revision } = replica.state;
   refuseUndone(replica.state, rollback);
@@ -188,7 +200,7 @@ export async function planRollback(
   const { state } = replica;
   const read = (key: ByteString) =>
     store.settings!.read((one) => state.get(store.keyspace, one), key, state);
-  const steps: SettingDifference[] = [];
+  const differences = new Map<ByteString, SettingDifference>();
   const [leftAlone, unrestored]: [string[], string[]] = [[], []];
   const [puts, deletes]: [SettingWrite[], SettingWrite[]] = [[], []];
   const deletedChildren = new Map<ByteString, number>();
@@ -197,6 +209,8 @@ export async function planRollback(
   for (const key of [...formers.keys()].sort().reverse()) {
     const former = formers.get(key)!;
     const [old, present] = [former.side, read(key)];
+    if (!acls.allowsVersion(old) || !acls.allowsVersion(present))
+      throw aclRefusal('a key that has changed');
     const keepsChild = (present?.children ?? 0) > (deletedChildren.get(key) ?? 0);
     const obstacle = obstacleOf(former, present, keepsChild);
     if (obstacle === 'unrestorable') unrestored.push(keyText(key));
@@ -204,12 +218,11 @@ export async function planRollback(
       leftAlone.push(keyText(key));
       continue;
     }
-    if (old && old.value === undefined) throw notKept(key);
     if (isAsBefore(old, present)) continue;
     const ifRevision = present?.modRevision ?? 0;
     bytes += sizeOf(present);
-    if (steps.length === KEYS_MAX || bytes > BYTES_MAX) throw tooLarge();
-    steps.unshift({ key: keyText(key), ...shownSides(store, [present, old]) });
+    if (differences.size === KEYS_MAX || bytes > BYTES_MAX) throw tooLarge();
+    differences.set(key, { key: keyText(key), ...shownSides(store, [present, old]) });
     if (old) puts.unshift({ ...old, key, ifRevision });
     else {
       deletes.push({ key, ifRevision, value: undefined, form: '' });
@@ -217,11 +230,22 @@ export async function planRollback(
       deletedChildren.set(parent, (deletedChildren.get(parent) ?? 0) + 1);
     }
   }
-  if (spaceOf(store)?.isTree) checkAccess(read, puts, keepsVersions(state, store.keyspace));
-  const writes = [...deletes, ...puts];
+  const blocked = obstaclesOf(state, store, read, puts);
+  const obstacles = [...blocked].map(([key, reason]) => ({ key: keyText(key), reason }));
+  for (const list of [leftAlone, unrestored])
+    list.reverse().push(...obstacles.map(({ key }) => key));
+  const steps = [...differences].flatMap(([key, step]) => (blocked.has(key) ? [] : step)).reverse();
+  const writes = [...deletes, ...puts.filter(({ key }) => !blocked.has(key))];
   const id = createHash('sha256')
     .update(JSON.stringify([steps, unrestored, writes.map((one) => one.ifRevision)]))
     .digest('base64url');
-  const plan = { id, revision, steps, leftAlone: leftAlone.reverse() };
-  return [unrestored.length > 0 ? { ...plan, unrestored: unrestored.reverse() } : plan, writes];
+  const plan = {
+    id,
+    revision,
+    steps,
+    leftAlone,
+    ...(unrestored.length > 0 && { unrestored }),
+    ...(obstacles.length > 0 && { obstacles }),
+  };
+  return [plan, writes];
 }

@@ -14,6 +14,7 @@ import { requireLevel } from '../feature-level.ts';
 import { reasonText } from '../history/gap-reasons.ts';
 import { FOREVER } from '../history/question.ts';
 import { checkWritable, storeNamed, submitWrite } from '../keys/key-access.ts';
+import { KeyAcls } from '../keys/key-acls.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
 import { wholeNumber } from '../replica-calls.ts';
@@ -22,6 +23,7 @@ import { sendHeaders, sendSliced } from '../send.ts';
 import { mayReadKey, spaceOf } from '../tenants/tenant-scope.ts';
 import type { ChangeList, EraseReply, RollbackPlan, TrackedList } from './api.ts';
 import { eraseValues } from './erase.ts';
+import { NearMisses } from './near-misses.ts';
 import type { Scope, SearchChanges } from './question.ts';
 import { planRollback, tooLarge } from './rollback.ts';
 import { changeSearch, trackedSince, undoneSpans } from './search.ts';
@@ -136,7 +138,8 @@ class Changes {
     requireLevel(replica.state, SINCE.storedChanges);
     if (!keepsVersions(replica.state, store.keyspace))
       throw new ApiError(400, `the changes of ${store.name} cannot be erased`);
-    const reply = await eraseValues(replica, call, store, scope);
+    const misses = new NearMisses(replica, this.#search, store);
+    const reply = await eraseValues(replica, call, store, scope, misses);
     const action = `erase old values of ${store.name} ${scope.isPrefix ? 'prefix' : 'key'}`;
     call.audit({ action, subject: keyText(scope.name), reason: reasonOf(call.body.reason) });
     return reply;
@@ -154,6 +157,8 @@ class Changes {
     if (cursor === null || Number(cursor[1]) > state.revision)
       throw new ApiError(400, 'before is not a cursor', 'pass the one from the previous answer');
     const before = [Number(cursor[1]), Number(cursor[2])] as const;
+    const acls = new KeyAcls(this.#monitor.replica, store, call);
+    if (!scope.isPrefix) acls.requireKey(scope.name);
     sendHeaders(call.response);
     const question = { ...scope, after: 0, since, before, limit, isThorough: scope.isPrefix };
     const { changes, gaps, next, missing } = await this.#search(store, question);
@@ -165,6 +170,7 @@ class Changes {
       tracked: trackedSince(state, store, scope.name) !== undefined,
       changes: changes
         .filter(({ kind, key }) => kind === 'bulk' || mayReadKey(call.tenant, store, key))
+        .filter((one) => acls.allowsChange(one))
         .map((one) => shownChange(store, one, call.tenant)),
       gaps: [...gaps, ...undone]
         .sort((a, b) => b.until.revision - a.until.revision)
@@ -196,11 +202,16 @@ class Changes {
       throw new ApiError(400, 'that time is in the future', 'check the date and zone');
     if (!trackedSince(replica.state, store, scope.name)) throw notTracked(store, scope.name);
     const target = { ...scope, after: toRevision ?? 0, since: (toTime ?? -1) + 1 };
-    const [planned, writes] = await planRollback(replica, this.#search, store, target);
+    const acls = new KeyAcls(replica, store, call);
+    const [planned, writes] = await planRollback(replica, this.#search, store, target, acls);
     const plan = { ...planned, ...warningOf(store, scope.name) };
     if (applies && fields.ifPlan !== plan.id) throw changedMeanwhile();
-    if (applies && plan.unrestored && fields.partial !== true) throw incomplete(plan.unrestored);
-    if (writes.length === 0) return plan;
+    if (applies && plan.unrestored && fields.partial !== true) throw incomplete(plan);
+    if (writes.length === 0)
+      return {
+        ...plan,
+        ...(await new NearMisses(replica, this.#search, store).explain(call, target)),
+      };
     if (call.tenant) for (const { key } of writes) checkWritable(call.tenant, store, key);
     const command = store.settings!.encode(writes, replica.state.featureLevel);
     if (command.length > LIMITS.commandBytesMaxEtcd) throw tooLarge();
@@ -243,10 +254,11 @@ class Changes {
 const changedMeanwhile = (): ApiError =>
   new ApiError(409, 'a key has changed meanwhile', 'nothing was rolled back; try again');
 
-const incomplete = ([key]: readonly string[]): ApiError =>
+const incomplete = ({ unrestored, obstacles }: RollbackPlan): ApiError =>
   new ApiError(
     409,
-    `'${key}' cannot be rolled back, because of a lease, a lock or a child`,
+    obstacles?.[0]?.reason ??
+      `'${unrestored![0]}' cannot be rolled back, because of a lease, a lock or a child`,
     'nothing was rolled back; pass `partial` to roll back the other keys',
   );
 

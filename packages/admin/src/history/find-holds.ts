@@ -31,7 +31,7 @@ import {
   isInScope,
   type Question,
 } from './question.ts';
-import { clearedHash, clientOf, GRANT } from './records.ts';
+import { clearedHash, clientOf } from './records.ts';
 
 export const SEARCH_MS = 4000;
 /**
@@ -217,7 +217,7 @@ class HoldScan {
     const record = cursor.read();
     if (!isAskedLock(this.#monitor, question, record)) return false;
     if (isEnd(record.kind)) return isAskedHolder(question, record);
-    return isAskedHolder(question, record, record.details[GRANT.identifier], clientOf(record));
+    return isAskedHolder(question, record, clientOf(record));
   }
 
   /** Keeps the highest ranks: one more than the limit, to show that there are more. */

@@ -21,9 +21,11 @@ import {
   endingOf,
   GRANT,
   hasGapBetween,
+  identifierFor,
   lockIdOf,
   partyIdOf,
   recordIdOf,
+  restricted,
   withFlushedEnds,
   withOneOwner,
 } from './records.ts';
@@ -90,7 +92,7 @@ export function presentHolders(
   const { hasDigests } = monitor.recorder;
   return monitor
     .parties(source, key, time, 0)[0]
-    .map(({ owner, token = 0, identifier = '', valueUse }) => ({
+    .map(({ owner, token = 0, identifier = '', valueUse, isRestricted }) => ({
       ...BLANK,
       kind: Kind.Granted,
       tenant: tenant?.id ?? 0,
@@ -102,7 +104,7 @@ export function presentHolders(
         hasDigests && valueUse === 'unknown' ? monitor.journal.digestOf(owner) : storedValue(owner),
       valueUse: hasDigests ? valueUse : undefined,
       token,
-      details: [storedValue(identifier)],
+      details: isRestricted ? restricted([storedValue(identifier)]) : [storedValue(identifier)],
     }));
 }
 
@@ -166,8 +168,8 @@ export function holdOf(
   const { party, grant, isHeld } = parts;
   const { protocol, key, owner, token, tenantName } = party;
   const { since, until, after, lost, tenant } = question;
-  const identifier = party.kind === Kind.Granted ? party.details[GRANT.identifier] : undefined;
   const client = grant && clientOf(grant);
+  const identifier = identifierFor(question, party, client);
   let end = parts.end && recordedEnd(parts, parts.end, gaps);
   if (!isHeld) end ??= unrecordedEnd(monitor, party, gaps);
   const grantedAt =
@@ -176,7 +178,7 @@ export function holdOf(
   if (lost && (end === undefined || end.kind === 'released' || end.kind === 'unknown'))
     return undefined;
   if ((parts.end ?? party).position <= after) return undefined;
-  if (!isAskedHolder(question, party, identifier, client)) return undefined;
+  if (!isAskedHolder(question, party, client)) return undefined;
   return {
     protocol,
     name: monitor.sourceOf(protocol)?.nameOf(key) ?? key,

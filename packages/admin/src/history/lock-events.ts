@@ -16,8 +16,10 @@ import type { ByteString } from '@lockstep/model';
 import type { LockJournal, RecordedLockEvent } from '@lockstep/replica';
 import type { LockDetail } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
+import { lockReaderOf } from '../locks/lock-reader.ts';
 import { type LockSource, ownerText } from '../locks/lock-source.ts';
-import { historyStart, type TenantCaller } from '../tenants/tenant-scope.ts';
+import type { ApiCall } from '../route.ts';
+import { historyStart } from '../tenants/tenant-scope.ts';
 import { reasonText } from './gap-reasons.ts';
 import { presentHolders } from './holds.ts';
 import {
@@ -26,6 +28,7 @@ import {
   clientOf,
   endingOf,
   GRANT,
+  identifierFor,
   partyIdOf,
   recordIdOf,
   withFlushedEnds,
@@ -148,14 +151,14 @@ export async function lockEvents(
   monitor: LockMonitor,
   source: LockSource,
   key: ByteString,
-  caller: TenantCaller | undefined,
-  isCancelled: () => boolean,
+  call: ApiCall,
 ): Promise<Pick<LockDetail, 'history' | 'historyGap'>> {
+  const [caller, reader] = [call.tenant, lockReaderOf(call)];
   const start = historyStart(monitor.replica.state, caller);
   const isOwn = caller && ownedBy(monitor, source, key);
   const accepts: Filter = (one) => !one.isBridged && one.position > start && (isOwn?.(one) ?? true);
   const scan = new EventScan(monitor, source, key, EVENTS_MAX, false, accepts);
-  await scan.run(caller?.rights().id, isCancelled);
+  await scan.run(caller?.rights().id, () => call.response.destroyed);
   const records = scan.events();
   const grants = new Map(
     records.filter(({ kind }) => kind === Kind.Granted).map((one) => [partyIdOf(one), one]),
@@ -174,7 +177,8 @@ export async function lockEvents(
         ms: ms < 0 ? undefined : ms,
       })!;
       const grant = grants.get(partyIdOf(record));
-      const [identifier, client] = [grant?.details[GRANT.identifier], grant && clientOf(grant)];
+      const client = grant && clientOf(grant);
+      const identifier = grant && identifierFor(reader, grant, client);
       const isShown = client && (caller === undefined || client.tenant === caller.rights().name);
       return {
         ...event,

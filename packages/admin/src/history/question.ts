@@ -4,12 +4,15 @@ import { SINCE } from '@lockstep/model/internal';
 import { keyBytes, keyText } from '@lockstep/replica';
 import { TENANTS } from '@lockstep/tenants/internal';
 import { addressOf } from '../clients/identity.ts';
+import { isTrusted } from '../guard.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { requireSource } from '../locks/lock-query.ts';
+import type { LockReader } from '../locks/lock-reader.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { Hold } from './api.ts';
 import type { Candidate } from './candidates.ts';
+import { identifierFor } from './records.ts';
 
 export const FOREVER = Number.MAX_SAFE_INTEGER;
 const LIMIT_DEFAULT = 100;
@@ -19,7 +22,7 @@ const PARAMETERS = 'name prefix protocol at since until after before token holde
 );
 
 /** A request for history, as members pass it to each other. */
-export interface Question {
+export interface Question extends LockReader {
   /** What the name stands for in each protocol. Absent for all locks. */
   readonly locks: readonly { readonly protocol: string; readonly key: ByteString }[] | undefined;
   /** By protocol: what a lock's name must begin with, in any of these spellings. */
@@ -44,7 +47,7 @@ export interface Question {
     | undefined;
 }
 
-export function questionOf(monitor: LockMonitor, { query, tenant }: ApiCall): Question {
+export function questionOf(monitor: LockMonitor, { query, tenant, request }: ApiCall): Question {
   for (const name of query.keys()) {
     if (!PARAMETERS.includes(name)) {
       throw new ApiError(
@@ -103,6 +106,7 @@ export function questionOf(monitor: LockMonitor, { query, tenant }: ApiCall): Qu
     digest: digestOf(monitor, holder),
     lost: lost === '1' || lost === 'true',
     limit,
+    isAdministrator: isTrusted(request),
     tenant: rights && {
       name: rights.name,
       owners: locks?.map(({ source, key }) => monitor.tenantOf(source, key)?.id ?? 0) ?? [
@@ -141,15 +145,17 @@ export function isAskedLock(
 }
 
 export function isAskedHolder(
-  { holder: wanted, digest, tenant }: Question,
-  { owner, valueUse }: JournalRecord,
-  identifier: ByteString = '',
+  question: Question,
+  record: JournalRecord,
   client?: Hold['client'],
 ): boolean {
+  const { holder: wanted, digest, tenant } = question;
+  const { owner, valueUse } = record;
   if (wanted === undefined) return true;
   if (owner === digest || owner === wanted) return true;
   const holder = valueUse === 'unknown' ? '' : owner;
   const isShown = client !== undefined && (tenant === undefined || client.tenant === tenant.name);
   const names = isShown ? [addressOf(client), client.user, client.name] : [];
+  const identifier = identifierFor(question, record, client) ?? '';
   return [keyText(holder), keyText(identifier), ...names].some((text) => text?.includes(wanted));
 }

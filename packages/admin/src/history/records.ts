@@ -1,16 +1,37 @@
 // What the journal's records mean: their `details`, and the ends that a flush implies.
+
 import { hashOf, isEnd, type JournalRecord, Kind, type Span } from '@lockstep/journal/internal';
 import type { ByteString } from '@lockstep/model';
 import { keyBytes, keyText, type LockEnding } from '@lockstep/replica';
 import type { ClientIdentity } from '../api.ts';
 import { addressOf } from '../clients/identity.ts';
+import { type LockReader, seesRestricted } from '../locks/lock-reader.ts';
 
 /** The `details` of a grant. Only the member that served the client has `client`. */
-export const GRANT = { identifier: 0, address: 1, client: 2 } as const;
+export const GRANT = { identifier: 0, address: 1, client: 2, isRestricted: 3 } as const;
 /** The `details` of an end or a flush. */
 export const END = { cause: 0, by: 1, reason: 2, renewedAt: 3 } as const;
 
 export const NO_DETAILS: readonly string[] = [];
+
+/** Marks the details of a grant whose identifier an ACL protects. */
+export function restricted([
+  identifier = '',
+  address = '',
+  client = '',
+]: readonly string[]): string[] {
+  return [identifier, address, client, '1'];
+}
+
+/** A grant's identifier, if the reader may see it. `client` is the holder's. */
+export function identifierFor(
+  reader: LockReader,
+  { kind, details }: JournalRecord,
+  client: ClientIdentity | undefined,
+): ByteString | undefined {
+  const isHidden = details[GRANT.isRestricted] && !seesRestricted(reader, client);
+  return kind !== Kind.Granted || isHidden ? undefined : details[GRANT.identifier];
+}
 
 /** The key of the record of a flush. No lock's key has its first character. */
 export const clearedKey = (keyspace: number | undefined): string => `\uffff${keyspace}`;

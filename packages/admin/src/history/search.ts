@@ -25,7 +25,7 @@ import { holdOf, type Parts, pairRecords, presentHolders } from './holds.ts';
 import { Page } from './page.ts';
 import { FOREVER, isAskedHolder, isAskedLock, isInScope, type Question } from './question.ts';
 import { type Read, readHolds, type Wanted } from './read-holds.ts';
-import { GRANT, lockIdOf, partyIdOf, valueIdOf, withOneOwner } from './records.ts';
+import { lockIdOf, partyIdOf, valueIdOf, withOneOwner } from './records.ts';
 import { mergeTimelines, type Period, readTimeline, type Timeline } from './timeline.ts';
 
 /** Events this close to a hold may explain it. */
@@ -166,7 +166,7 @@ export class HistorySearch {
             !isInScope(question, one)
           )
             continue;
-          if (isAskedHolder(question, one, one.details[GRANT.identifier])) holders.push(one);
+          if (isAskedHolder(question, one)) holders.push(one);
         }
         if (holders.length > 2 * limit)
           holders = holders

@@ -3,6 +3,7 @@ import type { KeyStore } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
 import { mayUseKey, spaceOf } from '../tenants/tenant-scope.ts';
+import type { KeyAcls } from './key-acls.ts';
 
 export interface KeyQuery {
   readonly prefix: ByteString;
@@ -40,6 +41,7 @@ export function* listKeys(
   store: KeyStore,
   query: KeyQuery,
   tenant?: Tenant,
+  acls?: KeyAcls,
 ): Sliced<ListedKey[]> {
   const space = spaceOf(store);
   const allowed = tenant === undefined ? [''] : space ? tenant.prefixes('read', space) : [];
@@ -50,7 +52,12 @@ export function* listKeys(
       mayUseKey(tenant, 'read', store, key) ||
       (entryOf(store, query, key).folder &&
         allowed.some((prefix) => space?.isTree && prefix.startsWith(key)));
-    return yield* select(store.candidates(state, query.prefix, query.flat), isShown, store, query);
+    // Above its prefixes, a tenant sees only the names that it knows already.
+    const mayList = (key: ByteString): boolean =>
+      acls?.allowsKey(key) !== false ||
+      (tenant !== undefined && !mayUseKey(tenant, 'read', store, key));
+    const candidates = store.candidates(state, query.prefix, query.flat, mayList);
+    return yield* select(candidates, isShown, store, query);
   }
   const entries: ListedKey[] = [];
   for (const prefix of allowed) {

@@ -8,6 +8,7 @@ import {
   keyText,
   type Replica,
 } from '@lockstep/replica';
+import type { ChangeEvent } from '@lockstep/state-machine';
 import type {
   KeyChangeReply,
   KeyEntry,
@@ -24,6 +25,7 @@ import { sendHeaders, sendSliced } from '../send.ts';
 import { chrootOf, mayReadKey, spaceOf } from '../tenants/tenant-scope.ts';
 import { parseBytes } from './json-bytes.ts';
 import { checkWritable, storeNamed, submitWrite } from './key-access.ts';
+import { KeyAcls } from './key-acls.ts';
 import { listKeys } from './key-listing.ts';
 import { checkRevision, readAt, recordOf } from './key-records.ts';
 import { KeyWatch } from './key-watch.ts';
@@ -124,12 +126,17 @@ class Keys {
     const after = query.get('after') ? keyOf(query.get('after')) : undefined;
     const [limit, flat] = [pageLimit(call), query.get('flat') === '1'];
     const clusterMs = await caughtUp(this.#replica);
+    const acls = new KeyAcls(this.#replica, store, call);
+    // An empty list would say that the node has no children.
+    const parent = prefix.slice(0, -1);
+    if (prefix.endsWith('/') && mayReadKey(call.tenant, store, parent)) acls.requireKey(parent);
     sendHeaders(call.response);
     const work = listKeys(
       this.#replica.state,
       store,
       { prefix, after, limit, flat },
       call.tenant?.rights(),
+      acls,
     );
     const listed = await inSlices(call, work);
     const { state } = this.#replica;
@@ -139,7 +146,7 @@ class Keys {
       const { key, folder } = listed[taken]!;
       const content = flat ? store.read(state, key) : undefined;
       if (flat && content === undefined) continue;
-      const record = content && recordOf(state, key, content, clusterMs);
+      const record = content && acls.allowsKey(key) && recordOf(state, key, content, clusterMs);
       entries.push({ key: keyText(key), folder, ...(record && { record }) });
       bytes += key.length + (content?.value.length ?? 0);
     }
@@ -153,6 +160,7 @@ class Keys {
     const key = readableKey(call, store, this.#replica);
     const revision = wholeNumber('revision', query.get('revision'));
     const clusterMs = await caughtUp(this.#replica);
+    new KeyAcls(this.#replica, store, call).requireKey(key);
     const content = revision
       ? await readAt(this.#replica, store, key, revision)
       : store.read(this.#replica.state, key);
@@ -185,10 +193,13 @@ class Keys {
     const prefix = keyBytes(query.get('prefix') ?? '');
     const since = wholeNumber('since', query.get('since'));
     const ownPrefix = ((tenant && chrootOf(tenant.rights(), spaceOf(store))) ?? '') + prefix;
-    const matches = (key: ByteString): boolean =>
+    const acls = new KeyAcls(this.#replica, store, call);
+    const matches = (key: ByteString, event?: ChangeEvent): boolean =>
       (only === undefined ? key.startsWith(prefix) || key.startsWith(ownPrefix) : key === only) &&
-      mayReadKey(tenant, store, key);
+      mayReadKey(tenant, store, key) &&
+      (event ? acls.allowsEvent(key, event) : acls.allowsKey(key));
     await caughtUp(this.#replica);
+    if (only !== undefined) acls.requireKey(only);
     if (tenant?.mayWatch() === false) throw new ApiError(429, 'the tenant has too many watches');
     const client = clientOf(request.socket);
     if (client !== undefined) {

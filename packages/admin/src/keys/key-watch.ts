@@ -3,7 +3,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises';
 import { type ByteString, LIMITS, type Revision } from '@lockstep/model';
 import type { KeyStore, Replica } from '@lockstep/replica';
 import { keyText } from '@lockstep/replica';
-import type { AppliedTransaction, HistoryReference } from '@lockstep/state-machine';
+import type { AppliedTransaction, ChangeEvent, HistoryReference } from '@lockstep/state-machine';
 import type { KeyEvent } from '../api.ts';
 import { failureOf } from '../route.ts';
 import { drained } from '../send.ts';
@@ -17,14 +17,14 @@ const READ_AT_ONCE = 16;
 export class KeyWatch {
   readonly #replica: Replica;
   readonly #store: KeyStore;
-  readonly #matches: (key: ByteString) => boolean;
+  readonly #matches: (key: ByteString, event?: ChangeEvent) => boolean;
   readonly #response: ServerResponse;
   #unsubscribe = (): void => {};
 
   constructor(
     replica: Replica,
     store: KeyStore,
-    matches: (key: ByteString) => boolean,
+    matches: (key: ByteString, event?: ChangeEvent) => boolean,
     response: ServerResponse,
   ) {
     this.#replica = replica;
@@ -95,7 +95,7 @@ export class KeyWatch {
         continue;
       }
       const key = store.changedKey ? store.changedKey(event) : event.key;
-      if (key === undefined || !this.#matches(key)) continue;
+      if (key === undefined || !this.#matches(key, event)) continue;
       const content = event.record && (store.contentOf?.(event.record) ?? store.read(state, key));
       if (content === undefined) this.#send({ type: 'delete', revision, key: keyText(key) });
       else this.#send({ type: 'put', revision, record: recordOf(state, key, content, state.time) });

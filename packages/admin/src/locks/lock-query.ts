@@ -1,6 +1,7 @@
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantCaller } from '../tenants/tenant-scope.ts';
 import type { LockMonitor } from './lock-monitor.ts';
+import { type LockReader, lockReaderOf } from './lock-reader.ts';
 import type { LockSource } from './lock-source.ts';
 
 export interface LockFilter {
@@ -8,12 +9,19 @@ export interface LockFilter {
   /** Includes plain keys that only have a TTL. */
   readonly all: boolean;
   readonly tenant: TenantCaller | undefined;
+  readonly reader: LockReader;
 }
 
-export function filterOf({ query, tenant }: ApiCall): LockFilter {
+export function filterOf(call: ApiCall): LockFilter {
+  const { query, tenant } = call;
   const all = query.get('all') ?? '';
   if (!['', '0', '1', 'false', 'true'].includes(all)) throw new ApiError(400, 'all must be 0 or 1');
-  return { prefix: query.get('prefix') ?? '', all: all === '1' || all === 'true', tenant };
+  return {
+    prefix: query.get('prefix') ?? '',
+    all: all === '1' || all === 'true',
+    tenant,
+    reader: lockReaderOf(call),
+  };
 }
 
 export function requireSource(monitor: LockMonitor, protocol: unknown): LockSource {

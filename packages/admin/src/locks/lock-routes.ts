@@ -12,6 +12,7 @@ import type { WaitMonitor } from '../waits/wait-monitor.ts';
 import { withHolderClients } from './holder-clients.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf, type LockFilter, requireSource } from './lock-query.ts';
+import { lockReaderOf, partyFor } from './lock-reader.ts';
 import { holderOrWaiterOf, WAITERS_SHOWN } from './lock-source.ts';
 import { unlock } from './unlock.ts';
 
@@ -31,7 +32,7 @@ export function lockRoutes(monitor: LockMonitor, waits?: WaitMonitor): ApiRoute[
         (await withHolderClients(
           monitor,
           listed.locks,
-          call.tenant,
+          filter,
           Math.max(clusterMs, monitor.replica.state.time),
         ));
       return sendSliced(call.response, { ...listed, ...named });
@@ -66,8 +67,9 @@ function* listOf(
 async function detail(
   monitor: LockMonitor,
   waits: WaitMonitor | undefined,
-  { query, tenant, response }: ApiCall,
+  call: ApiCall,
 ): Promise<LockDetail> {
+  const { query, tenant } = call;
   const source = requireSource(monitor, query.get('protocol'));
   const name = query.get('name');
   if (name === null) throw new ApiError(400, 'name is missing', 'add &name=NAME to the URL');
@@ -81,7 +83,7 @@ async function detail(
   const [holders, queue] = monitor.parties(source, key, clusterMs, WAITERS_SHOWN);
   const parties = [...holders, ...queue];
   const { waiters = 0, blockedBy } = source.lock(key, clusterMs, true) ?? {};
-  const past = await lockEvents(monitor, source, key, tenant, () => response.destroyed);
+  const past = await lockEvents(monitor, source, key, call);
   const [identified, outside = []] = await Promise.all([
     monitor.identify(parties.map((one) => wantedOf(source.protocol, key, one))),
     holders.length > 0 ? waits?.unqueued({ protocol: source.protocol, key }) : undefined,
@@ -100,7 +102,9 @@ async function detail(
       .map((one) => ({ protocol: one.source.protocol, name: one.source.nameOf(one.key) }));
     return waitsFor.length === 0 ? holder : { ...holder, waitsFor };
   }
-  const named = withClients(parties.map(holderOrWaiterOf), found);
+  const reader = lockReaderOf(call);
+  const shown = parties.map((party, at) => partyFor(reader, party, found.clients[at]));
+  const named = withClients(shown.map(holderOrWaiterOf), found);
   return {
     ...lock,
     holders: named.slice(0, holders.length).map(withWaits),

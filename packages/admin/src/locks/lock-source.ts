@@ -12,6 +12,7 @@ import type { StateView } from '@lockstep/state-machine';
 import type { HolderOrWaiter, Lock, LockEvent } from '../api.ts';
 import type { LockAuthors } from '../clients/authors.ts';
 import type { Recorder } from '../history/recorder.ts';
+import { restricted } from '../history/records.ts';
 import type { LockChange } from './change-ring.ts';
 import type { LockLog } from './lock-log.ts';
 import { LockStatistics } from './statistics.ts';
@@ -80,6 +81,7 @@ export class LockSource implements LockObserver {
     identifier = this.identifierOf?.(key),
     address?: ByteString,
     valueUse?: LockParty['valueUse'],
+    isRestricted = false,
   ): void {
     const isHidden = this.isHidden(key);
     if (isHidden && !this.recordsBridged) return;
@@ -93,7 +95,7 @@ export class LockSource implements LockObserver {
       owner,
       token,
       waitedMs,
-      details,
+      isRestricted ? restricted(details) : details,
       valueUse,
     );
     this.recorded.grants++;

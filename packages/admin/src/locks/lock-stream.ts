@@ -251,12 +251,7 @@ export class LockStream implements ApiRoute {
 
   async #sendHolders(client: StreamClient, visible: readonly Lock[]): Promise<void> {
     client.awaitsHolders = true;
-    const named = await withHolderClients(
-      this.#monitor,
-      visible,
-      client.filter.tenant,
-      this.#time.now,
-    );
+    const named = await withHolderClients(this.#monitor, visible, client.filter, this.#time.now);
     client.awaitsHolders = false;
     const locks = named.locks.filter((lock) => lock.client || lock.identifier || 'heldMs' in lock);
     if (locks.length > 0 && client.hasRoom) client.send(encode({ type: 'holders', locks }));

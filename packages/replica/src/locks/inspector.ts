@@ -67,6 +67,8 @@ export interface LockParty {
   readonly leaseHandle?: LeaseHandle | undefined;
   /** What the recipe stored to name its holder, if that is not the `owner`. */
   readonly identifier?: ByteString | undefined;
+  /** An ACL keeps some clients from reading the identifier. */
+  readonly isRestricted?: boolean | undefined;
   /** The stored data does not show whether it holds or waits. It is listed as the likelier. */
   readonly uncertain?: boolean;
   /** A candidate of an election, which goes on working while it waits. */
@@ -91,6 +93,7 @@ export interface LockObserver {
     identifier?: ByteString,
     address?: ByteString,
     valueUse?: LockParty['valueUse'],
+    isRestricted?: boolean,
   ): void;
   /** A write has set the lock's lifetime again. Renewals of a lease are not reported. */
   renewed?(

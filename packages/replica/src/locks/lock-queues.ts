@@ -33,6 +33,8 @@ export interface QueueRules<C extends Contender> {
   leaseText(id: bigint): string;
   /** See `LockParty.identifier`. It is called for listings, and once for each grant. */
   identifierOf?(contender: C, state: StateView): ByteString | undefined;
+  /** See `LockParty.isRestricted`. */
+  isRestricted?(contender: C, state: StateView): boolean;
   /** Further fields of a party and of a summary. Only listings call them. */
   partyFields?(contender: C, contenders: readonly C[], name: ByteString): Partial<LockParty>;
   summaryFields?(contenders: readonly C[], name: ByteString): Partial<LockSummary>;
@@ -222,6 +224,7 @@ export class LockQueues<C extends Contender> {
     return {
       owner: contender.owner,
       identifier: this.#rules.identifierOf?.(contender, this.#state),
+      ...(this.#rules.isRestricted?.(contender, this.#state) && { isRestricted: true }),
       token: contender.token,
       ageMs: since(from, clusterMs),
       lease: lease && this.#rules.leaseText(lease.id),
@@ -244,12 +247,16 @@ export class LockQueues<C extends Contender> {
     for (const holder of holders) {
       if (holder.holds || holder.hasHeld || time === undefined) continue;
       holder.grantedAt = time;
+      const identifier = this.#rules.identifierOf?.(holder, this.#state);
       this.#observer.granted(
         name,
         holder.owner,
         holder.token,
         since(holder.askedAt, time),
-        this.#rules.identifierOf?.(holder, this.#state),
+        identifier,
+        undefined,
+        undefined,
+        identifier !== undefined && this.#rules.isRestricted?.(holder, this.#state),
       );
     }
     const unrelated = this.#rules.unrelatedOf?.(contenders) ?? NOBODY;

@@ -100,6 +100,7 @@ function compare(
     const isSame =
       before?.modRevision === after?.modRevision && before?.isLeased === after?.isLeased;
     if (isSame && (!isDetailed || hasSameAccess(before, after))) continue;
+    if (state.featureLevel >= SINCE.unchangedWrites && isRewrite(before, after)) continue;
     const sides = encodeSides(isDetailed ? pair : pair.map((one) => one && { ...one, counter: 0 }));
     bytes += RECORD_COST + key.length + sides.length;
     if (bytes > bytesMax) {
@@ -109,6 +110,18 @@ function compare(
     differences.push({ keyspace, key, sides });
   }
   return differences;
+}
+
+/** Sync jobs write all their settings at each run. Such versions would evict the real changes. */
+function isRewrite(before: Setting | undefined, after: Setting | undefined): boolean {
+  if (before?.value === undefined || after?.value === undefined) return false;
+  return (
+    before.form === after.form &&
+    before.isLeased === after.isLeased &&
+    (before.counter ?? 0) <= (after.counter ?? 0) &&
+    hasSameAccess(before, after) &&
+    equalBytes(before.value, after.value)
+  );
 }
 
 type Access = Pick<Setting, 'access'> | undefined;

@@ -54,7 +54,10 @@ export async function printKeys(
       admin,
       pathWith('/api/keys', { protocol, prefix, flat: 1, after, limit }),
     );
-    for (const { record } of page.entries) if (record !== undefined) keys.push(record);
+    for (const { key, record } of page.entries) {
+      if (record !== undefined) keys.push(record);
+      else console.error(printable(`lockstep: an ACL hides '${key}' and its children`));
+    }
     after = page.next;
   } while (after !== undefined && keys.length < most);
   if (json) printJson({ keys, more: after !== undefined });

@@ -29,6 +29,7 @@ import {
   type StateView,
 } from '@lockstep/state-machine';
 import { forcedRelease } from '../../procedures/forced-release.ts';
+import { type Identified, permits } from '../../state/acl.ts';
 import {
   CURATOR_GATE,
   claimOf,
@@ -46,6 +47,7 @@ import {
   readData,
   ZOOKEEPER_KEYSPACE,
 } from '../../state/tree.ts';
+import { Permission } from '../../wire/opcodes.ts';
 import { parentPath } from '../../wire/paths.ts';
 import {
   duplicateOf,
@@ -74,6 +76,7 @@ const partyOf = ({ owner, token, leaseMsLeft }: LockParty): Party => ({
 const sessionText = (id: bigint): string => `0x${id.toString(16)}`;
 
 const IDENTIFIER_BYTES_MAX = 256;
+const ANYONE: Identified = { identities: [] };
 
 /** Persistent nodes are not searched among more children. */
 const SIBLINGS_MAX = 1000;
@@ -88,6 +91,10 @@ const RULES: Omit<QueueRules<RecipeNode>, 'holdersOf'> = {
   // Nodes created by one multi share a revision, so their sequence numbers break the tie.
   compare: (a, b) => ascending(a.key.slice(-10), b.key.slice(-10)) || ascending(a.key, b.key),
   leaseText: sessionText,
+  isRestricted({ key }, state) {
+    const node = findRecord(state, key);
+    return node !== undefined && !permits(node.acl, Permission.Read, ANYONE);
+  },
   identifierOf({ key }, state) {
     const node = findRecord(state, key);
     if (node?.data !== undefined) return node.data?.slice(0, IDENTIFIER_BYTES_MAX) || undefined;

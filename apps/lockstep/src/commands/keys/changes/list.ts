@@ -1,11 +1,12 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { ChangeList, SettingChange } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
 import { askAny, pathWith } from '../../../client/admin-client.ts';
-import { printJson, shellWord } from '../../../client/output.ts';
+import { printJson } from '../../../client/output.ts';
 import { suggested } from '../../../client/suggested-command.ts';
 import { addressOf, namesOf, warnOfMissing } from '../../../client/who.ts';
 import { printDifference } from './difference.ts';
-import { PREFIX_HINT, type ScopeFlags, scopeOf, warn } from './scope.ts';
+import { FOLDER_HINT, type ScopeFlags, scopeOf, scopeWords, warn } from './scope.ts';
 
 export interface ListFlags extends ScopeFlags {
   readonly before?: string;
@@ -21,6 +22,17 @@ function heading({ at, revision, client, member, reason }: SettingChange): strin
       ? `unknown client via ${member}`
       : 'the cluster';
   return `${timeText(at)}  revision ${revision}  ${who}${reason ? `, reason: ${reason}` : ''}`;
+}
+
+/** The newest revision that has changed something, unless its old values are gone. */
+function undoableRevision(changes: readonly SettingChange[]): number | undefined {
+  // Below feature level 9, a write of the same value is recorded too.
+  const newest = changes.find(
+    ({ before, after }) => !after?.value || !isDeepStrictEqual(before, after),
+  );
+  const isLost = ({ revision, bulk, erased, before }: SettingChange): boolean =>
+    revision === newest?.revision && Boolean(bulk || erased || (before && !before.value));
+  return changes.some(isLost) ? undefined : newest?.revision;
 }
 
 export async function listChanges(
@@ -51,22 +63,16 @@ export async function listChanges(
       console.log(printable(`  ${name} (old values erased)`));
     } else printDifference(change);
   }
-  const [newest] = changes;
-  if (!newest) console.log(`No change is recorded.${scope.key ? ` ${PREFIX_HINT}` : ''}`);
+  const undone = before === undefined ? undoableRevision(changes) : undefined;
+  if (changes.length === 0)
+    console.log(`No change is recorded.${scope.key ? ` ${FOLDER_HINT}` : ''}`);
   if (!tracked) {
     const step = 'Check --protocol, or see `lockstep track`.';
     console.log(
       printable(`'${name}' is not under a tracked prefix of ${protocol ?? 'etcd'}. ${step}`),
     );
-  } else if (newest && !newest.bulk && !newest.erased && before === undefined) {
-    const words = [
-      protocol && `--protocol ${protocol}`,
-      flags.prefix && '--prefix',
-      /(^| )-/.test(name) && '--',
-      shellWord(name),
-    ];
-    const rest = words.filter(Boolean).join(' ');
-    const undo = suggested(`lockstep rollback --to ${newest.revision - 1} ${rest}`);
+  } else if (undone !== undefined) {
+    const undo = suggested(`lockstep rollback --to ${undone - 1} ${scopeWords(name, flags)}`);
     console.log(printable(`To undo the last change: ${undo}`));
   }
   if (next) console.error(printable(`lockstep: for older changes, add --before ${next}`));
