@@ -1,6 +1,6 @@
 // Restarts of one member with the flags that an operator or a playbook has changed.
 import { spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Cluster, MAIN, Member } from '../support/cluster.ts';
@@ -51,6 +51,21 @@ it('serves with a longer list and a higher quota, reports both, and notifies sys
 
   lockstep(...command.split(' ').slice(1));
   await expect.poll(() => member.output).toContain('Alarm flag-ignored for n1 is cleared');
+});
+
+it('says that the backup has stopped, until the advised command ends it', async () => {
+  const archive = join(cluster.directory, 'archive');
+  mkdirSync(archive);
+  const former = restart(['--backup-to', archive]);
+  await expect.poll(() => former.output, PATIENT).toContain(' is ready');
+  await expect.poll(() => lockstep('option', 'backup-expected'), PATIENT).toBe('true\n');
+  await former.stop();
+
+  const member = restart([]);
+  await expect.poll(() => member.output, PATIENT).toContain('n1 runs no backup');
+  const [, advice] = /\[backup-stopped\].*?`lockstep (.*?)`/s.exec(lockstep('doctor'))!;
+  lockstep(...advice!.split(' '));
+  await expect.poll(() => member.output, PATIENT).toContain('backup-stopped for n1 is cleared');
 });
 
 it('stops if the other members of its list could form a second cluster', async () => {

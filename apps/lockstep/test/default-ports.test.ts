@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
@@ -48,6 +48,25 @@ it('free default ports stay open, unless another setting uses one', async () => 
   expect(await changes({ ...ZOO, ...ETCD }, true)).toEqual({});
   const metrics = { 'listen-metrics-urls': 'http://0.0.0.0:7070' };
   expect(await changes(metrics, true)).toEqual(closed('admin'));
+});
+
+it.each([
+  [
+    'another process had stay closed, unless they are asked for',
+    false,
+    closed('zookeeper', 'admin'),
+  ],
+  ["the member's own last run had open again", true, {}],
+])('ports that %s', async (_, isFreeOnceLocked, expected) => {
+  const flags = { ...ETCD, 'data-dir': mkdtempSync(join(directory, 'data-')) };
+  let isFree = false;
+  const { defaultPorts } = await withoutTakenPorts(
+    readServeSettings(flags, {}),
+    async () => isFree,
+  );
+  isFree = isFreeOnceLocked;
+  await defaultPorts.rememberTaken(expect.unreachable);
+  expect(await changes({ ...flags, 'listen-redis': '127.0.0.1:6379' }, true)).toEqual(expected);
 });
 
 it('a port can be claimed once it is free, and on Linux by only one member', async () => {

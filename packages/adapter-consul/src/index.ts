@@ -1,6 +1,7 @@
 export { consulAdapter } from './adapter.ts';
 export { type ConsulOptions, type OpenConsul, openConsul } from './listener.ts';
 export { OrphanedSessions } from './local/orphaned-sessions.ts';
+export { sharedSessionsOf } from './local/shared-sessions.ts';
 export { consulExtension } from './procedures/extension.ts';
 export { ConsulApi, type ConsulApiOptions } from './session/api.ts';
 export {

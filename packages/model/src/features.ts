@@ -121,6 +121,7 @@ export const FEATURES = {
   orderedRenewals: [9, 'A member tells the leader which renewals precede a doubted command.'],
   replacedValues: [9, 'A late overwrite that gives way to a newer one leaves no hole.'],
   unchangedWrites: [9, 'A write that leaves a tracked key as it was is not recorded.'],
+  expectedBackup: [9, 'The option `backup-expected`.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

@@ -34,7 +34,11 @@ export {
   compactedChanges,
   oldBytesPerFreeByte,
 } from './store/history-room.ts';
-export { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from './store/option-table.ts';
+export {
+  BACKUP_EXPECTED_OPTION,
+  LATE_REQUEST_AGE_OPTION,
+  LATE_REQUESTS_OPTION,
+} from './store/option-table.ts';
 export { COMMAND_PARTS, encodePart } from './system/command-parts.ts';
 export { timeOfFloor } from './system/revision-floor.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';

@@ -164,6 +164,7 @@ describe('system commands', () => {
     expect(resultOf('lock-barging', 'no')).toEqual(['set']);
     const shown = driver.machine.options().map(({ option, value }) => `${option.name} ${value}`);
     expect(shown).toEqual([
+      'backup-expected false',
       'bridge-turn-ms 1000',
       'changes-max-bytes 67108864',
       'changes-retention-days 30',

@@ -46,6 +46,7 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   `${ADMIN} lockstep tenant set sales --max-leases 20000`,
   'lockstep backup keygen backup-key',
   'lockstep backup status',
+  'lockstep option backup-expected false',
   'lockstep backup verify archive',
   'lockstep backup verify archive --decrypt-with backup-key',
   'lockstep fence sql mysql --remove',

@@ -1,7 +1,8 @@
-import { consulAdapter, OrphanedSessions } from '@lockstep/adapter-consul';
+import { consulAdapter, OrphanedSessions, sharedSessionsOf } from '@lockstep/adapter-consul';
 import type { Alarm } from '@lockstep/admin/api';
 import { RefusalLog } from '@lockstep/listener';
 import { type ByteString, fromByteString, printable, utf8Text } from '@lockstep/model';
+import type { Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { followTokenFile } from '../settings/admin-token.ts';
 import { listenAddressesOf } from '../settings/security.ts';
@@ -23,6 +24,7 @@ export const consul: Registration = {
       startBackground({ replica, monitor }) {
         const orphans = new OrphanedSessions();
         monitor.addCheck(() => orphanAlarms(orphans, replica.state));
+        monitor.addCheck(() => sharedSessionAlarms(replica));
         return { close: (done) => done() };
       },
       async open({ security, replica, startGate }) {
@@ -61,6 +63,25 @@ export function orphanAlarms(orphans: OrphanedSessions, state: StateView): Alarm
       remedy:
         `If its client is gone too, send PUT /v1/session/destroy/${first.id} to the Consul port. ` +
         'Give new sessions a TTL.',
+      command: 'lockstep locks',
+    },
+  ];
+}
+
+export function sharedSessionAlarms(replica: Replica): Alarm[] {
+  const [first] = sharedSessionsOf(replica).holds(replica.state);
+  if (first === undefined) return [];
+  const { host, other, session, key } = first;
+  return [
+    {
+      id: 'shared-session',
+      level: 'warning',
+      reason:
+        `${host} and ${other} seem to share the Consul session ${session}, which holds ` +
+        `${shown(key)}. Both may act as the leader.`,
+      remedy:
+        "All clients of a member have the same node name, so a library must not reuse its node's " +
+        'session. Give each machine its own session name; see docs/guides/from-consul.md.',
       command: 'lockstep locks',
     },
   ];

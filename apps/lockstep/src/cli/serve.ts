@@ -36,7 +36,8 @@ configuration file work too. Settings that have no effect are logged at startup.
     const { claimPort, withoutTakenPorts } = await import('../settings/default-ports.ts');
     const given = await withDualStack(readServeSettings(givenFlags(command), process.env));
     const read = await withoutTakenPorts(given, claimPort);
-    await serve(read.settings, [...read.warnings, ...checkOverriddenData(read)], read.zoo).catch(
+    const notes = [...read.warnings, ...checkOverriddenData(read)];
+    await serve(read.settings, notes, read.zoo, undefined, undefined, read.defaultPorts).catch(
       (error: Error) => Promise.reject(withOrigin(error, read)),
     );
   });

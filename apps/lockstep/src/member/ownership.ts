@@ -15,7 +15,7 @@ import { shellWord } from '../client/output.ts';
 
 /** What Lockstep writes into a data directory. Other files there are left alone. */
 const OWN =
-  /^(identity\.json.*|history|images|lock|term-[12].*|wal|(wal|retired)-[\da-f]+|rejected\.txt)$/;
+  /^(identity\.json.*|history|images|lock|term-[12].*|wal|(wal|retired)-[\da-f]+|rejected\.txt|closed-port-\w+)$/;
 
 const isRoot = (): boolean => process.geteuid?.() === 0;
 

@@ -1,6 +1,14 @@
 // etcd's settings and a zoo.cfg name only that server's ports. Lockstep's other default ports must
 // not stop such a start, because the machine may run Redis or a second member.
+//
+// A port that another process had stays closed at later starts. Otherwise the order of starts after
+// a reboot would decide which cluster the clients of port 6379 reach, and each cluster would grant
+// them the same lock. An empty file in the data directory, such as `closed-port-redis`, says so.
+import { existsSync, writeFileSync } from 'node:fs';
 import { createServer, type ListenOptions, type Server } from 'node:net';
+import { join } from 'node:path';
+import { LockstepError } from '@lockstep/model';
+import { syncName } from '@lockstep/storage/internal';
 import { type Address, addressesOf, formatAddress, parseAddress } from './option-value.ts';
 import { LISTENER_FLAGS } from './security.ts';
 import type { Settings } from './settings.ts';
@@ -26,12 +34,74 @@ function unaskedPorts({ origins, zoo, usesEtcdSettings }: ServeSettings): PortNa
   );
 }
 
-/** Leaves out each port that nobody asked for, if another setting or process has its address. */
+const markOf = (settings: Settings, name: PortName): string =>
+  join(settings['data-dir'], `closed-port-${name}`);
+
+function closedText(name: PortName, why: string): string {
+  const remedy =
+    name === 'peer'
+      ? 'Set --listen-peer before you add members.'
+      : `Set --listen-${name} to an address, or to none.`;
+  return `The ${name} port is not opened, because ${why}. ${remedy}`;
+}
+
+type IsFree = (address: Address) => Promise<boolean>;
+type Warn = (text: string) => void;
+
+/** The client ports that nobody asked for, while the member starts. */
+export class DefaultPorts {
+  readonly #given: ServeSettings;
+  readonly #taken: Set<PortName>;
+  readonly #isFree: IsFree;
+
+  constructor(given: ServeSettings, taken: Set<PortName>, isFree: IsFree) {
+    this.#given = given;
+    this.#taken = taken;
+    this.#isFree = isFree;
+  }
+
+  isTaken(name: string): boolean {
+    return this.#taken.has(name as PortName);
+  }
+
+  /** Call it with the data directory locked: until then, the member's last run may have had them. */
+  async rememberTaken(warn: Warn): Promise<void> {
+    for (const name of this.#taken) {
+      const address = parseAddress(this.#given.settings[`listen-${name}`])!;
+      if (!(await this.#isFree(address))) this.#remember(name, warn);
+    }
+  }
+
+  /** Whether the error is only that one of these ports was taken while the member waited. */
+  tolerates(error: unknown, warn: Warn): boolean {
+    if (!(error instanceof LockstepError) || error.code !== 'ADDRESS_IN_USE') return false;
+    const name = unaskedPorts(this.#given).find((one) => error.hint.endsWith(`--listen-${one}`));
+    if (name === undefined) return false;
+    warn(closedText(name, error.message));
+    this.#taken.add(name);
+    this.#remember(name, warn);
+    return true;
+  }
+
+  #remember(name: PortName, warn: Warn): void {
+    const mark = markOf(this.#given.settings, name);
+    try {
+      writeFileSync(mark, '');
+      syncName(mark);
+    } catch (error) {
+      // A member with a full disk must still start.
+      warn(`The next start may open the ${name} port: ${(error as Error).message}`);
+    }
+  }
+}
+
+/** Leaves out each port that nobody asked for, if another setting or process has or had it. */
 export async function withoutTakenPorts(
   read: ServeSettings,
-  isFree: (address: Address) => Promise<boolean>,
-): Promise<ServeSettings> {
+  isFree: IsFree,
+): Promise<ServeSettings & { readonly defaultPorts: DefaultPorts }> {
   let { settings, warnings } = read;
+  const taken = new Set<PortName>();
   const listened = [
     ...LISTENER_FLAGS.flatMap((flag) => addressesOf(settings[flag]).map(parseAddress)),
     ...(read.zoo?.server.adminAddresses ?? []),
@@ -41,23 +111,22 @@ export async function withoutTakenPorts(
     const address = parseAddress(text)!;
     const hosts = [address.host, 'localhost', '0.0.0.0', '::'];
     const uses = listened.filter((one) => one?.port === address.port && hosts.includes(one.host));
-    if (uses.length === 1 && (await isFree(address))) continue;
+    const wasTaken = existsSync(markOf(settings, name));
+    if (uses.length === 1 && !wasTaken) {
+      if (await isFree(address)) continue;
+      // Peers check the cluster's id, so their port cannot mislead them.
+      if (name !== 'peer') taken.add(name);
+    }
     // A member always has a peer port, and the advertised address is part of its identity.
     const changed: Partial<Settings> =
       name === 'peer'
         ? { 'listen-peer': formatAddress({ ...address, port: 0 }), 'advertise-peer': text }
         : { [`listen-${name}`]: 'none' };
     settings = { ...settings, ...changed };
-    const remedy =
-      name === 'peer'
-        ? 'Set --listen-peer before you add members.'
-        : `Set --listen-${name} to another address, or to none.`;
-    warnings = [
-      ...warnings,
-      `The ${name} port is not opened, because ${text} is in use. ${remedy}`,
-    ];
+    const why = wasTaken ? `another process had ${text} at an earlier start` : `${text} is in use`;
+    warnings = [...warnings, closedText(name, why)];
   }
-  return { ...read, settings, warnings };
+  return { ...read, settings, warnings, defaultPorts: new DefaultPorts(read, taken, isFree) };
 }
 
 /**

@@ -3,6 +3,7 @@ import { readConfigFile } from './config-file.ts';
 import { ETCD_NAMES } from './etcd-flags.ts';
 import { variableOf } from './options.ts';
 import { resolveSettings, type Settings } from './settings.ts';
+import { withoutStaleVariables } from './stale-variables.ts';
 import { expandHome } from './text-file.ts';
 import {
   describeUnknownVariables,
@@ -47,25 +48,27 @@ export function readServeSettings(
     ...(file?.warnings ?? []),
     ...(zoo?.notes ?? []),
   ];
+  const isEtcdFile = path !== undefined && (config ?? LOCKSTEP_CONFIG) === undefined;
+  const say = (text: string): void => void warnings.push(text);
   const origins = new Map<string, string>();
   const settings = resolveSettings(
     given,
-    environment,
+    isEtcdFile ? withoutStaleVariables(environment, file!.values, say) : environment,
     { ...zoo?.options, ...file?.values },
-    (text) => warnings.push(text),
+    say,
     { ...zoo?.origins, ...file?.origins },
     origins,
   );
   const fileDataDirectories = [file?.values['data-dir'], zoo?.options['data-dir']].flatMap((one) =>
     one ? [expandHome(one)] : [],
   );
-  const isEtcdFile = path !== undefined && (config ?? LOCKSTEP_CONFIG) === undefined;
   const usesEtcdSettings =
     isEtcdFile ||
     ETCD_VARIABLES.some((name) => environment[name]) ||
     Object.keys({ ...given, ...file?.values }).some((name) => ETCD_NAMES.includes(name));
   if (isEtcdFile) warnings.push(...describeOverrides(path, origins));
-  if (usesEtcdSettings) warnings.push(...describeLocalAdmin(settings, origins, environment));
+  if (usesEtcdSettings || zoo)
+    warnings.push(...describeLocalAdmin(settings, zoo, origins, environment));
   const sources = { zoo, zooPath, configPath: path, fileDataDirectories, usesEtcdSettings };
   return { settings, origins, ...sources, warnings };
 }
@@ -77,16 +80,21 @@ function describeOverrides(path: string, origins: ReadonlyMap<string, string>): 
   return [`etcd would read only ${path}, but here these take precedence: ${used.join(', ')}.`];
 }
 
-/** On etcd, a local user without a certificate cannot read the data. */
+/** On etcd and ZooKeeper, a local user without credentials cannot read the data. */
 function describeLocalAdmin(
   settings: Settings,
+  zoo: ZooCfg | undefined,
   origins: ReadonlyMap<string, string>,
   { LOCKSTEP_ADMIN_TOKEN }: Readonly<Record<string, string | undefined>>,
 ): string[] {
   const isConsidered = LOCKSTEP_ADMIN_TOKEN || [...origins.keys()].some((one) => /admin/.test(one));
-  if (isConsidered || settings['trusted-ca-file'] === '') return [];
+  const authenticates =
+    settings['trusted-ca-file'] !== '' ||
+    settings['zookeeper-jaas-file'] !== '' ||
+    zoo?.server.authentication?.requiredSchemes !== undefined;
+  if (isConsidered || !authenticates) return [];
   return [
-    `etcd clients need a certificate, but any local user can use the admin port at ` +
+    `Clients authenticate, but any local user can use the admin port at ` +
       `${settings['listen-admin']}. Set --admin-token-file, or --listen-admin none.`,
   ];
 }

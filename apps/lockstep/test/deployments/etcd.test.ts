@@ -298,3 +298,38 @@ it.each<[string, Deployment, RegExp]>([
 ])('refuses %s', (_, deployment, message) => {
   expect(() => start(deployment)).toThrow(message);
 });
+
+const SECURED_FILE = file(
+  `listen-client-urls: https://${HOST}:2379,http://127.0.0.1:2479
+advertise-client-urls: https://${HOST}:2379
+listen-metrics-urls: https://${HOST}:2381
+tls-min-version: TLS1.3
+host-whitelist: etcd.example.org
+${SECTIONS.join('')}  allowed-cn: member`,
+);
+
+it.each([
+  'ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379',
+  `ETCD_LISTEN_CLIENT_URLS=https://${HOST}:2379,unix://etcd.sock`,
+  `ETCD_ADVERTISE_CLIENT_URLS=http://${HOST}:2379`,
+  'ETCD_LISTEN_METRICS_URLS=http://0.0.0.0:2381',
+  'ETCD_CLIENT_CERT_AUTH=false',
+  'ETCD_PEER_CLIENT_CERT_AUTH=0',
+  'ETCD_TRUSTED_CA_FILE=$CERT',
+  'ETCD_PEER_TRUSTED_CA_FILE=$CERT',
+  'ETCD_PEER_CERT_ALLOWED_CN=other',
+  'ETCD_TLS_MIN_VERSION=TLS1.2',
+  'ETCD_HOST_WHITELIST=*',
+])("%s does not weaken etcd's file", (variables) => {
+  const { settings, warnings } = start({ ...SECURED_FILE, variables });
+  expect(settings).toEqual(start(SECURED_FILE).settings);
+  expect(warnings).toContain(`${variables.split('=')[0]} has no effect`);
+});
+
+it('a variable that weakens no protection of the file still takes precedence', () => {
+  const variables = 'ETCD_LISTEN_CLIENT_URLS=https://10.0.0.9:2379,http://127.0.0.1:2479';
+  expect(start({ ...SECURED_FILE, variables }).etcd).toBe('tls:10.0.0.9:2379 127.0.0.1:2479');
+  const plain = file('listen-client-urls: http://127.0.0.1:2379');
+  const moved = start({ ...plain, variables: 'ETCD_LISTEN_CLIENT_URLS=http://10.0.0.9:2379' });
+  expect(moved.etcd).toBe('10.0.0.9:2379');
+});

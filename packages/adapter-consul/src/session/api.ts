@@ -3,6 +3,7 @@ import { countWork, SINCE, WORK } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import { BlockingQueries, type Ports } from '../local/blocking-queries.ts';
+import { sharedSessionsOf } from '../local/shared-sessions.ts';
 import { TurnRequests } from '../local/turn-requests.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
 import { failureReply, notServed, PERMISSION_DENIED, RequestError } from '../wire/errors.ts';
@@ -108,6 +109,7 @@ export class ConsulApi {
       sessionTtlMinMs,
       queries: this.queries,
       turns,
+      shared: sharedSessionsOf(replica),
       logRefusal: options.logRefusal,
     };
   }

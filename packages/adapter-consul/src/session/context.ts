@@ -2,6 +2,7 @@ import type { Replica } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import type { BlockingQueries, Ports } from '../local/blocking-queries.ts';
+import type { SharedSessions } from '../local/shared-sessions.ts';
 import type { TurnRequests } from '../local/turn-requests.ts';
 import type { Call } from '../wire/call.ts';
 
@@ -12,6 +13,7 @@ export interface Context {
   readonly sessionTtlMinMs: number;
   readonly queries: BlockingQueries;
   readonly turns: TurnRequests;
+  readonly shared: SharedSessions;
   readonly logRefusal?: ((line: string) => void) | undefined;
 }
 
@@ -28,3 +30,5 @@ export function needsLevel({ replica }: Context, level: number): string {
   const { message, hint } = levelError(replica.state, level);
   return `${message}; ${hint}`;
 }
+
+export const hostOf = ({ flow }: Call): string => flow?.client.connection.host ?? '';

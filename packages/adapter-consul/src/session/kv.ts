@@ -24,7 +24,7 @@ import { quoted } from '../wire/json.ts';
 import { parseUint64, toIndex } from '../wire/numbers.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
 import { canonicalId, malformedId } from '../wire/session-id.ts';
-import { type Context, tenantFor } from './context.ts';
+import { type Context, hostOf, tenantFor } from './context.ts';
 import { entryJson } from './entry-json.ts';
 import { prefixRead } from './prefix-read.ts';
 import { submitTxn } from './submit.ts';
@@ -50,6 +50,7 @@ export function getKv(context: Context, call: Call, key: ByteString): void {
     context.queries.serve(call, options, prefixRead(context, call, key));
     return;
   }
+  context.shared.read(hostOf(call), key);
   const { queries, turns } = context;
   const tenant = tenantFor(context, call);
   const waitMs = Math.min(options.waitMs, turns.waitMsMax(key));
@@ -148,6 +149,7 @@ function write(context: Context, call: Call, one: Operation): void {
     switch (failures[0]?.fault) {
       case undefined:
         if (one.verb !== 'lock') return TRUE;
+        context.shared.acquired(hostOf(call), one.key, one.session);
         return jsonReply('true', tokenHeader(context.replica.state, one.key));
       case 'no-session':
         return textReply(500, sessionFault(one.session));

@@ -17,7 +17,7 @@ import { type Call, jsonReply, listReply, type Reply, TRUE, textReply } from '..
 import { failureReply, NO_SPACE, RequestError } from '../wire/errors.ts';
 import { jsonArray, jsonString, textOf } from '../wire/json.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
-import { type Context, needsLevel, nodeName, tenantFor } from './context.ts';
+import { type Context, hostOf, needsLevel, nodeName, tenantFor } from './context.ts';
 import { parseNewSession, plainCheckLists } from './session-request.ts';
 import { submit } from './submit.ts';
 
@@ -98,6 +98,7 @@ export function createSession(context: Context, call: Call): void {
   if (tenantFor(context, call) && new Set(asked.checks).size > TENANT_CHECKS_MAX) {
     throw new RequestError(400, `A tenant's session has at most ${TENANT_CHECKS_MAX} checks.`);
   }
+  context.shared.saw(hostOf(call), 'creates');
   // A session without a TTL would stay for ever if no client knows it.
   const destroy = (): void => context.queries.flowOf(call).cleanUp(encodeDestroySession(id));
   submit<CreateResult>(context, call, {
@@ -184,6 +185,7 @@ export function getSession(context: Context, call: Call, id: ByteString): void {
 
 /** With a `node`, it lists only that node's sessions. */
 export function listSessions(context: Context, call: Call, node: ByteString): void {
+  context.shared.saw(hostOf(call), 'lists');
   const json = (listed: Listed): string | undefined => {
     if (node !== '' && listed[1].value.node !== node) return undefined;
     // Only a lease knows its tenant, so a tenant's list lacks a session that ends meanwhile.

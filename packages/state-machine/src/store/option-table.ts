@@ -52,6 +52,12 @@ export const CORE_OPTIONS = {
     doc: 'Comma-separated names of the members that should lead, most preferred first.',
     since: SINCE.preferredLeaders,
   },
+  backupExpected: {
+    name: 'backup-expected',
+    default: false,
+    doc: 'Whether a member without `--backup-to` raises an alarm. A start with that flag sets it.',
+    since: SINCE.expectedBackup,
+  },
   lateRequests: {
     name: 'late-requests',
     default: 'holds',
@@ -76,6 +82,7 @@ export const LATE_REQUESTS_OPTION: ClusterOption<string> = CORE_OPTIONS.lateRequ
 export const LATE_REQUEST_AGE_OPTION: ClusterOption<number> = CORE_OPTIONS.lateRequestAge;
 export const QUOTA_OPTION: ClusterOption<number> = CORE_OPTIONS.quotaBytes;
 
+export const BACKUP_EXPECTED_OPTION: ClusterOption<boolean> = CORE_OPTIONS.backupExpected;
 export const PREFERRED_LEADERS_OPTION: ClusterOption<string> = CORE_OPTIONS.preferredLeaders;
 
 export class OptionRow extends SystemRow {

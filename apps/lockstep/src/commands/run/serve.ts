@@ -68,6 +68,7 @@ import { BootstrapGate } from '../../member/bootstrap-gate.ts';
 import { compileEarly } from '../../member/compile-early.ts';
 import { type MemberData, openMemberData } from '../../member/data.ts';
 import { hintPeerAddresses, warnOfEditedList } from '../../member/ensemble.ts';
+import { expectedBackupCheck } from '../../member/expected-backup.ts';
 import { checkForForeignData } from '../../member/foreign-data.ts';
 import { allocateYoung, boundHeapGrowth } from '../../member/heap-growth.ts';
 import { openJournal } from '../../member/history.ts';
@@ -96,6 +97,7 @@ import { openWhenCaughtUp } from '../../member/start-wait.ts';
 import { notifySystemd } from '../../member/systemd.ts';
 import { checkUpdatedList } from '../../member/updated-list.ts';
 import { checkZooCfg } from '../../member/zoo-mistakes.ts';
+import type { DefaultPorts } from '../../settings/default-ports.ts';
 import { OptionSeeding, optionSeeds } from '../../settings/option-seeds.ts';
 import {
   formatAddress,
@@ -124,23 +126,28 @@ export async function serve(
   zoo?: ZooCfg,
   adapters: readonly Registration[] = ADAPTERS,
   createEngine: typeof createRaft = createRaft,
+  defaultPorts?: DefaultPorts,
 ): Promise<RunningMember> {
   boundHeapGrowth();
   allocateYoung();
   const log = openMemberLog(settings);
+  const warn = (text: string): void => log.warn(text);
+  function withoutPort(error: unknown): undefined {
+    if (!defaultPorts?.tolerates(error, warn)) throw error;
+  }
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);
-  observeTakenAddresses((text) => log.warn(text));
+  observeTakenAddresses(warn);
   const { node } = process.versions;
   if (isOutdatedNode(node)) log.warn(outdatedNodeText('This member', node));
   await checkZooCfg(settings, zoo);
   const memoryLimit = memoryLimitOf(settings, log);
-  checkForForeignData(settings, zoo, (text) => log.warn(text));
+  checkForForeignData(settings, zoo, warn);
   const archive = await prepareBackup(settings, log);
   const security = openSecurity(settings, log);
   restrictTrust(security.namesAdministrators === true);
   const [admin] = listenAddressesOf(settings, 'listen-admin', security);
-  const gate = new BootstrapGate(settings, (text) => log.warn(text), archive?.highest);
+  const gate = new BootstrapGate(settings, warn, archive?.highest);
   const failure = readFailure(settings['data-dir']);
   const failed = failure && failureText(settings['data-dir'], failure);
   const waiting = {
@@ -155,15 +162,16 @@ export async function serve(
     log.error(`Waiting ${pauseMs / 1000} s before the next attempt: ${failed}`);
     await delay(pauseMs);
   }
-  const limits = new LimitReport(nodeClock, (text) => log.warn(text));
+  const limits = new LimitReport(nodeClock, warn);
   observeLimitRefusals(limits.refused);
-  lateOutcomes.observer = lateReport(nodeClock, (text) => log.warn(text));
+  lateOutcomes.observer = lateReport(nodeClock, warn);
   const instruments = new Instruments();
   const prepared = adapters.map((one) =>
     one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo, log }),
   );
   const say = (text: string): void => log.info(text);
   const data = await openMemberData(settings, say, security.peers, instruments, gate);
+  await defaultPorts?.rememberTaken(warn);
   const journal = await openJournal(settings, data, log);
   const { initial } = data;
   const { restoredIndex, restoredFloor } = data.directory.identity;
@@ -241,7 +249,7 @@ export async function serve(
     replica,
     clock: nodeClock,
     electionMs: electionMsOf(settings),
-    warn: (text) => log.warn(text),
+    warn,
   });
   const context = {
     startGate,
@@ -261,10 +269,10 @@ export async function serve(
   const protocols: MeasuredProtocol[] = [];
   for (const [i, { adapter }] of adapters.entries()) {
     const meter = instruments.meterOf(adapter.name);
-    protocols.push({ adapter, meter, open: await prepared[i]!.open(context) });
+    protocols.push({ adapter, meter, open: await prepared[i]!.open(context).catch(withoutPort) });
   }
   metrics.include([...protocolMetrics(replica, protocols), ...clusterMetrics(monitor, data.path)]);
-  const adminServer = await openAdmin(context, adapters, protocols);
+  const adminServer = await openAdmin(context, adapters, protocols).catch(withoutPort);
   const open: Server[] = [...protocols.map((one) => one.open), adminServer].filter(
     (one) => one !== undefined,
   );
@@ -303,13 +311,18 @@ export async function serve(
     log,
   );
   process.on('uncaughtException', (error) => {
-    if (!isLateGrpcJsResponse(error)) die(error, log);
+    // A port that opens with the start gate throws here if it was taken meanwhile.
+    if (!isLateGrpcJsResponse(error) && !defaultPorts?.tolerates(error, warn)) die(error, log);
   });
   compileEarly();
-  startGate.whenOpen(() => notifySystemd(log));
-  announceWhenReady(settings, initial, portsOf(settings, adapters), replica, log, () =>
-    monitor.addCheck(ignoredFlagCheck(settings.name, seeds, () => replica.state.options())),
-  );
+  const ports = (): Port[] =>
+    portsOf(settings, adapters).filter(({ name }) => !defaultPorts?.isTaken(name));
+  announceWhenReady(settings, initial, ports, replica, log, () => {
+    // The gate also opens without a quorum, but a rolling restart must not go on then.
+    startGate.whenOpen(() => notifySystemd(log));
+    monitor.addCheck(ignoredFlagCheck(settings.name, seeds, () => replica.state.options()));
+    monitor.addCheck(expectedBackupCheck(settings.name, replica, backup !== undefined));
+  });
   return { replica, protocols, admin: adminServer };
 }
 
@@ -445,7 +458,7 @@ const describe = (error: Error | FileError): Error =>
 function announceWhenReady(
   settings: Settings,
   { members }: InitialCluster,
-  ports: readonly Port[],
+  ports: () => readonly Port[],
   replica: MemberReplica,
   log: Logger,
   ready: () => void,
@@ -461,7 +474,7 @@ function announceWhenReady(
   const ask = (): void =>
     readIndex(replica, {
       reached: () => {
-        const open = ports
+        const open = ports()
           .filter(({ listen }) => listen !== 'none')
           .map(({ name, listen }) => `${name} ${listen}`);
         log.info(`${settings.name} is ready: ${open.join(', ')}, pid ${process.pid}`);

@@ -31,6 +31,7 @@ import {
   ADMIN,
   MEMBER_CERTIFICATE,
   memberFolder,
+  readBackup,
   readMember,
   SETTINGS_FILE,
   type Shared,
@@ -138,6 +139,7 @@ export async function createMember(word: string, flags: InitFlags): Promise<void
     members,
     state: 'existing',
     listen: listenOf(flags),
+    backup: readBackup(memberFolders),
   };
   // A certificate lists the member's own host first, then the hosts shared by all members.
   const [, ...common] = subjectOf(readCertificate(join(model, MEMBER_CERTIFICATE))).hosts;
@@ -151,6 +153,9 @@ export async function createMember(word: string, flags: InitFlags): Promise<void
   const admin = `${runOf(join(dir, ADMIN))} lockstep member`;
   report(flags, described(dir, member), [
     portsLine(member),
+    ...(shared.backup
+      ? ["It has the others' backup settings. Give its host access to the target."]
+      : []),
     `Wrote ${join(dir, member.name)}. Add the member, copy the folder to its host and start it:`,
     '',
     `  ${admin} add ${member.name} --peer ${shellWord(addressOf(member, 'peer'))} --voter`,

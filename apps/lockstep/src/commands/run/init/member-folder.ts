@@ -32,6 +32,7 @@ export interface Shared {
   readonly members: readonly PlannedMember[];
   readonly state: 'new' | 'existing';
   readonly listen: string | undefined;
+  readonly backup?: Readonly<Record<string, string>> | undefined;
 }
 
 export function memberFolder(
@@ -55,7 +56,7 @@ const INITIAL_CLUSTER: Readonly<Record<Shared['state'], string>> = {
   existing: 'This list finds the cluster at the first start. A later edit changes no member.',
 };
 
-function settingsOf(member: PlannedMember, { members, state, listen }: Shared): string {
+function settingsOf(member: PlannedMember, { members, state, listen, backup }: Shared): string {
   // A machine may resolve its own name to loopback, or to an address that it does not have.
   const host = listen ?? (isIP(member.host) || isLoopback(member.host) ? member.host : '0.0.0.0');
   const at = (name: PortName): string => formatAddress({ host, port: member.ports[name] });
@@ -110,6 +111,7 @@ function settingsOf(member: PlannedMember, { members, state, listen }: Shared): 
     section("Of the other certificates, only this one gets tenants' metrics.", {
       'metrics-names': COLLECTOR,
     }),
+    ...(backup ? [section('The same continuous backup as on the other members.', backup)] : []),
   ].join('\n');
 }
 
@@ -130,4 +132,15 @@ export function readMember(folder: string): PlannedMember {
   ]);
   const host = hostOf(`${path}: advertise-peer`, peer.host);
   return { name: values.name, host, ports: Object.fromEntries(ports) };
+}
+
+/** The backup settings of the first folder that has a target. */
+export function readBackup(folders: readonly string[]): Shared['backup'] {
+  const values = folders
+    .map((folder) => readConfigFile(join(folder, SETTINGS_FILE)).values)
+    .find((one) => one['backup-to']);
+  return (
+    values &&
+    Object.fromEntries(Object.entries(values).filter(([key]) => key.startsWith('backup-')))
+  );
 }
