@@ -1,6 +1,11 @@
-import { createHash } from 'node:crypto';
+import { createHash, X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { BinaryWriter } from '@lockstep/model';
 import { addTenant } from '@lockstep/tenants/testing';
 import { expect, it, onTestFinished } from 'vitest';
+import { readCheckFor } from '../../../../packages/adapter-zookeeper/src/local/read-check.ts';
+import { writeAcl } from '../../../../packages/adapter-zookeeper/src/state/acl.ts';
+import { TestAuthority } from '../../../../test/support/certificates.ts';
 import { body, OPEN, Op, requestFrame, ZooKeeper } from '../../../../test/support/zookeeper.ts';
 import { operatedMember } from '../operated-member.ts';
 
@@ -38,6 +43,23 @@ it("a tenant reads with the identities that it has at ZooKeeper's port", async (
     await call(Op.create, body.create(path, 'hunter2', 0, acl));
     for (const line of [`get ${path}`, `get ${path} --prefix`, `changes ${path}`])
       expect(await asPay(line), line).toContain('hunter2');
+  }
+});
+
+it("a caller's certificate matches an ACL with its subject", async () => {
+  const authority = new TestAuthority();
+  onTestFinished(() => authority.remove());
+  const { raw } = new X509Certificate(readFileSync((await authority.issue('pay', [])).cert));
+  const mayRead = readCheckFor({
+    address: '::1',
+    tenant: 'pay',
+    secret: undefined,
+    certificate: raw,
+  });
+  for (const subject of ['CN=pay', 'CN=shop']) {
+    const access = new BinaryWriter(64);
+    writeAcl(access, only('x509', subject));
+    expect(mayRead(access.take()), subject).toBe(subject === 'CN=pay');
   }
 });
 
