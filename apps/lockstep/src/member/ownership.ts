@@ -14,8 +14,11 @@ import { LockstepError } from '@lockstep/model';
 import { shellWord } from '../client/output.ts';
 
 /** What Lockstep writes into a data directory. Other files there are left alone. */
-const OWN =
-  /^(identity\.json.*|history|images|lock|term-[12].*|wal|(wal|retired)-[\da-f]+|rejected\.txt|closed-port-\w+)$/;
+const OWN = [
+  /^(identity\.json.*|history|images|lock|term-[12].*|wal|(wal|retired)-[\da-f]+)$/,
+  /^(rejected\.txt|closed-port-\w+)$/,
+];
+const isOwn = (name: string): boolean => OWN.some((pattern) => pattern.test(name));
 
 const isRoot = (): boolean => process.geteuid?.() === 0;
 
@@ -27,7 +30,7 @@ export const isRootAsGuest = (directory: string): boolean =>
 export function returnToOwner(directory: string): void {
   if (!isRootAsGuest(directory)) return;
   const { uid, gid } = statSync(directory);
-  for (const name of readdirSync(directory).filter((one) => OWN.test(one))) {
+  for (const name of readdirSync(directory).filter(isOwn)) {
     for (const path of below(join(directory, name))) {
       const found = lstatSync(path, { throwIfNoEntry: false });
       // Skip hard links: they could point to any of root's files.

@@ -64,7 +64,7 @@ export class DefaultPorts {
     return this.#taken.has(name as PortName);
   }
 
-  /** Call it with the data directory locked: until then, the member's last run may have had them. */
+  /** Call it with the data directory locked: until then, the member's last run may have them. */
   async rememberTaken(warn: Warn): Promise<void> {
     for (const name of this.#taken) {
       const address = parseAddress(this.#given.settings[`listen-${name}`])!;

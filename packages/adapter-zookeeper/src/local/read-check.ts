@@ -8,7 +8,7 @@ import { digestIdentity, identitiesOfWire } from './authentication.ts';
 /** The usual choices of a zoo.cfg. A digest by any of them proves the same secret. */
 const DIGEST_ALGORITHMS = ['sha1', 'sha256', 'sha3-256'];
 
-/** A caller of the admin port reads with the identities that its proofs give it at this protocol. */
+/** A caller of the admin port reads with the identities that it would have in a session. */
 export const readCheckFor: NonNullable<Settings['readCheckFor']> = (caller) => {
   const { address, tenant, secret, certificate } = caller;
   const [certificateName, ...certificateAliases] = certificate
