@@ -4,11 +4,12 @@ import { execFileSync } from 'node:child_process';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { addTenant } from '@lockstep/tenants/testing';
 import { describe, expect, it } from 'vitest';
+import { isLong } from '../../../test/support/rounds.ts';
 import { ADAPTERS } from '../src/adapters/registry.ts';
 import { operatedMember } from './operated-member.ts';
 import { lockstep } from './run-command.ts';
 
-const PROTOCOLS = ['etcd', 'zookeeper', 'redis', 'consul'];
+const PROTOCOLS = ['etcd', 'zookeeper', ...(isLong ? ['redis', 'consul'] : [])];
 
 async function open(protocol: string, level = FEATURE_LEVEL) {
   const member = await operatedMember([], {}, level);
