@@ -38,7 +38,7 @@ it.each([
   ['arguments', 8, ['PING'], ['EXISTS', ...numbers(NAMES_MAX)]],
   ['arguments', 9, ['PING'], ['BLPOP', ...numbers(NAMES_MAX)]],
   ['watched keys', 9, ['WATCH', 'a', 'b'], ['WATCH', ...numbers(NAMES_MAX - 1)]],
-  ['subscriptions', 9, ['PSUBSCRIBE', 'a', 'b'], ['SUBSCRIBE', ...numbers(NAMES_MAX - 1)]],
+  ['subscriptions', 8, ['PSUBSCRIBE', 'a', 'b'], ['SUBSCRIBE', ...numbers(NAMES_MAX - 1)]],
 ])('refuses too many %s at level %i', async (what, level, before, words) => {
   const [client] = await connect({}, level);
   await client.call(...before);

@@ -111,3 +111,11 @@ it.each([
   client.write(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${bytes + 1}\r\n`);
   expect(await client.next()).toBe(`-ERR Protocol error: invalid bulk length${advice}\r\n`);
 });
+
+it('lets a connection subscribe to as many channels as a command has arguments', async () => {
+  const { send, replica } = await open(9, 1_000_000);
+  await submitted(replica, encodeSetMemoryLimit(32 * MIB));
+  const subscribe = ['SUBSCRIBE', ...numbers(26_249)];
+  const replies = await send([['HELLO', '3'], subscribe, ['SUBSCRIBE', 'a', 'b']]);
+  expect(replies.slice(-200)).toContain(':26249\r\n-ERR more than 26250 subscriptions');
+});

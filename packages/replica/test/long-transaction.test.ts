@@ -34,6 +34,25 @@ it.each(['leader', 'follower'])('transactions of 3 s at the %s cause no election
   expect(leader.replica.status()).toMatchObject({ role: 'leader', term });
 });
 
+it.each([
+  ['keep it in office', 50, true],
+  ['do not excuse its stalls', 750, false],
+])("a leader's heartbeats from inside long reads %s", (_, silenceMs, stays) => {
+  const world = new World({ members: 3 });
+  const leader = world.elect();
+  world.time.advance(1000);
+  const { term } = leader.replica.status();
+  for (let read = 0; read < 3; read++) {
+    leader.stalledUntilMs = world.time.monotonicMs() + 3001;
+    for (let ms = 0; ms < 3000; ms += silenceMs) {
+      world.time.advance(silenceMs);
+      leader.whileBusy!();
+    }
+    world.time.advance(2000);
+  }
+  expect(leader.replica.status().term === term).toBe(stays);
+});
+
 it('sends a reply before it applies a long command that follows in the same entry', () => {
   const order: string[] = [];
   function run(_: unknown, ms: number): void {

@@ -90,6 +90,8 @@ export class TestMember {
   idle = false;
   /** Its event loop stands still until then; what comes meanwhile waits, frames in their queue. */
   stalledUntilMs = 0;
+  /** What its clock would call from inside long work. */
+  whileBusy: (() => void) | undefined;
 
   constructor(id: MemberId, world: World) {
     this.id = id;
@@ -343,6 +345,10 @@ export class World {
       monotonicMs: () => time.monotonicMs(),
       wallMs: () => time.wallMs(),
       setTimer: (delayMs, callback) => time.setTimer(delayMs, during(callback)),
+      whileBusy(callback) {
+        member.whileBusy = callback;
+        return { cancel: () => (member.whileBusy = undefined) };
+      },
     };
     const scheduler: Scheduler = { post: (callback) => time.post(during(callback)) };
     const founders = this.ids.slice(0, this.options.members ?? 3);

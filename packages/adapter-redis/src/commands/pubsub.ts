@@ -9,6 +9,7 @@ import { keyspaceOf } from '../state/keyspaces.ts';
 import { placeName } from '../state/locks/bridge.ts';
 import { Unserved } from '../state/locks/unserved-claims.ts';
 import { type MessageEvent, REDIS_PROTOCOL } from '../state/notification.ts';
+import { requestLimits } from '../state/request-limits.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
 import { writing } from '../values/access.ts';
 import { matches } from '../values/scan-options.ts';
@@ -36,7 +37,9 @@ export function refusesMore(
   const more = names.length;
   const { counts, tenant, principal, server } = session;
   const count = counts.channel + counts.pattern + counts.shard + more;
-  if (count > NAMES_MAX) return tooMany('subscriptions of a connection');
+  // Celery subscribes to each result that it awaits, and after a reconnect to all in one command.
+  const { words } = requestLimits(session.server.replica.state, session.tenant !== undefined);
+  if (count > words) return tooMany('subscriptions of a connection', words);
   if (tenant === undefined) return undefined;
   const { gate } = server;
   if (!gate.shares.subscriptions.fits(tenant.id, names)) {

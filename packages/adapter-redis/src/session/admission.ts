@@ -71,10 +71,11 @@ export function admit(
   return asGuest(session, resolved) ?? refusal(session, resolved, request) ?? resolved;
 }
 
-/** A connection or a waiter keeps its command's arguments, so those get only the basic limits. */
+/** A connection or a waiter keeps its command's arguments, so most get only the basic limits. */
 function limitsOf({ server, tenant }: ClientSession, request: Request): RequestLimits {
   const spec = commandTable.get(request.argument(0).toLowerCase());
-  if (spec?.run === undefined || spec.blocks !== undefined) return BASIC_LIMITS;
+  if (spec === undefined || spec.blocks !== undefined) return BASIC_LIMITS;
+  if (spec.run === undefined && !/^(un)?subscribe$/.test(spec.name)) return BASIC_LIMITS;
   return requestLimits(server.replica.state, tenant !== undefined);
 }
 

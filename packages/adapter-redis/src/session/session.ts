@@ -1,7 +1,7 @@
 import type { Consumer } from '@lockstep/listener';
 import { countRefusal } from '@lockstep/listener/internal';
 import { type ByteString, LIMITS, type Principal, type Timer } from '@lockstep/model';
-import { countLate, SINCE } from '@lockstep/model/internal';
+import { countLate, noteProgress, SINCE } from '@lockstep/model/internal';
 import type { Flow } from '@lockstep/replica';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { describeClient } from '../commands/client.ts';
@@ -339,6 +339,7 @@ export class Session implements ClientSession, Consumer {
   }
 
   #announce(): void {
+    noteProgress();
     this.#dispatcher.hasAnnounced = true;
     this.flow.client.watches = this.#subscriptions.size;
     this.#core.announcer.changedClient(this.id);

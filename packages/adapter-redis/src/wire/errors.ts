@@ -79,7 +79,7 @@ export function tooLarge(
 }
 
 /**
- * Limits the names that a connection keeps, such as watched keys and subscriptions. Each takes a
+ * Limits the names that a connection keeps, such as watched keys and tracked prefixes. Each takes a
  * microsecond or two, and all are processed without yielding.
  */
 export const NAMES_MAX = 25_000;

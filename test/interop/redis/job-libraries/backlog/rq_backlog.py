@@ -15,6 +15,9 @@ now = datetime.now(timezone.utc)
 with redis.pipeline() as batch:
     for number in range(JOBS):
         queue.enqueue_at(now, attempt, number, ttl=86400, retry=Retry(max=1), pipeline=batch)
+        # RQ has no call that schedules many jobs, so this size is not one of its own.
+        if number % 1000 == 999:
+            batch.execute()
     batch.execute()
 scheduler = RQScheduler([queue], connection=redis)
 scheduler.acquire_locks()
