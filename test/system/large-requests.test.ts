@@ -137,7 +137,8 @@ it.runIf(isLong)(
     const zoo = join(directory, 'zoo.cfg');
     writeFileSync(zoo, `jute.maxbuffer=${16 * MIB}\n`);
     const flags = [`--max-request-bytes=${32 * MIB}`, '--max-txn-ops=100000', `--zoo-cfg=${zoo}`];
-    const cluster = await start(2, [...PATIENT, ...flags]);
+    // These requests are single entries, behind which a busy member's heartbeats wait.
+    const cluster = await start(2, [...PATIENT, ...flags, '--election-timeout=10s']);
     const { ports } = await cluster.follower();
 
     const zookeeper = await ZooKeeper.attach(ports.zookeeper, 40_000);
