@@ -28,7 +28,7 @@ export class FaultyCluster {
     env?: (name: string) => NodeJS.ProcessEnv,
   ): Promise<FaultyCluster> {
     const network = new PeerNetwork();
-    const ports = await freePorts(6);
+    const ports = await freePorts(9);
     const cluster = await Cluster.start(3, [], {
       main,
       peerProxy: async (_, port) => network.proxy(port, await freePort()),
@@ -36,6 +36,7 @@ export class FaultyCluster {
         ...env?.(name),
         LOCKSTEP_LISTEN_REDIS_SENTINEL: `127.0.0.1:${ports[Number(name.slice(1)) - 1]}`,
         LOCKSTEP_LISTEN_CONSUL: `127.0.0.1:${ports[Number(name.slice(1)) + 2]}`,
+        LOCKSTEP_LISTEN_REDIS_CLUSTER: `127.0.0.1:${ports[Number(name.slice(1)) + 5]}`,
       }),
     });
     const faulty = new FaultyCluster(cluster, network, ports);
@@ -58,6 +59,10 @@ export class FaultyCluster {
     return this.#ports[this.cluster.members.indexOf(member) + 3]!;
   }
 
+  clusterPort(member: Member): number {
+    return this.#ports[this.cluster.members.indexOf(member) + 6]!;
+  }
+
   others(member: Member): Member[] {
     return this.cluster.members.filter((other) => other !== member);
   }
@@ -70,6 +75,11 @@ export class FaultyCluster {
       if (fault === 'reset') this.#network.cut(...pair);
       else this.#network.silence(...pair);
     }
+  }
+
+  /** Resets the peer connection between two members. Both still reach the third. */
+  cutLink(one: Member, other: Member): void {
+    this.#network.cut(this.#ids.get(one)!, this.#ids.get(other)!);
   }
 
   /** Holds back what `from` sends to `to`. The other direction still works. */

@@ -153,3 +153,9 @@ export class Redis {
     this.#raw.close();
   }
 }
+
+/** One command on a connection of its own. */
+export async function askOnce(port: number, ...words: Words): Promise<Reply> {
+  const client = await Redis.open(port);
+  return client.call(...words).finally(() => client.close());
+}

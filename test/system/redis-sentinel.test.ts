@@ -4,6 +4,7 @@ import { Cluster, type Member } from '../support/cluster.ts';
 import { FaultyCluster } from '../support/faulty-cluster.ts';
 import { freePorts } from '../support/ports.ts';
 import { addTenant } from '../support/tenants.ts';
+import { transferLeader } from '../support/transfer-leader.ts';
 import { until } from '../support/until.ts';
 
 async function startWithSentinels(flags: string[]) {
@@ -12,17 +13,6 @@ async function startWithSentinels(flags: string[]) {
   const prepare = (member: Member) =>
     void (member.args as string[]).push('--listen-redis-sentinel', `127.0.0.1:${portOf(member)}`);
   return { cluster: await Cluster.start(3, flags, { prepare }), portOf };
-}
-
-async function transferLeader(cluster: Cluster, next: Member): Promise<void> {
-  const { ports } = await cluster.leader();
-  const response = await fetch(`http://127.0.0.1:${ports.admin}/members`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ action: 'transfer-leader', member: (await next.status())!.self.id }),
-  });
-  expect(response.ok).toBe(true);
-  await until(async () => (await cluster.leader()) === next, 30_000);
 }
 
 it('Sentinel ports name the leader, and tell of the next', async ({ onTestFinished }) => {

@@ -86,6 +86,10 @@ export class Nodes implements Service {
     }
   }
 
+  cutLink(one: number, other: number): void {
+    this.#network.cut(one, other);
+  }
+
   signal(node: number, signal: NodeJS.Signals): void {
     for (const server of this.#servers[node]!) server.signal(signal);
   }
@@ -111,11 +115,16 @@ export class Nodes implements Service {
   async heal(): Promise<void> {
     await Promise.all(this.#tracers.splice(0).map((child) => child.kill() && once(child, 'exit')));
     this.#network.heal();
-    for (const server of this.#servers.flat()) {
+    for (const node of NODES) this.resume(node);
+    await this.leader();
+  }
+
+  /** Ends a kill or a freeze. */
+  resume(node: number): void {
+    for (const server of this.#servers[node]!) {
       if (server.pid === undefined) server.start();
       else server.signal('SIGCONT');
     }
-    await this.leader();
   }
 
   async stop(): Promise<void> {

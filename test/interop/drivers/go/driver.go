@@ -52,7 +52,10 @@ func run(id, call string, args []string) error {
 		contenders.Store(id, opened)
 		return err
 	}
-	stored, _ := contenders.Load(id)
+	stored, isOpen := contenders.Load(id)
+	if !isOpen {
+		return errors.New("the contender is not open")
+	}
 	return stored.(calls)[call](args)
 }
 
