@@ -151,6 +151,7 @@ export function startRedisServer(
     ),
   ];
   const isSentinelSecure = typeof sentinelAddress === 'object' && sentinelAddress.credentials;
+  const isMasterSecure = secure && (isSentinelSecure || address === undefined);
   listenAll(listeners, (error, listener) => {
     if (listener === undefined) return done(error);
     core = new RedisServer({
@@ -166,7 +167,8 @@ export function startRedisServer(
       port: listener.port,
       ...(sentinelName !== undefined && { sentinelName: toByteString(utf8Bytes(sentinelName)) }),
       sentinelNoAuth: options.sentinelNoAuth,
-      masterPort: secure && (isSentinelSecure || address === undefined) ? 'redis-tls' : 'redis',
+      masterPort: isMasterSecure ? 'redis-tls' : 'redis',
+      hasMixedTls: Boolean(isMasterSecure) !== Boolean(isSentinelSecure),
       clientsMax: options.clientsMax ?? CLIENTS_MAX,
       log: options.log ?? (() => {}),
     });

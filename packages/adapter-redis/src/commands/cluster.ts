@@ -1,12 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import type { ClientSession, ServerContext, SessionCommand } from '../local/client-session.ts';
-import {
-  nodeId,
-  ownNodeId,
-  type PublishedMember,
-  publishedMembers,
-  servingMembers,
-} from '../local/modes.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
+import { nodeId, ownNodeId, publishedMembers } from '../local/modes.ts';
 import type { TenantRule } from '../state/command.ts';
 import { NO_LEADER } from '../wire/errors.ts';
 import { keySlot, SLOTS } from '../wire/key-slot.ts';
@@ -16,30 +10,15 @@ import { container, noKeys } from './row.ts';
 const CLUSTER_DISABLED = error('ERR This instance has cluster support disabled');
 const NO_RESET = error('ERR CLUSTER RESET is not supported, use lockstep member remove');
 
-interface Shard {
-  /** The leader, which is shown as owning all slots. */
-  readonly master: PublishedMember;
-  readonly replicas: readonly PublishedMember[];
-}
-
-/** Undefined while no leader with a published address is known. */
-function shardOf(server: ServerContext): Shard | undefined {
-  const status = server.replica.status();
-  const members = servingMembers(server, 'redis-cluster', status);
-  const master = members.find(({ member }) => member === status.leader);
-  if (master === undefined) return undefined;
-  return { master, replicas: members.filter((one) => one !== master) };
-}
-
 function slots({ server }: ClientSession): Reply {
-  const shard = shardOf(server);
+  const shard = server.slotMap.shard(server);
   if (shard === undefined) return [];
   const nodes = [shard.master, ...shard.replicas];
   return [[0, SLOTS - 1, ...nodes.map((one): Reply => [one.host, one.port, nodeId(one), []])]];
 }
 
 function shards({ server }: ClientSession): Reply {
-  const shard = shardOf(server);
+  const shard = server.slotMap.shard(server);
   if (shard === undefined) return [];
   const offset = server.replica.state.appliedIndex;
   const nodes = [shard.master, ...shard.replicas].map((one, i): Reply => {
@@ -53,8 +32,9 @@ function shards({ server }: ClientSession): Reply {
 }
 
 function nodes({ server }: ClientSession): Reply {
-  const shard = shardOf(server);
-  if (shard === undefined) return NO_LEADER;
+  const shard = server.slotMap.shard(server);
+  // Redisson and Lettuce then use another node's answer. An old map would make them switch back.
+  if (!shard?.isCurrent) return NO_LEADER;
   const { term } = server.replica.status();
   const lines = [shard.master, ...shard.replicas].map((one, i) => {
     const myself = one.member === server.replica.member ? 'myself,' : '';
@@ -67,7 +47,7 @@ function nodes({ server }: ClientSession): Reply {
 }
 
 function info({ server }: ClientSession): Reply {
-  const isUp = shardOf(server) !== undefined;
+  const isUp = server.slotMap.shard(server)?.isCurrent;
   const count = publishedMembers(server, 'redis-cluster').length;
   const { term } = server.replica.status();
   const rows = [

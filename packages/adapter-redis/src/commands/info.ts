@@ -5,7 +5,10 @@ import { liveBytesMax } from '@lockstep/state-machine/internal';
 import { usageOf } from '@lockstep/tenants';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { percentile } from '../local/command-log.ts';
-import { isReplica, masterOfReplica } from '../local/modes.ts';
+import { publishedMembers } from '../local/modes.ts';
+import { isReplica, masterOfReplica } from '../local/role.ts';
+import { masterOf } from '../local/sentinel-master.ts';
+import { replicasOf } from '../local/sentinel-replicas.ts';
 import { maySee } from '../local/session-options.ts';
 import { databasesFrom, keyspaceOf, scriptKeyspace } from '../state/keyspaces.ts';
 import type { ScanIndex } from '../state/scan.ts';
@@ -119,7 +122,7 @@ function roleFields(server: ServerContext, mode: PortMode): Fields {
   ];
 }
 
-/** Every member accepts writes, so the others are not reported as replicas. */
+/** No replica is counted: Redisson would wait for them, and Dapr's lock would refuse to start. */
 const replication: Section = ({ server, mode }) => [
   ...roleFields(server, mode),
   ['connected_slaves', 0],
@@ -127,6 +130,27 @@ const replication: Section = ({ server, mode }) => [
   ['master_replid', server.runId],
   ['master_repl_offset', server.replica.state.appliedIndex],
 ];
+
+const sentinel: Section = ({ server }) => {
+  const master = masterOf(server);
+  const shown = master ?? server.masterNews.lastNamed;
+  const parts = [
+    `name=${server.sentinelName}`,
+    `status=${master ? 'ok' : 'sdown'}`,
+    `address=${shown?.host ?? '?'}:${shown?.port ?? 0}`,
+    `slaves=${master ? replicasOf(server, master).length : 0}`,
+    `sentinels=${publishedMembers(server, 'redis-sentinel').length}`,
+  ];
+  return [
+    ['sentinel_masters', 1],
+    ['sentinel_tilt', 0],
+    ['sentinel_tilt_since_seconds', -1],
+    ['sentinel_running_scripts', 0],
+    ['sentinel_scripts_queue_length', 0],
+    ['sentinel_simulate_failure_flags', 0],
+    ['master0', parts.join()],
+  ];
+};
 
 /** Durations are what the client sees, including the commit. */
 const commands: Section = ({ server: { log } }) =>
@@ -216,6 +240,7 @@ const sections: readonly (readonly [title: string, fields: Section])[] = [
   ['Latencystats', latencies],
   ['Cluster', ({ mode }) => [['cluster_enabled', mode === 'cluster' ? 1 : 0]]],
   ['Keyspace', keyspace],
+  ['Sentinel', sentinel],
 ];
 
 /** Sections with one line per command. */
@@ -240,6 +265,7 @@ export function info(session: ClientSession, argv: readonly ByteString[]): Reply
   const isOwn = (title: string) => title === 'Keyspace' && session.tenant?.database !== undefined;
   const texts = sections
     .filter(([title]) => session.tenant === undefined || FOR_TENANTS.has(title) || isOwn(title))
+    .filter(([title]) => title !== 'Sentinel' || session.mode === 'sentinel')
     .filter(([title]) => isShown(title.toLowerCase()))
     .map(([title, fields]) => {
       const lines = fields(session).map(([name, value]) => `${name}:${value}\r\n`);

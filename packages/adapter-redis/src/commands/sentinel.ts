@@ -1,41 +1,85 @@
 import type { ByteString } from '@lockstep/model';
-import type { ClientSession, ServerContext, SessionCommand } from '../local/client-session.ts';
-import { nodeId, ownNodeId, type PublishedMember, publishedMembers } from '../local/modes.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
+import {
+  guessServingMember,
+  ownNodeId,
+  type PublishedMember,
+  publishedMembers,
+  servingMembers,
+} from '../local/modes.ts';
 import { GUESTS, masterOf } from '../local/sentinel-master.ts';
+import { namesReplicas, replicasOf } from '../local/sentinel-replicas.ts';
 import { unknownCommand } from '../wire/errors.ts';
 import { error, NULL_ARRAY, type Reply, status } from '../wire/reply.ts';
 import { container, noKeys } from './row.ts';
+import { masterRow, replicaRow, sentinelRow } from './sentinel-rows.ts';
 
-function fields(name: ByteString, one: PublishedMember, flags: string): Reply[] {
-  return [
-    'name',
-    name,
-    'ip',
-    one.host,
-    'port',
-    String(one.port),
-    'runid',
-    nodeId(one),
-    'flags',
-    flags,
-  ];
+const NO_MASTER = error('ERR No such master with that name');
+/** Redisson does not start if its first Sentinel answers null. After an error it asks the next. */
+const ASK_ANOTHER = error(
+  'IDONTKNOW This member has no contact with a quorum. Ask another Sentinel.',
+);
+
+/** The connections that have asked for the master's address. */
+const masterUsers = new WeakSet<ClientSession>();
+
+/** Lettuce asks only the first Sentinel that it reaches, so a guess is better than an error. */
+const needsGuess = ({ server, libraryName }: ClientSession): boolean =>
+  server.quorum.isLost && libraryName.startsWith('Lettuce');
+
+/** Also notes the name, so that events are published under it. */
+function lookUpMaster(session: ClientSession, name: ByteString): PublishedMember | undefined {
+  const { server, tenant, authenticated } = session;
+  server.masterNews.asked(name, authenticated ? tenant?.id : GUESTS);
+  if (needsGuess(session)) return guessServingMember(server, server.masterPort ?? 'redis');
+  return masterOf(server);
 }
 
-function masterFields(server: ServerContext, name: ByteString): Reply | undefined {
+function masterAddress(session: ClientSession, argv: readonly ByteString[]): Reply {
+  masterUsers.add(session);
+  const found = lookUpMaster(session, argv[2]!);
+  if (found !== undefined) return [found.host, String(found.port)];
+  return session.server.quorum.isLost ? ASK_ANOTHER : NULL_ARRAY;
+}
+
+function master(session: ClientSession, argv: readonly ByteString[]): Reply {
+  const found = lookUpMaster(session, argv[2]!);
+  return found === undefined ? NO_MASTER : masterRow(session.server, found, argv[2]!);
+}
+
+function masters({ server }: ClientSession): Reply {
   const found = masterOf(server);
-  if (found === undefined) return undefined;
-  const others = publishedMembers(server, 'redis-sentinel').length - 1;
-  const items = fields(name, found, 'master');
-  items.push('role-reported', 'master', 'num-slaves', '0', 'num-other-sentinels', String(others));
-  items.push('quorum', String(Math.floor(others / 2) + 1));
-  return { kind: 'map', items };
+  return found === undefined ? [] : [masterRow(server, found, server.sentinelName)];
 }
 
+function replicas(session: ClientSession, argv: readonly ByteString[]): Reply {
+  const { server } = session;
+  const found = lookUpMaster(session, argv[2]!);
+  if (found === undefined || !namesReplicas(server)) return [];
+  const named = needsGuess(session)
+    ? publishedMembers(server, 'redis-sentinel').filter(({ member }) => member === found.member)
+    : replicasOf(server, found);
+  return named.map((one) => replicaRow(server, one, found));
+}
+
+/**
+ * Redisson reads from replicas by default. It would gain nothing, because every read asks the
+ * leader, and a fault of any member would stall it. It sends no library name, but it asks for the
+ * master's address and then for SLAVES, and reads from the master if there are none. The clients
+ * that need a replica ask for REPLICAS, or do not ask for that address.
+ */
+const slaves = (session: ClientSession, argv: readonly ByteString[]): Reply =>
+  masterUsers.has(session) ? [] : replicas(session, argv);
+
+/** Redisson forgets a Sentinel that is reported down, so a member without a quorum reports none. */
 function otherSentinels({ server }: ClientSession): Reply {
-  const others = publishedMembers(server, 'redis-sentinel').filter(
-    ({ member }) => member !== server.replica.member,
-  );
-  return others.map((one) => ({ kind: 'map', items: fields(nodeId(one), one, 'sentinel') }));
+  const { replica } = server;
+  const serving = servingMembers(server, 'redis-sentinel', replica.status());
+  const isDown = (one: PublishedMember): boolean =>
+    replica.inContact && !serving.some(({ member }) => member === one.member);
+  return publishedMembers(server, 'redis-sentinel')
+    .filter(({ member }) => member !== replica.member)
+    .map((one) => sentinelRow(server, one, isDown(one)));
 }
 
 type Row = readonly [
@@ -45,37 +89,13 @@ type Row = readonly [
   local: (session: ClientSession, argv: readonly ByteString[]) => Reply,
 ];
 
-const NO_MASTER = error('ERR No such master with that name');
-
 const rows: readonly Row[] = [
-  [
-    'get-master-addr-by-name',
-    3,
-    'Where to write.',
-    ({ server, tenant, authenticated }, argv) => {
-      server.masterNews.asked(argv[2]!, authenticated ? tenant?.id : GUESTS);
-      const found = masterOf(server);
-      return found === undefined ? NULL_ARRAY : [found.host, String(found.port)];
-    },
-  ],
-  [
-    'masters',
-    2,
-    'Describes the master.',
-    ({ server }) => {
-      const found = masterFields(server, server.sentinelName);
-      return found === undefined ? [] : [found];
-    },
-  ],
-  [
-    'master',
-    3,
-    'Describes the master.',
-    ({ server }, argv) => masterFields(server, argv[2]!) ?? NO_MASTER,
-  ],
+  ['get-master-addr-by-name', 3, 'Where to write.', masterAddress],
+  ['masters', 2, 'Describes the master.', masters],
+  ['master', 3, 'Describes the master.', master],
   ['sentinels', 3, 'Lists the other members.', otherSentinels],
-  ['replicas', 3, 'There are none: every member takes writes.', () => []],
-  ['slaves', 3, 'There are none: every member takes writes.', () => []],
+  ['replicas', 3, 'Lists the members that serve, except the master.', replicas],
+  ['slaves', 3, 'The old name of REPLICAS.', slaves],
   ['myid', 2, 'Identifies this member.', ({ server }) => ownNodeId(server, 'redis-sentinel')],
   [
     'ckquorum',

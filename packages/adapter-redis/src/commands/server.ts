@@ -1,6 +1,7 @@
 import type { ByteString } from '@lockstep/model';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
-import { isCutOff, isReplica, masterOfReplica } from '../local/modes.ts';
+import { isCutOff } from '../local/modes.ts';
+import { isReplica, masterOfReplica } from '../local/role.ts';
 import type { Category, Execution, TenantRule } from '../state/command.ts';
 import { NOT_POSITIVE } from '../wire/errors.ts';
 import { parseInteger, requireInteger } from '../wire/integer.ts';
@@ -37,14 +38,15 @@ function waitaof(session: ClientSession, argv: readonly ByteString[]): Reply {
   return [1, acknowledged(session)];
 }
 
-function role({ server, mode }: ClientSession): Reply {
-  if (mode === 'sentinel') return ['sentinel', [server.sentinelName]];
-  if (isReplica(server, mode)) {
+function role({ server, mode, authenticated }: ClientSession): Reply {
+  // A guest of the Sentinel port cannot use it as a replica.
+  if (authenticated && isReplica(server, mode)) {
     const { appliedIndex } = server.replica.status();
     const master = masterOfReplica(server, mode);
     const link = isCutOff(server, mode) ? 'connect' : 'connected';
     return ['slave', master?.host ?? '', master?.port ?? 0, link, appliedIndex];
   }
+  if (mode === 'sentinel') return ['sentinel', [server.sentinelName]];
   return ['master', server.replica.state.appliedIndex, []];
 }
 

@@ -17,6 +17,7 @@ import type { Matching } from './pattern-table.ts';
 import type { PubSub, Subscriber, SubscriptionKind } from './pubsub.ts';
 import type { QuorumWatch } from './quorum-watch.ts';
 import type { MasterNews } from './sentinel-master.ts';
+import type { SlotMap } from './slot-map.ts';
 import type { TrackingMode, TrackingTable } from './tracking.ts';
 
 /** A command together with the parts that need its connection, which apply never sees. */
@@ -221,7 +222,10 @@ export interface ServerContext {
   readonly sentinelNoAuth?: boolean | undefined;
   /** The port that Sentinels name. Default: `redis`. */
   readonly masterPort?: 'redis' | 'redis-tls' | undefined;
+  /** Only one of that port and the Sentinel port uses TLS, so no replica can be named. */
+  readonly hasMixedTls?: boolean | undefined;
   readonly masterNews: MasterNews;
+  readonly slotMap: SlotMap;
   readonly quorum: QuorumWatch;
   readonly startedMs: number;
   readonly runId: ByteString;

@@ -20,14 +20,30 @@ export const choosesMaster = ({ replica: { state } }: ServerContext): boolean =>
   state.featureLevel >= SINCE.redisLastingMaster &&
   state.members().some(({ addresses }) => addresses['redis-sentinel'] !== undefined);
 
+/** Unlike `inContact`, this is false as soon as the connection to the leader closes. */
+export const reachesLeader = (
+  { replica }: ServerContext,
+  { leader, peers }: ReplicaStatus,
+): boolean =>
+  replica.inContact &&
+  leader !== NO_MEMBER &&
+  peers.find(({ id }) => id === leader)?.connected !== false;
+
 /**
  * A master that is healthy and has clients claims to stay. The leader names it while that claim
  * holds, and otherwise itself. The others repeat the leader's choice, or clients that ask each
  * Sentinel would keep switching. Any member accepts writes, so a disagreement is never unsafe.
+ *
+ * If only the connection between master and leader breaks, the master cannot hear that it has been
+ * replaced. So it takes a third member's word for that, until it reaches a leader again.
  */
 export class MasterChoice {
   master: MemberId = NO_MEMBER;
   isStopping = false;
+  /** This member was the master. It cannot reach the leader, and the others name another. */
+  isReplaced = false;
+  /** While this member is the master: the master that a peer has last named. */
+  #reported: MemberId = NO_MEMBER;
   /** Counts beats, so that a pause of this member makes no claim expire. */
   #nowMs = 0;
   #claim = { from: NO_MEMBER, untilMs: 0 };
@@ -41,6 +57,7 @@ export class MasterChoice {
     const { leader, member } = server.replica.status();
     const untilMs = this.#nowMs + server.replica.state.option(ELECTION_TIMEOUT_OPTION) + MARGIN_MS;
     if (from === leader) [this.master, this.#choice] = [Number(named), { from, untilMs }];
+    this.#reported = this.master === member ? Number(named) : NO_MEMBER;
     if (from === this.master) this.#claim = { from, untilMs: claims ? untilMs : 0 };
     // The leader corrects a member that has just started.
     if (member === leader && Number(named) !== this.master) this.#said = '';
@@ -55,6 +72,7 @@ export class MasterChoice {
       return;
     }
     this.#nowMs += passedMs;
+    this.#noticeReplacement(server, status);
     if (hasClients(server)) this.#usedUntilMs = this.#nowMs + UNUSED_MS;
     const isUsed = this.#nowMs < this.#usedUntilMs;
     const mayClaim = !this.isStopping && health === 'ok' && !diskStuck && isUsed;
@@ -71,6 +89,16 @@ export class MasterChoice {
     if ((isRepeated && replica.inContact) || text !== this.#said)
       replica.gossip(MASTER_TOPIC, utf8Bytes(text));
     this.#said = text;
+  }
+
+  #noticeReplacement(server: ServerContext, status: ReplicaStatus): void {
+    const { member } = status;
+    if (reachesLeader(server, status)) {
+      this.isReplaced = false;
+    } else if (this.master === member && ![NO_MEMBER, member].includes(this.#reported)) {
+      [this.master, this.#reported] = [this.#reported, NO_MEMBER];
+      this.isReplaced = true;
+    }
   }
 
   #holds({ from, untilMs }: { from: MemberId; untilMs: number }, member: MemberId): boolean {

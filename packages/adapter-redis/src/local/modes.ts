@@ -1,36 +1,27 @@
-import { type ByteString, LeaseKind, type MemberId } from '@lockstep/model';
-import type { ReplicaStatus } from '@lockstep/replica';
-import type { MemberRecord } from '@lockstep/state-machine';
+import { type ByteString, type Clock, LeaseKind, type MemberId } from '@lockstep/model';
+import type { Replica, ReplicaStatus } from '@lockstep/replica';
+import { ELECTION_TIMEOUT_OPTION, type MemberRecord } from '@lockstep/state-machine';
 import { sha1 } from '../wire/sha1.ts';
 import type { PortMode } from '../wire/wire.ts';
-import type { ServerContext } from './client-session.ts';
+import type { QuorumWatch } from './quorum-watch.ts';
+
+/** The part of `ServerContext` that describes the members. */
+export interface ModeContext {
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly quorum: QuorumWatch;
+  readonly runId: ByteString;
+  readonly sentinelNoAuth?: boolean | undefined;
+  readonly hasMixedTls?: boolean | undefined;
+}
 
 /** Whether health checks must fail. As in Redis, a Sentinel passes them without a quorum. */
-export const isCutOff = ({ quorum }: ServerContext, mode: PortMode): boolean =>
+export const isCutOff = ({ quorum }: ModeContext, mode: PortMode): boolean =>
   mode !== 'sentinel' && quorum.isLost;
 
 /** Whether the port serves clients that have not logged in. */
-export const admitsGuests = (server: ServerContext, mode: PortMode): boolean =>
+export const admitsGuests = (server: ModeContext, mode: PortMode): boolean =>
   mode === 'sentinel' && server.sentinelNoAuth === true;
-
-/**
- * A member that is cut off reports as a replica whose link is down. In Cluster mode, every member
- * but the leader reports as a replica, and still accepts writes.
- */
-export function isReplica(server: ServerContext, mode: PortMode): boolean {
-  const { leader, member } = server.replica.status();
-  return isCutOff(server, mode) || (mode === 'cluster' && leader !== member);
-}
-
-/** The master that a replica names. Undefined if it knows none. */
-export function masterOfReplica(
-  server: ServerContext,
-  mode: PortMode,
-): PublishedMember | undefined {
-  if (isCutOff(server, mode)) return undefined;
-  const { leader } = server.replica.status();
-  return publishedMembers(server, 'redis-cluster').find(({ member }) => member === leader);
-}
 
 /** A member as Sentinel and Cluster clients see it. */
 export interface PublishedMember {
@@ -45,13 +36,13 @@ export const nodeId = ({ member, dataDirectory }: PublishedMember): ByteString =
   sha1(`${member}:${dataDirectory}`);
 
 /** This member's id, as the ports under `name` report it. */
-export function ownNodeId(server: ServerContext, name: string): ByteString {
+export function ownNodeId(server: ModeContext, name: string): ByteString {
   const own = publishedMembers(server, name).find(({ member }) => member === server.replica.member);
   return own === undefined ? server.runId : nodeId(own);
 }
 
 /** Voters that publish an address under `name`: `redis`, `redis-sentinel` or `redis-cluster`. */
-export function publishedMembers(server: ServerContext, name: string): PublishedMember[] {
+export function publishedMembers(server: ModeContext, name: string): PublishedMember[] {
   return server.replica.state
     .members()
     .filter(({ learner }) => !learner)
@@ -60,7 +51,7 @@ export function publishedMembers(server: ServerContext, name: string): Published
 
 /** The published members that can serve, as far as this member knows. None without a quorum. */
 export function servingMembers(
-  server: ServerContext,
+  server: ModeContext,
   name: string,
   { peers }: ReplicaStatus,
 ): PublishedMember[] {
@@ -71,6 +62,23 @@ export function servingMembers(
     const hasLease = replica.state.leaseById(LeaseKind.Member, BigInt(member)) !== undefined;
     return hasLease && peers.find(({ id }) => id === member)?.connected !== false;
   });
+}
+
+/** How long a guess stands. The member that it names may be down too. */
+const GUESS_MS = 5000;
+
+/**
+ * Where a member without a quorum sends clients. It cannot know who serves, but each that does
+ * accepts writes. If there is a majority, it is among the members that this one no longer hears.
+ */
+export function guessServingMember(server: ModeContext, name: string): PublishedMember | undefined {
+  const { replica, quorum } = server;
+  const electionMs = replica.state.option(ELECTION_TIMEOUT_OPTION);
+  const heard = replica.status().peers.filter(({ silentMs = 0 }) => silentMs < 2 * electionMs);
+  const others = publishedMembers(server, name).filter(({ member }) => member !== replica.member);
+  const unheard = others.filter(({ member }) => !heard.some(({ id }) => id === member));
+  const candidates = unheard.length > 0 ? unheard : others;
+  return candidates[Math.floor(quorum.loss.ms / GUESS_MS) % candidates.length];
 }
 
 function publishedMember(

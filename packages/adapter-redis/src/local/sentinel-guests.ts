@@ -4,8 +4,6 @@ import type { ByteString } from '@lockstep/model';
 import { Matcher } from '../wire/glob.ts';
 import type { PushReply } from '../wire/reply.ts';
 
-export const SWITCH_MASTER = '+switch-master';
-
 interface Guest {
   deliver(message: PushReply): void;
 }
@@ -19,17 +17,21 @@ export function guestSubscriptions(guest: Guest): Subscribed {
   return subscribed.get(guest)!;
 }
 
-export function notifyGuests(sessions: Iterable<Guest>, messages: readonly ByteString[]): void {
+export function notifyGuests(
+  sessions: Iterable<Guest>,
+  channel: ByteString,
+  messages: readonly ByteString[],
+): void {
   for (const session of sessions) {
     const own = subscribed.get(session);
     if (own === undefined) continue;
     const matcher = new Matcher();
-    const patterns = [...own.pattern].filter((one) => matcher.matches(one, SWITCH_MASTER));
+    const patterns = [...own.pattern].filter((one) => matcher.matches(one, channel));
     const heads = patterns.map((pattern) => ['pmessage', pattern]);
-    if (own.channel.has(SWITCH_MASTER)) heads.push(['message']);
+    if (own.channel.has(channel)) heads.push(['message']);
     for (const message of messages) {
       for (const head of heads)
-        session.deliver({ kind: 'push', items: [...head, SWITCH_MASTER, message] });
+        session.deliver({ kind: 'push', items: [...head, channel, message] });
     }
   }
 }

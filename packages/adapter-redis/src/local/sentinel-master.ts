@@ -2,9 +2,10 @@ import { type ByteString, type MemberId, NO_MEMBER } from '@lockstep/model';
 import type { ReplicaStatus } from '@lockstep/replica';
 import { type TenantId, tenantsOf } from '@lockstep/tenants';
 import type { ServerContext } from './client-session.ts';
-import { MasterChoice } from './master-choice.ts';
+import { MasterChoice, reachesLeader } from './master-choice.ts';
 import { type PublishedMember, publishedMembers, servingMembers } from './modes.ts';
-import { notifyGuests, SWITCH_MASTER } from './sentinel-guests.ts';
+import { notifyGuests } from './sentinel-guests.ts';
+import { ReplicaEvents } from './sentinel-replicas.ts';
 
 /** Bounds the names remembered for each tenant, because any client may ask for any name. */
 const NAMES_MAX = 64;
@@ -21,24 +22,33 @@ export function masterOf(
   status: ReplicaStatus = server.replica.status(),
 ): PublishedMember | undefined {
   const { leader, member } = status;
-  const { master } = server.masterNews.choice;
+  const { master, isReplaced } = server.masterNews.choice;
   // The leader vouches for another master, even if this member has no connection to that one.
   const isVouched = server.replica.inContact && leader !== NO_MEMBER && leader !== master;
-  const all = (isVouched ? publishedMembers : servingMembers)(
+  const isReported = isReplaced && !server.quorum.isLost;
+  const all = (isVouched || isReported ? publishedMembers : servingMembers)(
     server,
     server.masterPort ?? 'redis',
     status,
   );
   const find = (id: MemberId): PublishedMember | undefined => all.find((one) => one.member === id);
-  return find(master) ?? find(leader) ?? find(member);
+  const hasPeers = status.peers.some(({ connected }) => connected);
+  return find(master) ?? find(leader) ?? (hasPeers ? find(member) : undefined);
 }
 
-/** Publishes +switch-master under the names that clients asked for: Jedis never asks again. */
+const addressOf = ({ host, port }: PublishedMember): ByteString => `${host} ${port}`;
+
+/** Publishes Sentinel's events under the names that clients asked for: Jedis never asks again. */
 export class MasterNews {
   readonly choice = new MasterChoice();
   /** By tenant; 0 for the other clients. */
   readonly #names = new Map<TenantId, Set<ByteString>>();
+  readonly #replicaEvents = new ReplicaEvents();
   #named: PublishedMember | undefined;
+
+  get lastNamed(): PublishedMember | undefined {
+    return this.#named;
+  }
 
   asked(name: ByteString, tenant: TenantId = 0): void {
     const names = this.#names.get(tenant) ?? new Set();
@@ -51,18 +61,39 @@ export class MasterNews {
     const status = server.replica.status();
     this.choice.update(server, status, passedMs);
     const master = masterOf(server, status);
-    if (master === undefined || master.member === this.#named?.member) return;
-    const both = [this.#named ?? master, master].map(({ host, port }) => `${host} ${port}`);
-    this.#named = master;
-    const news = (name: ByteString): ByteString => [name, ...both].join(' ');
+    if (master === undefined) {
+      if (server.quorum.isLost) this.#replicaEvents.forget();
+      return;
+    }
+    // This member stands in during an election. But it may be the one that is cut off, so it does
+    // not call clients away from a master that works.
+    if (master.member !== this.choice.master && !reachesLeader(server, status)) return;
+    if (master.member !== this.#named?.member) {
+      const both = [this.#named ?? master, master].map(addressOf).join(' ');
+      this.#named = master;
+      this.#publish(server, '+switch-master', (name) => `${name} ${both}`);
+    }
+    // Replicas are compared only at beats, because each new connection also calls this.
+    if (passedMs === 0) return;
+    for (const [channel, one] of this.#replicaEvents.next(server, master)) {
+      const replica = `slave ${one.host}:${one.port} ${addressOf(one)}`;
+      this.#publish(server, channel, (name) => `${replica} @ ${name} ${addressOf(master)}`);
+    }
+  }
+
+  #publish(
+    server: ServerContext,
+    channel: ByteString,
+    news: (name: ByteString) => ByteString,
+  ): void {
     const publish = (name: ByteString, tenant?: TenantId): void => {
       for (const channels of server.pubsub.all()) {
-        channels.publish(SWITCH_MASTER, news(name), 'sentinel', tenant);
+        channels.publish(channel, news(name), 'sentinel', tenant);
       }
     };
     publish(server.sentinelName);
     const ofGuests = new Set([server.sentinelName, ...(this.#names.get(GUESTS) ?? [])]);
-    notifyGuests(server.sessions.values(), [...ofGuests].map(news));
+    notifyGuests(server.sessions.values(), channel, [...ofGuests].map(news));
     for (const [tenant, names] of this.#names) {
       if (tenant === GUESTS) continue;
       if (tenant !== 0 && !tenantsOf(server.replica.state).byId(tenant)) this.#names.delete(tenant);

@@ -17,6 +17,7 @@ import { NO_AUTH, tooLarge, tooMany } from '../wire/errors.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
 import { administrationRefusal } from './administration.ts';
 import { asGuest } from './guest-commands.ts';
+import { redirect } from './redirect.ts';
 
 /** Commands that run at once inside MULTI. The session handles EXEC itself. */
 export const RUNS_IN_MULTI: ReadonlySet<string> = new Set([
@@ -131,6 +132,8 @@ function refusal(
         'RESET are allowed in this context',
     );
   }
+  const moved = redirect(session, spec, request);
+  if (moved !== undefined) return moved;
   if (session.multi.open === undefined) return undefined;
   if (spec.name === 'watch') return WATCH_IN_MULTI;
   if (isTenantLogin(session, spec, request)) return TENANT_LOGIN_IN_MULTI;

@@ -6,6 +6,8 @@ import type { Wait } from './wait.ts';
 interface AffectedSession {
   readonly mode: PortMode;
   readonly wait: Wait | undefined;
+  readonly pending: number;
+  readonly connectedMs: number;
   destroy(): void;
 }
 
@@ -16,6 +18,8 @@ export class Outage {
   /** Consecutive beats without service. After a freeze, the first two prove nothing. */
   #beats = 0;
   #wasCutOff = true;
+  /** Since when this member has known that another has replaced it as Sentinel's master. */
+  #replacedMs: number | undefined;
 
   constructor(server: ServerContext, sessions: ReadonlyMap<number, AffectedSession>) {
     this.#server = server;
@@ -23,7 +27,7 @@ export class Outage {
   }
 
   beat(): void {
-    const { replica } = this.#server;
+    const { replica, masterNews, clock, tracking } = this.#server;
     const isLost = failsHealthChecks(this.#server, 'standalone');
     const isCutOff = isLost && replica.joined !== false;
     const isNew = isCutOff && !this.#wasCutOff;
@@ -31,13 +35,27 @@ export class Outage {
     const stalledMs = replica.stalledMs ?? replica.status().stalledMs;
     this.#beats = replica.inContact && !stalledMs ? 0 : this.#beats + 1;
     const isStalled = this.#beats > 2 || isCutOff;
-    // Sentinel clients look for the new master only when their connection closes.
+    if (isStalled && masterNews.choice.isReplaced) this.#replacedMs ??= clock.monotonicMs();
+    else this.#replacedMs = undefined;
+    if (isNew) {
+      // No more invalidations will come, so clients must not trust their caches.
+      tracking.changedAll();
+      tracking.flush();
+    }
+    // Most Sentinel clients look for another master, replica or Sentinel only after a close.
     const hasSentinels = isNew && publishedMembers(this.#server, 'redis-sentinel').length > 0;
     for (const session of this.#sessions.values()) {
       const { wait } = session;
       if ((isStalled || wait?.isRequeued) && wait?.isOverdue) wait.end('overdue');
       else if (isCutOff) wait?.end('cut off');
-      if (hasSentinels && session.mode === 'standalone') session.destroy();
+      if ((hasSentinels && session.mode !== 'cluster') || this.#waitsAtOldMaster(session))
+        session.destroy();
     }
+  }
+
+  /** A client that has connected again does not use Sentinel, so it is not closed twice. */
+  #waitsAtOldMaster(session: AffectedSession): boolean {
+    if (this.#replacedMs === undefined || session.mode !== 'standalone') return false;
+    return session.pending > 0 && session.connectedMs < this.#replacedMs;
   }
 }

@@ -42,6 +42,7 @@ import { PubSub } from '../local/pubsub.ts';
 import { QuorumWatch } from '../local/quorum-watch.ts';
 import { MasterNews } from '../local/sentinel-master.ts';
 import { initialSettings } from '../local/settings.ts';
+import { SlotMap } from '../local/slot-map.ts';
 import { TrackingTable } from '../local/tracking.ts';
 import { WatchTable } from '../local/watch-registry.ts';
 import { encodeEndConnection } from '../procedures/encoding.ts';
@@ -81,6 +82,7 @@ export interface RedisServerSettings {
   readonly sentinelName?: ByteString;
   readonly sentinelNoAuth?: boolean | undefined;
   readonly masterPort?: ServerContext['masterPort'];
+  readonly hasMixedTls?: ServerContext['hasMixedTls'];
   readonly clientsMax: number;
   /** Receives the redis.log output of scripts that this member's clients run. */
   readonly log: (level: number, text: string) => void;
@@ -170,7 +172,9 @@ export class RedisServer implements EventSink {
       sentinelName,
       sentinelNoAuth: options.sentinelNoAuth,
       masterPort: options.masterPort,
+      hasMixedTls: options.hasMixedTls,
       masterNews: new MasterNews(),
+      slotMap: new SlotMap(),
       quorum: new QuorumWatch(replica, clock),
       startedMs: clock.monotonicMs(),
       runId: randomHex(random, 20),
@@ -455,6 +459,7 @@ export class RedisServer implements EventSink {
   /** A new incarnation closes the connections that have lost something with the old one. */
   changed(): void {
     this.context.masterNews.changed(this.context);
+    this.context.slotMap.changed(this.context);
     const { incarnation } = this.context.replica;
     if (incarnation === this.#incarnation) return;
     this.#incarnation = incarnation;

@@ -1,0 +1,41 @@
+// Every member serves every key, so the Cluster port redirects only when it has lost its quorum.
+// Redis answers CLUSTERDOWN then, but Lettuce and go-redis look for another node only after MOVED.
+import { resolveCommand } from '../commands/command-table.ts';
+import type { ClientSession, SessionCommand } from '../local/client-session.ts';
+import { keysOf } from '../state/command-keys.ts';
+import type { Request } from '../wire/codec.ts';
+import { NO_LEADER } from '../wire/errors.ts';
+import { keySlot } from '../wire/key-slot.ts';
+import { type ErrorReply, error } from '../wire/reply.ts';
+
+/**
+ * For each connection. Two members without a quorum may name each other, and rueidis follows any
+ * number of redirects. CLUSTERDOWN ends that loop.
+ */
+const REDIRECTS_PER_SECOND = 16;
+
+const recent = new WeakMap<ClientSession, { readonly second: number; readonly count: number }>();
+
+/** The reply that sends a command to another member, or undefined if the command runs here. */
+export function redirect(
+  session: ClientSession,
+  spec: SessionCommand,
+  request: Request,
+): ErrorReply | undefined {
+  const { server } = session;
+  if (session.mode !== 'cluster' || !server.quorum.isLost) return undefined;
+  const { member, state } = server.replica;
+  const key = keysOf(spec, request.argv(), (argv) => resolveCommand(argv, state.featureLevel))?.[0];
+  const master = server.slotMap.shard(server)?.master;
+  if (key === undefined || master === undefined || master.member === member) return undefined;
+  if (countRedirect(session) > REDIRECTS_PER_SECOND) return NO_LEADER;
+  return error(`MOVED ${keySlot(key)} ${master.host}:${master.port}`);
+}
+
+function countRedirect(session: ClientSession): number {
+  const second = Math.floor(session.server.clock.monotonicMs() / 1000);
+  const before = recent.get(session);
+  const count = before?.second === second ? before.count + 1 : 1;
+  recent.set(session, { second, count });
+  return count;
+}
