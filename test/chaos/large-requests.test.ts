@@ -9,7 +9,7 @@ import { freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { encodeBatch, expectBatch, inMulti } from '../support/redis-batch.ts';
 import { isLong } from '../support/rounds.ts';
-import { pass } from '../support/until.ts';
+import { pass, until } from '../support/until.ts';
 import { PeerNetwork } from './peer-network.ts';
 
 const LEASE_MS = 10_000;
@@ -55,6 +55,8 @@ async function expectNoLoss(work: () => Promise<void>): Promise<void> {
     work().finally(() => (isOver = true)),
   ]);
   expect((await leader.status())!.self, leader.output).toMatchObject({ role: 'leader', term });
+  // A client that is between two members learns only at the next one whether its session lives.
+  await until(() => sessions.connected + sessions.lost === 3, LEASE_MS);
   expect({ lost: sessions.lost, connected: sessions.connected }).toEqual({ lost: 0, connected: 3 });
   expect(new Set(await cluster.stateHashes()).size).toBe(1);
 }
