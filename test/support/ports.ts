@@ -10,8 +10,11 @@ import { join } from 'node:path';
 const FIRST = 20_000;
 const LAST = 31_999;
 
-/** One file per port, naming the process that has it: tests run in several processes at once. */
-const CLAIMS = join(tmpdir(), 'lockstep-ports');
+/**
+ * One file per port, naming the process that has it: tests run in several processes at once.
+ * Each user has a folder, because another user's is not writable.
+ */
+const CLAIMS = join(tmpdir(), `lockstep-ports-${process.getuid?.() ?? ''}`);
 
 /** Claimed by this process; a port is never given twice, so that late sockets meet nobody new. */
 const claimed = new Set<number>();
