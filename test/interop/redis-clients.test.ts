@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Redis, Cluster as RedisCluster } from 'ioredis';
 import { createClient, createCluster, createSentinel } from 'redis';
@@ -117,7 +118,7 @@ describe.each([1, 2, 3])('client libraries at member %i', (member) => {
   });
 
   it.runIf(existsSync(python) || required)('redis-py: Lock', async () => {
-    const program = new URL('./redis/lock.py', import.meta.url).pathname;
+    const program = fileURLToPath(new URL('./redis/lock.py', import.meta.url));
     const args = [program, first.host, String(first.port), second.host, String(second.port)];
     const { stdout } = await promisify(execFile)(python, args);
     expect(stdout.trim()).toBe('ok');
@@ -155,7 +156,7 @@ describe('ports that look like a Sentinel and like Redis Cluster', () => {
   });
 
   it.runIf(existsSync(python) || required)('serve redis-py', async () => {
-    const program = new URL('./redis/faces.py', import.meta.url).pathname;
+    const program = fileURLToPath(new URL('./redis/faces.py', import.meta.url));
     const ports = [sentinels, members].map((all) => all.map(({ port }) => port).join());
     const { stdout } = await promisify(execFile)(python, [program, ...ports]);
     expect(stdout.trim()).toBe('ok');

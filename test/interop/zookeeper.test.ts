@@ -1,6 +1,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { stripVTControlCharacters } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -92,7 +93,7 @@ const KAZOOS = [
 describe.each(KAZOOS)('kazoo, $name', ({ python, at }) => {
   const isMissing = skipUnless(python === PYTHON ? hasKazoo : existsSync(python));
   test.skipIf(isMissing)('locks, elections, barriers, queues and watchers work', async () => {
-    const recipes = new URL('./zookeeper/recipes.py', import.meta.url).pathname;
+    const recipes = fileURLToPath(new URL('./zookeeper/recipes.py', import.meta.url));
     const hosts = at === undefined ? addresses.join(',') : addresses[at]!;
     const run = await runProgram(python, [recipes, hosts, TAG]);
     expect(run.output.trim().split('\n'), run.errors).toEqual([

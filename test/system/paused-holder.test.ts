@@ -1,10 +1,13 @@
 import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { isLong } from '../support/rounds.ts';
 
 it('a holder paused past its lease is refused by every resource that is guarded', async () => {
-  const program = new URL('../../packages/fencing/examples/main.ts', import.meta.url).pathname;
+  const program = fileURLToPath(
+    new URL('../../packages/fencing/examples/main.ts', import.meta.url),
+  );
   const quick = ['file', 'HTTP', 'SQLite', 'PostgreSQL', 'Lockstep'];
   const chosen = isLong ? [...quick, 'Redis', 'MySQL', 'S3', 'Kafka'] : quick;
   const args = ['--import', 'tsx', program, 'paused-holder', ...chosen];
