@@ -426,7 +426,8 @@ class Machine extends StoreReader implements StateMachine {
       const command = joinParts(this.#tx, origin, lastPart);
       this.#tx.commit();
       // The leader could check only the heads of the parts.
-      return command && this.knows(command) ? command : undefined;
+      const isAllowed = command && this.knows(command) && this.levelWanted(command) === 0;
+      return isAllowed ? command : undefined;
     } catch (error) {
       if (error instanceof BinaryFormatError) return undefined;
       throw error;
