@@ -50,6 +50,12 @@ const PROTECTIONS: Readonly<Record<string, Weakens>> = {
   'tls-min-version': (variable, asked) => variable.toUpperCase() < asked.toUpperCase(),
 };
 
+/** A certificate must fit the CA. So where the file's CA stays, so do its certificate and key. */
+const FITTED_TO: Readonly<Record<string, readonly string[]>> = {
+  'trusted-ca-file': ['cert-file', 'key-file'],
+  'peer-trusted-ca-file': ['peer-cert-file', 'peer-key-file'],
+};
+
 /** The environment without the `ETCD_*` variables that would weaken etcd's file. */
 export function withoutStaleVariables(
   environment: Values,
@@ -66,6 +72,12 @@ export function withoutStaleVariables(
       `${name} has no effect, as on etcd: it could admit clients that the configuration file ` +
         `keeps out. Remove the variable, or change ${key} in the file.`,
     );
+    for (const fitted of FITTED_TO[key] ?? []) {
+      const other = etcdVariableOf(fitted);
+      if (!file[fitted] || !kept[other]) continue;
+      delete kept[other];
+      say(`${other} has no effect either. Change ${fitted} in the file together with ${key}.`);
+    }
   }
   return kept;
 }

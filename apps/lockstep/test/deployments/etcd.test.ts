@@ -326,6 +326,13 @@ it.each([
   expect(warnings).toContain(`${variables.split('=')[0]} has no effect`);
 });
 
+it.each(['ETCD_', 'ETCD_PEER_'])("the file's CA is not mixed with %sCERT_FILE", (prefix) => {
+  const variables = ['TRUSTED_CA', 'CERT', 'KEY'].map((name) => `${prefix}${name}_FILE=/new.pem`);
+  const { settings, warnings } = start({ ...SECURED_FILE, variables: variables.join(' ') });
+  expect(settings).toEqual(start(SECURED_FILE).settings);
+  expect(warnings).toContain(`${prefix}CERT_FILE has no effect either`);
+});
+
 it('a variable that weakens no protection of the file still takes precedence', () => {
   const variables = 'ETCD_LISTEN_CLIENT_URLS=https://10.0.0.9:2379,http://127.0.0.1:2479';
   expect(start({ ...SECURED_FILE, variables }).etcd).toBe('tls:10.0.0.9:2379 127.0.0.1:2479');
