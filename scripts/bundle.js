@@ -46,15 +46,14 @@ function urlAtRunTime(root, path) {
 const inPlace = (root, edit) => ({
   name: 'in place',
   async setup(bundler) {
-    const { ASSIGNED_FIELDS, rewrite } = await import('./rewrites.js');
-    bundler.initialOptions.tsconfigRaw = ASSIGNED_FIELDS;
+    const { rewrite } = await import('./rewrites.js');
     bundler.onLoad({ filter: /\.js$/, namespace: 'file' }, ({ path }) => {
       const edited = edit(path, readFileSync(path, 'utf8'));
       const name = inClone(root, path);
       const isOurs = !name.includes('node_modules/');
       const source = isOurs ? rewrite(edited, name) : edited;
       const contents = source.replaceAll('import.meta.url', `${urlAtRunTime(root, path)}.href`);
-      return { contents, loader: isOurs ? 'ts' : 'js' };
+      return { contents };
     });
     const outside = new RegExp(`^(${[...UNBUNDLED, ...LOADED_LATER].join('|')})(/|$)`);
     bundler.onResolve({ filter: outside }, ({ path, importer }) => ({

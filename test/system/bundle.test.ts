@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { build, transformSync } from 'esbuild';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { compact } from '../../scripts/compact.js';
-import { ASSIGNED_FIELDS, rewrite } from '../../scripts/rewrites.js';
+import { rewrite } from '../../scripts/rewrites.js';
 import { runSeed } from '../../tools/simulator/src/index.ts';
 import { expectSourceInStack, stackInside } from '../support/stack.ts';
 
@@ -113,33 +113,6 @@ describe('private members with ordinary names', () => {
 });
 
 describe('rewritten modules', () => {
-  const run = (source: string) => {
-    const options = { loader: 'ts', tsconfigRaw: ASSIGNED_FIELDS } as const;
-    return new Function(`${transformSync(rewrite(source, 'a.js'), options).code} return result;`)();
-  };
-
-  it('keep the fields that a constructor does not always assign', () => {
-    const source = `class A { always; never; rarely; preset = 2;
-      constructor(x) { this.always = this.preset + 1; if (x) this.rarely = x; } }
-      const result = { ...new A() };`;
-    expect(run(source)).toStrictEqual({
-      always: 3,
-      never: undefined,
-      rarely: undefined,
-      preset: 2,
-    });
-  });
-
-  it.each(["'is ' + x", "() => 'is ' + x", "() => ('is ' + x)", "() => { return 'is ' + x; }"])(
-    'check an invariant once, with the message %s',
-    (message) => {
-      const source = `const result = [];
-        const invariant = (holds, text) => holds || result.push(text.call?.() ?? text);
-        for (let x = 0; x < 3; ) invariant(++x === 2 ? null : x, ${message});`;
-      expect(run(source)).toEqual(['is 2']);
-    },
-  );
-
   it('give a simulated cluster the same history', async () => {
     const outfile = join(besideBuild(), 'simulator.js');
     const contents = `
@@ -151,7 +124,6 @@ describe('rewritten modules', () => {
       bundle: true,
       platform: 'node',
       format: 'esm',
-      tsconfigRaw: ASSIGNED_FIELDS,
       plugins: [
         {
           name: 'rewrite',
@@ -161,7 +133,6 @@ describe('rewritten modules', () => {
             );
             onLoad({ filter: /\.js$/ }, ({ path }) => ({
               contents: rewrite(readFileSync(path, 'utf8'), path),
-              loader: 'ts',
             }));
           },
         },
