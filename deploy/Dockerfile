@@ -1,12 +1,12 @@
 # Build from the repository's root: docker build -f deploy/Dockerfile -t lockstep-server .
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY . .
 # A release supplies its tarball instead of the source.
 RUN [ -f lockstep-server-packed.tgz ] || { npm ci --ignore-scripts --no-audit --no-fund && npm pack --silent; }
 RUN npm install --global --offline --prefix /opt/lockstep ./lockstep-server-*.tgz
 
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 COPY --from=build /opt/lockstep /opt/lockstep
 RUN install -d -o 1000 -g 1000 -m 0700 /var/lib/lockstep
 ENV PATH=/opt/lockstep/bin:$PATH

@@ -31,7 +31,7 @@ export async function importBase(buildah, base) {
   const container = await buildah('from', 'scratch');
   await buildah('add', container, resolve(base), '/');
   await buildah('config', '--env', 'PATH=/usr/local/bin:/usr/sbin:/usr/bin', container);
-  await buildah('commit', '--rm', container, 'docker.io/library/node:24-bookworm-slim');
+  await buildah('commit', '--rm', container, 'docker.io/library/node:26-bookworm-slim');
 }
 
 /**

@@ -1,4 +1,4 @@
-const REFERENCE_MAJOR = 24;
+const REFERENCE_MAJOR = 26;
 
 /** Members run on the same Node.js as the benchmark, and their speed depends on its version. */
 export function printRuntime(): void {

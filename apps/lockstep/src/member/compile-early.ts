@@ -1,17 +1,22 @@
 import { setFlagsFromString } from 'node:v8';
 
+/** The cheap middle tier, Maglev, comes early, so the costly top tier can wait. */
+const EARLY_MAGLEV: readonly string[] = [
+  '--invocation-count-for-maglev=50',
+  '--minimum-invocations-after-ic-update=30',
+  '--invocation-count-for-turbofan=10000',
+];
+
 /** By V8 version, because the flags differ and V8 prints an error for an unknown one. */
 const FLAGS: Readonly<Record<string, readonly string[]>> = {
   // Node.js 20
   '11.3': ['--interrupt-budget=8000'],
   // Node.js 22
   '12.4': ['--invocation-count-for-turbofan=400', '--minimum-invocations-after-ic-update=100'],
-  // Node.js 24. Its cheap middle tier, Maglev, comes early, so the costly top tier can wait.
-  '13.6': [
-    '--invocation-count-for-maglev=50',
-    '--minimum-invocations-after-ic-update=30',
-    '--invocation-count-for-turbofan=10000',
-  ],
+  // Node.js 24
+  '13.6': EARLY_MAGLEV,
+  // Node.js 26
+  '14.6': EARLY_MAGLEV,
 };
 
 /**
