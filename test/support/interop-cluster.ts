@@ -3,7 +3,7 @@ import { afterAll } from 'vitest';
 import { Cluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
 import { rounds } from './rounds.ts';
-import { until } from './until.ts';
+import { setOption } from './set-option.ts';
 
 export interface InteropPorts {
   readonly redis: readonly number[];
@@ -68,8 +68,5 @@ async function start(): Promise<InteropPorts> {
 /** As the real ZooKeepers that the cluster is compared with; possible once the members have agreed
  * on the feature level. */
 async function enforceQuotas(cluster: Cluster): Promise<void> {
-  const url = `http://127.0.0.1:${cluster.members[0]!.ports.admin}/options`;
-  const body = JSON.stringify({ name: 'zookeeper-enforce-quota', value: true });
-  const headers = { 'content-type': 'application/json' };
-  await until(async () => (await fetch(url, { method: 'POST', headers, body })).ok, 60_000);
+  await setOption(cluster, 'zookeeper-enforce-quota', true);
 }

@@ -5,6 +5,7 @@ import type { Member } from '../support/cluster.ts';
 import { FaultyCluster } from '../support/faulty-cluster.ts';
 import { askOnce, CLOSED, RawClient } from '../support/redis.ts';
 import { isLong } from '../support/rounds.ts';
+import { setOption } from '../support/set-option.ts';
 import { transferLeader } from '../support/transfer-leader.ts';
 
 const ASK_MASTER = ['SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster'];
@@ -59,7 +60,16 @@ it.runIf(isLong)(
   },
 );
 
+it('names no replica by default, and every Sentinel has the role sentinel', async () => {
+  for (const member of faulty.cluster.members) {
+    await poll(() => askOnce(faulty.sentinelPort(member), ...ASK_MASTER)).toHaveLength(2);
+    expect(await replicasAt(member)).toEqual([]);
+    expect(await askOnce(faulty.sentinelPort(member), 'ROLE')).toContain('sentinel');
+  }
+});
+
 it('names replicas that pass a check of their role, but names none to Redisson', async () => {
+  await setOption(faulty.cluster, 'redis-sentinel-replicas', true);
   const first = faulty.cluster.members[0]!;
   await poll(() => replicasAt(first)).toHaveLength(2);
   const roles = async () =>
@@ -78,6 +88,7 @@ it('names replicas that pass a check of their role, but names none to Redisson',
 });
 
 it('a follower that is cut off keeps a slot map, and is no replica until it returns', async () => {
+  await setOption(faulty.cluster, 'redis-sentinel-replicas', true);
   const leader = await faulty.cluster.leader();
   const follower = faulty.others(leader)[0]!;
   const port = faulty.sentinelPort(follower);

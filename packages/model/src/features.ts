@@ -122,7 +122,7 @@ export const FEATURES = {
   replacedValues: [9, 'A late overwrite that gives way to a newer one leaves no hole.'],
   unchangedWrites: [9, 'A write that leaves a tracked key as it was is not recorded.'],
   expectedBackup: [9, 'The option `backup-expected`.'],
-  redisSentinelReplicas: [9, "Sentinel names the other members' Sentinel ports as replicas."],
+  redisSentinelReplicas: [9, 'The option `redis-sentinel-replicas`.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

@@ -1,8 +1,10 @@
 // Lockstep and Redis as three nodes, each with a Sentinel port and a Cluster port.
 import assert from 'node:assert';
+import { SINCE } from '@lockstep/model/internal';
 import { type Fault, FaultyCluster } from '../../support/faulty-cluster.ts';
 import * as original from '../../support/originals.ts';
 import { askOnce } from '../../support/redis.ts';
+import { setOption } from '../../support/set-option.ts';
 import { transferLeader } from '../../support/transfer-leader.ts';
 import { until } from '../../support/until.ts';
 import { NODES, Nodes, PROXY, portForEach } from '../holders/nodes.ts';
@@ -23,6 +25,8 @@ export interface Deployment {
 export async function deployLockstep(main?: string): Promise<Deployment> {
   const faulty = await FaultyCluster.start(main);
   const leader = await faulty.cluster.leader();
+  if ((await leader.status())!.self.featureLevel >= SINCE.redisSentinelReplicas)
+    await setOption(faulty.cluster, 'redis-sentinel-replicas', true);
   const members = [leader, ...faulty.others(leader)];
   return {
     ports: {

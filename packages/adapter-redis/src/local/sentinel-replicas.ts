@@ -4,8 +4,8 @@
 // and the Redis port must report `master` at every member: balancers and plain clients check that
 // before they write.
 import type { MemberId } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import { isForwarding } from '../state/forwarding.ts';
+import { sentinelReplicas } from '../state/sentinel-options.ts';
 import { type ModeContext, type PublishedMember, servingMembers } from './modes.ts';
 
 /** Lettuce ignores events for 5 s after one that it has acted on. */
@@ -13,7 +13,7 @@ const REPEAT_MS = 6000;
 
 /** During a cut-over the old server has the data, and the Sentinel port does not forward. */
 export const namesReplicas = ({ replica: { state }, hasMixedTls }: ModeContext): boolean =>
-  state.featureLevel >= SINCE.redisSentinelReplicas && !hasMixedTls && !isForwarding(state);
+  state.option(sentinelReplicas) && !hasMixedTls && !isForwarding(state);
 
 /** A member that is down is left out, so that no client has to understand its flags. */
 export function replicasOf(server: ModeContext, master: PublishedMember): PublishedMember[] {

@@ -35,6 +35,7 @@ import { connectionLease, sessionLockTtl } from '../state/lock-session.ts';
 import { redisPlaces } from '../state/locks/bridge.ts';
 import { lockPrefixes } from '../state/locks/value-use.ts';
 import { notifyKeyspaceEvents, REDIS_PROTOCOL } from '../state/notification.ts';
+import { sentinelReplicas } from '../state/sentinel-options.ts';
 import {
   announceSubscriptions,
   endSubscriptions,
@@ -250,6 +251,7 @@ export const redisExtension: Extension = {
     keepAlive,
     futureTokens,
     lockPrefixes,
+    sentinelReplicas,
   ],
   places: redisPlaces,
   settings: settingReaders,
