@@ -2,8 +2,8 @@ import { SINCE } from '@lockstep/model/internal';
 import type { ClusterOption } from '@lockstep/state-machine';
 
 /**
- * Off by default, because it changes what working programs see. Some check that a Sentinel's ROLE is
- * `sentinel`, and a client that only prefers replicas would come to depend on every member.
+ * Off by default, because it changes what working programs see. Some check that a Sentinel's ROLE
+ * is `sentinel`, and a client that only prefers replicas would come to depend on every member.
  */
 export const sentinelReplicas: ClusterOption<boolean> = {
   name: 'redis-sentinel-replicas',
