@@ -106,12 +106,17 @@ describe('the scan index', () => {
   });
 });
 
-it('KEYS names SCAN where it would hold up others', async () => {
-  const { client } = await connected();
+it.each([
+  [8, 'reads 60000 keys: use SCAN'],
+  [9, '*6\r\n'],
+])('at level %i, KEYS over 60,000 keys answers %j', async (featureLevel, reply) => {
+  const { client } = await connected({}, undefined, featureLevel);
   for (let i = 0; i < 6; i++) {
     const pairs = Array.from({ length: 10_000 }, (_, n) => [`${i}:${n}`, 'x']).flat();
     expect(await client.call('MSET', ...pairs)).toBe('+OK\r\n');
   }
-  expect(await client.call('KEYS', '*:77')).toContain('reads 60000 keys: use SCAN');
+  expect(await client.call('KEYS', '*:77')).toContain(reply);
+  const script = "return redis.call('KEYS', '*:77')";
+  expect(await client.call('EVAL', script, '0')).toContain('reads 60000 keys: use SCAN');
   expect(await client.call('KEYS', '3:77')).toBe('*1\r\n$4\r\n3:77\r\n');
 });

@@ -10,10 +10,10 @@ it('follows a sink whose `idle` changes, and serves background sinks in order', 
   expect(subscribers.listening).toBe(false);
   sink.idle = false;
   expect(subscribers.listening).toBe(true);
-  subscribers.transaction({} as never);
+  subscribers.transaction({ events: [] } as never);
   remove();
   expect(subscribers.listening).toBe(false);
-  subscribers.transaction({} as never);
+  subscribers.transaction({ events: [] } as never);
   subscribers.skipped(1, 2);
   expect(seen).toEqual(['first', 'plain', 'first', 'skipped']);
 });
@@ -23,6 +23,6 @@ it('calls the handler that a sink has now', () => {
   const sink = { transaction: () => seen.push('old'), skipped() {} };
   subscribers.add(sink);
   sink.transaction = () => seen.push('new');
-  subscribers.transaction({} as never);
+  subscribers.transaction({ events: [] } as never);
   expect(seen).toEqual(['new']);
 });
