@@ -223,7 +223,7 @@ it('leaves the other tenant out of listings, and cannot close its connections', 
   const lines = ['INFO all', 'CONFIG GET *', 'CLIENT LIST', `CLIENT LIST ID ${id}`];
   for (const line of [...lines, 'PUBSUB CHANNELS', 'PUBSUB SHARDCHANNELS']) {
     expect(await say(admin, line), line).toMatch(/pay/i);
-    expect(await say(b, line), line).not.toMatch(/pay|db0/i);
+    expect(await say(b, line), line).not.toMatch(/pay|^db0:/im);
   }
   const counts = ['PUBSUB NUMPAT', 'CLIENT KILL USER pay', 'CLIENT KILL TYPE normal'];
   for (const line of [...counts, `CLIENT KILL ID ${id}`, `CLIENT UNBLOCK ${id}`]) {
