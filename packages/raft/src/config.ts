@@ -15,7 +15,14 @@ export function dataBytes(data: Uint8Array): number {
 
 /** Refuses settings under which the algorithm cannot work; a programmer error, so it throws. */
 export function validateConfig(config: RaftConfig): void {
-  invariant(config.id !== NO_MEMBER && Number.isSafeInteger(config.id), `member id ${config.id}`);
+  invariant(
+    config.id !== NO_MEMBER && Number.isSafeInteger(config.id),
+    `member id ${config.id} must be an integer other than 0`,
+  );
+  invariant(
+    typeof config.log?.initialState === 'function',
+    'log must be a LogReader, such as a MemoryLog',
+  );
   positive('incarnation', config.incarnation);
   positive('heartbeatTicks', config.heartbeatTicks);
   // A follower must be able to miss a heartbeat without calling an election (Raft §5.6).

@@ -218,8 +218,10 @@ export interface Ready {
   readonly snapshotsNeeded: readonly MemberId[];
 }
 
+/** All settings of a member. `createRaft` takes `RaftOptions`, in which most have a default. */
 export interface RaftConfig {
   readonly id: MemberId;
+  /** Counts this member's starts, from 1, so that answers to an earlier process are ignored. */
   readonly incarnation: Incarnation;
   /** A timeout is drawn from electionTicks … 2 × electionTicks − 1. */
   readonly electionTicks: number;

@@ -3,6 +3,7 @@ import { NONE } from '@lockstep/model/internal';
 import { entryBytes } from './config.ts';
 import type { Entry, LogReader, SnapshotMeta } from './contract.ts';
 import { EntryType } from './contract.ts';
+import { RULES } from './rules.ts';
 import { Tail } from './tail.ts';
 
 export type EntriesOrReason = readonly Entry[] | 'compacted' | 'pending';
@@ -34,8 +35,14 @@ export class RaftLog {
     this.#last = reader.lastIndex();
     this.#tail = new Tail(this.#last + 1);
     const first = reader.firstIndex();
-    invariant(applied <= this.#last, `applied ${applied} is ahead of the log (${this.#last})`);
-    invariant(applied >= first - 1, `log begins at ${first}, applied is only ${applied}`);
+    invariant(
+      applied <= this.#last,
+      `applied ${applied} is ahead of the log (${this.#last}): ${RULES.restart}`,
+    );
+    invariant(
+      applied >= first - 1,
+      `log begins at ${first}, applied is only ${applied}: ${RULES.restart}`,
+    );
     this.#applied = applied;
     // The commit index on disk is a hint; what was applied was committed in any case.
     this.#commit = Math.min(Math.max(commitHint, applied), this.#last);
@@ -77,7 +84,10 @@ export class RaftLog {
 
   get lastTerm(): Term {
     const term = this.term(this.#last);
-    invariant(term !== undefined, () => `term of the last entry ${this.#last} is unknown`);
+    invariant(
+      term !== undefined,
+      () => `term of the last entry ${this.#last} is unknown: ${RULES.storeFirst}`,
+    );
     return term;
   }
 
@@ -131,8 +141,14 @@ export class RaftLog {
   }
 
   appliedTo(index: Index): void {
-    invariant(index >= this.#applied, () => `applied goes back from ${this.#applied} to ${index}`);
-    invariant(index <= this.#commit, () => `applied ${index} is ahead of commit ${this.#commit}`);
+    invariant(
+      index >= this.#applied,
+      () => `applied goes back from ${this.#applied} to ${index}: ${RULES.appliedTo}`,
+    );
+    invariant(
+      index <= this.#commit,
+      () => `applied ${index} is ahead of commit ${this.#commit}: ${RULES.appliedTo}`,
+    );
     this.#applied = index;
   }
 
@@ -225,7 +241,10 @@ export class RaftLog {
   /** Continues this log after the installed snapshot if it matches, and restarts it otherwise. */
   install(meta: SnapshotMeta): void {
     const { index } = meta;
-    invariant(index > this.#applied, () => `snapshot ${index} ≤ applied ${this.#applied}`);
+    invariant(
+      index > this.#applied,
+      () => `snapshot ${index} ≤ applied ${this.#applied}: ${RULES.newerSnapshot}`,
+    );
     if (this.term(index) === meta.term) probe('log goes on behind a snapshot');
     else {
       invariant(index > this.#commit, () => `snapshot ${index} ≤ commit ${this.#commit}`);
@@ -249,7 +268,10 @@ export class RaftLog {
     while (lo <= this.#commit) {
       const page = this.slice(lo, this.#commit + 1, SCAN_BYTES, Number.MAX_SAFE_INTEGER);
       if (page === 'pending') return 'pending';
-      invariant(page !== 'compacted', () => `entry ${lo} is compacted before it is applied`);
+      invariant(
+        page !== 'compacted',
+        () => `entry ${lo} is compacted before it is applied: ${RULES.compactApplied}`,
+      );
       for (const entry of page) if (entry.type === EntryType.Configuration) return true;
       lo += page.length;
     }
@@ -260,6 +282,9 @@ export class RaftLog {
 /** A reader may return more than asked but never something else. */
 function checkEntries(found: EntriesOrReason, lo: Index, hi: Index): EntriesOrReason {
   if (typeof found === 'string') return found;
-  invariant(found[0]?.index === lo, () => `asked for ${lo}, log gave ${found[0]?.index}`);
+  invariant(
+    found[0]?.index === lo,
+    () => `asked for ${lo}, log gave ${found[0]?.index}: ${RULES.storeFirst}`,
+  );
   return found.length > hi - lo ? found.slice(0, hi - lo) : found;
 }

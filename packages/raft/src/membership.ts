@@ -1,6 +1,7 @@
 import { invariant, type MemberId } from '@lockstep/model';
 import { describeConfiguration, isWellFormed, kindOfChange } from './configuration-change.ts';
 import type { Configuration } from './contract.ts';
+import { RULES } from './rules.ts';
 
 /**
  * The current configuration. It is a pure function of the applied index: it changes only when the
@@ -30,7 +31,9 @@ export class Membership {
     const from = this.#configuration;
     invariant(
       kindOfChange(from, next) !== undefined,
-      () => `no step from ${describeConfiguration(from)} to ${describeConfiguration(next)}`,
+      () =>
+        `no step from ${describeConfiguration(from)} to ${describeConfiguration(next)}: ` +
+        RULES.oneChange,
     );
     this.#take(next);
   }
@@ -39,7 +42,7 @@ export class Membership {
   restore(configuration: Configuration): void {
     invariant(
       isWellFormed(configuration),
-      () => `malformed: ${describeConfiguration(configuration)}`,
+      () => `malformed: ${describeConfiguration(configuration)}: ${RULES.configuration}`,
     );
     this.#take(configuration);
   }

@@ -25,13 +25,15 @@ import {
   tickLeader,
 } from './leader.ts';
 import { commitNoticed } from './notice.ts';
+import { type RaftOptions, withDefaults } from './options.ts';
 import { Readiness } from './ready.ts';
+import { RULES } from './rules.ts';
 import { step } from './step.ts';
 import { beginTransfer, forwardTransfer } from './transfer.ts';
 
 /** Creates a member from its log. It starts as a follower (Raft §5.2). */
-export function createRaft(config: RaftConfig): RecoveringRaft {
-  return new Member(config);
+export function createRaft(options: RaftOptions): RecoveringRaft {
+  return new Member(withDefaults(options));
 }
 
 /** Checks arguments and dispatches to the current role. */
@@ -120,7 +122,10 @@ class Member implements RecoveringRaft {
 
   readIndex(context: ReadContext): void {
     const core = this.#core;
-    invariant(context.member === core.id, () => `read context of member ${context.member}`);
+    invariant(
+      context.member === core.id,
+      () => `read context of member ${context.member}: ${RULES.readContext}`,
+    );
     if (core.leadership !== undefined) readOnLeader(core, core.leadership, context, core.id);
     else forwardRead(core, context);
   }
@@ -138,7 +143,7 @@ class Member implements RecoveringRaft {
   leaderLinkLost(ticks: number): void {
     const core = this.#core;
     if (core.role !== 'follower' || core.leader === NO_MEMBER) return;
-    invariant(ticks > 0, `leaderLinkLost within ${ticks} ticks`);
+    invariant(ticks > 0, `leaderLinkLost within ${ticks} ticks: ticks must be positive`);
     core.leaderSuspect = true;
     core.hasteTicks = ticks;
     const soon = core.electionElapsed + 1 + (core.config.random() % ticks);
@@ -186,7 +191,9 @@ class Member implements RecoveringRaft {
       const held = log.term(meta.index);
       invariant(
         held === meta.term,
-        () => `leader installs ${meta.index} of term ${meta.term}, its log has term ${held}`,
+        () =>
+          `leader installs ${meta.index} of term ${meta.term}, its log has term ${held}: ` +
+          RULES.leaderSnapshot,
       );
     } else if (core.role !== 'follower') becomeFollower(core, core.term, NO_MEMBER);
     installSnapshot(core, meta);
@@ -199,7 +206,10 @@ class Member implements RecoveringRaft {
   abstainThrough(term: Term): void {
     const core = this.#core;
     const { role, leader } = core;
-    invariant(role === 'follower' && leader === NO_MEMBER, `${role} of ${leader} abstains`);
+    invariant(
+      role === 'follower' && leader === NO_MEMBER,
+      `${role} of ${leader} abstains: ${RULES.recoverFirst}`,
+    );
     core.enterTerm(term);
     // A vote for itself refuses every candidate, and elects no one: a campaign begins a new term.
     if (core.vote === NO_MEMBER) core.voteFor(core.id);
@@ -208,7 +218,10 @@ class Member implements RecoveringRaft {
   restore(entries: readonly Entry[]): void {
     const { log, term, role, leader } = this.#core;
     const last = entries.at(-1)?.term ?? 0;
-    invariant(role === 'follower' && leader === NO_MEMBER, `${role} of ${leader} restores entries`);
+    invariant(
+      role === 'follower' && leader === NO_MEMBER,
+      `${role} of ${leader} restores entries: ${RULES.recoverFirst}`,
+    );
     invariant(last <= term, `entry of term ${last} is restored in term ${term}`);
     log.appendMissing(entries);
   }
@@ -225,7 +238,10 @@ class Member implements RecoveringRaft {
 
   compacted(firstIndex: Index): void {
     const { applied } = this.#core.log;
-    invariant(firstIndex - 1 <= applied, `log begins at ${firstIndex}, applied is ${applied}`);
+    invariant(
+      firstIndex - 1 <= applied,
+      () => `log begins at ${firstIndex}, applied is ${applied}: ${RULES.compactApplied}`,
+    );
   }
 
   logAvailable(): void {

@@ -1,6 +1,7 @@
 import { type Index, invariant, type MemberId, probe } from '@lockstep/model';
 import { NONE, withItem, withoutFirst } from '@lockstep/model/internal';
 import type { ReadContext } from './contract.ts';
+import { RULES } from './rules.ts';
 
 export interface PendingRead {
   readonly context: ReadContext;
@@ -78,7 +79,10 @@ export class ForwardedReads {
 
   add(context: ReadContext): void {
     const { counter } = context;
-    invariant(!this.#waiting.has(counter), () => `read context ${counter} is used twice`);
+    invariant(
+      !this.#waiting.has(counter),
+      () => `read context ${counter} is used twice: ${RULES.readContext}`,
+    );
     this.#waiting.set(counter, { context, age: 0 });
   }
 

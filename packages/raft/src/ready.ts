@@ -4,6 +4,7 @@ import { entryBytes } from './config.ts';
 import type { AppendTask, Entry, HardState, RaftConfig, Ready, Role } from './contract.ts';
 import type { Core } from './core.ts';
 import { flushLeader } from './leader.ts';
+import { RULES } from './rules.ts';
 
 /**
  * Turns the changes since the last call into work for the driver, and remembers what was handed
@@ -157,7 +158,10 @@ export class Readiness {
   }
 
   appendDone(sequence: number): void {
-    invariant(sequence <= this.#sequence, () => `append ${sequence} was never handed out`);
+    invariant(
+      sequence <= this.#sequence,
+      () => `append ${sequence} was never handed out: ${RULES.appendDone}`,
+    );
     if (sequence <= this.#sequenceDone) return;
     this.#sequenceDone = sequence;
     this.#core.log.stabilise(sequence);
@@ -184,7 +188,10 @@ export class Readiness {
       this.#awaitingLog = true;
       return NONE;
     }
-    invariant(page !== 'compacted', () => `entry ${this.#delivered + 1} is gone, not applied`);
+    invariant(
+      page !== 'compacted',
+      () => `entry ${this.#delivered + 1} is gone, not applied: ${RULES.compactApplied}`,
+    );
     let bytes = 0;
     for (let i = 0; i < page.length; i++) bytes += entryBytes(page[i]!);
     const last = page[page.length - 1]!.index;

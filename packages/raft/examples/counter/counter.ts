@@ -1,4 +1,3 @@
-import { randomInt } from 'node:crypto';
 import { createRaft, EntryType, type Message, type Raft } from '@lockstep/raft';
 import { MemoryLog } from '@lockstep/raft/testing';
 
@@ -32,23 +31,7 @@ export class Counter {
       learnersNext: [],
       autoLeave: false,
     });
-    this.#raft = createRaft({
-      id,
-      incarnation: 1,
-      log: this.#log,
-      electionTicks: 10,
-      heartbeatTicks: 1,
-      appendBytesMax: 32_768,
-      appendEntriesMax: 256,
-      inflightAppendsMax: 16,
-      inflightBytesMax: 1 << 20,
-      uncommittedBytesMax: 1 << 20,
-      committedBytesMax: 1 << 20,
-      random: () => randomInt(2 ** 32),
-      termStart: () => new Uint8Array(),
-      mayCampaign: () => true,
-      mayVote: () => true,
-    });
+    this.#raft = createRaft({ id, incarnation: 1, log: this.#log });
   }
 
   get isLeader(): boolean {

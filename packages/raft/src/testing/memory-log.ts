@@ -7,6 +7,7 @@ import type {
   LogReader,
   SnapshotMeta,
 } from '../contract.ts';
+import { RULES } from '../rules.ts';
 
 /**
  * A log in memory for tests and simulators: what `write` was given counts as durable. The caller
@@ -70,7 +71,9 @@ export class MemoryLog implements LogReader {
     if (first !== undefined) {
       invariant(
         first.index > this.#snapshotIndex && first.index <= this.lastIndex() + 1,
-        () => `entry ${first.index} does not continue ${this.firstIndex()}…${this.lastIndex()}`,
+        () =>
+          `entry ${first.index} does not continue ${this.firstIndex()}…${this.lastIndex()}: ` +
+          RULES.storeInOrder,
       );
       const at = first.index - this.#snapshotIndex - 1;
       if (at < this.#entries.length) this.#entries.length = at;
@@ -81,7 +84,9 @@ export class MemoryLog implements LogReader {
       task.hardState.term >= this.#hardState.term &&
         task.hardState.commit >= this.#hardState.commit &&
         task.hardState.commit <= this.lastIndex(),
-      () => `hard state ${JSON.stringify(task.hardState)} after ${JSON.stringify(this.#hardState)}`,
+      () =>
+        `hard state ${JSON.stringify(task.hardState)} after ${JSON.stringify(this.#hardState)}: ` +
+        RULES.storeInOrder,
     );
     this.#hardState = task.hardState;
   }
@@ -102,7 +107,10 @@ export class MemoryLog implements LogReader {
   /** Entries ≤ `index` are gone; their effect must be applied. */
   compact(index: Index): void {
     if (index <= this.#snapshotIndex) return;
-    invariant(index <= this.#applied, `compaction at ${index}, applied is ${this.#applied}`);
+    invariant(
+      index <= this.#applied,
+      `compaction at ${index}, applied is ${this.#applied}: call setApplied first`,
+    );
     const term = this.term(index);
     invariant(term !== undefined, `compaction at ${index} beyond ${this.lastIndex()}`);
     this.#entries = this.#entries.slice(index - this.#snapshotIndex);
