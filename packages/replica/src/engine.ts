@@ -11,7 +11,7 @@ type Deferral = 'deferring' | 'sendDeferred' | 'reportSlowQuorum' | 'awaitedBy';
 /**
  * The consensus that a replica drives: calls go in, and all work comes out as a `Ready`. Hints and
  * deferral are optional. The types are Raft's, because the log and the peer frames store them.
- * test/engine-contract.ts has the rules that an engine must keep.
+ * `engineContract` of @lockstep/replica/testing checks the rules that an engine must keep.
  */
 export type Engine = Pick<RecoveringRaft, Position | Inputs | Outputs | Membership | Recovery> &
   Partial<Pick<RecoveringRaft, Hints | Deferral>>;

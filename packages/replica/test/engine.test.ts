@@ -1,8 +1,7 @@
 import { createRaft, type Ready } from '@lockstep/raft';
 import { describe, expect, it } from 'vitest';
 import { type CreateEngine, type Engine, readIndex } from '../src/index.ts';
-import { EngineCluster } from './engine-cluster.ts';
-import { ENGINE_CONTRACT } from './engine-contract.ts';
+import { engineContract } from '../src/testing/index.ts';
 import { FixedLeader } from './fixed-leader.ts';
 import { World } from './test-world.ts';
 
@@ -12,9 +11,7 @@ describe.each([
   ['Raft', createRaft],
   ['a fixed leader', createFixedLeader],
 ])('%s', (_name, createEngine) => {
-  it.each(Object.entries(ENGINE_CONTRACT))('%s', (_rule, check) => {
-    check(new EngineCluster(createEngine));
-  });
+  for (const { name, check } of engineContract(createEngine)) it(name, check);
 });
 
 /** Defects in Raft's output, by the message with which the contract must report each. */
@@ -46,7 +43,7 @@ it.each(Object.entries(DEFECTS))('the contract fails if %s', (message, defect) =
     return engine;
   };
   expect(() => {
-    for (const check of Object.values(ENGINE_CONTRACT)) check(new EngineCluster(createBroken));
+    for (const { check } of engineContract(createBroken)) check();
   }).toThrow(message);
 });
 

@@ -19,6 +19,7 @@ import {
 } from '@lockstep/storage';
 import { makeDurableDirectory, refuseIncomplete } from '@lockstep/storage/internal';
 import { type Mesh, openMesh } from '@lockstep/transport';
+import type { CreateEngine } from '../engine.ts';
 import { isLedByAnother, levelRefusal, peerRefusal } from '../membership/peer-identity.ts';
 import { type MemberReplica, openReplica } from '../replica.ts';
 import { memberDirectoryOf } from './member-directory.ts';
@@ -34,6 +35,8 @@ export interface NodeMemberOptions {
   /** Holds this member's log and checkpoints; created when missing. */
   readonly directory: string;
   readonly extensions: readonly Extension[];
+  /** Default: `createRaft`. All members of a cluster must use the same engine. */
+  readonly createEngine?: CreateEngine | undefined;
   /** The member has stopped itself, for example after a disk error. */
   readonly onFatal: (error: Error) => void;
   readonly log?: (text: string) => void;
@@ -127,6 +130,7 @@ async function openLocked(options: NodeMemberOptions): Promise<MemberReplica> {
           clock: nodeClock,
           random: nodeRandom,
           scheduler: nodeScheduler,
+          createEngine: options.createEngine,
           network: mesh,
           openLog: openWal(files, { scheduler: nodeScheduler, clock: nodeClock, owner: directory }),
           images: new LevelCheckpointDirectory(join(path, 'images')),

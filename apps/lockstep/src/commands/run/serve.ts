@@ -22,6 +22,7 @@ import { type FileError, LockstepError } from '@lockstep/model';
 import { lateOutcomes } from '@lockstep/model/internal';
 import { createRaft } from '@lockstep/raft';
 import {
+  type CreateEngine,
   hasJoined,
   isLedByAnother,
   levelRefusal,
@@ -125,7 +126,7 @@ export async function serve(
   notes: readonly string[] = [],
   zoo?: ZooCfg,
   adapters: readonly Registration[] = ADAPTERS,
-  createEngine: typeof createRaft = createRaft,
+  createEngine: CreateEngine = createRaft,
   defaultPorts?: DefaultPorts,
 ): Promise<RunningMember> {
   boundHeapGrowth();

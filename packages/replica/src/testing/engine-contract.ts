@@ -1,8 +1,23 @@
-// What the replica relies on in an `Engine`. Give each rule a new `EngineCluster` of your engine.
+// What the replica relies on in an `Engine`.
 import assert from 'node:assert/strict';
 import { utf8Bytes, utf8Text } from '@lockstep/model';
 import { EntryType } from '@lockstep/raft';
-import { type EngineCluster, VOTERS } from './engine-cluster.ts';
+import type { CreateEngine } from '../engine.ts';
+import { EngineCluster, VOTERS } from './engine-cluster.ts';
+
+export interface EngineRule {
+  readonly name: string;
+  /** Runs three new engines in memory, on virtual time. Throws if they break the rule. */
+  readonly check: () => void;
+}
+
+/** The rules that an engine must keep. Register each as a test, with any test runner. */
+export function engineContract(createEngine: CreateEngine): EngineRule[] {
+  return Object.entries(RULES).map(([name, rule]) => ({
+    name,
+    check: () => rule(new EngineCluster(createEngine)),
+  }));
+}
 
 function write(cluster: EngineCluster, ...texts: string[]): void {
   assert.equal(cluster.leader.engine.propose(texts.map((text) => utf8Bytes(text))), 'ok');
@@ -16,7 +31,7 @@ function assertApplied(cluster: EngineCluster, ...texts: string[]): void {
   }
 }
 
-export const ENGINE_CONTRACT: Readonly<Record<string, (cluster: EngineCluster) => void>> = {
+const RULES: Readonly<Record<string, (cluster: EngineCluster) => void>> = {
   "commits only the leader's proposals, once and in order"(cluster) {
     for (const { engine } of cluster.followers) {
       assert.equal(engine.leader, cluster.leader.id);

@@ -1,5 +1,6 @@
 // Drives three engines as the replica's loop does, and checks the safety of all that they put out.
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { type Index, type MemberId, type Term, utf8Bytes, utf8Text } from '@lockstep/model';
 import {
   type AppendTask,
@@ -10,8 +11,8 @@ import {
   type Message,
   type Ready,
 } from '@lockstep/raft';
-import { type CreateEngine, DEFAULT_TUNING, type Engine } from '../src/index.ts';
-import { seededRandom } from './test-world.ts';
+import type { CreateEngine, Engine } from '../engine.ts';
+import { DEFAULT_TUNING } from '../options.ts';
 
 export const VOTERS: Configuration = {
   voters: [1, 2, 3],
@@ -44,7 +45,7 @@ export class EngineCluster {
   readonly committed: Entry[] = [];
   readonly snapshotsNeeded = new Set<MemberId>();
   readonly #createEngine: CreateEngine;
-  readonly #random = seededRandom(1);
+  #draws = 0;
   readonly #leaders = new Map<Term, MemberId>();
   /** How much was committed when each read began, by its counter. */
   readonly #readFloors: Index[] = [0];
@@ -77,7 +78,12 @@ export class EngineCluster {
       log: member.log,
       electionTicks: ELECTION_TICKS,
       heartbeatTicks: 1,
-      random: () => this.#random.u32(),
+      // The same numbers in every run, so that a failure repeats.
+      random: () =>
+        createHash('sha256')
+          .update(`${this.#draws++}`)
+          .digest()
+          .readUInt32LE(),
       termStart: (last) => utf8Bytes(`after ${last?.index ?? 0}`),
       mayCampaign: () => true,
       mayVote: () => true,
