@@ -158,6 +158,7 @@ class Member implements MemberReplica {
       ms: () => parts.applier.transactionMs,
       waiterOf: (sequence) => parts.forwarder.pending.get(sequence)?.waiter,
       endSlice: () => parts.applier.endSlice(),
+      lastLong: () => parts.applier.lastLong,
     };
     this.quorumLoss = new QuorumTimer(this, parts.options.clock);
     this.#history = new HistoryReader(parts);

@@ -47,6 +47,20 @@ describe('a leader with idle followers', () => {
     expect(sent()).toBe(3 * frames + members - 1);
   });
 
+  it('holds nothing back for a while after a large entry', () => {
+    const { world, leader, followers } = idleCluster();
+    const holdersOf = (text: string) => {
+      leader.write(text);
+      world.time.settle();
+      return holders(followers, text).length;
+    };
+    expect(holdersOf('x'.repeat(200_000))).toBe(2);
+    world.time.advance(5000);
+    expect(holdersOf('last part')).toBe(2);
+    world.time.advance(6000);
+    expect(holdersOf('later')).toBe(0);
+  });
+
   it('answers a write at either follower at once, and leaves the other out', () => {
     const { world, followers } = idleCluster();
     for (const [at, member] of [...followers, ...followers].entries()) {

@@ -1,10 +1,19 @@
 // Sends a member's large commands to the log, one after another and in parts, so that other
 // clients' commands pass between them. The state machine's command-parts.ts joins the parts.
-import { type Clock, LockstepError } from '@lockstep/model';
-import type { Flow } from '@lockstep/replica';
+//
+// After a long transaction, the next last part waits. Suppose that a large DEL takes 3 s here, and
+// 4 s at a slower member, which only then forwards its clients' renewals. Without a rest they would
+// land behind the next large command, and wait for 8 s.
+import { type Clock, LockstepError, type Timer } from '@lockstep/model';
+import type { Flow, Replica } from '@lockstep/replica';
 import { encodePart } from '@lockstep/state-machine/internal';
 import type { LoggedCall } from './call.ts';
 import { PartSize } from './part-size.ts';
+
+/** A rest lasts this many times as long as the transaction before it. */
+const REST_FACTOR = 2;
+/** Many libraries wait 5 s for a reply. */
+const REST_MS_MAX = 4000;
 
 interface LargeCommand {
   readonly flow: Flow;
@@ -15,13 +24,16 @@ interface LargeCommand {
 
 export class LargeCommands {
   readonly #clock: Clock;
+  readonly #replica: Pick<Replica, 'applying'>;
   readonly #size = new PartSize();
   /** In the order of arrival. A connection starts no request behind a large one. */
   readonly #unsent = new Map<Flow, LargeCommand>();
   #current: LargeCommand | undefined;
+  #rest: Timer | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, replica: Pick<Replica, 'applying'>) {
     this.#clock = clock;
+    this.#replica = replica;
   }
 
   add(command: LargeCommand): void {
@@ -41,6 +53,7 @@ export class LargeCommands {
   }
 
   #startNext(): void {
+    this.#rest?.cancel();
     this.#current = this.#unsent.values().next().value;
     if (this.#current === undefined) return;
     this.#size.begin(this.#clock.monotonicMs());
@@ -48,14 +61,27 @@ export class LargeCommands {
   }
 
   #send(large: LargeCommand, offset: number): void {
-    const { flow, call, kind } = large;
-    const [command, length] = [call.command!, this.#size.bytes];
-    if (offset + length < command.length) {
-      flow.write('redis part', length, () => this.#submitPart(large, offset, length));
+    const length = this.#size.bytes;
+    if (offset + length < large.call.command!.length) {
+      large.flow.write('redis part', length, () => this.#submitPart(large, offset, length));
       return;
     }
+    const restMs = this.#restLeftMs();
+    if (restMs > 0) this.#rest = this.#clock.setTimer(restMs, () => this.#sendLast(large, offset));
+    else this.#sendLast(large, offset);
+  }
+
+  #restLeftMs(): number {
+    const last = this.#replica.applying?.lastLong?.();
+    if (last === undefined) return 0;
+    const restMs = Math.min(REST_MS_MAX, REST_FACTOR * last.tookMs);
+    return last.endedMs + restMs - this.#clock.monotonicMs();
+  }
+
+  #sendLast({ flow, call, kind }: LargeCommand, offset: number): void {
+    const command = call.command!;
     flow.write(kind, command.length, () => {
-      const last = offset === 0 ? command : encodePart(command, offset, length);
+      const last = offset === 0 ? command : encodePart(command, offset, command.length - offset);
       call.sequence = flow.submit(last, call);
       this.forget(flow);
     });

@@ -23,6 +23,13 @@ export interface Applying {
   waiterOf(sequence: Sequence): CommandWaiter | undefined;
   /** Lets the event loop run before the next transaction. */
   endSlice?(): void;
+  /** The latest transaction that took half a second or more, whichever member submitted it. */
+  lastLong?(): LongTransaction | undefined;
+}
+
+export interface LongTransaction {
+  readonly endedMs: number;
+  readonly tookMs: number;
 }
 
 /** The client that waits for a command. See docs/internals/late-requests.md. */

@@ -250,13 +250,15 @@ export class Loop implements LoopControl {
     }
     if (ready.append !== undefined) parts.appender.add(ready.append);
     const entries = ready.append?.entries;
-    if (entries?.length)
+    if (entries?.length) {
+      parts.idleMembers.appended(entries, nowMs);
       parts.changes.appended(
         entries[0]!.index,
         entries.at(-1)!.index,
         parts.machine.appliedIndex,
         nowMs,
       );
+    }
     if (ready.committed.length > 0) {
       const { index } = ready.committed.at(-1)!;
       invariant(index <= parts.engine.commit, 'the engine delivers an uncommitted entry');

@@ -3,8 +3,10 @@ import { Queue, takeWork } from '@lockstep/model/internal';
 import { type Configuration, type Entry, EntryType } from '@lockstep/raft';
 import type { ApplySink, StateMachine } from '@lockstep/state-machine';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
+import type { LongTransaction } from '../clients/submitter.ts';
 
 const SLICE_MS_MAX = 25;
+const LONG_TRANSACTION_MS = 500;
 
 export interface ApplierOptions {
   readonly clock: Clock;
@@ -23,6 +25,7 @@ export interface ApplierOptions {
  * of a large entry. Raft hands over only what this member's own log holds durable.
  */
 export class Applier {
+  lastLong: LongTransaction | undefined;
   readonly #options: ApplierOptions;
   #machine: StateMachine;
   #configuration: Configuration;
@@ -91,8 +94,11 @@ export class Applier {
       takeWork();
       if (!this.#machine.next()) this.#finish();
       // Check after every transaction, since any one may use its whole budget.
-      this.#startedMs = clock.monotonicMs();
-      if (this.#startedMs < this.#endMs) continue;
+      const endedMs = clock.monotonicMs();
+      const tookMs = endedMs - this.#startedMs;
+      this.#startedMs = endedMs;
+      if (endedMs < this.#endMs) continue;
+      if (tookMs >= LONG_TRANSACTION_MS) this.lastLong = { endedMs, tookMs };
       this.#chargedAtPauseMs = chargedMs();
       return true;
     }

@@ -1,4 +1,5 @@
 import type { MemberId } from '@lockstep/model';
+import type { Entry } from '@lockstep/raft';
 
 /** Name of the gossip by which a member says whether it is idle. Older versions ignore it. */
 const IDLE = ':idle';
@@ -7,6 +8,9 @@ const IDLE = ':idle';
 const ACTIVE_MS = 1000;
 /** Gossip is best effort, so it is repeated. */
 const REPEAT_MS = 5000;
+const LARGE_ENTRY_BYTES = 128 * 1024;
+/** Long enough for the last part of a large command, which can be small and follow a rest. */
+const AFTER_LARGE_MS = 10_000;
 
 /**
  * Which members are idle: no client there watches, is blocked or reads local state. The leader may
@@ -19,6 +23,8 @@ export class IdleMembers {
   #hadActivity = true;
   #activeUntilMs = 0;
   #repeatMs = 0;
+  /** Until then no peer counts as idle. */
+  #allActiveUntilMs: number | undefined;
 
   constructor(gossip: (name: string, payload: Uint8Array) => void) {
     this.#gossip = gossip;
@@ -30,7 +36,17 @@ export class IdleMembers {
   }
 
   isIdle(peer: MemberId): boolean {
-    return this.#idlePeers.has(peer);
+    return this.#allActiveUntilMs === undefined && this.#idlePeers.has(peer);
+  }
+
+  /**
+   * A large command can take seconds to apply, and the leader sends no batch meanwhile. An idle
+   * member would begin only when the leader has finished, so its clients would wait twice as long.
+   */
+  appended(entries: readonly Entry[], nowMs: number): void {
+    for (const { data } of entries) {
+      if (data.length >= LARGE_ENTRY_BYTES) this.#allActiveUntilMs = nowMs + AFTER_LARGE_MS;
+    }
   }
 
   /** A client depends on this member's state now. */
@@ -41,6 +57,7 @@ export class IdleMembers {
 
   /** Called once per iteration. `listening`: a client waits for events here. */
   update(listening: boolean, nowMs: number): void {
+    if (nowMs >= (this.#allActiveUntilMs ?? 0)) this.#allActiveUntilMs = undefined;
     if (listening || this.#hadActivity) this.#activeUntilMs = nowMs + ACTIVE_MS;
     this.#hadActivity = false;
     const idle = nowMs >= this.#activeUntilMs;
