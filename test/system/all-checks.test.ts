@@ -1,0 +1,57 @@
+// `.ci/all`, in a repository whose checks only print their names.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { beforeEach, expect, it } from 'vitest';
+
+const LONG = `[ "$1" != --list ] || exec echo first second
+echo "ran $1"
+[ "$1" != "$INTERRUPTED" ] || kill -TERM $PPID
+[ "$1" != "$FAILING" ]`;
+let cwd: string;
+
+function commit(): void {
+  const identity = ['-c', 'user.name=test', '-c', 'user.email=test@example.com'];
+  execFileSync('git', ['add', '.'], { cwd });
+  execFileSync('git', [...identity, 'commit', '--no-gpg-sign', '-qm', 'change'], { cwd });
+}
+
+function all(args: string[] = [], own = {}) {
+  const options = { cwd, env: { ...process.env, ...own }, encoding: 'utf8' } as const;
+  const { stdout, status } = spawnSync('bash', ['.ci/all', ...args], options);
+  const found = (pattern: RegExp) => (stdout.match(pattern) ?? []).join();
+  return { ran: found(/(?<=^ran ).*/gm), results: found(/(?<= {2})\w.*/g), status };
+}
+
+beforeEach(() => {
+  cwd = mkdtempSync(join(tmpdir(), 'lockstep-all-'));
+  cpSync(new URL('../../.ci/all', import.meta.url), join(cwd, '.ci/all'));
+  writeFileSync(join(cwd, '.ci/run'), 'echo ran run');
+  writeFileSync(join(cwd, '.ci/long'), LONG);
+  writeFileSync(join(cwd, '.gitignore'), '.results');
+  execFileSync('git', ['init', '-q'], { cwd });
+  commit();
+  return () => rmSync(cwd, { recursive: true });
+});
+
+it('goes on after a failure, and then repeats only that part', () => {
+  const results = 'passed,failed,passed';
+  expect(all([], { FAILING: 'first' })).toEqual({ ran: 'run,first,second', results, status: 1 });
+  expect(all(['--status'])).toEqual({ ran: '', results, status: 1 });
+  expect(all()).toEqual({ ran: 'first', results: 'passed,passed,passed', status: 0 });
+});
+
+it('does not pass while a part is interrupted or left out', () => {
+  expect(all([], { INTERRUPTED: 'first' }).results).toBe('passed,did not run,did not run');
+  expect(all(['second'])).toMatchObject({ results: 'passed,did not run,passed', status: 1 });
+  expect(all(['third'])).toMatchObject({ ran: '', status: 2 });
+});
+
+it('counts no result for other code', () => {
+  expect(all().status).toBe(0);
+  writeFileSync(join(cwd, 'source'), '');
+  expect(all()).toMatchObject({ ran: '', status: 2 });
+  commit();
+  expect(all().ran).toBe('run,first,second');
+});
