@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { BackupReport } from '../../packages/admin/src/api.ts';
 import { newKeyPair } from '../../packages/backup/src/index.ts';
-import { command, redisCall, reportOf } from '../support/backup.ts';
+import { command, redisCall, reported, reportOf } from '../support/backup.ts';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
 import { previousBuild, RELEASES } from '../support/previous-build.ts';
@@ -274,7 +274,8 @@ it.runIf(isLong && testsWith('chromium'))(
       return snapshot?.revision === revision && newest!.at >= snapshot.at && behindMs === 0;
     }, PATIENCE_MS);
 
-    const before = await reportOf(member);
+    const before = await reported(member, ({ unchecked }) => unchecked === undefined);
+    expect(before.alarms).toEqual([]);
     for (let second = 0; second < 12; second++) {
       await ask(etcd, 'POST', '/v3/lease/keepalive', JSON.stringify({ ID: JSON.parse(lease).ID }));
       await ask(consul, 'PUT', `/v1/session/renew/${session.ID}`);

@@ -1,8 +1,9 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isLong } from '../support/rounds.ts';
 import { TOOLS } from '../support/tools.ts';
+import { testsWithFile } from './consul/servers.ts';
 import { expectPayloadsToGo } from './redis/payloads.ts';
 import { isAlike, pipeline, replyOf, transcript } from './redis/transcript.ts';
 import { type RedisTarget, startOurs, startReference } from './redis-targets.ts';
@@ -40,7 +41,7 @@ const shown = (entry: string) => JSON.stringify(replyOf(entry).slice(0, -2).slic
 
 for (const { name, program, lacks } of SERVERS) {
   const path = join(TOOLS, name, 'bin', program);
-  describe.runIf(isLong && existsSync(path))(`raw replies are those of ${name}`, () => {
+  describe.runIf(isLong && testsWithFile(path))(`raw replies are those of ${name}`, () => {
     let newest: RedisTarget;
     let older: RedisTarget;
     let ours: RedisTarget[] = [];

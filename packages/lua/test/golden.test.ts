@@ -91,14 +91,18 @@ describe.each(FILES)('%s answers as Lua 5.1 does', (name) => {
 });
 
 const hasReference = spawnSync('lua5.1', ['-v']).status === 0;
+const isRequired = Boolean(process.env.CI && process.env.LOCKSTEP_LONG);
 
-describe.runIf(hasReference)('the installed Lua 5.1 gives the recorded answers', () => {
-  it.each(FILES)('for %s', (name) => {
-    const options = { cwd: new URL('./golden/', import.meta.url), encoding: 'latin1' } as const;
-    const answers = execFileSync('lua5.1', ['capture.lua', `${name}.lua`], options);
-    expect(answers).toBe(read(`${name}.txt`));
-  });
-});
+describe.runIf(hasReference || isRequired)(
+  'the installed Lua 5.1 gives the recorded answers',
+  () => {
+    it.each(FILES)('for %s', (name) => {
+      const options = { cwd: new URL('./golden/', import.meta.url), encoding: 'latin1' } as const;
+      const answers = execFileSync('lua5.1', ['capture.lua', `${name}.lua`], options);
+      expect(answers).toBe(read(`${name}.txt`));
+    });
+  },
+);
 
 // Captured from a Redis 7.0.15 (golden/redis-capture.mjs); one environment serves all cases.
 describe.each(REDIS_FILES)('%s answers as scripts in Redis do', (name) => {

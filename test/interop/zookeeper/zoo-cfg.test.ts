@@ -73,7 +73,7 @@ const FILES: Files[] = [
   { cfg: `${PORT}\nserver.1:127.0.0.1\\:2888\\:3888\n${OTHERS}` },
 ];
 
-describe.runIf(isLong && hasJavaClients)("ZooKeeper's own parser", () => {
+describe.runIf(isLong && (hasJavaClients || process.env.CI))("ZooKeeper's own parser", () => {
   const root = mkdtempSync(join(tmpdir(), 'zoo-cfg-'));
   afterAll(() => rmSync(root, { recursive: true }));
 
