@@ -6,18 +6,36 @@ import { EtcdFixture } from '../../packages/adapter-etcd/test/etcd-fixture.ts';
 import { freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { installLibraries, ROOT, run } from '../support/tarballs.ts';
+import { KeyValueCluster } from './libraries/key-value-cluster.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-libraries-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** Compiles main.ts, checking the libraries' declarations too, and runs it. */
-async function compileAndRun(project: string, source: string): Promise<string> {
-  writeFileSync(join(project, 'main.ts'), source);
+const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
+
+/** The first block of that language in a library's README. */
+const printed = (library: string, language: string): string =>
+  read(`packages/${library}/README.md`).split(`\`\`\`${language}\n`)[1]!.split('```')[0]!;
+
+/** Compiles under `strict`, and checks the libraries' declarations too. */
+async function compile(project: string, ...files: string[]): Promise<void> {
   const nodeTypes = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')];
   const options = ['--strict', '--module', 'nodenext', '--target', 'es2023', ...nodeTypes];
-  await run(project, join(ROOT, 'node_modules/.bin/tsc'), ...options, 'main.ts');
+  const tsc = join(ROOT, 'node_modules/.bin/tsc');
+  await run(project, tsc, ...options, '--rewriteRelativeImportExtensions', ...files);
+}
+
+async function compileAndRun(project: string, source: string): Promise<string> {
+  writeFileSync(join(project, 'main.ts'), source);
+  await compile(project, 'main.ts');
   return run(project, process.execPath, 'main.js');
 }
+
+it("the program in @lockstep/raft's README compiles, and prints what the README shows", async () => {
+  const project = join(directory, 'raft');
+  await installLibraries(project, ['raft']);
+  expect(await compileAndRun(project, printed('raft', 'ts'))).toBe(printed('raft', 'text'));
+});
 
 it('@lockstep/fencing installs alone, has types, and refuses a stale token', async () => {
   const project = join(directory, 'fencing');
@@ -110,5 +128,122 @@ describe.runIf(isLong)('the engine packages, installed together', () => {
       'n1 has restarted',
       'n1: HOLDER job -> HELD bob 4',
     ]);
+  });
+});
+
+describe.runIf(isLong)('the Redis adapter and the packages below it', () => {
+  const project = join(directory, 'own-engine');
+  const { ioredis } = JSON.parse(read('test/package.json')).devDependencies;
+  beforeAll(() => installLibraries(project, ['adapter-redis'], [`ioredis@${ioredis}`]));
+
+  describe('the key-value example', () => {
+    const copy = join(project, 'key-value');
+    beforeAll(async () => {
+      cpSync(join(ROOT, 'packages/raft/examples/key-value'), copy, { recursive: true });
+      await compile(copy, 'main.ts');
+    });
+
+    async function startCluster(): Promise<KeyValueCluster> {
+      const cluster = new KeyValueCluster(join(copy, 'main.js'), await freePorts(4));
+      await cluster.start(1, 2, 3);
+      return cluster;
+    }
+
+    it('loses no acknowledged write to kills, and gives a new member a snapshot', async () => {
+      const cluster = await startCluster();
+      for (const id of [1, 2, 3]) {
+        await cluster.write(() => cluster.kill(id));
+        await cluster.write();
+        await cluster.start(id);
+        await cluster.expectAllWrites(id);
+      }
+      await cluster.write(() => cluster.kill(1, 2, 3));
+      await cluster.start(1, 2, 3);
+
+      expect(await cluster.ask(1, 'PUT', '/members/4', cluster.address(4))).toBe('204');
+      expect(await cluster.request(1, 'PUT', '/voters/4')).toMatch(/^503/);
+      await cluster.start(4);
+      await cluster.expectAllWrites(4);
+      expect(cluster.output[4]).toContain('installed a snapshot');
+      expect(await cluster.ask(2, 'PUT', '/voters/4')).toBe('204');
+      expect(await cluster.ask(2, 'DELETE', '/members/1')).toBe('204');
+      await cluster.write();
+      // Members 3 and 4 are a majority only if both changes survive a restart.
+      for (const id of [3, 4]) await cluster.ask(id, 'GET', '/keys/0');
+      await cluster.kill(1, 2, 3, 4);
+      await cluster.start(3, 4);
+      await cluster.write();
+      await cluster.expectAllWrites(4);
+      await cluster.kill(3);
+      expect(await cluster.request(4, 'GET', '/keys/0')).toMatch(/^503/);
+    });
+
+    it("finishes a snapshot's interrupted installation, and refuses bad input and damage", async () => {
+      const cluster = await startCluster();
+      const file = (id: number, name: string) => join(cluster.directory, `member-${id}`, name);
+      await cluster.write(() => cluster.kill(3));
+      for (let round = 0; round < 3; round++) await cluster.write();
+      writeFileSync(file(3, 'snapshot'), readFileSync(file(1, 'snapshot')));
+      await cluster.start(3);
+      await cluster.expectAllWrites(3);
+
+      expect(await cluster.ask(1, 'PUT', '/members/2', cluster.address(4))).toMatch(/^409 id 2/);
+      expect(await cluster.ask(1, 'PUT', '/members/0', cluster.address(4))).toMatch(/^400/);
+      expect(await cluster.ask(1, 'POST', '/raft', 'no packet')).toMatch(/^400/);
+      expect(await cluster.ask(1, 'PUT', '/keys/a', 'x'.repeat(2 ** 20 + 1))).toMatch(/^413/);
+      expect(await cluster.ask(1, 'PUT', '/keys/a', 'grün')).toBe('204');
+      expect(await cluster.ask(2, 'GET', '/keys/a')).toBe('200 grün');
+      expect(await cluster.ask(2, 'DELETE', '/keys/a')).toBe('204');
+      expect(await cluster.ask(3, 'GET', '/keys/a')).toBe('404 no such key');
+
+      await cluster.kill(1, 2, 3);
+      writeFileSync(file(1, 'snapshot'), 'overwritten');
+      rmSync(file(2, 'wal'), { recursive: true });
+      rmSync(file(3, 'snapshot'));
+      for (const id of [1, 2, 3]) await expect(cluster.start(id)).rejects.toThrow('is damaged');
+    });
+  });
+
+  describe("an engine in the user's folder", () => {
+    beforeAll(async () => {
+      const source = read('packages/replica/test/fixed-leader.ts').replace(
+        '../src/index.ts',
+        '@lockstep/replica',
+      );
+      const engine = `${source}
+        export const createEngine = (config: RaftConfig) => new FixedLeader(config);`;
+      const contract = printed('replica', 'ts');
+      const files = {
+        'engine.ts': engine,
+        'contract.ts': contract,
+        // It commits what any one member has.
+        'broken.ts': engine.replace('matches.length >> 1', '0'),
+        'broken-contract.ts': contract.replace('./engine.js', './broken.js'),
+        'redis-lock.ts': read('test/system/libraries/redis-lock.ts').replace(
+          /[^']*fixed-leader\.ts/,
+          './engine.js',
+        ),
+      };
+      for (const [name, text] of Object.entries(files)) writeFileSync(join(project, name), text);
+      await compile(project, ...Object.keys(files));
+    });
+    const runTests = (file: string) => run(project, process.execPath, '--test-reporter=tap', file);
+
+    it("passes the exported contract under Node's test runner", async () => {
+      expect(await runTests('contract.js')).toMatch(/# pass [1-9]\d*\n# fail 0/);
+    });
+
+    it('fails it when broken', async () => {
+      await expect(runTests('broken-contract.js')).rejects.toThrow('not on a majority of disks');
+    });
+
+    it('grants a fenced lock to a Redis client, on three members', async () => {
+      const ports = (await freePorts(6)).map(String);
+      const seen = JSON.parse(await run(project, process.execPath, 'redis-lock.js', ...ports));
+      expect(seen).toMatchObject({ whileHeld: null, current: 'OK', result: 'by bob' });
+      expect(seen.second).toBeGreaterThan(seen.first);
+      expect(seen.stale).toMatch(/^FENCED/);
+      expect(seen.commits.map((commit: number) => commit > 4)).toEqual([true, true, true]);
+    });
   });
 });
