@@ -5,7 +5,7 @@ import threading
 from celery import Celery, group
 from redis import Redis
 
-from tally import JOBS, URL, attempt, report, wait_until_done
+from tally import JOBS, URL, attempt, report, send_all, wait_until_done
 
 app = Celery(broker=URL, backend=URL)
 app.conf.worker_redirect_stdouts = False
@@ -25,6 +25,5 @@ group(job.s(number) for number in range(JOBS)).apply_async(countdown=1)
 threading.Thread(target=stop_when_done, daemon=True).start()
 app.Worker(pool="solo", quiet=True).start()
 
-for number in range(JOBS):
-    job.apply_async([number], ignore_result=True)
+send_all(lambda number: job.apply_async([number], ignore_result=True))
 report(app.control.purge(), Redis.from_url(URL).llen("celery"))

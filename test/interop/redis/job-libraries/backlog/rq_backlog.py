@@ -1,11 +1,12 @@
 import logging
+import multiprocessing
 from datetime import datetime, timezone
 
 from redis import Redis
 from rq import Queue, Retry, SimpleWorker
 from rq.scheduler import RQScheduler
 
-from tally import JOBS, URL, attempt, report
+from tally import CLIENTS, JOBS, URL, attempt, report
 
 logging.disable(logging.ERROR)
 redis = Redis.from_url(URL)
@@ -23,8 +24,18 @@ scheduler = RQScheduler([queue], connection=redis)
 scheduler.acquire_locks()
 while queue.count < JOBS:
     scheduler.enqueue_scheduled_jobs()
-# The default worker differs only in that it forks for each job.
-SimpleWorker([queue], connection=redis).work(burst=True)
+
+
+def work():
+    # The default worker differs only in that it forks for each job.
+    SimpleWorker([queue], connection=redis).work(burst=True)
+
+
+workers = [multiprocessing.get_context("fork").Process(target=work) for _ in range(CLIENTS)]
+for worker in workers:
+    worker.start()
+for worker in workers:
+    worker.join()
 
 queue.enqueue_many([Queue.prepare_data(attempt, (number,)) for number in range(JOBS)])
 queued = queue.count
