@@ -1,7 +1,9 @@
 """Real Celery, gunicorn and uvicorn. The prefork servers replace each worker after two jobs."""
 
+import asyncio
 import json
 import os
+import re
 import signal
 import socket
 import sys
@@ -85,3 +87,23 @@ def test_gevent(serve, command):
 def test_fastapi(serve, loop):
     paths = "/dependency", "/block", "/decorated/work"
     serve(f"uvicorn --loop {loop} --fd {{fd}} fastapi_app:app", paths)
+
+
+@pytest.mark.parametrize("path", ["/sell", "/sell-blocking"])
+def test_the_fastapi_guide_serves_more_requests_than_it_has_threads(
+    path, lockstep_server, monkeypatch
+):
+    async def post():
+        request = {"type": "http", "method": "POST", "path": path, "query_string": b""}
+        replies = asyncio.Queue()
+        await program["app"]({**request, "headers": []}, asyncio.Queue().get, replies.put)
+        return replies.get_nowait()["status"]
+
+    async def burst():
+        return await asyncio.gather(*(post() for _ in range(60)))
+
+    pytest.importorskip("fastapi")
+    monkeypatch.setenv("ENDPOINTS", lockstep_server.etcd)
+    guide, program = (Path(__file__).parents[3] / "docs/guides/fastapi.md").read_text(), {}
+    exec("".join(re.findall(r"```python\n(.*?)```", guide, re.DOTALL)), program)
+    assert asyncio.run(burst()) == [200] * 60

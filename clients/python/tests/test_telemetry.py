@@ -74,6 +74,28 @@ def test_work_is_a_child_of_the_hold(program, lockstep_server, name, spans):
         assert span.instrumentation_scope.name == "lockstep" and span.status.is_ok
 
 
+def while_acquired(client, name, work):
+    work(hold := client.lock(name).acquire())
+    hold.release()
+
+
+@pytest.mark.parametrize("keep", [lockstep.Client.lead, while_acquired])
+def test_jobs_under_a_lasting_hold_have_their_own_traces(keep, client, name, spans):
+    def work(_):
+        # Servers' instrumentation ignores `traceparent` if a span is already active.
+        assert trace.get_current_span() is trace.INVALID_SPAN
+        tracer.start_span("job").end()
+
+    keep(client, name, work)
+    assert outline(spans()) == [("lockstep.wait", None), ("job", None), ("lockstep.hold", None)]
+
+
+def test_a_block_outside_any_trace_is_the_parent_of_its_work(client, name, spans):
+    with client.lock(name):
+        tracer.start_span("work").end()
+    assert ("work", "lockstep.hold") in outline(spans())
+
+
 def test_releases_in_any_order_restore_the_active_span(client, spans):
     with tracer.start_as_current_span("request") as request:
         for hold in [client.lock("first").acquire(), client.lock("second").acquire()]:

@@ -12,6 +12,7 @@ from ._callers import Caller
 from ._connection import Connection
 from ._engine import Engines
 from ._errors import ClientClosedError, UnknownOutcomeError, UnreachableError
+from ._exit import release_before_exit
 from ._log import log
 from ._native import Latch, Outcome
 from ._tenure import State, Tenure
@@ -120,6 +121,9 @@ class BaseClient:
     def _close(self, *callers: Caller) -> Latch | None:
         """Returns what to wait for. A caller inside a block would wait for itself."""
         self._engines.close()
+        for tenure in self._tenures.copy():
+            if tenure.entry == "acquire":
+                release_before_exit(tenure)
         is_inside = any(
             each.caller in callers and each.is_open and not each.is_disowned
             for each in self._tenures.copy()

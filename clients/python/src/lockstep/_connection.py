@@ -5,12 +5,12 @@ from collections import defaultdict
 from collections.abc import Callable, Coroutine
 from contextlib import ExitStack, suppress
 from itertools import cycle
-from time import monotonic
 from typing import Any, NamedTuple, TypeVar
 
 from . import _log
 from ._arguments import Settings
 from ._channel import UNKNOWN, Failure
+from ._clock import monotonic
 from ._endpoint import Endpoint
 from ._errors import ClientError, RefusedError, UnknownOutcomeError, UnreachableError
 from ._etcd import RANGE, TIME_TO_LIVE, TXN, Fields, Message, Method

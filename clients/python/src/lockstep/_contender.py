@@ -7,9 +7,9 @@ import re
 from collections.abc import Callable
 from contextlib import suppress
 from math import inf
-from time import monotonic
 
 from ._arguments import Claim
+from ._clock import monotonic
 from ._connection import PAUSE, Answer
 from ._errors import ClientError, LockBusyError, RefusedError, UnreachableError
 from ._etcd import NEWEST_FIRST, TXN, Fields, Message, created_at, prefix_range

@@ -5,8 +5,8 @@ Nothing shows whether work awaits a task that it has started, so a cycle is repo
 
 from itertools import pairwise
 from logging import ERROR
-from time import monotonic
 
+from ._clock import monotonic
 from ._log import log_later
 from ._tenure import Tenure
 

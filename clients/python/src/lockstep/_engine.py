@@ -8,10 +8,10 @@ import select
 import selectors
 from collections import deque
 from collections.abc import Awaitable, Callable
-from time import monotonic
 from typing import Any, TypeVar
 
 from ._arguments import Settings
+from ._clock import RealTimeLoop, monotonic
 from ._connection import Connection
 from ._deadlocks import report_deadlocks
 from ._errors import ClientClosedError
@@ -27,6 +27,7 @@ from ._native import (
     start_thread,
 )
 from ._session import Reply
+from ._stalls import report_stalls
 from ._tenure import Tenure, process
 
 T = TypeVar("T")
@@ -121,7 +122,7 @@ class Engine:
         client_threads.add(native_thread())
         failure: Exception = ClientClosedError()
         try:
-            with asyncio.Runner(loop_factory=lambda: asyncio.SelectorEventLoop(Selector())) as loop:
+            with asyncio.Runner(loop_factory=lambda: RealTimeLoop(Selector())) as loop:
                 loop.run(self._serve())
         except Exception as error:  # For example, the process can open no more files.
             failure = error
@@ -167,7 +168,7 @@ class Engine:
             if self.is_closed and not is_closing:
                 is_closing = True
                 for tenure in running.values():
-                    tenure.ask_to_stop("closed")
+                    tenure.close()
             if is_closing and not running:
                 break
             if monotonic() >= inspect_at:
@@ -183,6 +184,7 @@ def inspect(tenures: list[Tenure]) -> None:
     for tenure in tenures:
         tenure.inspect()
     report_deadlocks(tenures)
+    report_stalls(tenures)
 
 
 class Engines:

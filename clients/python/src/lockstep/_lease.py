@@ -8,9 +8,9 @@ import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 from math import ceil, inf
-from time import monotonic
 
 from ._arguments import Claim
+from ._clock import monotonic
 from ._connection import ATTEMPT, PAUSE, Connection
 from ._errors import ClientError, RefusedError, UnreachableError
 from ._etcd import GRANT, KEEP_ALIVE, REVOKE, TIME_TO_LIVE, TXN
@@ -54,8 +54,12 @@ class Lease:
         return self.sent_at + self._window
 
     @property
+    def margin(self) -> float:
+        return self._margin or self._ttl / 3
+
+    @property
     def _window(self) -> float:
-        return self._ttl - (self._margin or self._ttl / 3)
+        return self._ttl - self.margin
 
     async def prepare(self, since: float) -> None:
         """Grants or refreshes it. Callers take turns, so a cancelled one fails no other."""

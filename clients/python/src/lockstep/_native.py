@@ -12,13 +12,15 @@ from contextlib import suppress
 from contextvars import copy_context
 from importlib import import_module
 from math import inf
-from time import monotonic
 from typing import Any, Generic, TypeVar
+
+from ._clock import monotonic
 
 T = TypeVar("T")
 
 # gevent raises LoopExit in a wait without a timer, because it cannot see the client's thread.
 SLEEP_MAX = 3600
+THREAD_NAME = "lockstep"
 NO_ANSWER = "This finalizer cannot wait for the cluster. Close its generator or object explicitly."
 
 main_hubs: dict[int, Any] = {}
@@ -71,7 +73,7 @@ def start_thread(work: Callable[[], object]) -> None:
             main_hubs[os.getpid()] = hub
         original("_thread", "start_new_thread")(run_beside_gevent, ())
     else:
-        threading.Thread(target=work, name="lockstep", daemon=True).start()
+        threading.Thread(target=work, name=THREAD_NAME, daemon=True).start()
 
 
 class Latch:

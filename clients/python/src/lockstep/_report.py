@@ -5,10 +5,10 @@ They have no secret, no value and no text of the program's exceptions.
 
 import sys
 from logging import DEBUG, INFO, WARNING
-from time import monotonic
 from typing import Any
 
 from ._arguments import Claim
+from ._clock import monotonic
 from ._errors import LOSSES, ClientClosedError, LockBusyError, Reason
 from ._log import log
 
@@ -48,14 +48,17 @@ class Report:
             outcome = "failed"
         self._end_wait("wait", outcome, "Stopped waiting for %r after %.3f s: %s", outcome)
 
-    def granted(self, token: int) -> None:
+    def granted(self, token: int, is_block: bool) -> None:
         self._facts["token"] = token
         self._end_wait("grant", "granted", "Got %r after %.3f s, with token %d", token)
         self._since, self._due = monotonic(), {"loss": True, "end": True}
         if self._span:
             self._start("lockstep.hold")
-            inside = self._trace.set_span_in_context(self._span)
-            self._context.attach(self._context.set_value(CONTEXT_KEY, self, inside))
+            # A term or a hold from `acquire` can last for weeks. As the root of a trace, it would
+            # collect every request and job of that time.
+            if is_block or self._trace.get_current_span(self._parent).get_span_context().is_valid:
+                inside = self._trace.set_span_in_context(self._span)
+                self._context.attach(self._context.set_value(CONTEXT_KEY, self, inside))
 
     def lost(self, reason: Reason) -> None:
         if self._due.pop("loss", False):

@@ -14,12 +14,12 @@ from enum import IntEnum
 from functools import partial
 from logging import WARNING
 from math import inf
-from time import monotonic
 from typing import Any, Literal, NamedTuple
 
 from . import _log
 from ._arguments import Claim, Settings
-from ._callers import Caller
+from ._callers import Caller, this_thread
+from ._clock import monotonic
 from ._connection import Connection
 from ._contender import Contender
 from ._errors import ClientClosedError, LockLostError, Reason
@@ -30,6 +30,9 @@ from ._report import Report
 from ._session import Reply
 
 State = IntEnum("State", "HELD FINISHING SIGNALLED EXPIRING LOST RELEASED")
+
+# A release gives up sooner, unless this is a finalizer that holds up the client's thread.
+RELEASE_MAX = 6
 
 forks: list[None] = []
 if hasattr(os, "register_at_fork"):
@@ -60,6 +63,7 @@ class Tenure:
         self.decided, self.stopping, self.signal, self.left = Latch(), Latch(), Latch(), Latch()
         self.report = Report(claim)
         self.outer, self.since = enclosing(), monotonic()
+        self.thread, self.granted_at = this_thread(), inf
         self.entry: Literal["with", "enter", "acquire"] = "acquire"
         self.is_disowned = False
         # Returns the program's `Hold`, while that exists.
@@ -79,6 +83,8 @@ class Tenure:
         self._lease: Lease | None = None
         # Other holds may renew the lease after this one has stopped.
         self._safe_until = self._expires_at = inf
+        # When a closed client signals and releases a hold from `acquire`.
+        self._signal_at = self._release_at = inf
         self._wake: Callable[[], object] = lambda: None
         self._enter_context()
 
@@ -95,7 +101,7 @@ class Tenure:
     def expires_in(self) -> float:
         if self.is_inherited or self._lease is None or self.why(State.RELEASED):
             return 0
-        return max(0, min(self._lease.expires_at, self._expires_at) - monotonic())
+        return max(0, min(self._lease.expires_at, self._expires_at, self._release_at) - monotonic())
 
     @property
     def alarm(self) -> Reason | None:
@@ -120,6 +126,10 @@ class Tenure:
             now = monotonic()
             if self._contender.is_removed or lease.is_gone:
                 self._move(State.LOST, "removed")
+            if now >= self._signal_at:
+                self._move(State.SIGNALLED, "closed")
+            if now >= self._release_at:
+                self._move(State.RELEASED, "closed")
             if now >= self._grace_ends():
                 self._move(State.EXPIRING if self._is_term else State.LOST, self._moves[0].reason)
             if now >= min(lease.safe_until, self._safe_until):
@@ -136,6 +146,17 @@ class Tenure:
     def ask_to_stop(self, reason: Reason) -> None:
         self._move(State.SIGNALLED if self._is_term else State.FINISHING, reason)
 
+    def close(self) -> None:
+        """A hold from `acquire` has no block that would end it, so it is released after `grace`.
+
+        As before an expiry, the signal fires `margin` earlier, or at once if `grace` is shorter.
+        """
+        if self.entry == "acquire" and self._lease and self.is_open:
+            self._release_at = monotonic() + self.settings.grace
+            self._signal_at = self._release_at - self._lease.margin
+            self._wake()
+        self.ask_to_stop("closed")
+
     def release(self, after: Sequence[Future[Any]] = ()) -> None:
         if self.is_open:
             self._last_steps = after
@@ -151,7 +172,7 @@ class Tenure:
         """Called by the waiter once its wait is decided."""
         if self._failure:
             raise self._failure
-        self.report.granted(self.token)
+        self.report.granted(self.token, is_block=self.entry == "with" and not self._is_term)
         if reason := self.check() or self.alarm:
             raise self.error(reason)
         self._enter_context()
@@ -232,6 +253,9 @@ class Tenure:
         self._failure = ClientClosedError() if waiting.cancelled() else waiting.exception()
         if self._failure is None:
             self.token, self._lease = self._contender.token, self._contender.lease
+            self.granted_at = monotonic()
+            if self.why(State.FINISHING) == "closed":  # The close came just before the grant.
+                self.close()
 
     async def _acquire(self, leases: Leases) -> None:
         while not await self._contender.acquire(self.since + self.claim.wait):
@@ -257,9 +281,12 @@ class Tenure:
                 self._safe_until = min(self._safe_until, lease.safe_until)
                 self._expires_at = min(self._expires_at, lease.expires_at)
                 due = self._expires_at if self.why(State.LOST) else self._safe_until
+            due = min(due, self._release_at if self.alarm else self._signal_at)
             self._changed = Reply()
             await self._changed.within(due - monotonic())
         watch.cancel()
+        if is_over == "closed":  # The program may never call `release`, which would end the span.
+            self.left.listen(lambda: _log.later(self.report_end))
 
     def _enter_context(self) -> None:
         """For the caller and for the waiter, which `wait_for` and `shield` make another task."""

@@ -16,15 +16,13 @@ from ._connection import Connection
 from ._errors import LockBusyError
 from ._native import Latch, can_block
 from ._reads import Leader, read_key, read_leader
-from ._tenure import State, Tenure
+from ._tenure import RELEASE_MAX, State, Tenure
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 
 # After Ctrl-C the process may exit, so an interrupted waiter gets this long to leave the queue.
 LEAVE_MAX = 1
-# A release gives up sooner, unless this is a finalizer that holds up the client's thread.
-RELEASE_MAX = 6
 LAZY = Generator, AsyncGenerator, AbstractContextManager, AbstractAsyncContextManager
 
 
@@ -267,6 +265,7 @@ class Client(BaseClient):
         """Cancels waits, asks the holders to finish, and waits for them.
 
         It does not wait if the caller is a holder or waiter, so a signal handler can call it.
+        A hold from `acquire` is released when `grace` ends, or before the process exits.
         """
         if (ended := self._close(this_thread(), this_task())) and can_block():
             ended.wait()

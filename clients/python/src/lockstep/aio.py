@@ -267,7 +267,10 @@ class Client(BaseClient):
         return config
 
     async def close(self) -> None:
-        """Cancels waits, asks the holders to finish, and waits unless the caller is one."""
+        """Cancels waits, asks the holders to finish, and waits unless the caller is one.
+
+        A hold from `acquire` is released when `grace` ends, or before the process exits.
+        """
         if ended := self._close(this_task()):
             await ended.wait_async()
 
