@@ -99,7 +99,7 @@ it('the client works where OpenTelemetry is not installed', async () => {
   expect(await runBundled(program, ['@opentelemetry/*'])).toBe('held\n');
 });
 
-it('a hold whose release fails is an error', async () => {
+function recordSpans(): sdk.InMemorySpanExporter {
   const exporter = new sdk.InMemorySpanExporter();
   new sdk.NodeTracerProvider({
     spanProcessors: [new sdk.SimpleSpanProcessor(exporter)],
@@ -107,6 +107,24 @@ it('a hold whose release fails is an error', async () => {
   onTestFinished(() => {
     for (const api of [trace, context, propagation]) api.disable();
   });
+  return exporter;
+}
+
+it("a leader's jobs have their own traces, and a lock's work is in the hold's", async () => {
+  const exporter = recordSpans();
+  const client = await member.connect();
+  function tracesOfTwoJobs(): number {
+    const jobs = ['a', 'b'].map((name) => trace.getTracer('shop').startSpan(name));
+    return new Set(jobs.map((job) => job.spanContext().traceId)).size;
+  }
+  await client.lead('term', LONG, () => expect(tracesOfTwoJobs()).toBe(2));
+  expect(await client.withLock('block', LONG, tracesOfTwoJobs)).toBe(1);
+  const holds = exporter.getFinishedSpans().filter(({ name }) => name === 'lockstep.hold');
+  expect(holds.map(({ attributes }) => attributes['lockstep.name'])).toEqual(['term', 'block']);
+});
+
+it('a hold whose release fails is an error', async () => {
+  const exporter = recordSpans();
   const wire = await member.wire();
   const client = await member.connect({ endpoints: wire.address, timeout: 2000 });
   await client.withLock('stuck', LONG, () => wire.reset('refuse'));

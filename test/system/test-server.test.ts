@@ -1,8 +1,10 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { performance } from 'node:perf_hooks';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
@@ -57,6 +59,31 @@ it('works under fake timers, which cost no lock', async () => {
   await expect(faked.lock('faked', { wait: 20 })).rejects.toMatchObject({ code: 'LOCK_BUSY' });
   await Promise.all([server.expire('faked'), aborted(hold.signal)]);
   await faked.close();
+});
+
+it('keeps real time in a client that is first loaded under fake timers', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'lockstep-faked-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const outfile = join(directory, 'client.cjs');
+  const stdin = { contents: "export * from '@lockstep/client'", resolveDir: ROOT };
+  await build({ stdin, outfile, bundle: true, platform: 'node' });
+  vi.useFakeTimers();
+  // Sinon does this too.
+  vi.spyOn(performance, 'now').mockImplementation(() => globalThis.performance.now());
+  onTestFinished(() => void vi.restoreAllMocks().useRealTimers());
+  const loaded: { connect: typeof connect } = createRequire(outfile)(outfile);
+  const faked = await loaded.connect({ endpoints: server.etcd, timeout: 60_000 });
+  await faked.withLock('loaded', LONG, async () => {
+    await vi.advanceTimersByTimeAsync(3_600_000);
+    await expect(faked.lock('loaded', { wait: 20 })).rejects.toMatchObject({ code: 'LOCK_BUSY' });
+  });
+  await faked.close();
+});
+
+it("warns if the client is first loaded under node:test's mock timers", async () => {
+  const program = "require('node:test').mock.timers.enable(); import('@lockstep/client')";
+  const { stderr } = await promisify(execFile)(process.execPath, ['-e', program], { cwd: ROOT });
+  expect(stderr).toContain('LOCKSTEP_FAKE_TIMERS');
 });
 
 it('serves a client in an ES module bundle, which ends without a close', async () => {

@@ -37,6 +37,8 @@ export class Report {
   }
 
   underHold<T>(work: () => T): T {
+    // A term can last for weeks. As the root of a trace, it would collect every job of that time.
+    if (this.#subject.kind === 'election' && !this.#spans?.hasParent) return work();
     return this.#spans ? this.#spans.within(work) : work();
   }
 

@@ -31,6 +31,10 @@ export class Spans {
     this.#parent = contexts?.active();
   }
 
+  get hasParent(): boolean {
+    return this.#parent?.getValue(ACTIVE_SPAN) !== undefined;
+  }
+
   start(name: string, attributes: Attributes): void {
     const tracer = this.#provider.getTracer('lockstep');
     this.#current = tracer.startSpan(name, { attributes }, this.#parent);
