@@ -11,6 +11,8 @@ import { ROOT, run } from '../support/tarballs.ts';
 import { testsWith } from '../support/tools.ts';
 import { until } from '../support/until.ts';
 import { launchBrowser } from './console/browser.ts';
+import { QUESTIONS } from './site/questions.ts';
+import { openSearch } from './site/search-index.ts';
 
 const SITE = join(ROOT, 'site');
 
@@ -54,6 +56,7 @@ describe.runIf(testsWith('chromium'))('the site', () => {
     ['install', '/docs/install.html#install'],
     ['no longer held', '/docs/operations/troubleshooting.html#why-was-a-lock-lost'],
     ['lost lock', '/docs/operations/troubleshooting.html#why-was-a-lock-lost'],
+    ['quickstart', '/docs/getting-started.html#getting-started'],
     ['what machine do I need', '/docs/operations/sizing.html#choose-a-machine'],
   ])('finds "%s" first', async (words, target) => {
     await visit('/');
@@ -63,6 +66,15 @@ describe.runIf(testsWith('chromium'))('the site', () => {
     await expect.poll(() => first.getAttribute('href')).toBe(target);
     await first.click();
     await page.locator(`main #${target.split('#')[1]}`).waitFor();
+  });
+
+  it("has the right page among the first three results for 27 of a newcomer's 30 questions", async () => {
+    const search = await openSearch(SITE);
+    const misses = QUESTIONS.flatMap(([words, ...pages]) => {
+      const found = search(words).slice(0, 3);
+      return found.some((one) => pages.includes(one)) ? [] : [`${words}: ${found.join(', ')}`];
+    });
+    expect(QUESTIONS.length - misses.length, misses.join('\n')).toBeGreaterThanOrEqual(27);
   });
 
   it('draws diagrams', async () => {

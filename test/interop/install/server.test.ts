@@ -9,7 +9,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { VERSION } from '../../../apps/lockstep/src/version.ts';
 import { AUTH } from '../../../packages/adapter-etcd/src/wire/api.ts';
 import { Etcd } from '../../support/etcd.ts';
@@ -18,6 +18,7 @@ import { isLong } from '../../support/rounds.ts';
 import { expectSourceInStack } from '../../support/stack.ts';
 import { installInto, pack, ROOT, run } from '../../support/tarballs.ts';
 import { testBankExample } from './bank-example.ts';
+import { followTutorial, installAsInTutorial } from './getting-started.ts';
 import { hasClients, InstalledDemo } from './readme-example.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-install-'));
@@ -36,6 +37,8 @@ describe('the tarball, installed offline in an empty project', () => {
   afterAll(() => demo?.stop());
 
   it.skipIf(!hasClients)("runs the README's example", () => demo.expectReadmeExample());
+
+  it('runs "Getting started"', () => followTutorial(demo, ROOT, join(directory, 'first-lock')));
 
   describe.runIf(existsSync('/usr/lib/postgresql') || process.env.CI)('the bank example', () =>
     testBankExample(project),
@@ -182,4 +185,13 @@ describe.runIf(isLong && hasClients)('from a fresh clone that is deleted afterwa
       return join(prefix, 'bin');
     }),
   );
+});
+
+it.runIf(isLong)('"Getting started" works in a fresh clone', { timeout: 1_200_000 }, async () => {
+  const work = mkdtempSync(join(directory, 'tutorial-'));
+  const clone = join(work, 'clone');
+  await run(work, 'git', 'clone', '--quiet', ROOT, clone);
+  const demo = await InstalledDemo.start(await installAsInTutorial(clone, join(work, 'global')));
+  onTestFinished(() => demo.stop());
+  await followTutorial(demo, clone, join(work, 'first-lock'));
 });

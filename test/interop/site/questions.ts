@@ -30,7 +30,10 @@ export const QUESTIONS: readonly Question[] = [
     'LockLostError: "stock" (token 7) is no longer held: the cluster confirmed no renewal in time',
     'docs/operations/troubleshooting',
   ],
-  ['UnreachableError: The cluster did not answer within 10000 ms', 'docs/operations/troubleshooting'],
+  [
+    'UnreachableError: The cluster did not answer within 10000 ms',
+    'docs/operations/troubleshooting',
+  ],
   ['connect ECONNREFUSED 127.0.0.1:2379', 'docs/operations/troubleshooting'],
   ['address already in use', 'docs/operations/troubleshooting'],
   [
