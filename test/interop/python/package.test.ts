@@ -38,8 +38,11 @@ describe.runIf(testsWithFile(PYTHON))('the wheel', () => {
     site = await installWheel();
   });
 
+  // Two runs, so that each stays far below its time limit on a busy machine.
+  const slow = 'test_clocks or test_closing or test_stalls';
   it('passes the quick tests', () =>
-    pytest(PYTHON, [site], TESTS, '-k', 'not test_servers and not busy_threads'));
+    pytest(PYTHON, [site], TESTS, '-k', `not (test_servers or busy_threads or ${slow})`));
+  it('passes the tests that wait for timers', () => pytest(PYTHON, [site], TESTS, '-k', slow));
 
   describe.runIf(isLong).each(['3.11', '3.15'])('on Python %s', (version) => {
     const python = join(TOOLS, `python-${version}/bin/python`);
