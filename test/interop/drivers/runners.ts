@@ -64,7 +64,8 @@ export function inJava(
   compileWith = classPath,
 ): Runner {
   const sources = ['Driver', ...types].map((type) => here(`java/${type}.java`));
-  const compile = [...javac(compileWith, '.'), '-sourcepath', here('java'), ...sources];
+  const sourcePath = `${here('java')}:${here('../../../examples/with-lock/java')}`;
+  const compile = [...javac(compileWith, '.'), '-sourcepath', sourcePath, ...sources];
   const script = `${compile.map((_, i) => `"\${${i + 1}}"`).join(' ')} && shift ${compile.length}`;
   const words = [...compile, ...java(['.', ...classPath], 'Driver')];
   const command = ['sh', '-c', `${script} && exec "$@"`, 'sh', ...words];

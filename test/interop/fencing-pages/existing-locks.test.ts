@@ -1,9 +1,7 @@
 // Runs the programs of examples/existing-locks as they are, but for their ports.
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { beforeAll, describe, it, type TestContext } from 'vitest';
+import type { Cluster } from '../../support/cluster.ts';
 import { isLong } from '../../support/rounds.ts';
-import { ROOT } from '../../support/tarballs.ts';
 import { pass, until } from '../../support/until.ts';
 import { LANGUAGES, PROTOCOLS, type Protocol } from './languages.ts';
 import { useShops } from './shop.ts';
@@ -11,14 +9,33 @@ import { useShops } from './shop.ts';
 /** The programs ask for 10 seconds, which Consul doubles. */
 const leaseMs = (protocol: Protocol): number => (protocol === 'consul' ? 20_000 : 10_000);
 
+async function stopEach(cluster: Cluster): Promise<void> {
+  for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+    for (const member of cluster.members) {
+      await member.stop(signal);
+      // The first member stays away for longer than a lease, so waiting for it does not help.
+      await pass(member === cluster.members[0] ? leaseMs('consul') + 2000 : 3000);
+      member.start();
+      await cluster.allHealthy();
+    }
+  }
+}
+
+/** A frozen member closes no connection, and its kernel still accepts new ones. */
+async function freezeEach(cluster: Cluster): Promise<void> {
+  for (const member of cluster.members) {
+    member.signal('SIGSTOP');
+    await pass(leaseMs('consul') + 5000);
+    member.signal('SIGCONT');
+    await cluster.allHealthy();
+  }
+}
+
 describe.runIf(isLong).each(LANGUAGES)('the examples for $name', (language) => {
   const shops = useShops();
 
   beforeAll(async () => {
-    const folder = join(ROOT, 'examples/existing-locks', language.name);
-    for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
-      if (/\.(py|go|java)$/.test(name)) shops.save(name, readFileSync(join(folder, name), 'utf8'));
-    }
+    shops.saveExamples(`existing-locks/${language.name}`);
     await language.build(shops.directory);
   });
 
@@ -75,13 +92,16 @@ describe.runIf(isLong).each(LANGUAGES)('the examples for $name', (language) => {
     expect([last.exitCode, await heldTokens()], last.output).toEqual([0, []]);
   });
 
-  it('holders and waiters outlast a stop and a kill of each member', async (context) => {
+  it.for([
+    ['a stop and a kill', stopEach],
+    ['the silence', freezeEach],
+  ] as const)('holders and waiters outlast %s of each member', async ([, disturb], context) => {
     const { expect, onTestFinished } = context;
-    const { cluster } = shops;
     let ready = 0;
     let isOver = false;
     async function trade(protocol: Protocol) {
       const { books, heldTokens, start } = await openShop(protocol, onTestFinished);
+      await until(async () => (await heldTokens()).length === 0, 90_000);
       const holder = start();
       const token = await holder.holds().finally(() => ready++);
       const waiter = start();
@@ -101,15 +121,7 @@ describe.runIf(isLong).each(LANGUAGES)('the examples for $name', (language) => {
     }
     const failures = PROTOCOLS.map((one) => trade(one).catch((error) => `${one}: ${error}`));
     await until(() => ready === PROTOCOLS.length, 120_000);
-    for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
-      for (const member of cluster.members) {
-        await member.stop(signal);
-        // The first member stays away for longer than a lease, so waiting for it does not help.
-        await pass(member === cluster.members[0] ? leaseMs('consul') + 2000 : 3000);
-        member.start();
-        await cluster.allHealthy();
-      }
-    }
+    await disturb(shops.cluster);
     isOver = true;
     expect((await Promise.all(failures)).filter(Boolean)).toEqual([]);
   });

@@ -9,7 +9,7 @@ export interface Observer {
   release(): Promise<unknown>;
 }
 
-async function post(port: number, path: string, body: object): Promise<unknown> {
+export async function post(port: number, path: string, body: object): Promise<unknown> {
   const reply = await fetch(`http://127.0.0.1:${port}${path}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },

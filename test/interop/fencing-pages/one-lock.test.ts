@@ -1,26 +1,30 @@
-// The first programs of the five guides contend for one name. Only their ports are changed.
+// The interactive programs of the five guides contend for one name. Only their ports are changed.
+import { execFile } from 'node:child_process';
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { pythonWithClient } from '../../support/python-client.ts';
 import { isLong } from '../../support/rounds.ts';
 import { ROOT } from '../../support/tarballs.ts';
 import { pass, until } from '../../support/until.ts';
-import { jars, java } from '../drivers/runners.ts';
+import { jars, java, javac } from '../drivers/runners.ts';
 import { go } from './languages.ts';
 import type { Seller } from './seller.ts';
 import { guide, useShops } from './shop.ts';
 
+const CLASS_PATH = [jars('jetcd'), jars('jdbc'), '.'];
 const PROGRAMS = {
   'fencing-python': [...pythonWithClient('psycopg'), 'sell.py'],
-  'fencing-go': ['bin/shop'],
+  'fencing-go': ['bin/sell'],
   'fencing-node': [process.execPath, 'sell.mjs'],
-  'fencing-java': java([jars('jetcd'), jars('jdbc')], 'Sell.java'),
+  'fencing-java': java(CLASS_PATH, 'Sell'),
   // Bash replaces itself with the last command of `-c`.
   locks: ['sh', '-c', 'exec bash -c "$(cat sell.sh)"'],
 };
 const PATIENCE = { timeout: 90_000, interval: 250 };
-const LEASE_MS = 15_000;
+/** The longest of the programs' leases. */
+const LEASE_MS = 30_000;
 
 /** The process and its children. The last one writes to the database. */
 function processesOf({ child: { pid } }: Seller): number[] {
@@ -32,11 +36,15 @@ describe.runIf(isLong)('the five guides', { timeout: 900_000 }, () => {
   const shops = useShops();
 
   beforeAll(async () => {
-    for (const page of Object.keys(PROGRAMS)) {
+    for (const page of ['fencing-python', 'fencing-node', 'locks']) {
       const [, text, name] = /```\w+\n(\S+ (sell\.\w+)\n.*?)```/is.exec(guide(page))!;
       shops.save(name!, text!);
     }
+    shops.saveExamples('with-lock/go');
+    shops.saveExamples('with-lock/java');
     await go.build(shops.directory);
+    const [compiler, ...args] = [...javac(CLASS_PATH, '.'), 'Order.java', 'Sell.java'];
+    await promisify(execFile)(compiler!, args, { cwd: shops.directory });
     symlinkSync(join(ROOT, 'node_modules'), join(shops.directory, 'node_modules'));
     symlinkSync(join(ROOT, 'apps/lockstep/bin/lockstep.js'), join(shops.directory, 'lockstep'));
   });
@@ -51,6 +59,15 @@ describe.runIf(isLong)('the five guides', { timeout: 900_000 }, () => {
     }
     return sellers;
   }
+
+  it('sell a book with the first program in Go and in Java', async ({ onTestFinished }) => {
+    const shop = await shops.open('etcd', onTestFinished);
+    for (const order of [['bin/order'], java(CLASS_PATH, 'Order')].map(shop.start)) {
+      await order.until(() => order.exitCode !== undefined);
+      expect(order.exitCode, order.output).toBe(0);
+    }
+    expect([await shop.books(), await shop.heldTokens()]).toEqual([998, []]);
+  });
 
   it('hold one at a time through leader kills, with rising tokens', async ({ onTestFinished }) => {
     const shop = await shops.open('etcd', onTestFinished);

@@ -1,5 +1,5 @@
 // The cluster and the fenced table that the programs expect.
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import pg from 'pg';
 import { afterAll, beforeAll, type TestContext } from 'vitest';
@@ -28,7 +28,13 @@ export function useShops() {
   let database: PostgresqlOnTcp;
   let fenceSql: string;
   let shops = 0;
-  const stage = { cluster: undefined as unknown as Cluster, directory: '', save, open };
+  const stage = {
+    cluster: undefined as unknown as Cluster,
+    directory: '',
+    save,
+    saveExamples,
+    open,
+  };
 
   beforeAll(async () => {
     const consul = await freePorts(3);
@@ -49,9 +55,17 @@ export function useShops() {
   /** Writes a program with this cluster's ports. */
   function save(name: string, text: string): void {
     const own = text.replace(/\b\d{4,5}\b/g, (port) => String(moved.get(Number(port)) ?? port));
-    if (own === text && !/^stock/i.test(name)) throw new Error(`${name} names no known port`);
+    if (own === text && !/^(stock|lock)/i.test(name))
+      throw new Error(`${name} names no known port`);
     mkdirSync(dirname(join(stage.directory, name)), { recursive: true });
     writeFileSync(join(stage.directory, name), own);
+  }
+
+  function saveExamples(path: string): void {
+    const folder = join(ROOT, 'examples', path);
+    for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
+      if (/\.(py|go|java)$/.test(name)) save(name, readFileSync(join(folder, name), 'utf8'));
+    }
   }
 
   async function open(protocol: string, onTestFinished: TestContext['onTestFinished']) {

@@ -42,6 +42,8 @@ export const LIBRARIES: readonly Library[] = [
   { name: 'Curator', protocol: 'zookeeper', ...inJava('WithCurator', 'zookeeper-java/lib') },
   { name: 'kazoo', protocol: 'zookeeper', ...inPython('kazoo') },
   { name: 'consul-api', protocol: 'consul', ...IN_GO_LONG, isLong: true },
+  { name: 'go-guide', protocol: 'etcd', ...IN_GO },
+  { name: 'java-guide', protocol: 'etcd', ...inJava('WithGuide', 'jetcd') },
 ];
 
 export type OpenerOf = (library: Library) => Open;

@@ -1,0 +1,1 @@
+../../../../../examples/with-lock/go/lock/lock.go
