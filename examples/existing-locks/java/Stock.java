@@ -19,13 +19,24 @@ class Stock {
     }
   }
 
-  /** The first member that accepts a connection, for libraries that take one address. */
-  static InetSocketAddress anyOf(String... members) throws IOException {
+  private static volatile int current;
+
+  /**
+   * A member that answers the probe, for libraries that take one address.
+   * A connection alone proves nothing, because the kernel also accepts it for a frozen member.
+   */
+  static InetSocketAddress anyOf(String probe, String... members) throws IOException {
     var failure = new IOException("No member is reachable.");
-    for (String member : members) {
+    for (int i = 0, first = current; i < members.length; i++) {
+      int at = (first + i) % members.length;
+      String member = members[at];
       var address = new InetSocketAddress(member.split(":")[0], Integer.parseInt(member.split(":")[1]));
       try (var socket = new Socket()) {
         socket.connect(address, 1000);
+        socket.setSoTimeout(1000);
+        socket.getOutputStream().write(probe.getBytes());
+        if (socket.getInputStream().read(new byte[1024]) < 0) continue;
+        current = at;
         return address;
       } catch (IOException error) {
         failure.addSuppressed(error);

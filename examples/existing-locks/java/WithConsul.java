@@ -6,6 +6,7 @@ import com.ecwid.consul.v1.session.model.NewSession;
 import java.util.concurrent.Callable;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.http.HttpResponseInterceptor;
+import org.apache.http.client.config.RequestConfig;
 import org.apache.http.impl.client.HttpClients;
 
 public class WithConsul {
@@ -15,9 +16,10 @@ public class WithConsul {
       var header = response.getFirstHeader("X-Lockstep-Token");
       latest.set(header == null ? 0 : Long.parseLong(header.getValue()));
     };
-    var http = HttpClients.custom().addInterceptorLast(readToken).build();
+    var timeouts = RequestConfig.custom().setConnectTimeout(1000).setSocketTimeout(3000).build();
+    var http = HttpClients.custom().setDefaultRequestConfig(timeouts).addInterceptorLast(readToken).build();
     Callable<ConsulClient> member = () -> {
-      var address = Stock.anyOf("127.0.0.1:8500", "127.0.0.1:28500", "127.0.0.1:38500");
+      var address = Stock.anyOf("GET /v1/status/leader HTTP/1.0\r\n\r\n", "127.0.0.1:8500", "127.0.0.1:28500", "127.0.0.1:38500");
       return new ConsulClient(new ConsulRawClient(address.getHostString(), address.getPort(), http));
     };
 

@@ -12,7 +12,7 @@ public class WithRedis {
     public void afterChannelInitialization(Channel channel) {
       channel.pipeline().addFirst(new ChannelOutboundHandlerAdapter() {
         public void connect(ChannelHandlerContext context, SocketAddress to, SocketAddress from, ChannelPromise done) throws Exception {
-          context.connect(Stock.anyOf("127.0.0.1:6379", "127.0.0.1:26379", "127.0.0.1:36379"), from, done);
+          context.connect(Stock.anyOf("PING\r\n", "127.0.0.1:6379", "127.0.0.1:26379", "127.0.0.1:36379"), from, done);
         }
       });
     }
@@ -20,7 +20,8 @@ public class WithRedis {
 
   public static void main(String[] args) throws Exception {
     var config = new Config().setLockWatchdogTimeout(10_000).setNettyHook(new AnyMember());
-    config.useSingleServer().setAddress("redis://127.0.0.1:6379").setConnectionMinimumIdleSize(1);
+    config.useSingleServer().setAddress("redis://127.0.0.1:6379").setConnectionMinimumIdleSize(1)
+        .setPingConnectionInterval(1000); // Only an unanswered ping closes a silent connection.
     var client = Redisson.create(config);
     var lock = client.getLock("stock");
     try {

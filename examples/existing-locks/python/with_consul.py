@@ -4,7 +4,10 @@ import consul
 
 from stock import retry, sell_books, wait_until
 
-clients = [consul.Consul(host="127.0.0.1", port=port) for port in (8500, 28500, 38500)]
+clients = [
+    consul.Consul(host="127.0.0.1", port=port, connections_timeout=3)
+    for port in (8500, 28500, 38500)
+]
 members = cycle(clients)
 token = None
 

@@ -12,7 +12,10 @@ import (
 )
 
 var members = &http.Transport{
-	DialContext: stock.DialAny("127.0.0.1:8500", "127.0.0.1:28500", "127.0.0.1:38500")}
+	DisableKeepAlives:     true, // A pooled connection may lead to a silent member.
+	ResponseHeaderTimeout: 3 * time.Second,
+	DialContext: stock.DialAny("GET /v1/status/leader HTTP/1.0\r\n\r\n",
+		"127.0.0.1:8500", "127.0.0.1:28500", "127.0.0.1:38500")}
 
 type tokenReader struct{ token int64 }
 
@@ -31,7 +34,8 @@ func main() {
 	stock.Check(err)
 	// The fence makes a delay needless, but 0 would select the default of 15 seconds.
 	lock, err := client.LockOpts(&api.LockOptions{
-		Key: "stock/lock", Value: []byte(owner), SessionTTL: "10s", LockDelay: time.Millisecond})
+		Key: "stock/lock", Value: []byte(owner), SessionTTL: "10s", LockDelay: time.Millisecond,
+		LockWaitTime: time.Second}) // A blocking query must end before the transport's timeout.
 	stock.Check(err)
 	stock.Retry(func() (any, error) { return lock.Lock(nil) })
 

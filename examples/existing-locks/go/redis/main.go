@@ -14,7 +14,8 @@ import (
 
 func main() {
 	client := redis.NewClient(&redis.Options{
-		Dialer: stock.DialAny("127.0.0.1:6379", "127.0.0.1:26379", "127.0.0.1:36379")})
+		ReadTimeout: 2 * time.Second,
+		Dialer:      stock.DialAny("PING\r\n", "127.0.0.1:6379", "127.0.0.1:26379", "127.0.0.1:36379")})
 	mutex := redsync.New(goredis.NewPool(client)).NewMutex("stock",
 		redsync.WithExpiry(10*time.Second), redsync.WithTries(math.MaxInt))
 	stock.Check(mutex.Lock())

@@ -8,6 +8,7 @@ import (
 	"log"
 	"net"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -56,16 +57,32 @@ func Retry[T any](call func() (T, error)) T {
 	return result
 }
 
-// DialAny connects to the first member that accepts, for libraries that take one address.
-func DialAny(members ...string) func(context.Context, string, string) (net.Conn, error) {
-	return func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
-		for _, member := range members {
-			if conn, err = (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", member); err == nil {
-				break
+// DialAny connects to a member that answers the probe, for libraries that take one address.
+// A connection alone proves nothing, because the kernel also accepts it for a frozen member.
+func DialAny(probe string, members ...string) func(context.Context, string, string) (net.Conn, error) {
+	var current atomic.Int64
+	return func(context.Context, string, string) (_ net.Conn, err error) {
+		for range members {
+			at := current.Load()
+			if err = ask(members[at], probe); err == nil {
+				return net.DialTimeout("tcp", members[at], time.Second)
 			}
+			current.CompareAndSwap(at, (at+1)%int64(len(members)))
 		}
-		return conn, err
+		return nil, err
 	}
+}
+
+func ask(member, probe string) error {
+	conn, err := net.DialTimeout("tcp", member, time.Second)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(time.Second))
+	fmt.Fprint(conn, probe)
+	_, err = conn.Read(make([]byte, 1024))
+	return err
 }
 
 // Check ends the program after an error.
