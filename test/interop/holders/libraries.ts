@@ -12,7 +12,7 @@ export interface Library {
   readonly protocol: Protocol;
   /** Exists if the library is installed. */
   readonly file: string;
-  /** Only `.ci/long` installs it. */
+  /** The short round leaves it out. */
   readonly isLong?: true;
   /** Its contenders have `abandon` and `settle`. */
   readonly hasPipelines?: true;
@@ -42,8 +42,8 @@ export const LIBRARIES: readonly Library[] = [
   { name: 'Curator', protocol: 'zookeeper', ...inJava('WithCurator', 'zookeeper-java/lib') },
   { name: 'kazoo', protocol: 'zookeeper', ...inPython('kazoo') },
   { name: 'consul-api', protocol: 'consul', ...IN_GO_LONG, isLong: true },
-  { name: 'go-guide', protocol: 'etcd', ...IN_GO },
-  { name: 'java-guide', protocol: 'etcd', ...inJava('WithGuide', 'jetcd') },
+  { name: 'go-guide', protocol: 'etcd', ...IN_GO, isLong: true },
+  { name: 'java-guide', protocol: 'etcd', ...inJava('WithGuide', 'jetcd'), isLong: true },
 ];
 
 export type OpenerOf = (library: Library) => Open;

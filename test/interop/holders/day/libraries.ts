@@ -111,6 +111,6 @@ export const LIBRARIES: readonly Library[] = [
   library('BullMQ', 'redis', IN_NODE, JOBS),
   long('Celery', 'redis', inPython('redis-py', 'celery'), JOBS),
   long('consul-api', 'consul', IN_GO_LONG, often('Put'), lock('Lock')),
-  library('go-guide', 'etcd', IN_GO, lock('withLock')),
+  long('go-guide', 'etcd', IN_GO, lock('withLock')),
   long('java-guide', 'etcd', jvm('GuideProgram', 'jetcd'), lock('withLock')),
 ];
