@@ -1,38 +1,41 @@
 """Releases a closed client's holds from `acquire` before the process exits.
 
 `close` cannot wait for its caller's own hold or release it, because the caller may be a signal
-handler that has interrupted the work. The client's thread releases the hold when `grace` ends,
-but a program that exits right after `close` would stop that thread first.
+handler that has interrupted the work. At the exit, that work is over.
 """
 
 import atexit
+import sys
 import threading
 
 from ._clock import monotonic
 from ._native import THREAD_NAME, gevent
 from ._tenure import RELEASE_MAX, Tenure
 
-# Until when the exit waits for each hold.
-deadlines: dict[Tenure, float] = {}
+unreleased: set[Tenure] = set()
 
 
 def release_before_exit(tenure: Tenure) -> None:
-    deadlines.setdefault(tenure, monotonic() + tenure.settings.grace + RELEASE_MAX)
-    tenure.left.listen(lambda: deadlines.pop(tenure, None))
+    unreleased.add(tenure)
+    tenure.left.listen(lambda: unreleased.discard(tenure))
 
 
 def may_still_work() -> bool:
-    """A daemon thread or a greenlet runs on during the exit, and may have been given a hold."""
+    """A daemon thread, greenlet or child process runs on during the exit, and may use a hold."""
     others = set(threading.enumerate()) - {threading.current_thread()}
-    return bool(gevent()) or any(thread.name != THREAD_NAME for thread in others)
+    processes = sys.modules.get("multiprocessing")
+    has_children = processes and processes.active_children()
+    return bool(gevent() or has_children) or any(thread.name != THREAD_NAME for thread in others)
 
 
-# Registered at import, so that it runs after the program's own exit handlers.
+# Registered at import, so that it runs after the exit handlers that the program adds later.
 @atexit.register
 def release_all() -> None:
-    own = {tenure: at for tenure, at in deadlines.copy().items() if not tenure.is_inherited}
-    if own and not may_still_work():
-        for tenure in own:
-            tenure.release()
-    for tenure, deadline in own.items():
+    own = [tenure for tenure in unreleased.copy() if not tenure.is_inherited]
+    if not own or may_still_work():
+        return
+    deadline = monotonic() + RELEASE_MAX
+    for tenure in own:
+        tenure.release()
+    for tenure in own:
         tenure.left.wait(deadline - monotonic())

@@ -147,11 +147,12 @@ class Tenure:
         self._move(State.SIGNALLED if self._is_term else State.FINISHING, reason)
 
     def close(self) -> None:
-        """A hold from `acquire` has no block that would end it, so it is released after `grace`.
+        """A hold from `acquire` is released after `grace`, once its caller has left the client.
 
         As before an expiry, the signal fires `margin` earlier, or at once if `grace` is shorter.
+        Other holds only stop renewing: a signal handler may close the client during their work.
         """
-        if self.entry == "acquire" and self._lease and self.is_open:
+        if self.is_disowned and self._lease and self.is_open:
             self._release_at = monotonic() + self.settings.grace
             self._signal_at = self._release_at - self._lease.margin
             self._wake()

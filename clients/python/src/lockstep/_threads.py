@@ -265,7 +265,7 @@ class Client(BaseClient):
         """Cancels waits, asks the holders to finish, and waits for them.
 
         It does not wait if the caller is a holder or waiter, so a signal handler can call it.
-        A hold from `acquire` is released when `grace` ends, or before the process exits.
+        A hold from `acquire` ends after `grace`. Its lock expires, or is released at the exit.
         """
         if (ended := self._close(this_thread(), this_task())) and can_block():
             ended.wait()

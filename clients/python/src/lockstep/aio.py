@@ -269,7 +269,7 @@ class Client(BaseClient):
     async def close(self) -> None:
         """Cancels waits, asks the holders to finish, and waits unless the caller is one.
 
-        A hold from `acquire` is released when `grace` ends, or before the process exits.
+        A hold from `acquire` ends after `grace`. Its lock expires, or is released at the exit.
         """
         if ended := self._close(this_task()):
             await ended.wait_async()
