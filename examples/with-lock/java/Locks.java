@@ -60,7 +60,7 @@ public final class Locks {
   }
 
   private static final long ATTEMPT_NANOS = SECONDS.toNanos(2); // For a member's answer, at the first attempt.
-  private static final long FAILOVER_NANOS = SECONDS.toNanos(10); // For reaching the cluster, however short the wait is.
+  private static final long FAILOVER_NANOS = SECONDS.toNanos(10); // For reaching the cluster, on top of the wait.
   private static final long WATCH_NANOS = SECONDS.toNanos(5), RELEASE_NANOS = SECONDS.toNanos(5);
   private static final Set<ErrorCode> REFUSALS =
       EnumSet.of(ErrorCode.NOT_FOUND, ErrorCode.PERMISSION_DENIED, ErrorCode.INVALID_ARGUMENT);
@@ -90,7 +90,8 @@ public final class Locks {
   }
 
   private void acquire(long wait) throws Exception {
-    long waitEnd = System.nanoTime() + wait, deadline = System.nanoTime() + Math.max(wait, FAILOVER_NANOS);
+    long waitEnd = System.nanoTime() + Math.max(0, Math.min(wait, Long.MAX_VALUE / 2));
+    long deadline = waitEnd + FAILOVER_NANOS;
     lease = retry(deadline, () -> {
       renewedAt = System.nanoTime();
       return leases.grant(ttl.toSeconds(), FAILOVER_NANOS, NANOSECONDS);
@@ -106,9 +107,10 @@ public final class Locks {
 
     var ownAndPrevious = GetOption.builder().isPrefix(true).withMaxCreateRevision(token).withLimit(2)
         .withSortField(GetOption.SortTarget.CREATE).withSortOrder(GetOption.SortOrder.DESCEND).build();
-    do {
+    while (true) {
       var queue = requireOwnKey(retry(deadline, () -> keys.get(ByteSequence.from(name + "/", UTF_8), ownAndPrevious)));
       if (queue.getKvs().size() == 1) return;
+      if (waitEnd - System.nanoTime() <= 0) throw new BusyException(name);
       var previous = queue.getKvs().get(1).getKey();
       var sinceRead = WatchOption.builder().withRevision(queue.getHeader().getRevision() + 1).build();
       var changed = new CountDownLatch(1);
@@ -118,8 +120,7 @@ public final class Locks {
         // A watch at a silent member reports nothing, so the queue is read again after a while.
         changed.await(Math.min(WATCH_NANOS, waitEnd - System.nanoTime()), NANOSECONDS);
       }
-    } while (waitEnd - System.nanoTime() > 0);
-    throw new BusyException(name);
+    }
   }
 
   private <T> T hold(Work<T> work) throws Exception {

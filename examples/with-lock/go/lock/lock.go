@@ -29,7 +29,7 @@ var (
 
 const (
 	attemptTime  = 2 * time.Second  // For a member's answer, at the first attempt.
-	failoverTime = 10 * time.Second // For reaching the cluster, however short the wait is.
+	failoverTime = 10 * time.Second // For reaching the cluster, on top of the wait.
 	watchTime    = 5 * time.Second
 	releaseTime  = 5 * time.Second
 )
@@ -79,7 +79,7 @@ type contender struct {
 }
 
 func (c *contender) acquire(ctx context.Context, prefix string, wait time.Duration) error {
-	waitEnd, deadline := time.Now().Add(wait), time.Now().Add(max(wait, failoverTime))
+	waitEnd, deadline := time.Now().Add(wait), time.Now().Add(max(wait, 0)).Add(failoverTime)
 	granted, err := retry(ctx, deadline, func(ctx context.Context) (*clientv3.LeaseGrantResponse, error) {
 		// A caller that gives up now still needs the lease's ID, to revoke it.
 		attemptEnd, _ := ctx.Deadline()
@@ -117,6 +117,8 @@ func (c *contender) acquire(ctx context.Context, prefix string, wait time.Durati
 			return errRemoved
 		case len(queue.Kvs) == 1:
 			return context.Cause(ctx)
+		case time.Until(waitEnd) <= 0:
+			return ErrBusy
 		}
 		// A watch at a silent member reports nothing, so the queue is read again after a while.
 		watch, stop := context.WithTimeout(ctx, min(watchTime, time.Until(waitEnd)))
@@ -125,9 +127,6 @@ func (c *contender) acquire(ctx context.Context, prefix string, wait time.Durati
 			<-watch.Done()
 		}
 		stop()
-		if time.Until(waitEnd) <= 0 {
-			return ErrBusy
-		}
 	}
 }
 
