@@ -44,7 +44,7 @@ describe('a large command', () => {
     server.replica.applying.lastLong = lastLong;
     const reply = client.call('SET', 'k', VALUE);
     await expect.poll(() => lastLong.mock.calls.length, PATIENCE).toBe(1);
-    server.clock.advance(2900);
+    server.clock.advance(1900);
     expect(await other.call('SET', 'k', 'first', 'NX')).toBe(OK);
     server.clock.advance(100);
     expect(await reply).toBe(OK);

@@ -12,8 +12,8 @@ import { PartSize } from './part-size.ts';
 
 /** A rest lasts this many times as long as the transaction before it. */
 const REST_FACTOR = 2;
-/** Many libraries wait 5 s for a reply. */
-const REST_MS_MAX = 4000;
+/** Some libraries wait only 3 s for a reply. */
+const REST_MS_MAX = 2000;
 
 interface LargeCommand {
   readonly flow: Flow;
