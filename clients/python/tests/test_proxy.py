@@ -17,6 +17,7 @@ const server = create({ key: pem, cert: pem, allowHTTP1: true }, (request, respo
   const fields = Object.entries(request.headers).filter(([name]) => name[0] !== ':');
   const headers = Object.fromEntries(fields);
   const onward = http.request(`http://${target}${url}`, { method, headers }, (reply) =>
+    response.destroyed ? reply.destroy() :
     stream.pipeline(reply, response.writeHead(reply.statusCode), () => {}));
   request.pipe(onward).on('error', () => response.writeHead(502).end('Bad Gateway')).flushHeaders();
 });
