@@ -1,5 +1,5 @@
 // Turns, removal, lock delays and renewals of a bridged lock, in cluster time.
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { type BridgedMember, bridgedMember, LONG, SHORT } from '../support/bridged-member.ts';
 
 const TURN_MS = 1000;
@@ -107,6 +107,25 @@ describe('a free lock', () => {
     expect(await last.holds()).toBe(true);
     tokens.push(last.token);
     expect(tokens).toEqual([...new Set(tokens.map(Number))].sort((a, b) => a - b));
+  });
+
+  it('opens a missed turn although the waiter of an unreachable member follows it', async () => {
+    const member = await bridgedMember(6);
+    const { consul } = await pollersOf(member);
+    const holder = await member.contenders.etcd();
+    await setNx(member, 'gone');
+    const { revision } = member.state;
+    const waiter = await member.connect();
+    waiter.call('LOCK', 'ACQUIRE', 'job', 'waiter', 'PX', LONG, 'BLOCK', 0).catch(() => {});
+    await expect.poll(() => member.state.revision).toBeGreaterThan(revision);
+    await consul();
+    await holder.release();
+    const begin = member.state.begin.bind(member.state);
+    vi.spyOn(member.state, 'begin').mockImplementation((index, term, entry, sink) =>
+      begin(index, term, { ...entry, unreachable: [1] }, sink),
+    );
+    member.pass(TURN_MS);
+    expect(Number(await setNx(member, 'next')), 'the token').toBeGreaterThan(holder.token);
   });
 
   it('reaches a waiter after two turns, however many pollers have left', async () => {

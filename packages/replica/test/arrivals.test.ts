@@ -74,3 +74,20 @@ it.each([
   }
   expect(arrivals.isSettling(nowMs)).toBe(waits);
 });
+
+it('dates a request back to a freeze for 15 ms after the thaw, however quick the polls are', () => {
+  let [nowMs, timer] = [0, () => {}];
+  const setTimer = (_, run) => {
+    timer = run;
+    return { cancel() {} };
+  };
+  const arrivals = new Arrivals({ monotonicMs: () => nowMs, setTimer }, () => {});
+  nowMs = 900;
+  arrivals.beat(nowMs, 1);
+  const dates = [904, 908, 912, 916].map((ms) => {
+    nowMs = ms;
+    timer();
+    return arrivals.now().earliestMs;
+  });
+  expect(dates).toEqual([0, 0, 0, 916]);
+});

@@ -117,3 +117,17 @@ it('sends deferred commands once a flow waits for their room', () => {
   }
   expect(hurried).toBe(1);
 });
+
+it('gives costly reads no more than their slice when iterations are slow and writes wait', () => {
+  const [iterations, sliceMs, readMs] = [100, 8, 30];
+  const { connect, time, work } = openMember();
+  const [reader, writer] = [connect('reader'), connect('writer')];
+  times(200, () => reader.read(readMs));
+  times(2000, () => writer.write('script', 3));
+  times(iterations, () => {
+    work(100);
+    time.step();
+  });
+  expect(reader.answers.length).toBeGreaterThan(5);
+  expect(reader.answers.length, 'reads').toBeLessThan((iterations * sliceMs) / readMs + 3);
+});

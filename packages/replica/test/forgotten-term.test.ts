@@ -161,37 +161,41 @@ describe('a member whose log lost the record that replaced its uncommitted entri
   });
 
   // With 8 lost records, the salvage has no entry at the checkpoint's index.
-  it.each([1, 8])('does not restore them after its checkpoint, past %i lost records', (count) => {
-    const world = new World({ wal: true, tuning: { imageFlushMs: 20, imageSyncMs: 20 } });
-    const victim = world.elect();
-    world.time.advance(500);
-    world.isolate(victim);
-    const ends = [victim.replica.status().logBytes];
-    for (let i = 0; i < 20; i++) {
-      victim.write(`uncommitted ${i}`);
-      world.time.advance(10);
-      ends.push(victim.replica.status().logBytes);
-    }
-    world.time.until('another member leads', () => world.leader !== victim);
-    const from = victim.replica.status().logBytes;
-    world.kill(victim);
-    world.elect().write('lock');
-    world.rejoin(victim);
-    world.start(victim);
-    world.time.advance(500);
-    const { term, logBytes } = victim.replica.status();
-    world.powerLoss(victim);
-    garble(victim, ends[0]!, ends[count]!);
-    garble(victim, from, logBytes);
-    world.isolate(victim);
-    world.start(victim);
-    world.time.advance(500);
-    expect(victim.has('lock')).toBe(true);
-    expect(victim.replica.status().lastTerm).toBe(term);
-    world.rejoin(victim);
-    world.time.until('it has caught up', () => victim.replica.status().health === 'ok');
-    expect(victim.has('uncommitted 19')).toBe(false);
-  });
+  // With none, the log itself still has a replaced entry there.
+  it.each([0, 1, 8])(
+    'does not restore them after its checkpoint, past %i lost records',
+    (count) => {
+      const world = new World({ wal: true, tuning: { imageFlushMs: 20, imageSyncMs: 20 } });
+      const victim = world.elect();
+      world.time.advance(500);
+      world.isolate(victim);
+      const ends = [victim.replica.status().logBytes];
+      for (let i = 0; i < 20; i++) {
+        victim.write(`uncommitted ${i}`);
+        world.time.advance(10);
+        ends.push(victim.replica.status().logBytes);
+      }
+      world.time.until('another member leads', () => world.leader !== victim);
+      const from = victim.replica.status().logBytes;
+      world.kill(victim);
+      world.elect().write('lock');
+      world.rejoin(victim);
+      world.start(victim);
+      world.time.advance(500);
+      const { term, logBytes } = victim.replica.status();
+      world.powerLoss(victim);
+      garble(victim, ends[0]!, ends[count]!);
+      garble(victim, from, logBytes);
+      world.isolate(victim);
+      world.start(victim);
+      world.time.advance(500);
+      expect(victim.has('lock')).toBe(true);
+      expect(victim.replica.status().lastTerm).toBe(term);
+      world.rejoin(victim);
+      world.time.until('it has caught up', () => victim.replica.status().health === 'ok');
+      expect(victim.has('uncommitted 19')).toBe(false);
+    },
+  );
 });
 
 describe('a sole voter whose last record is damaged', () => {

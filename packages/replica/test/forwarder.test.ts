@@ -148,3 +148,11 @@ it.each([
   cleanUp();
   expect(forwarder.pending.count).toBe(0);
 });
+
+it("a new incarnation's hello precedes the clean-up of a command that has failed", () => {
+  const { forwarder, submit, send } = forwarderTo(2);
+  const cleanUp = () => forwarder.cleanUp(body('clean-up'));
+  forwarder.submit(body('lock'), { applied() {}, failed: cleanUp }, 1000);
+  forwarder.restart(8, () => submit('hello'));
+  expect(send()).toBe('1: hello clean-up');
+});

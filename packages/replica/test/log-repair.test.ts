@@ -184,6 +184,59 @@ describe('a log that is damaged in the middle', () => {
     expectAll(world, world.members, 90);
   });
 
+  it('of a former leader does not keep a member without a checkpoint from campaigning', () => {
+    const world = written(10, { tuning: { imageFlushMs: 50 } });
+    const former = world.leader!;
+    const [newest, behind] = world.followers() as [TestMember, TestMember];
+    world.time.advance(500);
+    world.isolate(behind);
+    former.write('committed');
+    world.time.until('it is committed', () => newest.has('committed'));
+    world.kill(newest);
+    for (const text of ['alone-1', 'alone-2', 'alone-3']) {
+      former.write(text);
+      world.time.advance(20);
+    }
+    newest.images.images.clear();
+    // Only an initial member can rebuild its state from its log.
+    newest.joins = true;
+    world.start(newest);
+    // It hears from the leader, but gets neither entries nor a snapshot.
+    for (let step = 0; step < 1000 && newest.replica.raft.leader !== former.id; step++)
+      world.time.step();
+    world.kill(former);
+    damage(former, 'alone-2');
+    world.start(former);
+    world.time.advance(500);
+    expect(former.replica.status().health).toContain('are missing');
+    expect(newest.replica.status().health).toBe('image is being replaced');
+    expect(newest.replica.raft.leader).toBe(former.id);
+    world.rejoin(behind);
+    world.time.until('the cluster has recovered', () => behind.has('committed'));
+  });
+
+  it('reports its later term to a deposed leader while it waits for entries', () => {
+    const world = written(5);
+    const deposed = world.leader!;
+    const [victim, other] = world.followers() as [TestMember, TestMember];
+    deposed.stalledUntilMs = world.time.monotonicMs() + 10_000;
+    world.isolate(deposed);
+    world.time.until('another member leads', () => world.leader !== deposed);
+    for (const text of texts(6, 10)) {
+      victim.write(text);
+      world.time.until(text, () => victim.has(text));
+    }
+    for (const member of [victim, other]) world.kill(member);
+    damage(victim, 'text-0008');
+    world.start(victim);
+    world.rejoin(deposed);
+    world.time.until(
+      'it has the later term',
+      () => deposed.replica.raft.term === victim.replica.raft.term,
+    );
+    expect(victim.replica.status().health).toContain('are missing');
+  });
+
   it('survives a power loss at every storage call of the repair', () => {
     for (let call = 1; ; call += rounds(3, 1)) {
       const world = written(16);

@@ -1,0 +1,48 @@
+// The simulator must not blame a correct cluster.
+import { expect, it } from 'vitest';
+import { Upgrade } from '../src/faults/upgrade.ts';
+import { Commands } from '../src/invariants/commands.ts';
+import { Cores } from '../src/invariants/cores.ts';
+import { isOlder } from '../src/software.ts';
+import { World } from '../src/world.ts';
+
+it.each([
+  ['too-old', undefined],
+  ['accepted', 'OnceAndInOrder'],
+])('a hello that is answered twice with %s breaks %s', (result, invariant) => {
+  const [world, history] = [new World(1), { listeners: [] }];
+  new Commands(world, history);
+  for (const _ of [1, 2]) history.listeners[0].result('6/3/1', { kind: 'done', result });
+  expect(world.violation?.invariant).toBe(invariant);
+});
+
+it.each([
+  ['log is being repaired: entries 6 to 12 are missing', undefined],
+  ['stopped', undefined],
+  ['ok', 'AppliedOrder'],
+])(
+  'a checkpoint ahead of the commit index, with the health "%s", breaks %s',
+  (health, invariant) => {
+    const world = new World(1);
+    const cores = new Cores(world, {}, { at: () => ({ index: -1 }) }, { touched() {} });
+    const raft = { role: 'follower', term: 1, commit: 5, lastIndex: 5 };
+    const replica = { raft, state: { appliedIndex: 9 }, status: () => ({ health, peers: [] }) };
+    cores.touched({ id: 1, replica });
+    expect(world.violation?.invariant).toBe(invariant);
+  },
+);
+
+it('the operator adds no older member once the last finalize is due', () => {
+  const joined = Array.from({ length: 50 }, (_, seed) => {
+    const [node, counted] = [{ id: 4 }, []];
+    const oracle = { count: (what) => counted.push(what) };
+    const field = { world: new World(seed), nodes: [] };
+    const upgrade = new Upgrade(field, oracle, { held: 5 }, { faultsMs: 1000 });
+    upgrade.settle();
+    upgrade.join(node);
+    return { finalizes: counted.includes('upgrade ends: finalize'), isOld: isOlder(node.software) };
+  });
+  const hasOlder = (expected: boolean) =>
+    joined.some(({ finalizes, isOld }) => finalizes === expected && isOld);
+  expect([hasOlder(false), hasOlder(true)]).toEqual([true, false]);
+});
