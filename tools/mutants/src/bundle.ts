@@ -1,4 +1,5 @@
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { basename, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
@@ -23,6 +24,13 @@ const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 const filesOf = (mutants: readonly Mutant[]): string[] => [
   ...new Set(mutants.flatMap(({ edits }) => edits.map(({ file }) => file))),
 ];
+
+/** Makes a temporary directory in which a bundle finds the third-party packages. */
+export function bundleDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'lockstep-mutants-'));
+  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
+  return directory;
+}
 
 /** Bundles `entry` from the current sources and the mutant's edits. It needs no prior build. */
 export function bundle(outfile: string, mutant: Mutant | undefined, entry = HUNT): Promise<void> {

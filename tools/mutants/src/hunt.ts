@@ -1,32 +1,34 @@
-// The bundle's main program. It runs one seed for each message from its parent.
-import { type ScenarioName, simulate } from '@lockstep/simulator';
+// The bundle's main program. It runs one seed or replay for each message from its parent.
+import { type RunOptions, simulate, unreached } from '@lockstep/simulator';
 
-export interface Trial {
+export interface Trial extends Pick<RunOptions, 'scenario' | 'seed' | 'settings' | 'faults'> {
   /** The name of the mutant to turn on. */
   readonly mutant?: string;
-  readonly scenario: ScenarioName;
-  readonly seed: number;
+  readonly reaches?: readonly string[];
 }
 
 export interface Outcome {
   readonly violation: { readonly invariant: string; readonly message: string } | undefined;
+  /** The probes of `reaches` that the run missed. */
+  readonly unreached: readonly string[];
   readonly cpuSeconds: number;
 }
 
 /** An exception counts as a violation too. */
-async function violationOf({ scenario, seed }: Trial): Promise<Outcome['violation']> {
+async function resultOf(trial: Trial): Promise<Omit<Outcome, 'cpuSeconds'>> {
   try {
-    return (await simulate({ scenario, seed })).violation;
+    const result = await simulate(trial);
+    return { violation: result.violation, unreached: unreached(result, trial.reaches ?? []) };
   } catch (error) {
     const message = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    return { invariant: 'exception', message };
+    return { violation: { invariant: 'exception', message }, unreached: [] };
   }
 }
 
 process.on('message', async (trial: Trial) => {
   Object.assign(globalThis, { mutant: trial.mutant });
   const before = process.cpuUsage();
-  const violation = await violationOf(trial);
+  const result = await resultOf(trial);
   const { user, system } = process.cpuUsage(before);
-  process.send?.({ violation, cpuSeconds: (user + system) / 1e6 } satisfies Outcome);
+  process.send?.({ ...result, cpuSeconds: (user + system) / 1e6 } satisfies Outcome);
 });

@@ -1,8 +1,8 @@
 import { type ChildProcess, fork } from 'node:child_process';
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { bundle, bundleSwitched, ROOT } from './bundle.ts';
+import type { Replay } from '@lockstep/simulator';
+import { bundle, bundleDirectory, bundleSwitched } from './bundle.ts';
 import type { Outcome, Trial } from './hunt.ts';
 import type { Mutant } from './mutant.ts';
 import type { Kill } from './table.ts';
@@ -12,13 +12,12 @@ const BROKEN = /ReferenceError|SyntaxError|is not a function/;
 
 /** Searches for one mutant at a time. All that have a switch share one process. */
 export class Hunter {
-  readonly #directory = mkdtempSync(join(tmpdir(), 'lockstep-mutants-'));
+  readonly #directory = bundleDirectory();
   readonly #file = join(this.#directory, 'switched.mjs');
   readonly #switched: Promise<readonly Mutant[]>;
   #shared: ChildProcess | undefined;
 
   constructor(mutants: readonly Mutant[]) {
-    symlinkSync(join(ROOT, 'node_modules'), join(this.#directory, 'node_modules'));
     this.#switched = bundleSwitched(this.#file, mutants);
   }
 
@@ -59,6 +58,18 @@ export class Hunter {
     }
     console.log(`${name}: SURVIVES ${tried} seeds, ${spent.toFixed(0)} s`);
     return undefined;
+  }
+
+  /** Runs a replay once, with the mutant if one is given. */
+  async replay(replay: Replay, mutant: Mutant | undefined): Promise<Outcome> {
+    const switched = await this.#switched;
+    const own = mutant && !switched.includes(mutant) ? await this.#alone(mutant) : undefined;
+    this.#shared ??= start(this.#file);
+    try {
+      return await run(own ?? this.#shared, { ...replay, ...(mutant && { mutant: mutant.name }) });
+    } finally {
+      own?.kill();
+    }
   }
 
   async #alone(mutant: Mutant): Promise<ChildProcess> {
