@@ -15,6 +15,7 @@ from ._errors import ClientClosedError, UnknownOutcomeError, UnreachableError
 from ._exit import release_before_exit
 from ._log import log
 from ._native import Latch, Outcome
+from ._other_work import has_other_work
 from ._tenure import State, Tenure
 
 T = TypeVar("T")
@@ -115,7 +116,7 @@ class BaseClient:
         own = [each for each in self._tenures.copy() if each.caller == caller]
         acquired = [each for each in own if each.entry == "acquire"]
         for tenure in acquired:
-            tenure.is_disowned = True
+            tenure.is_disowned, tenure.is_abandoned = True, not has_other_work()
         return [each for each in acquired if each.token and not each.hold()]
 
     def _close(self, *callers: Caller) -> Latch | None:

@@ -168,7 +168,7 @@ class Engine:
             if self.is_closed and not is_closing:
                 is_closing = True
                 for tenure in running.values():
-                    tenure.close()
+                    tenure.ask_to_stop("closed")
             if is_closing and not running:
                 break
             if monotonic() >= inspect_at:

@@ -5,11 +5,10 @@ handler that has interrupted the work. At the exit, that work is over.
 """
 
 import atexit
-import sys
-import threading
 
 from ._clock import monotonic
-from ._native import THREAD_NAME, gevent
+from ._native import can_be_answered
+from ._other_work import has_other_work
 from ._tenure import RELEASE_MAX, Tenure
 
 unreleased: set[Tenure] = set()
@@ -20,22 +19,32 @@ def release_before_exit(tenure: Tenure) -> None:
     tenure.left.listen(lambda: unreleased.discard(tenure))
 
 
-def may_still_work() -> bool:
-    """A daemon thread, greenlet or child process runs on during the exit, and may use a hold."""
-    others = set(threading.enumerate()) - {threading.current_thread()}
-    processes = sys.modules.get("multiprocessing")
-    has_children = processes and processes.active_children()
-    return bool(gevent() or has_children) or any(thread.name != THREAD_NAME for thread in others)
-
-
-# Registered at import, so that it runs after the exit handlers that the program adds later.
-@atexit.register
 def release_all() -> None:
     own = [tenure for tenure in unreleased.copy() if not tenure.is_inherited]
-    if not own or may_still_work():
+    if not own or has_other_work():
         return
     deadline = monotonic() + RELEASE_MAX
     for tenure in own:
         tenure.release()
     for tenure in own:
         tenure.left.wait(deadline - monotonic())
+
+
+class LastExitHandler:
+    """Releases after all other exit handlers, which may still work under a hold.
+
+    Handlers run in reverse order, so those from before `import lockstep` run after this one is
+    called. But `atexit` drops its handlers only when all have run, and threads still run then.
+    """
+
+    is_exiting = False
+
+    def __call__(self) -> None:
+        self.is_exiting = True
+
+    def __del__(self) -> None:
+        if self.is_exiting and can_be_answered():
+            release_all()
+
+
+atexit.register(LastExitHandler())

@@ -54,12 +54,8 @@ class Lease:
         return self.sent_at + self._window
 
     @property
-    def margin(self) -> float:
-        return self._margin or self._ttl / 3
-
-    @property
     def _window(self) -> float:
-        return self._ttl - self.margin
+        return self._ttl - (self._margin or self._ttl / 3)
 
     async def prepare(self, since: float) -> None:
         """Grants or refreshes it. Callers take turns, so a cancelled one fails no other."""

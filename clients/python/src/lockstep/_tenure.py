@@ -66,6 +66,8 @@ class Tenure:
         self.thread, self.granted_at = this_thread(), inf
         self.entry: Literal["with", "enter", "acquire"] = "acquire"
         self.is_disowned = False
+        # Its caller has left the client, and no other work can have it. `grace` then releases it.
+        self.is_abandoned = False
         # Returns the program's `Hold`, while that exists.
         self.hold: Callable[[], object] = lambda: None
         # Cancels an asyncio block.
@@ -83,8 +85,6 @@ class Tenure:
         self._lease: Lease | None = None
         # Other holds may renew the lease after this one has stopped.
         self._safe_until = self._expires_at = inf
-        # When a closed client signals and releases a hold from `acquire`.
-        self._signal_at = self._release_at = inf
         self._wake: Callable[[], object] = lambda: None
         self._enter_context()
 
@@ -101,7 +101,7 @@ class Tenure:
     def expires_in(self) -> float:
         if self.is_inherited or self._lease is None or self.why(State.RELEASED):
             return 0
-        return max(0, min(self._lease.expires_at, self._expires_at, self._release_at) - monotonic())
+        return max(0, min(self._lease.expires_at, self._expires_at) - monotonic())
 
     @property
     def alarm(self) -> Reason | None:
@@ -126,12 +126,10 @@ class Tenure:
             now = monotonic()
             if self._contender.is_removed or lease.is_gone:
                 self._move(State.LOST, "removed")
-            if now >= self._signal_at:
-                self._move(State.SIGNALLED, "closed")
-            if now >= self._release_at:
-                self._move(State.RELEASED, "closed")
             if now >= self._grace_ends():
                 self._move(State.EXPIRING if self._is_term else State.LOST, self._moves[0].reason)
+                if self.is_abandoned:
+                    self._move(State.RELEASED, "closed")
             if now >= min(lease.safe_until, self._safe_until):
                 self._move(State.LOST, self.why(State.EXPIRING) or "unconfirmed")
             if now >= min(lease.expires_at, self._expires_at):
@@ -145,18 +143,6 @@ class Tenure:
 
     def ask_to_stop(self, reason: Reason) -> None:
         self._move(State.SIGNALLED if self._is_term else State.FINISHING, reason)
-
-    def close(self) -> None:
-        """A hold from `acquire` is released after `grace`, once its caller has left the client.
-
-        As before an expiry, the signal fires `margin` earlier, or at once if `grace` is shorter.
-        Other holds only stop renewing: a signal handler may close the client during their work.
-        """
-        if self.is_disowned and self._lease and self.is_open:
-            self._release_at = monotonic() + self.settings.grace
-            self._signal_at = self._release_at - self._lease.margin
-            self._wake()
-        self.ask_to_stop("closed")
 
     def release(self, after: Sequence[Future[Any]] = ()) -> None:
         if self.is_open:
@@ -255,8 +241,6 @@ class Tenure:
         if self._failure is None:
             self.token, self._lease = self._contender.token, self._contender.lease
             self.granted_at = monotonic()
-            if self.why(State.FINISHING) == "closed":  # The close came just before the grant.
-                self.close()
 
     async def _acquire(self, leases: Leases) -> None:
         while not await self._contender.acquire(self.since + self.claim.wait):
@@ -282,7 +266,6 @@ class Tenure:
                 self._safe_until = min(self._safe_until, lease.safe_until)
                 self._expires_at = min(self._expires_at, lease.expires_at)
                 due = self._expires_at if self.why(State.LOST) else self._safe_until
-            due = min(due, self._release_at if self.alarm else self._signal_at)
             self._changed = Reply()
             await self._changed.within(due - monotonic())
         watch.cancel()
