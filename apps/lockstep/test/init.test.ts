@@ -187,15 +187,17 @@ it('a member with a host name publishes the addresses that Sentinel and Cluster 
   );
 });
 
-it('gives a new member the backup settings of the others', async () => {
+it('asks for the backup settings of a new member, which a script can append', async () => {
   const dir = await init('n1=10.0.0.1', 'n2=10.0.0.2');
   const lines =
     'backup-to: s3://bucket/a\nbackup-encrypt-to: [age1a, age1b]\nbackup-retention: 48h\n';
   fs.appendFileSync(join(dir, 'n2', 'lockstep.yaml'), lines);
-  await lockstep('init', 'member', 'n3=10.0.0.3', '--dir', dir);
+  const { out } = await lockstep('init', 'member', 'n3=10.0.0.3', '--dir', dir);
+  fs.appendFileSync(join(dir, 'n3', 'lockstep.yaml'), lines);
   expect(settingsOf(dir, 'n3')).toMatchObject({
     'backup-to': 's3://bucket/a',
     'backup-encrypt-to': 'age1a,age1b',
     'backup-retention': '48h',
   });
+  expect(out).toContain(`Copy the backup-* settings from ${join(dir, 'n2', 'lockstep.yaml')}`);
 });

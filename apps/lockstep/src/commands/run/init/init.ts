@@ -29,9 +29,9 @@ import {
 import { createFolders, type Folder, foldersWith } from './folders.ts';
 import {
   ADMIN,
+  hasBackup,
   MEMBER_CERTIFICATE,
   memberFolder,
-  readBackup,
   readMember,
   SETTINGS_FILE,
   type Shared,
@@ -139,7 +139,6 @@ export async function createMember(word: string, flags: InitFlags): Promise<void
     members,
     state: 'existing',
     listen: listenOf(flags),
-    backup: readBackup(memberFolders),
   };
   // A certificate lists the member's own host first, then the hosts shared by all members.
   const [, ...common] = subjectOf(readCertificate(join(model, MEMBER_CERTIFICATE))).hosts;
@@ -153,14 +152,20 @@ export async function createMember(word: string, flags: InitFlags): Promise<void
   const admin = `${runOf(join(dir, ADMIN))} lockstep member`;
   report(flags, described(dir, member), [
     portsLine(member),
-    ...(shared.backup
-      ? ["It has the others' backup settings. Give its host access to the target."]
-      : []),
+    ...backupAdvice(memberFolders, join(dir, member.name)),
     `Wrote ${join(dir, member.name)}. Add the member, copy the folder to its host and start it:`,
     '',
     `  ${admin} add ${member.name} --peer ${shellWord(addressOf(member, 'peer'))} --voter`,
     startLine(dir, member),
   ]);
+}
+
+/** The settings are not copied: scripts append them to the new file, and YAML takes a key once. */
+function backupAdvice(others: readonly string[], folder: string): string[] {
+  const model = others.find(hasBackup);
+  if (model === undefined) return [];
+  const [from, to] = [model, folder].map((one) => join(one, SETTINGS_FILE));
+  return [`This cluster has a backup. Copy the backup-* settings from ${from} to ${to}.`];
 }
 
 export async function createClient(name: string, flags: InitFlags): Promise<void> {

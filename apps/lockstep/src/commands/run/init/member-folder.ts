@@ -32,7 +32,6 @@ export interface Shared {
   readonly members: readonly PlannedMember[];
   readonly state: 'new' | 'existing';
   readonly listen: string | undefined;
-  readonly backup?: Readonly<Record<string, string>> | undefined;
 }
 
 export function memberFolder(
@@ -56,7 +55,7 @@ const INITIAL_CLUSTER: Readonly<Record<Shared['state'], string>> = {
   existing: 'This list finds the cluster at the first start. A later edit changes no member.',
 };
 
-function settingsOf(member: PlannedMember, { members, state, listen, backup }: Shared): string {
+function settingsOf(member: PlannedMember, { members, state, listen }: Shared): string {
   // A machine may resolve its own name to loopback, or to an address that it does not have.
   const host = listen ?? (isIP(member.host) || isLoopback(member.host) ? member.host : '0.0.0.0');
   const at = (name: PortName): string => formatAddress({ host, port: member.ports[name] });
@@ -111,7 +110,6 @@ function settingsOf(member: PlannedMember, { members, state, listen, backup }: S
     section("Of the other certificates, only this one gets tenants' metrics.", {
       'metrics-names': COLLECTOR,
     }),
-    ...(backup ? [section('The same continuous backup as on the other members.', backup)] : []),
   ].join('\n');
 }
 
@@ -134,13 +132,5 @@ export function readMember(folder: string): PlannedMember {
   return { name: values.name, host, ports: Object.fromEntries(ports) };
 }
 
-/** The backup settings of the first folder that has a target. */
-export function readBackup(folders: readonly string[]): Shared['backup'] {
-  const values = folders
-    .map((folder) => readConfigFile(join(folder, SETTINGS_FILE)).values)
-    .find((one) => one['backup-to']);
-  return (
-    values &&
-    Object.fromEntries(Object.entries(values).filter(([key]) => key.startsWith('backup-')))
-  );
-}
+export const hasBackup = (folder: string): boolean =>
+  Boolean(readConfigFile(join(folder, SETTINGS_FILE)).values['backup-to']);
