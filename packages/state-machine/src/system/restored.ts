@@ -10,6 +10,7 @@ import {
 } from '@lockstep/model';
 import type { Bootstrap, Procedure, Transaction } from '../contract.ts';
 import { initialMember, MemberRow } from '../store/member-table.ts';
+import { BACKUP_EXPECTED_OPTION } from '../store/option-table.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { forgetMember, setCluster } from './force-new-cluster.ts';
 import {
@@ -88,6 +89,8 @@ export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
       tx.touchRow(row);
     }
     setCluster(tx, clusterId);
+    // A rehearsal of a restore runs without a backup, and must still pass `doctor`.
+    if (tx.option(BACKUP_EXPECTED_OPTION)) tx.setOption(BACKUP_EXPECTED_OPTION, false);
     const revision = steppedRevision(store.meta.revision, step);
     tx.jumpRevision(revision);
     for (const { definition, history } of store.tables) {
