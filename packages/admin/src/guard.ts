@@ -48,6 +48,8 @@ export interface AccessRules {
   readonly names?: readonly string[];
   /** True while only trusted callers may read clients' data. Defaults to true if a token is set. */
   readonly guarded?: () => boolean;
+  /** Keys' own ACLs hide nothing, as with ZooKeeper's `skipACL`. */
+  readonly skipsAcls?: boolean | undefined;
   /** If there are any, only certificates with these common names get the metrics about tenants. */
   readonly metricsNames?: readonly string[];
   /** Called for each request or login with a wrong token. */

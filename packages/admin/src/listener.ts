@@ -145,7 +145,7 @@ function answer(
     return;
   }
   if (route !== undefined) {
-    callRoute(route, request, response, options.audit);
+    callRoute(route, request, response, options.audit, options.skipsAcls);
     return;
   }
   if (request.method === 'POST' && path === '/options') {

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { LockstepError } from '@lockstep/model';
 import type { ApiFailure } from './api.ts';
 import type { AdministrativeAct, Audit } from './audit.ts';
-import { callerOf, tenantOfRequest } from './guard.ts';
+import { callerOf, isTrusted, tenantOfRequest } from './guard.ts';
 import { readJson, readJsonBody } from './json-body.ts';
 import { send } from './send.ts';
 import type { TenantCaller } from './tenants/tenant-scope.ts';
@@ -25,10 +25,16 @@ export interface ApiCall {
   readonly body: Readonly<Record<string, unknown>>;
   readonly caller: string;
   readonly tenant?: TenantCaller | undefined;
+  /** See `AccessRules`. */
+  readonly skipsAcls?: boolean | undefined;
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   audit(act: Omit<AdministrativeAct, 'caller'>): void;
 }
+
+/** Whether the caller may read what a key's own ACL hides. A tenant's prefixes still apply. */
+export const passesAcls = ({ skipsAcls, request }: ApiCall): boolean =>
+  skipsAcls === true || isTrusted(request);
 
 /** Thrown by a route to answer with a status of 400 or above. */
 export class ApiError extends Error {
@@ -47,6 +53,7 @@ export function callRoute(
   request: IncomingMessage,
   response: ServerResponse,
   audit: Audit | undefined,
+  skipsAcls = false,
 ): void {
   const reply = (status: number, body: object): void => send(response, status, body);
   const tenant = tenantOfRequest(request);
@@ -59,7 +66,7 @@ export function callRoute(
       if (tenant === undefined) audit?.({ ...act, caller });
     };
     try {
-      const call = { query, body, caller, request, response, audit: record };
+      const call = { query, body, caller, request, response, audit: record, skipsAcls };
       const answer = await route.answer({ ...call, tenant });
       if (answer !== undefined) reply(200, answer);
     } catch (error) {

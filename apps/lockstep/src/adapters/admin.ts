@@ -77,6 +77,7 @@ export async function openAdmin(
     port,
     credentials,
     ...adminAccess(member),
+    skipsAcls: member.zoo?.server.authentication?.everybodyIsSuper,
     audit: member.audit,
     metricsNames: parseList(settings['metrics-names']),
     ports: ADAPTER_PORTS,

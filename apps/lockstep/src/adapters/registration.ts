@@ -56,6 +56,7 @@ export interface PreparedAdapter {
 /** A member whose replica is open. */
 export interface MemberContext {
   readonly settings: Settings;
+  readonly zoo?: ZooCfg | undefined;
   readonly security: Security;
   readonly replica: MemberReplica;
   readonly metrics: Metrics;

@@ -15,8 +15,8 @@ const only = (scheme: string, id: string) => [{ perms: 31, scheme, id }];
 const FOR_PAY = only('sasl', 'pay');
 
 /** `pay` owns /pay and has a ZooKeeper client. `shop` may read /pay. */
-async function open(level = 8) {
-  const { replica, ports, run } = await operatedMember([], {}, level);
+async function open(level = 8, rules = {}) {
+  const { replica, ports, run } = await operatedMember([], rules, level);
   const prefixes = [{ space: 'zookeeper', prefix: '/pay/', isReadOnly: true }];
   const pay = await addTenant(replica, 'pay');
   const shop = await addTenant(replica, 'shop', { prefixes });
@@ -103,4 +103,15 @@ it("a tenant sees the data of its own clients' lock nodes, and of open ones", as
     for (const line of [`inspect ${path}`, `history ${path} --holder worker`])
       expect(await typed(line), line).toContain('worker-7');
   }
+});
+
+it("with skipACL, a tenant reads all under its prefixes, as at ZooKeeper's port", async () => {
+  const { call, asPay, asShop } = await open(8, { skipsAcls: true });
+  await call(Op.create, body.create('/pay/a', 'hunter2', 0, FOR_PAY));
+  await call(Op.create, body.create('/pay/a/x__lock__', 'hunter2', EPHEMERAL_SEQUENTIAL, FOR_PAY));
+  for (const command of ['get', 'changes', 'inspect', 'history'])
+    expect(await asShop(`${command} /pay/a`), command).toContain('hunter2');
+  await asShop('put /shop/a private');
+  expect(await asShop('get /shop/a')).toContain('private');
+  expect(await asPay('get /shop/a')).not.toContain('private');
 });

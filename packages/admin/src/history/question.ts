@@ -4,12 +4,11 @@ import { SINCE } from '@lockstep/model/internal';
 import { keyBytes, keyText } from '@lockstep/replica';
 import { TENANTS } from '@lockstep/tenants/internal';
 import { addressOf } from '../clients/identity.ts';
-import { isTrusted } from '../guard.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { requireSource } from '../locks/lock-query.ts';
 import type { LockReader } from '../locks/lock-reader.ts';
 import { wholeNumber } from '../replica-calls.ts';
-import { type ApiCall, ApiError } from '../route.ts';
+import { type ApiCall, ApiError, passesAcls } from '../route.ts';
 import type { Hold } from './api.ts';
 import type { Candidate } from './candidates.ts';
 import { identifierFor } from './records.ts';
@@ -47,7 +46,8 @@ export interface Question extends LockReader {
     | undefined;
 }
 
-export function questionOf(monitor: LockMonitor, { query, tenant, request }: ApiCall): Question {
+export function questionOf(monitor: LockMonitor, call: ApiCall): Question {
+  const { query, tenant } = call;
   for (const name of query.keys()) {
     if (!PARAMETERS.includes(name)) {
       throw new ApiError(
@@ -106,7 +106,7 @@ export function questionOf(monitor: LockMonitor, { query, tenant, request }: Api
     digest: digestOf(monitor, holder),
     lost: lost === '1' || lost === 'true',
     limit,
-    isAdministrator: isTrusted(request),
+    passesAcls: passesAcls(call),
     tenant: rights && {
       name: rights.name,
       owners: locks?.map(({ source, key }) => monitor.tenantOf(source, key)?.id ?? 0) ?? [

@@ -7,8 +7,7 @@ import type { ChangeEvent } from '@lockstep/state-machine';
 import { decodeSides } from '@lockstep/state-machine/internal';
 import { bearerOf } from '../admin-token.ts';
 import { canonicalHost } from '../clients/identity.ts';
-import { isTrusted } from '../guard.ts';
-import { type ApiCall, ApiError } from '../route.ts';
+import { type ApiCall, ApiError, passesAcls } from '../route.ts';
 
 export const aclRefusal = (what: string): ApiError =>
   new ApiError(
@@ -21,13 +20,14 @@ export const aclRefusal = (what: string): ApiError =>
 export class KeyAcls {
   readonly #replica: Replica;
   readonly #store: KeyStore;
-  /** Undefined for an administrator, and for a store without ACLs. */
+  /** Undefined for a caller that passes all ACLs, and for a store without ACLs. */
   readonly #admits: ((access: Uint8Array) => boolean) | undefined;
 
-  constructor(replica: Replica, store: KeyStore, { request, tenant }: ApiCall) {
+  constructor(replica: Replica, store: KeyStore, call: ApiCall) {
     this.#replica = replica;
     this.#store = store;
-    if (store.settings?.readCheckFor === undefined || isTrusted(request)) return;
+    if (store.settings?.readCheckFor === undefined || passesAcls(call)) return;
+    const { request, tenant } = call;
     const socket = request.socket as TLSSocket;
     this.#admits = store.settings.readCheckFor({
       address: canonicalHost(socket.remoteAddress ?? ''),

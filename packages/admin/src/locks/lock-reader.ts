@@ -3,24 +3,23 @@
 // node, only administrators and the tenant of the contender's own client see the identifier.
 import type { LockParty } from '@lockstep/replica';
 import type { ClientIdentity } from '../api.ts';
-import { isTrusted } from '../guard.ts';
-import type { ApiCall } from '../route.ts';
+import { type ApiCall, passesAcls } from '../route.ts';
 
 export interface LockReader {
   /** Absent in a question from a member of 0.8.0. */
-  readonly isAdministrator?: boolean;
+  readonly passesAcls?: boolean;
   readonly tenant: { readonly name: string } | undefined;
 }
 
-export const lockReaderOf = ({ request, tenant }: ApiCall): LockReader => ({
-  isAdministrator: isTrusted(request),
-  tenant: tenant && { name: tenant.rights().name },
+export const lockReaderOf = (call: ApiCall): LockReader => ({
+  passesAcls: passesAcls(call),
+  tenant: call.tenant && { name: call.tenant.rights().name },
 });
 
 export const seesRestricted = (
-  { tenant, isAdministrator = tenant === undefined }: LockReader,
+  { tenant, passesAcls: seesAll = tenant === undefined }: LockReader,
   client: ClientIdentity | undefined,
-): boolean => isAdministrator || (tenant !== undefined && client?.tenant === tenant.name);
+): boolean => seesAll || (tenant !== undefined && client?.tenant === tenant.name);
 
 /** The party without what the reader may not see. `client` is the party's. */
 export const partyFor = (

@@ -257,6 +257,7 @@ export async function serve(
     isProtected,
     audit: monitor.audit,
     settings,
+    zoo,
     security,
     replica,
     metrics,
