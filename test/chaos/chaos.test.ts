@@ -74,14 +74,15 @@ describe('clients of all protocols while a cluster is broken', () => {
     const title = `see only what one correct store could show: ${scenario.name}, seed ${seed}`;
     it.skipIf(missing !== undefined)(
       missing === undefined ? title : `${title} (left out: ${missing})`,
-      async () => {
-        const wrong = await play({
+      async ({ skip }) => {
+        const { wrong, undecided } = await play({
           ...scenario,
           seed,
           seconds,
           ...(main !== undefined && { main }),
         });
         expect(wrong, wrong.join('\n')).toEqual([]);
+        skip(undecided.length > 0, `the history cannot be judged: ${undecided.join('; ')}`);
       },
       seconds * 2000 + 300_000,
     );

@@ -53,9 +53,9 @@ export interface Scenario {
 
 /**
  * Breaks a cluster of three while clients of all protocols run, and judges what they saw. Prints what
- * happened, and returns what went wrong.
+ * happened, and returns what went wrong and what the checker could not decide.
  */
-export async function play(scenario: Scenario): Promise<string[]> {
+export async function play(scenario: Scenario): Promise<{ wrong: string[]; undecided: string[] }> {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-chaos-'));
   const network = new PeerNetwork();
   const smallDisks = scenario.smallDisks ? new SmallDisks() : undefined;
@@ -103,14 +103,17 @@ export async function play(scenario: Scenario): Promise<string[]> {
       ...untested.map((what) => `NOT TESTED: ${what}`),
     );
     const violated = verdicts.filter(({ violations }) => violations.length > 0);
+    const undecided = verdicts.flatMap((verdict) => verdict.undecided);
+    const isEmpty = violated.length === 0 && undecided.length === 0 && !holds(verdicts);
     wrong = [
       ...violated.flatMap(tell),
-      ...(violated.length > 0 || holds(verdicts) ? [] : ['the history is empty']),
+      ...(isEmpty ? ['the history is empty'] : []),
       ...(lost === 0 ? [] : [`${lost} acknowledged keys are lost`]),
       ...(failures === 0 ? [] : [`${failures} members stopped by themselves`]),
       ...(hashes.size === 1 ? [] : ['the states differ']),
       ...untested.map((what) => `not tested: ${what}`),
     ];
+    return { wrong, undecided };
   } finally {
     if (wrong?.length !== 0) report.push(keep(scenario, cluster, recorder));
     await Promise.all(cluster.members.map((member) => member.stop()));
@@ -121,7 +124,6 @@ export async function play(scenario: Scenario): Promise<string[]> {
     const { name, seconds, seed } = scenario;
     console.log([`${name}, ${seconds} s, seed ${seed}`, ...report].join('\n'));
   }
-  return wrong;
 }
 
 /** All clients and the nemesis for that long; afterwards everything serves and is quiet. */

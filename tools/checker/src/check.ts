@@ -30,9 +30,12 @@ const isEmpty = (verdicts: readonly Verdict[]): boolean =>
 export const isViolated = (verdicts: readonly Verdict[]): boolean =>
   verdicts.some(({ violations }) => violations.length > 0);
 
-/** Whether `checkHistory` judged something, and found nothing wrong. */
+export const isUndecided = (verdicts: readonly Verdict[]): boolean =>
+  verdicts.some(({ undecided }) => undecided.length > 0);
+
+/** Whether `checkHistory` judged something, gave up on nothing, and found nothing wrong. */
 export const holds = (verdicts: readonly Verdict[]): boolean =>
-  !isEmpty(verdicts) && !isViolated(verdicts);
+  !isEmpty(verdicts) && !isUndecided(verdicts) && !isViolated(verdicts);
 
 /** One line with the number of operations by protocol and outcome. */
 export function summarize(operations: readonly Operation[]): string {

@@ -1,4 +1,4 @@
-import { checkHistory, holds, isViolated, summarize } from './check.ts';
+import { checkHistory, holds, isUndecided, isViolated, summarize } from './check.ts';
 import { readHistory } from './file.ts';
 import type { Operation } from './operation.ts';
 import { tell } from './verdict.ts';
@@ -22,7 +22,8 @@ function main(paths: readonly string[]): number {
   console.log(summarize(operations));
   const verdicts = checkHistory(operations);
   for (const line of verdicts.flatMap(tell)) console.log(line);
-  const otherwise = isViolated(verdicts) ? 'VIOLATED' : 'NOTHING TO JUDGE';
+  const unjudged = isUndecided(verdicts) ? 'UNDECIDED' : 'NOTHING TO JUDGE';
+  const otherwise = isViolated(verdicts) ? 'VIOLATED' : unjudged;
   console.log(`verdict: ${holds(verdicts) ? 'every check holds' : otherwise}`);
   return holds(verdicts) ? 0 : 1;
 }

@@ -7,7 +7,7 @@ export interface Violation {
   readonly operations: readonly Operation[];
 }
 
-/** The result of one check. It passes if there are no violations. */
+/** The result of one check. It passes if there are no violations, and nothing is undecided. */
 export interface Verdict {
   readonly check: string;
   /** The number of operations judged. 0 means that the history had nothing for this check. */
@@ -23,7 +23,9 @@ const TOLD_MAX = 5;
 /** Formats the verdict for human readers. */
 export function tell(verdict: Verdict): string[] {
   const { check, judged, violations, undecided } = verdict;
-  const word = violations.length > 0 ? 'VIOLATED' : judged === 0 ? 'nothing to judge' : 'ok';
+  let word = judged === 0 ? 'nothing to judge' : 'ok';
+  if (undecided.length > 0) word = 'UNDECIDED';
+  if (violations.length > 0) word = 'VIOLATED';
   const count = judged === 0 ? '' : `, ${judged.toLocaleString('en')} operations`;
   const lines = [`${check}: ${word}${count}`];
   for (const { why, operations } of violations.slice(0, TOLD_MAX)) {

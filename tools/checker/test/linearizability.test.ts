@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { checkLinearizability, type Operation, tell } from '../src/index.ts';
+import { checkLinearizability, holds, type Operation, tell } from '../src/index.ts';
 import { op } from './operations.ts';
 
 const whys = (operations: Operation[]): string[] =>
@@ -120,5 +120,9 @@ describe('linearizability without witness', () => {
     const verdict = checkLinearizability(history);
     expect(verdict.violations).toEqual([]);
     expect(verdict.undecided).toEqual(['etcd k: too many operations of unknown outcome at once']);
+    expect(tell(verdict)[0]).toMatch(/^linearizability: UNDECIDED/);
+    const passed = checkLinearizability([write(0, 1, 'a'), read(2, 3, 'a')]);
+    expect(holds([passed, passed])).toBe(true);
+    expect(holds([passed, passed, verdict])).toBe(false);
   });
 });
