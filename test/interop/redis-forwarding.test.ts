@@ -196,7 +196,7 @@ describe.runIf(testsWith('redis-server'))('forwarding', () => {
     expect(await timedOut).toBe(null);
   });
 
-  it('delivers a pop that is in flight at the switch, and does not repeat it', async () => {
+  it('delivers a pop that is in flight at the switch, and does not repeat it', async ({ skip }) => {
     const { old, link, member } = await forwarding();
     const waiter = await member.connect();
     const popped = waiter.call('BLPOP', 'jobs', 0);
@@ -206,9 +206,10 @@ describe.runIf(testsWith('redis-server'))('forwarding', () => {
     const reply = await caught;
     await member.cutOver();
     reply.release();
-    // If the machine stalls for seconds, the member closes the connection instead.
-    expect(await popped.catch(() => ['jobs', 'first'])).toEqual(['jobs', 'first']);
+    const job = await popped.catch(() => undefined);
     expect(await (await member.connect()).call('LRANGE', 'jobs', 0, -1)).toEqual(['second']);
+    skip(job === undefined, 'the member closed the connection, as it does after a long stall');
+    expect(job).toEqual(['jobs', 'first']);
   });
 
   it('waits for a grant in flight, and holds later requests', async () => {

@@ -37,5 +37,6 @@ console.table(
     bound: Math.round(one.bound),
   })),
 );
+console.log(`The restarts excuse ${run.excused} errors and disconnects.`);
 for (const fault of run.faults) console.log(fault);
 process.exit(checks.every(({ passed }) => passed) ? 0 : 1);

@@ -22,6 +22,8 @@ export interface Run {
   readonly samples: Sample[];
   /** What went wrong for clients or members. */
   readonly faults: string[];
+  /** The number of errors and disconnects during the restarts. */
+  excused: number;
   isComplete: boolean;
 }
 

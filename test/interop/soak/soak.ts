@@ -15,7 +15,7 @@ const REFUSAL = /space exceeded|-125\b|OOM|store is full/;
 
 /** Stops at the first refused write. `save` is called after each sample. */
 export async function soak(minutes: number, main: string, save: (run: Run) => void): Promise<Run> {
-  const run: Run = { minutes, samples: [], faults: [], isComplete: false };
+  const run: Run = { minutes, samples: [], faults: [], excused: 0, isComplete: false };
   const backups = mkdtempSync(join(tmpdir(), 'lockstep-soak-'));
   const stage = await startSecureCluster({ NODE_OPTIONS, LOCKSTEP_BACKUP_TO: backups }, main);
   const clients = startClients(stage);
@@ -47,6 +47,7 @@ export async function soak(minutes: number, main: string, save: (run: Run) => vo
       else if (report.kind === 'done') run.isComplete = are('over');
       else if (REFUSAL.test(report.text)) throw new Error(`a write was refused: ${report.text}`);
       else if (report.kind === 'noticed' || !are('running')) fault(report.text);
+      else run.excused++;
     }
   } catch (error) {
     run.faults.push(`stopped in minute ${now().toFixed(1)}: ${error}`);

@@ -15,7 +15,14 @@ function failures(change: Change, rest: Partial<Run> = {}): string[] {
     };
     return { ...all, members: [all] };
   });
-  const checks = verdict({ minutes: 60, samples, faults: [], isComplete: true, ...rest });
+  const checks = verdict({
+    minutes: 60,
+    samples,
+    faults: [],
+    excused: 0,
+    isComplete: true,
+    ...rest,
+  });
   return checks.filter(({ passed }) => !passed).map(({ name }) => name);
 }
 
