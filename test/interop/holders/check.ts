@@ -3,7 +3,7 @@ import { Random } from '../../chaos/random.ts';
 import { within } from '../../chaos/stage.ts';
 import { FAULTS } from '../../support/faulty-cluster.ts';
 import { pass, until } from '../../support/until.ts';
-import type { Contender } from './contender.ts';
+import type { Contender, RedisLimits } from './contender.ts';
 import { Contest, type Successor } from './contest.ts';
 import { type Library, type OpenerOf, openers } from './libraries.ts';
 import type { Service } from './service.ts';
@@ -42,7 +42,7 @@ export interface Check {
   /** Those whose protocol the service lacks are left out. */
   readonly libraries: readonly Library[];
   readonly ways: readonly Way[];
-  readonly silentLimitMs: number;
+  readonly redisLimits: RedisLimits;
   readonly rounds: readonly Round[];
   /** A lock is stuck if a healthy cluster has not granted it to both programs within this time. */
   readonly patienceMs: number;
@@ -74,7 +74,7 @@ export function totals(results: readonly Result[], by: 'library' | 'way') {
 export async function check(settings: Check): Promise<Result[]> {
   const results: Result[] = [];
   const ending = new AbortController();
-  const openerOf = openers(settings.libraries, settings.silentLimitMs, ending.signal);
+  const openerOf = openers(settings.libraries, settings.redisLimits, ending.signal);
   const queue = [...settings.rounds.entries()];
   async function work(): Promise<void> {
     const service = await settings.start();

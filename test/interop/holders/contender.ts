@@ -5,6 +5,14 @@ export const SILENT_LIMIT_MS = 3000;
 /** Longer than any run, so no holder outlives its lease. ZooKeeper's servers shorten it. */
 export const LEASE_MS = 3 * 3_600_000;
 
+/** The time limits of the Redis libraries, by what a node sees when one is reached. */
+export interface RedisLimits {
+  /** Redisson, Lettuce and ioredis give no sign. */
+  readonly silentMs: number;
+  /** redis-py closes its connection. */
+  readonly closingMs: number;
+}
+
 export type Protocol = 'etcd' | 'zookeeper' | 'redis' | 'consul';
 
 /**

@@ -18,7 +18,7 @@ const ways = WAYS.filter((way) => way !== 'balancer' || testsWithFile(HAPROXY));
 /** All libraries have the short limit, so that short faults reach it. */
 function run(rounds: readonly Round[], main?: string): Promise<Result[]> {
   const start = () => lockstep(main, {}, main === undefined ? SHORT_AGE : {});
-  const limits = { silentLimitMs: LIMIT_MS, patienceMs: 120_000 };
+  const limits = { redisLimits: { silentMs: LIMIT_MS, closingMs: LIMIT_MS }, patienceMs: 120_000 };
   return check({ start, clusters: 1, libraries, ways, rounds, ...limits, log: console.log });
 }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { TOOLS } from '../../support/tools.ts';
 import { Drivers } from '../drivers/driver.ts';
 import * as languages from '../drivers/runners.ts';
-import { LEASE_MS, LIMIT_MS, type Open, type Protocol } from './contender.ts';
+import { LEASE_MS, LIMIT_MS, type Open, type Protocol, type RedisLimits } from './contender.ts';
 import { ioredis, lockstepClient } from './node-contenders.ts';
 
 export interface Library {
@@ -51,13 +51,14 @@ export type OpenerOf = (library: Library) => Open;
 /** Each driver starts once, for all clusters, and ends with `signal`. */
 export function openers(
   libraries: readonly Library[],
-  silentLimitMs: number,
+  { silentMs, closingMs }: RedisLimits,
   signal: AbortSignal,
 ): OpenerOf {
   setMaxListeners(0, signal);
   const drivers = new Drivers(signal, {
     LIMIT_MS: `${LIMIT_MS}`,
-    SILENT_LIMIT_MS: `${silentLimitMs}`,
+    SILENT_LIMIT_MS: `${silentMs}`,
+    CLOSING_LIMIT_MS: `${closingMs}`,
     LEASE_MS: `${LEASE_MS}`,
   });
   const parts = libraries.flatMap(({ java }) => java ?? []);
@@ -65,7 +66,7 @@ export function openers(
   const classPath = parts.map(({ folder }) => jars(folder));
   const jvm = languages.inJava(types, classPath).command;
   return ({ name: library, command = jvm, java, node }) =>
-    node?.(signal, silentLimitMs) ??
+    node?.(signal, silentMs) ??
     (async (addresses) => {
       const recipe = java?.type ?? `holders ${library}`;
       const { ask } = await drivers.shared(command).open(`${recipe} ${addresses}`);

@@ -16,17 +16,23 @@ const { values } = parseArgs({
     libraries: { type: 'string', default: LIBRARIES.map(({ name }) => name).join() },
     connect: { type: 'string', default: WAYS.join() },
     'only-pipelines': { type: 'boolean', default: false },
+    'redis-limit': { type: 'string' },
     'short-limits': { type: 'boolean', default: false },
   },
 });
 
 const isShort = values['short-limits'];
+const given = values['redis-limit'];
+const limitMs = given === undefined ? undefined : count({ 'redis-limit': given }, 'redis-limit');
 const results = await check({
   start: starter(values.server, ORIGINALS, isShort ? SHORT_AGE : {}),
   clusters: count(values, 'clusters'),
   libraries: chosen(values.libraries, LIBRARIES),
   ways: chosenWays(values.connect),
-  silentLimitMs: isShort ? LIMIT_MS : SILENT_LIMIT_MS,
+  redisLimits: {
+    silentMs: limitMs ?? (isShort ? LIMIT_MS : SILENT_LIMIT_MS),
+    closingMs: limitMs ?? LIMIT_MS,
+  },
   rounds: plan(count(values, 'seed'), count(values, 'faults')).map((round) =>
     values['only-pipelines'] ? { ...round, fault: 'pipeline' } : round,
   ),

@@ -29,10 +29,11 @@ class RedisPy:
         from redis import Redis, Sentinel
 
         nodes = [("127.0.0.1", int(address.split(":")[1])) for address in addresses.split(",")]
+        limit = int(os.environ["CLOSING_LIMIT_MS"]) / 1000
         if len(nodes) > 1:
-            self.client = Sentinel(nodes, socket_timeout=LIMIT).master_for("mymaster")
+            self.client = Sentinel(nodes, socket_timeout=limit).master_for("mymaster")
         else:
-            self.client = Redis(*nodes[0], socket_timeout=LIMIT)
+            self.client = Redis(*nodes[0], socket_timeout=limit)
         self.owner = uuid.uuid4().hex
 
     def acquire(self, name: str) -> None:
