@@ -97,7 +97,7 @@ func lockOnce(p program, client *api.Client) error {
 	if err != nil {
 		return err
 	}
-	work()
+	p.workAsHolder()
 	select {
 	case <-lost:
 		p.report("lost-hold", "the lock's channel is closed")

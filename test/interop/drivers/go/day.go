@@ -20,6 +20,13 @@ func (p program) report(kind, text string) { fmt.Println(p.id, "saw", kind, text
 
 func work() { time.Sleep(50 * time.Millisecond) }
 
+// Works under the lock that the copies share.
+func (p program) workAsHolder() {
+	p.report("holds", "exclusive")
+	work()
+	p.report("releases", "exclusive")
+}
+
 func addPrograms(library string, open func(program) (step, error)) {
 	recipes["day "+library] = func(args []string) (calls, error) {
 		next, err := open(program{args[0], args[1], args[2], args[3]})
@@ -36,7 +43,10 @@ func init() {
 		go reportDisconnects(p, client)
 		switch p.recipe {
 		case "Mutex":
-			return mutex(p, client, p.name, holdFor(50)), nil
+			return mutex(p, client, p.name, func(unlock func(context.Context) error) error {
+				p.workAsHolder()
+				return unlock(ctx)
+			}), nil
 		case "busy-lock":
 			return mutex(p, client, p.name+p.id, holdFor(300, 700, 50)), nil
 		case "batch":

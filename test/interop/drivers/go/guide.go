@@ -44,7 +44,7 @@ func init() {
 		client, err := connectAsGuide([]string{p.address, "", ""})
 		return func() error {
 			err := lock.WithLock(ctx, client, p.name, time.Minute, func(context.Context, int64) error {
-				work()
+				p.workAsHolder()
 				return nil
 			})
 			if errors.Is(err, lock.ErrLost) {

@@ -25,7 +25,7 @@ class CuratorProgram extends Program implements LeaderLatchListener {
       var mutex = new InterProcessMutex(client, "/" + name);
       return () -> {
         mutex.acquire();
-        work();
+        hold("exclusive");
         mutex.release();
       };
     }

@@ -7,7 +7,7 @@ class GuideProgram extends Program {
     return () -> {
       try {
         Locks.withLock(client, name, Duration.ofMinutes(1), token -> {
-          work();
+          hold("exclusive");
           return null;
         });
       } catch (Locks.LostException lost) {

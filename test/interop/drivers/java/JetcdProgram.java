@@ -17,7 +17,7 @@ class JetcdProgram extends Program implements StreamObserver<LeaseKeepAliveRespo
         client.getLeaseClient().keepAlive(lease, this);
       }
       var key = client.getLockClient().lock(ByteSequence.from(name.getBytes()), lease).get().getKey();
-      work();
+      hold("exclusive");
       client.getLockClient().unlock(key).get();
     };
   }

@@ -17,7 +17,7 @@ class LettuceProgram extends Program implements RedisConnectionStateListener {
     var redis = connection.sync();
     return () -> {
       while (redis.set(name, id, SetArgs.Builder.nx().ex(30)) == null) Thread.sleep(100);
-      work();
+      hold("exclusive");
       boolean wasHeld = redis.eval(RELEASE, ScriptOutputType.BOOLEAN, new String[] {name}, id);
       if (!wasHeld) report("lost-hold", "the release found no lock");
     };

@@ -19,6 +19,16 @@ abstract class Program {
     Thread.sleep(50);
   }
 
+  /** Works under the lock that the copies share. The mode is `exclusive` or `shared`. */
+  void hold(String mode) throws InterruptedException {
+    report("holds", mode);
+    try {
+      work();
+    } finally {
+      report("releases", mode);
+    }
+  }
+
   void open(String id, String recipe, String address, String name, int copy) throws Exception {
     this.id = id;
     step = open(recipe, address, name, copy);

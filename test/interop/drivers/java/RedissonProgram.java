@@ -27,6 +27,8 @@ class RedissonProgram extends Program implements ConnectionListener {
   private String address;
   private boolean hasSentinels;
   private int holdMs = 50;
+  /** Null if the copies do not share one lock. */
+  private String mode = "exclusive";
   private boolean holds;
   private long lockedAt;
   private int turn;
@@ -48,6 +50,7 @@ class RedissonProgram extends Program implements ConnectionListener {
       }
       case "busy-lock" -> {
         var lock = client.getLock(name + copy);
+        mode = null;
         int[] lengths = {300, 700, 50};
         yield () -> {
           holdMs = lengths[turn++ % lengths.length];
@@ -71,7 +74,8 @@ class RedissonProgram extends Program implements ConnectionListener {
   private void use(RLock lock, RLock... parts) throws Exception {
     if (hasFailed && drop(parts)) report("left-taken", "the hold count is not 0 after a failed call");
     while (!lock.tryLock(WAIT_S, SECONDS)) {}
-    Thread.sleep(holdMs);
+    if (mode == null) Thread.sleep(holdMs);
+    else hold(mode);
     lock.unlock();
     // After the long hold, this read would reach a paused node before the next release does.
     if (holdMs < 700 && drop(parts)) report("left-taken", "the hold count is not 0 after unlock");
@@ -85,11 +89,16 @@ class RedissonProgram extends Program implements ConnectionListener {
   }
 
   private Step readWrite(RReadWriteLock lock) {
-    return () -> use(++turn % 3 == 0 ? lock.writeLock() : lock.readLock(), lock.readLock(), lock.writeLock());
+    return () -> {
+      boolean writes = ++turn % 3 == 0;
+      mode = writes ? "exclusive" : "shared";
+      use(writes ? lock.writeLock() : lock.readLock(), lock.readLock(), lock.writeLock());
+    };
   }
 
   /** The watchdog keeps one read lock, while the program comes and goes as a reader of its neighbour's. */
   private Step renewal(RLock own, RLock neighbours) {
+    mode = null;
     return () -> {
       boolean isLost = holds && !own.isHeldByCurrentThread();
       if (isLost) report("lost-hold", "the read lock is gone, " + (System.nanoTime() - lockedAt) / 1_000_000 + " ms after its grant");

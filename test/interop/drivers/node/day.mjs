@@ -13,6 +13,13 @@ const PUSH = "for i = 1, ARGV[1] do end return redis.call('rpush', KEYS[1], 'x')
 
 const work = () => pass(50);
 
+/** Works under the lock that the copies share. */
+async function hold(report, mode = 'exclusive') {
+  report('holds', mode);
+  await work();
+  report('releases', mode);
+}
+
 function redisOf({ address, report }, options = {}) {
   const nodes = address.split(',').map((at) => ({ host: '127.0.0.1', port: +at.split(':')[1] }));
   const where = nodes.length > 1 ? { name: 'mymaster', sentinels: nodes } : nodes[0];
@@ -62,13 +69,17 @@ function pipeline({ id, name, report }, redis, { count, loops, leave, readsRepli
 function ioredis(program) {
   const { id, name, report } = program;
   const redis = redisOf(program);
+  let isShared = false;
   const locking = (acquire, release) => async () => {
     while ((await acquire()) === null) await pass(100);
-    await work();
+    await hold(report, isShared ? 'shared' : 'exclusive');
     if ((await release()) !== 1) report('lost-hold', 'the release found no lock');
   };
   let turn = 0;
-  const mode = () => (++turn % 5 === 0 ? [] : ['SHARED']);
+  const mode = () => {
+    isShared = ++turn % 5 !== 0;
+    return isShared ? ['SHARED'] : [];
+  };
   return {
     INCR: () => redis.incr(name),
     'SET-NX': locking(
@@ -107,7 +118,7 @@ function BullMQ(program) {
 
 async function lockstepClient({ id, recipe, address, name, report }) {
   const client = await connect({ endpoints: address.split(',') });
-  if (recipe === 'withLock') return () => client.withLock(name, {}, work);
+  if (recipe === 'withLock') return () => client.withLock(name, {}, () => hold(report));
   const lead = async ({ signal }) => {
     await once(signal, 'abort');
     report('lost-hold', signal.reason);

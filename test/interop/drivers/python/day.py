@@ -33,10 +33,12 @@ class Program:
         say(self.id, "saw", kind, text)
 
 
-def locking(make_lock: Callable) -> Step:
+def locking(program: Program, make_lock: Callable) -> Step:
     def step() -> None:
         with make_lock():
+            program.report("holds", "exclusive")
             work()
+            program.report("releases", "exclusive")
 
     return step
 
@@ -57,7 +59,7 @@ def kazoo(program: Program) -> Step:
         return lambda: client.set(path, program.id.encode())
     lock = client.Lock(path)
     # After a failed release, the lock is still held.
-    return lambda: lock.release() if lock.is_acquired else locking(lambda: lock)()
+    return lambda: lock.release() if lock.is_acquired else locking(program, lambda: lock)()
 
 
 def redis_py(program: Program) -> Step:
@@ -66,7 +68,7 @@ def redis_py(program: Program) -> Step:
     nodes = [("127.0.0.1", int(at.split(":")[1])) for at in program.address.split(",")]
     client = Sentinel(nodes).master_for("mymaster") if len(nodes) > 1 else Redis(*nodes[0])
     if program.recipe == "Lock":
-        return locking(lambda: client.lock(program.name, timeout=30))
+        return locking(program, lambda: client.lock(program.name, timeout=30))
     return lambda: (client.lpush(program.name, program.id), client.rpop(program.name))
 
 
@@ -101,7 +103,7 @@ def lockstep_python(program: Program) -> Step:
 
     client = lockstep.connect(program.address)
     if program.recipe == "lock":
-        return locking(lambda: client.lock(program.name))
+        return locking(program, lambda: client.lock(program.name))
 
     def term(hold: lockstep.Hold) -> None:
         hold.signal.wait()
@@ -116,7 +118,7 @@ def lockstep_python(program: Program) -> Step:
     def wait_for_a_leader() -> None:
         with contextlib.suppress(lockstep.LockBusyError):
             while True:
-                locking(lambda: client.lock(program.name, wait=0))()
+                locking(program, lambda: client.lock(program.name, wait=0))()
                 time.sleep(0.5)
 
     threading.Thread(target=campaign, daemon=True).start()

@@ -1,14 +1,20 @@
 import type { Caller, Driver } from '../../drivers/driver.ts';
 import type { Way } from '../ways.ts';
-import { type Kind, type Report, restartExcuses } from './findings.ts';
+import { type Client, restartExcuses } from './excuses.ts';
+import type { Kind, Report } from './findings.ts';
+import type { Holders } from './holders.ts';
 import type { JobEvent, Jobs } from './jobs.ts';
 
-type Event = 'error' | 'disconnect' | 'lost-hold' | 'left-taken' | JobEvent;
+type Event = 'error' | 'disconnect' | 'lost-hold' | 'left-taken' | 'holds' | 'releases' | JobEvent;
+
+/** What the copies of one program have in common. */
+interface Shared {
+  readonly holders: Holders;
+  readonly jobs: Jobs | undefined;
+}
 
 /** How long a Sentinel client may take to leave a master that has restarted. */
 const MOVE_MS = 10_000;
-/** Redisson closes its connections to an old master, and resends an acquire that was under way. */
-const RESENT = /^the hold count is not 0|^no permit is left/;
 
 /** One of a program's three copies. If it knows one node, it stays with that node during a restart. */
 export class Copy {
@@ -16,7 +22,9 @@ export class Copy {
   readonly way: Way;
   readonly caller: Caller;
   steps = 0;
+  readonly #client: Client;
   readonly #report: Report;
+  readonly #holders: Holders;
   readonly #jobs: Jobs | undefined;
   /** When the last successful step began. */
   #steppedAt = 0;
@@ -25,13 +33,20 @@ export class Copy {
   /** When the node came back from its last restart. */
   #backAt = 0;
   #movedAt = -Infinity;
-  #lastJob = '';
   #stuckAt: number | undefined;
   readonly #seenInRestart = new Set<Kind>();
 
-  constructor(node: number, way: Way, driver: Pick<Driver, 'attach'>, report: Report, jobs?: Jobs) {
+  constructor(
+    node: number,
+    client: Client,
+    driver: Pick<Driver, 'attach'>,
+    report: Report,
+    { holders, jobs }: Shared,
+  ) {
     this.node = node;
-    this.way = way;
+    this.way = client.way;
+    this.#client = client;
+    this.#holders = holders;
     this.caller = driver.attach((event, text) => this.saw(event as Event, text));
     this.#report = report;
     this.#jobs = jobs;
@@ -55,7 +70,6 @@ export class Copy {
   nodeStops(): void {
     this.#backAt = Infinity;
     this.#seenInRestart.clear();
-    this.#jobs?.interrupt(this.#lastJob);
   }
 
   /** A Sentinel client closes its connections to the old master by itself. */
@@ -90,31 +104,34 @@ export class Copy {
     this.#report('stuck', `no ${part} for ${patienceMs} ms`, false);
   }
 
-  #started(job: string): void {
-    if (this.isAtRestart) this.#jobs!.interrupt(job);
-    this.#lastJob = job;
-    this.#workedAt = performance.now();
+  saw(event: Event, text: string): void {
+    switch (event) {
+      case 'holds':
+        this.#holders.holds(this.caller.id, text === 'shared');
+        break;
+      case 'releases':
+        this.#holders.releases(this.caller.id);
+        break;
+      case 'error':
+      case 'disconnect':
+      case 'lost-hold':
+      case 'left-taken':
+        this.#found(event, text);
+        break;
+      default:
+        if (event === 'started') this.#workedAt = performance.now();
+        this.#jobs!.note(event, text);
+    }
   }
 
-  saw(event: Event, text: string): void {
-    const isMoving = performance.now() - this.#movedAt < MOVE_MS;
-    if (event === 'disconnect' && isMoving) return;
-    if (
-      event !== 'error' &&
-      event !== 'disconnect' &&
-      event !== 'lost-hold' &&
-      event !== 'left-taken'
-    ) {
-      if (event === 'started') this.#started(text);
-      this.#jobs!.note(event, text);
-    } else if (this.way === 'all' && (isMoving || this.isAtRestart) && RESENT.test(text)) {
-      this.#report(event, text, true);
-    } else if (!this.isAtRestart || !restartExcuses(this.way, event, text)) {
-      this.#report(event, text, false);
-    } else if (!this.#seenInRestart.has(event)) {
+  #found(kind: Kind, text: string): void {
+    const isMoving = kind === 'disconnect' && performance.now() - this.#movedAt < MOVE_MS;
+    const isExcused = (this.isAtRestart || isMoving) && restartExcuses(this.#client, kind, text);
+    if (isExcused && (kind === 'error' || kind === 'disconnect')) {
       // Once for each restart, or the count would measure how often the library reconnects.
-      this.#seenInRestart.add(event);
-      this.#report(event, text, true);
+      if (this.#seenInRestart.has(kind)) return;
+      this.#seenInRestart.add(kind);
     }
+    this.#report(kind, text, isExcused);
   }
 }

@@ -14,6 +14,7 @@ import { type Way, Ways } from '../ways.ts';
 import { Copy } from './copy.ts';
 import { DISTURBANCES, type Disturbance, type Scene } from './disturbances.ts';
 import type { Finding, Report } from './findings.ts';
+import { Holders } from './holders.ts';
 import { Jobs } from './jobs.ts';
 import type { Library, Recipe } from './libraries.ts';
 import { Stalls } from './stalls.ts';
@@ -184,7 +185,7 @@ class Day implements Scene {
   }
 
   #reporter(program: string, node?: number, way?: Way): Report {
-    return (kind, whole, isAtRestart) => {
+    return (kind, whole, isExcused) => {
       if (this.#end.signal.aborted) return;
       const text = whole.slice(0, 500);
       this.#findings.push({
@@ -192,12 +193,12 @@ class Day implements Scene {
         way,
         kind,
         text,
-        isAtRestart,
+        isExcused,
         stallMs: this.#stalls.longestMs,
       });
       const where = way === undefined || way === 'one' ? node !== undefined && `n${node + 1}` : way;
       const label = `${program}${where ? ` (${where})` : ''}`;
-      this.log(`  ${label}: ${isAtRestart ? 'excused ' : ''}${kind} ${JSON.stringify(text)}`);
+      this.log(`  ${label}: ${isExcused ? 'excused ' : ''}${kind} ${JSON.stringify(text)}`);
     };
   }
 
@@ -207,12 +208,15 @@ class Day implements Scene {
     const { protocol, type = `day ${library.name}` } = library;
     const ways = this.#ways.of(protocol);
     const jobs = recipe.hasJobs && new Jobs(this.#reporter(name));
+    const holders = new Holders(this.#reporter(name));
     const driver = this.#drivers.shared(library.command);
     const copies: Copy[] = [];
     for (const i of NODES) {
       const node = i % (this.service.ports[protocol] ?? NODES).length;
       const way = ways.find((each) => each === recipe.way) ?? ways[(i + turn) % ways.length]!;
-      const copy = new Copy(node, way, driver, this.#reporter(name, node, way), jobs);
+      const client = { program: name, way };
+      const report = this.#reporter(name, node, way);
+      const copy = new Copy(node, client, driver, report, { holders, jobs });
       const addresses = this.#ways.addresses(protocol, way, node);
       const { id, ask } = copy.caller;
       const request = `open ${type} ${id} ${recipe.name} ${addresses} ${name.replace(' ', '-')} ${i}`;

@@ -1,6 +1,7 @@
 import type { Way } from '../ways.ts';
 
 export const KINDS = [
+  'two-holders',
   'error',
   'disconnect',
   'lost-hold',
@@ -19,20 +20,31 @@ export interface Finding {
   readonly kind: Kind;
   readonly text: string;
   /** A restart excuses it. Such a finding is counted, but fails no run. */
-  readonly isAtRestart: boolean;
+  readonly isExcused: boolean;
   /** The longest stall of the machine before the finding. */
   readonly stallMs: number;
 }
 
-export type Report = (kind: Kind, text: string, isAtRestart: boolean) => void;
+export type Report = (kind: Kind, text: string, isExcused: boolean) => void;
 
-const REFUSAL = /held up|no (cluster )?leader|CLUSTERDOWN|LOADING/i;
+/** With a pause on top, a shorter stall stays below every time limit of the short round. */
+const STALL_MS_MAX = 2000;
 
-/** A restart may break any connection. But a client that can reach another node should be served there. */
-export function restartExcuses(way: Way, kind: Kind, text: string): boolean {
-  if (way === 'one') return true;
-  if (kind === 'error') return !REFUSAL.test(text);
-  return kind === 'disconnect' || way === 'balancer';
+export interface Verdict {
+  readonly failures: string[];
+  /** A stall of the machine may have caused these. The round has then neither failed nor passed. */
+  readonly doubts: string[];
+}
+
+/** Judges the short round, which shares its machine. No stall explains two holders. */
+export function judge(findings: readonly Finding[]): Verdict {
+  const verdict: Verdict = { failures: [], doubts: [] };
+  for (const { program, way = 'any way', kind, text, stallMs } of findings) {
+    const line = `${program}, ${way}: ${kind} ${text}`;
+    if (kind === 'two-holders' || stallMs < STALL_MS_MAX) verdict.failures.push(line);
+    else verdict.doubts.push(`after a stall of ${stallMs} ms, ${line}`);
+  }
+  return verdict;
 }
 
 /** For each kind, `NOT EXCUSED / EXCUSED BY A RESTART`. */
@@ -40,8 +52,8 @@ export function counts(findings: readonly Finding[]): Record<string, string> {
   return Object.fromEntries(
     KINDS.map((kind) => {
       const all = findings.filter((finding) => finding.kind === kind);
-      const atRestart = all.filter(({ isAtRestart }) => isAtRestart).length;
-      return [kind, `${all.length - atRestart} / ${atRestart}`];
+      const excused = all.filter(({ isExcused }) => isExcused).length;
+      return [kind, `${all.length - excused} / ${excused}`];
     }),
   );
 }

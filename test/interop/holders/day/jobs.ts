@@ -2,10 +2,9 @@ import type { Report } from './findings.ts';
 
 export type JobEvent = 'added' | 'started' | 'finished' | 'failed';
 
-/** The jobs of one queue. A restart may repeat a job, but must not fail or lose it. */
+/** The jobs of one queue. Each must start once, and finish. */
 export class Jobs {
   readonly #events = new Map<string, Set<JobEvent>>();
-  readonly #interrupted = new Set<string>();
   readonly #report: Report;
 
   constructor(report: Report) {
@@ -21,14 +20,8 @@ export class Jobs {
     const id = text.split(' ')[0]!;
     const events = this.#events.get(id) ?? new Set();
     if (event === 'failed') this.#report('failed-job', text, false);
-    if (event === 'started' && events.has(event))
-      this.#report('repeated-job', id, this.#interrupted.has(id));
+    if (event === 'started' && events.has(event)) this.#report('repeated-job', id, false);
     this.#events.set(id, events.add(event));
-  }
-
-  /** Its worker's node restarts, so the worker may be unable to acknowledge it. */
-  interrupt(id: string): void {
-    this.#interrupted.add(id);
   }
 
   reportLost(): void {

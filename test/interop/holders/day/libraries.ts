@@ -2,7 +2,8 @@
 //
 // A recipe's `open` takes `ID RECIPE ADDRESSES KEY COPY`, where several Redis addresses are Sentinels.
 // Its call `step` is one write, lock cycle or new job. `resume` is the same, after a restart of a
-// node that the copy may use. The text of a job's event begins with the job's id.
+// node that the copy may use. The text of a job's event begins with the job's id. A copy reports
+// `holds MODE` and `releases` around its work under a lock that the copies share.
 import {
   IN_GO,
   IN_GO_LONG,

@@ -16,6 +16,8 @@ const { values } = parseArgs({
     libraries: { type: 'string', default: LIBRARIES.map(({ name }) => name).join() },
     programs: { type: 'string' },
     connect: { type: 'string', default: WAYS.join() },
+    'only-restarts': { type: 'boolean', default: false },
+    rest: { type: 'string' },
   },
 });
 
@@ -40,17 +42,23 @@ const known = new Set(LIBRARIES.flatMap(({ recipes }) => recipes.map(({ name }) 
 const names = values.programs?.split(',') ?? [...known];
 if (!names.every((name) => known.has(name))) refuse(`--programs takes ${[...known]}.`);
 
-const isOriginal = ORIGINALS.has(values.server);
+const originals = new Map(ORIGINALS)
+  .set('redis', redisWithoutFailover)
+  .set('sentinel', ORIGINALS.get('redis')!);
+const isOriginal = originals.has(values.server);
+const restMsMax = values.rest === undefined ? Infinity : count({ rest: values.rest }, 'rest');
 const results = await ordinaryDay({
-  disturbances: plan(count(values, 'seed'), count(values, 'disturbances')),
+  disturbances: plan(count(values, 'seed'), count(values, 'disturbances')).map((each) =>
+    values['only-restarts'] ? { ...each, kind: 'rolling restart' } : each,
+  ),
   libraries: chosen(values.libraries, LIBRARIES).map((library) => ({
     ...library,
-    recipes: library.recipes.filter(
-      ({ name, needsLockstep }) => names.includes(name) && !(needsLockstep && isOriginal),
-    ),
+    recipes: library.recipes
+      .filter(({ name, needsLockstep }) => names.includes(name) && !(needsLockstep && isOriginal))
+      .map((each) => (each.isHeavy ? each : { ...each, restMs: Math.min(each.restMs, restMsMax) })),
   })),
   ways: chosenWays(values.connect),
-  start: starter(values.server, new Map(ORIGINALS).set('redis', redisWithoutFailover)),
+  start: starter(values.server, originals),
   firstBurst: 9600,
   patienceMs: 90_000,
   log: console.log,
@@ -59,4 +67,4 @@ console.log(`${values.server}, seed ${values.seed}, ${values.disturbances} distu
 console.log('Each count is: findings that fail the run / findings that a restart excuses.');
 print(results, ({ name }) => name);
 print(results, ({ protocol, way }) => (way === undefined ? protocol : `${protocol}, ${way}`));
-process.exit(results.findings.every(({ isAtRestart }) => isAtRestart) ? 0 : 1);
+process.exit(results.findings.every(({ isExcused }) => isExcused) ? 0 : 1);

@@ -1,0 +1,29 @@
+import type { Way } from '../ways.ts';
+import type { Kind } from './findings.ts';
+
+/** Which program a copy runs, and how it connects. */
+export interface Client {
+  readonly program: string;
+  readonly way: Way;
+}
+
+const REFUSAL = /held up|no (cluster )?leader|CLUSTERDOWN|LOADING/i;
+const FAILED_CALL = 'the hold count is not 0 after a failed call';
+
+/**
+ * A restart excuses only what the original shows too, with the same programs and way of connecting.
+ * docs/internals/ordinary-day.md has the counts of both. Measure the original before you add a case.
+ */
+export function restartExcuses({ program, way }: Client, kind: Kind, text: string): boolean {
+  switch (kind) {
+    case 'disconnect':
+      return true;
+    case 'error':
+      return !REFUSAL.test(text);
+    case 'left-taken':
+      // Redisson does not repeat a release that it wrote to a closing connection.
+      return way === 'balancer' && program.startsWith('Redisson-') && text === FAILED_CALL;
+    default:
+      return false;
+  }
+}
