@@ -11,7 +11,7 @@ const USAGE = `npm run bench -- [compare] [options]    (other benchmarks: npm ru
   --rows A,B            rows whose id starts with A or B (default: all)
   --clients N           instead of each row's own number
   --value N             bytes of a value (default 256)
-  --turns N             turns of each side in a row (default 3)
+  --turns N             turns of each side in a row (default 5)
   --seconds N           of each turn (default 5)
   --warm-up N           seconds for each new cluster (default 20)
   --keys N              keys or znodes of the restart rows (default 1000000)
@@ -38,7 +38,7 @@ const OPTIONS = {
   rows: text(''),
   clients: { type: 'string' },
   value: text('256'),
-  turns: text('3'),
+  turns: text('5'),
   seconds: text('5'),
   'warm-up': text('20'),
   keys: text('1000000'),
