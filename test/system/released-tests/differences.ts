@@ -51,19 +51,6 @@ export const DIFFERENCES: readonly Difference[] = [
     test: 'finds, counts and removes entries of a long stream',
     error: "to contain 'exceeds its budget'",
   },
-  ...[
-    'a lock SHARED for bob, who is gone, behind ["LOCK ACQUIRE l cid PX 9000 SHARED","LOCK RELEASE l bob","LOCK ACQUIRE l bob PX 9000 SHARED"]',
-    'a share that comes again by the queue is not given back for the one before',
-  ].map(
-    (test): Difference => ({
-      releases: ['0.5.0', '0.6.0', '0.7.0'],
-      file: `${REDIS}/give-back.test.ts`,
-      test,
-      error: 'Test timed out',
-      reason: 'internals',
-      why: 'Its set-up waits for more commands in a stalled log than the scheduler admits.',
-    }),
-  ),
   ...['BRPOP q 0', 'BLMOVE q taken RIGHT LEFT 0', 'BZPOPMIN q 0', 'XREAD BLOCK 0 STREAMS q 0'].map(
     (pop): Difference => ({
       releases: ['0.7.0'],
