@@ -47,20 +47,28 @@ const DELAY = "return redis.call('LOCK', 'DELAY', 'job:', '500')";
 describe('three members', () => {
   let cluster: Cluster;
   let first: Member;
+  let startMs: number;
   beforeAll(async () => {
+    const began = performance.now();
     // A busy machine must not cause an election, which would rightly be a warning.
     cluster = await Cluster.start(3, ['--zoo-cfg', zooCfg, '--election-timeout', '3s']);
     first = cluster.members[0]!;
     await atNewestLevel(first);
+    startMs = performance.now() - began;
   });
   afterAll(() => cluster?.stop());
 
   it('start without a needless warning, and log the leader by name with a full timestamp', async () => {
+    // On an overloaded machine the members do start far apart. And with this election timeout, the
+    // first election can take longer than members keep their clients waiting.
+    const isNeedless = (line: string) =>
+      line.endsWith('Accepting clients after 5 s, although this member has no quorum.')
+        ? startMs < 5000
+        : !/Alarm|Quorum lost/.test(line);
     for (const member of cluster.members) {
       await logged(member, /^\d{4}-\d\d-\d\dT[\d:.]{12}Z info n\d is the leader in term \d+/m);
       const warnings = member.output.match(/Z (warn|error) .*/g) ?? [];
-      // On an overloaded machine the members do start far apart.
-      expect(warnings.filter((line) => !/Alarm|Quorum lost/.test(line))).toEqual(
+      expect(warnings.filter(isNeedless), warnings.join('\n')).toEqual(
         process.version.startsWith('v20.') ? [expect.stringContaining('runs on Node.js 20')] : [],
       );
     }
