@@ -8,6 +8,8 @@ export interface Client {
 }
 
 const REFUSAL = /held up|no (cluster )?leader|CLUSTERDOWN|LOADING/i;
+/** Redis closes the connection instead, and then most libraries repeat the command. */
+const UNKNOWN_OUTCOME = 'may or may not have been applied';
 const FAILED_CALL = 'the hold count is not 0 after a failed call';
 
 /**
@@ -19,7 +21,7 @@ export function restartExcuses({ program, way }: Client, kind: Kind, text: strin
     case 'disconnect':
       return true;
     case 'error':
-      return !REFUSAL.test(text);
+      return !REFUSAL.test(text) && !text.includes(UNKNOWN_OUTCOME);
     case 'left-taken':
       // Redisson does not repeat a release that it wrote to a closing connection.
       return way === 'balancer' && program.startsWith('Redisson-') && text === FAILED_CALL;

@@ -79,6 +79,7 @@ it.each<[string, Way, Kind, string, boolean]>([
   ['Redisson-3 renewal', 'balancer', 'lost-hold', 'the read lock is gone', false],
   ['ioredis SET-NX', 'balancer', 'left-taken', 'no rival got the lock', false],
   ['ioredis INCR', 'balancer', 'error', 'CLUSTERDOWN', false],
+  ['ioredis INCR', 'all', 'error', 'ERR the command may or may not have been applied', false],
   ['kazoo Lock', 'one', 'lost-hold', 'LOST', false],
   ['kazoo Lock', 'balancer', 'lost-hold', 'LOST', false],
   ['Redisson-3 Lock', 'one', 'left-taken', `${SURPLUS} after a failed call`, false],
