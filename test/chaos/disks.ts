@@ -11,6 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { testsWith } from '../support/tools.ts';
 
 const SHIM = fileURLToPath(new URL('./slow-disk.c', import.meta.url));
 /** Room for a first segment, its spare, the image and what a run writes. */
@@ -86,7 +87,7 @@ export class SlowDisks {
   /** Why there are none, or undefined. */
   static missing(): string | undefined {
     if (process.platform !== 'linux') return 'slow disks need Linux';
-    return works('cc', ['--version']) ? undefined : 'slow disks need a C compiler';
+    return testsWith('cc') ? undefined : 'slow disks need a C compiler';
   }
 
   static build(directory: string): SlowDisks {

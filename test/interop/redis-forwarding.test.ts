@@ -204,11 +204,13 @@ describe.runIf(testsWith('redis-server'))('forwarding', () => {
     const caught = link.catch(/\*2 jobs first/);
     await old.call('RPUSH', 'jobs', 'first', 'second');
     const reply = await caught;
+    const began = performance.now();
     await member.cutOver();
     reply.release();
     const job = await popped.catch(() => undefined);
+    const hasStalled = performance.now() - began >= 5000;
     expect(await (await member.connect()).call('LRANGE', 'jobs', 0, -1)).toEqual(['second']);
-    skip(job === undefined, 'the member closed the connection, as it does after a long stall');
+    skip(job === undefined && hasStalled, 'the member waits only 5 s for the reply');
     expect(job).toEqual(['jobs', 'first']);
   });
 

@@ -1,11 +1,12 @@
 import { etcdApi } from '@lockstep/adapter-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { PutRequest } from '../../packages/adapter-etcd/src/gen/rpc.ts';
-import { ETCD, type EtcdTarget, startReference } from '../interop/etcd-targets.ts';
+import { type EtcdTarget, startReference } from '../interop/etcd-targets.ts';
 import { Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { residentMebibytes } from '../support/process-figures.ts';
 import { isLong } from '../support/rounds.ts';
+import { testsWith } from '../support/tools.ts';
 
 /** LOCKSTEP_SCALE takes a part of them: 0.1 is a quick look. */
 const KEYS = 1_000_000 * Number(process.env.LOCKSTEP_SCALE ?? 1);
@@ -42,7 +43,7 @@ async function fill(port: number, pid: number): Promise<number> {
 }
 
 /** Takes minutes: part of the long run. */
-describe.runIf(isLong && ETCD)(`${KEYS} keys with ${REVISIONS} revisions each`, () => {
+describe.runIf(isLong && testsWith('etcd'))(`${KEYS} keys with ${REVISIONS} revisions each`, () => {
   let cluster: Cluster;
   let reference: EtcdTarget;
   beforeAll(async () => {

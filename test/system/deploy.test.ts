@@ -12,7 +12,7 @@ import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN, Member } from '../support/cluster.ts';
 import { isLong } from '../support/rounds.ts';
 import { ROOT } from '../support/tarballs.ts';
-import { which } from '../support/tools.ts';
+import { testsWith } from '../support/tools.ts';
 import { until } from '../support/until.ts';
 
 const objects = parseAllDocuments(readFileSync(join(ROOT, 'deploy/kubernetes.yaml'), 'utf8')).map(
@@ -21,7 +21,7 @@ const objects = parseAllDocuments(readFileSync(join(ROOT, 'deploy/kubernetes.yam
 const statefulSet = objects.find(({ kind }) => kind === 'StatefulSet');
 const [container] = statefulSet.spec.template.spec.containers;
 
-it.skipIf(which('systemd-analyze') === undefined)('systemd accepts the unit', () => {
+it.runIf(testsWith('systemd-analyze'))('systemd accepts the unit', () => {
   const unit = join(ROOT, 'deploy/lockstep.service');
   const { status, stderr } = spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' });
   // A misspelt setting is only a warning.

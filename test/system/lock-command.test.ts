@@ -7,7 +7,7 @@ import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { Relay } from '../support/relay.ts';
-import { which } from '../support/tools.ts';
+import { testsWith } from '../support/tools.ts';
 import { pass, until } from '../support/until.ts';
 
 let cluster: Cluster;
@@ -204,7 +204,7 @@ describe.runIf(process.platform === 'linux')('lockstep lock', () => {
     expect(await holder.exit).toBe(76);
   });
 
-  it.runIf(which('script') !== undefined)('leaves the terminal to the command', async () => {
+  it.runIf(testsWith('script'))('leaves the terminal to the command', async () => {
     const program = [
       'let count = 0; process.on("SIGINT", () => console.log("interrupt", ++count));',
       'fs.createReadStream("/dev/tty").on("data", () => process.kill(process.pid));',
