@@ -1,6 +1,6 @@
 // `.ci/all`, in a repository whose checks only print their names.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
@@ -46,6 +46,16 @@ it('does not pass while a part is interrupted or left out', () => {
   expect(all([], { INTERRUPTED: 'first' }).results).toBe('passed,did not run,did not run');
   expect(all(['second'])).toMatchObject({ results: 'passed,did not run,passed', status: 1 });
   expect(all(['third'])).toMatchObject({ ran: '', status: 2 });
+});
+
+it('resumes after the mutants have recorded new seeds', () => {
+  const kills = join(cwd, 'tools/mutants/kills.json');
+  mkdirSync(join(cwd, 'tools/mutants'), { recursive: true });
+  writeFileSync(kills, '{ "a": 1 }');
+  commit();
+  all(['first']);
+  writeFileSync(kills, '{ "a": 2 }');
+  expect(all()).toMatchObject({ ran: 'run,second', status: 0 });
 });
 
 it('counts no result for other code', () => {
