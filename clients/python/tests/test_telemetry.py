@@ -96,6 +96,14 @@ def test_a_block_outside_any_trace_is_the_parent_of_its_work(client, name, spans
     assert ("work", "lockstep.hold") in outline(spans())
 
 
+def test_a_wrapper_that_enters_the_lock_is_a_block_too(client, name, spans):
+    lock = client.lock(name)
+    lock.__enter__()
+    tracer.start_span("work").end()
+    lock.__exit__(None, None, None)
+    assert ("work", "lockstep.hold") in outline(spans())
+
+
 def test_releases_in_any_order_restore_the_active_span(client, spans):
     with tracer.start_as_current_span("request") as request:
         for hold in [client.lock("first").acquire(), client.lock("second").acquire()]:

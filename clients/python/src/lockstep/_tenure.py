@@ -159,7 +159,7 @@ class Tenure:
         """Called by the waiter once its wait is decided."""
         if self._failure:
             raise self._failure
-        self.report.granted(self.token, is_block=self.entry == "with" and not self._is_term)
+        self.report.granted(self.token, is_block=self.entry != "acquire" and not self._is_term)
         if reason := self.check() or self.alarm:
             raise self.error(reason)
         self._enter_context()
