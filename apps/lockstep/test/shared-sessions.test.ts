@@ -11,7 +11,8 @@ it.runIf(process.platform === 'linux').each([
   ['finds that the same session holds the key', 'scheduler', 'GET', true],
   ['acquires with its own session', 'scheduler-2', 'PUT', false],
   ['reads the key, and has its own session', 'scheduler-2', 'GET', false],
-])('doctor judges a second machine that %s', async (_, name, method, warns) => {
+  ['only monitors the sessions and the key', 'scheduler', 'GET', false],
+])('doctor judges a second machine that %s', async (what, name, method, warns) => {
   const { cluster, replica, ports, pass, run, consul } = await operatedMember();
   cluster.addCheck(() => sharedSessionAlarms(replica));
   async function campaign(localAddress: string, Name: string, lastMethod: string) {
@@ -20,6 +21,7 @@ it.runIf(process.platform === 'linux').each([
       const sent = request(url, { method, localAddress }).end(JSON.stringify(body));
       return json((await once(sent, 'response'))[0]);
     }
+    if (!what.includes('monitors')) await call('GET', 'agent/self');
     const found = (await call('GET', 'session/list')).find((one) => one.Name === Name);
     const { ID } = found ?? (await call('PUT', 'session/create', { Name }));
     await call(lastMethod, lastMethod === 'PUT' ? `kv/leader?acquire=${ID}` : 'kv/leader');

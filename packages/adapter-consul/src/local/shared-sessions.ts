@@ -3,6 +3,7 @@
 // second machine adopts the leader's session and leads too. Its requests are valid, so the member
 // can only notice the pattern: two hosts list the sessions, one acquires a key, and the other
 // acquires it with the same session, or reads it without having created a session of its own.
+// A monitor also lists and reads, so a reader counts only if it has asked for its node name.
 import type { ByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { StateReader } from '@lockstep/state-machine';
@@ -10,6 +11,8 @@ import { ENTRIES } from '../state/keyspaces.ts';
 
 /** Bounds the hosts and the keys. The oldest are forgotten. */
 const REMEMBERED_MAX = 1000;
+
+type Act = 'lists' | 'creates' | 'asksNodeName';
 
 interface Hold {
   readonly key: ByteString;
@@ -26,10 +29,10 @@ function remember<V>(map: Map<string, V>, key: string, value: V): void {
 
 export class SharedSessions {
   /** What each host was seen to do with sessions. */
-  readonly #hosts = new Map<string, { lists?: true; creates?: true }>();
+  readonly #hosts = new Map<string, Partial<Record<Act, true>>>();
   readonly #holds = new Map<ByteString, Hold>();
 
-  saw(host: string, act: 'lists' | 'creates'): void {
+  saw(host: string, act: Act): void {
     remember(this.#hosts, host, { ...this.#hosts.get(host), [act]: true });
   }
 
@@ -43,8 +46,8 @@ export class SharedSessions {
   read(host: string, key: ByteString): void {
     const hold = this.#holds.get(key);
     if (hold === undefined || hold.host === host) return;
-    const { lists, creates } = this.#hosts.get(host) ?? {};
-    if (lists && !creates) hold.other = host;
+    const { lists, creates, asksNodeName } = this.#hosts.get(host) ?? {};
+    if (lists && asksNodeName && !creates) hold.other = host;
   }
 
   /** The keys that are held now, by a session that two hosts seem to use. */

@@ -1,6 +1,6 @@
 // Status endpoints. A member acts as both a Consul server and its own agent.
 import { type Call, jsonReply } from '../wire/call.ts';
-import { type Context, nodeName } from './context.ts';
+import { type Context, hostOf, nodeName } from './context.ts';
 
 /** The version whose behaviour this port follows. */
 const VERSION = '1.7.3';
@@ -26,6 +26,7 @@ export function getDatacenters({ datacenter }: Context, call: Call): void {
 }
 
 export function getSelf(context: Context, call: Call): void {
+  context.shared.saw(hostOf(call), 'asksNodeName');
   const { replica, datacenter } = context;
   const self = replica.state.members().find(({ id }) => id === replica.member);
   const [, host = '', port = 0] = /^\[?(.*?)\]?:(\d+)$/.exec(self?.peerAddress ?? '') ?? [];
