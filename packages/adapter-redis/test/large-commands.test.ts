@@ -128,15 +128,15 @@ it.each([256, 1500, 20_000, 100_000].flatMap((kbits) => [1, 300].map((ms) => [kb
 
 describe('connections that send more than the member can hold', () => {
   const CHUNK_BYTES = 64 * 1024;
-  const REQUEST = encode(['SET', 'k', 'x'.repeat(3 * MIB)]);
+  const REQUEST = encode(['SET', 'k', 'x'.repeat(9 * MIB)]);
   const MULTI = Buffer.concat(
-    [['MULTI'], ...Array(30).fill(['SET', 'k', 'x'.repeat(100_000)]), ['EXEC']].map(encode),
+    [['MULTI'], ...Array(90).fill(['SET', 'k', 'x'.repeat(100_000)]), ['EXEC']].map(encode),
   );
 
-  /** The member has 16 MiB for requests. Each sender obeys `pause`, as a socket does. */
+  /** The member has 40 MiB for requests. Each sender obeys `pause`, as a socket does. */
   async function crowd(count: number, bytes: Buffer) {
     const { replica, clock } = (await connected()).server;
-    await submitted(replica, encodeSetMemoryLimit(16 * MIB));
+    await submitted(replica, encodeSetMemoryLimit(64 * MIB));
     const ports = { replica, clock, random: nodeRandom, scheduler: nodeScheduler };
     const core = new RedisServer({ ...ports, password: '', port: 0, clientsMax: 99, log() {} });
     onTestFinished(() => core.close());
@@ -181,14 +181,24 @@ describe('connections that send more than the member can hold', () => {
     ['commands', REQUEST],
     ['MULTIs', MULTI],
   ])('are read in turn, and all their %s are served', async (_, bytes) => {
-    const { flood, unanswered } = await crowd(12, bytes);
-    expect(await flood()).toBeLessThan(24 * MIB);
+    const { flood, unanswered } = await crowd(10, bytes);
+    expect(await flood()).toBeLessThan(56 * MIB);
     expect(unanswered().length).toBe(0);
+  });
+
+  it('do not wait behind a slow one with requests that release 0.8.0 took', async () => {
+    const { senders, flood, unanswered } = await crowd(
+      16,
+      encode(['SET', 'k', 'x'.repeat(3 * MIB)]),
+    );
+    senders[0]!.until = 2 * MIB;
+    await flood();
+    expect(unanswered().length).toBe(1);
   });
 
   it('do not wait for ever behind one that has stopped sending', async () => {
     const { senders, clock, flood, unanswered } = await crowd(10, REQUEST);
-    for (const one of senders) one.until = one === senders[0] ? 2 * MIB : 0;
+    for (const one of senders) one.until = one === senders[0] ? 5 * MIB : 0;
     await flood();
     for (const one of senders.slice(1)) one.until = REQUEST.length;
     await flood();

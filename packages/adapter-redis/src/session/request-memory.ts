@@ -6,7 +6,8 @@
 // their sockets, and nothing is refused. Connections with small requests never wait here.
 import { type Clock, LIMITS, type Timer } from '@lockstep/model';
 
-const LARGE_BYTES = LIMITS.connectionBytesInFlightMax;
+/** The oldest request may arrive slowly, so one that every feature level accepts does not wait. */
+const LARGE_BYTES = LIMITS.commandBytesMaxRedis;
 /** While others wait for it, the oldest request must grow by so many bytes in this time. */
 const PROGRESS_BYTES = 64 * 1024;
 const PROGRESS_MS = 10_000;
