@@ -1,4 +1,5 @@
 // What Sentinel and Cluster clients are told in a fault. test/interop/failover runs the libraries.
+import { setTimeout } from 'node:timers/promises';
 import { Redis as Ioredis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { Member } from '../support/cluster.ts';
@@ -39,7 +40,7 @@ async function replicasAt(member: Member): Promise<number[]> {
 
 // A stall of a second would replace the master before the cut.
 it.runIf(isLong)(
-  'a master that loses only the leader closes its waiting clients early',
+  'a master that loses only the leader for a moment serves its waiting clients',
   async () => {
     const master = await faulty.cluster.leader();
     const leader = faulty.others(master)[0]!;
@@ -53,9 +54,12 @@ it.runIf(isLong)(
     expect(await named()).toContain(master.ports.redis);
 
     faulty.cutLink(master, leader);
-    expect(await busy.call('SET', 'k', 'w')).toContain('may or may not have been applied');
-    expect(await busy.next()).toBe(CLOSED);
-    expect(await named()).toContain(leader.ports.redis);
+    const written = busy.call('SET', 'k', 'w');
+    await poll(named).toContain(leader.ports.redis);
+    // Longer than an election timeout, and shorter than the loss of the quorum.
+    await setTimeout(1800);
+    await faulty.heal();
+    expect(await written).toBe('+OK\r\n');
     expect(await idle.call('PING')).toBe('+PONG\r\n');
   },
 );

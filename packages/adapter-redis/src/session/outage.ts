@@ -6,8 +6,6 @@ import type { Wait } from './wait.ts';
 interface AffectedSession {
   readonly mode: PortMode;
   readonly wait: Wait | undefined;
-  readonly pending: number;
-  readonly connectedMs: number;
   destroy(): void;
 }
 
@@ -18,8 +16,6 @@ export class Outage {
   /** Consecutive beats without service. After a freeze, the first two prove nothing. */
   #beats = 0;
   #wasCutOff = true;
-  /** Since when this member has known that another has replaced it as Sentinel's master. */
-  #replacedMs: number | undefined;
 
   constructor(server: ServerContext, sessions: ReadonlyMap<number, AffectedSession>) {
     this.#server = server;
@@ -27,7 +23,7 @@ export class Outage {
   }
 
   beat(): void {
-    const { replica, masterNews, clock, tracking } = this.#server;
+    const { replica, tracking } = this.#server;
     const isLost = failsHealthChecks(this.#server, 'standalone');
     const isCutOff = isLost && replica.joined !== false;
     const isNew = isCutOff && !this.#wasCutOff;
@@ -35,8 +31,6 @@ export class Outage {
     const stalledMs = replica.stalledMs ?? replica.status().stalledMs;
     this.#beats = replica.inContact && !stalledMs ? 0 : this.#beats + 1;
     const isStalled = this.#beats > 2 || isCutOff;
-    if (isStalled && masterNews.choice.isReplaced) this.#replacedMs ??= clock.monotonicMs();
-    else this.#replacedMs = undefined;
     if (isNew) {
       // No more invalidations will come, so clients must not trust their caches.
       tracking.changedAll();
@@ -48,14 +42,7 @@ export class Outage {
       const { wait } = session;
       if ((isStalled || wait?.isRequeued) && wait?.isOverdue) wait.end('overdue');
       else if (isCutOff) wait?.end('cut off');
-      if ((hasSentinels && session.mode !== 'cluster') || this.#waitsAtOldMaster(session))
-        session.destroy();
+      if (hasSentinels && session.mode !== 'cluster') session.destroy();
     }
-  }
-
-  /** A client that has connected again does not use Sentinel, so it is not closed twice. */
-  #waitsAtOldMaster(session: AffectedSession): boolean {
-    if (this.#replacedMs === undefined || session.mode !== 'standalone') return false;
-    return session.pending > 0 && session.connectedMs < this.#replacedMs;
   }
 }
