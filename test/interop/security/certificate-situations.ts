@@ -15,6 +15,7 @@ import {
   type Shape,
 } from '../../support/pki.ts';
 import { pass } from '../../support/until.ts';
+import { refusesShortKeys } from './short-keys.ts';
 import { type Flags, type Port, visit } from './tls-servers.ts';
 
 export type Outcome = 'served' | 'refused' | 'no start' | 'resumed' | 'closed' | 'left open';
@@ -171,7 +172,11 @@ const CLIENTS: readonly Row[] = [
   ['key: P-521', as(await leaf({ keyType: 'P-521' })), 'served'],
   ['key: Ed25519', as(await leaf({ keyType: 'Ed25519' })), 'served'],
   ['key: RSA 2048', as(await leaf({ keyType: 'RSA-2048', issuer: rsaCa })), 'served'],
-  ['key: RSA 1024', as(await leaf({ keyType: 'RSA-1024' })), 'served'],
+  [
+    'key: RSA 1024',
+    as(await leaf({ keyType: 'RSA-1024' })),
+    refusesShortKeys ? 'refused' : 'served',
+  ],
   ['signature: SHA-512', as(await leaf({ hash: 'SHA-512' })), 'served'],
   ['signature: SHA-1', as(await leaf({ issuer: rsaCa, hash: 'SHA-1' })), 'served'],
   ['usage: none', as(await issue('ada', { issuer: issuing, hosts: HOST })), 'served'],

@@ -4,6 +4,8 @@
  * a listed one that no longer differs.
  */
 
+import { refusesShortKeys } from './short-keys.ts';
+
 const ONLY_DER = 'etcd reads one list in DER, and with any other file refuses everyone.';
 const NOT_A_MEMBER =
   "A certificate that may be a client's must name a member's host. etcd takes it for a member's.";
@@ -16,6 +18,7 @@ export const CERTIFICATES: Readonly<Record<string, string>> = {
   '--peer-skip-client-san-verification': NOT_A_MEMBER,
   'usage: anyExtendedKeyUsage only': 'OpenSSL requires clientAuth by name.',
   'usage: no digitalSignature': 'OpenSSL checks the key usage. Go ignores it.',
+  ...(refusesShortKeys && { 'key: RSA 1024': 'This Node.js requires 2,048 bits.' }),
   'outgoing: revoked': 'A revoked member gets no data. etcd checks incoming connections only.',
   'handshake: one byte a second': "On etcd's peer port, each byte extends the deadline.",
   'resumption: TLS 1.3': 'The peer port needs the whole chain, which a resumed session lacks.',
