@@ -96,7 +96,10 @@ describe.runIf(isLong)('the engine packages, installed together', () => {
     const lines = entryPoints.map(
       (name) => `if (Object.keys(await import('${name}')).length > 0) console.log('${name}');`,
     );
-    expect(await compileAndRun(project, lines.join('\n'))).toBe(`${entryPoints.join('\n')}\n`);
+    // One has only types, and the other is imported for its effect.
+    const empty = ['@lockstep/admin/api', '@lockstep/replica/internal/optimizer'];
+    const exporting = entryPoints.filter((name) => !empty.includes(name));
+    expect(await compileAndRun(project, lines.join('\n'))).toBe(`${exporting.join('\n')}\n`);
   });
 
   async function runExample(folder: string, ...args: string[]): Promise<string[]> {

@@ -101,6 +101,7 @@ export class VirtualMember {
         const call = {
           ...{ connection, cancelled: false, open: ignore, onHalfClose: ignore },
           ...{ pause: ignore, resume: ignore, metadata: (name: string) => metadata[name] },
+          holdResponse: () => ignore,
           onCancelled: (listener: () => void) => listeners.push(listener),
           onRequest: (listener: typeof onRequest) => {
             onRequest = listener;
