@@ -156,3 +156,19 @@ it("a new incarnation's hello precedes the clean-up of a command that has failed
   forwarder.restart(8, () => submit('hello'));
   expect(send()).toBe('1: hello clean-up');
 });
+
+it.each([
+  ['applied', done, 'doubted'],
+  ['replaced', { kind: 'void', reason: 'overtaken', isReplaced: true }, 'departed'],
+])('a closed client seems to be reading after its SET was %s', (_, outcome, state) => {
+  const { forwarder, send } = forwarderTo(2);
+  const caller = { isGone: true, isReading: false, pipeline: {} };
+  const arrival = { earliestMs: 10, latestMs: 10, index: 0 };
+  for (const text of ['SET n 10', 'INCR n'])
+    forwarder.submit(body(text), { caller, applied() {}, failed() {} }, 1000, false, arrival);
+  send();
+  forwarder.result(1, outcome, 400);
+  caller.isReading = true;
+  const report = forwarder.reports.take(7, { nowMs: 400, silentAgeMs: 3000, disruptedMs: -1 });
+  expect(report.doubted.get(2)).toMatchObject({ state, pipeline: 2 });
+});

@@ -32,6 +32,8 @@ export class CallerReports {
   readonly #pending: PendingCommands;
   /** Closed connections that have lost a command. */
   readonly #broken = new WeakSet<object>();
+  /** Closed connections with a command that a newer value has replaced. */
+  readonly #replaced = new WeakSet<object>();
   /** What the leader knows. Undefined if that is nothing, or if it may have missed something. */
   #reported: Departures | undefined;
   #checkDueMs = AT_ONCE;
@@ -63,6 +65,16 @@ export class CallerReports {
   lost(caller: Caller | undefined): void {
     const pipeline = closedPipelineOf(caller);
     if (pipeline !== undefined) this.#broken.add(pipeline);
+  }
+
+  /**
+   * A command of that caller was skipped, because a newer value has replaced its own. Apply stops
+   * only a departed caller from building on that value. So the caller stays departed, even if it
+   * now seems to be reading: a closed client does, when two replies leave before its reset arrives.
+   */
+  replaced(caller: Caller | undefined): void {
+    const pipeline = closedPipelineOf(caller);
+    if (pipeline !== undefined) this.#replaced.add(pipeline);
   }
 
   followsHole(caller: Caller): boolean {
@@ -103,16 +115,17 @@ export class CallerReports {
       // Without a waiter, it is past its deadline.
       const isGone = caller.isGone || waiter === undefined;
       this.hasLate ||= !isGone && ageMs > LATE_MS;
+      const closed = closedPipelineOf(caller);
+      const staysDeparted = closed !== undefined && this.#replaced.has(closed);
       const state = callerState({
         ageMs,
         isGone,
-        isReading: isGone && caller.isReading === true,
+        isReading: isGone && caller.isReading === true && !staysDeparted,
         mayHaveLeftUnseen:
           this.#predatesIncarnation(arrival) ||
           (caller.timesOutSilently === true && ageMs >= silentAgeMs),
         hasMetFault: arrival.earliestMs <= disruptedMs,
       });
-      const closed = closedPipelineOf(caller);
       if (closed !== undefined && !pipelines.has(closed)) {
         if (this.#broken.has(closed)) pipelines.set(closed, BROKEN);
         else if (state !== 'waiting') pipelines.set(closed, sequence);

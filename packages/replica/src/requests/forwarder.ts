@@ -243,6 +243,7 @@ export class Forwarder {
     const reason = outcome.kind === 'void' ? outcome.reason : undefined;
     this.reports.ended(sequence);
     if (leavesHole(outcome)) this.reports.lost(caller);
+    if (reason === 'overtaken' && !leavesHole(outcome)) this.reports.replaced(caller);
     if (reason === 'overtaken') countLate(caller?.isGone || !waiter ? 'departed' : 'refused');
     else if (reason === 'empty' && waiter !== undefined) countLate('withdrawn');
     if (waiter === undefined) caller?.appliedLate?.(outcome);

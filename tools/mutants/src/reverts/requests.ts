@@ -241,4 +241,17 @@ export const REQUESTS: readonly Revert[] = [
     ...asMutant('waiter-hidden-by-snapshot'),
     failure: /^NoJobLost: waitWithinSnapshot/,
   },
+  {
+    name: 'replaced-caller-seems-reading',
+    title: 'a closed client that seems to be reading builds on the value that replaced its own',
+    test: { file: 'packages/replica/test/forwarder.test.ts', name: 'after its SET was replaced' },
+    failure: /state: 'doubted'/,
+    edits: [
+      {
+        file: `${REPLICA}/requests/caller-reports.ts`,
+        find: 'this.#replaced.add(pipeline);',
+        replace: ';',
+      },
+    ],
+  },
 ];
