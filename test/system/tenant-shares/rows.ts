@@ -1,4 +1,4 @@
-// How a tenant exhausts each row of the table in docs/reference/limits.md.
+// How a tenant exhausts each row of the table in docs/reference/tenant-shares.md.
 import { once } from 'node:events';
 import { expect, onTestFinished } from 'vitest';
 import { WatchCreateRequest, WatchRequest } from '../../../packages/adapter-etcd/src/gen/rpc.ts';

@@ -12,7 +12,7 @@ import { until } from '../../support/until.ts';
 import { Actor, KIB, MIB, type Ports } from './actor.ts';
 import { MEMORY_LIMIT, REDIS_CLIENTS_MAX, ROWS } from './rows.ts';
 
-const PAGE = new URL('../../../docs/reference/limits.md', import.meta.url);
+const PAGE = new URL('../../../docs/reference/tenant-shares.md', import.meta.url);
 const TABLE = readFileSync(PAGE, 'utf8')
   .split('\n\n')
   .find((block) => block.startsWith('| What | Kept in |'))!
