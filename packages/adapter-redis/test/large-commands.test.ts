@@ -1,10 +1,12 @@
 // How large requests are received, and how they reach the log.
+import { promisify } from 'node:util';
 import { BinaryWriter, fromByteString } from '@lockstep/model';
 import { LocalImage, submitted } from '@lockstep/replica';
 import { createStateMachine, encodeSetMemoryLimit } from '@lockstep/state-machine';
 import { COMMAND_PARTS, encodePart } from '@lockstep/state-machine/internal';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { encodeWords, RedisServer, redisExtension } from '../src/index.ts';
+import { encodeWords, RedisServer, redisExtension, startRedisServer } from '../src/index.ts';
+import { LargeCommands } from '../src/session/large-commands.ts';
 import { PartSize } from '../src/session/part-size.ts';
 import { connected } from './connected.ts';
 import { nodeRandom, nodeScheduler } from './node-ports.ts';
@@ -62,6 +64,25 @@ describe('a large command', () => {
     expect(await client.call('SET', 'k', VALUE, 'NX')).toBe(OK);
   });
 
+  it('is not mixed with one that a second server sends to the same replica', async () => {
+    const { server, client } = await connected();
+    const { replica, clock } = server;
+    const options = { replica, clock, random: nodeRandom, address: '127.0.0.1:0' };
+    const second = await promisify(startRedisServer)(options);
+    onTestFinished(() => new Promise((closed) => second.close(closed)));
+    const other = await RawClient.open(Number(second.address.split(':')[1]));
+    onTestFinished(() => other.close());
+    const add = vi.spyOn(LargeCommands.prototype, 'add');
+    onTestFinished(() => add.mockRestore());
+    replica.setContact(false);
+    const [a, b] = ['a', 'b'].map((letter) => letter.repeat(VALUE.length));
+    const replies = [client.call('SET', 'a', a), other.call('SET', 'b', b)];
+    await expect.poll(() => add.mock.calls.length, PATIENCE).toBe(2);
+    replica.setContact(true);
+    expect(await Promise.all(replies)).toEqual([OK, OK]);
+    expect((await client.call('MGET', 'a', 'b')).match(/a+|b+/g)).toEqual([a, b]);
+  });
+
   it('can delete from a full store', async () => {
     const options = { 'quota-backend-bytes': MIB };
     const { client } = await connected({}, undefined, 9, 9, { options });
@@ -94,6 +115,7 @@ describe('the parts in the state', () => {
   it.each([
     ['one is missing', [first!, last!]],
     ['another command has begun', [first!, second!, first!, last!]],
+    ['one belongs to another command', [first!, second!.with(-1, 0), last!]],
     ['the last is cut short', [last!.subarray(0, 6)]],
     ['they make no known command', [encodePart(Uint8Array.of(255, 255, 1, 0, 0), 0, 5)]],
   ])('are void if %s', async (_, parts) => {

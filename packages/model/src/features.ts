@@ -115,7 +115,7 @@ export const FEATURES = {
   measuredCosts: [8, 'Lua tables, replies in scripts and sorted ranges cost fewer steps.'],
 
   largeRequests: [9, "Redis's plain commands get many budgets, and each script its own."],
-  etcdFreeWrites: [9, "A transaction's puts, and its deletions of single keys, cost no steps."],
+  etcdFreeWrites: [9, 'A transaction pays no fixed steps for a put or a deletion.'],
   zookeeperLargeFrames: [9, '`jute.maxbuffer` can exceed 4,000,000 bytes.'],
   commandParts: [9, 'A large command can enter the log in parts.'],
   orderedRenewals: [9, 'A member tells the leader which renewals precede a doubted command.'],

@@ -22,6 +22,8 @@ interface LargeCommand {
   readonly kind: string;
 }
 
+const BY_REPLICA = new WeakMap<object, LargeCommands>();
+
 export class LargeCommands {
   readonly #clock: Clock;
   readonly #replica: Pick<Replica, 'applying'>;
@@ -31,7 +33,14 @@ export class LargeCommands {
   #current: LargeCommand | undefined;
   #rest: Timer | undefined;
 
-  constructor(clock: Clock, replica: Pick<Replica, 'applying'>) {
+  /** The state keeps one command's parts for each member, so a replica's servers share a queue. */
+  static of(replica: Pick<Replica, 'applying'>, clock: Clock): LargeCommands {
+    const shared = BY_REPLICA.get(replica) ?? new LargeCommands(clock, replica);
+    BY_REPLICA.set(replica, shared);
+    return shared;
+  }
+
+  private constructor(clock: Clock, replica: Pick<Replica, 'applying'>) {
     this.#clock = clock;
     this.#replica = replica;
   }

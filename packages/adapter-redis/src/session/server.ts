@@ -145,7 +145,7 @@ export class RedisServer implements EventSink {
     this.waits = new WaitTable(replica);
     this.audits = new AuditQueue(options.audit, options.scheduler);
     this.backlogs = new Backlogs(clock);
-    this.largeCommands = new LargeCommands(clock, replica);
+    this.largeCommands = LargeCommands.of(replica, clock);
     this.requestMemory = new RequestMemory(clock, () => requestMemoryMax(replica.state));
     this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
     const settings = initialSettings(port).set('maxclients', String(options.clientsMax));

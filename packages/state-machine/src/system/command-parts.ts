@@ -4,11 +4,13 @@
 // A member sends the parts of one command at a time, and the state keeps them. The last part takes
 // the command's place in the log: apply joins the parts, drops them, and runs the result like any
 // other command. So the command is still one transaction, and has no effect before its last part.
+// That part has the whole command's checksum, so parts of two commands are never joined.
 import {
   BinaryReader,
   BinaryWriter,
   type ByteString,
   copyBytes,
+  crc32c,
   decodeCommand,
   EMPTY_BYTES,
   type MemberId,
@@ -59,6 +61,7 @@ export function encodePart(command: Uint8Array, offset: number, length: number):
   const bytes = command.subarray(offset, offset + length);
   const procedure = offset + length < command.length ? PART : LAST_PART;
   const writer = writeCommandHead(new BinaryWriter(bytes.length + 32), procedure, 1);
+  if (procedure === LAST_PART) writer.u32(crc32c(command));
   return writer.u32(offset).raw(bytes).take();
 }
 
@@ -69,14 +72,16 @@ export const isLastPart = (command: Uint8Array): boolean =>
 
 /**
  * Drops a member's parts, and returns the command that `lastPart` completes. Undefined if a part is
- * missing. Throws BinaryFormatError, before it writes, if `lastPart` is malformed.
+ * missing or foreign. Throws BinaryFormatError, before it writes, if `lastPart` is malformed.
  */
 export function joinParts(
   tx: Transaction,
   origin: MemberId,
   lastPart: Uint8Array,
 ): Uint8Array | undefined {
-  const last = decodePart(new BinaryReader(decodeCommand(lastPart).args));
+  const reader = new BinaryReader(decodeCommand(lastPart).args);
+  const checksum = reader.u32();
+  const last = decodePart(reader);
   const prefix = prefixOf(origin);
   const parts: Uint8Array[] = [];
   let offset = 0;
@@ -88,7 +93,8 @@ export function joinParts(
   }
   dropParts(tx, prefix);
   if (offset !== last.offset) return undefined;
-  return withAnnotationOf(lastPart, Buffer.concat([...parts, last.bytes]));
+  const command = Buffer.concat([...parts, last.bytes]);
+  return crc32c(command) === checksum ? withAnnotationOf(lastPart, command) : undefined;
 }
 
 /** A member adds the author to what it submits, so only the parts have one. */
