@@ -27,9 +27,9 @@ it.each([[[]], [[4]], [[4, 5, 9]]])('reads the report %j of 0.7.0', (sequences) 
 
 it('reports the order of requests from level 9 on, and refuses an unknown state', () => {
   const doubted = new Map([
-    [5, { pipeline: 5, state: 'departed', orderedBelow: 3 }],
-    [6, { ...HELD_UP, orderedBelow: 0 }],
-    [7, { pipeline: BROKEN, state: 'doubted', orderedBelow: 7 }],
+    [5, { pipeline: 5, state: 'departed', orderedBelow: 3, followsSkip: true }],
+    [6, { ...HELD_UP, orderedBelow: 0, followsSkip: false }],
+    [7, { pipeline: BROKEN, state: 'doubted', orderedBelow: 7, followsSkip: false }],
   ]);
   const payload = encodeDoubts({ incarnation: 2, doubted });
   expect(decodeDoubts(payload)).toEqual({ incarnation: 2, doubted });

@@ -170,5 +170,5 @@ it.each([
   forwarder.result(1, outcome, 400);
   caller.isReading = true;
   const report = forwarder.reports.take(7, { nowMs: 400, silentAgeMs: 3000, disruptedMs: -1 });
-  expect(report.doubted.get(2)).toMatchObject({ state, pipeline: 2 });
+  expect(report.doubted.get(2)).toMatchObject({ state, followsSkip: outcome !== done });
 });

@@ -62,6 +62,27 @@ it.each([
   }
 });
 
+it.each([
+  ['remembers the skip', true, () => {}, 1],
+  ['has restarted since', true, (changes) => changes.restart(5, 3000), 0],
+  ['has seen too many overwrites since', true, overwriteMany, 0],
+  ['has restarted, and nothing was skipped', false, (changes) => changes.restart(5, 3000), 1],
+])('a departed caller sends a push, and the leader %s', (_, followsSkip, forget, bodyBytes) => {
+  const { changes, queue } = setUp(() => 9000);
+  forget(changes);
+  const run = { origin: 2, incarnation: 1, first: 2, commands: [Uint8Array.of(1)] };
+  queue.push(run, { earliestMs: 2000, latestMs: 2000, index: 0 }, 3100);
+  const doubted = new Map([[2, { pipeline: 2, state: 'departed', followsSkip }]]);
+  queue.departed(2, { incarnation: 1, doubted });
+  expect(queue.next(3100).runs[0].run.commands[0].length).toBe(bodyBytes);
+});
+
+function overwriteMany(changes) {
+  const payload = Array.from({ length: 20_000 }, (_, at) => at);
+  const events = [{ kind: 'door', door: 'late-overwrites', payload }];
+  changes.record({ appliedIndex: 4 }, { origin: 3, sequence: 1, events }, 3000);
+}
+
 it("a command is ordered after earlier requests, but not after another connection's later one", () => {
   const pending = new PendingCommands();
   const [slow, quick] = [{}, {}];

@@ -116,11 +116,11 @@ export class CallerReports {
       const isGone = caller.isGone || waiter === undefined;
       this.hasLate ||= !isGone && ageMs > LATE_MS;
       const closed = closedPipelineOf(caller);
-      const staysDeparted = closed !== undefined && this.#replaced.has(closed);
+      const followsSkip = closed !== undefined && this.#replaced.has(closed);
       const state = callerState({
         ageMs,
         isGone,
-        isReading: isGone && caller.isReading === true && !staysDeparted,
+        isReading: isGone && caller.isReading === true && !followsSkip,
         mayHaveLeftUnseen:
           this.#predatesIncarnation(arrival) ||
           (caller.timesOutSilently === true && ageMs >= silentAgeMs),
@@ -137,6 +137,7 @@ export class CallerReports {
         state: state === 'waiting' ? 'doubted' : state,
         pipeline,
         orderedBelow,
+        followsSkip,
       });
     }
     return doubted;

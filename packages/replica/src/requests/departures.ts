@@ -22,6 +22,8 @@ export interface Doubt {
   readonly pipeline: number;
   /** The origin's commands below this sequence are earlier requests, so none is a retry. */
   readonly orderedBelow?: Sequence;
+  /** An earlier command of its closed connection was skipped, because of a newer value. */
+  readonly followsSkip?: boolean;
 }
 
 export const NO_DOUBT: Doubt = { state: 'waiting', pipeline: NO_PIPELINE };
@@ -34,14 +36,16 @@ export interface Departures {
 
 /** Whether two commands can share a run. */
 export const isSameDoubt = (a: Doubt | undefined, b: Doubt | undefined): boolean =>
-  a?.pipeline === b?.pipeline && a?.state === b?.state;
+  a?.pipeline === b?.pipeline && a?.state === b?.state && a?.followsSkip === b?.followsSkip;
 
 const STATES: readonly CallerState[] = ['doubted', 'departed', 'departed-in-fault'];
 
 export function encodeDoubts({ incarnation, doubted }: Departures): Uint8Array {
   const writer = new BinaryWriter(8 + 24 * doubted.size).varint(incarnation);
-  for (const [sequence, { state, pipeline, orderedBelow = 0 }] of doubted)
+  for (const [sequence, { state, pipeline, orderedBelow = 0, followsSkip }] of doubted) {
     writer.varint(sequence).u8(STATES.indexOf(state)).f64(pipeline).varint(orderedBelow);
+    writer.u8(followsSkip ? 1 : 0);
+  }
   return writer.take();
 }
 
@@ -53,7 +57,12 @@ export function decodeDoubts(payload: Uint8Array): Departures {
     const sequence = reader.varint();
     const state = STATES[reader.u8()];
     if (state === undefined) throw new BinaryFormatError('the state of a caller is unknown');
-    doubted.set(sequence, { state, pipeline: reader.f64(), orderedBelow: reader.varint() });
+    doubted.set(sequence, {
+      state,
+      pipeline: reader.f64(),
+      orderedBelow: reader.varint(),
+      followsSkip: reader.u8() !== 0,
+    });
   }
   return { incarnation, doubted };
 }

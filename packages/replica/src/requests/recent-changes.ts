@@ -104,6 +104,13 @@ export class RecentChanges implements Protector {
     this.#overwrites.add(this.#place, hash);
   }
 
+  /** Whether this member knows every change since that arrival. */
+  remembersSince(arrival: Arrival, nowMs: number): boolean {
+    const isAfter = loggedAfterArrival(arrival, nowMs);
+    const rings = [this.#holds, this.#values, this.#overwrites];
+    return !rings.some(({ forgotten }) => isAfter(forgotten, CLOCK_MARGIN_MS));
+  }
+
   /**
    * The changes that are newer than each of an origin's runs. The first `count` keys concern a run,
    * or `all` possible ones if this member does not remember that far back.

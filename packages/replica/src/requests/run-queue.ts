@@ -49,6 +49,7 @@ export interface RunQueueOptions {
 }
 
 interface Queued extends DatedRun {
+  run: Run;
   readonly link: number;
   readonly receivedMs: number;
   /** It is not proposed before this. */
@@ -213,6 +214,7 @@ export class RunQueue {
       if (step === 'propose' && (isJudged || queued.state !== 'waiting'))
         step = this.#waitForApply(queued, draft);
       else if (step === 'propose' && isLate) step = this.#waitForClose(queued, draft, nowMs);
+      if (step === 'propose' && queued.followsSkip) this.#emptyIfSkipIsForgotten(queued, nowMs);
       if (step === 'delay origin') delayed = withItem(delayed, origin);
       else if (step === 'delay all' || !draft.addIfFits(queued, isJudged)) break;
     }
@@ -230,6 +232,15 @@ export class RunQueue {
     if (state === 'waiting' && !isLate) return false;
     if (ruleOf(this.#options.state()) === 'strict') return isLate || hasDeparted(state);
     return undoes(state, 'endsHold');
+  }
+
+  /**
+   * After a skipped `DEL list`, apply undoes `RPUSH list x` only if the entry lists that skip. A
+   * leader that may have forgotten it drops the commands, as it does after a hole.
+   */
+  #emptyIfSkipIsForgotten(queued: Queued, nowMs: number): void {
+    if (this.#options.changes.remembersSince(queued, nowMs)) return;
+    queued.run = { ...queued.run, commands: queued.run.commands.map(() => EMPTY_BYTES) };
   }
 
   #isOriginSilent({ run, link, receivedMs }: Queued, nowMs: number): boolean {
