@@ -129,9 +129,13 @@ export class Session implements ClientSession, Consumer {
     return { qbuf: this.#parser.buffered, qbufFree: this.#parser.room, ...this.#replies.buffers };
   }
 
-  /** SESSION locks, places in queues and subscriptions end with the member's incarnation. */
+  /**
+   * SESSION locks, places in queues and subscriptions end with the member's incarnation. So does
+   * tracking that is redirected to a subscriber.
+   */
   get outlivesIncarnation(): boolean {
-    return !this.#lease.wasOpened && !this.wait?.isInQueue && !this.subscribed;
+    if (this.subscribed || this.tracking?.redirect) return false;
+    return !this.#lease.wasOpened && !this.wait?.isInQueue;
   }
 
   get blocked(): boolean {
