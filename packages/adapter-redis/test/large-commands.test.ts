@@ -112,6 +112,16 @@ describe('the parts in the state', () => {
     expect(await reloaded.client.call('STRLEN', 'k')).toBe(':250\r\n');
   });
 
+  it('count as one command of their whole size, which decides about the next rest', async () => {
+    const { replica } = (await connected()).server;
+    const sizes = [];
+    for (const part of [first, second, last]) {
+      const applied = () => sizes.push(replica.state.commandBytes);
+      replica.submit(part, { applied, failed() {} });
+    }
+    await expect.poll(() => sizes).toEqual([first.length, second.length, command.length]);
+  });
+
   it.each([
     ['one is missing', [first!, last!]],
     ['another command has begun', [first!, second!, first!, last!]],

@@ -128,6 +128,7 @@ class Machine extends StoreReader implements StateMachine {
     readOnly: false,
     budget: 0,
   };
+  commandBytes = 0;
   #loader: CheckpointLoader | undefined;
   /** False until the bootstrap state is written to the checkpoint, or a checkpoint is loaded. */
   #hasState = false;
@@ -290,6 +291,7 @@ class Machine extends StoreReader implements StateMachine {
     const entry = this.#entry;
     const { meta } = this.store;
     invariant(entry !== undefined, 'next without an entry');
+    this.commandBytes = 0;
     if (this.#expireNext()) return true;
     if (entry.newer !== undefined) this.#overtaking ??= new Overtaking(entry.newer, meta.revision);
     while (this.#run < entry.runs.length) {
@@ -406,6 +408,7 @@ class Machine extends StoreReader implements StateMachine {
     else {
       const whole =
         command.length > 0 && isLastPart(command) ? this.#join(origin, command) : command;
+      this.commandBytes = whole?.length ?? 0;
       if (whole === undefined) outcome = voided('malformed');
       else if (whole.length > 0 && this.#steps.begin(whole, at, this.#run))
         outcome = this.#execute(run, sequence, whole);

@@ -23,7 +23,7 @@ export interface Applying {
   waiterOf(sequence: Sequence): CommandWaiter | undefined;
   /** Lets the event loop run before the next transaction. */
   endSlice?(): void;
-  /** The latest transaction that took half a second or more, whichever member submitted it. */
+  /** The latest large command that took half a second or more, whichever member submitted it. */
   lastLong?(): LongTransaction | undefined;
 }
 

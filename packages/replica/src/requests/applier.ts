@@ -7,6 +7,8 @@ import type { LongTransaction } from '../clients/submitter.ts';
 
 const SLICE_MS_MAX = 25;
 const LONG_TRANSACTION_MS = 500;
+/** A Redis request of 1 MiB makes a command of at least this size. */
+const LARGE_COMMAND_BYTES = 256 * 1024;
 
 export interface ApplierOptions {
   readonly clock: Clock;
@@ -98,7 +100,8 @@ export class Applier {
       const tookMs = endedMs - this.#startedMs;
       this.#startedMs = endedMs;
       if (endedMs < this.#endMs) continue;
-      if (tookMs >= LONG_TRANSACTION_MS) this.lastLong = { endedMs, tookMs };
+      const isLarge = (this.#machine.commandBytes ?? 0) >= LARGE_COMMAND_BYTES;
+      if (isLarge && tookMs >= LONG_TRANSACTION_MS) this.lastLong = { endedMs, tookMs };
       this.#chargedAtPauseMs = chargedMs();
       return true;
     }

@@ -113,6 +113,8 @@ export interface StateMachine extends StateView {
   /** Runs the entry's next transaction. Returns false when the entry is finished. By then, the
    * state hash, applied index and timestamps have been written to the checkpoint sink. */
   next(): boolean;
+  /** The size of the command that the last `next()` ran, with all its parts. 0 if it ran none. */
+  readonly commandBytes?: number;
   /** Earliest deadline of a lease, record or waiter; 0 when none. The leader ticks when it passes,
    * and again while `expiryPending`. */
   readonly nextDeadline: ClusterTimeMs;
