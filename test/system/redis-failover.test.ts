@@ -130,6 +130,8 @@ it('a leader that is cut off sends every kind of client away', async () => {
 
   const elsewhere = others.map((member) => faulty.clusterPort(member));
   const moved = new RegExp(`^-MOVED 12182 127.0.0.1:(${elsewhere.join('|')})`);
+  // The first command waits for the quorum, as it does on the other ports.
+  expect(await client.call('SET', 'foo', 'v')).toMatch(/^-CLUSTERDOWN/);
   expect(await client.call('SET', 'foo', 'v')).toMatch(moved);
   expect(elsewhere).toContain((await slotMap(leader))[0]);
   // A client that is sent round in circles gets an error in the end.
@@ -143,4 +145,19 @@ it('a leader that is cut off sends every kind of client away', async () => {
   await sentinel.call('CLIENT', 'SETINFO', 'lib-name', 'Lettuce');
   const serving = new RegExp(others.map(({ ports }) => ports.redis).join('|'));
   expect(await sentinel.call(...ASK_MASTER)).toMatch(serving);
+});
+
+it.runIf(isLong)('no client is sent away if the other members cannot have a majority', async () => {
+  const leader = await faulty.cluster.leader();
+  const [dead, frozen] = faulty.others(leader);
+  const client = await open(faulty.clusterPort(leader));
+  await faulty.inject('kill', dead);
+  await setTimeout(6000);
+  await faulty.inject('freeze', frozen);
+  await poll(() => client.call('PING')).toMatch(/^-MASTERDOWN/);
+  expect(await client.call('SET', 'foo', 'v')).toMatch(/^-CLUSTERDOWN/);
+  const reply = client.call('SET', 'foo', 'v');
+  await setTimeout(500);
+  frozen.signal('SIGCONT');
+  expect(await reply).toBe('+OK\r\n');
 });

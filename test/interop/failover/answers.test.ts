@@ -24,8 +24,10 @@ const WITHOUT_MAJORITY: Differences = {
   'sentinel: SENTINEL SENTINELS mymaster': ['0 of 2 up', '2 of 2 up'],
   'cluster: PING': ['PONG', '-MASTERDOWN'],
   'cluster: CLUSTER NODES': ['myself', '-CLUSTERDOWN'],
-  'cluster: EXISTS job': ['-CLUSTERDOWN', '-MOVED'],
 };
+
+/** The member has lost both others at once, so they may have gone on without it. */
+const REDIRECTED: Differences = { 'cluster: EXISTS job': ['-CLUSTERDOWN', '-MOVED'] };
 
 const WARNED_CONNECTIONS: Differences = {
   'sentinel: idle': ['nothing', 'closed'],
@@ -37,6 +39,7 @@ const WARNED_CONNECTIONS: Differences = {
 /** Redis's Sentinel still sends clients to its master, whose writes will be lost. */
 const AT_OLD_MASTER: Differences = {
   ...WITHOUT_MAJORITY,
+  ...REDIRECTED,
   ...WARNED_CONNECTIONS,
   'sentinel: INFO sentinel': ['status=ok,sentinels=3', 'status=sdown,sentinels=3'],
   'sentinel: SENTINEL MASTER mymaster': ['1 of 1 up', '-ERR'],
@@ -48,7 +51,7 @@ const CASES: readonly (readonly [state: string, node: number, expected: Differen
   ['healthy', 0, {}],
   ['master-dead', 2, WITH_MAJORITY],
   ['master-cut-off', 0, AT_OLD_MASTER],
-  ['no-majority', 2, { ...WITHOUT_MAJORITY, ...WARNED_CONNECTIONS }],
+  ['no-majority', 2, { ...WITHOUT_MAJORITY, ...REDIRECTED, ...WARNED_CONNECTIONS }],
   ['starting', 2, WITHOUT_MAJORITY],
 ];
 

@@ -9,14 +9,27 @@ const GRACE_ELECTIONS = 3;
 export class QuorumWatch {
   readonly loss: QuorumLoss;
   readonly #replica: Replica;
+  readonly #clock: Clock;
+  #timedOutMs = Number.NEGATIVE_INFINITY;
 
   constructor(replica: Replica, clock: Clock) {
     this.loss = quorumLossOf(replica, clock);
     this.#replica = replica;
+    this.#clock = clock;
   }
 
   /** @deprecated The replica times the loss. */
   update(): void {}
+
+  /** A request has waited for the cluster in vain. */
+  timedOut(): void {
+    this.#timedOutMs = this.#clock.monotonicMs();
+  }
+
+  /** Whether the current loss has lasted long enough to fail a request. */
+  get hasFailedRequest(): boolean {
+    return this.isLost && this.#clock.monotonicMs() - this.#timedOutMs <= this.loss.ms;
+  }
 
   get isLost(): boolean {
     const replica = this.#replica;

@@ -534,6 +534,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
   failed(calls: readonly Call[], failure: LockstepError): void {
     const session = this.#session;
     const reply = replyOf(failure);
+    if (failure.code === 'NO_LEADER' || failure.code === 'UNKNOWN_OUTCOME')
+      session.server.quorum.timedOut();
     for (const call of calls) {
       if (call instanceof LoggedCall) this.#logged--;
       else this.#reading--;

@@ -1,5 +1,11 @@
 // Every member serves every key, so the Cluster port redirects only when it has lost its quorum.
 // Redis answers CLUSTERDOWN then, but Lettuce and go-redis look for another node only after MOVED.
+//
+// The member cannot see whether the target serves, and node-redis hangs after a redirect to a dead
+// one. So commands wait for the quorum until one has timed out. They also go on waiting if the other
+// members cannot have a majority, as when one is down for maintenance and a second one pauses.
+import type { MemberId } from '@lockstep/model';
+import { ELECTION_TIMEOUT_OPTION } from '@lockstep/state-machine';
 import { resolveCommand } from '../commands/command-table.ts';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { keysOf } from '../state/command-keys.ts';
@@ -14,6 +20,9 @@ import { type ErrorReply, error } from '../wire/reply.ts';
  */
 const REDIRECTS_PER_SECOND = 16;
 
+/** A member that fell silent this long before the quorum was lost counts as down. */
+const DOWN_ELECTIONS = 5;
+
 const recent = new WeakMap<ClientSession, { readonly second: number; readonly count: number }>();
 
 /** The reply that sends a command to another member, or undefined if the command runs here. */
@@ -23,13 +32,24 @@ export function redirect(
   request: Request,
 ): ErrorReply | undefined {
   const { server } = session;
-  if (session.mode !== 'cluster' || !server.quorum.isLost) return undefined;
-  const { member, state } = server.replica;
+  if (session.mode !== 'cluster' || !server.quorum.hasFailedRequest) return undefined;
+  const { state } = server.replica;
   const key = keysOf(spec, request.argv(), (argv) => resolveCommand(argv, state.featureLevel))?.[0];
   const master = server.slotMap.shard(server)?.master;
-  if (key === undefined || master === undefined || master.member === member) return undefined;
+  if (key === undefined || master === undefined || !mayServe(session, master.member))
+    return undefined;
   if (countRedirect(session) > REDIRECTS_PER_SECOND) return NO_LEADER;
   return error(`MOVED ${keySlot(key)} ${master.host}:${master.port}`);
+}
+
+/** Whether that other member can belong to a majority which has gone on without this one. */
+function mayServe({ server }: ClientSession, target: MemberId): boolean {
+  const { replica, quorum } = server;
+  const { peers, configuration } = replica.status();
+  const downMs = quorum.loss.ms + DOWN_ELECTIONS * replica.state.option(ELECTION_TIMEOUT_OPTION);
+  const up = peers.filter(({ silentMs = 0 }) => silentMs < downMs).map(({ id }) => id);
+  const { voters } = configuration;
+  return up.includes(target) && voters.filter((id) => up.includes(id)).length > voters.length / 2;
 }
 
 function countRedirect(session: ClientSession): number {
