@@ -1,9 +1,9 @@
 // Sends a member's large commands to the log, one after another and in parts, so that other
 // clients' commands pass between them. The state machine's command-parts.ts joins the parts.
 //
-// After a large command that took long, the next last part waits. Suppose that a large DEL takes 3 s
-// here, and 4 s at a slower member, which only then forwards its clients' renewals. Without a rest
-// they would land behind the next large command, and wait for 8 s. A slow script causes no rest:
+// After a slow large command, the next last part waits. Suppose that a large DEL takes 3 s here,
+// and 4 s at a slower member, which only then forwards its clients' renewals. Without a rest they
+// would land behind the next large command, and wait for 8 s. A slow script causes no rest:
 // scripts do not rest themselves, so a loop of them would starve the large commands.
 import { type Clock, LockstepError, type Timer } from '@lockstep/model';
 import type { Flow, Replica } from '@lockstep/replica';

@@ -2,7 +2,7 @@
 // Redis answers CLUSTERDOWN then, but Lettuce and go-redis look for another node only after MOVED.
 //
 // The member cannot see whether the target serves, and node-redis hangs after a redirect to a dead
-// one. So commands wait for the quorum until one has timed out. They also go on waiting if the other
+// one. So commands wait for the quorum until one has timed out. They go on waiting if the other
 // members cannot have a majority, as when one is down for maintenance and a second one pauses.
 import type { MemberId } from '@lockstep/model';
 import { ELECTION_TIMEOUT_OPTION } from '@lockstep/state-machine';
