@@ -244,7 +244,7 @@ export const REQUESTS: readonly Revert[] = [
   {
     name: 'replaced-caller-seems-reading',
     title: 'a closed client that seems to be reading builds on the value that replaced its own',
-    test: { file: 'packages/replica/test/forwarder.test.ts', name: 'after its SET was replaced' },
+    test: { file: 'packages/replica/test/forwarder.test.ts', name: 'seems to be reading' },
     failure: /state: 'doubted'/,
     edits: [
       {
