@@ -34,4 +34,5 @@ it('reports the order of requests from level 9 on, and refuses an unknown state'
   const payload = encodeDoubts({ incarnation: 2, doubted });
   expect(decodeDoubts(payload)).toEqual({ incarnation: 2, doubted });
   expect(() => decodeDoubts(payload.with(2, 3))).toThrow('the state of a caller is unknown');
+  expect(() => decodeDoubts(payload.with(-1, 2))).toThrow('the flags of a doubt are unknown');
 });

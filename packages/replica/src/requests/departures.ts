@@ -57,12 +57,11 @@ export function decodeDoubts(payload: Uint8Array): Departures {
     const sequence = reader.varint();
     const state = STATES[reader.u8()];
     if (state === undefined) throw new BinaryFormatError('the state of a caller is unknown');
-    doubted.set(sequence, {
-      state,
-      pipeline: reader.f64(),
-      orderedBelow: reader.varint(),
-      followsSkip: reader.u8() !== 0,
-    });
+    const pipeline = reader.f64();
+    const orderedBelow = reader.varint();
+    const flags = reader.u8();
+    if (flags > 1) throw new BinaryFormatError('the flags of a doubt are unknown');
+    doubted.set(sequence, { state, pipeline, orderedBelow, followsSkip: flags === 1 });
   }
   return { incarnation, doubted };
 }
