@@ -463,8 +463,10 @@ export class RedisServer implements EventSink {
     const { incarnation } = this.context.replica;
     if (incarnation === this.#incarnation) return;
     this.#incarnation = incarnation;
-    for (const session of [...this.#sessions.values()])
-      if (!session.outlivesIncarnation) session.destroy();
+    const ended = [...this.#sessions.values()].filter((session) => !session.outlivesIncarnation);
+    // A cache learns that its tracking has ended when the target of its invalidations closes.
+    const targets = ended.map(({ tracking }) => this.#sessions.get(tracking?.redirect ?? 0));
+    for (const session of new Set([...ended, ...targets])) session?.destroy();
   }
 
   gossip(from: MemberId, protocol: string, payload: Uint8Array): void {

@@ -131,7 +131,7 @@ export class Session implements ClientSession, Consumer {
 
   /**
    * SESSION locks, places in queues and subscriptions end with the member's incarnation. So does
-   * tracking that is redirected to a subscriber.
+   * tracking that is redirected.
    */
   get outlivesIncarnation(): boolean {
     if (this.subscribed || this.tracking?.redirect) return false;
