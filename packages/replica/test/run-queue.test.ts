@@ -66,6 +66,8 @@ it.each([
   ['remembers the skip', true, () => {}, 1],
   ['has restarted since', true, (changes) => changes.restart(5, 3000), 0],
   ['has seen too many overwrites since', true, overwriteMany, 0],
+  ["did not propose another member's newer value", true, overwriteFrom(3), 1],
+  ["did not propose the same member's newer value", true, overwriteFrom(2), 0],
   ['has restarted, and nothing was skipped', false, (changes) => changes.restart(5, 3000), 1],
 ])('a departed caller sends a push, and the leader %s', (_, followsSkip, forget, bodyBytes) => {
   const { changes, queue } = setUp(() => 9000);
@@ -76,6 +78,11 @@ it.each([
   queue.departed(2, { incarnation: 1, doubted });
   expect(queue.next(3100).runs[0].run.commands[0].length).toBe(bodyBytes);
 });
+
+function overwriteFrom(origin) {
+  const events = [{ kind: 'door', door: 'late-overwrites', payload: [1] }];
+  return (changes) => changes.record({ appliedIndex: 4 }, { origin, sequence: 1, events }, 3000);
+}
 
 function overwriteMany(changes) {
   const payload = Array.from({ length: 20_000 }, (_, at) => at);

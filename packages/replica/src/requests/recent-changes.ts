@@ -104,11 +104,14 @@ export class RecentChanges implements Protector {
     this.#overwrites.add(this.#place, hash);
   }
 
-  /** Whether this member knows every change since that arrival. */
-  remembersSince(arrival: Arrival, nowMs: number): boolean {
-    const isAfter = loggedAfterArrival(arrival, nowMs);
+  /** Whether `since` can list every change that is newer than that run. */
+  remembersSince(dated: DatedRun, nowMs: number): boolean {
+    const isAfter = loggedAfterArrival(dated, nowMs);
     const rings = [this.#holds, this.#values, this.#overwrites];
-    return !rings.some(({ forgotten }) => isAfter(forgotten, CLOCK_MARGIN_MS));
+    if (rings.some(({ forgotten }) => isAfter(forgotten, CLOCK_MARGIN_MS))) return false;
+    // The origin's own overwrites are listed by their arrival, which a new leader does not know.
+    const [, own] = byOrigin(this.#overwrites.after(dated.index), dated.run.origin);
+    return !own.some((change) => change.arrivedMs === UNDATED && isAfter(change, CLOCK_MARGIN_MS));
   }
 
   /**
