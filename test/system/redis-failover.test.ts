@@ -147,17 +147,20 @@ it('a leader that is cut off sends every kind of client away', async () => {
   expect(await sentinel.call(...ASK_MASTER)).toMatch(serving);
 });
 
-it.runIf(isLong)('no client is sent away if the other members cannot have a majority', async () => {
-  const leader = await faulty.cluster.leader();
-  const [dead, frozen] = faulty.others(leader);
-  const client = await open(faulty.clusterPort(leader));
-  await faulty.inject('kill', dead);
-  await setTimeout(6000);
-  await faulty.inject('freeze', frozen);
-  await poll(() => client.call('PING')).toMatch(/^-MASTERDOWN/);
-  expect(await client.call('SET', 'foo', 'v')).toMatch(/^-CLUSTERDOWN/);
-  const reply = client.call('SET', 'foo', 'v');
-  await setTimeout(500);
-  frozen.signal('SIGCONT');
-  expect(await reply).toBe('+OK\r\n');
-});
+it.runIf(isLong).each([2500, 6000])(
+  'no client is sent away if a member died %i ms before another froze',
+  async (gapMs) => {
+    const leader = await faulty.cluster.leader();
+    const [dead, frozen] = faulty.others(leader);
+    const client = await open(faulty.clusterPort(leader));
+    await faulty.inject('kill', dead);
+    await setTimeout(gapMs);
+    await faulty.inject('freeze', frozen);
+    await poll(() => client.call('PING')).toMatch(/^-MASTERDOWN/);
+    expect(await client.call('SET', 'foo', 'v')).toMatch(/^-CLUSTERDOWN/);
+    const reply = client.call('SET', 'foo', 'v');
+    await setTimeout(500);
+    frozen.signal('SIGCONT');
+    expect(await reply).toBe('+OK\r\n');
+  },
+);

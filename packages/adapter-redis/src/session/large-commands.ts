@@ -3,8 +3,8 @@
 //
 // After a slow large command, the next last part waits. Suppose that a large DEL takes 3 s here,
 // and 4 s at a slower member, which only then forwards its clients' renewals. Without a rest they
-// would land behind the next large command, and wait for 8 s. A slow script causes no rest:
-// scripts do not rest themselves, so a loop of them would starve the large commands.
+// would land behind the next large command, and wait for 8 s. A slow script with under
+// 256 KiB of arguments causes no rest, or a loop of them would starve the large commands.
 import { type Clock, LockstepError, type Timer } from '@lockstep/model';
 import type { Flow, Replica } from '@lockstep/replica';
 import { encodePart } from '@lockstep/state-machine/internal';

@@ -20,8 +20,11 @@ import { type ErrorReply, error } from '../wire/reply.ts';
  */
 const REDIRECTS_PER_SECOND = 16;
 
-/** A member that fell silent this long before the quorum was lost counts as down. */
-const DOWN_ELECTIONS = 5;
+/**
+ * A loss of the quorum shows one election timeout after its cause. A member that fell silent this
+ * long before it showed was not cut off by that cause, and counts as down.
+ */
+const DOWN_ELECTIONS = 2;
 
 const recent = new WeakMap<ClientSession, { readonly second: number; readonly count: number }>();
 
