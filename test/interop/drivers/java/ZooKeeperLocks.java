@@ -19,16 +19,18 @@ import org.apache.zookeeper.recipes.leader.LeaderElectionSupport.EventType;
 import org.apache.zookeeper.recipes.lock.LockListener;
 import org.apache.zookeeper.recipes.lock.WriteLock;
 
-/** Curator's recipes and ZooKeeper's own, in one session. */
+/** Curator's recipes and ZooKeeper's own. All but WriteLock share one session. */
 class ZooKeeperLocks {
   static final String DIGEST = System.getenv("ZOOKEEPER_DIGEST");
-  static final CuratorFramework curator = CuratorFrameworkFactory.builder()
-      .connectString(System.getenv("ZOOKEEPER")).ensembleTracker(false)
-      .authorization(DIGEST == null ? List.of() : List.of(new AuthInfo("digest", DIGEST.getBytes())))
-      .sessionTimeoutMs(Driver.SESSION_MS).retryPolicy(new RetryNTimes(10, 500)).build();
+  static final CuratorFramework curator = newSession();
 
-  static {
-    curator.start();
+  static CuratorFramework newSession() {
+    CuratorFramework client = CuratorFrameworkFactory.builder()
+        .connectString(System.getenv("ZOOKEEPER")).ensembleTracker(false)
+        .authorization(DIGEST == null ? List.of() : List.of(new AuthInfo("digest", DIGEST.getBytes())))
+        .sessionTimeoutMs(Driver.SESSION_MS).retryPolicy(new RetryNTimes(10, 500)).build();
+    client.start();
+    return client;
   }
 
   Hold open(String recipe, String name) throws Exception {
@@ -74,9 +76,12 @@ class ZooKeeperLocks {
     return new Hold(resigned::countDown);
   }
 
+  /** It finds its node by the session's id, so two locks of one session would be the same holder. */
   static Hold writeLock(String path) throws Exception {
+    CuratorFramework own = newSession();
+    own.blockUntilConnected();
     CountDownLatch granted = new CountDownLatch(1);
-    WriteLock lock = new WriteLock(curator.getZookeeperClient().getZooKeeper(), path, null, new LockListener() {
+    WriteLock lock = new WriteLock(own.getZookeeperClient().getZooKeeper(), path, null, new LockListener() {
       public void lockAcquired() {
         granted.countDown();
       }
@@ -84,7 +89,10 @@ class ZooKeeperLocks {
       public void lockReleased() {}
     });
     if (!lock.lock()) granted.await();
-    return new Hold(lock::unlock);
+    return new Hold(() -> {
+      lock.unlock();
+      own.close();
+    });
   }
 
   static Hold election(String path) throws Exception {

@@ -139,8 +139,19 @@ def etcd3() -> Any:
     return load("etcd3").client(*host_and_port(ETCD))
 
 
+def acquired_by_polling(lock: Any, **options: Any) -> Any:
+    """With Debian's tenacity, python-etcd3 raises a TypeError where it should wait."""
+    while True:
+        try:
+            return acquired(lock, **options)
+        except TypeError as error:
+            if "delay_since_first_attempt" not in str(error):
+                raise
+            time.sleep(POLL)
+
+
 def python_etcd3(name: str) -> Hold:
-    lock = acquired(etcd3().lock(name, ttl=LEASE), timeout=None)
+    lock = acquired_by_polling(etcd3().lock(name, ttl=LEASE), timeout=None)
     return Hold(lock.release, lock.refresh)
 
 
@@ -159,7 +170,7 @@ def coordinator(url: str) -> Any:
 
 def tooz(url: str) -> Callable[[str], Hold]:
     def acquire(name: str) -> Hold:
-        lock = acquired(coordinator(url).get_lock(name.encode()))
+        lock = acquired_by_polling(coordinator(url).get_lock(name.encode()))
         return Hold(lock.release, getattr(lock, "heartbeat", lambda: None))
 
     return acquire
