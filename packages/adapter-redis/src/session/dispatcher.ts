@@ -32,7 +32,7 @@ import type { Preconditions } from './preconditions.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { ReadQueue, type ReadQueueOwner } from './read-queue.ts';
 import type { ReadTracking } from './read-tracking.ts';
-import { noteRefusedAttempt } from './refused-attempts.ts';
+import { mayBeRefusal, noteRefusedAttempt } from './refused-attempts.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 import type { RedisServer } from './server.ts';
 import type { Session } from './session.ts';
@@ -467,7 +467,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
       return;
     }
     const reply = outcome.result as Reply;
-    if (outcome.revision === 0 && (reply === null || typeof reply === 'number'))
+    if (outcome.revision === 0 && mayBeRefusal(reply))
       noteRefusedAttempt(this.#core.awaited, session, call, reply);
     if (isQueued(reply)) this.#core.waits.add(call.wait!);
     else if (this.#hasGivenUp(call) && this.giveBack(call, reply, outcome.revision)) {

@@ -6,6 +6,7 @@ import { commandWords } from '../procedures/encoding.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { isClientLock, lockKey, REDISSON_HOLDER } from '../state/locks/recognize.ts';
 import type { RedisRecord } from '../state/value.ts';
+import { type ErrorReply, isError, type Reply } from '../wire/reply.ts';
 import type { LoggedCall } from './call.ts';
 
 /** The index of the lock's key among a command's words. */
@@ -17,12 +18,18 @@ const KEY_AT: ReadonlyMap<string, number> = new Map([
   ['evalsha', 3],
 ]);
 
-/** Call it for a command that changed nothing. Redisson's script answers the time left. */
+/** Redisson's script answers the time left, and aioredlock's an error. */
+type Refusal = null | number | ErrorReply;
+
+export const mayBeRefusal = (reply: Reply): reply is Refusal =>
+  reply === null || typeof reply === 'number' || isError(reply);
+
+/** Call it for a command that changed nothing. */
 export function noteRefusedAttempt(
   awaited: AwaitedLocks,
   { server, flow }: ClientSession,
   { spec: { name }, command, db }: LoggedCall,
-  reply: null | number,
+  reply: Refusal,
 ): void {
   const at = KEY_AT.get(name);
   const isScript = at === 3;
@@ -45,13 +52,13 @@ export function noteRefusedAttempt(
 function ownerInScript(
   words: readonly ByteString[],
   { value }: RedisRecord,
-  reply: null | number,
+  reply: Refusal,
 ): ByteString | undefined {
   const keys = Number(words[2]);
   const args = words.slice(3 + keys);
   if (keys < 1 || !args.some((word) => /^\d+$/.test(word))) return undefined;
   if (value.kind !== 'string')
-    return reply ? args.find((word) => REDISSON_HOLDER.test(word)) : undefined;
+    return reply && !isError(reply) ? args.find((word) => REDISSON_HOLDER.test(word)) : undefined;
   if (args.includes(value.text)) return undefined;
   return args.find(({ length }) => length === value.text.length);
 }
