@@ -143,7 +143,8 @@ it.each([
   server.replica.setContact(false);
   const roundTrip = () => ask('/no/Method', framed(b('')));
   await roundTrip();
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  // With grpc-js the deadline is a date, so a pause of this process would shorten the time left.
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] });
   onTestFinished(() => void vi.useRealTimers());
   const answered = vi.fn();
   const late = ask(KV.put.path, framed(put('a')), { 'grpc-timeout': timeout }).finally(answered);
