@@ -6,7 +6,7 @@ import { startSecureCluster } from '../../support/secure-cluster.ts';
 import { measure, type Run } from './sample.ts';
 import { restart, startClients } from './stage.ts';
 
-/** This heap gives the limit for data that a member has in a container of 512 MiB: 77 MiB. */
+/** This heap gives the lowest limit for data of a member in a container of 512 MiB: 77 MiB. */
 const NODE_OPTIONS = '--max-old-space-size=233 --max-semi-space-size=8 --v8-pool-size=1';
 /** Eight minutes of an hour: history has then been compacted under the quiet clients. */
 const RESTART_AT = 8 / 60;
