@@ -365,6 +365,23 @@ describe('locks at the admin port', () => {
     for (const client of clients) client.close();
   });
 
+  it('does not list a client that only sends its script again after NOSCRIPT', async () => {
+    const [former, poller] = [await newRedis(), await newRedis()];
+    await former.call('SET', 'reloaded', 'holder', 'NX', 'EX', 3600);
+    const extend = ['1', 'reloaded', 'former', '5000'];
+    expect(String(await former.call('EVALSHA', '0'.repeat(40), ...extend))).toContain('NOSCRIPT');
+    expect(await former.call('EVAL', 'return 0', ...extend)).toBe(0);
+
+    const query = { protocol: 'redis', name: 'reloaded' };
+    const acquire = () =>
+      poller.call('EVAL', "return {err='ERR taken'}", 1, 'reloaded', 'poller', 5000);
+    await acquire();
+    await acquire();
+    const { unqueued } = await get('lock', query, otherAdmin);
+    expect(unqueued.map(({ owner }) => owner)).toEqual(['poller']);
+    await former.call('DEL', 'reloaded');
+  });
+
   it('counts fenced writes', async () => {
     await redis.call('GUARD', 'free', 1, 'SET', 'x', 'y').catch(() => {});
     await redis.call('SET', 'fenced', 'new', 'IFTOKEN', 2);

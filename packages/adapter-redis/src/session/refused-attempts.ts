@@ -6,6 +6,7 @@ import { commandWords } from '../procedures/encoding.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { isClientLock, lockKey, REDISSON_HOLDER } from '../state/locks/recognize.ts';
 import type { RedisRecord } from '../state/value.ts';
+import { NO_SCRIPT } from '../wire/errors.ts';
 import { type ErrorReply, isError, type Reply } from '../wire/reply.ts';
 import type { LoggedCall } from './call.ts';
 
@@ -21,8 +22,9 @@ const KEY_AT: ReadonlyMap<string, number> = new Map([
 /** Redisson's script answers the time left, and aioredlock's an error. */
 type Refusal = null | number | ErrorReply;
 
+/** After NOSCRIPT a library sends the same call again, which would look like polling. */
 export const mayBeRefusal = (reply: Reply): reply is Refusal =>
-  reply === null || typeof reply === 'number' || isError(reply);
+  reply === null || typeof reply === 'number' || (isError(reply) && reply.text !== NO_SCRIPT);
 
 /** Call it for a command that changed nothing. */
 export function noteRefusedAttempt(
