@@ -17,6 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MAIN } from './cluster.ts';
 import { memberEnvironment, spawnTied } from './processes.ts';
+import { isLong } from './rounds.ts';
 import { ROOT } from './tarballs.ts';
 import { until } from './until.ts';
 
@@ -30,10 +31,12 @@ const asUser = (uid: number): string[] => [
 ];
 const UNIT = readFileSync(join(ROOT, 'deploy/lockstep.service'), 'utf8');
 
-/** It takes root, and a checkout and a Node.js that other users can read. */
-export const canRunService =
+const hasRights: boolean =
   spawnSync('setpriv', [...asUser(UID), 'test', '-r', MAIN, '-a', '-x', process.execPath])
     .status === 0;
+
+/** Whether the tests with a `Machine` run. In `.ci/long` they must, so they fail without the rights. */
+export const canRunService: boolean = hasRights || (isLong && process.env.CI !== undefined);
 
 /** The code block of a page that contains this text. */
 export function blockOf(page: string, text: string): string {
@@ -57,6 +60,9 @@ export class Machine {
 
   /** `env` moves ports away from the standard ones. */
   constructor(env: NodeJS.ProcessEnv = {}, uid: number = UID) {
+    if (!hasRights) {
+      throw new Error(`run this as root, and let other users read ${MAIN} and ${process.execPath}`);
+    }
     this.#uid = uid;
     this.#env = env;
     chmodSync(this.root, 0o755);
