@@ -1,7 +1,7 @@
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { hasZooKeeper, RealZooKeeper } from '../interop/zookeeper/real-zookeeper.ts';
 import { Cluster } from '../support/cluster.ts';
 import { reportFigure } from '../support/figures.ts';
@@ -37,11 +37,12 @@ interface Held {
   readonly reconnects: number;
 }
 
-/** Opens sessions in a process of its own. */
+/** Opens sessions in a process of its own, which ends with the test. */
 async function hold(ports: readonly number[], count: number): Promise<ChildProcess> {
   const execArgv = ['--conditions=@lockstep/source', '--import', 'tsx'];
   const args = [ports.join(','), String(count), String(SESSION_TIMEOUT_MS)];
   const child = fork(HOLDER, args, { execArgv });
+  onTestFinished(() => void child.kill());
   await once(child, 'message');
   return child;
 }
@@ -130,7 +131,6 @@ describe.runIf(isLong)('the ZooKeeper adapter at full size', () => {
       const seconds = (performance.now() - startedAt) / 1000;
       const shares = pids.map((pid, i) => (cpuSeconds(pid) - (before[i] ?? 0)) / seconds);
       const sum = await sumsOf(holders);
-      for (const holder of holders) holder.disconnect();
       const percent = (some: readonly number[]) =>
         some.map((share) => `${(share * 100).toFixed(0)} %`).join(', ');
       console.log(
@@ -168,7 +168,6 @@ describe.runIf(isLong)('the ZooKeeper adapter at full size', () => {
       console.log(
         `${SESSIONS} sessions: all attached ${seconds.toFixed(1)} s after the leader died`,
       );
-      for (const holder of holders) holder.disconnect();
     },
     20 * MINUTE_MS,
   );
