@@ -8,6 +8,16 @@ export class Refused extends Error {
   override name = 'Refused';
 }
 
+type Ending = Pick<Operation, 'outcome' | 'error'>;
+
+/** How the history describes a request that ended with this error. */
+export function endingOf(error: unknown): Ending {
+  return {
+    outcome: error instanceof Refused ? 'fail' : 'unknown',
+    error: error instanceof Error ? error.message : String(error),
+  };
+}
+
 /** What all clients of a run share. */
 export class Stage {
   readonly cluster: Cluster;
@@ -105,17 +115,16 @@ export abstract class Actor {
     client = this.client,
   ): Promise<Told | undefined> {
     const call = monotonicNs();
-    const record = (outcome: Operation['outcome'], told: Told): void => {
-      this.record(request, told, { call, return: monotonicNs(), outcome }, client);
+    const record = (ending: Ending, told: Told): void => {
+      this.record(request, told, { call, return: monotonicNs(), ...ending }, client);
     };
     try {
       const told = await within(answer());
-      record('ok', told);
+      record({ outcome: 'ok' }, told);
       return told;
     } catch (error) {
-      const refused = error instanceof Refused;
-      record(refused ? 'fail' : 'unknown', {});
-      if (refused) return undefined;
+      record(endingOf(error), {});
+      if (error instanceof Refused) return undefined;
       throw error;
     }
   }
@@ -133,7 +142,7 @@ export abstract class Actor {
   record(
     request: Request,
     told: Told,
-    when: Pick<Operation, 'call' | 'return' | 'outcome'>,
+    when: Pick<Operation, 'call' | 'return'> & Ending,
     client = this.client,
   ): void {
     const base = { client, door: this.door, ...request };

@@ -1,6 +1,6 @@
 import type { Reply } from '../../support/redis.ts';
 import { pass } from '../../support/until.ts';
-import { type Actor, Refused } from '../stage.ts';
+import { type Actor, endingOf } from '../stage.ts';
 import { isFenced, RELEASE_SCRIPT, RedisActor } from './redis-session.ts';
 
 /** The time of every lock. */
@@ -94,8 +94,7 @@ export class RedisLock extends RedisActor {
     const request = { op: 'acquire', key, owner, ttlMs: TTL_MS } as const;
     const call = this.now();
     const reply = await this.call('SET', key, owner, 'NX', 'PX', TTL_MS).catch((error: unknown) => {
-      const outcome = error instanceof Refused ? 'fail' : 'unknown';
-      this.record(request, {}, { call, return: this.now(), outcome });
+      this.record(request, {}, { call, return: this.now(), ...endingOf(error) });
       throw error;
     });
     if (reply === 'OK') return recordGrant(this, owner, call, () => this.call('FENCE', key, owner));

@@ -13,6 +13,8 @@ export const COMPARE_SCRIPT =
 export const RELEASE_SCRIPT =
   "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0";
 
+const UNKNOWN_OUTCOME = 'ERR the command may or may not have been applied';
+
 /** A client with one connection. */
 export abstract class RedisActor extends Actor {
   #redis!: Redis;
@@ -32,13 +34,12 @@ export abstract class RedisActor extends Actor {
 
   protected abstract act(): Promise<void>;
 
-  /** The answer; an error reply says that nothing happened, save the one that fencing gives. */
+  /** Returns the reply, also `FENCED`. Other errors are refusals, unless they say otherwise. */
   protected async call(...words: (string | number)[]): Promise<Reply> {
     const reply = await within(this.#redis.call(...words));
-    if (reply instanceof RedisError && !reply.message.startsWith('FENCED')) {
-      throw new Refused(reply.message);
-    }
-    return reply;
+    if (!(reply instanceof RedisError) || reply.message.startsWith('FENCED')) return reply;
+    if (reply.message.startsWith(UNKNOWN_OUTCOME)) throw new Error(reply.message);
+    throw new Refused(reply.message);
   }
 }
 

@@ -21,6 +21,8 @@ interface Base {
   /** When the answer was read, or the client gave up. */
   readonly return: number;
   readonly outcome: Outcome;
+  /** The error from which the client concluded `fail` or `unknown`. Only reports use it. */
+  readonly error?: string;
   /**
    * For a write: its revision. For a read: the revision of the state that was read, if the protocol
    * reports it (etcd's header, ZooKeeper's reply zxid).

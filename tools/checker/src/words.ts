@@ -25,7 +25,8 @@ export function describe(operation: Operation): string {
       : outcome === 'fail'
         ? ' and was refused'
         : ' and was never told the outcome';
-  return `${client} at ${door} ${request(operation)}${told}, ${when}`;
+  const why = operation.error === undefined ? '' : ` (${JSON.stringify(operation.error)})`;
+  return `${client} at ${door} ${request(operation)}${told}${why}, ${when}`;
 }
 
 function request(operation: Operation): string {
