@@ -14,6 +14,8 @@ import { fileURLToPath } from 'node:url';
 import { testsWith } from '../support/tools.ts';
 
 const SHIM = fileURLToPath(new URL('./slow-disk.c', import.meta.url));
+const PROBE = fileURLToPath(new URL('./slow-disk-probe.js', import.meta.url));
+const PROBE_DELAY_MS = 50;
 /** Room for a first segment, its spare, the image and what a run writes. */
 const DISK_BYTES = 768 << 20;
 
@@ -93,7 +95,23 @@ export class SlowDisks {
   static build(directory: string): SlowDisks {
     const library = join(directory, 'slow-disk.so');
     execFileSync('cc', ['-shared', '-fPIC', '-O1', '-o', library, SHIM, '-ldl']);
-    return new SlowDisks(directory);
+    const disks = new SlowDisks(directory);
+    disks.#checkEffect();
+    return disks;
+  }
+
+  /** Builds of Node.js call different functions of libc. One that is not wrapped stays fast. */
+  #checkEffect(): void {
+    const env = { ...process.env, ...this.env('probe') };
+    this.set('probe', PROBE_DELAY_MS);
+    const args = [PROBE, join(this.#directory, 'probe')];
+    const output = execFileSync(process.execPath, args, { env, encoding: 'utf8' });
+    const times = Object.entries(JSON.parse(output) as Record<string, number>);
+    const missed = times.filter(([, ms]) => ms < PROBE_DELAY_MS).map(([call]) => call);
+    if (missed.length === 0) return;
+    throw new Error(
+      `slow-disk.c does not delay ${missed.join(', ')} in ${process.execPath}. Wrap the functions of libc that it calls.`,
+    );
   }
 
   env(name: string): NodeJS.ProcessEnv {

@@ -33,14 +33,15 @@ static void wait_if_durable(int file) {
   if (flags >= 0 && (flags & O_DSYNC)) wait_a_while();
 }
 
-ssize_t pwrite64(int file, const void *bytes, size_t size, off64_t offset) {
-  __typeof__(pwrite64) *real = dlsym(RTLD_NEXT, "pwrite64");
-  wait_if_durable(file);
-  return real(file, bytes, size, offset);
-}
+#define WRAP(name, Data, Count, Offset)                           \
+  ssize_t name(int file, Data data, Count count, Offset offset) { \
+    __typeof__(name) *real = dlsym(RTLD_NEXT, #name);             \
+    wait_if_durable(file);                                        \
+    return real(file, data, count, offset);                       \
+  }
 
-ssize_t pwritev64(int file, const struct iovec *parts, int count, off64_t offset) {
-  __typeof__(pwritev64) *real = dlsym(RTLD_NEXT, "pwritev64");
-  wait_if_durable(file);
-  return real(file, parts, count, offset);
-}
+/* Whether libuv calls the names with 64 depends on how it was compiled. */
+WRAP(pwrite, const void *, size_t, off_t)
+WRAP(pwrite64, const void *, size_t, off64_t)
+WRAP(pwritev, const struct iovec *, int, off_t)
+WRAP(pwritev64, const struct iovec *, int, off64_t)
