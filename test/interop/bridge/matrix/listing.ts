@@ -6,6 +6,7 @@ import { orFail, PATIENCE_MS } from './cell.ts';
 import type { Acquire, Hold } from './contender.ts';
 import type { Row } from './rows.ts';
 import { defaultPlaces, type Server } from './server.ts';
+import type { Tap } from './tap.ts';
 
 const TWO_PERMITS = /semaphore$|SemaphoreV2|-n 2/i;
 const READER = /RLock|[rR]eadLock|Shared|acquireRead/;
@@ -22,8 +23,9 @@ export async function checkListing(
   server: Server,
   row: Row,
   acquire: Acquire,
-  given: string,
+  tap: Tap,
 ): Promise<void> {
+  const given = tap.newLockName();
   const { recipe } = row;
   const protocol = row.protocol.toLowerCase();
   // The driver takes the name in capitals first, so its waiter queues there.
@@ -47,6 +49,7 @@ export async function checkListing(
   const capacity = holds.length;
 
   let next: Hold | undefined;
+  const askedMs = performance.now();
   // A reader would not wait.
   const waiting = isReader ? undefined : acquire(given).then((hold) => (next = hold));
   waiting?.catch(() => undefined);
@@ -54,6 +57,9 @@ export async function checkListing(
   const waitersIn = ({ queue, unqueued = [] }: LockDetail): number =>
     queue.length + unqueued.length;
   if (isSeen) await until(async () => waitersIn(await detail()) > 0, PATIENCE_MS);
+  // It misses a release between its refused attempt and its watch, on etcd too. Wait for both.
+  if (recipe === 'python-etcd3')
+    await until(() => tap.requestsSince(given, askedMs) >= 2, PATIENCE_MS);
   await server.putNear(row.protocol, name, !NO_SIBLINGS.test(recipe));
 
   const full = await detail();

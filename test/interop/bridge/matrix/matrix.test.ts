@@ -106,7 +106,7 @@ describe.concurrent('the listing without a bridge', () => {
   for (const row of ROWS) {
     it.runIf(SERVER === MAIN && (isLong || !row.runner.isLong) && testsWithFile(row.runner.file))(
       titleOf(row),
-      () => checkListing(server, row, row.runner.open(stage, row.recipe), tap.newLockName()),
+      () => checkListing(server, row, row.runner.open(stage, row.recipe), tap),
     );
   }
 });
