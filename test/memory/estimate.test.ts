@@ -4,8 +4,16 @@ import { isLong } from '../support/rounds.ts';
 import { pass, until } from '../support/until.ts';
 import { Clients, FILLERS, range } from './fillers.ts';
 
-/** Enough to fill the member's bounded caches, such as that of LOCK HISTORY. */
-const warmUpOf = (kind: string): number => (/lock/i.test(kind) ? 25_000 : 5000);
+/**
+ * The estimate leaves out the member's bounded caches, which remember up to 200,000 changes or
+ * holders. These kinds exceed it while those caches grow, so their warm-up fills them first.
+ */
+const WARM_UP: Readonly<Record<string, number>> = {
+  'redis SET lock': 225_000,
+  'redis LOCK': 25_000,
+  'redis stream entry': 225_000,
+  'etcd old version': 225_000,
+};
 const ITEMS = 20_000;
 const BATCH = 500;
 
@@ -40,7 +48,7 @@ describe.runIf(isLong)('the estimate by which writes are refused', () => {
       }
       return measure(member);
     };
-    const warmUp = warmUpOf(kind);
+    const warmUp = WARM_UP[kind] ?? 5000;
     const before = await write(0, warmUp);
     const after = await write(warmUp, warmUp + ITEMS);
     clients.close();
