@@ -7,6 +7,13 @@ const EARLY_MAGLEV: readonly string[] = [
   '--invocation-count-for-turbofan=10000',
 ];
 
+/**
+ * Maglev's thread frees a finished job only when no other job waits. A member that restarts under
+ * load queues thousands at once, so their memory would pile up outside the heap, and stay resident.
+ * With this flag the main thread frees each job as it installs the code.
+ */
+const FREE_FINISHED_JOBS = '--no-maglev-destroy-on-background';
+
 /** By V8 version, because the flags differ and V8 prints an error for an unknown one. */
 const FLAGS: Readonly<Record<string, readonly string[]>> = {
   // Node.js 20
@@ -14,9 +21,9 @@ const FLAGS: Readonly<Record<string, readonly string[]>> = {
   // Node.js 22
   '12.4': ['--invocation-count-for-turbofan=400', '--minimum-invocations-after-ic-update=100'],
   // Node.js 24
-  '13.6': EARLY_MAGLEV,
+  '13.6': [...EARLY_MAGLEV, FREE_FINISHED_JOBS],
   // Node.js 26
-  '14.6': EARLY_MAGLEV,
+  '14.6': [...EARLY_MAGLEV, FREE_FINISHED_JOBS],
 };
 
 /**
