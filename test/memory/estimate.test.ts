@@ -14,6 +14,8 @@ const WARM_UP: Readonly<Record<string, number>> = {
   'redis stream entry': 225_000,
   'etcd old version': 225_000,
 };
+/** How far those caches may lift the heap above the estimate. */
+const CACHES_MAX_MIB = 32;
 const ITEMS = 20_000;
 const BATCH = 500;
 
@@ -49,12 +51,16 @@ describe.runIf(isLong)('the estimate by which writes are refused', () => {
       return measure(member);
     };
     const warmUp = WARM_UP[kind] ?? 5000;
+    const empty = await measure(member);
     const before = await write(0, warmUp);
     const after = await write(warmUp, warmUp + ITEMS);
     clients.close();
     const heap = Math.round((after.heap - before.heap) / ITEMS);
     const estimate = Math.round((after.estimate - before.estimate) / ITEMS);
-    console.log(`${kind}: ${heap} bytes of heap, ${estimate} estimated`);
+    const excess = after.heap - empty.heap - (after.estimate - empty.estimate);
+    const excessMib = Math.round(excess / 2 ** 20);
+    console.log(`${kind}: ${heap} bytes of heap, ${estimate} estimated; ${excessMib} MiB above`);
+    expect(excessMib).toBeLessThan(CACHES_MAX_MIB);
     expect(heap).toBeLessThan(estimate);
   });
 });
