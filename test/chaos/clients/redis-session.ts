@@ -34,7 +34,10 @@ export abstract class RedisActor extends Actor {
 
   protected abstract act(): Promise<void>;
 
-  /** Returns the reply, also `FENCED`. Other errors are refusals, unless they say otherwise. */
+  /**
+   * Returns the reply, which may be the error `FENCED`. Any other error is thrown: as `Refused` if
+   * the command had no effect, and as a plain `Error` if its outcome is unknown.
+   */
   protected async call(...words: (string | number)[]): Promise<Reply> {
     const reply = await within(this.#redis.call(...words));
     if (!(reply instanceof RedisError) || reply.message.startsWith('FENCED')) return reply;
