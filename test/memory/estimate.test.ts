@@ -14,7 +14,7 @@ const WARM_UP: Readonly<Record<string, number>> = {
   'redis stream entry': 225_000,
   'etcd old version': 225_000,
 };
-/** How far those caches may lift the heap above the estimate. */
+/** How far those caches may lift the heap above the estimate: twice what they take. */
 const CACHES_MAX_MIB = 32;
 const ITEMS = 20_000;
 const BATCH = 500;

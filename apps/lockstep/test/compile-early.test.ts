@@ -1,4 +1,4 @@
-// Among the unit tests although it starts a process, because those run on every line of Node.js.
+// This test starts a process. It is a unit test because unit tests run on every version of Node.js.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
@@ -14,7 +14,7 @@ const PROGRAM = `
     (_, i) => new Function('o', 'let sum = ' + i + ';' + branches + 'return sum;'),
   );
   for (let a = 0; a < 2000; a++) for (const one of functions) one({ a, b: 1 });
-  console.log(getHeapStatistics().peak_malloced_memory / 2 ** 20);
+  console.log(String(getHeapStatistics().peak_malloced_memory / 2 ** 20));
 `;
 
 test('the compiler holds little memory when many functions become hot at once', async () => {
@@ -23,5 +23,6 @@ test('the compiler holds little memory when many functions become hot at once', 
 
   // V8 reports an unknown flag here.
   expect(stderr).toBe('');
-  expect(Number.parseFloat(stdout)).toBeLessThan(200);
+  // Piled-up jobs take about 1,000 MiB. Freed ones take under 50, or more if the main thread stalls.
+  expect(Number.parseFloat(stdout)).toBeLessThan(400);
 }, 60_000);

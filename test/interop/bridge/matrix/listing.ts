@@ -57,8 +57,8 @@ export async function checkListing(
   const waitersIn = ({ queue, unqueued = [] }: LockDetail): number =>
     queue.length + unqueued.length;
   if (isSeen) await until(async () => waitersIn(await detail()) > 0, PATIENCE_MS);
-  // python-etcd3 misses a release between its refused attempt and its watch, on etcd too.
-  // So wait for both requests.
+  // python-etcd3 misses a release between its refused attempt and its watch, as it does
+  // against etcd. So wait for both requests.
   if (recipe === 'python-etcd3')
     await until(() => tap.requestsSince(given, askedMs) >= 2, PATIENCE_MS);
   await server.putNear(row.protocol, name, !NO_SIBLINGS.test(recipe));
