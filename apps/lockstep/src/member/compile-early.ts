@@ -9,7 +9,7 @@ const EARLY_MAGLEV: readonly string[] = [
 
 /**
  * Maglev's thread frees a finished job only when no other job waits. A member that restarts under
- * load queues thousands at once, so their memory would pile up outside the heap, and stay resident.
+ * load queues many at once, so their memory would pile up outside the heap, and stay resident.
  * With this flag the main thread frees each job as it installs the code.
  */
 const FREE_FINISHED_JOBS = '--no-maglev-destroy-on-background';
