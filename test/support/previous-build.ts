@@ -23,6 +23,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.6.0', commit: 'a85c24e5', featureLevel: 6 },
   { version: '0.7.0', commit: '62db185e', featureLevel: 7 },
   { version: '0.8.0', commit: '358100e4', featureLevel: 8 },
+  { version: '0.9.0', commit: '4beb67e9', featureLevel: 9 },
 ];
 
 const LATEST = RELEASES.at(-1)!;
