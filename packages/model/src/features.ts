@@ -123,6 +123,8 @@ export const FEATURES = {
   unchangedWrites: [9, 'A write that leaves a tracked key as it was is not recorded.'],
   expectedBackup: [9, 'The option `backup-expected`.'],
   redisSentinelReplicas: [9, 'The option `redis-sentinel-replicas`.'],
+
+  sessionMargin: [10, 'A ZooKeeper session lasts its timeout from its last answered request.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**
