@@ -32,11 +32,11 @@ const passed = tests.filter(({ status }) => status === 'passed');
 const skipped = tests.filter(({ status }) => status !== 'passed' && status !== 'failed');
 
 for (const { fullName } of skipped.filter(({ part }) => part.startsWith('quick'))) {
-  failures.push(`npm test must skip nothing (see test/support/quick.ts), but skipped: ${fullName}`);
+  failures.push(`npm test must skip nothing (see test/support/quick.js), but skipped: ${fullName}`);
 }
 
 // The simulation tests attach the digest of each run to their result.
-// The first part ran on Node.js 20, and at least one other line must have repeated each of its runs.
+// At least one other line of Node.js must have repeated each run of the first part.
 const runs = tests.filter(({ meta }) => meta?.digest !== undefined);
 const compared = runs.filter(({ part }) => part === parts[0]);
 if (compared.length === 0) failures.push('no simulation test reported a digest');
@@ -48,10 +48,24 @@ for (const { fullName: name, meta } of compared) {
   }
 }
 
-console.log('The slowest files, from their first test to their last:');
-for (const { name, seconds } of files.sort((a, b) => b.seconds - a.seconds).slice(0, 20)) {
-  console.log(`${seconds.toFixed(0).padStart(5)} s  ${name}`);
+function printHighest(title, rows) {
+  const total = rows.reduce((sum, { seconds }) => sum + seconds, 0);
+  console.log(`${title} (${total.toFixed(0)} s in ${rows.length} files):`);
+  for (const { name, seconds } of rows.sort((a, b) => b.seconds - a.seconds).slice(0, 30)) {
+    console.log(`${seconds.toFixed(0).padStart(5)} s  ${name}`);
+  }
 }
+
+printHighest('The slowest files, from their first test to their last', files);
+// See test/support/processor-time.ts.
+const costs = readFileSync(join(folder, 'tally/processor-time'), { encoding: 'utf8', flag: 'a+' });
+printHighest(
+  'The files with processes that took the most processor time',
+  [...costs.matchAll(/^(\S+) (.*)/gm)].map(([, seconds, name]) => ({
+    name,
+    seconds: Number(seconds),
+  })),
+);
 const starts = readdirSync(join(folder, 'tally'));
 const count = (kind) => starts.filter((name) => name.startsWith(`${kind}-`)).length;
 console.log(

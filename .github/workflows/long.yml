@@ -35,7 +35,7 @@ jobs:
         part: ${{ fromJSON(needs.list.outputs.parts) }}
     # The kubelet needs cgroup v1. The variable names a runner that has it.
     runs-on: ${{ matrix.part == 'kubernetes' && vars.KUBERNETES_RUNNER || 'ubuntu-24.04' }}
-    timeout-minutes: 180
+    timeout-minutes: 300
     # The same container as in ci.yml.
     container:
       image: node:20-bookworm
@@ -61,6 +61,7 @@ jobs:
           apt-get update -q
           apt-get install -y -q --no-install-recommends iproute2 python3-dev python3-venv
           npm install --global npm@11
+      # At full size.
       - run: .ci/long "$PART"
       # It includes the replay file of each seed that failed.
       - uses: actions/upload-artifact@v4

@@ -2,20 +2,25 @@
 import { writeFileSync } from 'node:fs';
 
 /**
- * A Vitest reporter that ends the output with the failed tests, and writes their files to `path`.
- * It writes nothing after an unhandled error or an interruption, which belong to no one file.
- * @param {string} path
+ * A Vitest reporter that ends the output with a line for each failure, which `.ci/long` reads. It
+ * writes their files to `path`, except after an unhandled error or an interruption, which belong to
+ * no one file.
+ * @param {string | undefined} path
  * @returns {import('vitest/node').Reporter}
  */
 export const failureReporter = (path) => ({
   onTestRunEnd(modules, errors, reason) {
     const failed = modules.filter((module) => !['passed', 'skipped'].includes(module.state()));
     for (const module of failed) {
-      console.log(`FAILED ${module.relativeModuleId}`);
-      for (const test of module.children.allTests('failed')) console.log(`  ${test.fullName}`);
+      // A suite has errors of its own if one of its hooks has failed.
+      const suites = [...module.children.allSuites()].filter((suite) => suite.errors().length > 0);
+      const names = [...module.children.allTests('failed'), ...suites].map((each) => each.fullName);
+      if (names.length === 0 || module.errors().length > 0) names.push('the file itself');
+      for (const name of names) console.log(`FAILED ${module.relativeModuleId} > ${name}`);
     }
     for (const { message } of errors) console.log(`FAILED outside any test: ${message}`);
-    if (errors.length > 0 || reason === 'interrupted') return;
+    if (reason === 'interrupted') console.log('FAILED outside any test: interrupted');
+    if (path === undefined || errors.length > 0 || reason === 'interrupted') return;
     writeFileSync(path, JSON.stringify(failed.map((module) => module.relativeModuleId)));
   },
 });

@@ -1,9 +1,10 @@
-// Gives each project that has tests a cached `test` target.
-import { existsSync } from 'node:fs';
+// Gives each project that has quick tests a cached `test` target.
 import { join, posix } from 'node:path';
+import { isQuick, testFiles } from '../../test/support/quick.js';
 import { readManifest } from '../workspace.js';
 import { TestInputs } from './test-inputs.js';
 
+const COMMAND = /^apps(\/lockstep(\/src)?)?\/\*\*/;
 const SETUP = 'test/support/costly-invariants.ts';
 
 /** @type {(manifests: string[], options: unknown, context: { workspaceRoot: string }) => unknown} */
@@ -16,15 +17,15 @@ function addTargets(manifests, _, { workspaceRoot }) {
   const inputs = new TestInputs(workspaceRoot, projects);
   return projects.flatMap((project) => {
     const { root } = project;
-    const tests = root === 'test' ? root : `${root}/test`;
-    if (!existsSync(join(workspaceRoot, tests))) return [];
-    const files = root === 'test' ? ['**/*'] : inputs.of(project, [tests, SETUP]);
+    const tests = testFiles(root).filter(isQuick);
+    if (tests.length === 0) return [];
+    const files = inputs.of(project, [...tests, SETUP]);
     // The command reads these at run time.
-    if (files.includes('apps/lockstep/**/*')) files.push('.changeset/*', 'apps/console/**/*');
+    if (files.some((file) => COMMAND.test(file))) files.push('.changeset/*', 'apps/console/**/*');
     const test = {
       executor: './scripts/nx:test',
-      // All wait for the same tasks, and so form one batch.
-      dependsOn: [{ projects: '*', target: 'build' }],
+      // All wait for the same task, and so form one batch.
+      dependsOn: ['lockstep-server:compile'],
       inputs: ['testRunner', ...files.map((file) => `{workspaceRoot}/${file}`)],
       outputs: [],
       cache: true,

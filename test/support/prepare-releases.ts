@@ -1,10 +1,10 @@
-// Builds the releases that `npm run test:all` runs, and bundles their commands as this one is.
-// `.ci/run` does this once beforehand; otherwise several test files would build the same release at
-// the same time.
+// Builds the releases that the tests of `.ci/run` start, and bundles their commands as this one is.
+// Otherwise several test files would build the same release at the same time. A test that starts
+// another release builds it by itself.
 import { copyFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { bundle } from '../../scripts/bundle.js';
-import { bundledMain, previousBuild, RELEASES } from './previous-build.ts';
+import { bundledMain, PREVIOUS, previousBuild, RELEASES } from './previous-build.ts';
 
 const here = (path: string): string => join(import.meta.dirname, path);
 
@@ -13,7 +13,9 @@ const asEntry = (source: string): string =>
   `${source.replace(/^(?!#!|import )/m, 'export async function run() {\n')}\n}
   export const preload = () => import('./commands/serve.js');`;
 
-for (const release of RELEASES.filter(({ featureLevel }) => featureLevel >= 3)) {
+const STARTED = ['0.3.0', '0.4.0', '0.6.0', PREVIOUS];
+
+for (const release of RELEASES.filter(({ version }) => STARTED.includes(version))) {
   const { main, missing } = previousBuild(release);
   if (main === undefined) throw new Error(missing);
   const bundled = bundledMain(main);

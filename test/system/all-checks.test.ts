@@ -1,11 +1,20 @@
 // `.ci/all`, in a repository whose checks only print their names.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
 
 const LONG = `[ "$1" != --list ] || exec echo first second
+[ "$1" != --short ] || { echo "size short"; shift; }
 echo "ran $1"
 [ "$1" != "$INTERRUPTED" ] || kill -TERM $PPID
 [ "$1" != "$FAILING" ]`;
@@ -17,11 +26,24 @@ function commit(): void {
   execFileSync('git', [...identity, 'commit', '--no-gpg-sign', '-qm', 'change'], { cwd });
 }
 
+function start(args: string[] = [], own = {}) {
+  const options = {
+    cwd,
+    env: { ...process.env, ...own },
+    encoding: 'utf8',
+    timeout: 120_000,
+  } as const;
+  return spawnSync('bash', ['.ci/all', ...args], options);
+}
+
 function all(args: string[] = [], own = {}) {
-  const options = { cwd, env: { ...process.env, ...own }, encoding: 'utf8' } as const;
-  const { stdout, status } = spawnSync('bash', ['.ci/all', ...args], options);
+  const { stdout, status } = start(args, own);
   const found = (pattern: RegExp) => (stdout.match(pattern) ?? []).join();
-  return { ran: found(/(?<=^ran ).*/gm), results: found(/(?<= {2})\w.*/g), status };
+  return {
+    ran: found(/(?<=^ran ).*/gm),
+    results: found(/(?<= {2})(passed|failed|did not run)/g),
+    status,
+  };
 }
 
 beforeEach(() => {
@@ -65,3 +87,39 @@ it('counts no result for other code', () => {
   commit();
   expect(all().ran).toBe('run,first,second');
 });
+
+it('runs the full sizes only with --full, and counts no short run for them', () => {
+  expect(start().stdout).toMatch(/size short[\s\S]*^second +passed in \d+:\d\d$/m);
+  const { stdout } = start(['--full']);
+  expect(stdout).toContain('ran second');
+  expect(stdout).not.toContain('size short');
+});
+
+/** `backup` cannot end before `costly` has run, and `bench` fails unless `backup` has ended. */
+const OVERLAPPING = `[ "$1" != --list ] || exec echo backup costly bench
+cd .results
+case $2 in
+  backup) echo $$ >pid; until [ -e costly ]; do sleep 0.05; done; sleep 0.3; touch backup; exit 1 ;;
+  costly) until [ -s pid ]; do sleep 0.05; done; if [ "$INTERRUPTED" ]; then kill $PPID; else touch costly; fi ;;
+  bench) [ -e backup ] ;;
+esac`;
+
+it('runs a part that waits beside the next, but not beside one that measures', () => {
+  writeFileSync(join(cwd, '.ci/long'), OVERLAPPING);
+  commit();
+  expect(all()).toMatchObject({ results: 'passed,failed,passed,passed', status: 1 });
+});
+
+it.runIf(process.platform === 'linux')(
+  'ends the parts beside it when it is interrupted',
+  async () => {
+    writeFileSync(join(cwd, '.ci/long'), OVERLAPPING);
+    commit();
+    expect(all([], { INTERRUPTED: '1' }).results).toBe(
+      'passed,did not run,did not run,did not run',
+    );
+    const pid = readFileSync(join(cwd, '.results/pid'), 'utf8').trim();
+    // Only a running process has a working directory.
+    await expect.poll(() => existsSync(`/proc/${pid}/cwd`)).toBe(false);
+  },
+);

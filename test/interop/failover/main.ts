@@ -32,7 +32,7 @@ const libraries = chosen(values.libraries, LIBRARIES);
 const rows = new Map<string, string[]>();
 const ending = new AbortController();
 const drivers = new Drivers(ending.signal);
-let hasFailed = false;
+const failures: string[] = [];
 for (const name of names) {
   for (const outcome of await playRound(
     await deploy(values.server),
@@ -43,11 +43,12 @@ for (const name of names) {
     const { program, errors, verdict } = outcome;
     console.log(`${name}: ${program}: ${cellOf(outcome)}\t${errors.at(-1)?.slice(0, 150) ?? ''}`);
     rows.set(program, [...(rows.get(program) ?? []), cellOf(outcome)]);
-    hasFailed ||= verdict !== 'recovers';
+    if (verdict !== 'recovers') failures.push(`${name}: ${program}: ${verdict}`);
   }
 }
 const head = [values.server, ...names];
 for (const row of [head, head.map(() => '---'), ...[...rows].map((row) => row.flat())])
   console.log(`| ${row.join(' | ')} |`);
+for (const failure of failures) console.log(`FAILED ${failure}`);
 ending.abort();
-process.exit(hasFailed ? 1 : 0);
+process.exit(failures.length > 0 ? 1 : 0);

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { RELEASES } from '../../support/previous-build.ts';
+import { PREVIOUS, RELEASES } from '../../support/previous-build.ts';
 import { DIFFERENCES } from './differences.ts';
 import { FILES } from './files.ts';
 import { runFiles } from './run.ts';
@@ -17,7 +17,7 @@ function refuse(message: string): never {
   process.exit(2);
 }
 
-const words = process.argv.slice(2);
+const words = process.argv.slice(2).map((word) => (word === '--latest' ? PREVIOUS : word));
 const named = TESTED.filter(({ version }) => words.includes(version));
 const parts = words.filter((word) => !named.some(({ version }) => version === word));
 for (const part of parts) {

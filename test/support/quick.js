@@ -1,8 +1,11 @@
 // Which files `npm test` runs. They need only Node.js, skip nothing, and take a few minutes together.
-// A new unit test is among them unless it is listed here. Any other new file runs in `test:all`.
+// A new unit test is among them unless it is listed here. Any other new file runs in `.ci/run`.
+// This file is JavaScript because nx reads it too.
+import { readdirSync } from 'node:fs';
+import { join, posix } from 'node:path';
 
 /** The unit tests that `npm test` leaves out. */
-export const NOT_QUICK_UNIT: readonly string[] = [
+export const NOT_QUICK_UNIT = [
   // Some of their tests need Linux, a network interface or Lua 5.1.
   'packages/adapter-consul/test/services.test.ts',
   'packages/admin/test/guard.test.ts',
@@ -42,13 +45,54 @@ export const NOT_QUICK_UNIT: readonly string[] = [
   'packages/transport/test/member-certificates.test.ts',
 ];
 
-export const QUICK_SIMULATION: readonly string[] = [
+export const QUICK_SIMULATION = [
   'tools/simulator/test/drawn-seeds.test.ts',
   'tools/simulator/test/promises.test.ts',
 ];
 
-export const QUICK_SYSTEM: readonly string[] = [
+export const QUICK_SYSTEM = [
   'test/system/four-protocols.test.ts',
   'test/system/restart.test.ts',
   'test/system/take-over.test.ts',
 ];
+
+/** The command's tests that start processes, or change their own. Its others are unit tests. */
+export const COMMAND = [
+  'admin-client',
+  'config-check',
+  'crash/commands',
+  'deadline',
+  'mistakes',
+  'output',
+  'printed-commands',
+  'restore-refusals',
+  'tenant-change',
+  'typed-settings',
+].map((name) => `apps/lockstep/test/${name}.test.ts`);
+
+/** @type {(file: string) => 'unit' | 'simulation' | 'system' | 'interop' | 'load'} */
+export function projectOf(file) {
+  if (file.startsWith('tools/simulator/test/')) return 'simulation';
+  if (file.startsWith('test/interop/')) return 'interop';
+  if (/^test\/(chaos|memory)\//.test(file)) return 'load';
+  return file.startsWith('test/') || COMMAND.includes(file) ? 'system' : 'unit';
+}
+
+/** @type {(file: string) => boolean} */
+export const isQuick = (file) =>
+  projectOf(file) === 'unit'
+    ? !NOT_QUICK_UNIT.includes(file)
+    : QUICK_SIMULATION.includes(file) || QUICK_SYSTEM.includes(file);
+
+/**
+ * All test files in a folder of the repository, relative to the repository.
+ * @type {(folder?: string) => string[]}
+ */
+export const testFiles = (folder = '') =>
+  readdirSync(join(import.meta.dirname, '../..', folder), { withFileTypes: true })
+    .filter(({ name }) => !/^(\..*|node_modules|dist)$/.test(name))
+    .flatMap((entry) => {
+      const path = posix.join(folder, entry.name);
+      if (entry.isDirectory()) return testFiles(path);
+      return path.endsWith('.test.ts') ? [path] : [];
+    });

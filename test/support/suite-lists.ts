@@ -1,0 +1,130 @@
+// The files that `.ci/run` treats specially. suites.ts fails if one of them does not exist.
+
+const inTest = (...names: string[]): string[] => names.map((name) => `test/${name}.test.ts`);
+
+/** They cost much and rarely break, so `.ci/long costly` runs them instead of `.ci/run`. */
+export const COSTLY: readonly string[] = [
+  ...['determinism', 'scenarios', 'seeds', 'shrink', 'slow-links'].map(
+    (name) => `tools/simulator/test/${name}.test.ts`,
+  ),
+  'apps/lockstep/test/crash/commands.test.ts',
+  ...inTest(
+    'chaos/bank',
+    'chaos/chaos',
+    'chaos/drain',
+    'chaos/history/history',
+    'chaos/hung-disk',
+    'chaos/jump',
+    'chaos/lock-queue',
+    'chaos/pauses',
+    'chaos/rolling-upgrade',
+    'chaos/slow-links',
+    'interop/bridge/matrix/matrix',
+    'interop/console/console',
+    'interop/holders/day/day',
+    'interop/holders/holders',
+    'interop/install/server',
+    'interop/models/raft',
+    'interop/redis-cut-over-report',
+    'interop/redis-locks',
+    'interop/site',
+    'interop/zookeeper',
+    'memory/consul-queries',
+    'memory/full-heap',
+    'memory/growth',
+    'system/lock-command',
+    'system/membership',
+    'system/recover',
+    'system/service',
+    'system/stalls',
+  ),
+];
+
+/** All their tests are for long runs. Take a file off this list when it gets another test. */
+export const LONG_ONLY: readonly string[] = inTest(
+  'chaos/bridge',
+  'chaos/history/gaps',
+  'chaos/large-requests',
+  'interop/backup-damage',
+  'interop/consul/balancer',
+  'interop/consul/bridge',
+  'interop/consul/clients',
+  'interop/consul/guide',
+  'interop/consul/spring',
+  'interop/etcd/coredns',
+  'interop/etcd/gateway-clients',
+  'interop/etcd/kube-apiserver',
+  'interop/etcd/quiet-clients',
+  'interop/etcd/robustness/robustness',
+  'interop/etcd/unix-socket',
+  'interop/failover/answers',
+  'interop/fencing-pages/existing-locks',
+  'interop/fencing-pages/one-lock',
+  'interop/fencing-pages/with-lock-faults',
+  'interop/matrix-tenants',
+  'interop/neighbours/all-noises',
+  'interop/patroni',
+  'interop/redis-bullmq',
+  'interop/redis-cut-over-sources',
+  'interop/redis-growing-scripts',
+  'interop/redis-newest',
+  'interop/redis-sidekiq',
+  'interop/redis-suite',
+  'interop/redis-unlock',
+  'interop/redis/job-libraries/backlog/backlog',
+  'interop/redis/job-libraries/job-libraries',
+  'interop/redis/tenant-applications/applications',
+  'interop/soak/crowd',
+  'interop/zookeeper/charsets',
+  'interop/zookeeper/clickhouse',
+  'interop/zookeeper/cut-over',
+  'interop/zookeeper/ensemble',
+  'interop/zookeeper/hbase/hbase',
+  'interop/zookeeper/kafka/kafka',
+  'interop/zookeeper/recipes-on-the-wire',
+  'interop/zookeeper/solr/solr',
+  'memory/consul-services',
+  'memory/estimate',
+  'memory/etcd-keys',
+  'memory/locks',
+  'memory/noise',
+  'memory/zookeeper-scale',
+  'system/dismissal',
+  'system/object-store',
+  'system/prometheus',
+);
+
+/** These start first. Without an earlier run's durations, Vitest would go by the files' sizes. */
+export const LONGEST: readonly string[] = inTest(
+  'system/stored-releases/stored-releases',
+  'system/one-holder/one-holder',
+  'system/one-holder/pause',
+  'system/one-holder/no-rival',
+  'interop/python/scenarios',
+  'interop/advice',
+  'interop/fencing-pages/with-lock',
+);
+
+/** Files and folders that `.ci/run` repeats on the newest Node.js, because it may differ there. */
+export const ON_NEWEST_NODE: readonly string[] = [
+  // The summary compares its digests.
+  'tools/simulator/test/drawn-seeds.test.ts',
+  // Sockets, TLS and HTTP/2
+  'packages/listener/',
+  'packages/transport/',
+  'packages/adapter-etcd/test/connection.test.ts',
+  'packages/adapter-etcd/test/grpc-calls.test.ts',
+  'packages/adapter-etcd/test/grpc-streams.test.ts',
+  'packages/client/test/security.test.ts',
+  // V8's flags. A member moves to a larger heap in a worker thread on Node.js 20, later by `execve`.
+  'apps/lockstep/test/compile-early.test.ts',
+  ...inTest('system/four-protocols', 'system/shutdown', 'system/signals'),
+];
+
+/** Their clients have time limits under heavy load, so no other file runs beside them in a long run. */
+export const ALONE: readonly string[] = inTest(
+  'interop/neighbours/all-noises',
+  'interop/redis-bullmq',
+  'interop/redis-growing-scripts',
+  'interop/redis/job-libraries/backlog/backlog',
+);
