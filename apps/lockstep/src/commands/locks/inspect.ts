@@ -5,7 +5,8 @@ import { formatMs, printJson, shellWord } from '../../client/output.ts';
 import { suggested } from '../../client/suggested-command.ts';
 import { cut, printTable } from '../../client/table.ts';
 import { addressOf, CLIENT_COLUMN, warnOfMissing, whoText } from '../../client/who.ts';
-import { formatLeft } from './locks.ts';
+import { formatLeft, warnOfForwarding } from './locks.ts';
+import { findPlainKeys } from './plain-keys.ts';
 
 /** Prints the holders, the queue and the history of a lock, in each protocol that knows it. */
 export async function inspectLock(
@@ -23,12 +24,18 @@ export async function inspectLock(
   const locks = details.filter(
     ({ holders, waiters, history }) => holders.length + waiters + history.length > 0,
   );
-  if (json) printJson({ locks });
-  else if (locks.length === 0) await printUnknown(addresses, name);
+  const held = locks.filter(({ holders }) => holders.length > 0).map(({ protocol }) => protocol);
+  const isUnheld = (protocol: string): boolean =>
+    protocols.includes(protocol) && !held.includes(protocol);
+  const keys = await findPlainKeys(addresses, name, isUnheld);
+  if (json) printJson({ locks, ...(keys.length > 0 && { keys }) });
   else {
+    if (locks.length === 0) await printUnknown(addresses, name, keys.length > 0);
     locks.forEach(printDetail);
+    for (const { advice } of keys) console.log(advice);
     warnOfMissing(locks.find(({ missing }) => missing)?.missing);
   }
+  if (isUnheld('redis')) await warnOfForwarding(addresses);
   const gap = details.find(({ historyGap }) => historyGap)?.historyGap;
   if (gap === undefined) return;
   console.error(printable(`lockstep: this member's history may be incomplete. ${gap}`));
@@ -38,8 +45,13 @@ export async function inspectLock(
 const NAMES_SHOWN = 3;
 
 /** A recipe may lock a key below the name that its user gave. */
-async function printUnknown(addresses: readonly string[], name: string): Promise<void> {
-  console.log(printable(`'${name}' is not held and has no recent history at this member`));
+async function printUnknown(
+  addresses: readonly string[],
+  name: string,
+  hasKeys: boolean,
+): Promise<void> {
+  const state = hasKeys ? 'is not held as a lock that Lockstep knows,' : 'is not held';
+  console.log(printable(`'${name}' ${state} and has no recent history at this member`));
   console.log('`lockstep history` searches all members');
   const path = pathWith('/api/locks', { prefix: `${name}/` });
   const { locks } = await askAny<LockList>(addresses, path);

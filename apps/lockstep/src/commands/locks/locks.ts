@@ -9,6 +9,7 @@ import { exitWhenOutputCloses, formatMs, printJson } from '../../client/output.t
 import { describeForwarding, FORWARDING_PATH } from '../../client/redis-forwarding.ts';
 import { cut, renderTable, terminalWidth } from '../../client/table.ts';
 import { CLIENT_COLUMN, warnOfMissing, whoText } from '../../client/who.ts';
+import { findPlainKeys } from './plain-keys.ts';
 
 export interface LockFilter {
   readonly prefix?: string | undefined;
@@ -32,7 +33,10 @@ export async function printLocks(
   else {
     const { locks, missing } = await printLockTable(addresses, filter);
     warnOfMissing(missing);
-    if (locks.length === 0) await warnOfForwarding(addresses);
+    if (locks.length > 0) return;
+    await warnOfForwarding(addresses);
+    const keys = filter.prefix ? await findPlainKeys(addresses, filter.prefix, () => true) : [];
+    for (const { advice } of keys) console.log(advice);
   }
 }
 
@@ -47,7 +51,7 @@ export async function printLockTable(
 }
 
 /** Until the cut-over, an empty list does not mean that the Redis locks are free. */
-async function warnOfForwarding(addresses: readonly string[]): Promise<void> {
+export async function warnOfForwarding(addresses: readonly string[]): Promise<void> {
   const view = await askAny<ForwardingView>(addresses, FORWARDING_PATH).catch(() => undefined);
   if (view?.address === undefined || describeForwarding(view) === undefined) return;
   const where = printable(view.address);

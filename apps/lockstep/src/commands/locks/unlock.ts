@@ -1,7 +1,10 @@
 import type { UnlockReply, UnlockRequest } from '@lockstep/admin/api';
 import { LockstepError } from '@lockstep/model';
 import { sendAny } from '../../client/admin-client.ts';
+import { AdminFailure } from '../../client/admin-failure.ts';
 import { printResult } from '../../client/output.ts';
+import { warnOfForwarding } from './locks.ts';
+import { findPlainKeys } from './plain-keys.ts';
 
 /** Takes a lock from its holder. With a token, only if that token still holds it. */
 export async function unlock(
@@ -15,8 +18,27 @@ export async function unlock(
     throw new LockstepError('INVALID_OPTION', 'unlock', 'a name without --token', why);
   }
   const body = { name: request.name, protocol: request.protocol, token: expected, force, reason };
-  const reply = await sendAny<UnlockReply>(addresses, '/api/unlock', body);
+  const reply = await sendAny<UnlockReply>(addresses, '/api/unlock', body).catch(async (error) => {
+    const isFree =
+      error instanceof AdminFailure && error.kind === 'rejected' && error.status === 404;
+    throw isFree ? await withPlainKeys(addresses, request, error) : error;
+  });
   const { protocol, name, holder, token, closed } = reply.released;
   const from = closed ? ', which was closed' : ` from ${holder} (token ${token})`;
   printResult(json, reply, `released ${protocol} lock '${name}'${from}`);
+}
+
+/** Even `--force` deletes no key that is not known to be a lock, because it may be a setting. */
+async function withPlainKeys(
+  addresses: readonly string[],
+  { name, protocol }: UnlockRequest,
+  failure: AdminFailure,
+): Promise<AdminFailure> {
+  const isWanted = (one: string): boolean => !protocol || one === protocol;
+  if (isWanted('redis')) await warnOfForwarding(addresses);
+  const keys = await findPlainKeys(addresses, name, isWanted);
+  if (keys.length === 0) return failure;
+  const advice = keys.map((one) => one.advice).join(' ');
+  const message = `nothing was released: '${name}' is not held as a lock that Lockstep knows. ${advice}`;
+  return new AdminFailure(failure.kind, failure.address, message, true, failure.status);
 }
