@@ -124,6 +124,7 @@ export const FEATURES = {
   expectedBackup: [9, 'The option `backup-expected`.'],
   redisSentinelReplicas: [9, 'The option `redis-sentinel-replicas`.'],
 
+  redisSentinelPrimaries: [10, "Valkey's names for Sentinel's subcommands."],
   sessionMargin: [10, 'A ZooKeeper session lasts its timeout from its last answered request.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 

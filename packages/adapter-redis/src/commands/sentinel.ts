@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import {
   guessServingMember,
@@ -48,6 +49,7 @@ function master(session: ClientSession, argv: readonly ByteString[]): Reply {
 }
 
 function masters({ server }: ClientSession): Reply {
+  server.masterNews.listed(server.sentinelName);
   const found = masterOf(server);
   return found === undefined ? [] : [masterRow(server, found, server.sentinelName)];
 }
@@ -87,12 +89,19 @@ type Row = readonly [
   arity: number,
   summary: string,
   local: (session: ClientSession, argv: readonly ByteString[]) => Reply,
+  level?: number,
 ];
+
+/** Apply reads the table too, when it checks the names in an ACL rule. */
+const VALKEY_LEVEL = SINCE.redisSentinelPrimaries;
 
 const rows: readonly Row[] = [
   ['get-master-addr-by-name', 3, 'Where to write.', masterAddress],
   ['masters', 2, 'Describes the master.', masters],
   ['master', 3, 'Describes the master.', master],
+  ['get-primary-addr-by-name', 3, "Valkey's GET-MASTER-ADDR-BY-NAME.", masterAddress, VALKEY_LEVEL],
+  ['primaries', 2, "Valkey's MASTERS.", masters, VALKEY_LEVEL],
+  ['primary', 3, "Valkey's MASTER.", master, VALKEY_LEVEL],
   ['sentinels', 3, 'Lists the other members.', otherSentinels],
   ['replicas', 3, 'Lists the members that serve, except the master.', replicas],
   ['slaves', 3, 'The old name of REPLICAS.', slaves],
@@ -109,13 +118,14 @@ const rows: readonly Row[] = [
 ];
 
 const subcommands = rows.map(
-  ([name, arity, summary, run]): SessionCommand => ({
+  ([name, arity, summary, run, level]): SessionCommand => ({
     name: `sentinel|${name}`,
     arity,
     flags: ['admin', 'noscript', 'loading', 'stale'],
     ...noKeys('open'),
     categories: ['dangerous'],
     summary,
+    ...(level !== undefined && { level }),
     local: (session, argv) =>
       session.mode === 'sentinel' ? run(session, argv) : unknownCommand(argv),
   }),

@@ -44,7 +44,13 @@ export class MasterNews {
   /** By tenant; 0 for the other clients. */
   readonly #names = new Map<TenantId, Set<ByteString>>();
   readonly #replicaEvents = new ReplicaEvents();
+  readonly #log: (text: ByteString) => void;
   #named: PublishedMember | undefined;
+  #wasListed = false;
+
+  constructor(log: (text: ByteString) => void) {
+    this.#log = log;
+  }
 
   get lastNamed(): PublishedMember | undefined {
     return this.#named;
@@ -54,6 +60,16 @@ export class MasterNews {
     const names = this.#names.get(tenant) ?? new Set();
     if (names.size < NAMES_MAX && name.length <= NAME_BYTES_MAX) names.add(name);
     this.#names.set(tenant, names);
+  }
+
+  /** redis-py looks for its master's name in the list, so we never learn which name it misses. */
+  listed(name: ByteString): void {
+    if (this.#wasListed) return;
+    this.#wasListed = true;
+    this.#log(
+      `A client has listed Sentinel's masters, and found only '${name}'. If it reports that its ` +
+        'master is not found, as redis-py does for another name, set --redis-sentinel-name.',
+    );
   }
 
   /** Called when the leader, or contact with it, changes. `passedMs` is the length of a beat. */

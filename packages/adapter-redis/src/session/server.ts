@@ -90,7 +90,8 @@ export interface RedisServerSettings {
 
 const BEAT_MS = 100;
 const REFRESH_MS = 5_000;
-/** Level of redis.log. */
+/** Levels of redis.log. */
+const NOTICE = 2;
 const WARNING = 3;
 
 const WORKER_GRACE_MS = 400;
@@ -173,7 +174,7 @@ export class RedisServer implements EventSink {
       sentinelNoAuth: options.sentinelNoAuth,
       masterPort: options.masterPort,
       hasMixedTls: options.hasMixedTls,
-      masterNews: new MasterNews(),
+      masterNews: new MasterNews((text) => options.log(NOTICE, text)),
       slotMap: new SlotMap(),
       quorum: new QuorumWatch(replica, clock),
       startedMs: clock.monotonicMs(),
