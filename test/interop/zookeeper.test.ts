@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -173,8 +173,10 @@ describe.skipIf(skipUnless(hasJavaClients))('SASL as the Java client speaks it',
     const saslUsers = new Map([['bob', 'secret']]);
     const secured = await openServer({ authentication: { saslUsers } });
     const [java = '', ...main] = ZKCLI_39;
-    // MD5 is refused by a client that believes to be in FIPS mode, as it does by default.
-    const flags = ['-Dzookeeper.fips-mode=false', `-Djava.security.auth.login.config=${jaas}`];
+    // The client gets only the options that the manual names.
+    const page = new URL('../../docs/compatibility/zookeeper.md', import.meta.url);
+    const documented = readFileSync(page, 'utf8').match(/-Dzookeeper\.[\w.-]+=\w+/g) ?? [];
+    const flags = [...documented, `-Djava.security.auth.login.config=${jaas}`];
     const args = [...flags, ...main, '-server', secured.address];
     const commands = ['create /mine x sasl:bob:cdrwa', 'get /mine', 'whoami', 'quit'];
     const { output } = await runProgram(java, args, `${commands.join('\n')}\n`);

@@ -171,6 +171,16 @@ const program = (library: string, title: string, key: string, runner: Runner): T
   ...runner,
 });
 
+/** With these, phpredis stores another text than the program gave it. */
+const PHPREDIS_OPTIONS = {
+  '': '',
+  ' serializer': "'serializer' => Redis::SERIALIZER_PHP",
+  ' compression': "'compression' => Redis::COMPRESSION_LZF",
+  ' packed': "'serializer' => Redis::SERIALIZER_IGBINARY, 'compression' => Redis::COMPRESSION_LZF",
+};
+
+const DECODING = 'r = redis.Redis("127.0.0.1", port, decode_responses=True, protocol=3)';
+
 export const PROGRAMS: readonly TokenProgram[] = [
   program(
     'ioredis',
@@ -188,6 +198,15 @@ export const PROGRAMS: readonly TokenProgram[] = [
     ),
   ),
   program(
+    'ioredis stringNumbers',
+    'ioredis with a keyPrefix',
+    'NAME',
+    node(
+      "const owner = 'me'; await redis.set(name, owner, 'PX', 300000, 'NX');",
+      '{ stringNumbers: true, enableAutoPipelining: true }',
+    ),
+  ),
+  program(
     'redis-semaphore',
     'redis-semaphore Mutex',
     'app:mutex:NAME',
@@ -202,6 +221,20 @@ export const PROGRAMS: readonly TokenProgram[] = [
     node(
       `import { Queue, Worker } from 'bullmq';
       const options = { connection: { host: '127.0.0.1', port }, lockDuration: 300000 };
+      await new Queue(name, options).add('job', {});
+      const [job, lockId] = await new Promise((started) => {
+        new Worker(name, (...args) => new Promise(() => started(args)), options);
+      });`,
+      '{}',
+    ),
+  ),
+  program(
+    'BullMQ prefix',
+    'BullMQ, in a processor (job, lockId)',
+    '{shop}:NAME:1:lock',
+    node(
+      `import { Queue, Worker } from 'bullmq';
+      const options = { connection: { host: '127.0.0.1', port }, prefix: '{shop}', lockDuration: 300000 };
       await new Queue(name, options).add('job', {});
       const [job, lockId] = await new Promise((started) => {
         new Worker(name, (...args) => new Promise(() => started(args)), options);
@@ -239,6 +272,32 @@ lock = cache.lock(name, timeout=300); lock.acquire()`,
     python('import redis_lock; lock = redis_lock.Lock(r, name, expire=300); lock.acquire()'),
   ),
   program(
+    'redis-py decoding',
+    'redis-py Lock and django-redis cache.lock',
+    'NAME',
+    python(`${DECODING}; lock = r.lock(name, timeout=300, thread_local=False); lock.acquire()`),
+  ),
+  program(
+    'python-redis-lock decoding',
+    'python-redis-lock',
+    'lock:NAME',
+    python(
+      `${DECODING}; import redis_lock; lock = redis_lock.Lock(r, name, expire=300, id="host-1"); lock.acquire()`,
+    ),
+  ),
+  program(
+    'django-redis compressor',
+    'redis-py Lock and django-redis cache.lock',
+    'shop:2:NAME',
+    python(
+      `from django.conf import settings; from django.core.cache import cache
+options = {"COMPRESSOR": "django_redis.compressors.zlib.ZlibCompressor", "SERIALIZER": "django_redis.serializers.json.JSONSerializer"}
+settings.configure(CACHES={"default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": f"redis://127.0.0.1:{port}/0", "KEY_PREFIX": "shop", "VERSION": 2, "OPTIONS": options}})
+lock = cache.lock(name, timeout=300); lock.acquire()`,
+      true,
+    ),
+  ),
+  program(
     'redlock-py',
     'redlock-py',
     'NAME',
@@ -272,30 +331,33 @@ lock = cache.lock(name, timeout=300); lock.acquire()`,
       'lock, _ := redislock.Obtain(ctx, client, name, time.Hour, &redislock.Options{Metadata: "host-1"})',
     ),
   ),
-  program(
-    'Laravel',
-    'Laravel Cache::lock',
-    'app:cache:NAME',
-    php(`require 'Illuminate/Cache/autoload.php';
-    require 'Illuminate/Redis/autoload.php';
-    $config = ['options' => ['prefix' => 'app:'], 'default' => ['host' => '127.0.0.1', 'port' => $port]];
-    $store = new Illuminate\\Cache\\RedisStore(new Illuminate\\Redis\\RedisManager(null, 'phpredis', $config), 'cache');
-    $client = $store->lockConnection()->client();
-    $lock = $store->lock($name, 300);
-    $lock->get();`),
-  ),
-  program(
-    'Symfony',
-    'Symfony Lock',
-    'app:NAME',
-    php(`require 'Symfony/Component/Lock/autoload.php';
-    $client = new Redis();
-    $client->connect('127.0.0.1', $port);
-    $client->setOption(Redis::OPT_PREFIX, 'app:');
-    $store = new Symfony\\Component\\Lock\\Store\\RedisStore($client);
-    $lock = (new Symfony\\Component\\Lock\\LockFactory($store))->createLock($name, 300, false);
-    $lock->acquire();`),
-  ),
+  ...Object.entries(PHPREDIS_OPTIONS).flatMap(([name, options]) => [
+    program(
+      `Laravel${name}`,
+      'Laravel Cache::lock',
+      'app:cache:NAME',
+      php(`require 'Illuminate/Cache/autoload.php';
+      require 'Illuminate/Redis/autoload.php';
+      $config = ['options' => ['prefix' => 'app:', ${options}], 'default' => ['host' => '127.0.0.1', 'port' => $port]];
+      $store = new Illuminate\\Cache\\RedisStore(new Illuminate\\Redis\\RedisManager(null, 'phpredis', $config), 'cache');
+      $client = $store->lockConnection()->client();
+      $lock = $store->lock($name, 300);
+      $lock->get();`),
+    ),
+    program(
+      `Symfony${name}`,
+      'Symfony Lock',
+      'app:NAME',
+      php(`require 'Symfony/Component/Lock/autoload.php';
+      $client = new Redis();
+      $client->connect('127.0.0.1', $port);
+      foreach (['prefix' => 'app:', ${options}] as $option => $value)
+        $client->setOption(constant('Redis::OPT_' . strtoupper($option)), $value);
+      $store = new Symfony\\Component\\Lock\\Store\\RedisStore($client);
+      $lock = (new Symfony\\Component\\Lock\\LockFactory($store))->createLock($name, 300, false);
+      $lock->acquire();`),
+    ),
+  ]),
   program(
     'Spring',
     'Spring Integration RedisLockRegistry',
