@@ -128,6 +128,12 @@ export const ERRORS = {
     message: '{} sets the data directory to {}: it would serve an empty store instead of {}',
     hint: '{}',
   },
+  DATA_DIRECTORY_REPLACED: {
+    outcome: 'failed',
+    message:
+      'a restore has replaced the data in {}, whose cluster would issue lower fencing tokens',
+    hint: 'set data-dir to {}; only if no client used the restored cluster, delete {} instead',
+  },
   CLUSTER_RETIRED: {
     outcome: 'failed',
     message:

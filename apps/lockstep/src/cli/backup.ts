@@ -93,7 +93,10 @@ export function declareSnapshot(program: Command): void {
       Object.fromEntries(given),
       process.env,
     );
-    return restoreSnapshot(
+    const { leaveFormerDirectory } = await import('../commands/backup/former-directory.ts');
+    const withoutDirectory = given.filter(([name]) => name !== 'data-dir');
+    const usual = readServeSettings(Object.fromEntries(withoutDirectory), process.env);
+    await restoreSnapshot(
       file,
       settings,
       flags.skipHashCheck === true,
@@ -103,6 +106,7 @@ export function declareSnapshot(program: Command): void {
       configPath,
       archiveFlags(flags),
     );
+    await leaveFormerDirectory(settings.name, settings['data-dir'], usual, console.error);
   });
 }
 

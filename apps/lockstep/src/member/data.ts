@@ -24,6 +24,7 @@ import { bootstrapOrJoin, joinedCluster } from './joining.ts';
 import { MeasuredCheckpoints, MeasuredFileSystem } from './measured-files.ts';
 import { checkAccess, isRootAsGuest, returnToOwner } from './ownership.ts';
 import { refuseRejected } from './rejection.ts';
+import { refuseReplaced } from './replaced-directory.ts';
 import { refuseRetired, retireFormerClusters } from './retired-clusters.ts';
 import { sharesMember } from './updated-list.ts';
 
@@ -90,6 +91,7 @@ export async function openMemberData(
     const { identity } = directory;
     checkAccess(path, [identity.log ?? 'wal', join('images', directory.image ?? '')]);
     refuseRejected(path, identity);
+    await refuseReplaced(path, identity, hasServed, say);
     retireFormerClusters(path, identity.cluster);
     const incarnation = await call<Incarnation>(path, (done) => directory.nextIncarnation(done));
     const checkpoints = new MeasuredCheckpoints(join(path, 'images'), instruments);
@@ -120,7 +122,10 @@ async function untilDecided(
 }
 
 /** Throws the errors of `openMemberData` that reading can detect. The member may be running. */
-export async function checkMemberData(settings: Settings): Promise<void> {
+export async function checkMemberData(
+  settings: Settings,
+  say: (text: string) => void,
+): Promise<void> {
   const path = settings['data-dir'];
   if (existsSync(path)) checkAccess(path, TOP_LEVEL);
   let step = resolve(path, 'images');
@@ -138,6 +143,7 @@ export async function checkMemberData(settings: Settings): Promise<void> {
     storedCluster(path, found.identity, settings);
     checkAccess(path, [found.identity.log ?? 'wal', join('images', found.image ?? '')]);
     refuseRejected(path, found.identity);
+    await refuseReplaced(path, found.identity, hasServed, say);
     refuseRetired(path, found.identity.cluster);
   } else if (found.code === 'ENOENT') initialClusterOf(settings);
   else throw new DataError(`${path}: ${found.message}`);
@@ -149,7 +155,7 @@ export async function hasServed(path: string): Promise<boolean> {
   return found instanceof DataDirectory && found.incarnation > 0;
 }
 
-const readDirectory = (fileSystem: NodeFileSystem): Promise<DataDirectory | FileError> =>
+export const readDirectory = (fileSystem: NodeFileSystem): Promise<DataDirectory | FileError> =>
   new Promise((resolve) =>
     DataDirectory.open(fileSystem, (error, directory) => resolve(error ?? directory)),
   );

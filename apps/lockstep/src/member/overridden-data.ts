@@ -81,7 +81,7 @@ function isMissing(path: string): boolean {
   }
 }
 
-function isSame(a: string, b: string): boolean {
+export function isSame(a: string, b: string): boolean {
   const real = (path: string): string => (existsSync(path) ? realpathSync(path) : resolve(path));
   return real(a) === real(b);
 }

@@ -16,7 +16,7 @@ import { shellWord } from '../client/output.ts';
 /** What Lockstep writes into a data directory. Other files there are left alone. */
 const OWN = [
   /^(identity\.json.*|history|images|lock|term-[12].*|wal|(wal|retired)-[\da-f]+)$/,
-  /^(rejected\.txt|closed-port-\w+)$/,
+  /^(rejected\.txt|replaced\.json|closed-port-\w+)$/,
 ];
 const isOwn = (name: string): boolean => OWN.some((pattern) => pattern.test(name));
 
