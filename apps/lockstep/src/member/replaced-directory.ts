@@ -1,6 +1,6 @@
-// A restore into a new directory leaves the old one where the member's settings point. A later start
-// with those settings would run the old cluster, whose fencing tokens are lower. So the restore
-// leaves a note in the old directory.
+// A restore into a new directory leaves the old one where the member's settings point. A later
+// start with those settings would run the old cluster, whose fencing tokens are lower. So the
+// restore leaves a note in the old directory.
 //
 // If the old member was running during the restore, the restore may be a test of the backup, and
 // must not stop that member from restarting. Its note therefore only causes a warning, until the

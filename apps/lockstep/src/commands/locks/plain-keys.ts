@@ -89,7 +89,8 @@ function adviceFor(protocol: string, record: KeyRecord): string {
   }
   // The revision spares a worker that has created the key again in the meantime.
   const remove = command(`del --protocol ${protocol} --if-revision ${modRevision}`, key);
-  return `${exists} If your program uses this key as a lock, stop its holder and free it: ${remove}`;
+  const step = 'If your program uses this key as a lock, stop its holder and free it';
+  return `${exists} ${step}: ${remove}`;
 }
 
 function command(words: string, operand: string): string {

@@ -39,6 +39,6 @@ async function withPlainKeys(
   const keys = await findPlainKeys(addresses, name, isWanted);
   if (keys.length === 0) return failure;
   const advice = keys.map((one) => one.advice).join(' ');
-  const message = `nothing was released: '${name}' is not held as a lock that Lockstep knows. ${advice}`;
+  const message = `'${name}' is not held as a lock that Lockstep knows, so it stays. ${advice}`;
   return new AdminFailure(failure.kind, failure.address, message, true, failure.status);
 }
