@@ -13,7 +13,6 @@ import {
   EVENT_XID,
   type Frame,
   FrameSplitter,
-  isReassurance,
   type Message,
   Op,
   PING_XID,
@@ -240,7 +239,6 @@ export class ZooKeeper {
   }
 
   #take(frame: Frame): void {
-    if (isReassurance(frame)) return;
     if (frame.xid === PING_XID && this.#ownPings > 0) {
       this.#ownPings--;
       return;

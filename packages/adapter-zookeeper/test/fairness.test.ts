@@ -192,29 +192,33 @@ test.each([10, 4000])(
   'a silent holder loses its lock while writes of %i bytes are held',
   (bytes) => {
     const { client, hasLock } = heldHolder(200, bytes);
-    world.time.until('it is disconnected', () => client.closed !== undefined, 4000);
+    times(40, () => world.time.advance(100));
     expect(hasLock()).toBe(true);
-    times(45, () => world.time.advance(100));
-    expect(hasLock()).toBe(false);
+    times(15, () => world.time.advance(100));
+    expect([hasLock(), client.closed]).toEqual([false, 'destroy']);
   },
 );
 
 test.each([
   ['arrive', 200, 4000, false],
   ['cannot arrive', 10, 500_000, true],
-])('a held holder whose pings %s keeps its lock and hears from us', (_, writes, bytes, paused) => {
-  const { client, free, hasLock } = heldHolder(writes, bytes);
-  for (let left = 15; left > 0; left--) {
-    world.time.advance(1300);
-    expect(new Set(summary(client.take()))).toEqual(new Set(['-2 ok']));
-    expect([hasLock(), client.paused]).toEqual([true, paused]);
-    if (!paused) client.send(OpCode.Ping, undefined, Xid.Ping);
-  }
-  free();
-  expect(summary(client.take()).filter((one) => one !== '-2 ok')).toEqual(allOk(writes, 2));
-  world.time.advance(8000);
-  expect(client.closed).toBe('destroy');
-});
+])(
+  'a held holder whose pings %s keeps its lock, and gets only replies',
+  (_, writes, bytes, paused) => {
+    const { client, free, hasLock } = heldHolder(writes, bytes);
+    for (let left = 15; left > 0; left--) {
+      world.time.advance(1300);
+      expect(client.take()).toEqual([]);
+      expect([hasLock(), client.paused]).toEqual([true, paused]);
+      if (!paused) client.send(OpCode.Ping, undefined, Xid.Ping);
+    }
+    free();
+    const pings = times(paused ? 0 : 15, () => '-2 ok');
+    expect(summary(client.take())).toEqual([...allOk(writes, 2), ...pings]);
+    world.time.advance(8000);
+    expect(client.closed).toBe('destroy');
+  },
+);
 
 test('a held client without ephemeral nodes is not read far ahead', () => {
   occupyLog();
@@ -278,14 +282,13 @@ test.each([32_768, 65_536])(
   },
 );
 
-test('a ping that is held back is answered before kazoo gives up', () => {
+test('a ping that is held back gets one reply', () => {
   const client = world.connect({ timeoutMs: 4000 });
   client.create('/held', '', 1);
-  occupyLoop();
+  const free = occupyLoop();
   client.send(OpCode.Ping, undefined, Xid.Ping);
-  expect(client.take()).toEqual([]);
-  // kazoo waits a third of the timeout, less up to 0.4 s.
   times(9, () => world.time.advance(100));
+  free();
   expect(summary(client.take())).toEqual(['-2 ok']);
 });
 
@@ -302,7 +305,7 @@ test('a ping that is held back is not answered in advance after the member stood
   expect(client.take()).toEqual([]);
 });
 
-test('a client whose first reply is held back is disconnected before its session expires', () => {
+test('a client whose first reply is held back gets none once its session may have expired', () => {
   const client = world.dial();
   let free: (() => void) | undefined;
   const transaction = vi.fn().mockImplementationOnce(() =>
@@ -314,8 +317,9 @@ test('a client whose first reply is held back is disconnected before its session
   client.bytes(connectFrame({ timeoutMs: 4000 }));
   world.time.advance(2000);
   expect([client.writes, client.closed]).toEqual([0, undefined]);
-  world.time.advance(1500);
+  world.time.advance(2900);
   free!();
+  world.time.advance(300);
   expect([client.writes, client.closed]).toEqual([0, 'destroy']);
 });
 
@@ -351,7 +355,7 @@ test("an operator finds a holder's connection and identifier, and can close it",
   const inspector = zookeeperAdapter.inspectLocks(world.machine, {});
   runWhole(inspector.load());
   const [holder] = inspector.holders('/quiet', 0);
-  expect(holder).toMatchObject({ identifier: 'worker-7', leaseTtlMs: careless.answer?.timeoutMs });
+  expect(holder).toMatchObject({ identifier: 'worker-7', leaseTtlMs: 12_000 });
   const all = () => [...world.replica.clients.all()];
   const client = all().find((one) => one.connection.describe().leases.includes(holder.leaseHandle));
   expect(client.connection.describe().user).toBe('ada');

@@ -87,14 +87,14 @@ describe('session life', () => {
     expect(client.closed).toBeUndefined();
   });
 
-  test('a member that stood still for long answers nobody who was there before', () => {
+  test('a member that stood still for long answers nobody until their session is renewed', () => {
+    world.replica.renew = () => undefined;
     const nowMs = world.time.monotonicMs() + 8_000;
     vi.spyOn(world.time, 'monotonicMs').mockImplementation(() => nowMs);
     Object.assign(world.replica, { inContact: false });
     client.send(OpCode.Ping, undefined, Xid.Ping);
     world.replica.setContact(true);
     expect(client.take()).toEqual([]);
-    expect(client.closed).toBe('destroy');
   });
 
   test('a ping behind a write is not answered once the session may have ended elsewhere', () => {
@@ -108,7 +108,7 @@ describe('session life', () => {
         failed: (error) => waiter?.failed(error),
         // The member stood still, and the log that it had was applied first.
         applied(outcome) {
-          passedMs = 8_000;
+          passedMs = 12_000;
           Object.assign(replica, { inContact: false });
           waiter?.applied(outcome);
         },
@@ -119,7 +119,6 @@ describe('session life', () => {
       client.send(OpCode.Ping, undefined, Xid.Ping);
     });
     expect(client.take()).toEqual([]);
-    expect(client.closed).toBe('destroy');
   });
 
   test('very many connections close in parts, and none of them is served meanwhile', () => {
@@ -168,27 +167,19 @@ describe('session life', () => {
     for (const one of clients) expect(summary(one.take())).toEqual(['-2 ok']);
   });
 
-  test('a connection whose renewals are not confirmed closes while its session lives', () => {
+  test.each([
+    ['two thirds of the timeout after the last confirmed one', 3000, 6600],
+    ['a quarter of the timeout after a late ping', 6700, 9100],
+  ])('a connection whose renewal is not confirmed closes %s', (_, pingMs, openMs) => {
     world.replica.renew = () => undefined;
-    world.time.advance(3000);
-    client.ask(OpCode.Ping, undefined);
-    world.time.advance(3000);
-    client.ask(OpCode.Ping, undefined);
-    expect(client.closed).toBeUndefined();
-    world.time.advance(1200);
-    expect(client.closed).toBe('destroy');
+    world.time.advance(pingMs);
+    client.send(OpCode.Ping);
+    world.time.advance(openMs - pingMs);
+    expect([client.take(), client.closed]).toEqual([[], undefined]);
+    world.time.advance(400);
+    expect([client.take(), client.closed]).toEqual([[], 'destroy']);
     const { sessionId = 0n, password = Buffer.alloc(0) } = client.answer ?? {};
     expect(world.dial().handshake({ sessionId, password }).timeoutMs).toBeGreaterThan(0);
-  });
-
-  test('a ping is not answered while a renewal is outstanding in the last third', () => {
-    world.replica.renew = () => undefined;
-    world.time.advance(6600);
-    client.ask(OpCode.Ping);
-    world.time.advance(100);
-    client.send(OpCode.Ping);
-    expect(client.closed).toBe('destroy');
-    expect(client.take()).toEqual([]);
   });
 
   describe.each([
@@ -221,10 +212,12 @@ describe('session life', () => {
       expect(client.closed).toBe('destroy');
     });
 
-    test('is not answered if the renewal fails', () => {
+    test('is not answered if the renewal fails, until another succeeds', () => {
       renewals[0].failed(new LockstepError('UNKNOWN_OUTCOME'));
+      world.time.advance(250);
       expect(client.take()).toEqual([]);
-      expect(client.closed).toBe('destroy');
+      renewals[1].renewed(true);
+      expect(summary(client.take())).toEqual(['1 ok', '2 ok']);
     });
   });
 
@@ -265,14 +258,12 @@ describe('session life', () => {
       return late;
     };
     world.replica.renew = () => undefined;
-    const open = attach(6_600);
+    const open = attach(4_900);
     expect(open.readAnswer().timeoutMs).toBe(10_000);
-    expect(summary(open.take())).toEqual(['-2 ok']);
-    world.time.advance(100);
-    open.send(OpCode.Ping, undefined, Xid.Ping);
     expect(open.take(), 'its time counts from the command').toEqual([]);
-    expect(open.closed).toBe('destroy');
-    expect(attach(6_700).writes, 'neither the answer nor the ping').toBe(0);
+    const late = attach(5_000);
+    world.time.advance(3000);
+    expect([late.writes, late.closed], 'neither the answer nor the ping').toEqual([0, 'destroy']);
   });
 
   test('a handshake that waits for contact goes on as soon as there is some', () => {

@@ -323,7 +323,7 @@ describe('ephemeral nodes', () => {
         name: '/lock',
         holder: `0x${id} x-0000000000`,
         token: statOf('/lock/x-0000000000').czxid,
-        leaseMsLeft: 10_000,
+        leaseMsLeft: 12_000,
         waiters: 1,
         sharers: [],
         queue: [expect.objectContaining({ token: statOf('/lock/x-0000000001').czxid })],

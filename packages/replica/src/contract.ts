@@ -52,6 +52,9 @@ export interface Replica {
   /** Renews a lease through the log. Renewals are batched, and answered after commit. */
   renew(lease: LeaseHandle, waiter: RenewalWaiter): void;
 
+  /** Sends the waiting renewals as soon as possible, instead of waiting for a full batch. */
+  hurryRenewals?(): void;
+
   /** Values of history versions, in the order asked, from unflushed batches or the checkpoint. */
   readHistory(
     references: readonly HistoryReference[],

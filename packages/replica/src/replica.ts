@@ -284,6 +284,11 @@ class Member implements MemberReplica {
     else this.#refuse(waiter, new LockstepError('OVERLOADED', parts.renewals.count));
   }
 
+  hurryRenewals(): void {
+    this.#parts.renewals.hurry();
+    this.#parts.wake();
+  }
+
   readHistory(references: readonly HistoryReference[], done: HistoryDone): void {
     if (this.#stopping) this.#later(() => done(new LockstepError('STOPPING'), []));
     else this.#history.read(references, done);

@@ -235,10 +235,10 @@ function* dump(server: Server): Sliced<Buffer[]> {
 }
 
 /** Time until an idle connection's session expires, or until its handshake times out. */
-function connectionLeftMs({ server, isOpen, openedMs, renewedAtMs, timeoutMs }: Session): number {
+function connectionLeftMs({ server, isOpen, openedMs, heardAtMs, timeoutMs }: Session): number {
   const { clock, handshakeTimeoutMs } = server.settings;
   return isOpen
-    ? renewedAtMs + timeoutMs - clock.monotonicMs()
+    ? heardAtMs + timeoutMs - clock.monotonicMs()
     : openedMs + handshakeTimeoutMs - clock.wallMs();
 }
 

@@ -15,7 +15,7 @@ import { type SessionAttached, ZOOKEEPER_PROTOCOL } from '../state/events.ts';
 import { pathOfNodeKey, ZOOKEEPER_KEYSPACE } from '../state/tree.ts';
 import { type Requester, TreeChange } from '../state/tree-change.ts';
 
-/** The adapter clamps the timeout before it submits the command. */
+/** `timeoutMs` is the TTL of the session's lease. The adapter clamps it, and adds a margin. */
 export interface SessionArguments {
   readonly id: bigint;
   readonly timeoutMs: number;

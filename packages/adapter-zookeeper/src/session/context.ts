@@ -25,6 +25,9 @@ export interface SessionContext extends OutputOwner, Watcher {
   readonly server: ServerContext;
   readonly output: Output;
   readonly frames: FrameWriter;
+  readonly lease: LeaseHandle;
+  readonly timeoutMs: number;
+  readonly isOver: boolean;
   readonly identities: readonly Identity[];
   readonly readOnly: boolean;
   readonly isUnproven: boolean;

@@ -45,7 +45,7 @@ export class Dispatcher {
       session.flow.run(this.#task);
     }
     if (!this.#isWorking) return;
-    if (session.isHeld) session.server.renewals.follow(session);
+    if (session.isHeld) session.renewer?.follow();
     this.#input.adjustReading();
   }
 
@@ -64,7 +64,7 @@ export class Dispatcher {
     const session = this.#session;
     if (this.#step()) return true;
     this.#isWorking = false;
-    if (this.#input.hasNewFrames && session.isRenewed) session.server.renewals.touch(session);
+    if (this.#input.hasNewFrames && session.isRenewed) session.renewer?.touch();
     this.#input.hasNewFrames = false;
     this.#input.adjustReading();
     return false;
@@ -109,7 +109,8 @@ export class Dispatcher {
   admit(head: RequestHead, asked: Request): void {
     const session = this.#session;
     const request = session.access.admit(head.type, asked);
-    const needs = this.#needsOf(request, head);
+    const { linearizableReads } = session.server.settings;
+    const needs = session.readOnly ? undefined : needsOf(request, linearizableReads);
     const pending = new Pending(session, head, request, needs);
     if (needs === undefined && request.kind !== 'ping') session.server.settings.replica.attend?.();
     if (needs !== 'log') pending.readCost = readCostOf(session.server.state, request, head.bytes);
@@ -130,24 +131,14 @@ export class Dispatcher {
     this.#input.unread.clear();
   }
 
-  #needsOf(request: Request, { arrivedMs }: RequestHead): Pending['needs'] {
-    const session = this.#session;
-    if (session.readOnly) return undefined;
-    const { settings, renewals } = session.server;
-    const needs = needsOf(request, settings.linearizableReads);
-    return needs ?? (renewals.hasLapsed(session, arrivedMs) ? 'read-index' : undefined);
-  }
-
   /** Submits the command or asks for the read index. Does nothing while the log has no room. */
   #start(pending: Pending): void {
     const session = this.#session;
-    const { renewals, settings } = session.server;
-    const { replica } = settings;
+    const { replica } = session.server.settings;
     const { command, request } = pending;
     if (command === undefined) {
       session.queue.markStarted(pending);
       if (request.kind === 'reconfig') reconfigure(session, request, pending);
-      else if (renewals.hasLapsed(session)) renewals.confirm(session, pending);
       else readIndex(replica, pending);
       return;
     }
@@ -196,6 +187,7 @@ export class Dispatcher {
   #answer(pending: Pending, nowMs: number): void {
     const session = this.#session;
     session.output.events.writeAll();
+    session.output.noteReply(pending.head.arrivedMs, pending.request.kind === 'ping');
     countWork(pending.readCost * WORK.item);
     const before = session.frames.length;
     const then = writeReply(session, pending);

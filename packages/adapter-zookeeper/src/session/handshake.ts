@@ -24,6 +24,7 @@ import {
 } from '../requests/records.ts';
 import { JuteError, JuteReader } from '../wire/jute.ts';
 import type { ServerContext, SessionContext } from './context.ts';
+import { leaseTtlOf } from './renewals.ts';
 import { hasSeenUndone } from './undone-session.ts';
 
 interface OpeningSession extends SessionContext {
@@ -32,7 +33,7 @@ interface OpeningSession extends SessionContext {
     whenCaughtUp(zxid: Revision, session: OpeningSession, reached: () => void): void;
   };
   readonly flow: Flow;
-  opened(lease: Lease, submittedMs: number): void;
+  opened(lease: Lease, timeoutMs: number, submittedMs: number): void;
   openedReadOnly(lease: Pick<Lease, 'handle' | 'id' | 'ttlMs'>): void;
 }
 
@@ -129,7 +130,8 @@ export class Handshake implements CommandWaiter {
     if (this.#cancelled || request === undefined) return;
     const { server, flow } = this.#session;
     const { settings, statistics } = server;
-    const timeoutMs = clampTimeout(request.timeoutMs, settings);
+    // The commands take the lease's TTL, which the client never sees.
+    const timeoutMs = leaseTtlOf(clampTimeout(request.timeoutMs, settings), settings.tickMs);
     this.#submittedMs = settings.clock.monotonicMs();
     if (request.sessionId === 0n) {
       if (this.#session.isUnproven && !server.awaitedLogins.add(this.#session)) {
@@ -173,7 +175,6 @@ export class Handshake implements CommandWaiter {
       return;
     }
     if (outcome.kind === 'void') this.#voided(outcome.reason);
-    else if (lease !== undefined && this.#isLate(lease)) this.#giveUp(lease);
     else if (lease !== undefined) this.#succeed(lease);
     else if (this.#request?.sessionId === 0n) this.#submitSoon();
     else this.#refuse();
@@ -192,23 +193,16 @@ export class Handshake implements CommandWaiter {
     this.#session.close();
   }
 
-  /** On a lagging member, the session may have expired by the time its command is applied. */
-  #isLate(lease: Lease): boolean {
-    return this.#session.server.renewals.isUncertain(this.#submittedMs, lease.ttlMs);
-  }
-
-  #giveUp(lease: Lease): void {
-    this.#abandon(lease);
-    this.#session.close();
-  }
-
   #succeed(lease: Lease): void {
     const session = this.#session;
     this.cancel();
     const { password = NO_PASSWORD } = this.#arguments ?? {};
-    this.#write(lease.ttlMs, lease.id, password);
+    const timeoutMs = clampTimeout(this.#request!.timeoutMs, session.server.settings);
+    this.#write(timeoutMs, lease.id, password);
+    // On a lagging member, the session may have expired by the time its command is applied.
+    session.output.noteReply(this.#submittedMs);
     session.output.sendSoon();
-    session.opened(lease, this.#submittedMs);
+    session.opened(lease, timeoutMs, this.#submittedMs);
   }
 
   /** A timeout of zero means that the session has expired. It is never replaced by a new one. */

@@ -124,8 +124,8 @@ export class Input {
 
   /** Others may wait for a holder's session to expire, so its silence must be noticed. */
   get #isListenedTo(): boolean {
-    const { output, server, lease } = this.#session;
+    const { output } = this.#session;
     if (this.unread.length >= HOLDER_READ_AHEAD_BYTES || output.isBehind) return false;
-    return (server.state.lease(lease)?.keyCount ?? 0) > 0;
+    return this.#session.hasNodes;
   }
 }

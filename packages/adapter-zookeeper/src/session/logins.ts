@@ -122,6 +122,7 @@ export class Logins {
   #replied(error: number): void {
     const session = this.#session;
     session.countSent();
+    session.output.noteReply(session.heardAtMs);
     session.output.sendSoon();
     if (error === ErrorCode.Ok) return;
     session.server.statistics.authFailures++;

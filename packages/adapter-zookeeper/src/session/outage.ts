@@ -1,16 +1,17 @@
 import type { Timer } from '@lockstep/model';
 import type { QuorumLoss } from '@lockstep/replica';
 import type { ServerSettings } from '../local/settings.ts';
-import type { Renewals, RenewedSession } from './renewals.ts';
 
-interface PausedSession extends RenewedSession {
+interface PausedSession {
+  readonly timeoutMs: number;
+  readonly isOpen: boolean;
   readonly readOnly: boolean;
   resume(): void;
+  close(): void;
 }
 
 interface OutageOwner {
   readonly settings: ServerSettings;
-  readonly renewals: Renewals;
   readonly quorumLoss: QuorumLoss;
   readonly inService: boolean;
   readonly connections: Iterable<PausedSession>;
@@ -70,13 +71,8 @@ export class Outage {
 
   /** Resumes sessions in batches, so that their queued requests do not all run in one iteration. */
   #goOn(sessions: PausedSession[]): void {
-    const { renewals, settings } = this.#server;
-    for (const session of sessions.splice(-SESSIONS_PER_ROUND)) {
-      // The member itself may have stalled for longer than the session's timeout.
-      if (renewals.mayHaveExpired(session)) session.close();
-      else session.resume();
-    }
-    if (sessions.length > 0) settings.scheduler.post(() => this.#goOn(sessions));
+    for (const session of sessions.splice(-SESSIONS_PER_ROUND)) session.resume();
+    if (sessions.length > 0) this.#server.settings.scheduler.post(() => this.#goOn(sessions));
   }
 }
 

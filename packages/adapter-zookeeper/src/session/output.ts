@@ -8,26 +8,34 @@ import type { WatchEvent } from '../local/watches.ts';
 import { FrameWriter } from '../wire/jute.ts';
 import type { Wire } from '../wire/wire.ts';
 import { EventQueue } from './event-queue.ts';
-import type { Renewals, RenewedSession } from './renewals.ts';
+import type { Renewer } from './renewals.ts';
+import { WithheldFrames } from './withheld-frames.ts';
 
 export interface OutputServer {
   readonly statistics: Statistics;
   readonly backlogs: Backlogs;
-  readonly renewals: Renewals;
   markDirty(output: Output): void;
   closeSoon(session: OutputOwner): void;
 }
 
-export interface OutputOwner extends RenewedSession {
+export interface OutputOwner {
   readonly server: OutputServer;
   readonly client: Client;
   readonly wire: Wire;
+  readonly isOpen: boolean;
+  readonly isHeld: boolean;
+  readonly hasNodes: boolean;
+  readonly heardAtMs: number;
+  readonly renewer: Renewer | undefined;
+  close(): void;
 }
 
 /** A long run of events is sent in writes of this size. */
 const WRITE_BYTES = 128 * 1024;
 /** The scheduler's charge for a command covers sending a reply of this size. */
 const PAID_BYTES_MAX = 1024;
+const PING_REPLY_BYTES = 20;
+const NEVER = Number.NEGATIVE_INFINITY;
 
 /** What a connection has to send. It has its own flow, so it never waits for room in the log. */
 export class Output implements Consumer {
@@ -44,6 +52,10 @@ export class Output implements Consumer {
   #isDue = false;
   /** What is due answers only commands. */
   #isPaid = true;
+  /** The arrival of the newest request that `frames` answers, and how many of them are pings. */
+  #askedMs: number | undefined;
+  #pings = 0;
+  #withheld: WithheldFrames | undefined;
 
   constructor(session: OutputOwner, flushed: () => void) {
     this.#session = session;
@@ -62,7 +74,7 @@ export class Output implements Consumer {
   }
 
   get #encodedBytes(): number {
-    return this.frames.length + this.#session.wire.unsentBytes();
+    return this.frames.length + (this.#withheld?.bytes ?? 0) + this.#session.wire.unsentBytes();
   }
 
   backlogBytes(): number {
@@ -76,8 +88,27 @@ export class Output implements Consumer {
     }
     this.isCutOff = true;
     this.frames.take();
+    this.#withheld = undefined;
     this.events.clear();
     this.#session.server.closeSoon(this.#session);
+  }
+
+  /** Call it for each reply that is written into `frames`. */
+  noteReply(arrivedMs: number, isPing = false): void {
+    this.#askedMs = arrivedMs;
+    if (isPing) this.#pings++;
+  }
+
+  /** Some reply must wait for a renewal. */
+  get awaitsRenewal(): boolean {
+    const { renewer } = this.#session;
+    if (renewer === undefined) return false;
+    return !this.#mayLeave(renewer) || this.#withheld?.areCovered(renewer) === false;
+  }
+
+  /** Sends what a new renewal covers. */
+  renewed(): void {
+    if (this.#withheld !== undefined) this.sendSoon(true);
   }
 
   addEvent(event: WatchEvent): void {
@@ -106,25 +137,66 @@ export class Output implements Consumer {
       return;
     }
     this.#flow.read('zookeeper output', this.frames.length + this.events.bytes, this.#step);
-    if (this.#session.isHeld) this.#session.server.renewals.follow(this.#session);
+    if (this.#session.isHeld) this.#session.renewer?.follow();
   }
 
   readonly #step = (): boolean => {
     this.#isDue = !this.isInReply && this.events.writeSome();
     const hasMore = this.#isDue;
     if (hasMore && this.frames.length < WRITE_BYTES) return true;
-    this.flush();
+    this.flush(this.#session.renewer);
     const { server, wire } = this.#session;
     if (wire.unsentBytes() === 0) server.backlogs.progressed(this);
     else server.backlogs.grew(this);
     return hasMore;
   };
 
-  flush(): void {
-    if (this.isCutOff || this.frames.length === 0) return;
+  /** Writes to the socket what the renewer covers. Without one, it writes everything. */
+  flush(renewer: Renewer | undefined): void {
+    if (this.isCutOff) return;
+    const { frames } = this;
+    const bytes = frames.length;
+    const isUrgent = bytes !== this.#pings * PING_REPLY_BYTES;
+    if (this.#withheld === undefined && (renewer === undefined || this.#mayLeave(renewer))) {
+      if (bytes > 0) this.#write(frames.take(), bytes);
+    } else {
+      this.#withheld ??= new WithheldFrames();
+      if (bytes > 0) this.#withheld.push({ askedMs: this.#owedMs(), bytes, chunks: frames.take() });
+      this.#release(this.#withheld, renewer, isUrgent);
+    }
+    this.#askedMs = undefined;
+    this.#pings = 0;
+  }
+
+  #release(withheld: WithheldFrames, renewer: Renewer | undefined, isUrgent: boolean): void {
+    const { bytes } = withheld;
+    const chunks = withheld.takeCovered(renewer);
+    if (withheld.bytes === 0) this.#withheld = undefined;
+    else renewer?.demand(isUrgent);
+    if (chunks.length > 0) this.#write(chunks, bytes - withheld.bytes);
+  }
+
+  /** Events promise nothing about the session, so they wait only behind a reply. */
+  #mayLeave(renewer: Renewer): boolean {
+    const askedMs = this.#askedMs;
+    return askedMs === undefined || renewer.covers(askedMs) || renewer.covers(this.#owedMs());
+  }
+
+  /**
+   * The moment from which `frames` promises the session's timeout. A session without ephemeral
+   * nodes holds no lock, so only its pings wait. Its occasional reads stay as fast as on ZooKeeper.
+   */
+  #owedMs(): number {
+    const session = this.#session;
+    if (this.#pings === 0 && !session.hasNodes) return NEVER;
+    // A request that waited to be parsed was sent before the last bytes arrived.
+    return Math.min(this.#askedMs ?? NEVER, session.heardAtMs);
+  }
+
+  #write(chunks: readonly Uint8Array[], bytes: number): void {
     countWork(WORK.send);
-    this.#session.client.bytesOut += this.frames.length;
-    this.#session.wire.write(this.frames.take());
+    this.#session.client.bytesOut += bytes;
+    this.#session.wire.write(chunks);
     this.#flushed();
   }
 }

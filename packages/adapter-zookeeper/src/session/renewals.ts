@@ -1,170 +1,171 @@
-import type { Clock, LeaseHandle, LockstepError, Timer } from '@lockstep/model';
+// A session lasts for its timeout from the moment when its client sent a request that was answered.
+//
+// Every request renews a ZooKeeper session, but reads are answered from memory and renewals go
+// through the log. A member that answered first and renewed later could die in between. So the
+// session's lease is longer than its timeout by a margin, and one renewal covers all requests that
+// arrive within that margin. A reply that no confirmed renewal covers is withheld until one does.
+//
+// With a timeout of 10 s, the lease lasts 12 s, and a renewal covers 1.6 s:
+//
+//   0.0 s  A renewal is sent, and confirmed soon after. The session lasts until 12 s.
+//   0.5 s  A read is answered at once.
+//   1.0 s  So is this one. Half of the cover is used, so the next renewal is sent. It lasts until 13 s.
+//   4.3 s  The client has been idle, and pings. The reply waits for a renewal that lasts until 16.3 s.
+//
+// Clients rely on a session for two thirds of its timeout after any reply. So a reply that is late,
+// as after a stall, is also withheld if the session could end before that.
+import type { Clock, LeaseHandle, Timer } from '@lockstep/model';
 import type { RenewalWaiter, Replica } from '@lockstep/replica';
-import type { Pending } from './request-queue.ts';
+
+/** Renewals cover only this part of the margin, because clocks may be 10% slow here and fast at the leader. */
+const COVERED_PART = 0.8;
+/** The part of the timeout after which clients give up on a silent server. */
+const CLIENT_PATIENCE = 2 / 3;
+/** The part of the timeout that the log has for a renewal, however late the client's ping came. */
+const RENEWAL_PATIENCE = 1 / 4;
+
+/** The TTL of a session's lease. ZooKeeper also ends a session up to one tick late. */
+export const leaseTtlOf = (timeoutMs: number, tickMs: number): number =>
+  timeoutMs + Math.ceil(Math.min(timeoutMs / 4, tickMs));
 
 export interface RenewedSession {
   readonly lease: LeaseHandle;
   readonly timeoutMs: number;
-  readonly isOpen: boolean;
+  readonly isOver: boolean;
+  /** Its requests or replies wait for the scheduler. */
   readonly isHeld: boolean;
   readonly heardAtMs: number;
-  renewedAtMs: number;
-  confirmedAtMs: number;
-  renewing: boolean;
-  answerUnreadPing(): void;
+  /** A renewal is confirmed, so withheld replies may be due. */
+  renewed(): void;
   ended(): void;
   close(): void;
 }
 
-/**
- * Renews sessions through the log. Every frame from a client counts, including reads and pings. A
- * frame renews the session at once if the last renewal is a quarter of the timeout old. Otherwise
- * the renewal waits until that quarter is over. So a busy session costs at most four renewals per
- * timeout. An idle session lives at least its timeout after its last frame, and at most a quarter
- * and one sweep longer: it may expire late, but never early.
- *
- * While the scheduler holds a connection's requests back, its pings are not read. The session is
- * then renewed as if they were, but only while bytes keep arriving. A connection that still has
- * requests to serve is closed after two thirds of the timeout without any. So the last renewal is
- * within one timeout of the last sign of life, and no reply follows the session's expiry.
- *
- * A connection is closed if its renewals are unconfirmed for two thirds of the timeout. After a
- * silence of that length, a ping, read or sync that comes first waits for its renewal.
- */
+/** Renews one session. All times are this member's monotonic ones. */
+export class Renewer implements RenewalWaiter {
+  readonly #renewals: Renewals;
+  readonly #session: RenewedSession;
+  readonly #coverMs: number;
+  #sentAtMs: number;
+  /** When the last confirmed renewal was sent. The lease's TTL began no earlier. */
+  #confirmedAtMs: number;
+  /** When the first attempt at the renewal in flight was sent. Undefined if none is in flight. */
+  #waitsSinceMs: number | undefined;
+  /** Another renewal must follow the one in flight. */
+  #isDue = false;
+  #hasFailed = false;
+
+  /** `submittedMs` is when the command that opened or attached the session was submitted. */
+  constructor(renewals: Renewals, session: RenewedSession, ttlMs: number, submittedMs: number) {
+    this.#renewals = renewals;
+    this.#session = session;
+    this.#coverMs = (ttlMs - session.timeoutMs) * COVERED_PART;
+    this.#confirmedAtMs = this.#sentAtMs = submittedMs;
+  }
+
+  /** Whether a request that was sent by `askedMs` may be answered now. */
+  covers(askedMs: number): boolean {
+    const { timeoutMs, heardAtMs } = this.#session;
+    const nowMs = this.#nowMs;
+    // A silent client's replies need no new renewal, or a dead holder's pipeline would keep its lock.
+    const reliedOnMs = Math.min(nowMs - timeoutMs * (1 - CLIENT_PATIENCE), heardAtMs);
+    return Math.max(askedMs, reliedOnMs, nowMs - timeoutMs) <= this.#confirmedAtMs + this.#coverMs;
+  }
+
+  /** The client may have given a sign of life. */
+  touch(): void {
+    if (this.#session.heardAtMs - this.#sentAtMs < this.#coverMs / 2) return;
+    if (this.#waitsSinceMs === undefined) this.#renew();
+    else this.#isDue = true;
+  }
+
+  /** A reply is withheld. Only pings can wait for the next batch of renewals. */
+  demand(isUrgent: boolean): void {
+    this.touch();
+    if (isUrgent) this.#renewals.replica.hurryRenewals?.();
+  }
+
+  /** Call it when the scheduler holds the connection back. Its pings may then stay unread. */
+  follow(): void {
+    this.#renewals.follow(this);
+  }
+
+  /**
+   * Called by `Renewals`. False once there is nothing to check.
+   *
+   * The log can stall while the leader is still reachable, and the session may end as soon as it
+   * advances. Closing the connection warns a client that has no timer of its own.
+   */
+  check(nowMs: number): boolean {
+    const session = this.#session;
+    if (session.isOver) return false;
+    const { timeoutMs, isHeld } = session;
+    const isStuck = nowMs - (this.#waitsSinceMs ?? nowMs) > timeoutMs * RENEWAL_PATIENCE;
+    if (isStuck && nowMs - this.#confirmedAtMs > timeoutMs * CLIENT_PATIENCE) session.close();
+    else if (this.#hasFailed) this.#renew();
+    else if (isHeld) this.touch();
+    return isHeld || this.#waitsSinceMs !== undefined;
+  }
+
+  renewed(alive: boolean): void {
+    const session = this.#session;
+    this.#waitsSinceMs = undefined;
+    if (!alive) {
+      session.ended();
+      return;
+    }
+    this.#confirmedAtMs = this.#sentAtMs;
+    if (this.#isDue) this.#renew();
+    session.renewed();
+  }
+
+  /** Renewing twice is harmless, so the next check repeats it. */
+  failed(): void {
+    this.#hasFailed = true;
+  }
+
+  get #nowMs(): number {
+    return this.#renewals.clock.monotonicMs();
+  }
+
+  #renew(): void {
+    this.#isDue = this.#hasFailed = false;
+    this.#sentAtMs = this.#nowMs;
+    this.#waitsSinceMs ??= this.#sentAtMs;
+    this.follow();
+    this.#renewals.replica.renew(this.#session.lease, this);
+  }
+}
+
+/** Checks the sessions that are held back or have a renewal in flight, with one timer for all. */
 export class Renewals {
-  readonly #replica: Replica;
-  readonly #clock: Clock;
+  readonly replica: Replica;
+  readonly clock: Clock;
   readonly #sweepMs: number;
-  readonly #touched = new Set<RenewedSession>();
+  readonly #followed = new Set<Renewer>();
   #timer: Timer | undefined;
 
   constructor(replica: Replica, clock: Clock, sweepMs: number) {
-    this.#replica = replica;
-    this.#clock = clock;
+    this.replica = replica;
+    this.clock = clock;
     this.#sweepMs = sweepMs;
   }
 
-  touch(session: RenewedSession): void {
-    const nowMs = this.#clock.monotonicMs();
-    if (this.#isSilent(session, nowMs)) session.close();
-    else if (!session.renewing && this.#isDue(session, nowMs)) this.#renew(session);
-    else this.follow(session);
-  }
-
-  /** Renews the session when that is next due, and for as long as it is held back. */
-  follow(session: RenewedSession): void {
-    this.#touched.add(session);
-    this.#timer ??= this.#clock.setTimer(this.#sweepMs, () => this.#sweep());
-  }
-
-  forget(session: RenewedSession): void {
-    this.#touched.delete(session);
+  follow(renewer: Renewer): void {
+    this.#followed.add(renewer);
+    this.#timer ??= this.clock.setTimer(this.#sweepMs, () => this.#sweep());
   }
 
   stop(): void {
     this.#timer?.cancel();
-    this.#touched.clear();
-  }
-
-  /** Whether a renewal sent at `askedAtMs` is too old to rely on, even if it was applied. */
-  isUncertain(askedAtMs: number, timeoutMs: number, nowMs = this.#clock.monotonicMs()): boolean {
-    return nowMs - askedAtMs > (timeoutMs * 2) / 3;
-  }
-
-  mayHaveExpired({ confirmedAtMs, timeoutMs }: RenewedSession, nowMs?: number): boolean {
-    return this.isUncertain(confirmedAtMs, timeoutMs, nowMs);
-  }
-
-  /**
-   * Whether the client was silent for so long that its session's expiry may be in the log already.
-   * Any reply would tell a holder that wakes from a pause that it still has its lock.
-   */
-  hasLapsed(session: RenewedSession, nowMs?: number): boolean {
-    const { renewing, renewedAtMs, confirmedAtMs } = session;
-    return !renewing && renewedAtMs === confirmedAtMs && this.mayHaveExpired(session, nowMs);
-  }
-
-  /**
-   * Renews a session that has lapsed. The renewal passes through the log, so it also serves as a
-   * read index. It does not count as unconfirmed meanwhile, because nothing is answered.
-   */
-  confirm(session: RenewedSession, waiter: Pending): void {
-    const sentAtMs = this.#clock.monotonicMs();
-    session.renewing = true;
-    this.#replica.renew(session.lease, {
-      renewed(alive: boolean): void {
-        session.renewing = false;
-        session.renewedAtMs = session.confirmedAtMs = sentAtMs;
-        if (alive) waiter.reached();
-        else session.close();
-      },
-      failed: (error) => waiter.failed(error),
-    });
-  }
-
-  #isSilent({ heardAtMs, timeoutMs }: RenewedSession, nowMs?: number): boolean {
-    return this.isUncertain(heardAtMs, timeoutMs, nowMs);
-  }
-
-  #isDue(session: RenewedSession, nowMs = this.#clock.monotonicMs()): boolean {
-    return nowMs - session.renewedAtMs >= session.timeoutMs / 4;
-  }
-
-  /**
-   * Whether the session's renewals have been unconfirmed for too long. The log can stall while the
-   * leader is still reachable. Closing the connection then warns the client before its session
-   * expires, which would happen as soon as the log advances. Without a leader, the session may
-   * already have expired.
-   */
-  isInDoubt(session: RenewedSession): boolean {
-    if (session.renewedAtMs === session.confirmedAtMs && this.#replica.inContact) return false;
-    return this.mayHaveExpired(session);
+    this.#followed.clear();
   }
 
   #sweep(): void {
+    const nowMs = this.clock.monotonicMs();
+    for (const renewer of this.#followed) if (!renewer.check(nowMs)) this.#followed.delete(renewer);
     this.#timer = undefined;
-    for (const session of [...this.#touched]) {
-      const { isHeld } = session;
-      if (this.isInDoubt(session) || (isHeld && this.#isSilent(session))) {
-        session.close();
-        continue;
-      }
-      if (isHeld && !this.mayHaveExpired(session)) session.answerUnreadPing();
-      if (session.renewing || !this.#isDue(session)) continue;
-      if (!isHeld) this.#touched.delete(session);
-      this.#renew(session);
-    }
-    if (this.#touched.size === 0) return;
-    this.#timer = this.#clock.setTimer(this.#sweepMs, () => this.#sweep());
-  }
-
-  #renew(session: RenewedSession): void {
-    session.renewing = true;
-    session.renewedAtMs = this.#clock.monotonicMs();
-    this.#replica.renew(session.lease, new Renewal(this, session));
-  }
-}
-
-class Renewal implements RenewalWaiter {
-  readonly #renewals: Renewals;
-  readonly #session: RenewedSession;
-  readonly #sentAtMs: number;
-
-  constructor(renewals: Renewals, session: RenewedSession) {
-    this.#renewals = renewals;
-    this.#session = session;
-    this.#sentAtMs = session.renewedAtMs;
-  }
-
-  renewed(alive: boolean): void {
-    this.#session.renewing = false;
-    this.#session.confirmedAtMs = this.#sentAtMs;
-    if (!alive) this.#session.ended();
-  }
-
-  /** Renewing twice is harmless, so a failed renewal is simply retried. */
-  failed(_error: LockstepError): void {
-    this.#session.renewing = false;
-    if (this.#session.isOpen) this.#renewals.touch(this.#session);
+    if (this.#followed.size === 0) return;
+    this.#timer = this.clock.setTimer(this.#sweepMs, () => this.#sweep());
   }
 }

@@ -60,7 +60,6 @@ export function writeReply(session: SessionContext, pending: Pending): Then | Sl
       head(frames, xid, -1, ErrorCode.Unimplemented).end();
       return 'finish';
     case 'ping':
-      if (!session.readOnly && server.renewals.mayHaveExpired(session)) return 'close';
       head(frames, xid, server.zxid, ErrorCode.Ok).end();
       return 'go-on';
     case 'read':

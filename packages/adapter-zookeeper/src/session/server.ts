@@ -201,7 +201,6 @@ export class Server implements EventSink {
     else this.slicer.run(drop, () => {});
     this.awaitedLogins.closed(session);
     this.#abandoned.add(session.client, session.lease, session.epoch);
-    this.renewals.forget(session);
     this.backlogs.forget(session.output);
   }
 

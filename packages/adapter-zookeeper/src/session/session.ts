@@ -9,9 +9,8 @@ import { ConnectionIdentities } from '../requests/connection-identities.ts';
 import { type AclAuthor, type Identity, permits } from '../state/acl.ts';
 import type { Ensemble } from '../state/cluster-config.ts';
 import { ZOOKEEPER_PROTOCOL } from '../state/events.ts';
-import { ErrorCode } from '../wire/errors.ts';
 import type { FrameWriter } from '../wire/jute.ts';
-import { Permission, Xid } from '../wire/opcodes.ts';
+import { Permission } from '../wire/opcodes.ts';
 import type { Wire } from '../wire/wire.ts';
 import { Access } from './access.ts';
 import { Dispatcher } from './dispatcher.ts';
@@ -19,6 +18,7 @@ import { Handshake } from './handshake.ts';
 import { Input } from './input.ts';
 import { Logins } from './logins.ts';
 import { Output } from './output.ts';
+import { Renewer } from './renewals.ts';
 import { type Pending, RequestQueue } from './request-queue.ts';
 import type { Server } from './server.ts';
 
@@ -47,10 +47,8 @@ export class Session implements Watcher, AclAuthor {
   sessionId = 0n;
   lease: LeaseHandle = 0;
   timeoutMs = 0;
-  /** Monotonic send times of the last renewal and of the last confirmed renewal. */
-  renewedAtMs = 0;
-  confirmedAtMs = 0;
-  renewing = false;
+  /** Undefined if the session is read-only. */
+  renewer: Renewer | undefined;
   /** Serves only local reads, because it was opened without a majority. */
   readOnly = false;
   readonly statistics = new ConnectionStatistics();
@@ -65,8 +63,6 @@ export class Session implements Watcher, AclAuthor {
   readonly #handshake: Handshake;
   readonly #input: Input;
   readonly #dispatcher: Dispatcher;
-  /** When `answerUnreadPing` last saw the number of sent frames change. */
-  #lastSent = { count: 0, atMs: 0 };
   hasHungUp = false;
   #linger: Timer | undefined;
 
@@ -140,6 +136,11 @@ export class Session implements Watcher, AclAuthor {
     return this.#input.paused ? this.server.settings.clock.monotonicMs() : this.#input.heardAtMs;
   }
 
+  /** It owns ephemeral nodes, so it may hold a lock or wait for one. */
+  get hasNodes(): boolean {
+    return (this.server.state.lease(this.lease)?.keyCount ?? 0) > 0;
+  }
+
   get isRenewed(): boolean {
     return this.isOpen && !this.readOnly;
   }
@@ -162,7 +163,7 @@ export class Session implements Watcher, AclAuthor {
     // A slow client's pings are not read, so its progress on replies renews the session instead.
     if (this.output.isBehind && this.isRenewed) {
       this.#input.hear();
-      this.server.renewals.touch(this);
+      this.renewer?.touch();
     }
     this.#dispatcher.postPump();
   }
@@ -196,14 +197,15 @@ export class Session implements Watcher, AclAuthor {
   }
 
   finishIfAnswered(): void {
-    if (this.phase === 'closing' && this.queue.isEmpty && !this.output.isInReply) this.finish();
+    if (this.phase !== 'closing' || !this.queue.isEmpty) return;
+    if (!this.output.isInReply && !this.output.awaitsRenewal) this.finish();
   }
 
   /** Sends the queued frames, then closes. Further input is discarded. */
   finish(): void {
     if (this.isOver) return;
     this.output.events.writeAll();
-    this.output.flush();
+    this.output.flush(undefined);
     this.#stop('finished');
     this.wire.end();
     this.wire.resume();
@@ -266,13 +268,13 @@ export class Session implements Watcher, AclAuthor {
     this.#handshake.begin(frame);
   }
 
-  opened({ handle, epoch, id, ttlMs }: Lease, submittedMs: number): void {
+  opened({ handle, epoch, id, ttlMs }: Lease, timeoutMs: number, submittedMs: number): void {
     this.phase = 'open';
     this.lease = handle;
     this.sessionId = id;
-    this.timeoutMs = ttlMs;
+    this.timeoutMs = timeoutMs;
     this.command = { lease: handle, epoch };
-    this.confirmedAtMs = this.renewedAtMs = submittedMs;
+    this.renewer = new Renewer(this.server.renewals, this, ttlMs, submittedMs);
     this.#input.hear();
     this.server.register(this);
     this.#beginRequests();
@@ -296,24 +298,6 @@ export class Session implements Watcher, AclAuthor {
 
   settle(pending: Pending, result: unknown): void {
     this.#dispatcher.settle(pending, result);
-  }
-
-  /**
-   * A client's ping waits behind the requests that are held back, so this sends its reply in
-   * advance. kazoo gives up first: under a third of its timeout after a ping.
-   */
-  answerUnreadPing(): void {
-    const atMs = this.server.settings.clock.monotonicMs();
-    const { sent: count } = this.statistics;
-    if (count !== this.#lastSent.count) this.#lastSent = { count, atMs };
-    // While kazoo logs in, it fails on any other reply. Such a client can wait longer.
-    const isPastLogin = this.statistics.lastType !== undefined;
-    const isSilent = atMs - this.#lastSent.atMs >= this.timeoutMs / (isPastLogin ? 12 : 3);
-    if (!isSilent || this.output.isInReply || this.server.outage.isOn) return;
-    this.frames.begin().int(Xid.Ping).long(-1).int(ErrorCode.Ok).end();
-    this.countSent();
-    if (isPastLogin) this.output.flush();
-    else this.output.sendSoon();
   }
 
   /** The protocol has no error for this, so only the member can report it. */
@@ -341,6 +325,12 @@ export class Session implements Watcher, AclAuthor {
 
   /** The session expired or was closed. After closeSession, the connection awaits its reply. */
   ended(): void {
-    if (this.phase !== 'closing') this.close();
+    if (this.isOpen || (this.phase === 'closing' && this.queue.isEmpty)) this.close();
+  }
+
+  renewed(): void {
+    if (this.isOver) return;
+    this.output.renewed();
+    this.finishIfAnswered();
   }
 }

@@ -60,6 +60,11 @@ export class Renewals {
     return true;
   }
 
+  /** The gathered renewals leave as soon as no group is in flight. */
+  hurry(): void {
+    if (this.#gathered.length > 0) this.#startedMs = Number.NEGATIVE_INFINITY;
+  }
+
   take(nowMs: number): RenewalGroup | undefined {
     if (this.#group === undefined) {
       if (this.#gathered.length === 0 || !this.#isDue(nowMs)) return undefined;

@@ -55,14 +55,27 @@ export const ADAPTERS: readonly Mutant[] = [
     killedBy: ['LeaseNeverEarly'],
     edits: [
       {
-        file: 'packages/adapter-zookeeper/src/session/dispatcher.ts',
-        find: 'renewals.hasLapsed(session, arrivedMs)',
-        replace: 'false',
+        file: 'packages/adapter-zookeeper/src/session/output.ts',
+        find: 'return askedMs === undefined || renewer.covers(askedMs) || renewer.covers(this.#owedMs());',
+        replace:
+          'return this.#pings > 0 || askedMs === undefined || renewer.covers(this.#owedMs());',
+      },
+    ],
+  },
+  {
+    name: 'session-without-margin',
+    title: "a ZooKeeper session's lease has no margin for the requests that follow a renewal",
+    killedBy: ['LeaseNeverEarly'],
+    edits: [
+      {
+        file: 'packages/adapter-zookeeper/src/session/renewals.ts',
+        find: '(ttlMs - session.timeoutMs) * COVERED_PART',
+        replace: 'session.timeoutMs / 4',
       },
       {
-        file: 'packages/adapter-zookeeper/src/session/replies.ts',
-        find: '!session.readOnly &&',
-        replace: '!session.readOnly && !server.renewals.hasLapsed(session) &&',
+        file: 'packages/adapter-zookeeper/src/session/renewals.ts',
+        find: 'timeoutMs + Math.ceil(Math.min(timeoutMs / 4, tickMs))',
+        replace: 'timeoutMs',
       },
     ],
   },

@@ -150,8 +150,8 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/adapter-zookeeper/src/session/renewals.ts',
-        find: 'return this.isUncertain(heardAtMs, timeoutMs, nowMs);',
-        replace: 'return false;',
+        find: 'if (this.#session.heardAtMs - this.#sentAtMs < this.#coverMs / 2) return;',
+        replace: 'if (this.#nowMs - this.#sentAtMs < this.#coverMs / 2) return;',
       },
     ],
   },

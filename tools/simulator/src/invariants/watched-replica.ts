@@ -65,6 +65,9 @@ export class WatchedReplica implements Replica {
   hurry(): void {
     this.#replica.hurry?.();
   }
+  hurryRenewals(): void {
+    this.#replica.hurryRenewals?.();
+  }
   attend(): void {
     if (!this.#watch.isAlwaysIdle) this.#replica.attend?.();
   }

@@ -130,10 +130,6 @@ export function readFrame(payload: Buffer): Frame {
   return { xid, zxid, error, body: payload.subarray(16) };
 }
 
-/** A member sends unrequested ping replies, without a zxid, to a client that it holds back. */
-export const isReassurance = ({ xid, zxid }: Frame | Reply): boolean =>
-  xid === PING_XID && Number(zxid) === -1;
-
 export interface Reply {
   readonly kind: 'reply';
   readonly xid: number;

@@ -4,7 +4,6 @@ import {
   type Body,
   connectFrame,
   FrameSplitter,
-  isReassurance,
   type Reply,
   readConnectAnswer,
   readMessage,
@@ -102,7 +101,7 @@ export class ZooKeeperConnection implements ClientEnd {
     }
     const message = readMessage(payload);
     if (message.kind === 'event') this.#listener.event(message.type, message.path, message.zxid);
-    else if (!isReassurance(message)) this.#reply(message);
+    else this.#reply(message);
   }
 
   #reply(reply: Reply): void {

@@ -12,6 +12,7 @@ interface LockNode {
   readonly czxid: number;
   /** The node had the lowest number when the client last listed the children. */
   held: boolean;
+  readonly owner: bigint | undefined;
 }
 
 /**
@@ -40,6 +41,10 @@ export class ZooKeeperLockClient extends ZooKeeperSession {
     if (draw < 50) this.#guarded(lockNode);
     else if (draw < 75) this.#leave(lockNode);
     else this.#pause();
+  }
+
+  protected override get hasNode(): boolean {
+    return this.#lockNode !== undefined && this.#lockNode.owner === this.session?.id;
   }
 
   protected override told(_type: number, path: string): void {
@@ -74,7 +79,7 @@ export class ZooKeeperLockClient extends ZooKeeperSession {
       if (reply.error === ErrorCode.Ok) {
         const path = reply.body.string() ?? '';
         const { czxid } = readStat(reply.body);
-        this.#lockNode = { lock, path, czxid, held: false };
+        this.#lockNode = { lock, path, czxid, held: false, owner: this.session?.id };
         this.#before = undefined;
       }
       done();

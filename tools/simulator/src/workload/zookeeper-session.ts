@@ -1,7 +1,6 @@
 import { ErrorCode, OpCode, Xid } from '@lockstep/adapter-zookeeper';
 import { LeaseKind } from '@lockstep/model';
 import type { MemberAdapters } from '../adapters/member-adapters.ts';
-import { CLOCK_RATE_MAX, CLOCK_RATE_MIN } from '../clock.ts';
 import type { Invocation, Witness } from '../invariants/real-time.ts';
 import { TreeView, type WatchKind } from '../invariants/tree-views.ts';
 import { ProtocolClient, type ProtocolContext } from './protocol-client.ts';
@@ -37,7 +36,7 @@ export abstract class ZooKeeperSession extends ProtocolClient {
   #sessions = 0;
   #pinging = false;
   #adapters: MemberAdapters | undefined;
-  /** The send time of the last answered ping. */
+  /** The send time of the last answered renewal. */
   #heardUs = 0;
   /** Until this time the client is paused and sends nothing. */
   protected pausedUntilUs = 0;
@@ -57,6 +56,10 @@ export abstract class ZooKeeperSession extends ProtocolClient {
   protected abstract use(connection: ZooKeeperConnection, view: TreeView): void;
   /** A watch fired. */
   protected told(_type: number, _path: string): void {}
+  /** Whether the client knows that this session owns an ephemeral node. */
+  protected get hasNode(): boolean {
+    return false;
+  }
   /** The session is over: its ephemeral nodes are gone. */
   protected expired(): void {}
 
@@ -181,35 +184,27 @@ export abstract class ZooKeeperSession extends ProtocolClient {
     const { session, connection } = this;
     if (session === undefined || connection?.isOpen !== true) return;
     const sentUs = this.context.world.nowUs;
-    const { id, timeoutMs } = session;
+    const { id } = session;
     connection.ask(
       OpCode.Ping,
       () => {},
       (reply) => {
         if (reply === undefined || this.session?.id !== id) return;
         session.view.reply(reply.zxid);
-        this.#promised(id, timeoutMs, sentUs);
+        this.#promised(session, sentUs);
       },
       Xid.Ping,
     );
   }
 
-  /**
-   * Records how long an answered ping guarantees the session. A member answers before the renewal
-   * commits, unless the last confirmed renewal is older than two thirds of the timeout. The rest of
-   * the timeout is guaranteed, less clock drift and one sweep, however long the client was silent.
-   */
-  #promised(id: bigint, timeoutMs: number, sentUs: number): void {
-    const { oracle } = this.context;
+  /** An answered renewal promises the whole timeout from the moment when it was sent. */
+  #promised({ id, timeoutMs }: Credentials, sentUs: number): void {
     const since = this.#heardUs;
     this.#heardUs = sentUs;
-    // A suspended machine underestimates the age of its last confirmed renewal. That renewal may be
-    // almost a timeout older than the previous ping.
+    // A suspended machine's clock stands still, which is outside the bounds on clock rates.
     const awakeSinceUs = this.#adapters?.node.clock.awakeSinceUs ?? 0;
     if (awakeSinceUs > 0 && awakeSinceUs > since - timeoutMs * 1000) return;
-    const leastMs = timeoutMs - ((timeoutMs * 2) / 3) * (CLOCK_RATE_MAX / CLOCK_RATE_MIN);
-    const certainMs = Math.max(0, leastMs - 200);
-    oracle.tokens.renewed(LeaseKind.ZooKeeper, id, certainMs, sentUs);
+    this.context.oracle.tokens.renewed(LeaseKind.ZooKeeper, id, timeoutMs, sentUs);
   }
 
   /** Sends one request. Calls `then` with any reply, even an error, or `gone` if none comes. */
@@ -224,11 +219,13 @@ export abstract class ZooKeeperSession extends ProtocolClient {
       gone();
       return;
     }
+    const sentUs = this.context.world.nowUs;
     connection.ask(type, body, (reply) => {
       if (reply === undefined) {
         gone();
         return;
       }
+      if (this.hasNode && reply.error !== ErrorCode.SessionExpired) this.#promised(session, sentUs);
       if (reply.zxid > 0) session.view.reply(reply.zxid);
       if (reply.error === ErrorCode.SessionExpired && this.session === session) {
         this.sessionOver();
