@@ -9,15 +9,15 @@
 //
 //   0.0 s  A renewal is sent, and confirmed soon after. The session lasts until 12 s.
 //   0.5 s  A read is answered at once.
-//   1.0 s  So is this one. Half of the cover is used, so the next renewal is sent. It lasts until 13 s.
-//   4.3 s  The client has been idle, and pings. The reply waits for a renewal that lasts until 16.3 s.
+//   1.0 s  So is this one. Half of the cover is used, so a renewal is sent. It lasts until 13 s.
+//   4.3 s  The idle client pings. The reply waits for a renewal, which lasts until 16.3 s.
 //
 // Clients rely on a session for two thirds of its timeout after any reply. So a reply that is late,
 // as after a stall, is also withheld if the session could end before that.
 import type { Clock, LeaseHandle, Timer } from '@lockstep/model';
 import type { RenewalWaiter, Replica } from '@lockstep/replica';
 
-/** Renewals cover only this part of the margin, because clocks may be 10% slow here and fast at the leader. */
+/** A renewal covers only this part of the margin, because each member's clock may be off by 10%. */
 const COVERED_PART = 0.8;
 /** The part of the timeout after which clients give up on a silent server. */
 const CLIENT_PATIENCE = 2 / 3;
@@ -67,7 +67,7 @@ export class Renewer implements RenewalWaiter {
   covers(askedMs: number): boolean {
     const { timeoutMs, heardAtMs } = this.#session;
     const nowMs = this.#nowMs;
-    // A silent client's replies need no new renewal, or a dead holder's pipeline would keep its lock.
+    // A silent client needs no new renewal, or a dead holder's pipeline would keep its lock.
     const reliedOnMs = Math.min(nowMs - timeoutMs * (1 - CLIENT_PATIENCE), heardAtMs);
     return Math.max(askedMs, reliedOnMs, nowMs - timeoutMs) <= this.#confirmedAtMs + this.#coverMs;
   }

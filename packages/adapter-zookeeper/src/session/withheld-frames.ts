@@ -21,7 +21,7 @@ export class WithheldFrames {
     return this.#batches.every(({ askedMs }) => renewer.covers(askedMs));
   }
 
-  /** Removes the batches up to the first one that is not covered. Without a renewer, removes all. */
+  /** Removes the batches before the first that is not covered. Without a renewer, removes all. */
   takeCovered(renewer: Renewer | undefined): Uint8Array[] {
     const first = this.#batches.findIndex(({ askedMs }) => renewer?.covers(askedMs) === false);
     const taken = this.#batches.splice(0, first < 0 ? this.#batches.length : first);

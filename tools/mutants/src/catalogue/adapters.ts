@@ -56,9 +56,8 @@ export const ADAPTERS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/adapter-zookeeper/src/session/output.ts',
-        find: 'return askedMs === undefined || renewer.covers(askedMs) || renewer.covers(this.#owedMs());',
-        replace:
-          'return this.#pings > 0 || askedMs === undefined || renewer.covers(this.#owedMs());',
+        find: 'return askedMs === undefined ||',
+        replace: 'return this.#pings > 0 || askedMs === undefined ||',
       },
     ],
   },
