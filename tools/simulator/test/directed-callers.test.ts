@@ -1,5 +1,5 @@
 // Moments that random faults seldom hit, staged step by step on a simulated cluster.
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { Caller, SESSION_MS } from '../src/callers/caller.ts';
 import { RECIPES } from '../src/callers/recipes.ts';
 import { Stage } from '../src/callers/stage.ts';
@@ -7,13 +7,13 @@ import type { Task } from '../src/callers/task.ts';
 import { leaderOf } from '../src/faults/leader.ts';
 import type { SimNode } from '../src/node.ts';
 import { SCENARIOS } from '../src/scenarios.ts';
-import { RedisConnection, type RespValue } from '../src/workload/redis-connection.ts';
+import { RedisConnection, RespError, type RespValue } from '../src/workload/redis-connection.ts';
 import { World } from '../src/world.ts';
 
 /** Three members without faults. */
-function started() {
+function started(more = {}) {
   const world = new World(1);
-  const settings = { ...SCENARIOS.stranded.settings(world), members: 3, electionMs: 1000 };
+  const settings = { ...SCENARIOS.stranded.settings(world), members: 3, electionMs: 1000, ...more };
   const stage = new Stage(world, settings, []);
   const wait = (ms: number): void => {
     world.run(world.nowUs + ms * 1000);
@@ -88,4 +88,110 @@ it('gives a live worker the job that is pushed while the leader is dead and stil
   ask(follower, 'LPUSH jobs one');
   wait(5000);
   expect(worker.reply).toEqual(['jobs', 'one']);
+});
+
+describe('a Redis pipeline', () => {
+  function connected(more = {}) {
+    const all = started({ logEntriesMax: 100_000, ...more });
+    const { stage, wait, ask, leader, follower } = all;
+    const { connection } = ask(follower, 'PING');
+    connection.closesIfUnknown = false;
+    const replies: unknown[] = [];
+    const reply = (value: RespValue | undefined) =>
+      replies.push(value instanceof RespError ? value.text.split(' ')[0] : value);
+    const send = (...lines: string[]) =>
+      connection.pipeline(lines.map((line) => ({ words: line.split(' '), reply })));
+    const read = (line: string) => {
+      const request = ask(leader, line);
+      wait(500);
+      return request.reply;
+    };
+    const others = stage.nodes.filter((node) => node !== follower);
+    const outage = (ms: number) => {
+      for (const node of others) node.pause(ms * 1000);
+    };
+    // The scheduler lets only a few commands of an unmeasured kind into the log during a fault.
+    for (let round = 0; round < 20; round++) send('SET warm 1 NX', 'DECR warm', 'RPUSH warms 1');
+    wait(1000);
+    replies.length = 0;
+    return { ...all, connection, replies, send, read, outage };
+  }
+  const SENTINEL = { addresses: { 'redis-sentinel': '127.0.0.1:26379' } };
+
+  it('keeps its large write when its member loses its lease', () => {
+    const { wait, follower, replies, send, read } = connected();
+    follower.pause(4_500_000);
+    wait(3500);
+    send(`SET payload ${'x'.repeat(1_200_000)}`, 'RPUSH jobs 1');
+    wait(5000);
+    expect(replies).toEqual(['OK', 1]);
+    expect(read('EXISTS payload jobs')).toBe(2);
+  });
+
+  it.each([
+    ['is applied whole', ['SET stock 10 NX', 'DECR stock'], '9'],
+    ['takes no lock with its last command', ['DECR other', 'SET stock me NX'], null],
+  ])('%s after its member has closed the connection', (_, lines, stock) => {
+    const { wait, connection, send, read, outage } = connected(SENTINEL);
+    outage(6000);
+    wait(2500);
+    send(...lines);
+    wait(8000);
+    expect(connection.isOpen).toBe(false);
+    expect(read('GET stock')).toBe(stock);
+  });
+
+  it('waits as long as its newest command may', () => {
+    const { wait, replies, send, outage } = connected();
+    outage(9000);
+    wait(50);
+    send('SET stock 10 NX');
+    wait(6000);
+    send('DECR stock');
+    wait(7000);
+    expect(replies).toEqual(['OK', 9]);
+  });
+
+  it('fails after the request timeout, and its client can retry on the connection', () => {
+    const { wait, replies, send, outage } = connected();
+    outage(12_000);
+    wait(3000);
+    send('SET stock 10 NX', 'DECR stock');
+    wait(7200);
+    expect(replies).toEqual(['CLUSTERDOWN', 'CLUSTERDOWN']);
+    send('SET stock 10 NX', 'DECR stock');
+    wait(7000);
+    expect(replies.slice(2)).toEqual(['OK', 9]);
+  });
+
+  it('fails whole after twice the request timeout, if its client goes on sending', () => {
+    const { wait, connection, replies, send, read, outage } = connected();
+    outage(18_000);
+    wait(3000);
+    for (const ms of [5000, 5000, 4200]) {
+      send('RPUSH jobs 1');
+      wait(ms);
+    }
+    expect(replies).toEqual(['CLUSTERDOWN', 'CLUSTERDOWN', 'CLUSTERDOWN']);
+    expect(connection.isOpen).toBe(false);
+    wait(6000);
+    expect(read('EXISTS jobs')).toBe(0);
+  });
+
+  it('loses its end if that waits in a frozen member while its beginning times out', () => {
+    const { stage, wait, leader, follower, connection, send, read } = connected();
+    stage.wires.silently(() => leader.crash(true));
+    const other = stage.nodes.find((node) => node !== leader && node !== follower)!;
+    other.pause(12_000_000);
+    wait(3000);
+    send('SET stock 10 NX');
+    wait(100);
+    follower.pause(8_000_000);
+    follower.life.readsClientsFromUs = follower.life.pausedUntilUs + 10_000;
+    send('DECR stock');
+    leader.start();
+    wait(15_000);
+    expect(connection.isOpen).toBe(false);
+    expect(read('EXISTS stock')).toBe(0);
+  });
 });

@@ -66,6 +66,7 @@ export interface CallOwner {
   readonly hasClientClosed: boolean;
   readonly isReading: boolean;
   readonly outlivesIncarnation: boolean;
+  readonly lastSentMs: number;
   appliedLate(call: LoggedCall, outcome: CommandOutcome): void;
   skipped(call: LoggedCall): void;
   applied(call: LoggedCall, outcome: CommandOutcome): void;
@@ -87,6 +88,7 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
   arrival: Caller['arrival'];
   /** When it was first submitted, if it may block or open a lease. */
   submittedMs = 0;
+  isFollowed = false;
 
   constructor(
     owner: CallOwner,
@@ -128,6 +130,11 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
     return this.owner;
   }
 
+  /** Later commands do not rely on a wait that has ended without the cluster. */
+  get lastSentMs(): number | undefined {
+    return this.reply === undefined ? this.owner.lastSentMs : undefined;
+  }
+
   get outlivesIncarnation(): boolean {
     return this.owner.outlivesIncarnation;
   }
@@ -140,7 +147,7 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
     return this.spec.takesNothing;
   }
 
-  /** If the member closes, each command gets its own error, as on an open connection. */
+  /** If the member closes, the client still wants its commands, so none is dropped for another. */
   get pipeline(): object | undefined {
     return this.owner.hasClientClosed ? this.owner : undefined;
   }

@@ -13,6 +13,7 @@ import type { Request, RequestParser } from '../wire/codec.ts';
 import {
   bridgedBecause,
   LOGIN_LATER,
+  NO_LEADER,
   OVER_BUDGET,
   outOfMemory,
   replyOf,
@@ -28,6 +29,7 @@ import { Call, type CallOwner, LoggedCall, NO_COMMAND, ReadBatch, ReadCall } fro
 import { kindOf, kindOfTransaction } from './command-kind.ts';
 import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
+import { isLoss, Pipeline } from './pipeline.ts';
 import type { Preconditions } from './preconditions.ts';
 import type { ReadTimes } from './read-queue.ts';
 import { ReadQueue, type ReadQueueOwner } from './read-queue.ts';
@@ -78,6 +80,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
   /** MONITOR has shown the waiting request. */
   #isShown = false;
   readonly #reads: ReadQueue;
+  readonly #pipeline: Pipeline;
   readonly #session: Session;
   readonly #core: RedisServer;
   readonly #parser: RequestParser;
@@ -97,6 +100,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     this.#preconditions = parts.preconditions;
     this.#lease = parts.lease;
     this.#reads = new ReadQueue(this, session.flow);
+    this.#pipeline = new Pipeline(session, parts.parser);
   }
 
   /** The blocking command, if it went through the log. */
@@ -122,12 +126,18 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     return this.#session.outlivesIncarnation;
   }
 
+  /** Only a timeout redirects a Cluster client, so its later requests must not postpone that. */
+  get lastSentMs(): number {
+    return this.#session.mode === 'cluster' ? Number.NEGATIVE_INFINITY : this.#session.activeMs;
+  }
+
   get isReading(): boolean {
     return !this.#session.closed && this.#replies.isRead;
   }
 
   answerWait(call: LoggedCall | undefined, reply: Reply): void {
     this.wait = undefined;
+    if (reply === NO_LEADER) this.#pipeline.refused();
     // The scheduler would hold the connection's next requests too.
     if (call === undefined) this.endWith(reply, 0);
     else this.settle(call, reply);
@@ -155,7 +165,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
 
   /** False if the request has to wait. It is then offered again. */
   start(request: Request): boolean {
-    if (!this.#start(request)) return false;
+    if (!this.#pipeline.admitsNext() || !this.#start(request)) return false;
+    if (this.#preconditions.failure !== undefined) this.#pipeline.refused();
     this.#preconditions.started();
     this.#isShown = false;
     if (this.wait?.state === 'held') this.wait = undefined;
@@ -326,6 +337,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     const identity = base.tracked ? this.#tracking.identity : session.identity;
     const sender = mayRunScript(spec) ? withAdminRight(session, identity) : identity;
     const command = encodeCommand(session, sender, this.#core.encoder, readOnly, spec, request);
+    if (!readOnly) this.#pipeline.wrote(call);
     this.#enter(call, command, this.#isLarge(call) ? kindOf(spec, request) : undefined);
     return call;
   }
@@ -347,6 +359,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     const { flow } = this.#session;
     if (largeKind === undefined) call.sequence = flow.submit(command, call);
     else this.#core.largeCommands.add({ flow, call, kind: largeKind });
+    // A refusal is reported later, and no request may start before that.
+    if (largeKind === undefined && call.sequence === 0) this.blocking = call;
   }
 
   #exec(spec: SessionCommand, size: number): boolean {
@@ -391,6 +405,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     const { client, commands, steps } = run;
     const args = { client, watched, posted, commands, turns: steps };
     const command = encodeTransaction(this.#core.encoder, session.principal, args);
+    this.#pipeline.wrote(call);
     this.#enter(call, command, this.#isLarge(call) ? kindOfTransaction(transaction) : undefined);
   }
 
@@ -447,6 +462,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
   applied(call: LoggedCall, outcome: CommandOutcome): void {
     const session = this.#session;
     this.#logged--;
+    this.#pipeline.ended(call);
     this.#core.audits.applied(call.sequence, session);
     this.#auth.ranCommand();
     if (call.spec.watches) this.#watching--;
@@ -543,8 +559,12 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
       if (this.blocking === call && reply !== undefined) this.blocking = this.wait = undefined;
       // A command that was never sent may be sent again, so the hang-up is its only answer.
       if (reply === undefined && call instanceof LoggedCall) call.sequence = 0;
-      if (reply !== undefined && !session.closed && call.reply === undefined)
-        this.#replies.complete(call, reply);
+      this.#pipeline.ended(call);
+      if (reply === undefined || session.closed || call.reply !== undefined) continue;
+      this.#replies.complete(call, reply);
+      // Without its WATCH, a transaction would run unguarded.
+      if (isLoss(failure.code) && (call instanceof LoggedCall || call.spec.watches))
+        this.#pipeline.lost(call);
     }
     if (reply === undefined) session.destroy();
     session.proceed();

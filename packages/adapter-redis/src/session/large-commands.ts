@@ -100,6 +100,13 @@ export class LargeCommands {
   #submitPart(large: LargeCommand, offset: number, length: number): void {
     const startMs = this.#clock.monotonicMs();
     large.flow.submit(encodePart(large.call.command!, offset, length), {
+      // A part has no effect of its own, so only the last one is judged by its client's state.
+      caller: {
+        isGone: false,
+        get outlivesIncarnation(): boolean {
+          return large.call.outlivesIncarnation && !large.call.isGone;
+        },
+      },
       applied: (outcome) => {
         if (this.#current !== large) return;
         this.#size.committed(this.#clock.monotonicMs() - startMs);

@@ -181,6 +181,10 @@ export class Session implements ClientSession, Consumer {
     return this.#input.mayRun(kind, bytes);
   }
 
+  get hasUnstarted(): boolean {
+    return this.#input.hasUnstarted;
+  }
+
   get hasSentAll(): boolean {
     return this.#input.hasSentAll;
   }
@@ -207,7 +211,7 @@ export class Session implements ClientSession, Consumer {
   /** The socket is gone. As in Redis, the requests that were read from it still run. */
   disconnected(): void {
     if (this.closed || this.#linger !== undefined) return;
-    if (!this.#isSendingParts && (!this.#input.hasUnstarted || this.#replies.ending)) {
+    if (!this.isSendingParts && (!this.#input.hasUnstarted || this.#replies.ending)) {
       this.close();
       return;
     }
@@ -217,7 +221,7 @@ export class Session implements ClientSession, Consumer {
     this.drained();
   }
 
-  get #isSendingParts(): boolean {
+  get isSendingParts(): boolean {
     return this.#core.largeCommands.has(this.flow);
   }
 
@@ -225,7 +229,7 @@ export class Session implements ClientSession, Consumer {
     const { requests } = this.flow.client;
     this.#linger = this.server.clock.setTimer(LINGER_MS, () => {
       const isServed =
-        this.flow.client.requests > requests || this.flow.isThrottled || this.#isSendingParts;
+        this.flow.client.requests > requests || this.flow.isThrottled || this.isSendingParts;
       if (isServed && this.server.replica.inContact) this.#closeIfStuck();
       else {
         if (this.#input.hasUnstarted) countLate('withdrawn');

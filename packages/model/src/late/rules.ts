@@ -25,7 +25,10 @@ export type CallerState =
   | 'waiting'
   /** It may have given up and retried, or it may still want its answer. */
   | 'doubted'
-  /** It has gone. Its request is late, but has only waited behind others in a healthy member. */
+  /**
+   * It has gone, and its request is late. But that has only waited behind others in a healthy
+   * member, or later commands rely on it.
+   */
   | 'departed'
   /** It has gone, and a freeze, an outage or a slow commit has delayed its request. */
   | 'departed-in-fault';
@@ -46,6 +49,8 @@ export interface CallerSigns {
   readonly mayHaveLeftUnseen: boolean;
   /** The origin has been frozen, cut off or slow to commit since the request arrived. */
   readonly hasMetFault: boolean;
+  /** Its client has not closed, and has sent a later write that would be applied without it. */
+  readonly wouldLeaveHole: boolean;
 }
 
 export function callerState(signs: CallerSigns): CallerState {
@@ -53,7 +58,7 @@ export function callerState(signs: CallerSigns): CallerState {
   if (!isGone) return signs.mayHaveLeftUnseen ? 'doubted' : 'waiting';
   if (ageMs <= EXIT_MS) return 'waiting';
   if (ageMs <= LATE_MS || isReading) return 'doubted';
-  return signs.hasMetFault ? 'departed-in-fault' : 'departed';
+  return signs.hasMetFault && !signs.wouldLeaveHole ? 'departed-in-fault' : 'departed';
 }
 
 export const hasDeparted = (state: CallerState): boolean =>
@@ -81,14 +86,14 @@ export type Effect =
  * so a program can send its result and its release, and exit. Old log entries replay by this
  * table: a change needs a feature level.
  *
- * An undone command can take others with it. If a client has closed its connection, its commands
- * apply *without a hole*: once one is lost, so are all later ones. Otherwise `SET n 10 NX`,
- * `DECR n` could leave -1, and nobody would get an error. Two losses are no hole:
+ * A connection's commands apply *without a hole*. Otherwise `SET n 10 NX`, `DECR n` could leave -1.
  *
- * - The member has closed a Redis connection. Its callers count as gone, but each has got an error,
- *   and they may be unrelated tasks that share the connection.
- * - A plain overwrite gives way to a newer one of the same value. The result is the same as if both
- *   had been applied in order. A later command that builds on that value is undone, and is a hole.
+ * - If the client has closed, an undone command takes all later ones with it. The exception is a
+ *   plain overwrite that gives way to a newer one of the same value: the result is the same as if
+ *   both had been applied in order. A later command that builds on that value is undone.
+ * - Otherwise the later commands are applied, because they may be unrelated tasks that share the
+ *   connection. So a command that others follow is undone only if it has lost to a newer hold or
+ *   value, and never for what it takes. It then counts as applied before the newer one.
  */
 const VERDICTS: Record<CallerState, Record<Effect, 'apply' | 'undo'>> = {
   waiting: { endsHold: 'apply', replacesValue: 'apply', takes: 'apply' },

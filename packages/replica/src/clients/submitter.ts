@@ -48,6 +48,10 @@ export interface Caller {
   readonly countsWait?: boolean | undefined;
   /** Shared by commands that are submitted in the order in which their client has sent them. */
   readonly connection?: object | undefined;
+  /** When its `connection` last sent a request. If set, that one's commands time out together. */
+  readonly lastSentMs?: number | undefined;
+  /** Its connection has submitted another write before this command was answered. */
+  readonly isFollowed?: boolean | undefined;
   /** Its command needs nothing that ends with the member's incarnation, so the next can send it. */
   readonly outlivesIncarnation?: boolean | undefined;
   /** Shared by one connection's commands, which apply without a hole once it has closed. */

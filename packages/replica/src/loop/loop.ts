@@ -230,7 +230,7 @@ export class Loop implements LoopControl {
     // While a member applies a backlog, requests only wait behind other requests.
     const sinceMs = Math.max(deadlineMs - requestTimeoutMs, this.#behindMs);
     if (nowMs - sinceMs > LATE_MS) parts.arrivals.disrupted(nowMs);
-    parts.forwarder.tick(nowMs, electionMs);
+    parts.forwarder.tick(nowMs, electionMs, requestTimeoutMs);
     parts.renewals.tick(nowMs, electionMs);
     parts.reader.tick(nowMs);
   }

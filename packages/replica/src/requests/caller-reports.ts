@@ -19,6 +19,10 @@ export interface Circumstances {
 const closedPipelineOf = (caller: Caller | undefined): object | undefined =>
   caller?.isGone ? caller.pipeline : undefined;
 
+/** Whether a later write would still be applied if this caller's command were dropped. */
+export const wouldLeaveHole = (caller: Caller): boolean =>
+  caller.isFollowed === true && closedPipelineOf(caller) === undefined;
+
 /** Watches the callers of this member's pending commands, and says what the leader must hear. */
 export class CallerReports {
   /** Whether a waiting caller's command was late when the callers were last checked. */
@@ -125,6 +129,7 @@ export class CallerReports {
           this.#predatesIncarnation(arrival) ||
           (caller.timesOutSilently === true && ageMs >= silentAgeMs),
         hasMetFault: arrival.earliestMs <= disruptedMs,
+        wouldLeaveHole: wouldLeaveHole(caller),
       });
       if (closed !== undefined && !pipelines.has(closed)) {
         if (this.#broken.has(closed)) pipelines.set(closed, BROKEN);

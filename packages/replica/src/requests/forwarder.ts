@@ -14,8 +14,9 @@ import { type Arrival, countLate, NONE, RUN_SPAN_MS, withItem } from '@lockstep/
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { leavesHole } from '@lockstep/state-machine/internal';
 import type { CommandWaiter } from '../contract.ts';
-import { CallerReports } from './caller-reports.ts';
+import { CallerReports, wouldLeaveHole } from './caller-reports.ts';
 import { type PendingCommand, PendingCommands } from './pending-commands.ts';
+import { Timeouts } from './timeouts.ts';
 
 /** The leader to which this member's commands are sent. */
 interface Target {
@@ -47,6 +48,7 @@ const areApart = (a: Arrival, b: Arrival): boolean =>
 export class Forwarder {
   readonly pending = new PendingCommands();
   readonly reports = new CallerReports(this.pending);
+  readonly #timeouts = new Timeouts(this.pending);
   readonly #member: MemberId;
   readonly #bytesMax: number;
   #incarnation: Incarnation;
@@ -55,8 +57,6 @@ export class Forwarder {
   #next: Sequence = 1;
   /** Sequences from here on are deferred: they are sent only with other commands. */
   #firstDeferred: Sequence = 1;
-  /** Sequences below this have timed out. Deadlines grow with the sequence. */
-  #expired: Sequence = 1;
   #bytesSent = 0;
   #progressMs = 0;
   /** The target said that it does not lead. Wait for a new leader or the progress timeout. */
@@ -76,10 +76,7 @@ export class Forwarder {
 
   /** When the next command times out, as of the last tick. */
   get firstDeadlineMs(): number {
-    const { pending } = this;
-    return (
-      pending.get(Math.max(this.#expired, pending.first))?.deadlineMs ?? Number.POSITIVE_INFINITY
-    );
+    return this.#timeouts.firstDeadlineMs;
   }
 
   /** Why a command is not taken; undefined when there is room. */
@@ -184,8 +181,8 @@ export class Forwarder {
     const caller = command.caller!;
     const followsHole = this.reports.followsHole(caller);
     const isJudged = withdrawal === 'none' || (withdrawal === 'takers' && caller.takesNothing);
-    const isWithdrawn =
-      !isJudged && !caller.isReading && command.arrival.earliestMs <= lateBeforeMs;
+    const isSpared = isJudged || caller.isReading || wouldLeaveHole(caller);
+    const isWithdrawn = !isSpared && command.arrival.earliestMs <= lateBeforeMs;
     // A command that has timed out leaves a hole too.
     if (!isWithdrawn && !followsHole && command.command.length > 0) return;
     probe('command of a departed caller withdrawn');
@@ -267,23 +264,13 @@ export class Forwarder {
   }
 
   /** Fails the commands that have timed out, and resends after `stuckMs` without progress. */
-  tick(nowMs: number, stuckMs: number): void {
+  tick(nowMs: number, stuckMs: number, timeoutMs: number): void {
     const { pending } = this;
-    if (this.#expired < pending.first) this.#expired = pending.first;
-    for (;;) {
-      const command = pending.get(this.#expired);
-      if (command === undefined) break;
-      if (command.deadlineMs === Number.POSITIVE_INFINITY) {
-        // A hello or clean-up has no deadline, and must not keep later commands from timing out.
-        this.#expired++;
-        continue;
-      }
-      if (command.deadlineMs > nowMs) break;
+    for (const command of this.#timeouts.take(nowMs, timeoutMs)) {
       // Subtract the dropped body, or it would shrink the window permanently.
-      if (this.#expired < this.#next) {
+      if (command.sequence < this.#next) {
         this.#bytesSent = Math.max(0, this.#bytesSent - command.command.length);
       }
-      this.#expired++;
       const { waiter, isSent } = command;
       pending.empty(command);
       command.waiter = undefined;
@@ -341,7 +328,7 @@ export class Forwarder {
   #reset(): PendingCommand[] {
     this.#next = 1;
     this.#firstDeferred = 1;
-    this.#expired = 1;
+    this.#timeouts.restart();
     this.#bytesSent = 0;
     this.reports.forgetReport();
     return this.pending.reset();

@@ -1,0 +1,90 @@
+// As in Redis, a connection can lose the end of what it has sent, but nothing in the middle.
+//
+// Suppose that a producer sends `SET payload …` and `RPUSH jobs 1`, and the cluster has no quorum.
+// If the `SET` failed and the `RPUSH` were applied, a job would lack its payload. So:
+//
+// - The commands that are already submitted time out together, by the replica's timeouts.ts.
+// - No request starts that the client may have sent before it got that error. The connection ends
+//   instead. A client that has sent everything at once and waits keeps its connection.
+// - A command that others follow is not undone just because it takes a lock. The model's
+//   late/rules.ts has that rule.
+import { type ErrorCode, probe } from '@lockstep/model';
+import { ARRIVAL_RESOLUTION_MS, SINCE } from '@lockstep/model/internal';
+import type { ClientSession } from '../local/client-session.ts';
+import type { RequestParser } from '../wire/codec.ts';
+import type { Call, LoggedCall } from './call.ts';
+
+/** The failures that say nothing about the command, so the next one might succeed. */
+const LOSSES: ReadonlySet<ErrorCode> = new Set([
+  'NO_LEADER',
+  'UNKNOWN_OUTCOME',
+  'NOT_READY',
+  'OVERLOADED',
+]);
+
+export const isLoss = (code: ErrorCode): boolean => LOSSES.has(code);
+
+interface Connection
+  extends Pick<ClientSession, 'server' | 'flow' | 'activeMs' | 'end' | 'destroy'> {
+  readonly hasUnstarted: boolean;
+  readonly isSendingParts: boolean;
+}
+
+export class Pipeline {
+  readonly #connection: Connection;
+  readonly #parser: RequestParser;
+  /** The newest write, until it has an outcome. */
+  #lastWrite: LoggedCall | undefined;
+  /** When a request was lost, until one starts that has arrived since. */
+  #lostMs: number | undefined;
+
+  constructor(connection: Connection, parser: RequestParser) {
+    this.#connection = connection;
+    this.#parser = parser;
+  }
+
+  /** False if the next request must not start. The connection then ends. */
+  admitsNext(): boolean {
+    if (this.#lostMs === undefined) return true;
+    // After a freeze, it may have waited in the socket while the earlier one timed out.
+    const arrival = this.#connection.flow.client.input.before(this.#parser.buffered);
+    if (arrival !== undefined && arrival.earliestMs + ARRIVAL_RESOLUTION_MS < this.#lostMs) {
+      this.#end();
+      return false;
+    }
+    this.#lostMs = undefined;
+    return true;
+  }
+
+  wrote(call: LoggedCall): void {
+    const last = this.#lastWrite;
+    this.#lastWrite = call;
+    if (last === undefined || last.reply !== undefined) return;
+    // Older levels can protect newer values only by dropping the command.
+    last.isFollowed = this.#connection.server.replica.state.featureLevel >= SINCE.closedPipelines;
+  }
+
+  ended(call: Call): void {
+    if (call === this.#lastWrite) this.#lastWrite = undefined;
+  }
+
+  /** The cluster has failed a request before it started. */
+  refused(): void {
+    this.#lostMs = this.#connection.server.clock.monotonicMs();
+  }
+
+  /** The cluster has failed a command. Call this once the command has its error reply. */
+  lost(call: Call): void {
+    const connection = this.#connection;
+    this.refused();
+    // A client that has gone on sending may have further requests in the network.
+    const hasSentMore = connection.hasUnstarted || connection.activeMs > call.startedMs;
+    if (connection.isSendingParts) connection.destroy();
+    else if (hasSentMore) this.#end();
+  }
+
+  #end(): void {
+    probe('connection ends after a lost command');
+    this.#connection.end();
+  }
+}
