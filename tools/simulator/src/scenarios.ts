@@ -435,6 +435,23 @@ const TABLE = {
       ...['pipelines cut', 'pipelines cut in a failover'],
     ],
   },
+  'open-pipeline': {
+    weight: 4,
+    ...callers((stream) => ({
+      ...DEFAULT_TIMEOUTS,
+      ...(stream.chance(0.4) && { addresses: { 'redis-sentinel': '127.0.0.1:26379' } }),
+      isStrict: stream.chance(0.15),
+      programs: ['prefix'],
+      kinds: stream.chance(0.7)
+        ? [stream.pick(['freeze', 'freeze the others', 'cut', 'mute'] as const)]
+        : drawKinds(stream),
+    })),
+    reaches: [
+      'whole pipelines',
+      'pipelines without their end',
+      'connection ends after a lost command',
+    ],
+  },
   'repeated-pipeline': {
     weight: 1,
     ...callers((stream) => ({

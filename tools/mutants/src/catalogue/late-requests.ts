@@ -42,8 +42,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
-        find: '!caller.isReading && command.arrival.earliestMs <= lateBeforeMs',
-        replace: 'true',
+        find: '!isSpared && command.arrival.earliestMs <= lateBeforeMs',
+        replace: '!isJudged',
       },
     ],
   },
@@ -617,6 +617,50 @@ export const LATE_REQUESTS: readonly Mutant[] = [
         file: `${MACHINE}/transaction/late/overwrites.ts`,
         find: 'overwrites.every(isListed)',
         replace: 'true',
+      },
+    ],
+  },
+  {
+    name: 'followed-taker-undone',
+    title: 'a command that takes a lock is undone, and the ones after it are applied',
+    scenario: 'open-pipeline',
+    killedBy: ['PipelinePrefix'],
+    edits: [
+      { file: `packages/model/src/late/rules.ts`, find: ' && !signs.wouldLeaveHole', replace: '' },
+    ],
+  },
+  {
+    name: 'followed-command-withdrawn',
+    title: 'the strict rule withdraws a command, and the ones after it are applied',
+    scenario: 'open-pipeline',
+    killedBy: ['PipelinePrefix'],
+    edits: [
+      { file: `${REPLICA}/requests/forwarder.ts`, find: ' || wouldLeaveHole(caller)', replace: '' },
+    ],
+  },
+  {
+    name: 'commands-time-out-alone',
+    title: "a connection's first command times out, and the later ones are applied",
+    scenario: 'open-pipeline',
+    killedBy: ['PipelinePrefix'],
+    edits: [
+      {
+        file: `${REPLICA}/requests/timeouts.ts`,
+        find: 'waiter === undefined ||',
+        replace: 'true ||',
+      },
+    ],
+  },
+  {
+    name: 'pipeline-outlives-loss',
+    title: 'the requests behind a lost command start',
+    scenario: 'open-pipeline',
+    killedBy: ['PipelinePrefix'],
+    edits: [
+      {
+        file: `${REDIS}/pipeline.ts`,
+        find: 'this.#connection.end();',
+        replace: 'this.#lostMs = undefined;',
       },
     ],
   },
