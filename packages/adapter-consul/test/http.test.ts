@@ -133,6 +133,42 @@ describe('a target in unescaped UTF-8', () => {
   });
 });
 
+describe('each response belongs to the oldest open request', () => {
+  const statusesOf = async (socket: Socket) =>
+    String(Buffer.concat(await socket.toArray())).match(/HTTP\/1\.1 \d+/g);
+  const PUT = 'PUT /v1/kv/a HTTP/1.1\r\nHost: a\r\n';
+
+  it('a connection that a pool has not used yet gets no 408', async () => {
+    const { raw } = await openPort({ receiveTimeoutMs: 200 });
+    const [spare, stalling] = [raw(''), raw('')];
+    await Promise.all([once(spare, 'connect'), once(stalling, 'connect')]);
+    expect(await statusesOf(raw('GET /v1/k'))).toEqual(['HTTP/1.1 408']);
+    spare.write(`${PUT}Connection: close\r\n\r\n`);
+    stalling.write('GET /v1/k');
+    expect(await statusesOf(spare)).toEqual(['HTTP/1.1 200']);
+    expect(await statusesOf(stalling)).toEqual(['HTTP/1.1 408']);
+  });
+
+  it.each([
+    ['the rest of its body', '\x01\x02'],
+    ['a request with a malformed body', `${PUT}Transfer-Encoding: chunked\r\n\r\nzz\r\n`],
+  ])('a write is answered before %s is refused', async (_, rest) => {
+    const { raw, text } = await openPort();
+    const socket = raw(`${PUT}Content-Length: 1\r\n\r\nv${rest}`);
+    expect(await statusesOf(socket)).toEqual(['HTTP/1.1 200', 'HTTP/1.1 400']);
+    expect(await text('GET kv/a?raw')).toBe('v');
+  });
+
+  it('a query before malformed input still ends with its client', async () => {
+    const { raw, queries } = await openPort();
+    const socket = raw('GET /v1/kv/a?index=1 HTTP/1.1\r\nHost: a\r\n\r\n\x01');
+    await expect.poll(queries).toBe(1);
+    socket.end('\x01');
+    expect(await statusesOf(socket)).toBeNull();
+    await expect.poll(queries).toBe(0);
+  });
+});
+
 describe('access', () => {
   it('needs the token, in any of its forms', async () => {
     const token = 'the-token-of-this-test';

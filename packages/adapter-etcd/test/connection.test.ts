@@ -361,6 +361,13 @@ describe('against clients that mean harm', () => {
     expect(socket.frames(FrameType.headers).length).toBe(2);
   });
 
+  it('waits two minutes for the first settings', async () => {
+    const socket = open();
+    expect(socket.timeout).toBe(120_000);
+    await send(socket);
+    expect(socket.timeout).toBe(0);
+  });
+
   it('pings after two hours of silence, and waits 20 seconds', async ({ onTestFinished }) => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
     onTestFinished(() => void vi.useRealTimers());

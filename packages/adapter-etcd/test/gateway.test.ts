@@ -1,5 +1,5 @@
 import { on, once } from 'node:events';
-import { request as httpRequest, type ServerResponse } from 'node:http';
+import { request as httpRequest, Server, type ServerResponse } from 'node:http';
 import { connect } from 'node:net';
 import { LockstepError } from '@lockstep/model';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -307,6 +307,27 @@ describe('what the gateway of etcd reads', () => {
     expect(String((await once(socket, 'data'))[0])).toMatch(/^HTTP\/1\.1 200 /);
     await drained;
     silent.destroy();
+  });
+
+  it('answers a write before it refuses the malformed input that follows', async () => {
+    const socket = connect(server.handle.port, '127.0.0.1');
+    socket.write(
+      'POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 14\r\n\r\n{"key":"YQ=="}\x01',
+    );
+    const received = String(Buffer.concat(await socket.toArray()));
+    expect(received.match(/HTTP\/1\.1 \d+/g)).toEqual(['HTTP/1.1 200', 'HTTP/1.1 400']);
+  });
+
+  it('waits five minutes for headers, and then closes without a response', async () => {
+    const emit = vi.spyOn(Server.prototype, 'emit');
+    await request('/version', '', 'GET');
+    const http = emit.mock.contexts[emit.mock.calls.findIndex(([name]) => name === 'request')];
+    expect((http as Server).headersTimeout).toBe(300_000);
+    // Node.js measures this time on a clock that a test cannot move.
+    (http as Server).headersTimeout = 1;
+    const socket = connect(server.handle.port, '127.0.0.1');
+    socket.write('GET /version HTTP/1.1\r\nHo');
+    expect(await socket.toArray()).toEqual([]);
   });
 
   it('keeps the deadline of Grpc-Timeout', async () => {

@@ -51,13 +51,6 @@ describe('HTTP/1 on the same port', () => {
     expect((await get('/health', 'POST'))[0]).toBe(405);
   });
 
-  it('cuts off a request whose headers have no end', async () => {
-    const socket = connect(server.handle.port, '127.0.0.1');
-    const answer = closed(socket);
-    socket.write('GET /health HTTP/1.1\r\nHost: x\r\n');
-    expect(await answer).toMatch(/^HTTP\/1\.1 4\d\d /);
-  });
-
   it("shows what etcd's dashboards and alerts read", async () => {
     await server.call(KV.put, { key: b('a') });
     await server.call(KV.put, { key: b('b') });

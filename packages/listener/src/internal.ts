@@ -12,6 +12,7 @@ export {
   observeLimitRefusals,
 } from './limit-refusals.ts';
 export { connectionStarterOf } from './node-internals.ts';
-export { holdBody, holdRequest, httpBytesOf } from './open-requests.ts';
+export { holdBody, holdRequest, httpBytesOf, openResponsesOf } from './open-requests.ts';
+export { refuseInTurn } from './refuse-in-turn.ts';
 export { createSlicer, paced, settled } from './slicer.ts';
 export { limitBodyStall } from './slow-body.ts';

@@ -36,6 +36,11 @@ export function holdBody(request: IncomingMessage, bytes: number): void {
   if (held !== undefined) held.bytes += bytes;
 }
 
+/** The responses of held requests that are not sent yet, oldest first. */
+export function openResponsesOf(socket: Socket): ServerResponse[] {
+  return Array.from(open.get(socket)?.values() ?? [], ({ response }) => response);
+}
+
 /** The memory of a connection's unanswered requests and unread responses. */
 export function httpBytesOf(socket: Socket): number {
   let bytes = socket.writableLength;

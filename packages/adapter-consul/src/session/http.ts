@@ -1,6 +1,6 @@
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
-import { clientOn, countRefusal, onDismissal } from '@lockstep/listener/internal';
+import { clientOn, countRefusal, onDismissal, refuseInTurn } from '@lockstep/listener/internal';
 import { type Clock, EMPTY_BYTES } from '@lockstep/model';
 import { type Clients, NOT_TIMED, type Replica, type RequestMeter } from '@lockstep/replica';
 import { type Call, type Permit, type Reply, textReply } from '../wire/call.ts';
@@ -122,21 +122,21 @@ export class HttpFront implements CallHost {
       if (socket.readableEnded) socket.destroy();
       return;
     }
-    const last = connection?.calls.at(-1)?.response;
-    const isIdle = last === undefined || last.writableFinished;
+    // Node.js starts this timeout at the connect, but a pool may keep a spare connection unused.
+    if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT' && socket.bytesRead === 0) return;
+    const responses = connection?.calls.map(({ response }) => response) ?? [];
     const request = requestWithRawTarget(error);
     if (connection === undefined || request === undefined) {
       const [status, text] = UNREADABLE[error.code ?? ''] ?? MALFORMED;
       const head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n`;
-      const isNext = isIdle || (last.socket !== null && !last.headersSent);
-      if (socket.writable && isNext) socket.write(`${head}Content-Type: text/plain\r\n\r\n${text}`);
-      socket.destroy();
+      refuseInTurn(socket, responses, `${head}Content-Type: text/plain\r\n\r\n${text}`);
       return;
     }
     const relay = new Relay(socket, request, connection.relay);
     connection.relay = relay;
     // The new parser knows nothing of the replies that must be sent first.
-    if (isIdle) relay.start(server);
+    const last = responses.at(-1);
+    if (last === undefined || last.writableFinished) relay.start(server);
     else last.once('finish', () => relay.start(server));
   }
 

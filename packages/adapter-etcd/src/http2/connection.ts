@@ -99,7 +99,7 @@ export class Http2Connection implements BudgetHolder {
     socket.on('end', () => connection.calls.linger(() => socket.destroy()));
     socket.on('close', () => this.#close());
     socket.on('timeout', () => socket.destroy());
-    socket.setTimeout(HTTP2_LIMITS.answerMsMax);
+    socket.setTimeout(HTTP2_LIMITS.greetingMsMax);
     onSilence(socket, () => this.#askIfAlive());
     this.#greet();
   }

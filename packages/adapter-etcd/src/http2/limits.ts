@@ -37,10 +37,9 @@ export const HTTP2_LIMITS = {
   unsentBytesMax: 256 * 1024 * 1024,
   /** Unread unary responses of all connections. The oldest are dropped first. */
   unreadBytesMax: 1024 * 1024 * 1024,
-  /**
-   * As in etcd: a ping after two hours of silence, and 20 seconds for its answer or for a client's
-   * first settings.
-   */
+  /** The time for a client's first settings, as in etcd. */
+  greetingMsMax: 120_000,
+  /** As in etcd: a ping after two hours of silence, and 20 seconds for its answer. */
   silenceMsMax: 7_200_000,
   answerMsMax: 20_000,
   /**

@@ -1,7 +1,12 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '@lockstep/listener';
-import { HTTP_HEADERS_MAX, holdRequest } from '@lockstep/listener/internal';
-import { tenantsOf } from '@lockstep/tenants';
+import {
+  HTTP_HEADERS_MAX,
+  holdRequest,
+  openResponsesOf,
+  refuseInTurn,
+} from '@lockstep/listener/internal';
 import { AggregatorRegistry } from 'prom-client';
 import type { EtcdServer } from '../local/server.ts';
 import { ALARM_NAMES, raisedAlarms } from '../state/alarms.ts';
@@ -13,6 +18,7 @@ import { answerProbe } from './probes.ts';
 export type MetricsSource = (done: (error: Error | undefined, text: string) => void) => void;
 
 const NOT_FOUND = '404 page not found\n';
+const BAD_REQUEST = 'HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n';
 
 const CORS = {
   'Access-Control-Allow-Methods': 'POST, GET, OPTIONS, PUT, DELETE',
@@ -21,7 +27,7 @@ const CORS = {
 
 /** As in etcd, idle connections stay open and the body of a stream may last for ever. */
 const LIMITS = {
-  headersTimeout: 5000,
+  headersTimeout: 300_000,
   requestTimeout: 0,
   keepAliveTimeout: 0,
   connectionsCheckingInterval: 1000,
@@ -39,7 +45,7 @@ export function createHttpServer(
 ): Server {
   const rules = new HttpRules(server.settings);
   const http = createServer(LIMITS, (request, response) => {
-    if (tenantsOf(server.replica.state).size > 0) holdRequest(request, response);
+    holdRequest(request, response);
     // The metrics port skips this check, since collectors connect by address.
     if (gateway !== undefined && !rules.knowsHost(request)) {
       return text(response, 421, UNKNOWN_HOST);
@@ -76,10 +82,10 @@ export function createHttpServer(
   // This server is handed its connections, and Node.js checks their timeouts only after
   // 'listening'.
   http.emit('listening');
-  // Answer input that is neither HTTP/2 nor HTTP/1 with 400, if possible, and close.
-  http.on('clientError', (_error, socket) => {
-    if (!socket.writable) return void socket.destroy();
-    socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n');
+  // As in etcd, malformed input gets 400, and headers that do not arrive get no response.
+  http.on('clientError', ({ code }: NodeJS.ErrnoException, socket: Socket) => {
+    const refusal = code === 'ERR_HTTP_REQUEST_TIMEOUT' ? undefined : BAD_REQUEST;
+    refuseInTurn(socket, openResponsesOf(socket), refusal);
   });
   return http;
 }
