@@ -179,6 +179,27 @@ describe('users, roles and logins', () => {
     expect(await putAfter(661_000)).toBe(BAD_TOKEN);
   });
 
+  it.each(['before', 'after'])(
+    'counts the whole TTL from a use %s an earlier renewal fails',
+    async (order) => {
+      const { clock, replica } = server;
+      const ann = await logIn('ann', 'a');
+      const use = () => outcome(KV.range, { key: b('a'), serializable: true }, ann);
+      clock.aheadMs += 240_000;
+      replica.setContact(false);
+      expect(await use()).toBe('no error');
+      if (order === 'before') expect(await use()).toBe('no error');
+      replica.failPending('NO_LEADER');
+      replica.setContact(true);
+      if (order === 'after') expect(await use()).toBe('no error');
+      await new Promise((resolve) => setImmediate(resolve));
+      replica.step();
+      clock.aheadMs += 580_000;
+      replica.tick();
+      expect(await use()).toBe('no error');
+    },
+  );
+
   it('refuses a token that is none', async () => {
     for (const token of ['', 'x', 'abc.1', `${'a'.repeat(16)}.99999999`, '.', 'Bearer x']) {
       const metadata = new Metadata();

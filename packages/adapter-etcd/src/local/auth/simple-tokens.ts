@@ -20,8 +20,10 @@ const REMEMBERED_MAX = 10_000;
 
 interface Seen {
   readonly key: ByteString;
-  /** When this member last renewed the token, by its own clock. */
+  /** When this member last submitted a renewal that has not failed, by its own clock. */
   renewedMs: number;
+  /** A later use relies on that renewal. */
+  isUsedSince: boolean;
 }
 
 /**
@@ -50,9 +52,10 @@ export class SimpleTokens implements Tokens {
   ): void {
     const secret = this.#newSecret();
     const key = keyOf(secret);
+    const submittedMs = this.#ports.clock.monotonicMs();
     const reply = new CommandReply<TokenIssued, string>(done, ({ index }) => {
       const token = `${secret}.${index}`;
-      this.#remember(token, key);
+      this.#remember(token, key, submittedMs);
       done(undefined, token);
     });
     log.submit(encodeTokenIssue(key, principal, this.#ttlMs), reply);
@@ -87,21 +90,30 @@ export class SimpleTokens implements Tokens {
       this.#seen.delete(token);
       return 'INVALID_AUTH_TOKEN';
     }
-    this.#renew(token, key, seen);
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (seen !== undefined && nowMs - seen.renewedMs < this.#renewalMs) seen.isUsedSince = true;
+    else this.#renew(token, key);
     return principal;
   }
 
   /** Renews the token for all members. */
-  #renew(token: string, key: ByteString, seen: Seen | undefined): void {
-    const now = this.#ports.clock.monotonicMs();
-    if (seen !== undefined && now - seen.renewedMs < this.#renewalMs) return;
-    this.#remember(token, key);
-    this.#replica.submit(encodeTokenRenewal(key, this.#ttlMs));
+  #renew(token: string, key: ByteString): void {
+    const seen = this.#remember(token, key, this.#ports.clock.monotonicMs());
+    const failed = (): void => {
+      seen.renewedMs = Number.NEGATIVE_INFINITY;
+      if (seen.isUsedSince) this.#ports.scheduler.post(() => this.#renew(token, key));
+    };
+    this.#replica.submit(encodeTokenRenewal(key, this.#ttlMs), {
+      applied: ({ kind }) => kind === 'void' && failed(),
+      failed,
+    });
   }
 
-  #remember(token: string, key: ByteString): void {
+  #remember(token: string, key: ByteString, renewedMs: number): Seen {
     if (this.#seen.size >= REMEMBERED_MAX) this.#seen.clear();
-    this.#seen.set(token, { key, renewedMs: this.#ports.clock.monotonicMs() });
+    const seen = { key, renewedMs, isUsedSince: false };
+    this.#seen.set(token, seen);
+    return seen;
   }
 }
 
