@@ -41,6 +41,20 @@ it('closes a connection that is idle for longer than `timeout`, and not before',
   expect(await slow.call('PING')).toBe(PONG);
 });
 
+it('counts what it sends as activity, as Redis does', async () => {
+  const { connect, active, pass } = await start();
+  const cache = await connect('HELLO 3');
+  expect(await cache.call('CLIENT', 'TRACKING', 'ON', 'BCAST', 'PREFIX', 'k')).toBe(OK);
+  expect(await active.call('CONFIG', 'SET', 'timeout', '2')).toBe(OK);
+  for (let round = 0; round < 3; round++) {
+    await pass(2);
+    await active.call('SET', 'k', 'v');
+    expect(await cache.next()).toContain('invalidate');
+  }
+  await pass(4);
+  await cache.whenClosed();
+});
+
 it('spares waiters, subscribers and SESSION holders until they are done', async () => {
   const { connect, active, pass } = await start();
   const leaked = await connect('CONFIG SET timeout 2');

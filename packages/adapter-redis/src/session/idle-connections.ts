@@ -5,12 +5,18 @@ import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { isForwarding } from '../state/forwarding.ts';
 import { idleTimeout, keepAlive } from '../state/idle-timeout.ts';
 
+interface Idleness {
+  readonly seconds: number;
+  /** What the socket had accepted at the last sweep. Redis counts a write as activity too. */
+  readonly sentBytes: number;
+}
+
 /**
  * Redis's `timeout`. It counts its own sweeps instead of the time, because a member that has
  * stalled has not yet read what its clients sent meanwhile.
  */
 export class IdleConnections {
-  readonly #idleSeconds = new WeakMap<ClientSession, number>();
+  readonly #idleness = new WeakMap<ClientSession, Idleness>();
   #sweptMs = 0;
 
   /** Called several times a second. */
@@ -21,10 +27,13 @@ export class IdleConnections {
     if (timeout === 0 || nowMs - lastMs < 1000 || isForwarding(state)) return;
     this.#sweptMs = nowMs;
     for (const session of [...sessions.values()]) {
-      let seconds = session.activeMs >= lastMs ? 0 : (this.#idleSeconds.get(session) ?? 0) + 1;
+      const before = this.#idleness.get(session);
+      const sentBytes = session.flow.client.bytesOut - session.buffers.omem;
+      const isIdle = session.activeMs < lastMs && before?.sentBytes === sentBytes;
+      let seconds = isIdle ? before.seconds + 1 : 0;
       // A wait can last until just before the next sweep.
       if (isSpared(session, state)) seconds = -1;
-      this.#idleSeconds.set(session, seconds);
+      this.#idleness.set(session, { seconds, sentBytes });
       if (seconds >= timeout) session.destroy();
     }
   }
