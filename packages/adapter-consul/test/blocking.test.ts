@@ -1,6 +1,6 @@
 import { SINCE } from '@lockstep/model/internal';
 import { encodeAdvanceRevision, encodeForceNewCluster } from '@lockstep/state-machine';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { BlockingQueries } from '../src/local/blocking-queries.ts';
 import { encodeTxn, NEVER_OUTDATED } from '../src/procedures/txn.ts';
@@ -90,6 +90,18 @@ describe('a blocking query', () => {
     expect((await refused.finally(() => clearInterval(failing))).status).toBe(500);
     clock.advance(600_000);
     expect((await long!).status).toBe(200);
+  });
+
+  it('with max_stale is answered at that age, and fails 1 ms later', async () => {
+    const { ask, clock, replica } = await openPort();
+    await ask('PUT kv/a');
+    replica.setContact(false);
+    const failing = setInterval(() => replica.failPending('NO_LEADER'), 5);
+    onTestFinished(() => clearInterval(failing));
+    clock.advance(2000);
+    expect((await ask('GET kv/a?max_stale=2s')).status).toBe(200);
+    clock.advance(1);
+    expect((await ask('GET kv/a?max_stale=2s')).status).toBe(500);
   });
 
   it("of a Go lock's holder ends early only if it is the first of its connection", async () => {
