@@ -110,7 +110,9 @@ describe('a blocking query', () => {
       ask('GET kv/a?consistent&index=1', '', { 'User-Agent': 'Go-http-client/1.1' });
     const first = watch();
     await expect.poll(queries).toBe(1);
-    clock.advance(200);
+    clock.advance(99);
+    expect(queries()).toBe(1);
+    clock.advance(8);
     expect((await first).status).toBe(404);
     const second = watch();
     await expect.poll(queries).toBe(1);

@@ -29,6 +29,22 @@ const queued = async (count: number): Promise<void> => {
 };
 
 describe('the lock service', () => {
+  it.each([
+    [2999, 'no error'],
+    [3000, '14 etcdserver: no leader'],
+  ])('after %i ms without a leader, a waiter gets: %s', async (ms, outcome) => {
+    const { key } = await lock(0xan);
+    const waiting = server.refusal(LOCK.lock, { name: b('job'), lease: 0xbn });
+    await queued(2);
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    server.replica.setContact(false);
+    vi.advanceTimersByTime(ms);
+    server.replica.setContact(true);
+    vi.useRealTimers();
+    await unlock(key);
+    expect(await waiting).toBe(outcome);
+  });
+
   it('names the key after the lease, and answers the holder again at once', async () => {
     expect((await lock(0xan)).key.toString()).toBe('job/a');
     expect((await lock(0xan)).key.toString()).toBe('job/a');

@@ -50,6 +50,16 @@ describe('session life', () => {
     expect(client.closed).toBe('destroy');
   });
 
+  test.each([
+    [1599, ['-2 ok']],
+    [1601, []],
+  ])('without a further renewal, a ping after %i ms gets %j', (ms, replies) => {
+    world.replica.renew = () => undefined;
+    world.time.advance(ms);
+    client.send(OpCode.Ping, undefined, Xid.Ping);
+    expect(summary(client.take())).toEqual(replies);
+  });
+
   test('losing the connection does not end the session', () => {
     client.create('/e', '', 1);
     client.session.close();

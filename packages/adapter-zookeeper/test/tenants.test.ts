@@ -367,6 +367,19 @@ describe('after auth enable', () => {
     expect(claiming.closed).toBeDefined();
   });
 
+  test.each([
+    [599_999, false],
+    [600_000, true],
+  ])('a ping without a login after %i ms loses the session: %s', async (ms, isLost) => {
+    const { world } = await twoTenants();
+    await setAuth(world.replica, true);
+    const client = world.connect();
+    world.time.advance(ms);
+    client.send(OpCode.Ping);
+    world.settle();
+    expect(client.closed !== undefined).toBe(isLost);
+  });
+
   test('only 1,000 new sessions wait for a login, and the oldest makes room', async () => {
     const { world, pay, as } = await twoTenants({ connectionsPerAddressMax: 0 });
     await setAuth(world.replica, true);
