@@ -6,12 +6,6 @@ import { Actor, within } from '../stage.ts';
 export const NO_NODE = -101;
 export const BAD_VERSION = -103;
 const SESSION_MS = 4000;
-/**
- * A ping is answered at once, the session renewed when its last renewal is a quarter of its timeout
- * old, and a member out of contact notices within an election timeout: what an answered ping
- * promises is less by both.
- */
-const PROMISED_MS = (SESSION_MS * 3) / 4 - 1000;
 
 /** A client with a session that outlives its connections, and moves between members. */
 export abstract class SessionActor extends Actor {
@@ -41,7 +35,7 @@ export abstract class SessionActor extends Actor {
     if (isNew) this.sessionName = `${this.name}/${++this.#sessions}`;
     const op = isNew ? 'grant' : 'renew';
     const client = `${this.sessionName}/opener`;
-    const request = { op, key: this.sessionName, ttlMs: PROMISED_MS } as const;
+    const request = { op, key: this.sessionName, ttlMs: SESSION_MS } as const;
     this.note(request, { result: true }, call, client);
     connection.lastZxid = connection.lastZxid || (this.#former?.lastZxid ?? 0n);
     this.#former = connection;
@@ -70,7 +64,7 @@ export abstract class SessionActor extends Actor {
   }
 
   async #ping(connection: ZooKeeper): Promise<void> {
-    const request = { op: 'renew', key: this.sessionName, ttlMs: PROMISED_MS } as const;
+    const request = { op: 'renew', key: this.sessionName, ttlMs: SESSION_MS } as const;
     const client = `${this.sessionName}/pings`;
     while (!connection.closed) {
       for (let waited = 0; waited < 600 && !connection.closed; waited += 50) await pass(50);

@@ -1,4 +1,5 @@
 import { CLIENT_DIFFERENCES } from './client-differences.ts';
+import { SESSION_DIFFERENCES } from './session-differences.ts';
 import type { Difference } from './verdict.ts';
 
 const REDIS = 'packages/adapter-redis/test';
@@ -33,6 +34,7 @@ const afterStall = (request: string): string =>
 
 export const DIFFERENCES: readonly Difference[] = [
   ...CLIENT_DIFFERENCES,
+  ...SESSION_DIFFERENCES,
   {
     ...LARGE_REQUEST,
     file: `${REDIS}/server.test.ts`,
