@@ -1,17 +1,16 @@
 import { Socket } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { closeWhenVanished } from '../src/internal.ts';
 
-/** Node.js 26 declares four parameters. Older versions ignore the last two, and probe for 10 s. */
+const canSpaceProbes =
+  Number.parseInt(process.versions.node, 10) > 26 || Socket.prototype.setKeepAlive.length > 2;
+
 it.each([
-  [4, 30, 10],
-  [4, 33, 33],
-  [2, 33, 10],
-])('with %i parameters, the probes after %i s last %i s', async (length, idle, lasting) => {
+  [30, 10],
+  [33, canSpaceProbes ? 33 : 10],
+])('the probes after %i s of silence last %i s', (idle, lasting) => {
   const setKeepAlive = vi.spyOn(Socket.prototype, 'setKeepAlive');
   onTestFinished(() => setKeepAlive.mockRestore());
-  Object.defineProperty(setKeepAlive, 'length', { value: length });
-  vi.resetModules();
-  const { closeWhenVanished } = await import('../src/keep-alive.ts');
   const socket = Object.defineProperty(new Socket(), 'remotePort', { value: 1 });
   closeWhenVanished(socket, () => idle * 1000);
   socket.destroy();
