@@ -3,7 +3,9 @@ import { Socket } from 'node:net';
 import { FEATURE_LEVEL, type StateMachine } from '@lockstep/state-machine';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { resolveCommand } from '../src/commands/command-table.ts';
+import { keepAliveMs } from '../src/session/idle-connections.ts';
 import { redirect } from '../src/session/redirect.ts';
+import { RedisServer } from '../src/session/server.ts';
 import { connected } from './connected.ts';
 import { openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
@@ -23,25 +25,17 @@ async function another(port: number): Promise<RawClient> {
 const blocked = (client: RawClient, count: number) =>
   until(async () => (await client.call('INFO', 'clients')).includes(`blocked_clients:${count}\r`));
 
-// This comes first, because the listener starts the timer of its checks at the first connection.
 it('probes a waiter and a SESSION holder after 30 s at most', async () => {
-  vi.useFakeTimers({ toFake: ['setTimeout'] });
-  const probes = vi.spyOn(Socket.prototype, 'setKeepAlive');
+  const accept = vi.spyOn(RedisServer.prototype, 'accept');
+  onTestFinished(() => accept.mockRestore());
   const { server, client } = await connected();
-  onTestFinished(() => {
-    probes.mockRestore();
-    vi.useRealTimers();
-  });
   const [waiter, holder] = [await another(server.port), await another(server.port)];
   await holder.call('LOCK', 'ACQUIRE', 'l', 'me', 'SESSION');
   waiter.send('BLPOP', 'jobs', '0');
   await blocked(client, 1);
   async function secondsWith(setting: string): Promise<number[]> {
     await client.call('CONFIG', 'SET', 'tcp-keepalive', setting);
-    await vi.advanceTimersByTimeAsync(10_000);
-    const { contexts, calls } = probes.mock;
-    const latest = new Map(contexts.map((socket, i) => [socket as Socket, calls[i]![1]! / 1000]));
-    return [...latest].filter(([{ localPort }]) => localPort === server.port).map(([, s]) => s);
+    return accept.mock.results.map(({ value }) => keepAliveMs(value) / 1000);
   }
   expect(await secondsWith('29')).toEqual([29, 29, 29]);
   expect(await secondsWith('31')).toEqual([31, 30, 30]);
