@@ -125,7 +125,6 @@ export const FEATURES = {
   redisSentinelReplicas: [9, 'The option `redis-sentinel-replicas`.'],
 
   redisSentinelPrimaries: [10, "Valkey's names for Sentinel's subcommands."],
-  sessionMargin: [10, 'A ZooKeeper session lasts its timeout from its last answered request.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**
