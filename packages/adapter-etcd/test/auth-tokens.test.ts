@@ -11,7 +11,7 @@ import { parseTokenOption } from '../src/local/auth/token-option.ts';
 import { WatchHub } from '../src/local/hub.ts';
 import { DEFAULT_SETTINGS, EtcdServer } from '../src/local/server.ts';
 import { routes } from '../src/services/routes.ts';
-import { AUTH, KV, WATCH } from '../src/wire/api.ts';
+import { AUTH, KV, LEASE, WATCH } from '../src/wire/api.ts';
 import type { Call, RpcError } from '../src/wire/call.ts';
 import { b, countingRandom, EtcdFixture } from './etcd-fixture.ts';
 
@@ -81,6 +81,26 @@ describe('signed tokens', () => {
     expect(await server.refusal(KV.put, { key: b('a') }, ann)).toBe(
       '3 etcdserver: revision of auth store is old',
     );
+    await server.close();
+  });
+
+  it("renew root's leases and those without keys when they are outdated, as in etcd", async () => {
+    const server = await open(`jwt,sign-method=HS256,priv-key=${files.secret}`);
+    const logIn = async (name: string) =>
+      bearing((await server.call(AUTH.authenticate, { name, password: name[0]! })).token);
+    const [root, ann] = [await logIn('root'), await logIn('ann')];
+    for (const ID of [1n, 2n]) await server.call(LEASE.grant, { ID, TTL: 600 }, ann);
+    await server.call(KV.put, { key: b('a'), lease: 1n }, ann);
+    await server.call(AUTH.userAdd, { name: 'unrelated', password: 'u' }, root);
+    const renew = (ID: bigint, token: Metadata) => {
+      const stream = server.stream(LEASE.keepAlive, token);
+      stream.send({ ID });
+      return stream.next();
+    };
+    expect(await renew(1n, root)).toMatchObject({ TTL: 600 });
+    expect(await renew(2n, ann)).toMatchObject({ TTL: 600 });
+    await expect(renew(1n, ann)).rejects.toThrow('revision of auth store is old');
+    expect(await server.refusal(KV.put, { key: b('a') }, root)).toMatch('auth store is old');
     await server.close();
   });
 

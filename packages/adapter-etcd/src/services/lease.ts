@@ -241,7 +241,7 @@ class KeepAliveStream {
 
   #renewKnown(id: bigint, answer: (TTL: number) => void, fail: (error: RpcError) => void): boolean {
     const { identity, replica } = this.#server;
-    const access = identity.accessOf(this.#call);
+    const access = identity.renewalAccessOf(this.#call);
     const refusal = refuseLeaseKeys(access, 'write', replica.state, id, UNCOUNTED);
     if (refusal !== undefined) {
       fail(rpcError(refusal));

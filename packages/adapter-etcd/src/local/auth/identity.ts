@@ -87,6 +87,21 @@ export class Identity {
     return tenantAccess(tenant, (key) => this.gate.noteRefusal(tenant, ETCD_NAMES, key));
   }
 
+  /**
+   * The caller's permissions to renew a lease. A keep-alive stream keeps its first token, which any
+   * change of a user or role outdates. As in etcd, that fails only the check of a leased key, which
+   * root is spared.
+   */
+  renewalAccessOf(call: Call): Access {
+    const access = this.accessOf(call);
+    const token = tokenOf(call);
+    if (access.any() !== 'AUTH_OLD_REVISION' || token === undefined) return access;
+    const holder = this.tokens.outdatedHolderOf?.(token);
+    if (holder === undefined) return access;
+    const current = this.#index.accessOf(holder);
+    return current.unlimited ? current : { ...access, any: current.any };
+  }
+
   /** Records who uses the connection. False if that tenant has too many connections. */
   enter({ connection }: Call, principal: Principal): boolean {
     if (connection === undefined) return true;

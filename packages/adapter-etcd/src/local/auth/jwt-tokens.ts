@@ -117,4 +117,9 @@ export class JwtTokens implements Tokens {
     if (claims.revision < authOf(state).settings.revision) return 'AUTH_OLD_REVISION';
     return userOf(state, nameOf(claims.username))?.principal ?? 'PERMISSION_DENIED';
   }
+
+  outdatedHolderOf(token: string): Principal | undefined {
+    const claims = this.#checked.get(token);
+    return claims && userOf(this.#replica.state, nameOf(claims.username))?.principal;
+  }
 }

@@ -19,4 +19,6 @@ export interface Tokens {
    */
   settle(token: string, settled: () => void): boolean;
   holderOf(token: string): Principal | EtcdErrorName;
+  /** For a token that `holderOf` refuses as outdated: the user that now has its name. */
+  outdatedHolderOf?(token: string): Principal | undefined;
 }
