@@ -93,11 +93,13 @@ def test_work_finishes_after_a_signal_handler_has_closed_the_client(client, name
 
 
 EXITING = """
-import atexit, multiprocessing.util, subprocess, sys, threading, time, lockstep
+import atexit, multiprocessing.util, signal, subprocess, sys, threading, time, lockstep
 client = lockstep.connect(sys.argv[1], timeout=60, grace=600)
 hold = client.lock(sys.argv[2], ttl=600).acquire()
 work = dict(target=time.sleep, args=[600], daemon=True)
 """
+ON_SIGTERM = "signal.signal(signal.SIGTERM, lambda *_: "
+SIGTERM = "signal.raise_signal(signal.SIGTERM)"
 
 
 @pytest.mark.parametrize(
@@ -105,14 +107,22 @@ work = dict(target=time.sleep, args=[600], daemon=True)
     [
         ("client.close()", True),
         ("atexit.register(client.close)", True),
+        ("client.close(); sys.exit()", False),
+        (f"{ON_SIGTERM}(client.close(), sys.exit())); {SIGTERM}", False),
+        (f"atexit.register(client.close); {ON_SIGTERM}sys.exit()); {SIGTERM}", False),
+        (f"{ON_SIGTERM}client.close()); {SIGTERM}", True),
+        ("del hold\nwith client: sys.exit()", False),
+        ("threading.Thread(**work, name='lockstep').start(); client.close()", False),
         ("threading.Thread(**work).start(); client.close()", False),
         ("multiprocessing.get_context('spawn').Process(**work).start(); client.close()", False),
         ("child = subprocess.Popen('cat', stdin=subprocess.PIPE); client.close()", False),
-        ("subprocess.run('true'); client.close()", True),
+        ("subprocess.run('sleep 1 &', shell=True); client.close()", False),
+        ("with client: subprocess.run('sleep 1 &', shell=True)", False),
     ],
-    ids=["close", "exit handler", "daemon thread", "child process", "subprocess", "ended child"],
 )
-def test_the_exit_releases_the_hold_unless_work_goes_on(ending, is_released, run, name, is_free):
+def test_the_exit_releases_only_a_hold_that_is_finished_with(
+    ending, is_released, run, name, is_free
+):
     assert run(EXITING + ending, name) == []
     assert is_free(name) == is_released
 

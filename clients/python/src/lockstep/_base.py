@@ -13,9 +13,9 @@ from ._connection import Connection
 from ._engine import Engines
 from ._errors import ClientClosedError, UnknownOutcomeError, UnreachableError
 from ._exit import release_before_exit
+from ._finished import others_may_run
 from ._log import log
 from ._native import Latch, Outcome
-from ._other_work import has_other_work
 from ._tenure import State, Tenure
 
 T = TypeVar("T")
@@ -108,15 +108,19 @@ class BaseClient:
         self._engines.current().submit(tenure)
         return tenure.decided
 
-    def _disown(self, caller: Caller) -> list[Tenure]:
+    def _disown(self, caller: Caller, has_raised: bool) -> list[Tenure]:
         """At the end of `with client`, the caller is done with what it has acquired.
 
+        That is not so after an exception, which may have interrupted the work.
         Returns what to release now. Other work may have the other holds, so `close` waits for them.
         """
+        if has_raised:
+            return []
         own = [each for each in self._tenures.copy() if each.caller == caller]
         acquired = [each for each in own if each.entry == "acquire"]
         for tenure in acquired:
-            tenure.is_disowned, tenure.is_abandoned = True, not has_other_work()
+            tenure.is_abandoned = bool(tenure.start and tenure.start.caller_worked_alone())
+            tenure.is_disowned = tenure.is_abandoned or others_may_run()
         return [each for each in acquired if each.token and not each.hold()]
 
     def _close(self, *callers: Caller) -> Latch | None:

@@ -16,6 +16,7 @@ from typing import Any, TypeVar, cast
 from ._arguments import Claim
 from ._base import BaseClient
 from ._callers import Caller, is_running
+from ._finished import Start
 from ._tenure import Tenure
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -62,7 +63,9 @@ class BaseLock:
     def _for_acquire(self, caller: Caller, blocking: bool, timeout: float | None) -> Tenure:
         claim = self._claim()
         claim.limit_wait(blocking, timeout)
-        return self._client._tenure(claim, caller)
+        tenure = self._client._tenure(claim, caller)
+        tenure.start = Start()
+        return tenure
 
     def _remember(self, tenure: Tenure) -> None:
         for each in self._granted.copy():

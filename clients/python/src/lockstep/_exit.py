@@ -1,14 +1,13 @@
 """Releases a closed client's holds from `acquire` before the process exits.
 
 `close` cannot wait for its caller's own hold or release it, because the caller may be a signal
-handler that has interrupted the work. At the exit, that work is over.
+handler that has interrupted the work. Only at the exit can it be known how that work has ended.
 """
 
 import atexit
 
 from ._clock import monotonic
 from ._native import can_be_answered
-from ._other_work import has_other_work
 from ._tenure import RELEASE_MAX, Tenure
 
 unreleased: set[Tenure] = set()
@@ -19,10 +18,14 @@ def release_before_exit(tenure: Tenure) -> None:
     tenure.left.listen(lambda: unreleased.discard(tenure))
 
 
+def is_finished_with(tenure: Tenure) -> bool:
+    if tenure.is_inherited or not (start := tenure.start):
+        return False
+    return start.program_has_returned() and start.caller_worked_alone()
+
+
 def release_all() -> None:
-    own = [tenure for tenure in unreleased.copy() if not tenure.is_inherited]
-    if not own or has_other_work():
-        return
+    own = [tenure for tenure in unreleased.copy() if is_finished_with(tenure)]
     deadline = monotonic() + RELEASE_MAX
     for tenure in own:
         tenure.release()

@@ -28,6 +28,10 @@ main_hubs: dict[int, Any] = {}
 client_threads: set[tuple[int, int]] = set()
 
 
+class ClientThread(threading.Thread):
+    """Runs none of the program's work."""
+
+
 def gevent() -> Any:
     """The module, if it has patched this process."""
     monkey = sys.modules.get("gevent.monkey")
@@ -73,7 +77,7 @@ def start_thread(work: Callable[[], object]) -> None:
             main_hubs[os.getpid()] = hub
         original("_thread", "start_new_thread")(run_beside_gevent, ())
     else:
-        threading.Thread(target=work, name=THREAD_NAME, daemon=True).start()
+        ClientThread(target=work, name=THREAD_NAME, daemon=True).start()
 
 
 class Latch:

@@ -24,6 +24,7 @@ from ._connection import Connection
 from ._contender import Contender
 from ._errors import ClientClosedError, LockLostError, Reason
 from ._etcd import TXN, Fields, created_at
+from ._finished import Start
 from ._lease import Lease, Leases
 from ._native import Latch, on_this_loop
 from ._report import Report
@@ -65,6 +66,8 @@ class Tenure:
         self.outer, self.since = enclosing(), monotonic()
         self.thread, self.granted_at = this_thread(), inf
         self.entry: Literal["with", "enter", "acquire"] = "acquire"
+        # Only for a hold from `acquire`.
+        self.start: Start | None = None
         self.is_disowned = False
         # Its caller has left the client, and no other work can have it. `grace` then releases it.
         self.is_abandoned = False

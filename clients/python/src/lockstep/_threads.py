@@ -265,7 +265,8 @@ class Client(BaseClient):
         """Cancels waits, asks the holders to finish, and waits for them.
 
         It does not wait if the caller is a holder or waiter, so a signal handler can call it.
-        A hold from `acquire` ends after `grace`. Its lock expires, or is released at the exit.
+        A hold from `acquire` ends after `grace`. Its lock expires, unless the program has
+        certainly finished with it at the exit.
         """
         if (ended := self._close(this_thread(), this_task())) and can_block():
             ended.wait()
@@ -280,8 +281,8 @@ class Client(BaseClient):
             raise
         return self
 
-    def __exit__(self, *_: object) -> None:
-        for tenure in self._disown(this_thread()):
+    def __exit__(self, kind: object, *_: object) -> None:
+        for tenure in self._disown(this_thread(), has_raised=kind is not None):
             end(tenure)
         self.close()
 

@@ -284,8 +284,8 @@ class Client(BaseClient):
             raise
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        for tenure in self._disown(this_task()):
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        for tenure in self._disown(this_task(), has_raised=kind is not None):
             await _end(tenure)
         await self.close()
 
