@@ -21,9 +21,15 @@ export function repositoryFiles(...patterns) {
   return files.filter((file) => file !== '' && existsSync(join(ROOT, file)));
 }
 
+/** These would crowd the users' pages out of the search results. */
+const FOR_CONTRIBUTORS = /^(docs\/(internals|decisions|architecture)|tools|test|CONTRIBUTING)\b/;
+const UNSEARCHED = '---\nsearch: false\n---\n';
+
 export function gatherPages() {
   for (const file of repositoryFiles('*.md', 'docs', ':!.changeset')) {
-    cpSync(join(ROOT, file), join(PAGES, pageOf(file)));
+    if (FOR_CONTRIBUTORS.test(file) && file.endsWith('.md'))
+      writePage(pageOf(file), UNSEARCHED + readFileSync(join(ROOT, file), 'utf8'));
+    else cpSync(join(ROOT, file), join(PAGES, pageOf(file)));
   }
   // A repository's host lists the files of a folder, and pages link to such lists.
   for (const entry of readdirSync(join(PAGES, 'docs'), { withFileTypes: true })) {
@@ -33,7 +39,7 @@ export function gatherPages() {
       .filter((file) => file.endsWith('.md'))
       .map((file) => `- [${titleOf(`${folder}/${file}`)}](${file})\n`);
     const title = entry.name.replace(/^./, (first) => first.toUpperCase());
-    writePage(`${folder}/index.md`, `---\nsearch: false\n---\n# ${title}\n\n${items.join('')}`);
+    writePage(`${folder}/index.md`, `${UNSEARCHED}# ${title}\n\n${items.join('')}`);
   }
   // Mermaid's own bundle, because bundling it again is slow.
   const mermaid = join(SITE, 'node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js');

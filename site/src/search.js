@@ -48,9 +48,9 @@ export const search = {
       prefix: (term) => term.length > 2 && !term.includes(' '),
       weights: { prefix: 0.15, fuzzy: 0.15 },
       fuzzy: (term) => (term.length > 5 && !term.includes(' ') ? 1 : false),
-      // Task pages come before the references, and those before pages for contributors.
+      // Task pages come before the references. pages.js leaves out the pages for contributors.
       boostDocument: (id, _term, section) => {
-        if (/\/(internals|decisions|tools|test)\/|CHANGELOG|CONTRIBUTING/.test(id)) return 0.25;
+        if (id.includes('CHANGELOG')) return 0.25;
         if (/\/api\/|\/packages\/(?!client|fencing)/.test(id)) return 0.35;
         // Each library's page has an "Install" section too.
         if (id.endsWith('/install.html#install')) return 2;

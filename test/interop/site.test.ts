@@ -77,6 +77,13 @@ describe.runIf(testsWith('chromium'))('the site', () => {
     expect(QUESTIONS.length - misses.length, misses.join('\n')).toBeGreaterThanOrEqual(27);
   });
 
+  it('leaves the pages for contributors out of the search', async () => {
+    const search = await openSearch(SITE);
+    const found = ['late request', 'simulator', 'write-ahead log', 'lock'].flatMap(search);
+    expect(found).toContain('docs/operations/fault-model');
+    expect(found.filter((one) => /internals|decisions|^tools|^test|CONTRIB/.test(one))).toEqual([]);
+  });
+
   it('draws diagrams', async () => {
     await visit('/docs/architecture.html');
     await page.locator('.diagram svg').getByText('durable notice').waitFor();
