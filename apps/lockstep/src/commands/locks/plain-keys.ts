@@ -37,9 +37,10 @@ export async function findPlainKeys(
     const record = await readKey(addresses, store, key);
     if (record === undefined) return [];
     const lock = `${database}:${key}`;
+    const inspect = quoted(`lockstep inspect ${operand(lock)}`);
     const advice =
       partOf !== undefined && (await isHeld(addresses, partOf, lock))
-        ? `The ${store} key '${key}' is held as the lock '${lock}': ${command('inspect', lock)}`
+        ? `The ${store} key '${key}' is held as the lock '${lock}': ${inspect}`
         : adviceFor(store, record);
     return [
       { protocol: store, key: record.key, revision: record.modRevision, advice: printable(advice) },
@@ -84,16 +85,19 @@ function adviceFor(protocol: string, record: KeyRecord): string {
   const shown = text.length > VALUE_SHOWN_MAX ? `${text.slice(0, VALUE_SHOWN_MAX)}…` : text;
   const exists = `The ${protocol} key '${key}' exists, with the value '${shown}'.`;
   if (Number(facts.children) > 0) {
-    const list = command(`get --protocol ${protocol} --prefix`, `${key}/`);
+    const children = operand(`${key}/`);
+    const list = quoted(`lockstep get --protocol ${protocol} --prefix ${children}`);
     return `${exists} If your program uses its children as a lock, list them: ${list}`;
   }
   // The revision spares a worker that has created the key again in the meantime.
-  const remove = command(`del --protocol ${protocol} --if-revision ${modRevision}`, key);
+  const remove = quoted(
+    `lockstep del --protocol ${protocol} --if-revision ${modRevision} ${operand(key)}`,
+  );
   const step = 'If your program uses this key as a lock, stop its holder and free it';
   return `${exists} ${step}: ${remove}`;
 }
 
-function command(words: string, operand: string): string {
-  const dashes = /(^| )-/.test(operand) ? '-- ' : '';
-  return `\`${suggested(`lockstep ${words} ${dashes}${shellWord(operand)}`)}\``;
-}
+const quoted = (command: string): string => `\`${suggested(command)}\``;
+
+/** A name that begins with a dash must not be read as a flag. */
+const operand = (name: string): string => (/(^| )-/.test(name) ? '-- ' : '') + shellWord(name);
