@@ -8,7 +8,7 @@ import { brotliCompressSync, constants } from 'node:zlib';
 import { Cluster } from '../../support/cluster.ts';
 import { freePort } from '../../support/ports.ts';
 import { previousBuild, RELEASES, type Release } from '../../support/previous-build.ts';
-import { until } from '../../support/until.ts';
+import { pass, until } from '../../support/until.ts';
 import { connect, readAll, writeKeys, writeLockAndUsers } from './contents.ts';
 import { readChanges, readHistory, writeEndedHolds } from './history.ts';
 
@@ -63,6 +63,8 @@ try {
     const changes = await readChanges(alone.members[0]!);
     writeFileSync(golden('changes.json'), `${JSON.stringify(changes, null, 2)}\n`);
   }
+  // The history is written in the background, so a kill would lose its newest events.
+  await pass(15_000);
   await alone.members[0]!.stop('SIGKILL');
   const args = ['-c', '--owner=0', '--group=0', '--numeric-owner', '-C', alone.directory, 'n1'];
   writeFileSync(golden('data.tar.br'), compress(execFileSync('tar', args, { maxBuffer: 2 ** 30 })));
