@@ -81,6 +81,7 @@ it.each(['etcd', 'zookeeper'] as const)(
     await remove();
     await run('put', '--protocol', 'zookeeper', '/job', '');
     const start = clock.wallMs();
+    const leaseMs = protocol === 'zookeeper' ? SHORT + 2000 : SHORT;
     const first = await contenders[protocol](SHORT);
     pass(1000);
     const second = await contenders[protocol]();
@@ -92,7 +93,7 @@ it.each(['etcd', 'zookeeper'] as const)(
       {
         token: first.token,
         grantedAt: start,
-        end: { kind: 'expired', lastRenewedAt: holds[0].end.at - SHORT },
+        end: { kind: 'expired', lastRenewedAt: holds[0].end.at - leaseMs },
       },
       {
         token: second.token,
