@@ -1,0 +1,153 @@
+package lockstep.client;
+
+import static java.util.concurrent.TimeUnit.NANOSECONDS;
+import static lockstep.client.Clock.SECOND;
+import static lockstep.client.Clock.now;
+
+import com.google.protobuf.ByteString;
+import io.etcd.jetcd.api.Compare;
+import io.etcd.jetcd.api.DeleteRangeRequest;
+import io.etcd.jetcd.api.KVGrpc;
+import io.etcd.jetcd.api.KeyValue;
+import io.etcd.jetcd.api.LeaseGrpc;
+import io.etcd.jetcd.api.LeaseTimeToLiveRequest;
+import io.etcd.jetcd.api.PutRequest;
+import io.etcd.jetcd.api.RangeRequest;
+import io.etcd.jetcd.api.RequestOp;
+import io.etcd.jetcd.api.TxnRequest;
+import io.etcd.jetcd.api.TxnResponse;
+import io.grpc.Status;
+import java.util.List;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+
+/** Builds and sends transactions, and probes a quiet member. */
+final class Requests {
+  /** A transaction's reply, with the session in which a watch can continue from it. */
+  record Answer(TxnResponse reply, Session session) {
+    long revision() {
+      return reply.getHeader().getRevision();
+    }
+
+    List<KeyValue> keys(int operation) {
+      return reply.getResponses(operation).getResponseRange().getKvsList();
+    }
+  }
+
+  /** `lockstep bootstrap` and a restore start above this. A cluster that started empty does not. */
+  private static final long RAISED_REVISION_MIN = 1L << 32;
+  private static final String WENT_BACKWARDS = "The cluster's revision has gone backwards, so its tokens repeat; "
+      + "restore its data or correct the endpoints, then connect a new client";
+
+  final Connection connection;
+  /** So many callers wait for a watch. */
+  final AtomicInteger listeners = new AtomicInteger();
+  /** Limits the transactions in flight, so that a burst does not look like a silent member. */
+  private final Semaphore turns = new Semaphore(128, true);
+  /** A linearizable request that is sent now must return at least this revision. */
+  private final AtomicLong revision = new AtomicLong();
+
+  Requests(Connection connection) {
+    this.connection = connection;
+  }
+
+  Answer run(RequestOp... operations) throws InterruptedException {
+    return txn(connection.plan(), TxnRequest.newBuilder().addAllSuccess(List.of(operations)));
+  }
+
+  Answer txn(Connection.Plan plan, TxnRequest.Builder builder) throws InterruptedException {
+    var request = builder.build();
+    long since = now();
+    // Time spent queued behind requests that the cluster answered does not count.
+    while (!turns.tryAcquire(timeLeft(plan, since), NANOSECONDS)) {
+      if (timeLeft(plan, since) <= 0) throw connection.unreachable();
+    }
+    try {
+      plan.timeout = timeLeft(plan, since);
+      return connection.call(plan, (session, limit) -> {
+        long least = revision.get();
+        return checked(new Answer(session.call(KVGrpc.getTxnMethod(), request, limit), session), least);
+      });
+    } finally {
+      turns.release();
+    }
+  }
+
+  /** Runs {@code changed} when the key may differ from the answer, perhaps more than once. */
+  Watches.Watch watch(Answer read, ByteString key, Runnable changed) {
+    var watch = read.session().watches.add(key, ByteString.EMPTY, read.revision(), events -> {
+      if (!events.isEmpty()) changed.run();
+    });
+    watch.ended.thenRun(() -> connection.threads.after(Connection.PAUSE, changed)); // The next watch may be refused too.
+    return watch;
+  }
+
+  /** Sends a linearizable request that any user may send. */
+  void probe() throws InterruptedException {
+    var request = LeaseTimeToLiveRequest.getDefaultInstance();
+    connection.call(connection.plan(), (session, limit) -> session.call(LeaseGrpc.getLeaseTimeToLiveMethod(), request, limit));
+  }
+
+  /**
+   * Finds a silent member when no request would. To a waiter or a configuration, it looks like an
+   * idle watch. And callers that are interrupted sooner than an attempt ends never see a timeout.
+   * Holders need no probe, because they renew.
+   */
+  void probeWhileQuiet() throws InterruptedException {
+    for (; !connection.isClosed; NANOSECONDS.sleep(SECOND)) {
+      if (listeners.get() == 0 && !connection.isSuspect || now() - connection.answeredAt < SECOND) continue;
+      connection.isSuspect = false;
+      try {
+        probe();
+      } catch (LockstepException failure) {
+        // A failure has ended the session's watches.
+      }
+    }
+  }
+
+  private long timeLeft(Connection.Plan plan, long since) {
+    return Math.max(since, connection.answeredAt) + plan.timeout - now();
+  }
+
+  /** Notices a cluster that has lost its data, and so issues tokens again. */
+  private Answer checked(Answer answer, long least) throws Failure {
+    revision.accumulateAndGet(answer.revision(), Math::max);
+    if (answer.revision() >= least) return answer;
+    // Counting past this client's revision proves nothing: others may have seen more.
+    revision.accumulateAndGet(RAISED_REVISION_MIN, Math::max);
+    var failure = new Failure(Status.UNKNOWN.withDescription(WENT_BACKWARDS), false);
+    connection.fail(answer.session(), failure);
+    throw failure;
+  }
+
+  static RequestOp range(RangeRequest.Builder request) {
+    return RequestOp.newBuilder().setRequestRange(request).build();
+  }
+
+  static RequestOp get(ByteString key) {
+    return range(RangeRequest.newBuilder().setKey(key));
+  }
+
+  static RequestOp put(PutRequest.Builder request) {
+    return RequestOp.newBuilder().setRequestPut(request).build();
+  }
+
+  static RequestOp delete(ByteString key, boolean returnsKey) {
+    return RequestOp.newBuilder().setRequestDeleteRange(DeleteRangeRequest.newBuilder().setKey(key).setPrevKv(returnsKey)).build();
+  }
+
+  /** Starts a transaction that compares a key's create revision, which is 0 if the key does not exist. */
+  static TxnRequest.Builder ifCreatedAt(ByteString key, long revision) {
+    return TxnRequest.newBuilder()
+        .addCompare(Compare.newBuilder().setKey(key).setTarget(Compare.CompareTarget.CREATE).setCreateRevision(revision));
+  }
+
+  /** UTF-8 has no byte 0xff, so the last byte cannot overflow. */
+  static RangeRequest.Builder prefix(String prefix) {
+    var key = ByteString.copyFromUtf8(prefix);
+    var end = key.toByteArray();
+    end[end.length - 1]++;
+    return RangeRequest.newBuilder().setKey(key).setRangeEnd(ByteString.copyFrom(end));
+  }
+}

@@ -1,0 +1,155 @@
+package lockstep.client;
+
+import static java.util.concurrent.TimeUnit.NANOSECONDS;
+
+import com.google.protobuf.Empty;
+import io.etcd.jetcd.api.AuthGrpc;
+import io.etcd.jetcd.api.AuthenticateRequest;
+import io.grpc.Attributes;
+import io.grpc.CallOptions;
+import io.grpc.ClientCall;
+import io.grpc.ClientStreamTracer;
+import io.grpc.Context;
+import io.grpc.Grpc;
+import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
+import io.grpc.MethodDescriptor;
+import io.grpc.Status;
+import io.grpc.protobuf.ProtoUtils;
+import java.net.URI;
+import java.net.URISyntaxException;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiConsumer;
+
+/**
+ * One gRPC channel to one member, with one login. Each failover makes a new session. So a dead
+ * connection that still looks open is never used again, and gRPC's back-off, which grows to minutes,
+ * never applies.
+ */
+final class Session {
+  /** A DNS name may stand for several members, and the first may be the silent one. */
+  private static final Map<String, ?> SHUFFLE_ADDRESSES =
+      Map.of("loadBalancingConfig", List.of(Map.of("pick_first", Map.of("shuffleAddressList", true))));
+  private static final MethodDescriptor<Empty, Empty> PIPELINE = MethodDescriptor
+      .newBuilder(ProtoUtils.marshaller(Empty.getDefaultInstance()), ProtoUtils.marshaller(Empty.getDefaultInstance()))
+      .setType(MethodDescriptor.MethodType.BIDI_STREAMING).setFullMethodName("lockstep.Client/Pipeline").build();
+  private static final int KEYS_PER_LEASE_FIELD = 5;
+  private static final Metadata.Key<String> TOKEN = Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER);
+  /** With this header, a member without a leader refuses requests, instead of stalling them. */
+  private static final Metadata.Key<String> HAS_LEADER = Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER);
+
+  final String address;
+  final Watches watches;
+  /** How many contenders may share a lease. It is 0 for etcd and for old releases. */
+  int keysPerLease;
+  String token;
+  private final ManagedChannel channel;
+
+  Session(Endpoint to, BiConsumer<Session, Failure> onFailure) throws Failure {
+    address = to.address();
+    watches = new Watches(this, failure -> onFailure.accept(this, failure));
+    try {
+      channel = Grpc.newChannelBuilder(new URI("dns", "", "/" + address, null).toString(), to.security())
+          .disableServiceConfigLookUp().defaultServiceConfig(SHUFFLE_ADDRESSES).directExecutor()
+          .userAgent("lockstep-client-java").maxInboundMessageSize(Integer.MAX_VALUE).build();
+    } catch (URISyntaxException | RuntimeException unusable) { // For example, a key that does not parse.
+      throw new Failure(Status.INVALID_ARGUMENT.withCause(unusable), false);
+    }
+  }
+
+  /** Reads the first reply of Lockstep's pipeline, which says whether leases can be shared. */
+  void greet(long limit) throws Failure, InterruptedException {
+    try {
+      var offer = call(PIPELINE, null, limit).getUnknownFields().getField(KEYS_PER_LEASE_FIELD).getVarintList();
+      keysPerLease = offer.isEmpty() ? 0 : offer.get(0).intValue();
+    } catch (Failure failure) {
+      if (failure.isTransient()) throw failure;
+    }
+  }
+
+  void logIn(String user, String password, long limit) throws Failure, InterruptedException {
+    var request = AuthenticateRequest.newBuilder().setName(user).setPassword(password).build();
+    try {
+      token = call(AuthGrpc.getAuthenticateMethod(), request, limit).getToken();
+    } catch (Failure failure) {
+      if (!failure.says("authentication is not enabled")) throw failure;
+    }
+  }
+
+  /** Sends the request, unless it is null, and returns the first reply. The method may be a stream. */
+  <Q, R> R call(MethodDescriptor<Q, R> method, Q request, long limit) throws Failure, InterruptedException {
+    var reply = new CompletableFuture<R>();
+    var isSent = new AtomicBoolean();
+    var options = CallOptions.DEFAULT.withDeadlineAfter(limit, NANOSECONDS).withStreamTracerFactory(noting(isSent));
+    var call = open(method, options, new ClientCall.Listener<R>() {
+      @Override
+      public void onMessage(R message) {
+        reply.complete(message);
+      }
+
+      @Override
+      public void onClose(Status status, Metadata trailers) {
+        if (reply.isDone()) return;
+        boolean isUnsent = !isSent.get() && status.getCode() == Status.Code.UNAVAILABLE;
+        var cause = status.isOk() ? Status.INTERNAL.withDescription("empty reply") : status;
+        reply.completeExceptionally(new Failure(cause, isUnsent));
+      }
+    });
+    if (request != null) call.sendMessage(request);
+    call.halfClose();
+    try {
+      return reply.get();
+    } catch (ExecutionException failed) {
+      throw (Failure) failed.getCause();
+    } catch (InterruptedException interrupt) {
+      call.cancel("interrupted", null);
+      throw interrupt;
+    }
+  }
+
+  /** The listener runs on a network thread, and must not block. */
+  <Q, R> ClientCall<Q, R> open(MethodDescriptor<Q, R> method, CallOptions options, ClientCall.Listener<R> listener) {
+    var headers = new Metadata();
+    headers.put(HAS_LEADER, "true");
+    if (token != null) headers.put(TOKEN, token);
+    // The caller may be serving a gRPC call of its own, whose end would cancel this one.
+    var callers = Context.ROOT.attach();
+    try {
+      var call = channel.newCall(method, options);
+      call.start(listener, headers);
+      call.request(Integer.MAX_VALUE);
+      return call;
+    } finally {
+      Context.ROOT.detach(callers);
+    }
+  }
+
+  /** Ends the watches. Other calls may still be answered, until their deadlines. */
+  void leave() {
+    channel.shutdown();
+    watches.close();
+  }
+
+  void close() {
+    channel.shutdownNow();
+    watches.close();
+  }
+
+  private static ClientStreamTracer.Factory noting(AtomicBoolean isSent) {
+    return new ClientStreamTracer.Factory() {
+      @Override
+      public ClientStreamTracer newClientStreamTracer(ClientStreamTracer.StreamInfo info, Metadata headers) {
+        return new ClientStreamTracer() {
+          @Override
+          public void streamCreated(Attributes transport, Metadata headers) {
+            isSent.set(true);
+          }
+        };
+      }
+    };
+  }
+}
