@@ -8,7 +8,7 @@ import { delimiter, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { buildImage } from './image.js';
 import { sbomOf } from './sbom.js';
-import { CHART, ROOT, readManifest, wheelArguments } from './workspace.js';
+import { CHART, JAVA_CLIENT, ROOT, readManifest, wheelArguments } from './workspace.js';
 
 const STEP_MS_MAX = 3_600_000;
 const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache', 'lockstep-tools');
@@ -25,10 +25,15 @@ function checkPrerequisites(base) {
   for (const program of [
     'buildah',
     'helm',
+    'go',
+    'mvn',
     'python3',
     join(TOOLS, 'kubernetes', 'bin', 'kube-apiserver'),
   ]) {
-    if (spawnSync(program, ['--help'], { timeout: STEP_MS_MAX }).status !== 0) {
+    if (
+      spawnSync(program, [program === 'go' ? 'help' : '--help'], { timeout: STEP_MS_MAX })
+        .status !== 0
+    ) {
       throw new Error(`${program} does not run; see "Make a release" in CONTRIBUTING.md`);
     }
   }
@@ -54,6 +59,17 @@ function checkIsNew(version) {
   }
 }
 
+/** @param {string} version */
+function packGoAndJava(version) {
+  const go = `lockstep-go-${version}`;
+  run('tar', '-czf', join(DRAFT, `${go}.tar.gz`), `--transform=s,^go,${go},`, '-Cclients', 'go');
+  const java = `lockstep-client-${version}`;
+  fs.rmSync(join(JAVA_CLIENT, 'target'), { recursive: true, force: true });
+  run('mvn', '-q', '-B', '-f', JAVA_CLIENT, 'package');
+  fs.copyFileSync(join(JAVA_CLIENT, 'target', `${java}.jar`), join(DRAFT, `${java}.jar`));
+  fs.copyFileSync(join(JAVA_CLIENT, 'pom.xml'), join(DRAFT, `${java}.pom`));
+}
+
 function writeChecksums() {
   const lines = fs.readdirSync(DRAFT).map((name) => `${sha256(join(DRAFT, name))}  ${name}\n`);
   fs.writeFileSync(join(DRAFT, 'SHA256SUMS'), lines.join(''));
@@ -77,6 +93,7 @@ async function release() {
   run('npm', ...pack);
   run('npm', ...pack, '--workspace=packages');
   run('python3', ...wheelArguments(DRAFT));
+  packGoAndJava(version);
   run('helm', 'package', CHART, '--destination', DRAFT);
   run('npm', 'run', 'site:build');
   run('tar', '-czf', join(DRAFT, `lockstep-manual-${version}.tar.gz`), '-C', 'site/dist', '.');

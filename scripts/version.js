@@ -1,11 +1,12 @@
 // Turns the pending changesets into the next version. `changeset version` knows only the workspaces,
-// so this script also updates the root package, the chart, the Python client, the one changelog and
-// the lock file.
+// so this script also updates the root package, the chart, the Python and Java clients, the one
+// changelog and the lock file.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   APP,
   CHART,
+  JAVA_CLIENT,
   PYTHON_CLIENT,
   ROOT,
   readManifest,
@@ -39,5 +40,9 @@ const CHART_VERSIONS = /(?<=^(?:version|appVersion): ["']?)\d[\w.+-]*/gm;
 writeFileSync(chart, readFileSync(chart, 'utf8').replace(CHART_VERSIONS, version));
 const project = join(PYTHON_CLIENT, 'pyproject.toml');
 writeFileSync(project, readFileSync(project, 'utf8').replace(/(?<=^version = ")[^"]+/m, version));
+const JAVA_VERSION = /(?<=lockstep-client<\/artifactId>\s*<version>)[^<]+/;
+for (const file of ['pom.xml', 'README.md'].map((name) => join(JAVA_CLIENT, name))) {
+  writeFileSync(file, readFileSync(file, 'utf8').replace(JAVA_VERSION, version));
+}
 runNpm(['install', '--package-lock-only']);
 console.log(`The version is ${version}. Edit CHANGELOG.md for users, commit, and tag v${version}.`);

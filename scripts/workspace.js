@@ -20,6 +20,7 @@ export const APP = join(ROOT, 'apps', 'lockstep');
 export const CONSOLE = join(ROOT, 'apps', 'console');
 export const CHART = join(ROOT, 'deploy', 'helm', 'lockstep');
 export const PYTHON_CLIENT = join(ROOT, 'clients', 'python');
+export const JAVA_CLIENT = join(ROOT, 'clients', 'java');
 
 /**
  * With these arguments, Python builds the client's wheel.

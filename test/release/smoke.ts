@@ -1,9 +1,10 @@
 // Installs each file of a release outside the clone, and uses it once.
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { buildahIn } from '../../scripts/image.js';
+import { buildMavenProject } from '../interop/clients/maven-project.ts';
 import { KubeApi } from '../interop/etcd/kube-api.ts';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster } from '../support/cluster.ts';
@@ -101,6 +102,48 @@ it('the wheel installs, and takes a lock from the server', async () => {
 with lockstep.connect("127.0.0.1:${cluster.members[0]!.ports.etcd}").lock("job") as hold:
     print(hold.token > 0)`;
   expect(await run(directory, 'venv/bin/python', '-c', program)).toBe('True\n');
+});
+
+it('the Go module builds, and takes a lock from the server', async () => {
+  const project = join(directory, 'go');
+  mkdirSync(project);
+  const program = `package main
+    import ("context"; "fmt"; "lockstep.invalid/lockstep")
+    func main() {
+      endpoints := []string{"127.0.0.1:${cluster.members[0]!.ports.etcd}"}
+      client, err := lockstep.Connect(context.Background(), lockstep.Options{Endpoints: endpoints})
+      if err != nil { panic(err) }
+      hold, err := client.Lock(context.Background(), "go")
+      fmt.Println(err == nil && hold.Token() > 0, hold.Release())
+    }`;
+  writeFileSync(join(project, 'main.go'), program);
+  await run(directory, 'tar', '-xzf', join(DRAFT, `lockstep-go-${VERSION}.tar.gz`));
+  const script = `go mod init shop
+    go mod edit -replace lockstep.invalid/lockstep=../lockstep-go-${VERSION}
+    go mod tidy
+    CGO_ENABLED=0 go run -trimpath .`;
+  expect(await run(project, 'sh', '-ec', script)).toBe('true <nil>\n');
+});
+
+it('the jar installs, and takes a lock from the server', async () => {
+  const [project, files] = [join(directory, 'java'), join(DRAFT, `lockstep-client-${VERSION}`)];
+  mkdirSync(join(project, 'src/main/java'), { recursive: true });
+  const program = `public class Main {
+    public static void main(String[] args) throws Exception {
+      var builder = lockstep.client.LockstepClient.builder();
+      try (var client = builder.endpoints("127.0.0.1:${cluster.members[0]!.ports.etcd}").connect();
+          var hold = client.lock("java")) {
+        System.out.println(hold.token() > 0);
+      }
+    }
+  }`;
+  writeFileSync(join(project, 'src/main/java/Main.java'), program);
+  const install = ['install:install-file', `-Dfile=${files}.jar`, `-DpomFile=${files}.pom`];
+  await run(project, 'mvn', '-q', '-B', ...install);
+  const dependency = `<dependency><groupId>lockstep</groupId>
+    <artifactId>lockstep-client</artifactId><version>${VERSION}</version></dependency>`;
+  const [java, ...args] = await buildMavenProject(project, dependency, 'Main');
+  expect(await run(project, java!, ...args)).toBe('true\n');
 });
 
 it("the image's command stores a key as its own user, and stops cleanly", async () => {

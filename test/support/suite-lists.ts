@@ -64,7 +64,8 @@ export const LONG_ONLY: readonly string[] = inTest(
   'interop/failover/answers',
   'interop/fencing-pages/existing-locks',
   'interop/fencing-pages/one-lock',
-  'interop/fencing-pages/with-lock-faults',
+  'interop/clients/faults',
+  'interop/clients/install',
   'interop/matrix-tenants',
   'interop/neighbours/all-noises',
   'interop/patroni',
@@ -106,9 +107,8 @@ export const LONGEST: readonly string[] = inTest(
   'system/one-holder/one-holder',
   'system/one-holder/pause',
   'system/one-holder/no-rival',
-  'interop/python/scenarios',
+  'interop/clients/scenarios',
   'interop/advice',
-  'interop/fencing-pages/with-lock',
 );
 
 /** Files and folders that `.ci/run` repeats on the newest Node.js, because it may differ there. */

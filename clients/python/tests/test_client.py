@@ -1,4 +1,4 @@
-"""What only Python has. test/interop/python has the scenarios that it shares with Node.js."""
+"""What only Python has. test/interop/clients has the scenarios that all clients share."""
 
 import asyncio
 import gc

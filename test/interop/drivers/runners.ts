@@ -64,8 +64,7 @@ export function inJava(
   compileWith = classPath,
 ): Runner {
   const sources = ['Driver', ...types].map((type) => here(`java/${type}.java`));
-  const sourcePath = `${here('java')}:${here('../../../examples/with-lock/java')}`;
-  const compile = [...javac(compileWith, '.'), '-sourcepath', sourcePath, ...sources];
+  const compile = [...javac(compileWith, '.'), '-sourcepath', here('java'), ...sources];
   const script = `${compile.map((_, i) => `"\${${i + 1}}"`).join(' ')} && shift ${compile.length}`;
   const words = [...compile, ...java(['.', ...classPath], 'Driver')];
   const command = ['sh', '-c', `${script} && exec "$@"`, 'sh', ...words];
@@ -76,6 +75,7 @@ export function inJava(
 export function copyGoModule(directory: string, name: string): void {
   for (const file of ['go.mod', 'go.sum']) {
     const text = readFileSync(here(`../${file}`), 'utf8');
-    writeFileSync(join(directory, file), text.replace(/^module .*/m, `module ${name}`));
+    const moved = text.replace(/\.\.\/\.\.\/clients\/go$/m, (path) => here(`../${path}`));
+    writeFileSync(join(directory, file), moved.replace(/^module .*/m, `module ${name}`));
   }
 }

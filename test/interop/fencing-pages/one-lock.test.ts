@@ -13,7 +13,7 @@ import { go } from './languages.ts';
 import type { Seller } from './seller.ts';
 import { guide, useShops } from './shop.ts';
 
-const CLASS_PATH = [jars('jetcd'), jars('jdbc'), '.'];
+const CLASS_PATH = [jars('lockstep-java'), jars('jdbc'), '.'];
 const PROGRAMS = {
   'fencing-python': [...pythonWithClient('psycopg'), 'sell.py'],
   'fencing-go': ['bin/sell'],
@@ -43,7 +43,7 @@ describe.runIf(isLong)('the five guides', { timeout: 900_000 }, () => {
     shops.saveExamples('with-lock/go');
     shops.saveExamples('with-lock/java');
     await go.build(shops.directory);
-    const [compiler, ...args] = [...javac(CLASS_PATH, '.'), 'Order.java', 'Sell.java'];
+    const [compiler, ...args] = [...javac(CLASS_PATH, '.'), 'Sell.java'];
     await promisify(execFile)(compiler!, args, { cwd: shops.directory });
     symlinkSync(join(ROOT, 'node_modules'), join(shops.directory, 'node_modules'));
     symlinkSync(join(ROOT, 'apps/lockstep/bin/lockstep.js'), join(shops.directory, 'lockstep'));
@@ -59,15 +59,6 @@ describe.runIf(isLong)('the five guides', { timeout: 900_000 }, () => {
     }
     return sellers;
   }
-
-  it('sell a book with the first program in Go and in Java', async ({ onTestFinished }) => {
-    const shop = await shops.open('etcd', onTestFinished);
-    for (const order of [['bin/order'], java(CLASS_PATH, 'Order')].map(shop.start)) {
-      await order.until(() => order.exitCode !== undefined);
-      expect(order.exitCode, order.output).toBe(0);
-    }
-    expect([await shop.books(), await shop.heldTokens()]).toEqual([998, []]);
-  });
 
   it('hold one at a time through leader kills, with rising tokens', async ({ onTestFinished }) => {
     const shop = await shops.open('etcd', onTestFinished);

@@ -42,8 +42,13 @@ export const LIBRARIES: readonly Library[] = [
   { name: 'Curator', protocol: 'zookeeper', ...inJava('WithCurator', 'zookeeper-java/lib') },
   { name: 'kazoo', protocol: 'zookeeper', ...inPython('kazoo') },
   { name: 'consul-api', protocol: 'consul', ...IN_GO_LONG, isLong: true },
-  { name: 'go-guide', protocol: 'etcd', ...IN_GO, isLong: true },
-  { name: 'java-guide', protocol: 'etcd', ...inJava('WithGuide', 'jetcd'), isLong: true },
+  { name: 'lockstep-go', protocol: 'etcd', ...IN_GO, isLong: true },
+  {
+    name: 'lockstep-java',
+    protocol: 'etcd',
+    ...inJava('WithLockstep', 'lockstep-java'),
+    isLong: true,
+  },
 ];
 
 export type OpenerOf = (library: Library) => Open;

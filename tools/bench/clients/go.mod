@@ -9,7 +9,10 @@ require (
 	go.etcd.io/etcd/client/v3 v3.7.4
 	go.uber.org/zap v1.27.1
 	golang.org/x/sys v0.50.0
+	lockstep.invalid/lockstep v0.0.0
 )
+
+replace lockstep.invalid/lockstep => ../../../clients/go
 
 require (
 	github.com/armon/go-metrics v0.4.1 // indirect

@@ -21,7 +21,17 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     summary: 'The pause in writes when the leader fails, beside etcd and ZooKeeper',
   },
   quiet: { script: './quiet/main.ts', summary: 'An idle cluster and a few locks, beside etcd' },
-  python: { script: './python/main.ts', summary: "The Python client's lock beside redis-py's" },
+  python: { script: './libraries/main.ts', summary: "The Python client's lock beside redis-py's" },
+  go: {
+    script: './libraries/main.ts',
+    summary: "The Go client's lock beside clientv3's Mutex",
+    preset: ['--language', 'go'],
+  },
+  java: {
+    script: './libraries/main.ts',
+    summary: "The Java client's lock beside jetcd's",
+    preset: ['--language', 'java', '--warm-up', '15'],
+  },
   count: { script: './count/main.ts', summary: 'Instructions for each lock cycle' },
   neighbours: { script: './neighbours/main.ts', summary: 'A quiet client beside a careless one' },
   scheduler: {

@@ -7,15 +7,13 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"time"
 
 	"github.com/jackc/pgx/v5"
-	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"shop/lock"
+	"lockstep.invalid/lockstep"
 )
 
-func sell(held context.Context, token int64) error {
+func sell(held context.Context, hold *lockstep.Hold) error {
+	token := hold.Token()
 	// The writes ignore the loss of the lock, like a write that is already on its way.
 	ctx := context.Background()
 	db, err := pgx.Connect(ctx, os.Getenv("DATABASE_URL"))
@@ -34,9 +32,9 @@ func sell(held context.Context, token int64) error {
 
 func main() {
 	members := []string{"127.0.0.1:2379", "127.0.0.1:22379", "127.0.0.1:32379"}
-	client, err := lock.Connect(clientv3.Config{Endpoints: members})
+	client, err := lockstep.Connect(context.Background(), lockstep.Options{Endpoints: members})
 	if err == nil {
-		err = lock.WithLock(context.Background(), client, "stock", time.Hour, sell)
+		err = client.WithLock(context.Background(), "stock", sell)
 	}
 	if err != nil {
 		log.Fatal(err)

@@ -112,6 +112,12 @@ export const LIBRARIES: readonly Library[] = [
   library('BullMQ', 'redis', IN_NODE, JOBS),
   long('Celery', 'redis', inPython('redis-py', 'celery'), JOBS),
   long('consul-api', 'consul', IN_GO_LONG, often('Put'), lock('Lock')),
-  long('go-guide', 'etcd', IN_GO, lock('withLock')),
-  long('java-guide', 'etcd', jvm('GuideProgram', 'jetcd'), lock('withLock')),
+  long('lockstep-go', 'etcd', IN_GO, lock('WithLock'), seldom('Lead')),
+  long(
+    'lockstep-java',
+    'etcd',
+    jvm('LockstepProgram', 'lockstep-java'),
+    lock('withLock'),
+    seldom('lead'),
+  ),
 ];

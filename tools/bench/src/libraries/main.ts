@@ -1,24 +1,46 @@
-// The Python client's lock beside redis-py's, at the leader of one Lockstep cluster.
+// Our Python, Go or Java client's lock beside another library's, at the leader of one cluster.
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
+import { buildProgram, PROGRAM } from '../headline/program.ts';
 import { startLockstepSide } from '../headline/sides.ts';
 import { format, line, median } from '../headline/table.ts';
 import { countOf, text } from '../options.ts';
 import { printRuntime } from '../runtime.ts';
 
-const USAGE = `npm run bench -- python [options]
+const USAGE = `npm run bench -- python|go|java [options]
   --turns N    turns of each client in a row (default 5)
   --seconds N  of each turn (default 2)
-  --warm-up N  seconds for each client before a row (default 5)
+  --warm-up N  seconds for each client before a row (default 5, and 15 for Java)
   --port N     the first of 100 ports on loopback (default 25000)`;
 
 const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache/lockstep-tools');
-const PYTHON = join(TOOLS, 'lockstep-py/bin/python');
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+
+function installed(path: string): string {
+  const file = join(TOOLS, path);
+  if (!existsSync(file)) throw new Error(`${file} is missing; run .ci/install-clients`);
+  return file;
+}
+
+/** Each command takes ports and counts, and prints a line with both rates for each turn. */
+const PROGRAMS: Readonly<Record<string, () => string[]>> = {
+  python: () => [
+    ...['env', `PYTHONPATH=${here('../../../../clients/python/src')}`],
+    ...[installed('lockstep-py/bin/python'), here('cycles.py')],
+  ],
+  go() {
+    buildProgram('./cycles', `${PROGRAM}-cycles`);
+    return [`${PROGRAM}-cycles`];
+  },
+  java() {
+    const classPath = `${installed('lockstep-java/lockstep-client.jar')}:${installed('jetcd')}/*`;
+    return ['java', '-cp', classPath, here('Cycles.java')];
+  },
+};
 
 const ROWS: readonly [title: string, threads: number, locks: number][] = [
   ['50, each with its own lock', 50, 50],
@@ -27,11 +49,10 @@ const ROWS: readonly [title: string, threads: number, locks: number][] = [
 ];
 
 /** The cells of one row. */
-async function measure(args: readonly number[]): Promise<string[]> {
-  const env = { ...process.env, PYTHONPATH: here('../../../../clients/python/src') };
-  const command = [here('cycles.py'), ...args.map(String)];
-  const { stdout } = await promisify(execFile)(PYTHON, command, { env });
-  const turns = JSON.parse(stdout) as [ours: number, other: number][];
+async function measure([file, ...args]: readonly string[]): Promise<string[]> {
+  const { stdout } = await promisify(execFile)(file!, args);
+  const lines = stdout.trim().split('\n');
+  const turns = lines.map((one) => one.split(' ').map(Number) as [ours: number, other: number]);
   const ratios = turns.map(([ours, other]) => ours / other);
   return [
     `${format(median(ratios), 2)} ×`,
@@ -40,16 +61,17 @@ async function measure(args: readonly number[]): Promise<string[]> {
   ];
 }
 
-async function bench(port: number, times: readonly number[]): Promise<void> {
-  if (!existsSync(PYTHON)) throw new Error(`${PYTHON} is missing; run .ci/install-clients`);
+async function bench(language: string, port: number, times: readonly number[]): Promise<void> {
+  const program = PROGRAMS[language]!();
   printRuntime();
   const side = await startLockstepSide(port, []);
   try {
-    console.log(line(['Threads in one process', 'Ratio', 'Range', 'Per second']));
+    console.log(line(['Callers in one process', 'Ratio', 'Range', 'Per second']));
     console.log(line(['---', '---:', '---:', '---:']));
     for (const [title, threads, locks] of ROWS) {
       const [[etcd], [redis]] = [await side.ports('etcd'), await side.ports('redis')];
-      console.log(line([title, ...(await measure([etcd!, redis!, threads, locks, ...times]))]));
+      const args = [etcd, ...(language === 'python' ? [redis] : []), threads, locks, ...times];
+      console.log(line([title, ...(await measure([...program, ...args.map(String)]))]));
     }
   } finally {
     await side.stop();
@@ -62,13 +84,13 @@ try {
   const { values } = parseArgs({
     options: {
       ...{ turns: text('5'), seconds: text('2'), 'warm-up': text('5') },
-      ...{ port: text('25000'), help: { type: 'boolean' } },
+      ...{ port: text('25000'), language: text('python'), help: { type: 'boolean' } },
     },
   });
   const names = ['turns', 'seconds', 'warm-up'] as const;
   const times = names.map((name) => countOf(name, values[name], 1, 1000));
   if (values.help) console.log(USAGE);
-  else await bench(countOf('port', values.port, 1, 65_000), times);
+  else await bench(values.language, countOf('port', values.port, 1, 65_000), times);
 } catch (error) {
   console.error(`bench: ${(error as Error).message}`);
   process.exitCode = 1;

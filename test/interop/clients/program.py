@@ -2,7 +2,9 @@
 
 import asyncio
 import json
+import signal
 import ssl
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -10,7 +12,7 @@ from contextlib import suppress
 import lockstep
 
 IS_ASYNC = sys.argv[1] == "asyncio"
-clients, calls = {}, {}
+clients, calls, configs = {}, {}, {}
 
 
 def in_seconds(options):
@@ -20,14 +22,24 @@ def in_seconds(options):
 async def outcome_of(call):
     try:
         await call
+    except (TypeError, ValueError):
+        return "invalid"
     except Exception as error:
         return f"{type(error).__name__} {getattr(error, 'reason', '')}".strip()
     return "ok"
 
 
+async def run(method, *args, **options):
+    if IS_ASYNC:
+        return await method(*args, **options)
+    return await asyncio.to_thread(method, *args, **options)
+
+
 class Call:
     def __init__(self, client, how, name, times):
         self.holds, self.endings, self.loop = [], asyncio.Queue(), asyncio.get_running_loop()
+        if how == "lead":
+            times["value"] = times.pop("owner", None)
         args = client, how, name, in_seconds(times)
         running = self.in_task(*args) if IS_ASYNC else asyncio.to_thread(self.in_thread, *args)
         self.task = asyncio.create_task(outcome_of(running))
@@ -44,6 +56,11 @@ class Call:
     async def in_task(self, client, how, name, times):
         if how == "lead":
             return await client.lead(name, self.work, **times)
+        if how == "try":
+            if not (hold := await (lock := client.lock(name, **times)).acquire(blocking=False)):
+                raise lockstep.LockBusyError
+            await self.work(hold)
+            return await lock.release()
         async with client.lock(name, **times) as hold:
             await self.work(hold)
 
@@ -53,6 +70,11 @@ class Call:
 
         if how == "lead":
             return client.lead(name, work, **times)
+        if how == "try":
+            if not (hold := (lock := client.lock(name, **times)).acquire(blocking=False)):
+                raise lockstep.LockBusyError
+            work(hold)
+            return lock.release()
         with client.lock(name, **times) as hold:
             work(hold)
 
@@ -61,12 +83,17 @@ async def connect(id, options):
     if files := options.get("tls"):
         options["tls"] = ssl.create_default_context(cafile=files["ca"])
         options["tls"].load_cert_chain(files["cert"], files["key"])
-    clients[id] = one = (lockstep.aio if IS_ASYNC else lockstep).connect(**in_seconds(options))
-    return await outcome_of(one.__aenter__() if IS_ASYNC else asyncio.to_thread(one.__enter__))
+
+    async def enter():
+        clients[id] = one = (lockstep.aio if IS_ASYNC else lockstep).connect(**in_seconds(options))
+        await run(one.__aenter__ if IS_ASYNC else one.__enter__)
+
+    return await outcome_of(enter())
 
 
 async def close(id):
-    await (clients[id].close() if IS_ASYNC else asyncio.to_thread(clients[id].close))
+    if id in clients:
+        await run(clients[id].close)
 
 
 async def begin(id, client, *args):
@@ -91,6 +118,46 @@ async def finish(id, how):
     calls[id].endings.put_nowait(how)
 
 
+async def commit(id, key, value, remove):
+    return await outcome_of(run(calls[id].holds[-1].commit, {key: value}, delete=[remove]))
+
+
+async def get(client, key):
+    value = await run(clients[client].get, key)
+    return value and value.decode()
+
+
+async def leader(client, name):
+    found = await run(clients[client].leader, name)
+    return found and {"value": found.value, "token": found.token}
+
+
+def parse(keys):
+    if b"bad" in keys.values():
+        raise SyntaxError
+    return ",".join(f"{key}={value.decode()}" for key, value in keys.items())
+
+
+async def watch(id, client, prefix):
+    async def start():
+        configs[id] = await run(clients[client].config, prefix, parse)
+
+    return await outcome_of(start())
+
+
+async def watched(id):
+    config = configs[id]
+    return {"value": config.value, "connected": config.connected, "failed": bool(config.error)}
+
+
+def job(endpoints, name, script):
+    client = lockstep.connect(endpoints)
+    signal.signal(signal.SIGTERM, lambda *_: (client.close(), sys.exit(1)))
+    hold = client.lock(name, ttl=120).acquire()
+    subprocess.run(script, shell=True)
+    hold.release()
+
+
 async def answer(number, command, *args):
     print(json.dumps([number, await globals()[command](*args)]), flush=True)
 
@@ -102,4 +169,6 @@ async def main():
             group.create_task(answer(*json.loads(line)))
 
 
+if sys.argv[2:]:
+    job(*sys.argv[3:])
 asyncio.run(main())

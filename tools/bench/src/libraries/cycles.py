@@ -1,6 +1,5 @@
 """Prints the lock cycles a second of Lockstep's client and of redis-py, in alternating turns."""
 
-import json
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -30,4 +29,5 @@ with lockstep.connect(f"127.0.0.1:{etcd_port}") as ours, redis.Redis("127.0.0.1"
     sides = ours.lock, lambda name: other.lock(name, timeout=15)
     for side in sides:
         rate(side, warm_up)
-    print(json.dumps([[rate(side, seconds) for side in sides] for _ in range(turns)]))
+    for _ in range(turns):
+        print(*(rate(side, seconds) for side in sides))

@@ -1,0 +1,295 @@
+// Runs the commands of ../programs.ts with the Go client.
+package main
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"os/signal"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+
+	"lockstep.invalid/lockstep"
+	"lockstep.invalid/lockstep/otellockstep"
+)
+
+type object = map[string]any
+
+type call struct {
+	mu      sync.Mutex
+	holds   []*lockstep.Hold
+	work    context.Context
+	outcome string
+	endings chan string
+	cancel  context.CancelFunc
+}
+
+var (
+	ctx      = context.Background()
+	objects  sync.Map
+	errWork  = errors.New("the work has failed")
+	spans    = tracetest.NewSpanRecorder()
+	provider = sdk.NewTracerProvider(sdk.WithSpanProcessor(spans))
+	logs     logLines
+	outcomes = map[error]string{
+		lockstep.ErrBusy: "LockBusyError", lockstep.ErrUnreachable: "UnreachableError", lockstep.ErrRefused: "RefusedError",
+		lockstep.ErrUnknownOutcome: "UnknownOutcomeError", lockstep.ErrClosed: "ClientClosedError",
+		lockstep.ErrInvalid: "invalid", context.Canceled: "cancelled", errWork: "SyntaxError", nil: "ok"}
+)
+
+type logLines struct {
+	sync.Mutex
+	strings.Builder
+}
+
+func (l *logLines) Write(line []byte) (int, error) {
+	l.Lock()
+	defer l.Unlock()
+	return l.Builder.Write(line)
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func find[T any](id string) T {
+	stored, _ := objects.Load(id)
+	found, _ := stored.(T)
+	return found
+}
+
+func outcomeOf(err error) string {
+	if lost, ok := errors.AsType[*lockstep.LostError](err); ok && errors.Is(err, lockstep.ErrLost) {
+		return "LockLostError " + string(lost.Reason)
+	}
+	for known, outcome := range outcomes {
+		if errors.Is(err, known) {
+			return outcome
+		}
+	}
+	return err.Error()
+}
+
+func ms(count any) time.Duration { return time.Duration(count.(float64)) * time.Millisecond }
+
+func connect(id string, given object) string {
+	text := func(name string) string { value, _ := given[name].(string); return value }
+	options := lockstep.Options{Endpoints: []string{text("endpoints")}, Timeout: ms(given["timeout"]),
+		Grace: ms(given["grace"]) + 1, Secret: text("secret"), User: text("user"), Password: text("password"),
+		Logger: slog.New(slog.NewTextHandler(&logs, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		Tracer: otellockstep.Tracer(provider)}
+	if files, ok := given["tls"].(object); ok {
+		pair := must(tls.LoadX509KeyPair(files["cert"].(string), files["key"].(string)))
+		options.TLS = &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
+		options.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(files["ca"].(string))))
+	}
+	client, err := lockstep.Connect(ctx, options)
+	objects.Store(id, client)
+	return outcomeOf(err)
+}
+
+func begin(id, client, how, name string, given object) {
+	var options []lockstep.LockOption
+	for option, with := range map[string]func(time.Duration) lockstep.LockOption{
+		"ttl": lockstep.WithTTL, "margin": lockstep.WithMargin, "wait": lockstep.WithWait} {
+		if value, ok := given[option]; ok {
+			options = append(options, with(ms(value)))
+		}
+	}
+	if owner, ok := given["owner"].(string); ok {
+		options = append(options, lockstep.WithOwner(owner))
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	c := &call{outcome: "pending", endings: make(chan string, 16), cancel: cancel}
+	objects.Store(id, c)
+	go func() {
+		err := c.run(ctx, find[*lockstep.Client](client), how, name, options)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.outcome = outcomeOf(err)
+	}()
+}
+
+func (c *call) run(ctx context.Context, client *lockstep.Client, how, name string, options []lockstep.LockOption) error {
+	switch how {
+	case "lock":
+		return client.WithLock(ctx, name, c.doWork, options...)
+	case "lead":
+		return client.Lead(ctx, name, c.doWork, options...)
+	}
+	hold, err := client.TryLock(ctx, name, options...)
+	if err != nil {
+		return err
+	}
+	return errors.Join(c.doWork(hold.Context(), hold), hold.Release())
+}
+
+func (c *call) doWork(ctx context.Context, hold *lockstep.Hold) error {
+	_, span := provider.Tracer("program").Start(ctx, "work")
+	span.End()
+	c.mu.Lock()
+	c.holds, c.work = append(c.holds, hold), ctx
+	c.mu.Unlock()
+	if <-c.endings == "throw" {
+		return errWork
+	}
+	return nil
+}
+
+func seen(id string) object {
+	c := find[*call](id)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	tokens, flags := []int64{}, []string{}
+	for _, hold := range c.holds {
+		tokens = append(tokens, hold.Token())
+	}
+	if len(c.holds) > 0 {
+		hold := c.holds[len(c.holds)-1]
+		select {
+		case <-hold.Stopping():
+			flags = append(flags, "stopping")
+		default:
+		}
+		if c.work.Err() != nil {
+			flags = append(flags, "signal")
+		}
+		if hold.Err() == nil {
+			flags = append(flags, "valid")
+		}
+	}
+	return object{"tokens": tokens, "flags": strings.Join(flags, " "), "outcome": c.outcome}
+}
+
+func commit(id, key, value, remove string) string {
+	c := find[*call](id)
+	c.mu.Lock()
+	hold := c.holds[len(c.holds)-1]
+	c.mu.Unlock()
+	_, err := hold.Commit(ctx, lockstep.Put(key, []byte(value)), lockstep.Delete(remove))
+	return outcomeOf(err)
+}
+
+func leaderOf(leader *lockstep.Leader, err error) object {
+	if must(leader, err) == nil {
+		return nil
+	}
+	return object{"value": leader.Value, "token": leader.Token}
+}
+
+func watch(id, client, prefix string) string {
+	config, err := lockstep.WatchConfig(ctx, find[*lockstep.Client](client), prefix, func(keys map[string][]byte) (string, error) {
+		var pairs []string
+		for key, value := range keys {
+			if pairs = append(pairs, key+"="+string(value)); string(value) == "bad" {
+				return "", errWork
+			}
+		}
+		slices.Sort(pairs)
+		return strings.Join(pairs, ","), nil
+	})
+	if err == nil {
+		objects.Store(id, config)
+		go func() {
+			for value := range config.Values(ctx) {
+				objects.Store(id+" value", value)
+			}
+		}()
+	}
+	return outcomeOf(err)
+}
+
+func telemetry() object {
+	var ended []object
+	for _, span := range spans.Ended() {
+		one := object{"span": span.Name(), "id": span.SpanContext().SpanID().String(),
+			"parent": span.Parent().SpanID().String(), "failed": span.Status().Code.String() == "Error"}
+		for _, attribute := range span.Attributes() {
+			one[string(attribute.Key)] = attribute.Value.AsString()
+		}
+		ended = append(ended, one)
+	}
+	logs.Lock()
+	defer logs.Unlock()
+	return object{"logs": logs.String(), "spans": ended}
+}
+
+var commands = object{
+	"connect": connect, "begin": begin, "seen": seen, "commit": commit, "watch": watch, "telemetry": telemetry,
+	"finish": func(id, how string) { find[*call](id).endings <- how },
+	"cancel": func(id string) { find[*call](id).cancel() },
+	"close": func(id string) {
+		if client := find[*lockstep.Client](id); client != nil {
+			client.Close()
+		}
+	},
+	"get": func(client, key string) any {
+		value, exists, err := find[*lockstep.Client](client).Get(ctx, key)
+		if !must(exists, err) {
+			return nil
+		}
+		return string(value)
+	},
+	"leader": func(client, name string) object { return leaderOf(find[*lockstep.Client](client).Leader(ctx, name)) },
+	"stepDown": func(client, name string) object {
+		return leaderOf(find[*lockstep.Client](client).RequestStepDown(ctx, name))
+	},
+	"watched": func(id string) object {
+		config := find[*lockstep.Config[string]](id)
+		return object{"value": find[string](id + " value"), "connected": config.Connected(), "failed": config.Err() != nil}
+	},
+}
+
+func answer(words []any) {
+	var arguments []reflect.Value
+	for _, word := range words[2:] {
+		arguments = append(arguments, reflect.ValueOf(word))
+	}
+	reply := words[:1]
+	for _, result := range reflect.ValueOf(commands[words[1].(string)]).Call(arguments) {
+		reply = append(reply, result.Interface())
+	}
+	fmt.Printf("%s\n", must(json.Marshal(reply)))
+}
+
+func job(endpoints, name, script string) {
+	client := must(lockstep.Connect(ctx, lockstep.Options{Endpoints: []string{endpoints}, Grace: 1}))
+	terminated, _ := signal.NotifyContext(ctx, syscall.SIGTERM)
+	context.AfterFunc(terminated, func() { client.Close(); os.Exit(1) })
+	must(client.Lock(ctx, name, lockstep.WithTTL(2*time.Minute)))
+	shell := exec.Command("sh", "-c", script)
+	shell.Stdout = os.Stdout
+	must(0, shell.Run())
+}
+
+func main() {
+	if len(os.Args) > 1 {
+		job(os.Args[2], os.Args[3], os.Args[4])
+	}
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		var words []any
+		must(0, json.Unmarshal(lines.Bytes(), &words))
+		if words[1] == "begin" { // The next line may refer to its call.
+			answer(words)
+		} else {
+			go answer(words)
+		}
+	}
+}

@@ -1,0 +1,187 @@
+// The programs that run the shared scenarios, one for each client. They have the same commands, and
+// read and answer them as lines of JSON: [NUMBER, COMMAND, ...ARGUMENTS], and [NUMBER, RESULT].
+//
+// With the arguments `job ENDPOINTS NAME SCRIPT`, a program instead takes a lock without a block,
+// and runs a shell script under it. On SIGTERM it closes its client, and exits.
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { expect } from 'vitest';
+import { LONG } from '../../../packages/client/test/harness.ts';
+import { spawnTied } from '../../support/processes.ts';
+import { PYTHON, pythonWithClient } from '../../support/python-client.ts';
+import { isLong } from '../../support/rounds.ts';
+import { TOOLS } from '../../support/tools.ts';
+import { testsWithFile } from '../consul/servers.ts';
+import { jars, java } from '../drivers/runners.ts';
+
+/** What only some clients have. Node.js and Python test their logs and spans by themselves. */
+type Feature = 'users' | 'step-down requests' | 'cancelled waits' | 'cancelled work' | 'telemetry';
+
+export interface Language {
+  readonly language: string;
+  readonly command: readonly string[];
+  readonly has: readonly Feature[];
+}
+
+const here = (path: string): string => join(import.meta.dirname, path);
+const python = (style: string) => [...pythonWithClient(), '-Wdefault', here('program.py'), style];
+const GO = join(TOOLS, 'go-scenarios');
+const JAVA_CLASSES = join(TOOLS, 'lockstep-java-scenarios');
+const JAVA = java(
+  [jars('lockstep-java'), jars('lockstep-java-scenarios'), JAVA_CLASSES],
+  'Scenarios',
+);
+const JAVA_21 = join(TOOLS, 'java-21/bin/java');
+const IN_NODE: Feature[] = ['users', 'step-down requests', 'cancelled waits'];
+const ALL: Feature[] = [...IN_NODE, 'cancelled work', 'telemetry'];
+
+const language = (name: string, file: string, command: string[], has: Feature[]): Language[] =>
+  testsWithFile(file) ? [{ language: name, command, has }] : [];
+
+export const LANGUAGES: readonly Language[] = [
+  ...language('Node.js', process.execPath, [process.execPath, here('program.mjs')], IN_NODE),
+  ...language('Python with threads', PYTHON, python('threads'), []),
+  ...language('Python with asyncio', PYTHON, python('asyncio'), []),
+  // It is built with the race detector, which reports on stderr.
+  ...language('Go', GO, [GO], ALL),
+  ...language('Java', JAVA_CLASSES, JAVA, ALL),
+  ...(isLong
+    ? language('Java on virtual threads', JAVA_21, [JAVA_21, ...JAVA.slice(1), 'virtual'], ALL)
+    : []),
+];
+
+/** Durations are in milliseconds, and `tls` has file names. */
+export interface Connect {
+  readonly endpoints: string;
+  readonly timeout?: number;
+  readonly grace?: number;
+  readonly secret?: string;
+  readonly user?: string;
+  readonly password?: string;
+  readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
+}
+
+export type Options = Partial<Record<'ttl' | 'margin' | 'wait', number>> & { owner?: string };
+
+/** What one call has seen. Its work lasts until `finish`. */
+export interface Seen {
+  readonly tokens: number[];
+  /** Those of `stopping`, `signal` and `valid` that apply to the last hold. */
+  readonly flags: string;
+  /** `pending`, `ok`, `invalid`, `cancelled`, or the Node.js client's error and its reason. */
+  readonly outcome: string;
+}
+
+export interface Telemetry {
+  readonly logs: string;
+  /** With their attributes, in the order in which they have ended. */
+  readonly spans: Record<string, unknown>[];
+}
+
+export class Program {
+  readonly #child;
+  readonly #ended: Promise<unknown>;
+  readonly #waiting = new Map<
+    number,
+    { resolve(answer: never): void; reject(error: Error): void }
+  >();
+  readonly #cleanups: (() => unknown)[] = [];
+  #errors = '';
+  #count = 0;
+
+  constructor([file, ...args]: readonly string[]) {
+    this.#child = spawnTied(file!, args);
+    this.#child.stderr!.on('data', (bytes) => {
+      this.#errors += bytes;
+    });
+    this.#ended = once(this.#child, 'close').then(() => {
+      for (const { reject } of this.#waiting.values()) reject(new Error(`ended: ${this.#errors}`));
+    });
+    createInterface(this.#child.stdout!).on('line', (line) => {
+      const [number, answer = null] = JSON.parse(line);
+      this.#waiting.get(number)!.resolve(answer as never);
+      this.#waiting.delete(number);
+    });
+  }
+
+  /** Makes a client. Its calls use `name`, unless they are given another. */
+  async connect(name: string, options: Connect, outcome = 'ok') {
+    const id = randomUUID();
+    const all = { timeout: 60_000, grace: 60_000, ...options };
+    expect(await this.#ask('connect', id, all)).toBe(outcome);
+    const close = () => this.#ask('close', id);
+    this.#cleanups.push(close);
+    return {
+      close,
+      /** Runs work under the lock. */
+      lock: (more: Options = {}, lock = name) => this.#begin(id, 'lock', lock, more),
+      /** Takes a free lock without a block, and releases it after the work. */
+      try: (more: Options = {}) => this.#begin(id, 'try', name, more),
+      lead: (more: Options = {}) => this.#begin(id, 'lead', name, more),
+      get: (key: string) => this.#ask<string | null>('get', id, key),
+      leader: () => this.#ask('leader', id, name),
+      stepDown: () => this.#ask('stepDown', id, name),
+      watch: (prefix: string, expected = 'ok') => this.#watch(id, prefix, expected),
+    };
+  }
+
+  telemetry(): Promise<Telemetry> {
+    return this.#ask('telemetry');
+  }
+
+  /** Ends all work, and closes all clients. */
+  async cleanUp(): Promise<void> {
+    await Promise.all(this.#cleanups.splice(0).map((cleanup) => cleanup()));
+  }
+
+  /** Resolves to what the program has written to stderr. */
+  async stop(): Promise<string> {
+    this.#child.stdin!.end();
+    await this.#ended;
+    return this.#errors;
+  }
+
+  #begin(client: string, how: string, name: string, options: Options) {
+    const id = randomUUID();
+    const seen = () => this.#ask<Seen>('seen', id);
+    const reaches = (state: Partial<Seen>) => expect.poll(seen).toMatchObject(state);
+    const finish = (ending: 'return' | 'throw' = 'return') => this.#ask('finish', id, ending);
+    void this.#ask('begin', id, client, how, name, { ...LONG, ...options });
+    this.#cleanups.push(finish);
+    return {
+      seen,
+      reaches,
+      finish,
+      /** Cancels the caller's signal or context, or interrupts its thread. */
+      cancel: () => this.#ask('cancel', id),
+      /** Puts one key and deletes another, and resolves to the outcome. */
+      commit: (key: string, value: string, remove: string) =>
+        this.#ask<string>('commit', id, key, value, remove),
+      async holds(term = 1): Promise<number> {
+        await reaches({ tokens: Array(term).fill(expect.any(Number)), flags: 'valid' });
+        return (await seen()).tokens.at(-1)!;
+      },
+      async endsWith(outcome: string, ending?: 'throw'): Promise<void> {
+        await finish(ending);
+        await reaches({ outcome });
+      },
+    };
+  }
+
+  /** The value is `KEY=VALUE,…` in order. It does not parse while a key has the value `bad`. */
+  async #watch(client: string, prefix: string, outcome: string) {
+    const id = randomUUID();
+    expect(await this.#ask('watch', id, client, prefix)).toBe(outcome);
+    return (state: { value?: string; connected?: boolean; failed?: boolean }) =>
+      expect.poll(() => this.#ask('watched', id)).toMatchObject(state);
+  }
+
+  #ask<T>(...words: unknown[]): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.set(this.#count, { resolve, reject });
+      this.#child.stdin!.write(`${JSON.stringify([this.#count++, ...words])}\n`);
+    });
+  }
+}

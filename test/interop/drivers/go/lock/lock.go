@@ -1,1 +1,0 @@
-../../../../../examples/with-lock/go/lock/lock.go
