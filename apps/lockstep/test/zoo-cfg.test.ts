@@ -92,8 +92,8 @@ describe('zoo.cfg', () => {
       'trusted-ca-file': '/etc/ca.pem',
       'client-cert-auth': 'true',
     });
-    const store = 'ssl.keyStore.location=/etc/own.jks';
-    expect(() => read('secureClientPort=2281', store)).toThrow('accepts stores in PEM');
+    const store = 'ssl.keyStore.location=/etc/own.bcfks';
+    expect(() => read('secureClientPort=2281', store)).toThrow('JKS, PKCS12 or PEM');
   });
 
   it('turns on what it asks for, and says what has no effect', () => {
@@ -169,7 +169,8 @@ describe('zoo.cfg, as ZooKeeper reads it', () => {
   it('takes the type of a store from its key before its extension', () => {
     const store = ['secureClientPort=2281', 'ssl.keyStore.location=/etc/own.crt'];
     expect(read(...store, 'ssl.keyStore.type=pem').options['cert-file']).toBe('/etc/own.crt');
-    expect(() => read(...store, 'ssl.keyStore.type=PKCS12')).toThrow('ssl.keyStore.type');
+    expect(read(...store, 'ssl.keyStore.type=PKCS12').keyStores).toHaveProperty('cert-file');
+    expect(() => read(...store, 'ssl.keyStore.type=BCFKS')).toThrow('ssl.keyStore.type');
   });
 
   it('names a key that needs a password', () => {

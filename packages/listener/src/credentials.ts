@@ -21,6 +21,7 @@ import {
   type KeyPair,
   readTlsFiles,
   TLS_FILES,
+  type TlsFile,
   type TlsFiles,
   type TlsPaths,
 } from './tls-files.ts';
@@ -71,7 +72,7 @@ export class Credentials {
     this.options = options;
     const { certFile, log } = options;
     this.#reloaded = new Reloaded({
-      files: TLS_FILES.flatMap((file) => options[file] ?? []),
+      files: [...new Set(TLS_FILES.flatMap((file) => filesBehind(options, file)))],
       read: () => load(options, this.#loaded),
       reloaded: () => log(`the certificate of ${certFile} was renewed`),
       failed: (error) => log(`keeping the previous certificate: ${error.message}`),
@@ -220,6 +221,11 @@ export class Credentials {
     this.#loaded = this.#reloaded.value;
     return this.#loaded;
   }
+}
+
+function filesBehind(paths: TlsPaths, file: TlsFile): string[] {
+  const path = paths[file];
+  return path === undefined ? [] : [path, ...(paths.containers?.[file]?.otherFiles ?? [])];
 }
 
 function casOf({ trusted, admin }: TlsFiles): X509Certificate[] {

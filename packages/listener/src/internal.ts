@@ -16,3 +16,4 @@ export { holdBody, holdRequest, httpBytesOf, openResponsesOf } from './open-requ
 export { refuseInTurn } from './refuse-in-turn.ts';
 export { createSlicer, paced, settled } from './slicer.ts';
 export { limitBodyStall } from './slow-body.ts';
+export type { TlsContainer } from './tls-files.ts';

@@ -17,9 +17,19 @@ export interface TlsPaths {
   readonly adminCaFile?: string | undefined;
   /** Certificate revocation lists, in PEM or DER. */
   readonly revokedFile?: string | undefined;
+  /** For the files above that are not PEM. */
+  readonly containers?: Readonly<Partial<Record<TlsFile, TlsContainer>>> | undefined;
 }
 
-export type TlsFile = keyof TlsPaths;
+export type TlsFile = Exclude<keyof TlsPaths, 'containers'>;
+
+/** Opens a file of another format, such as a Java key store. */
+export interface TlsContainer {
+  /** Such as the file with its password. A change of one causes a reload too. */
+  readonly otherFiles: readonly string[];
+  /** Throws an error whose message continues a sentence about the file. */
+  toPem(bytes: Buffer): Buffer;
+}
 
 export const TLS_FILES: readonly TlsFile[] = [
   'certFile',
@@ -112,7 +122,8 @@ export function readKeyPair(paths: TlsPaths, certFile: TlsFile, keyFile: TlsFile
 
 function read<T>(paths: TlsPaths, file: TlsFile, parse: (bytes: Buffer) => T): T {
   try {
-    return parse(readFileSync(paths[file]!));
+    const bytes = readFileSync(paths[file]!);
+    return parse(paths.containers?.[file]?.toPem(bytes) ?? bytes);
   } catch (error) {
     const { message, syscall } = error as NodeJS.ErrnoException;
     throw new TlsFileError(paths, file, syscall ? `cannot be read: ${message}` : message);

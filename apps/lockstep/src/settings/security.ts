@@ -21,6 +21,8 @@ import {
 import type { OptionName } from './options.ts';
 import type { SettingsLog } from './secret-file.ts';
 import { ownPeerListener, type Settings } from './settings.ts';
+import { expandHome } from './text-file.ts';
+import type { KeyStores } from './zoo-tls.ts';
 
 /** The options of one certificate. */
 interface Names {
@@ -73,18 +75,22 @@ export interface Security {
 }
 
 /** Reads the certificates that the options name. Throws INVALID_OPTION. */
-export function openSecurity(settings: Settings, log: SettingsLog): Security {
+export function openSecurity(
+  settings: Settings,
+  log: SettingsLog,
+  stores: KeyStores = {},
+): Security {
   enforceTlsOnly(settings);
   const adminToken = openAdminToken(settings, process.env, log);
   const administrators = adminCertificates(settings);
   const hasCertificates =
     administrators.adminCaFile !== undefined || settings['admin-names'] !== '';
-  const clients = open(settings, CLIENTS, log, administrators);
+  const clients = open(settings, CLIENTS, log, stores, administrators);
   const isOptional =
     clients?.asksClients === true ? adminToken !== undefined : settings['admin-ca-file'] !== '';
   const security = {
     clients,
-    peers: open(settings, PEERS, log, { member: { clients, host: peerHostOf(settings) } }),
+    peers: open(settings, PEERS, log, stores, { member: { clients, host: peerHostOf(settings) } }),
     admin: isOptional ? clients?.withOptionalCertificate() : undefined,
     adminToken,
     namesAdministrators: hasCertificates || adminToken !== undefined,
@@ -133,6 +139,7 @@ function open(
   settings: Settings,
   names: Names,
   log: SettingsLog,
+  stores: KeyStores,
   more: Partial<CredentialOptions>,
 ): Credentials | undefined {
   const given = (name: OptionName | undefined): string | undefined =>
@@ -165,6 +172,12 @@ function open(
   const ciphers = cipherSuites(settings['cipher-suites'], (text) => log.warn(text));
   const [min, max] = [settings['tls-min-version'], settings['tls-max-version']];
   if (min > max) throw refusal('tls-min-version', `it is above --tls-max-version ${max}`);
+  // A flag may have replaced the file that zoo.cfg names.
+  const containers = Object.entries(flags).flatMap(([file, flag]) => {
+    const store = flag && stores[flag];
+    const isUsed = store && expandHome(store.location) === expandHome(settings[flag]);
+    return isUsed ? [[file, store] as const] : [];
+  });
   let credentials: Credentials;
   try {
     credentials = new Credentials({
@@ -175,6 +188,7 @@ function open(
       clientKeyFile: given(clientKey),
       trustedCaFile: given(trustedCa),
       revokedFile: given(revoked),
+      containers: Object.fromEntries(containers),
       allowedNames: parseList(given(allowedNames) ?? ''),
       allowedHosts: parseList(given(allowedHosts) ?? ''),
       minVersion: versionOf(min),

@@ -10,7 +10,7 @@ import { FRAME_BYTES_MAX, serverOptions } from './zoo-behaviour.ts';
 import { type Environment, findJvmOptions } from './zoo-jvm-options.ts';
 import { unreadKeys } from './zoo-keys.ts';
 import { readServers } from './zoo-servers.ts';
-import { readTls } from './zoo-tls.ts';
+import { type KeyStores, readTls, STORE_KEYS } from './zoo-tls.ts';
 
 /** A zoo.cfg, translated to Lockstep's settings. */
 export interface ZooCfg {
@@ -24,6 +24,7 @@ export interface ZooCfg {
   /** Initial values for cluster options that are still unset. */
   readonly seeds: Seeds;
   readonly jaasRules: JaasRules;
+  readonly keyStores: KeyStores;
   /** ZooKeeper's JVM options turn IPv6 off. */
   readonly prefersIpv4: boolean;
   /** One warning for each setting that is not applied as written. */
@@ -46,7 +47,7 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
   const file = new JavaProperties(path, readTextFile('--zoo-cfg', path), 'zookeeper.');
   const dataDir = directoryOf(file, 'dataDir');
   const servers = readServers(file, dataDir ?? '.');
-  const tls = readTls(file);
+  const tls = readTls(file, surroundings.isGiven);
   const authentication = readAuthentication(file, surroundings.isGiven('zookeeper-jaas-file'));
   const { jaasFile, jaasRules } = authentication;
   const options = {
@@ -84,7 +85,7 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
   }
   notes.push(...[unread, lost, authentication, servers, tls].flatMap((part) => part.notes));
   const originOf = (name: string): string => {
-    const key = SOURCE_KEYS[name];
+    const key = { ...SOURCE_KEYS, ...STORE_KEYS }[name];
     return key === undefined ? (servers.own?.origin ?? path) : file.originOf(key);
   };
   const origins = Object.fromEntries(Object.keys(options).map((name) => [name, originOf(name)]));
@@ -98,6 +99,7 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
     seeds,
     dataDirectories,
     jaasRules,
+    keyStores: tls.stores,
     prefersIpv4,
     notes,
     mistakes,
@@ -132,6 +134,8 @@ const FLAGS: Readonly<Record<string, OptionName>> = {
   [JAAS_KEY]: 'zookeeper-jaas-file',
   'ssl.keyStore.location': 'cert-file',
   'ssl.trustStore.location': 'trusted-ca-file',
+  'ssl.quorum.keyStore.location': 'peer-cert-file',
+  'ssl.quorum.trustStore.location': 'peer-trusted-ca-file',
   'ssl.clientAuth': 'zookeeper-client-auth',
   'ssl.enabledProtocols': 'tls-min-version',
 };
@@ -142,11 +146,14 @@ function lostOptions(
   { environment, isGiven }: Surroundings,
 ): Pick<ZooCfg, 'notes' | 'mistakes'> {
   const [notes, mistakes]: [string[], string[]] = [[], []];
-  const usesTls = file.peek('secureClientPort') !== undefined;
+  const usesTls = (key: string): boolean =>
+    key.startsWith('ssl.quorum.')
+      ? file.flag('sslQuorum') === true
+      : file.peek('secureClientPort') !== undefined;
   for (const { origin, key } of findJvmOptions(file.path, environment)) {
     const flag = FLAGS[key];
     if (file.peek(key) !== undefined || (flag !== undefined && isGiven(flag))) continue;
-    if (key.startsWith('ssl.') && (!usesTls || /\.(type|password\w*)$/.test(key))) continue;
+    if (key.startsWith('ssl.') && (!usesTls(key) || /\.(type|password\w*)$/.test(key))) continue;
     const lost = `${origin} gives ZooKeeper the JVM option ${key}, which Lockstep does not read.`;
     if (!file.keysAsked().includes(key) && !key.startsWith('superUser.')) {
       if (/^(ssl\.|authProvider\.|quorum\.auth\.|kerberos\.)/.test(key)) notes.push(lost);

@@ -20,7 +20,18 @@ const LACKING: readonly (readonly [setting: RegExp, note: string])[] = [
   [/^oraclePath=/, 'an oracle is not supported; a simple majority decides'],
   [
     /^quorum\.auth\.enableSasl=true$/i,
-    'SASL between servers is not supported; authenticate peers with --peer-cert-file',
+    'SASL between servers is not supported; authenticate members with sslQuorum=true, ' +
+      'ssl.quorum.keyStore.location and ssl.quorum.trustStore.location, or with --peer-cert-file',
+  ],
+  [/^portUnification=true$/i, 'the peer port accepts either TLS or plain connections, not both'],
+  [/^ssl\.quorum\.clientAuth=(want|none)$/i, 'members always present a certificate to each other'],
+  [
+    /^ssl\.quorum\.hostnameVerification=false$/i,
+    "a member's certificate must still name the host of its server line",
+  ],
+  [
+    /^ssl\.quorum\.(crl|ocsp)=true$/i,
+    'revocation is not checked online; name a revocation list with --peer-crl-file',
   ],
   [
     /^client\.portUnification=true$/i,
@@ -35,7 +46,7 @@ const LACKING: readonly (readonly [setting: RegExp, note: string])[] = [
     /^ssl\.(crl|ocsp)=true$/i,
     'revocation is not checked online; name a revocation list with --client-crl-file',
   ],
-  [/^ssl\.ciphersuites=/, 'it has no effect; use --cipher-suites'],
+  [/^ssl\.(quorum\.)?ciphersuites=/, 'it has no effect; use --cipher-suites'],
   [
     /^ssl\.clientHostnameVerification=true$/i,
     "a client's certificate is not compared with its address; see --client-cert-allowed-hostname",

@@ -54,7 +54,7 @@ export async function prepareStarts() {
     const { settings, zoo } = read;
     try {
       refuseZooMistakes(zoo);
-      const security = openSecurity(settings, { info() {}, warn() {} });
+      const security = openSecurity(settings, { info() {}, warn() {} }, zoo?.keyStores);
       const { self, members } = initialClusterOf(settings);
       const at = (flag: ListenerFlag): string =>
         listenAddressesOf(settings, flag, security)

@@ -84,13 +84,13 @@ it.each<[string, Deployment, object]>([
 
 it.each<[string, Deployment, RegExp]>([
   [
-    "Strimzi's TLS between servers",
+    "Strimzi's TLS between servers, without its stores",
     zoo(`secureClientPort=2181 sslQuorum=true ${servers(':participant;127.0.0.1:12181')}`),
     /zoo.cfg:3: sslQuorum: .*--peer-cert-file/,
   ],
   [
-    'a PKCS12 key store',
-    zoo('secureClientPort=2182 ssl.keyStore.location=/tls/server.p12'),
+    'a BCFKS key store',
+    zoo('secureClientPort=2182 ssl.keyStore.location=/tls/server.bcfks'),
     /zoo.cfg:3: ssl.keyStore.location: .*PEM/,
   ],
   [

@@ -145,7 +145,7 @@ export async function serve(
   const memoryLimit = memoryLimitOf(settings, log);
   checkForForeignData(settings, zoo, warn);
   const archive = await prepareBackup(settings, log);
-  const security = openSecurity(settings, log);
+  const security = openSecurity(settings, log, zoo?.keyStores);
   restrictTrust(security.namesAdministrators === true);
   const [admin] = listenAddressesOf(settings, 'listen-admin', security);
   const gate = new BootstrapGate(settings, warn, archive?.highest);

@@ -33,7 +33,7 @@ export async function checkStart(read: ServeSettings, log: SettingsLog): Promise
   refuseZooMistakes(zoo);
   optionSeeds(settings);
   await prepareBackup(settings, log);
-  const security = openSecurity(settings, log);
+  const security = openSecurity(settings, log, zoo?.keyStores);
   for (const flag of LISTENER_FLAGS) listenAddressesOf(settings, flag, security);
   for (const { reason, remedy } of plainPortAlarms(settings, zoo)) log.warn(`${reason} ${remedy}`);
   const instruments = new Instruments();

@@ -1,0 +1,79 @@
+// A JKS or PKCS #12 store that zoo.cfg names, as the PEM that the TLS code reads.
+import { readFileSync } from 'node:fs';
+import type { TlsContainer } from '@lockstep/listener/internal';
+import { readStoreEntries, type StoreEntries, WrongPassword } from './key-store-formats.ts';
+import { expandHome } from './text-file.ts';
+
+export interface StoreSettings {
+  /** The keys' common start, such as `ssl.quorum.keyStore`. */
+  readonly name: string;
+  readonly location: string;
+  readonly password: string;
+  /** Takes precedence over `password`. */
+  readonly passwordPath: string | undefined;
+}
+
+export class JavaKeyStore implements TlsContainer {
+  readonly location: string;
+  readonly otherFiles: readonly string[];
+  readonly #settings: StoreSettings;
+  /** Decoding is slow on purpose, and each reload asks for every store several times. */
+  #last: { bytes: Buffer; password: string; pem: Buffer } | undefined;
+
+  constructor(settings: StoreSettings) {
+    this.#settings = settings;
+    this.location = settings.location;
+    this.otherFiles =
+      settings.passwordPath === undefined ? [] : [expandHome(settings.passwordPath)];
+  }
+
+  toPem(bytes: Buffer): Buffer {
+    const password = this.#password();
+    if (this.#last?.password !== password || !this.#last.bytes.equals(bytes)) {
+      this.#last = { bytes, password, pem: Buffer.from(this.#decode(bytes, password)) };
+    }
+    return this.#last.pem;
+  }
+
+  /** ZooKeeper removes one line end. A file from Windows also has a CR, and may have a BOM. */
+  #password(): string {
+    const [path] = this.otherFiles;
+    if (path === undefined) return this.#settings.password;
+    try {
+      return readFileSync(path, 'utf8').replace(/^\ufeff|\r?\n$/g, '');
+    } catch (error) {
+      const key = `${this.#settings.name}.passwordPath`;
+      throw new Error(`needs ${key}, which cannot be read: ${(error as Error).message}`);
+    }
+  }
+
+  #decode(bytes: Buffer, password: string): string {
+    const { name, passwordPath } = this.#settings;
+    try {
+      const entries = readStoreEntries(bytes, password);
+      return name.endsWith('keyStore') ? soleKey(entries) : trustedCertificates(entries);
+    } catch (error) {
+      if (!(error instanceof WrongPassword)) throw error;
+      if (password === '' && passwordPath === undefined) {
+        throw new Error(`needs a password; set ${name}.password or ${name}.passwordPath`);
+      }
+      const source = passwordPath ?? `${name}.password`;
+      throw new Error(`does not open with the password in ${source}, or is damaged`);
+    }
+  }
+}
+
+function soleKey({ keys }: StoreEntries): string {
+  if (keys.length === 1) return keys[0]!.toPem();
+  if (keys.length === 0) throw new Error('has no private key; is it the trust store?');
+  const aliases = keys.map(({ alias }) => JSON.stringify(alias)).sort();
+  throw new Error(
+    `has ${keys.length} private keys (${aliases.join(', ')}), and a member presents one; ` +
+      'remove the others from a copy with `keytool -delete`',
+  );
+}
+
+function trustedCertificates({ trusted }: StoreEntries): string {
+  if (trusted.length > 0) return trusted.join('');
+  throw new Error('has no trusted certificate; add one with `keytool -importcert`');
+}
