@@ -38,20 +38,6 @@ describe('a large command', () => {
     await expect.poll(() => client.call('STRLEN', 'k'), PATIENCE).toBe(`:${VALUE.length}\r\n`);
   });
 
-  it('rests after a long transaction, while small commands pass', async () => {
-    const { server, client } = await connected();
-    const other = await RawClient.open(server.port);
-    onTestFinished(() => other.close());
-    const lastLong = vi.fn(() => ({ endedMs: server.clock.monotonicMs(), tookMs: 1500 }));
-    server.replica.applying.lastLong = lastLong;
-    const reply = client.call('SET', 'k', VALUE);
-    await expect.poll(() => lastLong.mock.calls.length, PATIENCE).toBe(1);
-    server.clock.advance(1900);
-    expect(await other.call('SET', 'k', 'first', 'NX')).toBe(OK);
-    server.clock.advance(100);
-    expect(await reply).toBe(OK);
-  });
-
   it('has certainly failed if a part times out, and can be sent again', async () => {
     const { server, client } = await connected();
     const submit = vi.spyOn(server.replica, 'submit');

@@ -24,6 +24,7 @@ export { Queue } from './queue.ts';
 export { quotedKey } from './quoted-key.ts';
 export { unmappedIp } from './unmapped-ip.ts';
 export {
+  changesMs,
   countWork,
   noteProgress,
   takeWork,

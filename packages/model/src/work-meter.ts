@@ -20,6 +20,9 @@ export const WORK = {
   byte: 1 / 16,
 } as const;
 
+/** What the meter counts for changing so many records, in milliseconds. */
+export const changesMs = (records: number): number => (records * WORK.change) / WORK.ms;
+
 const WATCH_STEPS = 4 * WORK.ms;
 
 const meter = { steps: 0, unwatchedSteps: 0 };

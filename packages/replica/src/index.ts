@@ -16,6 +16,7 @@ export { CheckpointChanges } from './checkpoint/checkpoint-changes.ts';
 export { readConfiguration } from './checkpoint/configuration-format.ts';
 export type { Client, ClientDescription, Connection } from './clients/client.ts';
 export { Clients, clientsOf } from './clients/clients.ts';
+export type { Estimate } from './clients/demand.ts';
 export type { Flow, Task } from './clients/flow.ts';
 export * from './contract.ts';
 export * from './deprecated.ts';

@@ -152,13 +152,21 @@ class Member implements MemberReplica {
     this.#parts = parts;
     this.#recovered = recovered;
     this.member = parts.settings.member;
-    this.clients = new Clients(this, parts.options, parts.settings.isFair);
+    this.clients = new Clients(this, parts.options, parts.settings.isFair, {
+      id: this.member,
+      hasWorkLeft: () => {
+        const { machine, writer, settings } = parts;
+        const isDue = machine.nextDeadline !== 0 && machine.nextDeadline <= machine.time + 1;
+        return isDue || machine.backgroundPending || writer.backlogBytes > settings.imageFlushBytes;
+      },
+      isAlone: () => this.state.members().length <= 1,
+      gossip: (name, payload) => parts.gossip(name, payload),
+    });
     parts.clients = this.clients;
     this.applying = {
       ms: () => parts.applier.transactionMs,
       waiterOf: (sequence) => parts.forwarder.pending.get(sequence)?.waiter,
       endSlice: () => parts.applier.endSlice(),
-      lastLong: () => parts.applier.lastLong,
     };
     this.quorumLoss = new QuorumTimer(this, parts.options.clock);
     this.#history = new HistoryReader(parts);

@@ -43,21 +43,3 @@ it.each([
   applier.run();
   expect(transactions).toBe(5 + sliceMs);
 });
-
-it.each([
-  ['a large command', 300_000, { endedMs: 900, tookMs: 900 }],
-  ['a slow script', 200, undefined],
-])('only a large command makes the next one rest: %s', (_, commandBytes, lastLong) => {
-  let nowMs = 0;
-  const machine = { appliedIndex: 0, commandBytes, begin: () => {}, next: () => (nowMs += 900) };
-  const options = {
-    clock: { monotonicMs: () => nowMs },
-    chargedMs: () => 0,
-    writer: () => ({ backlogBytes: 0, entryBegun: () => {} }),
-  };
-  const applier = new Applier(machine as never, {} as never, options as never);
-  const data = encodeEntry({ kind: EntryKind.Commands, time: 0, wall: 0, renewals: [], runs: [] });
-  applier.push([{ index: 1, term: 1, type: EntryType.Normal, data }]);
-  applier.run();
-  expect(applier.lastLong).toEqual(lastLong);
-});

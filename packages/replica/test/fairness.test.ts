@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { forever, openMember, times } from './scheduled-member.ts';
+import { BY_HOLDER, forever, openMember, times } from './scheduled-member.ts';
 
 const NOISES = {
   'one connection pipelines 1,000 scripts': ({ connect }) => {
@@ -294,7 +294,7 @@ describe('the scheduler', () => {
     const [mixed, careless] = times(2, () => member.connect());
     member.timeOf((done) => mixed.write('set', 0.05, done));
     careless.flow.submit(new Uint8Array(3_000_000));
-    mixed.write('new script', 20);
+    mixed.write('#new script', 20);
     expect(mixed.flow.isHeld).toBe(true);
   });
 
@@ -336,19 +336,23 @@ describe('the scheduler', () => {
   it('does not make cheap new scripts wait for more work than they displace', () => {
     const { connect, sendScripts, timeOf } = coldStart();
     sendScripts();
-    // Each takes a third of a window of 2 ms.
-    expect(timeOf((done) => connect().write('#unlock', 0.05, done))).toBeLessThan((41 * 2) / 3);
+    // Each takes a third of a window of 2 ms. The pipelines have two lanes, and the scripts one.
+    expect(timeOf((done) => connect().write('#lock', 0.05, done))).toBeLessThan(41);
+    sendScripts();
+    expect(timeOf((done) => connect().write('#unlock', 0.05, done, BY_HOLDER))).toBeLessThan(
+      (41 * 2) / 3,
+    );
   });
 
   it('does not let a retry overtake a request that came before its kind was measured', () => {
     const { connect, sendScripts, timeOf } = coldStart();
     const [other, first, retry] = times(3, () => connect());
     timeOf((done) => {
-      other.write('#unlock', 0.05, done);
+      other.write('#unlock', 0.05, done, BY_HOLDER);
       sendScripts();
-      first.write('#unlock', 0.05);
+      first.write('#unlock', 0.05, undefined, BY_HOLDER);
     });
-    timeOf((done) => retry.write('#unlock', 0.05, done));
+    timeOf((done) => retry.write('#unlock', 0.05, done, BY_HOLDER));
     expect(first.answers).toEqual(['#unlock']);
   });
 

@@ -28,7 +28,7 @@ describe('the scheduler', () => {
   });
 
   it('runs long work in slices, between which others are served', () => {
-    const { connect, worstOf, work, time } = openMember();
+    const { connect, timeOf, worstOf, work, time } = openMember();
     const results: number[] = [];
     function* scan() {
       for (let i = 0; i < 2000; i++) yield work(0.2);
@@ -37,6 +37,8 @@ describe('the scheduler', () => {
     const quiet = connect();
     times(10, () => quiet.read(0.05));
     times(20, () => connect().flow.slice(scan(), (count) => results.push(count)));
+    // The first request queues with the scans' first steps, and waits for one more iteration.
+    expect(timeOf((done) => quiet.read(0.05, done))).toBeLessThan(30);
     expect(worstOf((done) => quiet.read(0.05, done))).toBeLessThan(20);
     time.settle();
     expect(results).toEqual(times(20, () => 2000));

@@ -50,9 +50,9 @@ export function openMember(isFair = true) {
       client.bytesIn++;
       flow.run(task);
     };
-    const write = (kind, ms, done = () => {}, bytes = 0) =>
+    const write = (kind, ms, done = () => {}, estimate = undefined) =>
       send(() => {
-        if (!flow.maySubmit(kind, bytes)) return true;
+        if (!flow.maySubmit(kind, 0, Infinity, estimate)) return true;
         const writer = writeCommandHead(new BinaryWriter(16), burn.id, burn.version);
         flow.submit(writer.varint(Math.round(ms * 1000)).take(), {
           applied: () => {
@@ -99,5 +99,6 @@ export function openMember(isFair = true) {
   return { time, replica, connect, runFor, timeOf, worstOf, work, slowed };
 }
 
+export const BY_HOLDER = { dataMs: 0, isByHolder: true };
 export const forever = (request) => request(() => forever(request));
 export const times = (count, action) => Array.from({ length: count }, (_, i) => action(i));

@@ -39,6 +39,7 @@ export {
   LATE_REQUEST_AGE_OPTION,
   LATE_REQUESTS_OPTION,
 } from './store/option-table.ts';
+export { keysAtMost } from './store/range-size.ts';
 export { COMMAND_PARTS, encodePart } from './system/command-parts.ts';
 export { timeOfFloor } from './system/revision-floor.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';

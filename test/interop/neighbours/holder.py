@@ -1,4 +1,4 @@
-"""Holds a lock of five seconds with kazoo or redis-py until its input ends. Fails if it is lost."""
+"""Holds a lock of so many seconds with kazoo or redis-py until its input ends. Fails if it is lost."""
 
 import select
 import sys
@@ -8,10 +8,10 @@ def input_ends(seconds):
     return bool(select.select([sys.stdin], [], [], seconds)[0])
 
 
-def with_kazoo(port):
+def with_kazoo(port, seconds):
     from kazoo.client import KazooClient
 
-    client = KazooClient(f"127.0.0.1:{port}", timeout=5)
+    client = KazooClient(f"127.0.0.1:{port}", timeout=seconds)
     client.start()
     changes = []
     client.add_listener(changes.append)
@@ -25,15 +25,16 @@ def with_kazoo(port):
     client.stop()
 
 
-def with_redis(port):
+def with_redis(port, seconds):
     import redis
 
-    lock = redis.Redis(host="127.0.0.1", port=port, socket_timeout=3).lock("kept", timeout=5)
+    client = redis.Redis(host="127.0.0.1", port=port, socket_timeout=0.6 * seconds)
+    lock = client.lock("kept", timeout=seconds)
     assert lock.acquire(blocking=False)
     print("held", flush=True)
-    while not input_ends(1.5):
+    while not input_ends(0.3 * seconds):
         lock.reacquire()
     lock.release()
 
 
-{"kazoo": with_kazoo, "redis-py": with_redis}[sys.argv[1]](int(sys.argv[2]))
+{"kazoo": with_kazoo, "redis-py": with_redis}[sys.argv[1]](int(sys.argv[2]), int(sys.argv[3]))

@@ -1,5 +1,5 @@
 import { type ByteString, NO_LEASE, type Random } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { changesMs, SINCE } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import type { LiveRecord, StateReader, StateView } from '@lockstep/state-machine';
 import { isInherited } from '@lockstep/state-machine/internal';
@@ -21,8 +21,6 @@ import { type Context, hostOf, needsLevel, nodeName, tenantFor } from './context
 import { parseNewSession, plainCheckLists } from './session-request.ts';
 import { submit } from './submit.ts';
 
-/** A session with no more keys is cheap to destroy. */
-const FEW_KEYS = 16;
 /** A renewal's reply is encoded outside the client's flow, unless the session's name is longer. */
 const SHORT_NAME_BYTES = 1024;
 /** A session's texts and checks do not count against its tenant's quota. */
@@ -123,7 +121,8 @@ export function destroySession(context: Context, call: Call, id: ByteString): vo
   const { state } = context.replica;
   const keys = state.lease(leaseOfSession(state, id) ?? NO_LEASE)?.keyCount ?? 0;
   submit(context, call, {
-    kind: keys > FEW_KEYS ? 'consul.destroy-large-session' : 'consul.destroy-session',
+    kind: 'consul.destroy-session',
+    estimate: () => ({ dataMs: changesMs(keys) }),
     encode: (principal) => encodeDestroySession(id, principal),
     applied: () => call.reply(TRUE),
   });

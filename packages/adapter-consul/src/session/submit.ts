@@ -1,11 +1,13 @@
 import type { LockstepError, Principal } from '@lockstep/model';
-import { countWork, SINCE, WORK } from '@lockstep/model/internal';
-import type { Caller, CommandWaiter } from '@lockstep/replica';
+import { changesMs, countWork, SINCE, WORK } from '@lockstep/model/internal';
+import type { Caller, CommandWaiter, Estimate } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
+import { keysAtMost } from '@lockstep/state-machine/internal';
 import { TENANT_FULL } from '@lockstep/tenants';
 import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
+import { ENTRIES } from '../state/keyspaces.ts';
 import type { Operation } from '../state/operation.ts';
-import type { Evaluation } from '../state/verbs.ts';
+import { type Evaluation, SCANNED_KEYS_MAX } from '../state/verbs.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
 import {
   BRIDGED,
@@ -27,6 +29,8 @@ function voidReply(reason: string, cause: string | undefined): Reply {
 export interface Write<R> {
   /** Commands of one kind cost about the same to apply. */
   readonly kind: string;
+  /** For a command whose cost depends on the stored data. */
+  readonly estimate?: (() => Estimate) | undefined;
   /** Default: 1. */
   readonly operations?: number;
   /** Runs when the log has room. The command's head must have the principal. */
@@ -88,17 +92,28 @@ export function submit<R>({ queries }: Context, call: Call, write: Write<R>): vo
   const flow = queries.flowOf(call);
   countWork(workOf(write));
   const waiter = new WriteWaiter(call, write);
-  flow.write(write.kind, call.path.length + call.body.length, () => {
+  const start = (): void => {
     // A call's own flow closes soon after its client has left. The shared flow does not.
     if (call.isAbandoned && call.flow === undefined) return;
     flow.submit(write.encode(call.principal), waiter);
-  });
+  };
+  flow.write(write.kind, call.path.length + call.body.length, start, write.estimate);
 }
 
 function kindOf(operations: readonly Operation[]): string {
   if (operations.some(({ verb }) => verb.endsWith('-tree'))) return 'consul.tree';
   if (operations.length === 1) return 'consul.key';
   return operations.length <= 16 ? 'consul.short-txn' : 'consul.long-txn';
+}
+
+function estimateTxn({ replica }: Context, operations: readonly Operation[]): Estimate {
+  let keys = 0;
+  for (const { verb, key } of operations) {
+    // A transaction that scans more is refused.
+    if (verb.endsWith('-tree') && keys <= SCANNED_KEYS_MAX)
+      keys += keysAtMost(replica.state, ENTRIES, key, `${key}\xff`);
+  }
+  return { dataMs: 0, possibleMs: changesMs(operations.length + keys) };
 }
 
 /**
@@ -126,6 +141,7 @@ export function submitTxn(
   const insists = tries > YIELDING_TRIES;
   submit<TxnResult>(context, call, {
     kind: kindOf(operations),
+    estimate: () => estimateTxn(context, operations),
     operations: operations.length,
     arrival,
     encode(principal) {

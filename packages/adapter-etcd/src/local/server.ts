@@ -11,6 +11,8 @@ import {
   type Clients,
   type Connection,
   clientsOf,
+  type Estimate,
+  type Flow,
   type ReadIndexWaiter,
   type Replica,
   type RequestMeter,
@@ -129,6 +131,7 @@ export class EtcdServer {
   #call: Call | undefined;
   #isRelease = false;
   #kind = '';
+  #estimate: (() => Estimate) | undefined;
   #refusal: RpcError | undefined;
 
   constructor(
@@ -235,6 +238,7 @@ export class EtcdServer {
   command(procedure: number, call: Call, kind = KINDS.get(procedure) ?? 'etcd'): BinaryWriter {
     this.#call = call;
     this.#kind = kind;
+    this.#estimate = undefined;
     this.#isRelease =
       procedure === ProcedureId.DeleteRange || procedure === ProcedureId.LeaseRevoke;
     const caller = this.identity.principalOf(call);
@@ -243,29 +247,37 @@ export class EtcdServer {
     return writeCommandHead(this.#writer, procedure, 1, known ? caller : ANONYMOUS);
   }
 
+  /** Call it after `command`, if the command's cost depends on the stored data. */
+  expect(estimate: () => Estimate): void {
+    this.#estimate = estimate;
+  }
+
   /** Proposes the command when that is fair, unless it is too large or its caller is unknown. */
   submit(writer: BinaryWriter, waiter: LateWaiter, refused: Done<never>, deferred = false): void {
     const size = writer.length;
     // The bytes are held only until apply, so they need no copy. This empties the writer.
     const command = writer.cut();
     const call = this.#call!;
-    this.#call = undefined;
+    const estimate = this.#estimate;
+    this.#call = this.#estimate = undefined;
     if (this.#refusal !== undefined) refused(this.#refusal);
     else if (size > this.settings.requestBytesMax) refused(rpcError('REQUEST_TOO_LARGE'));
     else {
       const connection = this.connectionOf(call);
       const own = new CallWaiter(call, connection.client.input.before(0), waiter);
       own.takesNothing = this.#isRelease;
-      const isQueued = connection.write(this.#kind, size, (flow) => {
+      const submit = (flow: Flow): void => {
         // A release is still wanted. Other cancelled writes only add to an overload.
         if (call.cancelled && !own.takesNothing) {
           countLate('withdrawn');
-          return refused(CANCELLED);
+          refused(CANCELLED);
+          return;
         }
         waiter.submitted?.();
         flow.submit(command, own, deferred);
-      });
-      if (!isQueued) refused(rpcError('TOO_MANY_REQUESTS'));
+      };
+      if (!connection.write(this.#kind, size, submit, estimate))
+        refused(rpcError('TOO_MANY_REQUESTS'));
     }
   }
 

@@ -37,6 +37,7 @@ import { REPLY_BYTES_MAX } from '../wire/connection.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
 import { keyRange } from '../wire/key-range.ts';
 import { CallAborted, inside, runSteps, type Steps } from '../wire/steps.ts';
+import { estimateDelete, estimateTxn } from './estimates.ts';
 import { keepsFewRows, refuseRevision, selectInSteps } from './large-range.ts';
 import { answerLarge, SMALL_REPLY_BYTES } from './large-reply.ts';
 import { joinsLongQueue } from './long-queue.ts';
@@ -212,6 +213,7 @@ export class KvService {
     const server = this.#server;
     const kind = request.rangeEnd.length === 0 ? undefined : 'etcd range delete';
     const writer = server.command(ProcedureId.DeleteRange, call, kind);
+    if (kind !== undefined) server.expect(() => estimateDelete(server.replica.state, request));
     writeDelete(writer, request);
     const reply = new CommandReply<DeleteResult, DeleteRangeResponse>(done, (result) => {
       const bytes = rowsBytes(result.previous);
@@ -232,7 +234,9 @@ export class KvService {
       return;
     }
     const server = this.#server;
-    const writer = server.command(ProcedureId.Txn, call, kindOf(request));
+    const kind = kindOf(request);
+    const writer = server.command(ProcedureId.Txn, call, kind);
+    if (kind !== undefined) server.expect(() => estimateTxn(server.replica.state, request));
     writeTxn(writer, request);
     const reply = new CommandReply<TxnResult, TxnResponse>(done, (result) =>
       this.#answerTxn(result, call, done),

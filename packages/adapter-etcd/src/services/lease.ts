@@ -5,6 +5,7 @@ import {
   mapSliced,
   type Sliced,
 } from '@lockstep/model';
+import { changesMs } from '@lockstep/model/internal';
 import { listLeaseKeys, listLeases, type StateView } from '@lockstep/state-machine';
 import { isInherited } from '@lockstep/state-machine/internal';
 import {
@@ -29,7 +30,7 @@ import { type Call, type Done, type RpcError, rpcError, type StreamCall } from '
 import { type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
 import { keyRange } from '../wire/key-range.ts';
 import { inside, runSteps } from '../wire/steps.ts';
-import { encodeLongReply, STEP_ITEMS } from './long-reply.ts';
+import { encodeLongReply } from './long-reply.ts';
 import { keyBytes } from './replies.ts';
 
 /** Largest TTL of the API, in seconds. */
@@ -92,9 +93,11 @@ export class LeaseService {
 
   revoke(request: LeaseRevokeRequest, call: Call, done: Done<LeaseRevokeResponse>): void {
     const server = this.#server;
-    const keys = server.replica.state.leaseById(LeaseKind.Etcd, request.ID)?.keyCount ?? 0;
-    const kind = keys > STEP_ITEMS ? 'etcd large revoke' : undefined;
-    const writer = server.command(ProcedureId.LeaseRevoke, call, kind);
+    const writer = server.command(ProcedureId.LeaseRevoke, call);
+    server.expect(() => {
+      const lease = server.replica.state.leaseById(LeaseKind.Etcd, request.ID);
+      return { dataMs: changesMs(lease?.keyCount ?? 0) };
+    });
     writeLeaseRevoke(writer, request.ID);
     const reply = new CommandReply<LeaseResult, LeaseRevokeResponse>(done, () =>
       done(undefined, { header: server.header() }),

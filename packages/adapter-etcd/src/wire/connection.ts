@@ -1,5 +1,5 @@
 import { ANONYMOUS, type ByteString, type LeaseHandle, type Principal } from '@lockstep/model';
-import type { Client, Flow, Task } from '@lockstep/replica';
+import type { Client, Estimate, Flow, Task } from '@lockstep/replica';
 import type { RpcError } from './call.ts';
 import { FairGate } from './fair-gate.ts';
 
@@ -99,13 +99,18 @@ export class ClientConnection {
   }
 
   /** Runs `submit` when the log has room. Returns false instead if too much waits already. */
-  write(kind: string, bytes: number, submit: (flow: Flow) => void): boolean {
+  write(
+    kind: string,
+    bytes: number,
+    submit: (flow: Flow) => void,
+    estimate?: () => Estimate,
+  ): boolean {
     if (this.#waitingBytes > WAITING_BYTES_MAX) return false;
     const flow = this.writes;
     const readAhead = bytes > SMALL_WRITE_BYTES_MAX ? 0 : bytes + WRITE_OVERHEAD_BYTES;
     this.#waitingBytes += bytes;
     this.#readAheadBytes += readAhead;
-    flow.write(kind, bytes, () => {
+    const start = (): void => {
       this.#waitingBytes -= bytes;
       this.#readAheadBytes -= readAhead;
       submit(flow);
@@ -114,7 +119,8 @@ export class ClientConnection {
         this.#readOn = undefined;
         readOn();
       }
-    });
+    };
+    flow.write(kind, bytes, start, estimate);
     return true;
   }
 

@@ -14,6 +14,7 @@ import { connectionCommands } from './connection.ts';
 import { diagnosticsCommands } from './diagnostics.ts';
 import { dumpCommands } from './dump.ts';
 import { expireCommands } from './expire.ts';
+import { EXTENTS } from './extents.ts';
 import { functionCommands } from './function.ts';
 import { guardCommands } from './guard.ts';
 import { hashCommands } from './hash.ts';
@@ -144,6 +145,7 @@ function withAllFields(spec: SessionCommand): SessionCommand {
     completed: spec.completed,
     served: spec.served,
     seesSubscribers: spec.seesSubscribers,
+    extent: EXTENTS.get(spec.name),
     trims: spec.trims === true,
     isOpenEnded:
       spec.isOpenEnded ?? (spec.categories.includes('scripting') || spec.flags.includes('admin')),

@@ -2,6 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { spendOnRange } from '../state/collections.ts';
 import type { CommandSpec, DataCommand, Execution } from '../state/command.ts';
+import type { Sizes } from '../state/extent.ts';
 import { type Element, elementBytes } from '../state/value.ts';
 import { removeMembers, scoresOf, storeMembers } from '../values/members.ts';
 import { nameRange, rankRange, type SortedRange, scoreRange } from '../values/sorted-range.ts';
@@ -151,6 +152,19 @@ const removals: readonly (readonly [name: string, by: By, summary: string])[] = 
   ['zremrangebyscore', 'score', 'Removes members in a range of scores.'],
   ['zremrangebylex', 'name', 'Removes members in a range of names.'],
 ];
+
+/** How many members one of these commands selects. */
+export function selectedCount(sizes: Sizes, argv: readonly ByteString[]): number {
+  const name = argv[0]!.toLowerCase();
+  const at = name === 'zrangestore' ? 2 : 1;
+  const order = sizes.scoresOf(argv[at]!);
+  if (order === undefined) return sizes.of(argv[at]!);
+  const by = removals.find((row) => row[0] === name)?.[1];
+  const preset = ranges.find((row) => row[0] === name)?.[1] ?? (by ? { by } : {});
+  const { range, offset, limit } = parseQuery(argv, at + 1, preset);
+  const { from, to } = range(order);
+  return Math.max(0, Math.min(to - from - offset, limit < 0 ? to : limit));
+}
 
 const { read, write } = family(['sortedset'], SINCE.redisCollections);
 

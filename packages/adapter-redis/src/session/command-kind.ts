@@ -1,11 +1,11 @@
-// The scheduler expects commands of one kind to cost about the same.
+// Names a request for the scheduler's history. A plain command goes by its name, because
+// estimates.ts sees its sizes. Only history shows what a script does.
 
 import type { ByteString } from '@lockstep/model';
 import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
 import type { Request } from '../wire/codec.ts';
 import { mayRunScript } from './administration.ts';
 
-/** Commands with more arguments get a kind for each power of two. */
 const FEW_WORDS = 16;
 /** A script is identified by its length and about this many of its bytes. */
 const SAMPLES = 32;
@@ -16,9 +16,6 @@ const NAMED_COMMANDS_MAX = 4;
 
 /** Saves a new string for each request. */
 const scriptKinds = new Map<number, string>();
-
-export const sized = (kind: string, words: number): string =>
-  words <= FEW_WORDS ? kind : `${kind} ${32 - Math.clz32(words)}`;
 
 /** The digits of the short numbers among the next arguments. They may be loop counts. */
 function digitsAfter({ buffer, ranges, count }: Request, at: number): number {
@@ -57,16 +54,16 @@ function kindOfWords(argv: readonly ByteString[]): string {
 
 export function kindOf(spec: SessionCommand, request: Request): string {
   if (spec.wraps === undefined) {
-    return sized(mayRunScript(spec) ? scriptKind(request, 1) : spec.name, request.count);
+    return mayRunScript(spec) ? scriptKind(request, 1) : spec.name;
   }
   const argv = request.argv();
-  return sized(`#guard ${kindOfWords(argv.slice(spec.wraps(argv)))}`, request.count);
+  return `#guard ${kindOfWords(argv.slice(spec.wraps(argv)))}`;
 }
 
 export const kindOfRead = (spec: SessionCommand, argv: readonly ByteString[]): string =>
   mayRunScript(spec) ? `#script ${kindOfWords(argv)}` : spec.name;
 
-export function kindOfTransaction({ held, words }: OpenTransaction): string {
+export function kindOfTransaction({ held }: OpenTransaction): string {
   const kinds = held.slice(0, NAMED_COMMANDS_MAX).map(({ argv }) => kindOfWords(argv));
-  return sized(`#exec ${kinds.join(' ')}`, words);
+  return `#exec ${kinds.join(' ')}`;
 }

@@ -27,8 +27,10 @@ import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } fro
 import { type Authentication, recordDeniedLogin } from './authentication.ts';
 import { Call, type CallOwner, LoggedCall, NO_COMMAND, ReadBatch, ReadCall } from './call.ts';
 import { kindOf, kindOfTransaction } from './command-kind.ts';
+import { Estimates } from './estimates.ts';
 import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
+import type { Cost } from './large-commands.ts';
 import { isLoss, Pipeline } from './pipeline.ts';
 import type { Preconditions } from './preconditions.ts';
 import type { ReadTimes } from './read-queue.ts';
@@ -81,6 +83,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
   #isShown = false;
   readonly #reads: ReadQueue;
   readonly #pipeline: Pipeline;
+  readonly #estimates: Estimates;
   readonly #session: Session;
   readonly #core: RedisServer;
   readonly #parser: RequestParser;
@@ -99,7 +102,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     this.#tracking = parts.tracking;
     this.#preconditions = parts.preconditions;
     this.#lease = parts.lease;
-    this.#reads = new ReadQueue(this, session.flow);
+    this.#estimates = new Estimates(session);
+    this.#reads = new ReadQueue(this, session.flow, this.#estimates);
     this.#pipeline = new Pipeline(session, parts.parser);
   }
 
@@ -287,7 +291,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
 
   #read(spec: SessionCommand, request: Request, size: number): boolean {
     const session = this.#session;
-    if (this.#logged > 0 && !session.maySubmit(kindOf(spec, request), size)) return false;
+    if (this.#logged > 0 && !this.#maySubmit(spec, request)) return false;
     if (spec.watches) this.#watching++;
     if (this.#logged > 0) {
       this.#submit(spec, request, size, true);
@@ -310,7 +314,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
       if (this.#core.waits.withholds(spec)) return false;
     }
     if (blocks) this.wait ??= new Wait(this.#session, this, spec, argv);
-    if (this.#reading > 0 || !this.#session.maySubmit(kindOf(spec, request), size)) return false;
+    if (this.#reading > 0 || !this.#maySubmit(spec, request)) return false;
     const call = this.#submit(spec, request, size, false, argv);
     const { wait } = this;
     if (wait === undefined) return true;
@@ -319,6 +323,21 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     call.wait = wait;
     call.submittedMs = wait.sinceMs;
     return true;
+  }
+
+  /** A large command is only encoded now. It asks for room when it is sent. */
+  #maySubmit(spec: SessionCommand, request: Request): boolean {
+    const { sizeBytes } = request;
+    if (this.#isLarge({ spec, sizeBytes })) return this.#session.mayRun('redis large', sizeBytes);
+    const estimate = this.#estimates.ofRequest(spec, request);
+    return this.#session.maySubmit(kindOf(spec, request), sizeBytes, estimate);
+  }
+
+  #maySubmitAll(spec: SessionCommand, transaction: OpenTransaction): boolean {
+    const { sizeBytes, held } = transaction;
+    if (this.#isLarge({ spec, sizeBytes })) return this.#session.mayRun('redis large', sizeBytes);
+    const estimate = this.#estimates.ofCommands(held, this.#session.db);
+    return this.#session.maySubmit(kindOfTransaction(transaction), sizeBytes, estimate);
   }
 
   #submit(
@@ -338,18 +357,23 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     const sender = mayRunScript(spec) ? withAdminRight(session, identity) : identity;
     const command = encodeCommand(session, sender, this.#core.encoder, readOnly, spec, request);
     if (!readOnly) this.#pipeline.wrote(call);
-    this.#enter(call, command, this.#isLarge(call) ? kindOf(spec, request) : undefined);
+    if (!this.#isLarge(call)) this.#enter(call, command);
+    else {
+      // The request does not stay valid for as long as the parts take.
+      const { dataMs, possibleMs } = this.#estimates.ofRequest(spec, request);
+      this.#enter(call, command, { kind: kindOf(spec, request), estimate: { dataMs, possibleMs } });
+    }
     return call;
   }
 
   /** A request of this size leaves its connection no room, so no later one overtakes its parts. */
-  #isLarge({ sizeBytes, spec }: LoggedCall): boolean {
+  #isLarge({ sizeBytes, spec }: Pick<Call, 'sizeBytes' | 'spec'>): boolean {
     if (sizeBytes < LIMITS.connectionBytesInFlightMax || spec.blocks !== undefined) return false;
     return this.#session.server.replica.state.featureLevel >= SINCE.commandParts;
   }
 
-  /** `largeKind` is the scheduler's kind of a command that may have to go in parts. */
-  #enter(call: LoggedCall, command: Uint8Array, largeKind: string | undefined): void {
+  /** `large` describes to the scheduler a command that may have to go in parts. */
+  #enter(call: LoggedCall, command: Uint8Array, large?: Cost): void {
     this.#logged++;
     this.#replies.push(call);
     call.command = command;
@@ -357,10 +381,10 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     if (call.argv !== undefined || mayOpenLease(call))
       call.submittedMs = this.#session.server.clock.monotonicMs();
     const { flow } = this.#session;
-    if (largeKind === undefined) call.sequence = flow.submit(command, call);
-    else this.#core.largeCommands.add({ flow, call, kind: largeKind });
+    if (large === undefined) call.sequence = flow.submit(command, call);
+    else this.#core.largeCommands.add({ flow, call, ...large });
     // A refusal is reported later, and no request may start before that.
-    if (largeKind === undefined && call.sequence === 0) this.blocking = call;
+    if (large === undefined && call.sequence === 0) this.blocking = call;
   }
 
   #exec(spec: SessionCommand, size: number): boolean {
@@ -375,9 +399,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
       return true;
     }
     const isLogged = hasData && !transaction.failed && !dirty;
-    if (isLogged && !session.maySubmit(kindOfTransaction(transaction), transaction.sizeBytes)) {
-      return false;
-    }
+    if (isLogged && !this.#maySubmitAll(spec, transaction)) return false;
     session.multi.discard();
     if (transaction.failed) this.#answer(spec, error(EXEC_ABORT), size);
     else if (dirty) this.#answer(spec, NULL_ARRAY, size);
@@ -406,7 +428,11 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     const args = { client, watched, posted, commands, turns: steps };
     const command = encodeTransaction(this.#core.encoder, session.principal, args);
     this.#pipeline.wrote(call);
-    this.#enter(call, command, this.#isLarge(call) ? kindOfTransaction(transaction) : undefined);
+    if (!this.#isLarge(call)) this.#enter(call, command);
+    else {
+      const estimate = this.#estimates.ofCommands(held, session.db);
+      this.#enter(call, command, { kind: kindOfTransaction(transaction), estimate });
+    }
   }
 
   #base(spec: SessionCommand, sizeBytes: number) {
@@ -461,7 +487,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
 
   applied(call: LoggedCall, outcome: CommandOutcome): void {
     const session = this.#session;
-    this.#logged--;
+    if (--this.#logged === 0) this.#estimates.allApplied();
     this.#pipeline.ended(call);
     this.#core.audits.applied(call.sequence, session);
     this.#auth.ranCommand();

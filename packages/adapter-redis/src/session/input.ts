@@ -1,5 +1,6 @@
 import { countRefusal } from '@lockstep/listener/internal';
 import { LIMITS } from '@lockstep/model';
+import type { Estimate } from '@lockstep/replica';
 import type { ClientSession } from '../local/client-session.ts';
 import { requestLimits } from '../state/request-limits.ts';
 import { isProtocolError, type Request, type RequestParser } from '../wire/codec.ts';
@@ -107,8 +108,8 @@ export class Input implements RequestHolder {
   };
 
   /** Asks for room in the log. After false, the request is tried again when there is room. */
-  maySubmit(kind: string, bytes: number): boolean {
-    this.#lacksRoom = !this.#session.flow.maySubmit(kind, bytes, this.#parser.buffered);
+  maySubmit(kind: string, bytes: number, estimate?: Estimate): boolean {
+    this.#lacksRoom = !this.#session.flow.maySubmit(kind, bytes, this.#parser.buffered, estimate);
     return !this.#lacksRoom;
   }
 

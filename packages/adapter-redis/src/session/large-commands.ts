@@ -1,49 +1,43 @@
 // Sends a member's large commands to the log, one after another and in parts, so that other
 // clients' commands pass between them. The state machine's command-parts.ts joins the parts.
-//
-// After a slow large command, the next last part waits. Suppose that a large DEL takes 3 s here,
-// and 4 s at a slower member, which only then forwards its clients' renewals. Without a rest they
-// would land behind the next large command, and wait for 8 s. A slow script with under
-// 256 KiB of arguments causes no rest, or a loop of them would starve the large commands.
-import { type Clock, LockstepError, type Timer } from '@lockstep/model';
-import type { Flow, Replica } from '@lockstep/replica';
+import { type Clock, LockstepError } from '@lockstep/model';
+import type { Estimate, Flow, Replica } from '@lockstep/replica';
 import { encodePart } from '@lockstep/state-machine/internal';
+import { partBytesMax } from '../state/request-limits.ts';
 import type { LoggedCall } from './call.ts';
 import { PartSize } from './part-size.ts';
 
-/** A rest lasts this many times as long as the transaction before it. */
-const REST_FACTOR = 2;
-/** Some libraries wait only 3 s for a reply. */
-const REST_MS_MAX = 2000;
+/** What the scheduler needs to know of the whole command. */
+export interface Cost {
+  readonly kind: string;
+  readonly estimate: Estimate;
+}
 
-interface LargeCommand {
+interface LargeCommand extends Cost {
   readonly flow: Flow;
   readonly call: LoggedCall;
-  /** For the scheduler. */
-  readonly kind: string;
 }
 
 const BY_REPLICA = new WeakMap<object, LargeCommands>();
 
 export class LargeCommands {
   readonly #clock: Clock;
-  readonly #replica: Pick<Replica, 'applying'>;
+  readonly #replica: Pick<Replica, 'state'>;
   readonly #size = new PartSize();
   /** In the order of arrival. A connection starts no request behind a large one. */
   readonly #unsent = new Map<Flow, LargeCommand>();
   #current: LargeCommand | undefined;
-  #rest: Timer | undefined;
 
   /** The state keeps one command's parts for each member, so a replica's servers share a queue. */
-  static of(replica: Pick<Replica, 'applying'>, clock: Clock): LargeCommands {
+  static of(replica: Pick<Replica, 'state'>, clock: Clock): LargeCommands {
     const shared = BY_REPLICA.get(replica) ?? new LargeCommands(clock, replica);
     BY_REPLICA.set(replica, shared);
     return shared;
   }
 
-  private constructor(clock: Clock, replica: Pick<Replica, 'applying'>) {
-    this.#clock = clock;
+  private constructor(clock: Clock, replica: Pick<Replica, 'state'>) {
     this.#replica = replica;
+    this.#clock = clock;
   }
 
   add(command: LargeCommand): void {
@@ -63,7 +57,6 @@ export class LargeCommands {
   }
 
   #startNext(): void {
-    this.#rest?.cancel();
     this.#current = this.#unsent.values().next().value;
     if (this.#current === undefined) return;
     this.#size.begin(this.#clock.monotonicMs());
@@ -71,30 +64,22 @@ export class LargeCommands {
   }
 
   #send(large: LargeCommand, offset: number): void {
-    const length = this.#size.bytes;
+    const length = Math.min(this.#size.bytes, partBytesMax(this.#replica.state));
     if (offset + length < large.call.command!.length) {
       large.flow.write('redis part', length, () => this.#submitPart(large, offset, length));
       return;
     }
-    const restMs = this.#restLeftMs();
-    if (restMs > 0) this.#rest = this.#clock.setTimer(restMs, () => this.#sendLast(large, offset));
-    else this.#sendLast(large, offset);
+    this.#sendLast(large, offset);
   }
 
-  #restLeftMs(): number {
-    const last = this.#replica.applying?.lastLong?.();
-    if (last === undefined) return 0;
-    const restMs = Math.min(REST_MS_MAX, REST_FACTOR * last.tookMs);
-    return last.endedMs + restMs - this.#clock.monotonicMs();
-  }
-
-  #sendLast({ flow, call, kind }: LargeCommand, offset: number): void {
+  #sendLast({ flow, call, kind, estimate }: LargeCommand, offset: number): void {
     const command = call.command!;
-    flow.write(kind, command.length, () => {
+    const submit = (): void => {
       const last = offset === 0 ? command : encodePart(command, offset, command.length - offset);
       call.sequence = flow.submit(last, call);
       this.forget(flow);
-    });
+    };
+    flow.write(kind, command.length, submit, () => estimate);
   }
 
   #submitPart(large: LargeCommand, offset: number, length: number): void {

@@ -3,7 +3,6 @@ import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import type { Request } from '../wire/codec.ts';
 import { replyOf } from '../wire/errors.ts';
 import type { Reply } from '../wire/reply.ts';
-import { sized } from './command-kind.ts';
 import type { Multi } from './multi.ts';
 import type { RedisServer } from './server.ts';
 
@@ -80,8 +79,7 @@ export class Preconditions {
   #awaitsWatchedKeys(): boolean {
     const session = this.#session;
     if (session.pending > 0 || !session.multi.mustCatchUp) return false;
-    const { watched, watchedBytes } = session.multi;
-    if (!session.maySubmit(sized('watch absent', watched.length), watchedBytes)) return true;
+    if (!session.maySubmit('watch absent', session.multi.watchedBytes)) return true;
     this.isWaiting = true;
     session.multi.catchUp(() => session.resume());
     return this.isWaiting;

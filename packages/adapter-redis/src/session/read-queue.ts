@@ -1,6 +1,7 @@
 import type { Flow } from '@lockstep/replica';
 import type { ReadBatch, ReadCall } from './call.ts';
 import { kindOfRead } from './command-kind.ts';
+import type { Estimates } from './estimates.ts';
 
 /** The leader's times that came with a read index. */
 export interface ReadTimes {
@@ -18,9 +19,11 @@ export interface ReadQueueOwner {
 export class ReadQueue {
   readonly #owner: ReadQueueOwner;
   readonly #flow: Flow;
+  readonly #estimates: Estimates;
   readonly #due: { readonly batch: ReadBatch; readonly times: ReadTimes; done: number }[] = [];
 
-  constructor(owner: ReadQueueOwner, flow: Flow) {
+  constructor(owner: ReadQueueOwner, flow: Flow, estimates: Estimates) {
+    this.#estimates = estimates;
     this.#owner = owner;
     this.#flow = flow;
   }
@@ -33,8 +36,9 @@ export class ReadQueue {
   readonly #step = (): boolean => {
     const due = this.#due[0]!;
     const { calls } = due.batch;
-    const { spec, argv, sizeBytes } = calls[due.done]!;
-    if (!this.#flow.mayRun(kindOfRead(spec, argv), sizeBytes)) return true;
+    const call = calls[due.done]!;
+    const estimate = this.#estimates.ofCommands([call], call.db);
+    if (!this.#flow.mayRun(kindOfRead(call.spec, call.argv), call.sizeBytes, estimate)) return true;
     this.#owner.answerRead(calls[due.done++]!, due.times);
     if (due.done === calls.length) this.#due.shift();
     if (this.#due.length > 0) return true;

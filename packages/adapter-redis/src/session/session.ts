@@ -2,7 +2,7 @@ import type { Consumer } from '@lockstep/listener';
 import { countRefusal } from '@lockstep/listener/internal';
 import { type ByteString, LIMITS, type Principal, type Timer } from '@lockstep/model';
 import { countLate, noteProgress, SINCE } from '@lockstep/model/internal';
-import type { Flow } from '@lockstep/replica';
+import type { Estimate, Flow } from '@lockstep/replica';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { describeClient } from '../commands/client.ts';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
@@ -173,8 +173,8 @@ export class Session implements ClientSession, Consumer {
     this.#input.proceed();
   }
 
-  maySubmit(kind: string, bytes: number): boolean {
-    return this.#input.maySubmit(kind, bytes);
+  maySubmit(kind: string, bytes: number, estimate?: Estimate): boolean {
+    return this.#input.maySubmit(kind, bytes, estimate);
   }
 
   mayRun(kind: string, bytes: number): boolean {

@@ -3,6 +3,7 @@ import type { ByteString, ClusterTimeMs, Token, WallTimeMs } from '@lockstep/mod
 import type { StateReader, Transaction } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
 import type { ErrorReply, Reply } from '../wire/reply.ts';
+import type { Extent } from './extent.ts';
 import type { Unserved } from './locks/unserved-claims.ts';
 import type { RedisRecord } from './value.ts';
 
@@ -142,6 +143,8 @@ export interface CommandSpec {
     result: unknown,
     revision?: number,
   ) => ByteString[] | undefined;
+  /** For the scheduler: the stored data that it goes through. It comes from commands/extents.ts. */
+  readonly extent?: Extent;
   /** It trims a collection, and so gets step credit even outside a script. */
   readonly trims?: boolean;
   /**

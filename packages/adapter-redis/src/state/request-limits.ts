@@ -73,6 +73,13 @@ export function requestLimits(state: StateReader, isTenant = false): RequestLimi
 /** A string can grow as long as one request could make it. */
 export const valueBytesMax = (state: StateReader): number => requestLimits(state).bytes;
 
+/**
+ * The largest part of a command. Each is copied several times, and the allocator keeps much of what
+ * large copies took, so a cluster with a small member sends small parts.
+ */
+export const partBytesMax = (state: StateReader): number =>
+  requestLimits(state).bytes < FULL_LIMITS.bytes ? MIB : Number.POSITIVE_INFINITY;
+
 /** The memory that all connections' large requests may take before a member reads them in turn. */
 export function requestMemoryMax(state: StateReader): number {
   if (state.featureLevel < SINCE.largeRequests) return Number.POSITIVE_INFINITY;

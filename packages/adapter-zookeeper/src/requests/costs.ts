@@ -1,5 +1,7 @@
 // Estimates of a request's work, made before it runs.
 import type { LeaseHandle } from '@lockstep/model';
+import { changesMs } from '@lockstep/model/internal';
+import type { Estimate } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { findNode } from '../state/tree.ts';
 import { OpCode } from '../wire/opcodes.ts';
@@ -47,16 +49,19 @@ const CHANGE_KINDS = {
   setAcl: 'zookeeper setAcl',
 } as const;
 
-/** One kind for each power of two. */
-const bySize = (name: string): readonly string[] =>
-  Array.from({ length: 33 }, (_, bits) => `zookeeper ${name} ${bits}`);
-const MULTI_KINDS = bySize('multi');
-const CLOSE_KINDS = bySize('closeSession');
-const bitsOf = (count: number): number => 32 - Math.clz32(count);
-
-/** The scheduler expects writes of one kind to cost about the same. */
-export function writeKindOf(state: StateView, request: Request, lease: LeaseHandle): string {
+export function writeKindOf(request: Request): string {
   if (request.kind === 'change') return CHANGE_KINDS[request.operation.kind];
-  if (request.kind === 'multi') return MULTI_KINDS[bitsOf(request.operations.length)]!;
-  return CLOSE_KINDS[bitsOf(state.lease(lease)?.keyCount ?? 0)]!;
+  return request.kind === 'multi' ? 'zookeeper multi' : 'zookeeper closeSession';
+}
+
+/** Undefined for a single change. */
+export function estimateWrite(
+  state: StateView,
+  request: Request,
+  lease: LeaseHandle,
+): Estimate | undefined {
+  if (request.kind === 'change') return undefined;
+  const nodes =
+    request.kind === 'multi' ? request.operations.length : (state.lease(lease)?.keyCount ?? 0);
+  return { dataMs: changesMs(nodes) };
 }

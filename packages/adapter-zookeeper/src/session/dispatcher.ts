@@ -3,7 +3,7 @@ import { countWork, WORK } from '@lockstep/model/internal';
 import { readIndex } from '@lockstep/replica';
 import { needsOf, type Request } from '../requests/codec.ts';
 import { commandOf } from '../requests/commands.ts';
-import { readCostOf, writeKindOf } from '../requests/costs.ts';
+import { estimateWrite, readCostOf, writeKindOf } from '../requests/costs.ts';
 import { joinsLongQueue } from '../requests/long-queue.ts';
 import { type Input, SHORT_FRAME_BYTES } from './input.ts';
 import { reconfigure } from './reconfiguration.ts';
@@ -142,8 +142,8 @@ export class Dispatcher {
       else readIndex(replica, pending);
       return;
     }
-    const kind = writeKindOf(replica.state, request, session.lease);
-    if (!session.flow.maySubmit(kind, command.length)) return;
+    const estimate = estimateWrite(replica.state, request, session.lease);
+    if (!session.flow.maySubmit(writeKindOf(request), command.length, Infinity, estimate)) return;
     session.queue.markStarted(pending);
     pending.command = undefined;
     session.server.statistics.proposalSizes.add(command.length);

@@ -1,5 +1,6 @@
 import type { ByteString, LeaseHandle, Sequence } from '@lockstep/model';
 import type { Arrivals } from './arrivals.ts';
+import { NEW_SCRIPT_MS } from './demand.ts';
 import { Flow, type Submitted } from './flow.ts';
 import type { FlowScheduler, Group } from './flow-scheduler.ts';
 import { InputArrivals } from './input-arrivals.ts';
@@ -69,7 +70,9 @@ export class Client {
   /** Time on this member's event loop, including the apply of its commands. */
   workMs = 0;
   group: Group;
-  /** The number of its requests since the last one that cost `QUANTUM_MS` or more. */
+  /** The peak cost of its recent requests. */
+  recentMs = NEW_SCRIPT_MS;
+  /** @deprecated It is always 0. */
   streak = 0;
   readonly #host: ClientHost;
   readonly #flows = new Set<Flow>();

@@ -1,8 +1,9 @@
-import { LIMITS, type Sequence } from '@lockstep/model';
+import { LIMITS, type MemberId, type Sequence } from '@lockstep/model';
 import type { AppliedTransaction } from '@lockstep/state-machine';
 import { Client, type ClientHost, type Connection } from './client.ts';
 import { Submitted } from './flow.ts';
 import { FlowScheduler, type Group, type SchedulerPorts } from './flow-scheduler.ts';
+import { type Member, TURN_GOSSIP } from './member-turns.ts';
 import type { Submitter } from './submitter.ts';
 
 /** A member's connections of all protocols, and the scheduler that divides its work among them. */
@@ -17,11 +18,11 @@ export class Clients {
   readonly #observers = new Set<(client: Client) => void>();
   #lastId = 0;
 
-  /** With `isFair` false, all work starts at once. */
-  constructor(replica: Submitter, ports: SchedulerPorts, isFair = true) {
+  /** With `isFair` false, all work starts at once. `member` lets it take turns with the others. */
+  constructor(replica: Submitter, ports: SchedulerPorts, isFair = true, member?: Member) {
     this.#replica = replica;
     this.#host = {
-      scheduler: new FlowScheduler(ports, isFair),
+      scheduler: new FlowScheduler(ports, isFair, member),
       arrivals: replica.arrivals,
       submit: (command, waiter, deferred): Sequence =>
         replica.submit(this.addAuthor?.(command, waiter.flow.client) ?? command, waiter, deferred),
@@ -73,6 +74,12 @@ export class Clients {
   /** Admits fewer heavy commands for a while, so that a slower member can keep up. */
   slowDown(ms: number): void {
     this.#host.scheduler.slowDown(ms);
+  }
+
+  /** False when the gossip is for another part of the member. */
+  received(from: MemberId, name: string, payload: Uint8Array): boolean {
+    if (name === TURN_GOSSIP) this.#host.scheduler.turns?.received(from, payload);
+    return name === TURN_GOSSIP;
   }
 
   /** Call it before other work on the event loop, which would otherwise count as idle time. */

@@ -1,7 +1,10 @@
 import type { Clock, Scheduler, Timer } from '@lockstep/model';
 import { Budget } from './budget.ts';
+import { CostClasses } from './cost-classes.ts';
 import { Lanes } from './lanes.ts';
+import { type Member, MemberTurns } from './member-turns.ts';
 import { Resource } from './resource.ts';
+import { Spacing } from './spacing.ts';
 import { Windows } from './windows.ts';
 
 /** Cheap steps and costly ones each get this much of an iteration of the event loop. */
@@ -14,17 +17,24 @@ export interface SchedulerPorts {
   readonly scheduler: Scheduler;
 }
 
-/** The flows of one tenant, or of one address. */
-export interface Group {
-  readonly loop: Lanes;
-  readonly log: Lanes;
-}
+/** Steps run on the event loop, and commands enter the log. Long ones of each queue apart. */
+export type ResourceName = 'loop' | 'log' | 'longSteps' | 'longCommands';
 
-/** Holds a member's two resources, and resumes the waiting flows once per iteration. */
+/** The flows of one tenant, or of one address. */
+export type Group = Readonly<Record<ResourceName, Lanes>>;
+
+/** Holds a member's resources, and resumes the waiting flows once per iteration. */
 export class FlowScheduler {
   readonly #windows = new Windows();
   readonly loop = new Resource(new Budget(SLICE_MS), new Budget(SLICE_MS));
   readonly log = new Resource(this.#windows.cheap, this.#windows.costly);
+  readonly longSteps: Resource;
+  readonly longCommands: Resource;
+  readonly stepSpacing: Spacing;
+  readonly commandSpacing: Spacing;
+  readonly turns: MemberTurns | undefined;
+  readonly stepCosts = new CostClasses();
+  readonly commandCosts = new CostClasses();
   readonly clock: SchedulerPorts['clock'];
   /** False: no flow ever waits. */
   readonly isFair: boolean;
@@ -43,14 +53,29 @@ export class FlowScheduler {
   #dispatchedMs = 0;
   #timer: Timer | undefined;
 
-  constructor({ clock, scheduler }: SchedulerPorts, isFair: boolean) {
+  constructor({ clock, scheduler }: SchedulerPorts, isFair: boolean, member?: Member) {
     this.clock = clock;
     this.isFair = isFair;
     this.#scheduler = scheduler;
+    const wake = (): void => this.wake();
+    const setTimer = clock.setTimer?.bind(clock);
+    const roundTripMs = (): number => this.#windows.roundTripMs;
+    this.turns =
+      member && setTimer && new MemberTurns(member, { clock: { setTimer }, roundTripMs, wake });
+    this.stepSpacing = new Spacing({ clock, wake });
+    const hasWorkLeft = (): boolean => member?.hasWorkLeft() === true;
+    this.commandSpacing = new Spacing({ clock, wake, hasWorkLeft, turns: this.turns });
+    this.longSteps = new Resource(this.stepSpacing, this.stepSpacing);
+    this.longCommands = new Resource(this.commandSpacing, this.commandSpacing);
   }
 
   newGroup(): Group {
-    return { loop: new Lanes(this.loop.queue), log: new Lanes(this.log.queue) };
+    return {
+      loop: new Lanes(this.loop.queue),
+      log: new Lanes(this.log.queue),
+      longSteps: new Lanes(this.longSteps.queue),
+      longCommands: new Lanes(this.longCommands.queue),
+    };
   }
 
   /** Call it for each command. Its work is `countedMs` by the meter, and `tookMs` by the clock. */
@@ -111,6 +136,9 @@ export class FlowScheduler {
     const endMs = this.chargedMs + SLICE_MS;
     while (this.chargedMs < endMs && log.serveNext());
     while (loop.serveNext());
+    while (this.longCommands.serveNext());
+    while (this.longSteps.serveNext());
+    this.commandSpacing.update(this.longCommands.queue.waiting > 0);
     this.#wasLogFull = log.queue.waiting > 0;
     if (loop.costly.usedMs === 0) return;
     if (isYielding) this.#timer = clock.setTimer?.(1, () => this.wake());

@@ -1,12 +1,32 @@
+// A flow is a sequence of one client's work. It asks before each step, and before each command.
+//
+// Every request is bounded, but a client can send thousands, and a command in the log cannot be
+// taken back. So work waits here, before the log, where a renewal can still pass it:
+//
+//   a pipeline   ████ waits ........ ████ waits ........ ████
+//   a holder            renews ▌               renews ▌
+//   the log      ████          ▌     ████             ▌  ████
+//
+// `#admit` decides by the first row that fits. Decision 17 has the promises that follow.
+//
+// | The request                                 | It                                          |
+// | ------------------------------------------- | ------------------------------------------- |
+// | is a command, and there is no leader        | goes ahead, so that it gets its error       |
+// | belongs to its flow's turn or short pipeline| goes ahead                                  |
+// | finds room, and nobody waits                | goes ahead                                  |
+// | finds room, is cheap, and is owed its share | goes ahead (resource.ts)                    |
+// | is any other                                | waits in its lanes (lanes.ts) for a turn    |
+//
+// Its `Demand` says which budget must have room. A long request needs spacing.ts to have room.
 import { invariant, type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
 import { countLate, countWork, LATE_MS, takeWork, WORK } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Budget } from './budget.ts';
 import type { Client, ClientHost } from './client.ts';
-import { CostClass } from './cost-classes.ts';
-import type { FlowScheduler } from './flow-scheduler.ts';
-import type { Lane, Waiting } from './lanes.ts';
-import type { Resource } from './resource.ts';
+import { CostClass, nextPeak } from './cost-classes.ts';
+import { Demand, type Estimate, LONG_MS, mostMs, NO_DATA } from './demand.ts';
+import type { FlowScheduler, ResourceName } from './flow-scheduler.ts';
+import type { Lane } from './lanes.ts';
 import { QUANTUM_MS } from './share.ts';
 import type { Caller, CommandWaiter } from './submitter.ts';
 
@@ -21,6 +41,7 @@ const SHORT_INPUT_BYTES = 4096;
 const READ_BYTES = 64 * 1024;
 /** A short pipeline has at most this many commands after its first. */
 const FOLLOWERS_MAX = 15;
+const TURN_MS_MIN = QUANTUM_MS / 16;
 
 /** What a command costs besides its apply: it is copied, checksummed, sent, stored and answered. */
 const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
@@ -29,20 +50,20 @@ const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
 // biome-ignore lint/suspicious/noConfusingVoidType: a task of one step returns nothing
 export type Task = () => boolean | void;
 
-/** Permission to use a resource, with the budget and the lane that are charged. */
-interface Admission {
-  readonly kind: CostClass;
-  readonly budget: Budget | undefined;
-  readonly lane: Lane | undefined;
+/** A request that has to wait. */
+interface Awaited {
+  readonly resource: ResourceName;
+  readonly demand: Demand;
 }
 
-/** The time that a waiting flow may use once its lane serves it. */
-interface Allotment {
-  readonly resource: Resource;
+/** What a flow may do once a lane has served it: its request, and more of at most that size. */
+interface Turn {
+  readonly resource: ResourceName;
   readonly lane: Lane;
-  /** Kept for the first step, because `CostClasses` may drop it meanwhile. */
-  kind: CostClass | undefined;
-  readonly extraMs: number;
+  readonly budget: Budget;
+  readonly sizeMs: number;
+  /** The kind that it waited with, until that request is admitted. */
+  first: string | undefined;
   stepsMs: number;
   commandsMs: number;
 }
@@ -52,7 +73,7 @@ interface Allotment {
  * other flows. Adapters need `run`, `mayRun`, `maySubmit`, `submit` and `close`. Those that read a
  * socket also need `received`, `mayParse` and `hasEnough`.
  */
-export class Flow implements Waiting {
+export class Flow {
   readonly client: Client;
   readonly #host: ClientHost;
   readonly #scheduler: FlowScheduler;
@@ -62,12 +83,12 @@ export class Flow implements Waiting {
   #isClosed = false;
   /** Default cost class, for steps without their own. */
   readonly #defaultClass = new CostClass();
-  #awaited: Allotment | undefined;
-  #allotment: Allotment | undefined;
-  #step: Admission | undefined;
-  #command: Admission | undefined;
+  #awaited: Awaited | undefined;
+  #turn: Turn | undefined;
+  #step: Demand | undefined;
+  #command: Demand | undefined;
   /** What is left of the short pipeline that is in flight. Its end may come in a later read. */
-  #followers: { readonly first: Admission; count: number; ms: number } | undefined;
+  #followers: { readonly first: Demand; count: number; ms: number } | undefined;
   /** Its use of the event loop since it was last idle. */
   #busyMs = 0;
   /** Its commands that are not yet applied, and their expected cost. */
@@ -81,7 +102,8 @@ export class Flow implements Waiting {
     this.client = client;
     this.#host = host;
     this.#scheduler = host.scheduler;
-    this.#defaultClass.add(0);
+    // So a storm of new connections queues behind the quiet ones that were there before.
+    this.#defaultClass.add(TURN_MS_MIN);
   }
 
   /** True while a task waits for the scheduler. Stop reading from the client meanwhile. */
@@ -131,49 +153,58 @@ export class Flow implements Waiting {
 
   /**
    * Asks, inside a task, before work that may be costly. After false the task must return true
-   * without doing it, and is called again later. Work of one kind and size should cost the same.
+   * without doing it, and is called again later. Work of one kind, size and estimate should cost
+   * the same. Begin a kind with `#` if clients can invent any number of them, as with scripts.
    */
-  mayRun(kind: string, bytes = 0): boolean {
-    const { loop } = this.#scheduler;
-    const admission = this.#admit(loop, this.#classOf(loop, kind, bytes), 0);
-    this.#step = admission ?? this.#step;
-    return admission !== undefined;
+  mayRun(kind: string, bytes = 0, estimate: Estimate = NO_DATA): boolean {
+    const costs = this.#scheduler.stepCosts.of(kind, bytes, mostMs(estimate));
+    const demand = new Demand(costs, estimate, 0, this.#busyMs);
+    if (!this.#admit(demand.expectedMs < LONG_MS ? 'loop' : 'longSteps', demand)) return false;
+    this.#step = demand;
+    return true;
   }
 
   /**
    * Like `mayRun`, for room in the log. `restBytes` is the input behind this command. A short
    * pipeline enters the log whole, as Redis runs it, or its own retry could come between its parts.
    */
-  maySubmit(kind: string, bytes: number, restBytes = Infinity): boolean {
-    const { log } = this.#scheduler;
-    this.#command = this.#admit(log, this.#classOf(log, kind, bytes), overheadMs(bytes));
-    if (this.#command && this.#inFlight === 0 && restBytes <= SHORT_INPUT_BYTES)
-      this.#followers = { first: this.#command, count: FOLLOWERS_MAX, ms: 2 * QUANTUM_MS };
+  maySubmit(kind: string, bytes: number, restBytes = Infinity, estimate = NO_DATA): boolean {
+    const costs = this.#scheduler.commandCosts.of(kind, bytes, mostMs(estimate));
+    const demand = new Demand(costs, estimate, overheadMs(bytes), this.#inFlightMs);
+    const isLong = demand.expectedMs >= LONG_MS;
+    this.#command = this.#admit(isLong ? 'longCommands' : 'log', demand) ? demand : undefined;
+    // What follows a long command may name its result, whose size is not known yet.
+    if (this.#command && this.#inFlight === 0 && restBytes <= SHORT_INPUT_BYTES && !isLong)
+      this.#followers = { first: demand, count: FOLLOWERS_MAX, ms: 2 * QUANTUM_MS };
     return this.#command !== undefined;
   }
 
   /** `Replica.submit`, charged to this flow. It never waits, so ask `maySubmit` first. */
   submit(command: Uint8Array, waiter?: CommandWaiter, deferred?: boolean): Sequence {
-    const { log, clock } = this.#scheduler;
-    const admission = this.#command ?? {
-      kind: log.costClasses.of('', 0),
-      budget: log.costly,
-      lane: undefined,
-    };
-    const submitted = new Submitted(this, waiter, admission, command.length, clock.monotonicMs());
-    const ms = submitted.expectedMs;
+    const { log, clock, commandCosts, commandSpacing } = this.#scheduler;
+    const bytes = command.length;
+    const demand =
+      this.#command ??
+      new Demand(commandCosts.of('', 0), NO_DATA, overheadMs(bytes), 0).admit(
+        log.costly,
+        undefined,
+      );
+    const { kind, lane } = demand;
+    const isLong = demand.budget === commandSpacing;
+    const window = isLong ? log.costly : demand.budget;
+    const submitted = new Submitted(this, waiter, demand, window, bytes, clock.monotonicMs());
+    if (isLong) commandSpacing.begin();
     this.#command = undefined;
     this.#inFlight++;
-    this.#inFlightMs += ms;
-    const untrusted = Math.ceil(++admission.kind.inFlight - admission.kind.trusted);
-    const knownMs = admission.kind.isMeasured ? ms : overheadMs(command.length);
-    const part = Math.max(untrusted * UNTRUSTED_PART, command.length / WINDOW_BYTES);
-    submitted.roomMs = Math.max(knownMs, part * (admission.budget?.limitMs ?? 0));
-    if (this.#allotment !== undefined) this.#allotment.commandsMs -= submitted.roomMs;
-    admission.budget?.use(submitted.roomMs);
-    submitted.chargedMs = Math.min(ms, submitted.roomMs);
-    admission.lane?.charge(submitted.chargedMs);
-    if (admission.lane === this.#allotment?.lane) admission.lane?.submitted(submitted);
+    this.#inFlightMs += submitted.expectedMs;
+    const untrusted = Math.ceil(++kind.inFlight - kind.trusted);
+    const part = Math.max(untrusted * UNTRUSTED_PART, bytes / WINDOW_BYTES);
+    submitted.roomMs = Math.max(demand.knownMs, part * (window?.limitMs ?? 0));
+    window?.use(submitted.roomMs);
+    submitted.chargedMs = Math.min(submitted.expectedMs, submitted.roomMs);
+    lane?.charge(submitted.chargedMs);
+    if (this.#turn !== undefined) this.#turn.commandsMs -= submitted.roomMs;
+    if (lane === this.#turn?.lane) lane?.submitted(submitted);
     submitted.sequence = this.#host.submit(command, submitted, deferred);
     return submitted.sequence;
   }
@@ -191,9 +222,9 @@ export class Flow implements Waiting {
     this.run(() => !this.mayRun(kind, bytes) || task());
   }
 
-  /** `run`, with `maySubmit` first. `start` calls `submit`. */
-  write(kind: string, bytes: number, start: () => void): void {
-    this.run(() => !this.maySubmit(kind, bytes) || void start());
+  /** `run`, with `maySubmit` first. `start` calls `submit`. `estimate` is called at each try. */
+  write(kind: string, bytes: number, start: () => void, estimate?: () => Estimate): void {
+    this.run(() => !this.maySubmit(kind, bytes, Infinity, estimate?.()) || void start());
   }
 
   /** Runs long work step by step. `done` is not called once `isCancelled` is true. */
@@ -240,112 +271,92 @@ export class Flow implements Waiting {
     this.client.forget(this);
   }
 
-  /** Called by the scheduler. */
-  resume(): void {
+  /** Called by the scheduler, with the lane that serves this flow. */
+  resume(lane?: Lane): void {
     invariant(this.#state === 'throttled', 'a flow is resumed although it does not wait');
+    const { resource, demand } = this.#awaited!;
+    const { sizeMs, kind } = demand;
+    const budget = this.#scheduler[resource].budgetFor(demand);
+    const ms = Math.min(QUANTUM_MS, Math.max(TURN_MS_MIN, sizeMs));
+    const first = kind.name;
+    this.#turn = lane && { resource, lane, budget, sizeMs, first, stepsMs: ms, commandsMs: ms };
     this.client.flowResumed(this.#scheduler.clock.monotonicMs());
-    this.#awaited!.kind!.waiting--;
-    this.#awaited!.kind!.unplaced?.delete(this);
-    this.#allotment = this.#awaited;
     this.#proceed();
   }
 
-  /**
-   * Moves a waiting flow to the lane for its measured cost. Unmeasured requests can wait for
-   * seconds, so the client's retry could otherwise run first.
-   */
-  changeLane(): void {
-    const { resource, lane: old, kind, extraMs } = this.#awaited!;
-    const lane = this.#laneFor(
-      resource,
-      kind!,
-      this.#demandMs(resource, kind!.expectedMs + extraMs),
-    );
-    old.remove(this);
-    lane.push(this);
-    this.#awaited = allot(resource, lane, kind!, extraMs);
-  }
+  /** @deprecated It has no effect. */
+  changeLane(): void {}
 
   /** Called by `Submitted`, before its waiter. */
   settled(submitted: Submitted, error: LockstepError | undefined): void {
     invariant(this.#inFlight > 0, 'a command is answered twice');
     const scheduler = this.#scheduler;
-    submitted.admission.budget?.use(-submitted.roomMs);
-    submitted.admission.kind.settled();
-    submitted.admission.lane?.settled(submitted);
+    const { kind, budget, lane } = submitted.demand;
+    submitted.window?.use(-submitted.roomMs);
+    kind.settled();
+    lane?.settled(submitted);
     this.#inFlightMs = --this.#inFlight === 0 ? 0 : this.#inFlightMs - submitted.expectedMs;
     if (this.#inFlight === 0) this.#followers = undefined;
     scheduler.isLeaderless = error?.code === 'NO_LEADER' || error?.code === 'UNKNOWN_OUTCOME';
+    if (budget === scheduler.commandSpacing)
+      scheduler.commandSpacing.end(error === undefined ? this.#host.applyMs() : 0);
     if (scheduler.log.queue.waiting > 0) scheduler.wake();
   }
 
   /** Called by `Submitted`, after its waiter, whose work is a part of the command's. */
-  measured({ admission, bytes, chargedMs, atMs, sequence }: Submitted): void {
+  measured({ demand, window, bytes, chargedMs, atMs, sequence }: Submitted): void {
     const applyMs = this.#host.applyMs();
     const ms = takeWork() / WORK.ms;
     const extraMs = overheadMs(bytes);
     const excessMs = ms + extraMs - chargedMs;
-    // An unmeasured class gets no refund, because it kept other commands out of the window.
-    if (admission.kind.isMeasured || excessMs > 0) admission.lane?.charge(excessMs);
-    admission.kind.add(ms);
-    this.#record(ms + extraMs);
+    // A new script gets no refund, because it kept other commands out of the window.
+    if (!demand.isNewScript || excessMs > 0) demand.lane?.charge(excessMs);
+    demand.kind.add(ms);
+    this.client.recentMs = nextPeak(this.client.recentMs, ms);
     this.client.workMs += applyMs + extraMs - overheadMs(0);
-    this.#scheduler.applied(admission.budget, atMs, ms + extraMs, applyMs + extraMs);
+    this.#scheduler.applied(window, atMs, ms + extraMs, applyMs + extraMs);
     this.#host.answered(sequence);
   }
 
-  #record(ms: number): void {
-    this.client.streak = ms < QUANTUM_MS ? this.client.streak + 1 : 0;
-  }
-
-  #classOf(resource: Resource, name: string, bytes: number): CostClass {
-    const awaited = this.#allotment?.resource === resource ? this.#allotment.kind : undefined;
-    return awaited?.name === name ? awaited : resource.costClasses.of(name, bytes);
-  }
-
-  /** Undefined if the request has to wait. `#awaited` then says where. */
-  #admit(resource: Resource, kind: CostClass, extraMs: number): Admission | undefined {
-    const { log, isFair, isLeaderless } = this.#scheduler;
-    const isLog = resource === log;
+  /** False if the request has to wait. `#awaited` then says for what. */
+  #admit(resource: ResourceName, demand: Demand): boolean {
+    const scheduler = this.#scheduler;
+    const isCommand = resource === 'log' || resource === 'longCommands';
     // Without a leader nothing leaves the window, and each client must still get its error.
-    if (!isFair || (isLog && isLeaderless && this.#inFlight === 0)) {
-      return { kind, budget: undefined, lane: undefined };
-    }
-    const ms = kind.expectedMs + extraMs;
+    if (!scheduler.isFair || (isCommand && scheduler.isLeaderless && this.#inFlight === 0))
+      return true;
+    const admitted =
+      this.#inShortPipeline(resource, demand) ??
+      this.#inTurn(resource, demand) ??
+      scheduler[resource].admitAtOnce(demand, this.client.group[resource]);
+    if (admitted === undefined) this.#awaited = { resource, demand };
+    return admitted !== undefined;
+  }
+
+  #inShortPipeline(resource: ResourceName, demand: Demand): Demand | undefined {
     const followers = this.#followers;
-    if (followers !== undefined && kind === this.#defaultClass && followers.count-- > 0)
-      return { kind, budget: resource.cheap, lane: this.#step?.lane };
-    if (followers !== undefined && isLog && followers.count >= 0) {
-      // A new member has measured nothing, and plain commands are rarely costly.
-      followers.ms -= kind.isMeasured || kind.name.startsWith('#') ? ms : extraMs;
-      if (followers.ms >= 0) return { ...followers.first, kind };
-    }
-    const allotment = this.#allotment;
-    if (allotment !== undefined && (isLog ? allotment.commandsMs : allotment.stepsMs) > 0) {
-      const { lane } = allotment;
-      const budget = allotment.resource === resource ? resource.budgetFor(lane.sizeMs) : undefined;
-      const fits = kind.isMeasured ? ms <= (lane.sizeMs ?? -1) : lane.sizeMs === undefined;
-      // An allotment in the log includes the steps that parse and submit its commands.
-      if (kind === this.#defaultClass || (fits && budget !== undefined))
-        return { kind, budget, lane };
-    }
-    const demandMs = this.#demandMs(resource, ms);
-    const budget = resource.budgetFor(demandMs);
-    if (resource.queue.waiting === 0 && budget.hasRoom) return { kind, budget, lane: undefined };
-    const lane = this.#laneFor(resource, kind, demandMs);
-    if (resource.letsSkip(lane, budget)) return { kind, budget, lane };
-    this.#awaited = allot(resource, lane, kind, extraMs);
-    return undefined;
+    if (followers === undefined) return undefined;
+    if (demand.kind === this.#defaultClass && followers.count-- > 0)
+      return demand.admit(this.#scheduler.loop.cheap, this.#step?.lane);
+    if (resource !== 'log' || followers.count < 0) return undefined;
+    followers.ms -= demand.expectedMs;
+    const { budget, lane } = followers.first;
+    return followers.ms >= 0 ? demand.admit(budget, lane) : undefined;
   }
 
-  #demandMs(resource: Resource, ms: number): number {
-    const usedMs = resource === this.#scheduler.log ? this.#inFlightMs : this.#busyMs;
-    return Math.max(ms, Math.min(QUANTUM_MS, ms + usedMs));
-  }
-
-  #laneFor(resource: Resource, kind: CostClass, demandMs: number): Lane {
-    const lanes = resource === this.#scheduler.log ? this.client.group.log : this.client.group.loop;
-    return lanes.laneFor(kind, demandMs, this.client.streak);
+  #inTurn(resource: ResourceName, demand: Demand): Demand | undefined {
+    const turn = this.#turn;
+    if (turn === undefined) return undefined;
+    const isOwn = resource === turn.resource;
+    if (isOwn && turn.first === demand.kind.name) turn.first = undefined;
+    else if (demand.kind === this.#defaultClass) {
+      // A turn of any resource includes the steps that parse and submit its requests.
+      if (turn.stepsMs <= 0) return undefined;
+    } else {
+      const leftMs = resource === 'loop' ? turn.stepsMs : resource === 'log' ? turn.commandsMs : 0;
+      if (!isOwn || leftMs <= 0 || demand.expectedMs > turn.sizeMs) return undefined;
+    }
+    return demand.admit(isOwn ? turn.budget : undefined, turn.lane);
   }
 
   /** Runs tasks until none is left, or one has to wait. */
@@ -357,12 +368,12 @@ export class Flow implements Waiting {
     this.#awaited = undefined;
     try {
       while (this.backlog > 0 && this.#awaited === undefined) {
-        this.#step = this.#admit(scheduler.loop, this.#defaultClass, 0);
-        if (this.#step !== undefined) nowMs = this.#runStep(nowMs);
+        const demand = new Demand(this.#defaultClass, NO_DATA, 0, this.#busyMs);
+        if (this.#admit('loop', demand)) nowMs = this.#runStep(demand, nowMs);
       }
     } finally {
       this.#state = 'idle';
-      this.#allotment = undefined;
+      this.#turn = undefined;
       countWork(outerWork);
       scheduler.wake();
     }
@@ -371,23 +382,20 @@ export class Flow implements Waiting {
     else this.#wait(this.#awaited!, nowMs);
   }
 
-  #wait({ resource, lane, kind }: Allotment, nowMs: number): void {
-    if (resource === this.#scheduler.log) {
+  #wait({ resource, demand }: Awaited, nowMs: number): void {
+    if (resource === 'log') {
       probe('flow waits for room in the log');
       this.#host.flushDeferred?.();
-    } else probe('flow waits for the event loop');
+    } else if (resource === 'loop') probe('flow waits for the event loop');
     this.#followers = undefined;
     this.#state = 'throttled';
     this.client.flowThrottled(nowMs);
-    kind!.waiting++;
-    lane.push(this);
-    if (kind!.isMeasured) return;
-    kind!.unplaced ??= new Set();
-    kind!.unplaced.add(this);
+    this.client.group[resource].add(this, demand);
   }
 
   /** Returns the time at its end. */
-  #runStep(startMs: number): number {
+  #runStep(demand: Demand, startMs: number): number {
+    this.#step = demand;
     const scheduler = this.#scheduler;
     const { chargedMs } = scheduler;
     const traffic = trafficOf(this.client);
@@ -399,13 +407,11 @@ export class Flow implements Waiting {
     const dueMs = Math.max(ms, Math.min(QUANTUM_MS, tookMs));
     const { kind, budget, lane } = this.#step!;
     kind.add(ms);
-    if (kind !== this.#defaultClass) this.#record(ms);
-    budget?.use(Math.max(ms, tookMs));
+    if (kind !== this.#defaultClass) this.client.recentMs = nextPeak(this.client.recentMs, ms);
+    if (budget === scheduler.stepSpacing) scheduler.stepSpacing.end(tookMs);
+    else budget?.use(Math.max(ms, tookMs));
     if (budget !== undefined) this.#busyMs += ms;
-    if (this.#allotment !== undefined) {
-      this.#allotment.stepsMs -= dueMs;
-      this.#allotment.kind = undefined;
-    }
+    if (this.#turn !== undefined) this.#turn.stepsMs -= dueMs;
     lane?.charge(dueMs);
     this.client.workMs += tookMs;
     scheduler.chargedMs += tookMs;
@@ -432,18 +438,15 @@ export class Flow implements Waiting {
   }
 }
 
-function allot(resource: Resource, lane: Lane, kind: CostClass, extraMs: number): Allotment {
-  const ms = Math.min(QUANTUM_MS, lane.sizeMs ?? QUANTUM_MS);
-  return { resource, lane, kind, extraMs, stepsMs: ms, commandsMs: ms };
-}
-
 const trafficOf = ({ requests, bytesOut }: Client): number =>
   requests * WORK.step + bytesOut * WORK.byte;
 
 /** A flow's command on its way through the log. */
 export class Submitted implements CommandWaiter {
   readonly flow: Flow;
-  readonly admission: Admission;
+  readonly demand: Demand;
+  /** The budget of the log in which it takes room. */
+  readonly window: Budget | undefined;
   readonly bytes: number;
   readonly expectedMs: number;
   readonly atMs: number;
@@ -457,14 +460,16 @@ export class Submitted implements CommandWaiter {
   constructor(
     flow: Flow,
     waiter: CommandWaiter | undefined,
-    admission: Admission,
+    demand: Demand,
+    window: Budget | undefined,
     bytes: number,
     atMs: number,
   ) {
     this.flow = flow;
-    this.admission = admission;
+    this.demand = demand;
+    this.window = window;
     this.bytes = bytes;
-    this.expectedMs = admission.kind.expectedMs + overheadMs(bytes);
+    this.expectedMs = demand.expectedMs;
     this.atMs = atMs;
     this.#waiter = waiter;
   }

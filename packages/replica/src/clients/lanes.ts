@@ -1,78 +1,105 @@
-// Rule 3 of decision 17: a group has one queue for each size of request.
-import type { CostClass } from './cost-classes.ts';
-import { Share } from './share.ts';
+// The flows of one group that wait for one resource.
+//
+// Each waits in two lanes, and leaves by the one that reaches it first. Its own lane serves small
+// demands first, so a lock request passes a thousand reports. The lane `oldest` holds every flow in
+// the order of arrival, so a report does not wait for ever behind lock requests.
+import type { Demand, LaneName } from './demand.ts';
+import { Heap } from './heap.ts';
+import { QUANTUM_MS, Share } from './share.ts';
 
-/** The largest demand of each lane. */
-const SIZES_MS = [1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4, Number.POSITIVE_INFINITY];
-const UNMEASURED_COMMANDS = SIZES_MS.length;
-const UNMEASURED_SCRIPTS = SIZES_MS.length + 1;
-const LONG_STREAK = 16;
-/** A kind is crowded while this many flows wait with it. */
-const CROWD = 16;
-
-export interface Waiting {
-  /** Called when the lane serves this flow. */
-  resume(): void;
-}
-
-/** A first-in, first-out queue of flows. */
-export class Lane extends Share {
-  /** Undefined in the lanes for unmeasured kinds. */
-  readonly sizeMs: number | undefined;
-  readonly #flows: Waiting[] = [];
-
-  constructor(group: Share, sizeMs: number | undefined) {
-    // Limit the lane's debt, so that an underestimated request is charged only to the group.
-    super(group, sizeMs);
-    this.sizeMs = sizeMs;
-  }
-
-  push(flow: Waiting): void {
-    this.#flows.push(flow);
-    this.countWaiting(1);
-  }
-
-  remove(flow: Waiting): void {
-    this.#flows.splice(this.#flows.indexOf(flow), 1);
-    this.countWaiting(-1);
-  }
-
-  shift(): Waiting {
-    this.countWaiting(-1);
-    return this.#flows.shift()!;
-  }
+export interface Waiter {
+  readonly client: { readonly recentMs: number };
+  /** Called when a lane serves it. */
+  resume(lane: Lane): void;
 }
 
 /**
- * A cheap request must not wait behind costly ones. Unmeasured kinds have two further sizes: one
- * for commands, and one for scripts, of which a client can invent any number.
+ * A pool's requests of one kind weigh ever more, so that another kind passes most of them. A kind
+ * can be costly for one program and cheap for another, so a connection's own record counts too.
  */
-function sizeOf({ isMeasured, name }: CostClass, demandMs: number): number {
-  if (isMeasured) return SIZES_MS.findIndex((largestMs) => demandMs <= largestMs);
-  return name.startsWith('#') ? UNMEASURED_SCRIPTS : UNMEASURED_COMMANDS;
+const weightOf = ({ demand, waiter, alike }: Waiting): number =>
+  alike * Math.min(demand.sizeMs, waiter.client.recentMs);
+
+/** A flow in its two lanes. */
+interface Waiting {
+  readonly waiter: Waiter;
+  readonly demand: Demand;
+  /** The flows that waited with its kind when it came, and itself. */
+  readonly alike: number;
+  own: Place | undefined;
+  oldest: Place | undefined;
 }
 
-/** A pool of connections can fill a lane with one kind that costs as much as a lock request. */
-type Crowding = 'sparse' | 'crowded';
-const crowdingOf = ({ waiting }: CostClass): Crowding => (waiting < CROWD ? 'sparse' : 'crowded');
-
-/** A lock client sends only small requests. New connections, and costly ones, queue apart. */
-type Streak = 'none' | 'short' | 'long';
-function streakOf(smallRequests: number): Streak {
-  if (smallRequests === 0) return 'none';
-  return smallRequests < LONG_STREAK ? 'short' : 'long';
+interface Place {
+  readonly lane: Lane;
+  readonly weightMs: number;
+  /** Undefined once the flow has left. The place is dropped when it reaches the front. */
+  waiting: Waiting | undefined;
 }
 
-/** The lanes of one tenant or address for one resource: one for each size, crowding and streak. */
+/**
+ * Weighted fair queueing. A newcomer's rank is the lane's clock plus its weight. The clock advances
+ * as flows are served, so a stream of lighter ones cannot pass a flow for ever.
+ */
+export class Lane extends Share {
+  readonly #places = new Heap<Place>();
+  #clockMs = 0;
+
+  /** Call it only while a flow waits. */
+  get first(): Waiting {
+    while (this.#places.first!.waiting === undefined) this.#places.shift();
+    return this.#places.first!.waiting!;
+  }
+
+  add(waiting: Waiting, weightMs: number): Place {
+    const place = { lane: this, weightMs, waiting };
+    this.#places.push(place, this.#clockMs + weightMs);
+    this.countWaiting(1);
+    return place;
+  }
+
+  remove(place: Place, isServedHere: boolean): void {
+    if (isServedHere) this.#clockMs += place.weightMs / this.waiting;
+    place.waiting = undefined;
+    this.countWaiting(-1);
+    if (this.waiting === 0) this.#places.clear();
+  }
+
+  /** Resumes the first flow. */
+  serve(): void {
+    const { waiter, demand, own, oldest } = this.first;
+    demand.kind.waiting--;
+    own!.lane.remove(own!, own!.lane === this);
+    oldest!.lane.remove(oldest!, false);
+    waiter.resume(this);
+  }
+
+  /** Moves the first flow, if its kind has turned out to belong elsewhere. False if it stays. */
+  movesFirst(): boolean {
+    const waiting = this.first;
+    const own = waiting.own!;
+    if (own.lane !== this) return false;
+    const lane = (this.parent as Lanes).named(waiting.demand.laneName);
+    if (lane === this && weightOf(waiting) <= 2 * own.weightMs) return false;
+    waiting.own = lane.add(waiting, weightOf(waiting));
+    this.remove(own, false);
+    return true;
+  }
+}
+
 export class Lanes extends Share {
-  readonly #bySize: Record<Crowding, Partial<Record<Streak, Lane>>>[] = [];
+  readonly #lanes: Partial<Record<LaneName | 'oldest', Lane>> = {};
 
-  laneFor(kind: CostClass, demandMs: number, smallRequests: number): Lane {
-    const size = sizeOf(kind, demandMs);
-    const streak = streakOf(smallRequests);
-    this.#bySize[size] ??= { sparse: {}, crowded: {} };
-    const lanes = this.#bySize[size][crowdingOf(kind)];
-    lanes[streak] ??= new Lane(this, SIZES_MS[size]);
-    return lanes[streak];
+  named(name: LaneName | 'oldest'): Lane {
+    // A request that only seemed cheap is charged to the group, and not to the next lock request.
+    this.#lanes[name] ??= new Lane(this, name === 'cheap' ? QUANTUM_MS : undefined);
+    return this.#lanes[name];
+  }
+
+  add(waiter: Waiter, demand: Demand): void {
+    const alike = ++demand.kind.waiting;
+    const waiting: Waiting = { waiter, demand, alike, own: undefined, oldest: undefined };
+    waiting.own = this.named(demand.laneName).add(waiting, weightOf(waiting));
+    waiting.oldest = this.named('oldest').add(waiting, 0);
   }
 }

@@ -1,15 +1,11 @@
-// Rules 2 and 5 of decision 17: one queue before two budgets, for cheap and for costly requests.
 import type { Budget } from './budget.ts';
-import { CostClasses } from './cost-classes.ts';
-import type { Lane } from './lanes.ts';
+import type { Demand } from './demand.ts';
+import type { Lane, Lanes } from './lanes.ts';
 import { Share } from './share.ts';
 
-const CHEAP_MS_MAX = 1 / 2;
-
-/** Time on the event loop, or room in the log. */
+/** Something that flows compete for: one queue before a cheap and a costly budget. */
 export class Resource {
   readonly queue = new Share();
-  readonly costClasses = new CostClasses();
   readonly cheap: Budget;
   readonly costly: Budget;
 
@@ -18,19 +14,28 @@ export class Resource {
     this.costly = costly;
   }
 
-  budgetFor(demandMs = Number.POSITIVE_INFINITY): Budget {
-    return demandMs <= CHEAP_MS_MAX ? this.cheap : this.costly;
+  budgetFor(demand: Demand): Budget {
+    return demand.isCheap ? this.cheap : this.costly;
   }
 
-  letsSkip(lane: Lane, budget: Budget): boolean {
-    return budget === this.cheap && budget.hasRoom && lane.waiting === 0 && !lane.isInDebt;
+  /** Admits a request that need not queue. Its group's debt does not delay a holder. */
+  admitAtOnce(demand: Demand, group: Lanes): Demand | undefined {
+    const budget = this.budgetFor(demand);
+    if (!budget.hasRoom) return undefined;
+    if (this.queue.waiting === 0) return demand.admit(budget, undefined);
+    if (!demand.isCheap) return undefined;
+    const lane = group.named(demand.laneName);
+    const mustQueue = lane.waiting > 0 || lane.isInDebt || (group.isInDebt && !demand.isByHolder);
+    return mustQueue ? undefined : demand.admit(budget, lane);
   }
 
   /** False if no flow waits, or the next one finds no room. */
   serveNext(): boolean {
-    const lane = this.queue.waiting > 0 ? (this.queue.next() as Lane) : undefined;
-    if (lane === undefined || !this.budgetFor(lane.sizeMs).hasRoom) return false;
-    lane.shift().resume();
+    if (this.queue.waiting === 0) return false;
+    const lane = this.queue.next() as Lane;
+    if (lane.movesFirst()) return true;
+    if (!this.budgetFor(lane.first.demand).hasRoom) return false;
+    lane.serve();
     return true;
   }
 }

@@ -1,15 +1,17 @@
-// Rule 4 of decision 17: deficit round robin, as a tree of groups and their lanes.
+// Deficit round robin, as a tree of groups and their lanes.
 import { invariant } from '@lockstep/model';
 
 /** What each waiting share may use per round. */
 export const QUANTUM_MS = 1;
 /** Limit on the unused allowance that a waiting share keeps for later rounds. */
 const SAVINGS_MS_MAX = 64;
+/** Limit on debt, so that a share gets its next turn soon, however costly its last one was. */
+const DEBT_MS_MAX = 128;
 
 export class Share {
-  /** The number of flows that wait at or below it. */
+  /** The places that waiting flows have at or below it. */
   waiting = 0;
-  readonly #parent: Share | undefined;
+  protected readonly parent: Share | undefined;
   readonly #debtMsMax: number;
   /** The children in the order of their turns. One that has stopped waiting leaves at its turn. */
   readonly #ring: Share[] = [];
@@ -20,21 +22,21 @@ export class Share {
   #allowedMs = QUANTUM_MS;
   #usedMs = 0;
 
-  constructor(parent?: Share, debtMsMax = Number.POSITIVE_INFINITY) {
+  constructor(parent?: Share, debtMsMax = DEBT_MS_MAX) {
     this.#debtMsMax = debtMsMax;
-    this.#parent = parent;
+    this.parent = parent;
   }
 
-  /** Whether it or its group has used up its part of this round, while another waits. */
+  /** Whether it has used up its part of this round, while another waits. */
   get isInDebt(): boolean {
-    const parent = this.#parent;
+    const parent = this.parent;
     if (parent === undefined) return false;
-    return (parent.waiting > this.waiting && this.#usedMs >= parent.#allowedMs) || parent.isInDebt;
+    return parent.waiting > this.waiting && this.#usedMs >= parent.#allowedMs;
   }
 
   /** Use is free while no sibling waits. A negative amount corrects an estimate. */
   charge(ms: number): void {
-    const parent = this.#parent;
+    const parent = this.parent;
     if (parent === undefined) return;
     this.#dropSavings(parent);
     if (parent.waiting > this.waiting) this.#usedMs += ms;
@@ -43,7 +45,7 @@ export class Share {
   }
 
   submitted(command: object): void {
-    const parent = this.#parent;
+    const parent = this.parent;
     if (parent === undefined) return;
     if (parent.#ring[0] === this) parent.#firstOfTurn ??= command;
     parent.submitted(command);
@@ -51,7 +53,7 @@ export class Share {
 
   /** A turn ends with its first command, because commands can hold more room than they cost. */
   settled(command: object): void {
-    const parent = this.#parent;
+    const parent = this.parent;
     if (parent === undefined) return;
     if (parent.#firstOfTurn === command) {
       parent.#firstOfTurn = undefined;
@@ -84,7 +86,7 @@ export class Share {
   }
 
   protected countWaiting(change: 1 | -1): void {
-    const parent = this.#parent;
+    const parent = this.parent;
     this.waiting += change;
     invariant(this.waiting >= 0, 'an empty lane is served');
     if (parent === undefined) return;

@@ -23,7 +23,7 @@ export interface Applying {
   waiterOf(sequence: Sequence): CommandWaiter | undefined;
   /** Lets the event loop run before the next transaction. */
   endSlice?(): void;
-  /** The latest large command that took half a second or more, whichever member submitted it. */
+  /** @deprecated No replica provides it. The scheduler rests after long commands. */
   lastLong?(): LongTransaction | undefined;
 }
 

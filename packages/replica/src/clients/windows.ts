@@ -1,4 +1,4 @@
-// Rule 2 of decision 17: how much work may be in the log ahead of a request that arrives now.
+// How much work may be in the log ahead of a request that arrives now.
 // A late commit shrinks nothing, because sending less does not make a link answer sooner.
 import { Budget } from './budget.ts';
 
@@ -51,6 +51,10 @@ export class Windows {
   /** How much more busy time the recent costly commands can have caused outside their apply. */
   #outsideMs = 0;
 
+  get roundTripMs(): number {
+    return this.#roundTripMs ?? 0;
+  }
+
   /** Call it for each command. Its work is `countedMs` by the meter, and `tookMs` by the clock. */
   applied(budget: Budget | undefined, countedMs: number, tookMs: number, waitedMs: number): void {
     (budget === this.cheap ? this.cheap : this.costly).worked(countedMs, tookMs);
@@ -85,7 +89,7 @@ export class Windows {
   /** Lets the calls above take effect. */
   resize(nowMs: number): void {
     const isSlowed = nowMs < this.#slowedUntilMs;
-    const roundTripMs = this.#roundTripMs ?? 0;
+    const { roundTripMs } = this;
     if (isSlowed) [this.#spareMs, this.#nextSpareMs] = [0, 0];
     this.cheap.resize(roundTripMs, 1);
     this.costly.resize(roundTripMs + this.#spareMs, isSlowed ? SLOWED_BY : 1);

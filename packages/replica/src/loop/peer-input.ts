@@ -177,6 +177,7 @@ export class PeerInput implements NetworkHandler {
     const isOwn =
       idleMembers.received(from, topic, payload) ||
       this.#lag.received(topic) ||
+      this.#parts.clients?.received(from, topic, payload) ||
       rollCall.received(from, topic, payload) ||
       positions.gossip(from, topic, payload) ||
       membership.gossip(from, topic, payload);

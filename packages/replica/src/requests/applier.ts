@@ -3,12 +3,8 @@ import { Queue, takeWork } from '@lockstep/model/internal';
 import { type Configuration, type Entry, EntryType } from '@lockstep/raft';
 import type { ApplySink, StateMachine } from '@lockstep/state-machine';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
-import type { LongTransaction } from '../clients/submitter.ts';
 
 const SLICE_MS_MAX = 25;
-const LONG_TRANSACTION_MS = 500;
-/** A Redis request of 1 MiB makes a command of at least this size. */
-const LARGE_COMMAND_BYTES = 256 * 1024;
 
 export interface ApplierOptions {
   readonly clock: Clock;
@@ -27,7 +23,6 @@ export interface ApplierOptions {
  * of a large entry. Raft hands over only what this member's own log holds durable.
  */
 export class Applier {
-  lastLong: LongTransaction | undefined;
   readonly #options: ApplierOptions;
   #machine: StateMachine;
   #configuration: Configuration;
@@ -97,11 +92,8 @@ export class Applier {
       if (!this.#machine.next()) this.#finish();
       // Check after every transaction, since any one may use its whole budget.
       const endedMs = clock.monotonicMs();
-      const tookMs = endedMs - this.#startedMs;
       this.#startedMs = endedMs;
       if (endedMs < this.#endMs) continue;
-      const isLarge = (this.#machine.commandBytes ?? 0) >= LARGE_COMMAND_BYTES;
-      if (isLarge && tookMs >= LONG_TRANSACTION_MS) this.lastLong = { endedMs, tookMs };
       this.#chargedAtPauseMs = chargedMs();
       return true;
     }

@@ -23,8 +23,8 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: `${CLIENTS}/flow.ts`,
-        find: 'resource.costClasses.of(name, bytes)',
-        replace: "resource.costClasses.of('', 0)",
+        find: 'commandCosts.of(kind, bytes, mostMs(estimate))',
+        replace: "commandCosts.of('', 0)",
       },
     ],
   },
@@ -35,7 +35,7 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: `${CLIENTS}/flow.ts`,
-        find: 'submitted.roomMs = Math.max(knownMs,',
+        find: 'submitted.roomMs = Math.max(demand.knownMs,',
         replace: 'submitted.roomMs = Math.min(0,',
       },
     ],
@@ -70,9 +70,9 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['QuietGoesFirst', 'CheapSkipsQueue'],
     edits: [
       {
-        file: `${CLIENTS}/lanes.ts`,
-        find: 'SIZES_MS.findIndex((largestMs) => demandMs <= largestMs)',
-        replace: 'SIZES_MS.length - 1',
+        file: `${CLIENTS}/demand.ts`,
+        find: "return this.isCheap ? 'cheap' : 'costly';",
+        replace: "return 'costly';",
       },
     ],
   },
@@ -80,7 +80,7 @@ export const SHARING: readonly Mutant[] = [
     name: 'crowd-shares-lane',
     title: "a renewal queues behind a pool's other script of the same cost",
     killedBy: ['CrowdStaysApart'],
-    edits: [{ file: `${CLIENTS}/lanes.ts`, find: 'crowdingOf(kind)', replace: "'sparse'" }],
+    edits: [{ file: `${CLIENTS}/lanes.ts`, find: 'alike * Math.min', replace: 'Math.min' }],
   },
   {
     name: 'turns-are-free',
@@ -137,9 +137,47 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: `${CLIENTS}/resource.ts`,
-        find: 'return budget === this.cheap &&',
-        replace: 'return false &&',
+        find: 'if (!demand.isCheap) return undefined;',
+        replace: 'if (this.queue.waiting > 0) return undefined;',
       },
+    ],
+  },
+  {
+    name: 'history-over-data',
+    title: 'a plain command is expected to cost what its kind has cost, whatever it names',
+    killedBy: ['DataShowsCost'],
+    edits: [
+      {
+        file: `${CLIENTS}/flow.ts`,
+        find: 'const costs = this.#scheduler.commandCosts',
+        replace: 'estimate = NO_DATA; const costs = this.#scheduler.commandCosts',
+      },
+    ],
+  },
+  {
+    name: 'holder-is-anyone',
+    title: "a holder's new script queues with all other new scripts",
+    killedBy: ['HolderGoesFirst'],
+    edits: [
+      {
+        file: `${CLIENTS}/demand.ts`,
+        find: 'this.#estimate.isByHolder === true',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'no-rest',
+    title: 'long commands follow each other at once',
+    killedBy: ['DataShowsCost'],
+    edits: [{ file: `${CLIENTS}/spacing.ts`, find: 'tookMs < 1 ||', replace: 'tookMs < 1e9 ||' }],
+  },
+  {
+    name: 'endless-debt',
+    title: 'an address waits until it has repaid all of a long command',
+    killedBy: ['CostlyPastIsForgiven'],
+    edits: [
+      { file: `${CLIENTS}/share.ts`, find: 'DEBT_MS_MAX = 128', replace: 'DEBT_MS_MAX = 1e9' },
     ],
   },
   {

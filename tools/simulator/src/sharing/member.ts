@@ -2,13 +2,15 @@
 // connections.
 import type { Timer } from '@lockstep/model';
 import { countWork, takeWork, WORK } from '@lockstep/model/internal';
-import { Clients, type CommandWaiter } from '@lockstep/replica';
+import { Clients, type CommandWaiter, type Estimate } from '@lockstep/replica';
 
 export interface Request {
   readonly type: 'read' | 'write';
   readonly kind: string;
   readonly ms: number;
   readonly bytes?: number;
+  /** What its adapter sees in the state. */
+  readonly estimate?: Estimate;
 }
 
 export interface Program {
@@ -24,7 +26,7 @@ export interface Program {
 
 /** What the scheduler passes to the log as a command's waiter. */
 interface Admitted extends CommandWaiter {
-  readonly admission: { readonly budget: { readonly limitMs: number } };
+  readonly window: { readonly limitMs: number };
 }
 
 interface Connection {
@@ -41,9 +43,9 @@ interface Progress {
 }
 
 export const BYTES = new Uint8Array(1_000_000);
-/** A kind's first command counts as its third of the window, up to 4 ms plus its overhead. */
+/** A kind's first command counts as its third of the window, up to 2 ms plus its overhead. */
 const newKindMs = (windowMs: number, bytes = 0): number =>
-  Math.min(4 + overheadMs(bytes), windowMs / 3);
+  Math.min(2 + overheadMs(bytes), windowMs / 3);
 const PARSE_MS = 0.005;
 /** What a command takes besides its apply. */
 const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
@@ -77,7 +79,7 @@ export class Member {
       member: 1,
       applying: { ms: () => this.#appliedMs, waiterOf: () => undefined },
       submit: (_: Uint8Array, waiter?: CommandWaiter) => {
-        this.#windowMs = (waiter as Admitted).admission.budget.limitMs;
+        this.#windowMs = (waiter as Admitted).window.limitMs;
         const atMs = this.nowMs + this.commitMs + this.jitterMs;
         return this.#log.push({
           atMs: Math.ceil(atMs / this.batchMs) * this.batchMs,
@@ -107,9 +109,13 @@ export class Member {
     const client = this.#clients.connect({ protocol: 'x', host, describe: () => ({}), close() {} });
     const flow = client.newFlow();
     const send = (request: Request, done: (windowMs: number) => void): void => {
-      const { type, kind, ms, bytes = 0 } = request;
+      const { type, kind, ms, bytes = 0, estimate } = request;
+      const mayStart = (): boolean =>
+        type === 'read'
+          ? flow.mayRun(kind, 0, estimate)
+          : flow.maySubmit(kind, bytes, Infinity, estimate);
       flow.run(() => {
-        if (!(type === 'read' ? flow.mayRun(kind) : flow.maySubmit(kind, bytes))) return true;
+        if (!mayStart()) return true;
         this.nowMs += PARSE_MS;
         this.#request = request;
         if (type === 'write') {

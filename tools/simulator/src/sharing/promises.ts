@@ -137,6 +137,60 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
     return isLate && `a first renewal still waits after ${boundMs} ms`;
   },
 
+  /** A holder needs three round trips between the long commands of a kind that used to be cheap. */
+  DataShowsCost(member, draws) {
+    const type = draws.pick<Request['type']>('write', 'write', 'read');
+    const union = (ms: number): Request => ({ type, kind: 'union', ms, estimate: { dataMs: ms } });
+    const connection = member.connect(HOST);
+    times(300, () => connection.send(union(0.02), () => {}));
+    member.runFor(200);
+    const [connections, ms] = [draws.count(30), draws.between(100, 2000)];
+    member.start({ ...SINGLE, connections, depth: draws.count(30), request: () => union(ms) });
+    member.runFor(draws.between(1, 3 * ms));
+    const endMs = member.nowMs + ms + QUIET_MS_MAX;
+    const isLate = times(3, () => !isServed(member, LOCK, endMs - member.nowMs)).includes(true);
+    return (isLate || member.nowMs > endMs) && `a holder waits for two requests of ${ms} ms`;
+  },
+
+  /** The member has never run the renewal, and its connection is new, as after a failover. */
+  HolderGoesFirst(member, draws) {
+    const programs = times(draws.count(3), () => draws.program(draws.pick(HOST, HOST, 'other')));
+    for (const program of programs) member.start(program);
+    member.runFor(draws.between(1, 1000));
+    const renewal = { ...write('#extend', 0.06), estimate: { dataMs: 0, isByHolder: true } };
+    const boundMs = QUIET_MS_MAX + 2 * Math.max(...programs.map(({ dearestMs }) => dearestMs));
+    return !isServed(member, renewal, boundMs) && `a first renewal waits for over ${boundMs} ms`;
+  },
+
+  /** A pool that holds locks gets no more than its address's share by naming them. */
+  HoldersPay(member, draws) {
+    const request = write('#job', draws.between(0.1, 10));
+    const [holders, others] = [true, false].map((isByHolder) => {
+      const own = { ...request, estimate: { dataMs: 0, isByHolder } };
+      const pool = { ...SINGLE, host: `${isByHolder}`, connections: 1000, depth: 2 };
+      return member.start({ ...pool, request: () => own });
+    });
+    member.runFor(1000);
+    const percent = (100 * holders!.workMs()) / (holders!.workMs() + others!.workMs());
+    return !(percent <= 60) && `holders get ${percent.toFixed(1)}%`;
+  },
+
+  /** A pipeline is served in every second, although one of its commands was far costlier. */
+  CostlyPastIsForgiven(member, draws) {
+    const request = inTurn(write('report', draws.between(1, 25)));
+    member.start({ ...SINGLE, host: 'other', connections: draws.count(1000), request });
+    member.runFor(100);
+    const [connection, ms] = [member.connect(HOST), draws.between(100, 5000)];
+    let answered = 0;
+    connection.send(write('multi', ms), () => answered++);
+    times(20_000, () => connection.send(write('set', 0.05), () => answered++));
+    member.runFor(ms + 1000, () => answered > 0);
+    member.runFor(100);
+    const before = answered;
+    member.runFor(1000, () => answered > before);
+    return answered === before && `a pipeline waits for over a second after a command of ${ms} ms`;
+  },
+
   CheapSkipsQueue(member, draws) {
     isServed(member, LOCK, 100);
     const costly = write('report', draws.between(2, 25));
