@@ -20,11 +20,22 @@ const PAGE_RECORDS_MAX = 10_000;
 
 /** A batch may have 50,000 changes at microseconds each, so yield to the event loop in between. */
 const CHANGES_PER_ITERATION = 1000;
+const FEW_CHANGES = 64;
 
 const SPACE_RETRY_MS = 1000;
 const SHORT_BYTES = 64 * 1024 * 1024;
 
 const TABLES_PROPERTY = 'leveldb.sstables';
+
+/** Undefined if there are more. */
+function atMost<T>(items: Iterable<T>, countMax: number): T[] | undefined {
+  const list: T[] = [];
+  for (const item of items) if (list.push(item) > countMax) return undefined;
+  return list;
+}
+
+const operationOf = ({ key, value }: CheckpointChange) =>
+  value === undefined ? ({ type: 'del', key } as const) : ({ type: 'put', key, value } as const);
 
 /**
  * A checkpoint on classic-level. One write is in flight at a time, because LevelDB merges writes by
@@ -87,6 +98,18 @@ export class LevelCheckpointStore implements CheckpointStore {
   }
 
   async #writeBatch(changes: Iterable<CheckpointChange>, sync: boolean): Promise<void> {
+    const few = atMost(changes, FEW_CHANGES);
+    if (few === undefined) await this.#writeChained(changes, sync);
+    else await this.#database.batch(few.map(operationOf), { sync });
+    // The batch may be in a new log file, whose name LevelDB does not sync.
+    if (sync) await this.#syncDirectory();
+  }
+
+  /**
+   * A chained batch keeps its native copy until it is collected, and V8 does not know that copy's
+   * size. So a few changes, which may be large values and leave little to collect, go as an array.
+   */
+  async #writeChained(changes: Iterable<CheckpointChange>, sync: boolean): Promise<void> {
     const batch = this.#database.batch();
     for (const { key, value } of changes) {
       if (value === undefined) batch.del(key);
@@ -94,8 +117,6 @@ export class LevelCheckpointStore implements CheckpointStore {
       if (batch.length % CHANGES_PER_ITERATION === 0) await nextIteration();
     }
     await batch.write({ sync });
-    // The batch may be in a new log file, whose name LevelDB does not sync.
-    if (sync) await this.#syncDirectory();
   }
 
   #syncDirectory(): Promise<void> {
