@@ -124,7 +124,7 @@ export const ON_NEWEST_NODE: readonly string[] = [
   'packages/client/test/security.test.ts',
   // V8's flags. A member moves to a larger heap in a worker thread on Node.js 20, later by `execve`.
   'apps/lockstep/test/compile-early.test.ts',
-  ...inTest('system/four-protocols', 'system/shutdown', 'system/signals'),
+  ...inTest('system/four-protocols', 'system/piped-settings', 'system/shutdown', 'system/signals'),
 ];
 
 /** Their clients have time limits under heavy load, so no other file runs beside them in a long run. */

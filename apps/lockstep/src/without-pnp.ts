@@ -2,6 +2,7 @@
 // search. Its hooks cannot be unloaded, and would also reach our workers and child processes.
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
+import { inheritedDescriptors } from './inherited-descriptors.ts';
 
 const HOOKS =
   /(?:-r|--require|--(?:experimental-)?loader)[ =](?:"[^"]*\.pnp\.[\w.]+"|\S*\.pnp\.[\w.]+)/g;
@@ -16,9 +17,16 @@ export function restartWithoutPnp(): void {
   const env = { ...process.env, NODE_OPTIONS: rest === options ? '' : rest };
   const args = process.argv.slice(1);
   const { execve } = process as { execve?: Execve };
-  if (process.platform !== 'win32') execve?.(process.execPath, [process.execPath, ...args], env);
+  const inherited = inheritedDescriptors();
+  if (process.platform !== 'win32' && inherited.length === 0) {
+    execve?.(process.execPath, [process.execPath, ...args], env);
+  }
 
-  const child = spawn(process.execPath, args, { env, stdio: 'inherit' });
+  const kept = [0, 1, 2, ...inherited];
+  const stdio = Array.from({ length: Math.max(...kept) + 1 }, (_, descriptor) =>
+    kept.includes(descriptor) ? descriptor : ('ignore' as const),
+  );
+  const child = spawn(process.execPath, args, { env, stdio });
   // The terminal sends Ctrl-C to the child too, and a second one would force its exit.
   process.on('SIGINT', () => {});
   process.on('SIGTERM', () => child.kill('SIGTERM'));

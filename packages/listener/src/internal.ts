@@ -14,6 +14,7 @@ export {
 export { connectionStarterOf } from './node-internals.ts';
 export { holdBody, holdRequest, httpBytesOf, openResponsesOf } from './open-requests.ts';
 export { refuseInTurn } from './refuse-in-turn.ts';
+export { isPipe, readSettingFile } from './setting-file.ts';
 export { createSlicer, paced, settled } from './slicer.ts';
 export { limitBodyStall } from './slow-body.ts';
 export type { TlsContainer } from './tls-files.ts';

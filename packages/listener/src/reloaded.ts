@@ -54,7 +54,10 @@ export class Reloaded<T> {
 /** The ctime also changes with the permissions, so an unreadable file is read after a `chmod`. */
 function fingerprint(file: string): string {
   try {
-    const { ino, size, mtimeNs, ctimeNs } = statSync(file, { bigint: true });
+    const found = statSync(file, { bigint: true });
+    // A pipe's times change when it is read or written, but it has no new contents.
+    if (found.isFIFO()) return 'pipe';
+    const { ino, size, mtimeNs, ctimeNs } = found;
     return `${ino}:${size}:${mtimeNs}:${ctimeNs}`;
   } catch (error) {
     return String((error as NodeJS.ErrnoException).code);

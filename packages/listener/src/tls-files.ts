@@ -1,9 +1,9 @@
 // Reads the files of one set of credentials, and says which of them is wrong.
 import type { X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { type Certificates, parseCertificates, parsePrivateKey } from './pem.ts';
 import { parseRevocationLists, type RevocationList } from './revocation-list.ts';
+import { readSettingFile } from './setting-file.ts';
 
 export interface TlsPaths {
   readonly certFile: string;
@@ -122,7 +122,7 @@ export function readKeyPair(paths: TlsPaths, certFile: TlsFile, keyFile: TlsFile
 
 function read<T>(paths: TlsPaths, file: TlsFile, parse: (bytes: Buffer) => T): T {
   try {
-    const bytes = readFileSync(paths[file]!);
+    const bytes = readSettingFile(paths[file]!);
     return parse(paths.containers?.[file]?.toPem(bytes) ?? bytes);
   } catch (error) {
     const { message, syscall } = error as NodeJS.ErrnoException;

@@ -20,5 +20,6 @@ export const LAYERS: Readonly<Record<string, string>> = {
     'system tenancy checkpoint',
   'packages/tenants': 'state procedures local testing',
   'apps/console': 'logo.svg styles text client state widgets pages shell',
-  'apps/lockstep': 'version.ts exit-code.ts settings client member adapters commands cli',
+  'apps/lockstep':
+    'version.ts exit-code.ts inherited-descriptors.ts settings client member adapters commands cli',
 };

@@ -1,6 +1,7 @@
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+import { inheritedDescriptors } from '../inherited-descriptors.ts';
 import { largerHeapBytes, MIB, readMemoryFacts } from './memory-size.ts';
 
 /** The exit code of any fatal error in a member. */
@@ -11,7 +12,8 @@ type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) =>
 /**
  * Runs the program `main` with a heap that fits the machine. V8 fixes a heap's limit when it
  * creates the heap, so a larger one takes a new Node: by `execve` where Node has it (22.15 and
- * later), otherwise in a worker thread. Either way the process and its id stay the same.
+ * later) and it would close no inherited descriptor, otherwise in a worker thread. Either way the
+ * process and its id stay the same.
  */
 export async function launchMember(main: URL): Promise<void> {
   // An IPC channel would survive neither `execve` nor the move to a worker.
@@ -22,7 +24,7 @@ export async function launchMember(main: URL): Promise<void> {
   }
   const mebibytes = Math.floor(bytes / MIB);
   const { execve } = process as { execve?: Execve };
-  if (execve !== undefined && process.platform !== 'win32') {
+  if (execve !== undefined && process.platform !== 'win32' && inheritedDescriptors().length === 0) {
     const { execPath, execArgv, argv } = process;
     const heap = `--max-old-space-size=${mebibytes}`;
     execve(execPath, [execPath, heap, ...execArgv, ...argv.slice(1)], process.env);

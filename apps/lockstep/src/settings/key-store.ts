@@ -1,6 +1,7 @@
 // A JKS or PKCS #12 store that zoo.cfg names, as the PEM that the TLS code reads.
-import { readFileSync } from 'node:fs';
+
 import type { TlsContainer } from '@lockstep/listener/internal';
+import { readSettingFile } from '@lockstep/listener/internal';
 import { readStoreEntries, type StoreEntries, WrongPassword } from './key-store-formats.ts';
 import { expandHome } from './text-file.ts';
 
@@ -40,7 +41,9 @@ export class JavaKeyStore implements TlsContainer {
     const [path] = this.otherFiles;
     if (path === undefined) return this.#settings.password;
     try {
-      return readFileSync(path, 'utf8').replace(/^\ufeff|\r?\n$/g, '');
+      return readSettingFile(path)
+        .toString()
+        .replace(/^\ufeff|\r?\n$/g, '');
     } catch (error) {
       const key = `${this.#settings.name}.passwordPath`;
       throw new Error(`needs ${key}, which cannot be read: ${(error as Error).message}`);

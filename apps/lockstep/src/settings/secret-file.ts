@@ -1,5 +1,4 @@
 // Files with passwords, tokens and keys, which an operator replaces while the member runs.
-import { statSync } from 'node:fs';
 import { Reloaded } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 import { expandHome, readTextFile } from './text-file.ts';
@@ -14,23 +13,10 @@ const LINES_MAX = 2;
 const COMMENT = /^\s*(#|(\/\/|;)\s)/;
 const LOOK_MS = 1000;
 
-/** A pipe, such as `<(command)`, can be read only once. */
-const piped = new Map<string, string>();
-
-export function isPipe(path: string): boolean {
-  try {
-    return !statSync(expandHome(path)).isFile();
-  } catch {
-    return false;
-  }
-}
-
 /** The secrets of a file, one to a line. Throws INVALID_OPTION, and never shows a line. */
 export function readSecretLines(origin: string, path: string): string[] {
   const refusal = (why: string) => new LockstepError('INVALID_OPTION', origin, `'${path}'`, why);
-  const text = piped.get(path) ?? readTextFile(origin, path);
-  if (isPipe(path)) piped.set(path, text);
-  const lines = text.split('\n');
+  const lines = readTextFile(origin, path).split('\n');
   const secrets = lines.filter((line) => line.trim() !== '');
   if (secrets.length === 0 || secrets.length > LINES_MAX) {
     throw refusal(
@@ -56,7 +42,7 @@ export interface FollowedFiles<T> {
 export function followFiles<T>(followed: FollowedFiles<T>, log: SettingsLog): Reloaded<T> {
   const { name, files, read, describe } = followed;
   const reloaded = new Reloaded({
-    files: files.some(isPipe) ? [] : files.map(expandHome),
+    files: files.map(expandHome),
     read,
     reloaded: (value) => log.info(`Reloaded ${name}: ${describe(value)}.`),
     failed: (error) => log.warn(`Keeping the previous secret: ${error.message}`),

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
+import { readSettingFile } from '@lockstep/listener/internal';
 import { LockstepError } from '@lockstep/model';
 
 /**
@@ -19,7 +20,7 @@ export function readTextFile(option: string, path: string): string {
   const refusal = (why: string) => new LockstepError('INVALID_OPTION', option, `'${path}'`, why);
   let bytes: Buffer;
   try {
-    bytes = readFileSync(expandHome(path));
+    bytes = readSettingFile(expandHome(path));
   } catch (error) {
     throw refusal((error as Error).message);
   }

@@ -1,12 +1,12 @@
 import { writeFileSync } from 'node:fs';
 import { type Cipher, decryptWith, encryptTo, newKeyPair } from '@lockstep/backup';
+import { isPipe } from '@lockstep/listener/internal';
 import { LockstepError, printable } from '@lockstep/model';
 import { syncName } from '@lockstep/storage/internal';
 import { printJson, shellWord } from '../../client/output.ts';
 import { unwatched } from '../../client/stall-limit.ts';
 import { parseList } from '../../settings/option-value.ts';
-import { isPipe } from '../../settings/secret-file.ts';
-import { readTextFile } from '../../settings/text-file.ts';
+import { expandHome, readTextFile } from '../../settings/text-file.ts';
 
 /** `lockstep backup keygen`. The file is the same as that of `age-keygen`. */
 export async function writeKeyFile(path: string, json: boolean): Promise<void> {
@@ -36,7 +36,7 @@ export async function readKeyFile(path: string | undefined): Promise<Cipher | un
   }
   const read = (): string => readTextFile('--decrypt-with', path);
   // The program behind a pipe may ask for a passphrase.
-  const text = isPipe(path) ? await unwatched(Promise.resolve().then(read)) : read();
+  const text = isPipe(expandHome(path)) ? await unwatched(Promise.resolve().then(read)) : read();
   return decryptWith(text).catch(({ message }: Error) => {
     throw new LockstepError('INVALID_OPTION', '--decrypt-with', `'${path}'`, message);
   });

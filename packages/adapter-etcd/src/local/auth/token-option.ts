@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readSettingFile } from '@lockstep/listener/internal';
 import { LockstepError } from '@lockstep/model';
 import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
 import type { JwtOptions } from './jwt-tokens.ts';
@@ -47,12 +47,12 @@ function keys(
   if (method.startsWith('HS')) {
     if (privateFile === undefined)
       throw new Error('needs the secret in priv-key for the HS sign methods');
-    const secret = createSecretKey(readFileSync(privateFile));
+    const secret = createSecretKey(readSettingFile(privateFile));
     if (secret.symmetricKeySize === 0) throw new Error('the priv-key file is empty');
     return { signingKey: secret, checkingKey: secret };
   }
-  const signingKey = privateFile && createPrivateKey(readFileSync(privateFile));
-  const stated = publicFile && createPublicKey(readFileSync(publicFile));
+  const signingKey = privateFile && createPrivateKey(readSettingFile(privateFile));
+  const stated = publicFile && createPublicKey(readSettingFile(publicFile));
   const derived = signingKey && createPublicKey(signingKey);
   if (stated && derived && !stated.equals(derived)) {
     throw new Error('pub-key does not match priv-key');
