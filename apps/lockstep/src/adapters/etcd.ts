@@ -9,7 +9,8 @@ import { nodeClock } from '../member/node-ports.ts';
 import { parseDuration } from '../settings/option-value.ts';
 import { followFiles, type SettingsLog } from '../settings/secret-file.ts';
 import { listenAddressesOf } from '../settings/security.ts';
-import { httpPortOf, portOf } from './port.ts';
+import { etcdPortOf } from './etcd-address.ts';
+import { portOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
 
 /** etcd compacts by count only this often, so its clients can finish a list during a burst. */
@@ -18,7 +19,7 @@ const REVISION_MODE_GRACE_MS = 5 * 60_000;
 export const etcd: Registration = {
   adapter: etcdAdapter,
   ports: (settings) => [
-    httpPortOf(settings, 'etcd'),
+    etcdPortOf(settings),
     { ...portOf(settings, 'metrics'), servesNoData: true },
   ],
   requiresAuthentication: (_settings, state) => isEtcdAuthEnabled(state),

@@ -4,6 +4,7 @@ import { RETIRED_KEYS } from './etcd-flags.ts';
 import {
   addressesOf,
   checkValue,
+  formatAddress,
   isWildcard,
   parseAddress,
   parseCluster,
@@ -46,6 +47,7 @@ export function applyEtcdMeanings(draft: Draft): void {
     draft.say(`${origin} has no effect: ${draft.origins.get(by)} is set too`);
   }
   addHttpUrls(draft);
+  for (const option of URL_LISTS) dropRepeatedUrls(draft, option);
   applyDefaultName(draft);
   keepOnePeerUrl(draft);
 }
@@ -69,6 +71,30 @@ function addHttpUrls({ settings, find }: Draft): void {
     throw new LockstepError('INVALID_OPTION', origin, `'${url}'`, why);
   }
   settings['listen-etcd'] = [...clients, ...urls].join(',');
+}
+
+const URL_LISTS = ['listen-etcd', 'listen-metrics', 'listen-peer', 'advertise-peer'] as const;
+
+/** A template's "this host, and loopback" gives one URL twice if this host is loopback. */
+function dropRepeatedUrls({ settings, origins }: Draft, option: OptionName): void {
+  const certificate = settings[option.endsWith('peer') ? 'peer-cert-file' : 'cert-file'];
+  const isTls = (url: string): boolean =>
+    url.includes('://') ? url.startsWith('https://') : certificate !== '';
+  const kept = new Map<string, string>();
+  for (const [at, url] of parseList(settings[option]).entries()) {
+    const address = parseAddress(url);
+    // Each listener at port 0 gets a port of its own.
+    const place = address?.port === 0 ? `${at}` : address ? formatAddress(address) : url;
+    const earlier = kept.get(place);
+    if (earlier === undefined) kept.set(place, url);
+    else if (isTls(earlier) === isTls(url)) continue;
+    else if (option.endsWith('peer')) kept.set(url, url);
+    else {
+      const why = `${place} is given with and without TLS; give each its own port`;
+      throw new LockstepError('INVALID_OPTION', origins.get(option) ?? option, `'${url}'`, why);
+    }
+  }
+  settings[option] = [...kept.values()].join(',');
 }
 
 const DEFAULT_NAME = 'default';

@@ -77,6 +77,16 @@ it.each<[string, Deployment, object]>([
     { self: 'a=127.0.0.1:2380', peer: '0.0.0.0:2380', etcd: '0.0.0.0:2379' },
   ],
   [
+    'a template that gives each URL twice',
+    {
+      flags: `--listen-client-urls http://127.0.0.1:2379,http://127.0.0.1:2379/
+        --listen-client-http-urls http://127.0.0.1:2379
+        --listen-metrics-urls http://127.0.0.1:2381,127.0.0.1:2381
+        --listen-peer-urls http://127.0.0.1:2380,http://127.0.0.1:2380/`,
+    },
+    { etcd: '127.0.0.1:2379', metrics: '127.0.0.1:2381', peer: '127.0.0.1:2380' },
+  ],
+  [
     'a container that only opens its peer port',
     { flags: '--listen-peer-urls http://0.0.0.0:2380' },
     { self: 'n1=127.0.0.1:2380', peer: '0.0.0.0:2380' },
@@ -243,6 +253,11 @@ it.each<[string, Deployment, RegExp]>([
     'public discovery, as on Container Linux',
     { variables: 'ETCD_DISCOVERY=https://discovery.example/3f' },
     /^ETCD_DISCOVERY: .*--initial-cluster/,
+  ],
+  [
+    'one port with and without TLS',
+    { flags: `--listen-client-urls http://${HOST}:2379,https://${HOST}:2379` },
+    /^--listen-client-urls: .*with and without TLS/,
   ],
   ['auto-tls alone', file(section('client', 'auto-tls: true')), /yml:2: auto-tls: .*create cert/],
   [

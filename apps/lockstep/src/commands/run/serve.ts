@@ -50,6 +50,7 @@ import type { Logger } from 'pino';
 import { memberAccess } from '../../adapters/access.ts';
 import { adminAccess, openAdmin } from '../../adapters/admin.ts';
 import { requiresAuthentication, watchUnprotectedPorts } from '../../adapters/authentication.ts';
+import { etcdAddressAlarms } from '../../adapters/etcd-address.ts';
 import { plainPortAlarms } from '../../adapters/plain-ports.ts';
 import type { Port } from '../../adapters/port.ts';
 import type { Registration } from '../../adapters/registration.ts';
@@ -227,8 +228,8 @@ export async function serve(
   events = monitor;
   monitor.addCheck(() => limits.alarms(monitor.nameOf(replica.member)));
   monitor.addCheck(failureCheck(data.path, () => replica.state.appliedIndex));
-  const plainPorts = plainPortAlarms(settings, zoo);
-  monitor.addCheck(() => plainPorts);
+  const portAlarms = [...plainPortAlarms(settings, zoo), ...etcdAddressAlarms(settings)];
+  monitor.addCheck(() => portAlarms);
   const keyspaces = adapters
     .flatMap(({ adapter }) => adapter.keys ?? [])
     .map((one) => one.keyspace);
