@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -36,6 +37,8 @@ type connection struct {
 	failures       map[string]string
 	failuresInARow int
 	answeredAt     time.Time
+	// How long the last answer took. If the cluster is slow, not every request should time out first.
+	latency atomic.Int64
 	// A linearizable request that is sent now must return at least this revision.
 	revision int64
 	// So many callers wait for a watch. See probeWhileQuiet.
@@ -70,7 +73,7 @@ func newConnection(options Options, endpoints []endpoint) *connection {
 func (c *connection) call(ctx context.Context, p plan, send func(context.Context, *session) error) (*session, error) {
 	timeout := cmp.Or(p.timeout, c.options.Timeout)
 	giveUpAt, step := time.Now().Add(timeout), min(cmp.Or(p.patience, attemptTime), c.options.Timeout/3)
-	for patience := step; ; {
+	for patience := min(max(step, 2*time.Duration(c.latency.Load())), 2*step); ; {
 		s, err := c.take(ctx, giveUpAt, timeout)
 		if err != nil {
 			return nil, err
@@ -84,10 +87,12 @@ func (c *connection) call(ctx context.Context, p plan, send func(context.Context
 			limit = max(time.Until(giveUpAt), attemptTime)
 		}
 		attempt, cancel := s.within(ctx, limit)
+		sentAt := time.Now()
 		err = send(attempt, s)
 		cancel()
 		s.calls.Done()
 		if err == nil {
+			c.latency.Store(int64(time.Since(sentAt)))
 			c.answered()
 			return s, nil
 		}
@@ -169,8 +174,10 @@ func (c *connection) connect(o *opening, to endpoint, failures int) {
 	defer close(o.done)
 	backoff := min(time.Duration(min(failures, 5)*failures)*10*time.Millisecond, pause)
 	sleep(c.open, backoff/2+rand.N(backoff/2+1))
-	// Once every member has failed, the network may be slow.
-	limit := min(attemptTime, c.options.Timeout/3) * time.Duration(min(1+failures/len(c.endpoints), 2))
+	limit := min(attemptTime, c.options.Timeout/3)
+	if failures >= len(c.endpoints) {
+		limit = limit * 5 / 2 // Every member has failed, so they may be slow. Connecting takes two answers.
+	}
 	s, err := newSession(c.open, to, c.fail)
 	if err == nil {
 		context.AfterFunc(s.current, func() {

@@ -28,7 +28,8 @@ describe.runIf(isLong)('all clients', () => {
   afterAll(async () => {
     const errors = await Promise.all(programs.map((program) => program.stop()));
     await faulty.stop();
-    expect(errors.join('')).toBe('');
+    // Python prints this error if the program has not set logging up.
+    expect(errors.join('').replaceAll(/^Cannot campaign .*\n/gm, '')).toBe('');
   });
 
   const at = ({ ports }: Member): string => `127.0.0.1:${ports.etcd}`;
@@ -130,7 +131,14 @@ describe.runIf(isLong)('all clients', () => {
       calls.push((await program.connect(randomUUID(), { endpoints: slow.address })).lock);
     }
     delayMs = 2200;
-    await Promise.all(calls.map((lock) => lock().holds()));
+    const waits = calls.map((lock, index) =>
+      expect
+        .poll(lock().seen, { timeout: 90_000, message: LANGUAGES[index]!.language })
+        .toMatchObject({ flags: 'valid' }),
+    );
+    await Promise.all(waits);
+    delayMs = 0;
+    await Promise.all(programs.map((program) => program.cleanUp()));
     slow.close();
   });
 

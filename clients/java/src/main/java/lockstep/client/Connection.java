@@ -39,6 +39,8 @@ final class Connection {
   volatile boolean isSuspect;
   volatile boolean isClosed;
   volatile long answeredAt = Clock.NEVER;
+  /** How long the last answer took. If the cluster is slow, not every request should time out first. */
+  private volatile long latency;
   private volatile Session session;
   /** An attempt to get a session, which all callers share. It yields the refusal, if there is one. */
   private CompletableFuture<Failure> opening;
@@ -60,7 +62,7 @@ final class Connection {
   /** Tries the members in turn. */
   <R> R call(Plan plan, Attempt<R> attempt) throws InterruptedException {
     long giveUpAt = now() + plan.timeout, step = Math.min(plan.patience, settings.timeout() / 3);
-    for (long patience = step; ; ) {
+    for (long patience = Math.min(Math.max(step, 2 * latency), 2 * step); ; ) {
       var member = session(giveUpAt);
       long limit = Math.min(patience, Math.max(giveUpAt - now(), step / 4));
       if (plan.onceIf != null) {
@@ -68,7 +70,9 @@ final class Connection {
         limit = Math.max(giveUpAt - now(), ATTEMPT);
       }
       try {
+        long sentAt = now();
         var reply = attempt.send(member, limit);
+        latency = now() - sentAt;
         answered();
         return reply;
       } catch (InterruptedException interrupt) {
@@ -142,8 +146,9 @@ final class Connection {
   private Failure connect(Endpoint to, int failed) throws InterruptedException {
     long backoff = Math.min(10 * MILLISECOND * Math.min(failed, 5) * failed, PAUSE);
     NANOSECONDS.sleep(backoff / 2 + ThreadLocalRandom.current().nextLong(backoff / 2 + 1));
-    // Once every member has failed, the network may be slow.
-    long limit = Math.min(ATTEMPT, settings.timeout() / 3) * (failed < settings.endpoints().size() ? 1 : 2);
+    long limit = Math.min(ATTEMPT, settings.timeout() / 3);
+    // If every member has failed, they may be slow. Connecting takes two answers.
+    if (failed >= settings.endpoints().size()) limit = limit * 5 / 2;
     Session opened = null;
     try {
       opened = new Session(to, this::fail);
