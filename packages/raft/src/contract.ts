@@ -40,6 +40,7 @@ export interface Configuration {
   readonly votersOutgoing: readonly MemberId[];
   readonly learners: readonly MemberId[];
   readonly learnersNext: readonly MemberId[];
+  /** A `RaftDriver` leaves this joint configuration by itself. */
   readonly autoLeave: boolean;
 }
 
@@ -359,6 +360,11 @@ export interface RaftStatus {
   readonly applied: Index;
   readonly transferTarget: MemberId;
   readonly configuration: Configuration;
+  /**
+   * Leader only: the entry that must be applied before the next change of members, or 0. It is the
+   * open change or the term's first entry. Until then, `proposeConfiguration` returns `overloaded`.
+   */
+  readonly pendingConfigurationIndex?: Index;
   /** Leader only. */
   readonly peers: readonly PeerStatus[];
 }

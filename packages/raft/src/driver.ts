@@ -1,4 +1,5 @@
 import { type Index, invariant, type MemberId } from '@lockstep/model';
+import { isAutoLeave, leaveAfter, withoutOutgoing } from './auto-leave.ts';
 import {
   type AppendTask,
   type Configuration,
@@ -8,7 +9,7 @@ import {
   type Raft,
   type Ready,
 } from './contract.ts';
-import type { RaftOptions } from './options.ts';
+import { type RaftOptions, withDefaults } from './options.ts';
 import { createRaft } from './raft.ts';
 import { RULES } from './rules.ts';
 
@@ -22,6 +23,8 @@ export interface DriverHost {
   apply(entry: Entry): void;
   /** Applies a configuration entry. Undefined refuses it. All members must decide alike. */
   changeMembers?(entry: Entry): Configuration | undefined;
+  /** The driver has left a joint configuration that had `autoLeave`. */
+  leftJoint?(entry: Entry, configuration: Configuration): void;
   /** Sends the state to a member that needs compacted entries. */
   sendSnapshot?(to: MemberId, done: (hasArrived: boolean) => void): void;
 }
@@ -51,6 +54,7 @@ export class RaftDriver {
     for (const name of ['send', 'store', 'apply'] as const) {
       invariant(typeof host?.[name] === 'function', `the host needs the function ${name}`);
     }
+    leaveAfter(withDefaults(options).electionTicks, this.raft);
     this.#options = options;
     this.#host = host;
   }
@@ -134,7 +138,11 @@ export class RaftDriver {
   }
 
   #apply(entry: Entry): void {
-    if (entry.type === EntryType.Configuration) {
+    if (entry.type === EntryType.Configuration && isAutoLeave(entry)) {
+      const configuration = withoutOutgoing(this.raft.status().configuration);
+      this.raft.applyConfiguration({ configuration });
+      this.#host.leftJoint?.(entry, configuration);
+    } else if (entry.type === EntryType.Configuration) {
       invariant(this.#host.changeMembers, 'a host that changes members needs changeMembers');
       const configuration = this.#host.changeMembers(entry);
       this.raft.applyConfiguration(configuration && { configuration });

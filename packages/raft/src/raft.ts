@@ -262,6 +262,7 @@ class Member implements RecoveringRaft {
 
   status(): RaftStatus {
     const { id, term, vote, role, leader, log, membership, leadership, config } = this.#core;
+    const pending = Math.max(leadership?.termStart ?? 0, leadership?.configurationIndex ?? 0);
     return {
       id,
       term,
@@ -275,6 +276,7 @@ class Member implements RecoveringRaft {
       applied: log.applied,
       transferTarget: leadership?.transferTarget ?? NO_MEMBER,
       configuration: membership.configuration,
+      pendingConfigurationIndex: pending > log.applied ? pending : 0,
       peers: (leadership?.peers ?? []).map((peer) => ({
         id: peer.id,
         match: peer.match,

@@ -152,3 +152,67 @@ it('names the function that a change of members needs', () => {
   driver.raft.proposeConfiguration(new Uint8Array());
   expect(() => driver.flush()).toThrow('needs changeMembers');
 });
+
+const JOINT = configurationOf([1, 2], {
+  votersOutgoing: [1, 2, 3],
+  learnersNext: [3],
+  autoLeave: true,
+});
+const LEFT = configurationOf([1, 2], { learners: [3] });
+
+/** Each host decodes JSON, and would throw on any other entry. */
+function jointCluster(joint = JOINT) {
+  const members = cluster();
+  const seen: string[] = [];
+  for (const { host } of members) {
+    host.changeMembers = ({ data }) => JSON.parse(Buffer.from(data).toString());
+    host.leftJoint = () => seen.push('left');
+  }
+  const change = (to: object, { driver } = members[0]) => {
+    const result = driver.raft.proposeConfiguration(Buffer.from(JSON.stringify(to)));
+    driver.flush();
+    return result;
+  };
+  expect(change(joint)).toBe('ok');
+  const configurations = () => members.map(({ driver }) => driver.raft.status().configuration);
+  return { members, seen, change, configurations };
+}
+
+it('leaves a joint configuration that has autoLeave, once, also under a new leader', () => {
+  const { members, seen, configurations } = jointCluster();
+  members[0].driver.raft.transferLeader(2);
+  members[0].driver.flush();
+  members[1].tick(50);
+  expect(configurations()).toEqual([LEFT, LEFT, LEFT]);
+  expect(seen).toHaveLength(3);
+});
+
+it('stays in a joint configuration without autoLeave', () => {
+  const joint = { ...JOINT, autoLeave: false };
+  const { members, configurations } = jointCluster(joint);
+  members[0].tick(50);
+  expect(configurations()).toEqual([joint, joint, joint]);
+});
+
+it.each([
+  [3, 0],
+  [50, 3],
+])('lets a program leave by itself after %i ticks', (ticks, leftByDriver) => {
+  const { members, seen, change, configurations } = jointCluster();
+  members[0].tick(ticks);
+  expect(change(LEFT)).toBe('ok');
+  members[0].tick(50);
+  expect(configurations()).toEqual([LEFT, LEFT, LEFT]);
+  expect(seen).toHaveLength(leftByDriver);
+});
+
+it('reports the open change for which a second one is refused', () => {
+  const { members, change } = jointCluster();
+  const { raft } = members[0].driver;
+  expect(raft.status().pendingConfigurationIndex).toBe(0);
+  members[1].stalled = [];
+  expect([change(LEFT), change(LEFT)]).toEqual(['ok', 'overloaded']);
+  expect(raft.status().pendingConfigurationIndex).toBe(raft.lastIndex);
+  members[1].resume();
+  expect(raft.status().pendingConfigurationIndex).toBe(0);
+});
