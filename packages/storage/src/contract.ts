@@ -3,7 +3,7 @@ import type { AppendTask, Configuration, Entry, HardState, LogReader } from '@lo
 
 /** The log's owner. Every segment stores it, and a log of another member or cluster is refused. */
 export interface LogIdentity {
-  /** 64-bit cluster id as 16 hex digits. */
+  /** 64-bit cluster id as 1 to 16 hex digits, in either case. */
   readonly cluster: string;
   readonly member: MemberId;
 }

@@ -3,6 +3,7 @@ import { BinaryReader, copyBytes, LockstepError } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { LogIdentity } from '../contract.ts';
 import { EMPTY_HARD_STATE } from '../log-change.ts';
+import { isSameOwner } from '../wal/log-identity.ts';
 import type { LogView } from '../wal/log-view.ts';
 import { decodeRecord, isIntact, peekChain, peekLength } from '../wal/record-format.ts';
 import { Replay } from '../wal/replay.ts';
@@ -93,7 +94,7 @@ class LevelLogRecovery {
     const { header } = decoded;
     const { cluster, member } = header.identity;
     const { identity, name } = this.#input;
-    if (cluster !== identity.cluster || member !== identity.member) {
+    if (!isSameOwner(header.identity, identity)) {
       const owner = `member ${member} of cluster ${cluster}`;
       const wanted = `member ${identity.member} of cluster ${identity.cluster}`;
       const { code, message } = new LockstepError('DATA_DIRECTORY_MISMATCH', name, owner, wanted);

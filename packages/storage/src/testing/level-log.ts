@@ -12,6 +12,7 @@ import type { AppendTask, Configuration, HardState } from '@lockstep/raft';
 import type { LogIdentity, LogStore, LogStoreHandlers, OpenLog } from '../contract.ts';
 import { mergeTasks } from '../log-change.ts';
 import { AppendQueue, needsSync, type WaitingTask } from '../wal/append-queue.ts';
+import { identityRefusal } from '../wal/log-identity.ts';
 import type { LogView } from '../wal/log-view.ts';
 import { type LogRecord, RecordEncoder } from '../wal/record-format.ts';
 import { type Damage, encodeHeader } from '../wal/segment-header.ts';
@@ -39,7 +40,9 @@ export function openLevelLog(
 ): OpenLog {
   return (identity, bootstrap, handlers, done) => {
     const name = options.name ?? 'log';
-    recoverLevelLog({ store, name, identity, bootstrap }, (error, recovered) => {
+    recoverLevelLog({ store, name, identity, bootstrap }, (failure, recovered) => {
+      const isNew = failure === undefined && recovered.chunks.length === 0;
+      const error = isNew ? identityRefusal(identity) : failure;
       if (error !== undefined) {
         done(error, undefined as never, undefined as never);
         return;

@@ -3,6 +3,7 @@ import type { LogState, LogStoreHandlers, OpenLog } from '../contract.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import { runSteps, tolerate } from '../steps.ts';
 import { ANCHOR_BYTES, Anchor } from './anchor.ts';
+import { identityRefusal } from './log-identity.ts';
 import { ANCHOR_NAME, type Recovered, recover } from './recovery.ts';
 import { SegmentFiles } from './segment-files.ts';
 import { encodeHeader, HEADER_BYTES, segmentNumber } from './segment-header.ts';
@@ -42,8 +43,9 @@ const MEBIBYTE = 1024 * 1024;
 
 /**
  * Opens the segmented write-ahead log. Fails on an I/O error, or with DATA_DIRECTORY_MISMATCH if
- * the log belongs to another member or cluster. Damage is not an error: the state reports it, and
- * no segment is written until the first append.
+ * the log belongs to another member or cluster, or with EINVAL if a new log cannot store its
+ * identity. Damage is not an error: the state reports it, and no
+ * segment is written until the first append.
  */
 export function openWal(fileSystem: FileSystem, options: WalOptions): OpenLog {
   const settings: Settings = {
@@ -90,6 +92,8 @@ export function openWal(fileSystem: FileSystem, options: WalOptions): OpenLog {
       };
       recover(input, (error, recovered) => {
         if (error !== undefined) return fail(error);
+        const refusal = recovered.last === undefined ? identityRefusal(identity) : undefined;
+        if (refusal !== undefined) return fail(refusal);
         const opening = new Opening(files, settings, recovered, identity, copies);
         opening.run(handlers, (openError, log) => {
           if (openError !== undefined) fail(openError);

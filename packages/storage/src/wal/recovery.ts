@@ -11,6 +11,7 @@ import type { LogIdentity, Salvage } from '../contract.ts';
 import { EMPTY_HARD_STATE } from '../log-change.ts';
 import { readFile } from '../steps.ts';
 import { ANCHOR_BYTES, type AnchorPoint, decodeAnchor } from './anchor.ts';
+import { isSameOwner } from './log-identity.ts';
 import { LogView } from './log-view.ts';
 import { Replay } from './replay.ts';
 import { SalvageSurvey } from './salvage-survey.ts';
@@ -140,7 +141,7 @@ class Recovery {
       const { header, crc } = decoded;
       const { identity } = this.#input;
       const { cluster, member } = header.identity;
-      if (cluster !== identity.cluster || member !== identity.member) {
+      if (!isSameOwner(header.identity, identity)) {
         const owner = `member ${member} of cluster ${cluster}`;
         const wanted = `member ${identity.member} of cluster ${identity.cluster}`;
         return this.#fail(mismatch(this.#path(name), owner, wanted));
