@@ -1,4 +1,4 @@
-import { type MemberId, NO_MEMBER, probe } from '@lockstep/model';
+import { LockstepError, type MemberId, NO_MEMBER, probe } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
 import type { Handshake } from '@lockstep/transport';
 import type { Replica } from '../contract.ts';
@@ -40,6 +40,12 @@ export function peerRefusal(
   const former = removed.find((each) => each.dataDirectory === dataDirectory);
   if (former === undefined || dataDirectory === '') return undefined;
   return `the data directory belongs to the removed member ${former.id}: use an empty one`;
+}
+
+/** The error with which `member` stops, if a line of the mesh's log refuses it for good. */
+export function finalRefusalIn(line: string, member: MemberId): LockstepError | undefined {
+  if (!line.includes(`: member ${member} is bound to another data directory`)) return undefined;
+  return new LockstepError('MEMBER_HAS_OTHER_DIRECTORY');
 }
 
 /** True if this member follows a leader other than `member`, with a live quorum. */

@@ -20,7 +20,12 @@ import {
 import { makeDurableDirectory, refuseIncomplete } from '@lockstep/storage/internal';
 import { type Mesh, openMesh } from '@lockstep/transport';
 import type { CreateEngine } from '../engine.ts';
-import { isLedByAnother, levelRefusal, peerRefusal } from '../membership/peer-identity.ts';
+import {
+  finalRefusalIn,
+  isLedByAnother,
+  levelRefusal,
+  peerRefusal,
+} from '../membership/peer-identity.ts';
 import { type MemberReplica, openReplica } from '../replica.ts';
 import { memberDirectoryOf } from './member-directory.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from './ports.ts';
@@ -37,8 +42,9 @@ export interface NodeMemberOptions {
   readonly extensions: readonly Extension[];
   /** Default: `createRaft`. All members of a cluster must use the same engine. */
   readonly createEngine?: CreateEngine | undefined;
-  /** The member has stopped itself, for example after a disk error. */
+  /** The member has stopped itself, for example after a disk error or with a lost directory. */
   readonly onFatal: (error: Error) => void;
+  /** Also receives the reason when this member refuses a peer, or a peer refuses it. */
   readonly log?: (text: string) => void;
 }
 
@@ -64,15 +70,33 @@ export async function openNodeMember(options: NodeMemberOptions): Promise<NodeMe
   const unlock = (): Promise<void> => new Promise((resolve) => release(() => resolve()));
   try {
     refuseIncomplete(path);
-    const replica = await openLocked(options);
-    return { replica, close: () => new Promise<void>((done) => replica.close(done)).then(unlock) };
+    let refuse!: (error: Error) => void;
+    const refusal = new Promise<Error>((resolve) => {
+      refuse = resolve;
+    });
+    const replica = await openLocked(options, refuse);
+    let stopped: Promise<void> | undefined;
+    const stop = (): Promise<void> => {
+      stopped ??= new Promise<void>((done) => replica.close(done));
+      return stopped;
+    };
+    void refusal.then(async (error) => {
+      if (stopped !== undefined) return;
+      await stop();
+      options.onFatal(error);
+    });
+    return { replica, close: () => stop().then(unlock) };
   } catch (error) {
     await unlock();
     throw error;
   }
 }
 
-async function openLocked(options: NodeMemberOptions): Promise<MemberReplica> {
+/** `refuse` is called if a peer will never accept this member. */
+async function openLocked(
+  options: NodeMemberOptions,
+  refuse: (error: Error) => void,
+): Promise<MemberReplica> {
   const { member, extensions, directory: path } = options;
   const cluster = createHash('sha256').update(options.cluster).digest('hex').slice(0, 16);
   const name = `n${member}`;
@@ -90,6 +114,11 @@ async function openLocked(options: NodeMemberOptions): Promise<MemberReplica> {
         incarnation,
         dataDirectory,
         levels: { oldest: FEATURE_LEVEL_OLDEST, newest: FEATURE_LEVEL },
+        refused(line) {
+          options.log?.(line);
+          const error = finalRefusalIn(line, member);
+          if (error !== undefined) refuse(error);
+        },
         verify: (theirs, isPeer) =>
           replica &&
           (levelRefusal(replica.state.featureLevel, theirs) ??
