@@ -1,4 +1,4 @@
-import { createRaft, type Ready } from '@lockstep/raft';
+import { createRaft, type Message, type Ready } from '@lockstep/raft';
 import { describe, expect, it } from 'vitest';
 import { type CreateEngine, type Engine, readIndex } from '../src/index.ts';
 import { engineContract } from '../src/testing/index.ts';
@@ -16,8 +16,17 @@ describe.each([
 
 /** Defects in Raft's output, by the message with which the contract must report each. */
 const DEFECTS: Record<string, (ready: Ready, engine: Engine) => Partial<Ready>> = {
-  'an entry is not on a majority of disks': ({ messages, append }) => ({
-    messages: [...messages, ...(append?.after ?? [])],
+  'an acknowledgement is not on disk': ({ messages, append }) => ({
+    messages: [...messages, ...(append?.after ?? []).filter(({ kind }) => kind.startsWith('app'))],
+  }),
+  'a vote is not on disk': ({ append }) => ({
+    append: append && {
+      ...append,
+      hardState: append.hardState && { ...append.hardState, vote: 0 },
+    },
+  }),
+  'a change asks for no sync': ({ append }) => ({
+    append: append && { ...append, mustSync: false },
   }),
   'an entry is not on the local disk': ({ append }) => ({ committed: append?.entries ?? [] }),
   'an entry is out of order': ({ committed }) => ({ committed: committed.toReversed() }),
@@ -45,6 +54,26 @@ it.each(Object.entries(DEFECTS))('the contract fails if %s', (message, defect) =
   expect(() => {
     for (const { check } of engineContract(createBroken)) check();
   }).toThrow(message);
+});
+
+/** Defects in what Raft makes of a message. */
+const MISREADINGS: Record<string, (message: Message, engine: Engine) => Message> = {
+  'a leader lacks a committed entry': (message, { lastIndex, term }) =>
+    message.kind === 'vote' ? { ...message, lastIndex, lastTerm: term } : message,
+  'an entry is not on a majority of disks': (message, { lastIndex }) =>
+    message.kind === 'append-response' ? { ...message, index: lastIndex } : message,
+};
+
+it.each(Object.entries(MISREADINGS))('the contract fails if %s', (text, misread) => {
+  const createBroken: CreateEngine = (config) => {
+    const engine = createRaft(config);
+    const step = engine.step.bind(engine);
+    engine.step = (message) => step(misread(message, engine));
+    return engine;
+  };
+  expect(() => {
+    for (const { check } of engineContract(createBroken)) check();
+  }).toThrow(text);
 });
 
 it('a cluster writes, reads and restarts on the engine that it is given', () => {

@@ -38,11 +38,15 @@ export function bundle(outfile: string, mutant: Mutant | undefined, entry = HUNT
   return bundleEdited(outfile, entry, files, (file) => applyEdits(mutant!, file, read(file)));
 }
 
-/** Bundles hunt.ts with all of the mutants that can have a switch, and returns those. */
-export async function bundleSwitched(outfile: string, all: readonly Mutant[]): Promise<Mutant[]> {
+/** Bundles `entry` with all of the mutants that can have a switch, and returns those. */
+export async function bundleSwitched(
+  outfile: string,
+  all: readonly Mutant[],
+  entry = HUNT,
+): Promise<Mutant[]> {
   const sources = new Map(filesOf(all).map((file) => [file, new Switches(file, read(file))]));
   const held = all.filter((mutant) => [...sources.values()].every((one) => one.canHold(mutant)));
-  await bundleEdited(outfile, HUNT, filesOf(held), (file) => sources.get(file)!.textWith(held));
+  await bundleEdited(outfile, entry, filesOf(held), (file) => sources.get(file)!.textWith(held));
   return held;
 }
 

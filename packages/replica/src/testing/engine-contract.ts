@@ -1,22 +1,46 @@
 // What the replica relies on in an `Engine`.
 import assert from 'node:assert/strict';
 import { utf8Bytes, utf8Text } from '@lockstep/model';
-import { EntryType } from '@lockstep/raft';
+import { EntryType, type RaftConfig } from '@lockstep/raft';
 import type { CreateEngine } from '../engine.ts';
 import { EngineCluster, VOTERS } from './engine-cluster.ts';
+import { EngineFaults } from './engine-faults.ts';
 
 export interface EngineRule {
   readonly name: string;
-  /** Runs three new engines in memory, on virtual time. Throws if they break the rule. */
+  /** Runs new engines in memory, on virtual time. Throws if they break the rule. */
   readonly check: () => void;
 }
 
 /** The rules that an engine must keep. Register each as a test, with any test runner. */
 export function engineContract(createEngine: CreateEngine): EngineRule[] {
-  return Object.entries(RULES).map(([name, rule]) => ({
+  const scripted = Object.entries(RULES).map(([name, rule]) => ({
     name,
     check: () => rule(new EngineCluster(createEngine)),
   }));
+  const random = [3, 4, 5].map((size) => ({
+    name: `stays safe with ${size} voters through crashes, partitions and late messages`,
+    check: () => survivesFaults(createEngine, size),
+  }));
+  return [...scripted, ...random];
+}
+
+const SEEDS = 9;
+const SETTINGS: readonly Partial<RaftConfig>[] = [
+  {},
+  // With short appends, a follower can have an old entry without the new leader's first one.
+  { appendEntriesMax: 1, committedBytesMax: 8 },
+  { isIdle: (id) => id % 2 === 0 },
+];
+
+function survivesFaults(createEngine: CreateEngine, size: number): void {
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const cluster = new EngineCluster(createEngine, size, SETTINGS[seed % SETTINGS.length]);
+    new EngineFaults(cluster, seed).run();
+    cluster.run();
+    write(cluster, 'healed');
+    for (const member of cluster.members) assert.equal(cluster.textsOf(member).at(-1), 'healed');
+  }
 }
 
 function write(cluster: EngineCluster, ...texts: string[]): void {
@@ -133,6 +157,27 @@ const RULES: Readonly<Record<string, (cluster: EngineCluster) => void>> = {
     cluster.run(member);
     assert.equal(member.log.lastIndex(), lost.index);
     assert.equal(member.log.initialState().hardState.term, lost.term + 1);
+  },
+
+  'gives no vote in a term in which it abstains'(cluster) {
+    const [member, candidate] = cluster.followers;
+    const term = member!.engine.term + 1;
+    cluster.restart(member!);
+    member!.engine.abstainThrough(term);
+    const { lastIndex } = candidate!.engine;
+    const log = { lastIndex, lastTerm: term - 1, incarnation: 1, campaign: 1 };
+    const head = { from: candidate!.id, to: member!.id, term };
+    member!.engine.step({ kind: 'vote', ...head, ...log, preVote: false, transfer: false });
+    cluster.iterate(member!);
+    cluster.iterate(member!);
+    assert.notEqual(member!.log.initialState().hardState.vote, candidate!.id, 'it has voted');
+  },
+
+  'takes the configuration of a snapshot'(cluster) {
+    const { engine, applied } = cluster.followers[0]!;
+    const configuration = { ...VOTERS, learners: [4] };
+    engine.snapshotInstalled({ index: applied + 1, term: engine.term, configuration });
+    assert.deepEqual(engine.status().configuration, configuration);
   },
 
   'counts only the voters of the applied configuration'(cluster) {
