@@ -89,10 +89,14 @@ interface Party {
   readonly author: Author;
 }
 
+const listOf = (parties: Party | Party[] = []): Party[] =>
+  Array.isArray(parties) ? parties : [parties];
+
 /** The authors of one protocol's holders and waiters. `LockSource` reports to it during apply. */
 export class LockAuthors {
   readonly #authors: Authors;
-  readonly #parties = new Map<ByteString, Party[]>();
+  /** Most locks have one party, and an array would more than double its memory. */
+  readonly #parties = new Map<ByteString, Party | Party[]>();
   #count = 0;
   /** The last transaction in which a client left a lock; and that lock, if it was the only one. */
   #leftIn = -1;
@@ -107,14 +111,14 @@ export class LockAuthors {
   }
 
   of(key: ByteString, owner: ByteString): Author | undefined {
-    return this.#parties.get(key)?.findLast((party) => party.owner === owner)?.author;
+    return listOf(this.#parties.get(key)).findLast((party) => party.owner === owner)?.author;
   }
 
   /** A waiter gets its lock in the transaction of the client that left, which is not its author. */
   granted(key: ByteString, owner: ByteString, waitedMs: number | undefined): Author | undefined {
     const hasLeft = this.#leftIn === this.#authors.applied && (this.#leftKey ?? key) === key;
     if (hasLeft || waitedMs)
-      return this.#parties.get(key)?.find((one) => one.owner === owner)?.author;
+      return listOf(this.#parties.get(key)).find((one) => one.owner === owner)?.author;
     const author = this.#authors.current();
     if (author !== undefined) this.queued(key, owner, author);
     return author;
@@ -124,20 +128,22 @@ export class LockAuthors {
     if (author === undefined || this.#count >= REMEMBERED_MAX) return;
     if (key.length > AUTHORED_BYTES_MAX || owner.length > AUTHORED_BYTES_MAX) return;
     const parties = this.#parties.get(key);
-    if (parties === undefined) this.#parties.set(key, [{ owner, author }]);
-    else if (parties.length < PARTIES_PER_LOCK_MAX) parties.push({ owner, author });
+    const party = { owner, author };
+    if (parties === undefined) this.#parties.set(key, party);
+    else if (!Array.isArray(parties)) this.#parties.set(key, [parties, party]);
+    else if (parties.length < PARTIES_PER_LOCK_MAX) parties.push(party);
     else return;
     this.#count++;
   }
 
   ended(key: ByteString, owner: ByteString): void {
     this.changed(key);
-    const parties = this.#parties.get(key);
-    const at = parties?.findIndex((party) => party.owner === owner) ?? -1;
+    const parties = listOf(this.#parties.get(key));
+    const at = parties.findIndex((party) => party.owner === owner);
     if (at === -1) return;
     this.#count--;
-    if (parties!.length === 1) this.#parties.delete(key);
-    else parties!.splice(at, 1);
+    if (parties.length === 1) this.#parties.delete(key);
+    else parties.splice(at, 1);
   }
 
   /** A waiter may have left. */
@@ -150,7 +156,8 @@ export class LockAuthors {
   /** Inspectors do not report which waiter gave up, nor each lock that a flush has ended. */
   *sweep(ownersOf: (key: ByteString) => readonly ByteString[]): Sliced<void> {
     let left = this.#parties.size;
-    for (const [key, parties] of this.#parties) {
+    for (const [key, stored] of this.#parties) {
+      const parties = listOf(stored);
       const present = new Set(ownersOf(key));
       const kept = parties.filter(({ owner }) => present.has(owner));
       this.#count -= parties.length - kept.length;

@@ -133,8 +133,20 @@ export class RedisLockInspector implements LockInspector {
     const { id, handle: leaseHandle, ttlMs: leaseTtlMs } = this.#state.lease(lease) ?? {};
     const identifier = (note && decodeLockDetails(note.meta).meta) || undefined;
     const valueUse = valueUseOf(this.#state, key, record, note !== undefined);
-    const holder = { owner, token, ageMs, identifier, valueUse };
-    return [{ ...holder, lease: id?.toString(), leaseMsLeft, leaseHandle, leaseTtlMs }];
+    // No spread: V8 would give each result a hidden class, which only a full collection frees.
+    return [
+      {
+        owner,
+        token,
+        ageMs,
+        identifier,
+        valueUse,
+        lease: id?.toString(),
+        leaseMsLeft,
+        leaseHandle,
+        leaseTtlMs,
+      },
+    ];
   }
 
   queue(joined: string, clusterMs: number, limit: number): LockParty[] {
