@@ -13,6 +13,10 @@ const WARM_UP: Readonly<Record<string, number>> = {
   'redis LOCK': 25_000,
   'redis stream entry': 225_000,
   'etcd old version': 225_000,
+  // These fill only the admin port's 65,536 newest changes of locks.
+  'zookeeper ephemeral node': 70_000,
+  'zookeeper ephemeral node with new data': 70_000,
+  'zookeeper lock': 70_000,
 };
 /** How far those caches may lift the heap above the estimate: twice what they take. */
 const CACHES_MAX_MIB = 32;

@@ -65,9 +65,9 @@ const etcd =
   };
 
 const zookeeper =
-  (create: (n: number) => Buffer): Filler =>
+  (request: (n: number) => Buffer, type: number = Op.create): Filler =>
   async ({ zookeeper: client }, numbers) => {
-    const replies = await Promise.all(numbers.map((n) => client.call(Op.create, create(n))));
+    const replies = await Promise.all(numbers.map((n) => client.call(type, request(n))));
     client.frames.length = 0;
     return replies.find(({ error }) => error !== 0)?.error.toString();
   };
@@ -92,6 +92,17 @@ export const FILLERS = {
   'etcd lease': ({ etcd: client }, numbers) => refusalOf(numbers.map(() => client.grant(3600))),
   'zookeeper node': zookeeper((n) => body.create(`/${nameOf(n)}`, ownerOf(n))),
   'zookeeper ephemeral node': zookeeper((n) => body.create(`/${nameOf(n)}`, ownerOf(n), 1)),
+  'zookeeper ephemeral node with new data': async (clients, numbers) =>
+    (await zookeeper((n) => body.create(`/${nameOf(n)}`, '', 1))(clients, numbers)) ??
+    zookeeper((n) => body.setData(`/${nameOf(n)}`, ownerOf(n)), Op.setData)(clients, numbers),
+  'zookeeper ephemeral node with long data': zookeeper((n) =>
+    body.create(`/${nameOf(n)}`, ownerOf(n).repeat(15), 1),
+  ),
+  'zookeeper lock': zookeeper((n) =>
+    n % 2 === 0
+      ? body.create(`/${nameOf(n)}`)
+      : body.create(`/${nameOf(n - 1)}/_c_${ownerOf(n)}-lock-`, '', 3),
+  ),
   'zookeeper node with one child': zookeeper((n) =>
     body.create(`/${nameOf(n >> 1)}${n % 2 === 0 ? '' : '/child'}`, ownerOf(n)),
   ),

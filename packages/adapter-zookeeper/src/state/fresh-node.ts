@@ -3,6 +3,7 @@ import type { Acl } from './acl.ts';
 import type { NodeMode, NodeValue } from './tree.ts';
 
 const PERSISTENT: typeof NodeMode.Persistent = 0;
+const EPHEMERAL: typeof NodeMode.Ephemeral = 1;
 
 /**
  * A persistent node with short data, unchanged since its creation. Most nodes of a large tree are
@@ -74,12 +75,65 @@ class FreshNode implements NodeValue {
   }
 }
 
+/** The same for an ephemeral node, such as a lock's. */
+class FreshEphemeral extends FreshNode {
+  readonly session: bigint;
+
+  constructor(node: NodeValue) {
+    super(node);
+    this.session = node.owner;
+  }
+
+  override get mode(): NodeMode {
+    return EPHEMERAL;
+  }
+
+  override get owner(): bigint {
+    return this.session;
+  }
+}
+
+/** An ephemeral node after a setData or setACL. It never has children. */
+class ChangedEphemeral extends FreshEphemeral {
+  readonly changedZxid: Revision;
+  readonly changedAt: WallTimeMs;
+  readonly dataVersion: number;
+  readonly aclVersion: number;
+
+  constructor(node: NodeValue) {
+    super(node);
+    this.changedZxid = node.mzxid;
+    this.changedAt = node.mtime;
+    this.dataVersion = node.version;
+    this.aclVersion = node.aversion;
+  }
+
+  override get mzxid(): Revision {
+    return this.changedZxid;
+  }
+
+  override get mtime(): WallTimeMs {
+    return this.changedAt;
+  }
+
+  override get version(): number {
+    return this.dataVersion;
+  }
+
+  override get aversion(): number {
+    return this.aclVersion;
+  }
+}
+
 /** The node in the smallest form that can hold it. */
 export function smallest(node: NodeValue): NodeValue {
-  const { czxid } = node;
-  const isPlain = node.mode === PERSISTENT && node.data !== undefined;
-  const isUnchanged = node.mzxid === czxid && node.pzxid === czxid && node.mtime === node.ctime;
-  // A multi may change what it has created, at the same revision.
-  const counts = node.version | node.aversion | node.creates | node.children;
-  return isPlain && isUnchanged && counts === 0 ? new FreshNode(node) : node;
+  const { czxid, mode } = node;
+  // A multi may change what it has created, at the same revision. So the counts matter too.
+  const isLeaf = node.pzxid === czxid && (node.creates | node.children) === 0;
+  if (!isLeaf || node.data === undefined) return node;
+  const isUnchanged =
+    node.mzxid === czxid && node.mtime === node.ctime && (node.version | node.aversion) === 0;
+  if (mode === EPHEMERAL)
+    return isUnchanged ? new FreshEphemeral(node) : new ChangedEphemeral(node);
+  return mode === PERSISTENT && isUnchanged ? new FreshNode(node) : node;
 }

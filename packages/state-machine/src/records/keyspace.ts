@@ -25,8 +25,13 @@ export class Generation {
   readonly slots = new KeyTable<Slot>();
   readonly ordered: OrderedMap<Slot> | undefined;
   readonly sum = new HashSum();
-  /** Slots attached to a lease, which a clear must detach at once. */
-  readonly attached = new Set<Slot>();
+  /** How many slots are attached to a lease. */
+  leasedCount = 0;
+  /**
+   * Those slots, in a keyspace of locks: a client can flush it, and must not cause a scan. Elsewhere
+   * a clear meets no leases in practice, and the set would cost 40 bytes for each leased record.
+   */
+  readonly #leased: Set<Slot> | undefined;
   liveBytes = 0;
   memoryBytes = 0;
 
@@ -35,6 +40,23 @@ export class Generation {
     this.number = number;
     this.prefix = u16Key(table.definition.id) + u32Key(number);
     this.ordered = table.definition.ordered ? new OrderedMap<Slot>() : undefined;
+    this.#leased = table.definition.lock && new Set();
+  }
+
+  attach(slot: Slot): void {
+    this.leasedCount++;
+    this.#leased?.add(slot);
+  }
+
+  detach(slot: Slot): void {
+    this.leasedCount--;
+    this.#leased?.delete(slot);
+  }
+
+  /** The slots that a clear must detach at once. */
+  leasedSlots(): Slot[] {
+    if (this.leasedCount === 0) return [];
+    return [...(this.#leased ?? this.slots.values())].filter(({ record }) => record?.lease);
   }
 }
 

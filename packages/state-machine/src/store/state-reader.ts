@@ -158,7 +158,7 @@ export class StoreReader implements StateReader {
   }
 
   leasedCount(keyspace: AnyKeyspace): number {
-    return this.store.table(keyspace).generation.attached.size;
+    return this.store.table(keyspace).generation.leasedCount;
   }
 
   *contendedKeys(keyspace: AnyKeyspace): Iterable<ByteString> {

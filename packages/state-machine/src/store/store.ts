@@ -291,13 +291,13 @@ export class Store {
     if (from === to) return;
     if (from !== 0) {
       this.leases.get(from)?.detach(slot);
-      slot.generation.attached.delete(slot);
+      slot.generation.detach(slot);
     }
     if (to !== 0) {
       const lease = this.leases.get(to);
       invariant(lease !== undefined, () => `record attached to unknown lease ${to}`);
       lease.attach(slot);
-      slot.generation.attached.add(slot);
+      slot.generation.attach(slot);
     }
   }
 

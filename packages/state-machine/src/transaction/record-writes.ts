@@ -152,7 +152,7 @@ export class RecordWrites {
         this.#noteDropped(keyspace, slot.key, revision);
       }
     }
-    const attached = [...old.attached];
+    const attached = old.leasedSlots();
     for (const slot of attached) store.moveLease(slot, slot.record!.lease, 0);
     table.generation = new Generation(table, old.number + 1);
     const { index } = table;

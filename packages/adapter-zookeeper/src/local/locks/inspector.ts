@@ -49,11 +49,11 @@ import {
 } from '../../state/tree.ts';
 import { Permission } from '../../wire/opcodes.ts';
 import { parentPath } from '../../wire/paths.ts';
+import { RecipeNode, sessionText } from './recipe-node.ts';
 import {
   duplicateOf,
   holdersOf,
   isUncertain,
-  type RecipeNode,
   recipeOf,
   unrelatedOf,
   waitsForSibling,
@@ -72,8 +72,6 @@ const partyOf = ({ owner, token, leaseMsLeft }: LockParty): Party => ({
   token: token!,
   leaseMsLeft,
 });
-
-const sessionText = (id: bigint): string => `0x${id.toString(16)}`;
 
 const IDENTIFIER_BYTES_MAX = 256;
 const ANYONE: Identified = { identities: [] };
@@ -180,7 +178,7 @@ function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockIn
     const gate = name + CURATOR_GATE;
     for (const node of [...queues.contendersOf(gate)]) {
       queues.leave(gate, node.key, node.token, RELEASED);
-      queues.join(name, { ...node, wants: 'gate', recipe: 'semaphore', holds: false });
+      queues.join(name, node.asGate());
     }
   }
 
@@ -189,19 +187,11 @@ function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockIn
     if (isPermit && parentPath(key.slice(1)) !== claim.lock) adoptGate(claim.lock);
     const semaphore = isPermit ? undefined : semaphoreGuardedBy(claim.lock);
     const isGate = semaphore !== undefined;
-    const node = record.value as NodeValue;
-    const name = claim.node;
-    queues.join(semaphore ?? claim.lock, {
-      key,
-      owner: `${sessionText(node.owner)} ${name}`,
-      token: node.czxid,
-      lease: record.lease,
-      askedAt,
-      grantedAt: undefined,
-      holds: false,
-      wants: isGate ? 'gate' : claim.wants,
-      recipe: isGate || isPermit ? 'semaphore' : recipeOf(name),
-    });
+    const wants = isGate ? 'gate' : claim.wants;
+    const recipe = isGate || isPermit ? 'semaphore' : recipeOf(claim.node);
+    const { owner, czxid } = record.value as NodeValue;
+    const node = { key, session: owner, token: czxid, lease: record.lease, askedAt };
+    queues.join(semaphore ?? claim.lock, new RecipeNode(node, wants, recipe));
   }
 
   /** The deleted node may have been the obstacle, or the last contender that it blocked. */

@@ -1,19 +1,8 @@
 // Which nodes hold, by the rules of the libraries that name their nodes that way.
 import type { ByteString } from '@lockstep/model';
-import type { Contender } from '@lockstep/replica';
-import { CURATOR_GATE, type Intent } from '../../state/locks/recognize.ts';
+import { CURATOR_GATE } from '../../state/locks/recognize.ts';
 import { baseName, parentPath } from '../../wire/paths.ts';
-
-/** Each recipe orders its own nodes. `mutex`, `read-write` and `latch` are Curator's. */
-export type Recipe = 'kazoo' | 'go' | 'mutex' | 'read-write' | 'latch' | 'semaphore' | 'unknown';
-
-export interface RecipeNode extends Contender {
-  /** `gate`: the node queues at the mutex that guards a semaphore's permits. */
-  readonly wants: Intent['wants'] | 'gate';
-  readonly recipe: Recipe;
-  /** For a permit: the gate node that its client held when it created the permit, or null. */
-  gate?: RecipeNode | null;
-}
+import type { Recipe, RecipeNode } from './recipe-node.ts';
 
 const SEQUENCE_LENGTH = 10;
 const sequenceOf = (key: ByteString): ByteString => key.slice(-SEQUENCE_LENGTH);
