@@ -28,7 +28,7 @@ export class Generation {
   /** How many slots are attached to a lease. */
   leasedCount = 0;
   /**
-   * Those slots, in a keyspace of locks: a client can flush it, and must not cause a scan. Elsewhere
+   * Those slots, in a keyspace of locks, because a client's flush must not cause a scan. Elsewhere
    * a clear meets no leases in practice, and the set would cost 40 bytes for each leased record.
    */
   readonly #leased: Set<Slot> | undefined;
