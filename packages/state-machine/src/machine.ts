@@ -72,7 +72,7 @@ import { TRANSACTION_STEPS_OPTION } from './store/option-table.ts';
 import { MachineRegistry } from './store/registry.ts';
 import { StoreReader } from './store/state-reader.ts';
 import { Store } from './store/store.ts';
-import { isLastPart, joinParts, PARTS_EXTENSION } from './system/command-parts.ts';
+import { PARTS_EXTENSION, PartJoiner } from './system/command-parts.ts';
 import { HashRing } from './system/hash-ring.ts';
 import { HELLO } from './system/hello.ts';
 import { endIncarnation } from './system/incarnation.ts';
@@ -116,6 +116,7 @@ class Machine extends StoreReader implements StateMachine {
   readonly #tail: EntryTail;
   readonly #ledger: Ledger | undefined;
   readonly #versions: VersionRecorder;
+  readonly #parts: PartJoiner;
   readonly #refusals = new RefusalLog();
   readonly #tolerated = new RefusalLog();
   readonly #head: TransactionHead = {
@@ -167,6 +168,7 @@ class Machine extends StoreReader implements StateMachine {
     });
     this.#steps = new Steps(this.#tx, options.skips);
     this.#versions = new VersionRecorder(this.#tx, () => this.#beginOwn());
+    this.#parts = new PartJoiner(this.#tx, this, () => this.#beginOwn());
     const tenancy = options.extensions.find((one) => one.tenancy !== undefined)?.tenancy;
     this.#ledger = tenancy && new Ledger(this, this.store.table(tenancy), options.extensions);
     this.store.tenants = this.#ledger;
@@ -406,8 +408,7 @@ class Machine extends StoreReader implements StateMachine {
     if (reason !== undefined) outcome = voided(reason);
     else if (this.#overtaking?.followsHole(this.#run, origin)) outcome = voided('overtaken');
     else {
-      const whole =
-        command.length > 0 && isLastPart(command) ? this.#join(origin, command) : command;
+      const whole = this.#parts.whole(origin, command);
       this.commandBytes = whole?.length ?? 0;
       if (whole === undefined) outcome = voided('malformed');
       else if (whole.length > 0 && this.#steps.begin(whole, at, this.#run))
@@ -420,21 +421,6 @@ class Machine extends StoreReader implements StateMachine {
     // The hello has been applied, so the duplicate table can now check its run.
     this.#opening = false;
     this.#judge(run);
-  }
-
-  /** The parts are dropped in a transaction of their own, because the command may be undone. */
-  #join(origin: MemberId, lastPart: Uint8Array): Uint8Array | undefined {
-    this.#beginOwn();
-    try {
-      const command = joinParts(this.#tx, origin, lastPart);
-      this.#tx.commit();
-      // The leader could check only the heads of the parts.
-      const isAllowed = command && this.knows(command) && this.levelWanted(command) === 0;
-      return isAllowed ? command : undefined;
-    } catch (error) {
-      if (error instanceof BinaryFormatError) return undefined;
-      throw error;
-    }
   }
 
   knows(command: Uint8Array): boolean {

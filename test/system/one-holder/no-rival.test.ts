@@ -2,20 +2,16 @@
 // late, and none of its commands is dropped for another one's sake.
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { LOCK } from '../../../packages/adapter-etcd/src/wire/api.ts';
+import { REQUEST_TIMEOUT_MS } from '../../../packages/model/src/late/time-limits.ts';
 import type { Member } from '../../support/cluster.ts';
 import { FaultyCluster } from '../../support/faulty-cluster.ts';
 import { isLong } from '../../support/rounds.ts';
 import { pass } from '../../support/until.ts';
 import { drain, etcdAt, redisAt } from './callers.ts';
 
-/** A request that the cluster cannot serve for this long may fail in any way. */
-const REQUEST_TIMEOUT_MS = 7000;
 /** After this long without a quorum, a member disconnects the clients that Sentinel can move. */
 const DISCONNECT_MS = 4000;
-/**
- * On both sides of: a noticed freeze (125), a late request (250), an unreachable member (500), an
- * election (1000 to 2000), `late-request-age` and a member's lease (3000), and the disconnection.
- */
+/** On both sides of each step in the model's late/time-limits.ts, up to the request timeout. */
 const DURATIONS_MS = [100, 180, 350, 750, 1400, 2600, 3400, 4500, 6000];
 
 let faulty: FaultyCluster;

@@ -1,9 +1,7 @@
 import type { Clock } from '@lockstep/model';
+import { CUT_OFF_ELECTIONS } from '@lockstep/model/internal';
 import { hasJoined, type QuorumLoss, quorumLossOf, type Replica } from '@lockstep/replica';
 import { ELECTION_TIMEOUT_OPTION } from '@lockstep/state-machine';
-
-/** Outlasts an election with a split vote, because pools close a connection whose PING fails. */
-const GRACE_ELECTIONS = 3;
 
 /** The threshold after which health checks fail for lack of a quorum. */
 export class QuorumWatch {
@@ -34,7 +32,7 @@ export class QuorumWatch {
   get isLost(): boolean {
     const replica = this.#replica;
     if (replica.inContact) return false;
-    const graceMs = GRACE_ELECTIONS * replica.state.option(ELECTION_TIMEOUT_OPTION);
+    const graceMs = CUT_OFF_ELECTIONS * replica.state.option(ELECTION_TIMEOUT_OPTION);
     return !hasJoined(replica) || this.loss.ms > graceMs;
   }
 }

@@ -1,5 +1,40 @@
-// The time limits of the rules in rules.ts. One more is a cluster option: `late-request-age`, by
-// default 3 s, which is the shortest timeout of the Redis libraries that give up without closing.
+// The time limits of the rules in rules.ts. The longer a fault lasts, the more a member does about
+// its callers, and each step changes their state. With the default election timeout of 1 s:
+//
+//    125 ms  FREEZE_MS               Requests that are read afterwards date from the freeze.
+//    250 ms  LATE_MS                 A caller that has gone is `departed`.
+//    500 ms  UNREACHABLE_ELECTIONS   The leader passes over a silent member's waiters.
+//  1 to 2 s  (an election)           Members send their pending commands to the new leader.
+//       3 s  LATE_REQUEST_AGE_MS     A Redis caller is `doubted`, although it is connected.
+//       3 s  MEMBER_LEASE_ELECTIONS  A silent member's commands are void. Its forwarder.ts sends
+//                                    those of waiting callers again, `doubted`, and drops the rest.
+//  4 to 5 s  CUT_OFF_ELECTIONS       Redis's outage.ts ends all waits, and disconnects Sentinel's
+//                                    clients. Those callers have then gone.
+//       7 s  REQUEST_TIMEOUT_MS      A command fails, and its caller has gone. The replica's
+//                                    timeouts.ts gives a Redis pipeline up to twice as long.
+
+// ---- a member in a fault ---------------------------------------------------------------------
+
+/** A member that is silent for this many election timeouts is unreachable. */
+export const UNREACHABLE_ELECTIONS = 0.5;
+
+/**
+ * The default of the option `late-request-age`. It is the shortest timeout of the Redis libraries
+ * that give up without closing.
+ */
+export const LATE_REQUEST_AGE_MS = 3000;
+
+/** A member's lease, in election timeouts. Apply uses it, so a change needs a feature level. */
+export const MEMBER_LEASE_ELECTIONS = 3;
+
+/**
+ * A Redis port counts as cut off this many election timeouts after its member has noticed the loss
+ * of its quorum. That outlasts a split vote, because pools close a connection whose PING fails.
+ */
+export const CUT_OFF_ELECTIONS = 3;
+
+/** The default of `--request-timeout`. */
+export const REQUEST_TIMEOUT_MS = 7000;
 
 // ---- a caller's state ------------------------------------------------------------------------
 

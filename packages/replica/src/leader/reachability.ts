@@ -1,5 +1,5 @@
 import { type Index, LeaseKind, type MemberId } from '@lockstep/model';
-import { NONE, SINCE, withItem } from '@lockstep/model/internal';
+import { NONE, SINCE, UNREACHABLE_ELECTIONS, withItem } from '@lockstep/model/internal';
 import type { Arrivals } from '../clients/arrivals.ts';
 import type { Consensus, Data, Host, Peers } from '../host.ts';
 import type { Contact } from '../membership/contact.ts';
@@ -81,7 +81,7 @@ export class Reachability {
 
   get #silenceMs(): number {
     const { electionMs, heartbeatMs } = this.#host.settings;
-    return Math.max(electionMs / 2, 3 * heartbeatMs);
+    return Math.max(UNREACHABLE_ELECTIONS * electionMs, 3 * heartbeatMs);
   }
 
   /** The members that an entry can name as unreachable. */

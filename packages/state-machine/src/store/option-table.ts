@@ -8,7 +8,7 @@ import {
   utf8Bytes,
   utf8Text,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { LATE_REQUEST_AGE_MS, SINCE } from '@lockstep/model/internal';
 import type { ClusterOption } from '../contract.ts';
 import { SystemRow, Table } from '../records/checkpoint-rows.ts';
 
@@ -67,7 +67,7 @@ export const CORE_OPTIONS = {
   },
   lateRequestAge: {
     name: 'late-request-age',
-    default: 3000,
+    default: LATE_REQUEST_AGE_MS,
     doc: 'Age in ms from which a Redis request ends no newer hold, even on an open connection.',
     min: 250,
     max: 3_600_000,

@@ -6,6 +6,7 @@
 // other command. So the command is still one transaction, and has no effect before its last part.
 // That part has the whole command's checksum, so parts of two commands are never joined.
 import {
+  BinaryFormatError,
   BinaryReader,
   BinaryWriter,
   type ByteString,
@@ -18,7 +19,14 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import { annotated, annotationOf, SINCE } from '@lockstep/model/internal';
-import type { Extension, KeyspaceDefinition, Procedure, Transaction } from '../contract.ts';
+import type {
+  Extension,
+  KeyspaceDefinition,
+  Procedure,
+  StateMachine,
+  Transaction,
+} from '../contract.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 
 const PART = ProcedureFamily.System + 40;
 const LAST_PART = ProcedureFamily.System + 41;
@@ -67,14 +75,51 @@ export function encodePart(command: Uint8Array, offset: number, length: number):
 
 const decodePart = (reader: BinaryReader): Part => ({ offset: reader.u32(), bytes: reader.rest() });
 
-export const isLastPart = (command: Uint8Array): boolean =>
-  command[0]! + command[1]! * 256 === LAST_PART && command[2] === 1;
+const isLastPart = (command: Uint8Array): boolean =>
+  command.length > 2 && command[0]! + command[1]! * 256 === LAST_PART && command[2] === 1;
+
+type CommandChecks = Pick<StateMachine, 'knows' | 'levelWanted'>;
+
+/** Apply's step before each command. */
+export class PartJoiner {
+  readonly #tx: MachineTransaction;
+  readonly #checks: CommandChecks;
+  readonly #begin: () => void;
+
+  /** `begin` starts a transaction that no command has asked for. */
+  constructor(tx: MachineTransaction, checks: CommandChecks, begin: () => void) {
+    this.#tx = tx;
+    this.#checks = checks;
+    this.#begin = begin;
+  }
+
+  /** The command itself, or the one that it completes as a last part. Undefined if malformed. */
+  whole(origin: MemberId, command: Uint8Array): Uint8Array | undefined {
+    return isLastPart(command) ? this.#join(origin, command) : command;
+  }
+
+  /** The parts are dropped in a transaction of their own, because the command may be undone. */
+  #join(origin: MemberId, lastPart: Uint8Array): Uint8Array | undefined {
+    const checks = this.#checks;
+    this.#begin();
+    try {
+      const command = joinParts(this.#tx, origin, lastPart);
+      this.#tx.commit();
+      // The leader could check only the heads of the parts.
+      const isAllowed = command && checks.knows(command) && checks.levelWanted(command) === 0;
+      return isAllowed ? command : undefined;
+    } catch (error) {
+      if (error instanceof BinaryFormatError) return undefined;
+      throw error;
+    }
+  }
+}
 
 /**
  * Drops a member's parts, and returns the command that `lastPart` completes. Undefined if a part is
  * missing or foreign. Throws BinaryFormatError, before it writes, if `lastPart` is malformed.
  */
-export function joinParts(
+function joinParts(
   tx: Transaction,
   origin: MemberId,
   lastPart: Uint8Array,

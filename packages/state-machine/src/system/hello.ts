@@ -10,6 +10,7 @@ import {
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
+import { MEMBER_LEASE_ELECTIONS } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '../contract.ts';
 import { decodePublished, encodePublished, type MemberRow } from '../store/member-table.ts';
 import { ELECTION_TIMEOUT_OPTION } from '../store/option-table.ts';
@@ -98,7 +99,8 @@ function runHello(tx: MachineTransaction, hello: Hello): HelloOutcome {
   const id = BigInt(hello.member);
   const former = store.leases.byId(LeaseKind.Member, id);
   if (former !== undefined) tx.endLease(former, 'revoked');
-  tx.grantLease(LeaseKind.Member, id, 3 * tx.option(ELECTION_TIMEOUT_OPTION), EMPTY_BYTES);
+  const ttlMs = MEMBER_LEASE_ELECTIONS * tx.option(ELECTION_TIMEOUT_OPTION);
+  tx.grantLease(LeaseKind.Member, id, ttlMs, EMPTY_BYTES);
   return 'accepted';
 }
 

@@ -19,7 +19,7 @@ import {
   observeTakenAddresses,
 } from '@lockstep/listener/internal';
 import { type FileError, LockstepError } from '@lockstep/model';
-import { lateOutcomes } from '@lockstep/model/internal';
+import { lateOutcomes, REQUEST_TIMEOUT_MS } from '@lockstep/model/internal';
 import { createRaft } from '@lockstep/raft';
 import {
   type CreateEngine,
@@ -437,7 +437,7 @@ export function openMember(
         hashCheck: encodeCheckHash,
         heartbeatMs: parseDuration(settings['heartbeat-interval']) ?? 100,
         electionMs,
-        requestTimeoutMs: parseDuration(settings['request-timeout']) ?? 7000,
+        requestTimeoutMs: parseDuration(settings['request-timeout']) ?? REQUEST_TIMEOUT_MS,
         ...chosen,
         onOverload: () => countRefusal('open-requests'),
         onFatal: (error) => {
