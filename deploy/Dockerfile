@@ -7,6 +7,9 @@ RUN [ -f lockstep-server-packed.tgz ] || { npm ci --ignore-scripts --no-audit --
 RUN npm install --global --offline --prefix /opt/lockstep ./lockstep-server-*.tgz
 
 FROM node:26-bookworm-slim
+# For Kerberos logins. A member loads the library only if its JAAS file asks for them.
+RUN apt-get update -q && \
+  apt-get install -y -q --no-install-recommends libgssapi-krb5-2 && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/lockstep /opt/lockstep
 RUN install -d -o 1000 -g 1000 -m 0700 /var/lib/lockstep
 ENV PATH=/opt/lockstep/bin:$PATH

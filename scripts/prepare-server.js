@@ -21,6 +21,9 @@ const COMPILER_FILE = /\.(map|d\.ts|tsbuildinfo)$/;
 const LICENCE = /^(licen[cs]e|copying|notice|authors)/i;
 const UNUSED_FOLDER = /^(node_modules|tests?|benchmarks?|docs?|examples?)$/;
 const UNUSED_FILE = /^\.|\.(map|[cm]?ts|md|c|cc|h|gypi?)$|(^|[.-])(test|bench(mark)?)\.[cm]?js$/;
+/** koffi has builds for 18 platforms, and Kerberos needs Linux. Its sources only serve to compile it. */
+const UNUSED_KOFFI =
+  /node_modules.koffi.(lib|src|vendor|build.koffi.(?!(linux|musl)_(x64|arm64)$)\w+)$/;
 
 /**
  * An install from a git URL runs `prepare` but not `prepack`, so the work has to be done here. npm
@@ -87,6 +90,7 @@ function stage(directory) {
     filter(path) {
       const name = basename(path);
       if (path === directory) return true;
+      if (UNUSED_KOFFI.test(path)) return false;
       if (dirname(path) === directory) {
         if (
           isOurs ? /^(src|cjs)$/.test(name) || !listed.includes(name) : UNUSED_FOLDER.test(name)

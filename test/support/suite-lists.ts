@@ -86,6 +86,8 @@ export const LONG_ONLY: readonly string[] = inTest(
   'interop/zookeeper/ensemble',
   'interop/zookeeper/hbase/hbase',
   'interop/zookeeper/kafka/kafka',
+  'interop/zookeeper/kafka/secured',
+  'interop/zookeeper/kerberos/clients',
   'interop/zookeeper/recipes-on-the-wire',
   'interop/zookeeper/solr/solr',
   'memory/consul-services',

@@ -1,8 +1,10 @@
+import { spawnSync } from 'node:child_process';
 import {
   existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -12,6 +14,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { VERSION } from '../../../apps/lockstep/src/version.ts';
 import { AUTH } from '../../../packages/adapter-etcd/src/wire/api.ts';
+import { Cluster } from '../../support/cluster.ts';
 import { Etcd } from '../../support/etcd.ts';
 import { Redis } from '../../support/redis.ts';
 import { isLong } from '../../support/rounds.ts';
@@ -98,6 +101,31 @@ describe('the tarball, installed offline in an empty project', () => {
       ${loads.join('')}
       import('@lockstep/fencing');`;
     await run(app, process.execPath, '-e', program);
+  });
+
+  it('starts a member without the GSSAPI library, unless it uses Kerberos', async () => {
+    const at = (name: string): string => join(directory, name);
+    // The loader stops at the first file of this name.
+    writeFileSync(at('libgssapi_krb5.so.2'), '');
+    const env = { LD_LIBRARY_PATH: directory };
+    const main = realpathSync(join(bin, 'lockstep'));
+    const cluster = await Cluster.start(1, [], { main, env: () => env });
+    onTestFinished(() => cluster.stop());
+    expect(readFileSync(`/proc/${cluster.members[0]!.pid}/maps`, 'utf8')).not.toMatch(
+      /koffi|gssapi/,
+    );
+
+    const options = `useKeyTab=true keyTab="${at('jaas')}" principal="zookeeper/localhost"`;
+    writeFileSync(at('jaas'), `Server { Krb5LoginModule required ${options}; };`);
+    const config = [main, 'config', '--zookeeper-jaas-file', at('jaas')];
+    const { stderr } = spawnSync(process.execPath, config, { cwd: project, env, encoding: 'utf8' });
+    // Only a binding that has loaded can name the file.
+    expect(stderr).toMatch(/libgssapi_krb5\.so\.2.*install the package/);
+  });
+
+  it('has the decoders of key stores', async () => {
+    const app = join(installed, 'dist/node_modules/lockstep/dist');
+    await run(app, process.execPath, '-e', "require('jks-js'); require('node-forge')");
   });
 
   it('names our source files in a stack trace', () => expectSourceInStack(join(bin, 'lockstep')));

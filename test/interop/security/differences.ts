@@ -49,7 +49,9 @@ export const ZOOKEEPER_IDENTITIES: Readonly<Record<string, string>> = {
   'JAAS: a section in lower case':
     'ZooKeeper starts without SASL, and every login fails. Lockstep refuses to start and says why.',
   'JAAS: an empty section': 'As for a section in lower case.',
-  'JAAS: Kerberos': 'Lockstep has no GSSAPI, so it refuses to start and says why.',
+  'Kerberos: a principal without a rule asks for another id':
+    'ZooKeeper grants that id, even that of a super user. Lockstep refuses the login.',
+  'JAAS: Kerberos': 'Its module names no keytab. Java reads the file, and fails only at the login.',
 
   // Lockstep accepts more, and gives no client the rights of another.
   "digest: the hash of another JVM's charset":

@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { openAuthority } from '../../../apps/lockstep/src/commands/run/certificates.ts';
 import { readZooCfg } from '../../../apps/lockstep/src/settings/zoo-cfg.ts';
 import { JAAS_FILES, PROPERTIES, server } from '../../../apps/lockstep/test/jaas-files.ts';
+import { MAPPINGS, PRINCIPALS } from '../../../apps/lockstep/test/kerberos-table.ts';
 import { TestAuthority } from '../../support/certificates.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { freePorts } from '../../support/ports.ts';
@@ -17,12 +18,15 @@ import { isLong } from '../../support/rounds.ts';
 import { ZOOKEEPER_IDENTITIES } from '../security/differences.ts';
 import { Caller } from './identity-caller.ts';
 import { JAAS_USERS, type Row, SETUPS, type Setup } from './identity-table.ts';
+import { Initiator, type Manner } from './kerberos/initiator.ts';
+import { hasKdc, Kdc, REALM } from './kerberos/kdc.ts';
 import { runProgram } from './program.ts';
 import { hasZooKeeper, JAVA_CLIENTS, RealZooKeeper } from './real-zookeeper.ts';
 
 const READER = fileURLToPath(new URL('clients/JaasReader.java', import.meta.url));
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const jaasRowName = (name: string): string => `JAAS: ${name}`;
+const OTHER_ID = 'Kerberos: a principal without a rule asks for another id';
 
 interface Outcome {
   readonly name: string;
@@ -40,7 +44,7 @@ function expectListedDifferences(outcomes: readonly Outcome[]): void {
 
 it('lists only rows of the table as differences, and each row has its own name', () => {
   const names = SETUPS.flatMap(({ rows }) => rows.map(({ name }) => name));
-  names.push(...JAAS_FILES.map(([name]) => jaasRowName(name)));
+  names.push(...JAAS_FILES.map(([name]) => jaasRowName(name)), OTHER_ID);
   expect(Object.keys(ZOOKEEPER_IDENTITIES).filter((name) => !names.includes(name))).toEqual([]);
   expect(new Set(names).size).toBe(names.length);
 });
@@ -75,10 +79,10 @@ describe.runIf(isLong && (hasZooKeeper['3.9'] || process.env.CI))('as in ZooKeep
   }
 
   /** ZooKeeper gets its JAAS file as a JVM option, and Lockstep as a key of the same zoo.cfg. */
-  async function start({ lines, section }: Setup) {
+  async function start({ lines, section }: Pick<Setup, 'lines' | 'section'>, kdc?: Kdc) {
     const jaas =
       section === null ? '' : file('users', server(JAAS_USERS).replace('Server', section));
-    const jaasKey = `java.security.auth.login.config=${jaas}`;
+    const properties = kdc?.properties('Server') ?? [`java.security.auth.login.config=${jaas}`];
     const [theirTls, ourTls] = await freePorts(2);
     const shared = [...lines, ...stores, 'secureClientPortAddress=127.0.0.1'];
     const real = await RealZooKeeper.start('3.9', '128m', {
@@ -97,12 +101,15 @@ describe.runIf(isLong && (hasZooKeeper['3.9'] || process.env.CI))('as in ZooKeep
       jvmOptions: [
         '-XX:TieredStopAtLevel=1',
         '-Dfile.encoding=UTF-8',
-        ...(jaas && [`-D${jaasKey}`]),
+        ...properties.filter((one) => !one.endsWith('=')).map((one) => `-D${one}`),
       ],
     });
     onTestFinished(() => real.stop());
-    const zooCfg = file('zoo.cfg', [...shared, `secureClientPort=${ourTls}`, jaasKey].join('\n'));
-    const cluster = await Cluster.start(1, ['--zoo-cfg', zooCfg]);
+    const zooCfg = file(
+      'zoo.cfg',
+      [...shared, `secureClientPort=${ourTls}`, ...properties].join('\n'),
+    );
+    const cluster = await Cluster.start(1, ['--zoo-cfg', zooCfg], { env: () => ({ ...kdc?.env }) });
     onTestFinished(() => cluster.stop());
     const member = cluster.members[0]!;
     return {
@@ -133,6 +140,49 @@ describe.runIf(isLong && (hasZooKeeper['3.9'] || process.env.CI))('as in ZooKeep
       expect(JSON.stringify(served)).toContain('ip:127.0.0.1');
     }
     expectListedDifferences(outcomes);
+  });
+
+  describe.runIf(hasKdc)('Kerberos', () => {
+    const THREE_PARTS = `a/b/c@${REALM}`;
+    let kdc: Kdc;
+    beforeAll(async () => {
+      kdc = await Kdc.start();
+      for (const principal of [...PRINCIPALS, THREE_PARTS]) kdc.add(principal);
+    });
+    afterAll(() => kdc.stop());
+
+    it.each(MAPPINGS)('principals have the same ids and rights with $name', async (mapping) => {
+      const provider = 'authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider';
+      const { plain } = await start({ lines: [provider, ...mapping.lines], section: null }, kdc);
+      const ids = mapping.ids.split(' ');
+      const acls = [...new Set([...ids, ...PRINCIPALS, 'ada', 'hbase'])].map((id) => `sasl:${id}`);
+      const outcomes: Outcome[] = [];
+      async function compare(name: string, principal: string, manner: Manner) {
+        const run = async (caller: Caller) => {
+          const isIn = (await caller.kerberos(new Initiator(kdc, principal), manner)) === 'ok';
+          if (!isIn) return 'refused';
+          const rights = await caller.mayRead(...acls, 'digest:nobody:x');
+          return { who: await caller.whoAmI(), own: await caller.aclOf('auth:'), rights };
+        };
+        const [ours, theirs] = await Promise.all(plain.map((to) => ask({ name, run }, to)));
+        outcomes.push({ name, ours, theirs });
+        return theirs;
+      }
+      for (const [i, principal] of PRINCIPALS.entries()) {
+        // The Java client names itself, and kazoo asks the server to prove itself.
+        for (const manner of [{ authzid: principal }, { isMutual: true }]) {
+          const theirs = await compare(principal, principal, manner);
+          expect(theirs).toHaveProperty('own', `31:sasl:${ids[i]}`);
+        }
+      }
+      await compare('three components', THREE_PARTS, {});
+      await compare('a security layer', PRINCIPALS[0], { layer: 4 });
+      if (mapping === MAPPINGS[0]) {
+        await compare('another id', `ada@${REALM}`, { authzid: 'bob' });
+        await compare(OTHER_ID, 'ada@PARTNER.TEST', { authzid: 'bob' });
+      }
+      expectListedDifferences(outcomes);
+    });
   });
 
   it('JAAS files give the same users', async () => {

@@ -10,6 +10,7 @@ import {
   saslLogin,
 } from '../../../packages/adapter-zookeeper/test/sasl-client.ts';
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
+import type { Initiator, Manner } from './kerberos/initiator.ts';
 
 const CLOSED = 'closed';
 const SEQUENTIAL = 2;
@@ -53,6 +54,10 @@ export class Caller {
   async sasl(user: string, password: string, manner?: SaslManner): Promise<string> {
     if (this.#client === undefined) return CLOSED;
     return saslLogin(this.#client, user, password, manner).catch(() => CLOSED);
+  }
+
+  async kerberos(initiator: Initiator, manner?: Manner): Promise<string> {
+    return this.#client === undefined ? CLOSED : initiator.logIn(this.#client, manner);
   }
 
   whoAmI(): Promise<string> {

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import {
   type AuthenticationOptions,
   type ClientAuth,
@@ -8,13 +9,15 @@ import {
 import { childrenIndex } from '@lockstep/adapter-zookeeper/internal';
 import type { Alarm } from '@lockstep/admin/api';
 import { RefusalLog } from '@lockstep/listener';
-import { fromByteString, printable, utf8Text } from '@lockstep/model';
+import { fromByteString, LockstepError, printable, utf8Text } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
-import { readJaasUsers } from '../settings/jaas.ts';
+import { type JaasLogins, readJaasLogins } from '../settings/jaas.ts';
 import { parseDuration } from '../settings/option-value.ts';
 import { followFiles } from '../settings/secret-file.ts';
 import { isTlsOnly, secureAddress } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
+import { WITHOUT_ZOO_CFG } from '../settings/zoo-kerberos.ts';
+import { Kerberos } from './kerberos/kerberos.ts';
 import { type Port, plainAddress, publishedPortOf, tlsPortOf } from './port.ts';
 import type { PreparedAdapter, StartContext } from './registration.ts';
 import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
@@ -35,7 +38,12 @@ function securePort(settings: Settings): Port {
   return isNeeded ? port : { ...port, requiresCertificate: false };
 }
 
-function authenticationOf({ settings, zoo, log }: StartContext): AuthenticationOptions {
+interface Authentication {
+  readonly options: AuthenticationOptions;
+  readonly kerberos?: Kerberos;
+}
+
+function authenticationOf({ settings, zoo, log }: StartContext): Authentication {
   const warn = (text: string): void => log.warn(text);
   const failures = new RefusalLog(warn, () => performance.now());
   const options = {
@@ -43,20 +51,39 @@ function authenticationOf({ settings, zoo, log }: StartContext): AuthenticationO
     onFailure: (text: string) => failures.add(text),
   };
   const [flag, path] = ['--zookeeper-jaas-file', settings['zookeeper-jaas-file']];
-  if (path === '') return options;
-  const users = followFiles(
+  if (path === '') return { options };
+  let first: JaasLogins | undefined;
+  const read = (): JaasLogins => {
+    const logins = readJaasLogins(flag, path, zoo?.jaasRules ?? {}, warn);
+    first ??= logins;
+    if (isDeepStrictEqual(logins.kerberos, first.kerberos)) return logins;
+    const why = 'its Kerberos settings have changed, which takes effect after a restart';
+    throw new LockstepError('INVALID_OPTION', flag, `'${path}'`, why);
+  };
+  const logins = followFiles(
     {
       name: `the JAAS file ${path}`,
       files: [path],
-      read: () => readJaasUsers(flag, path, zoo?.jaasRules ?? {}, warn),
-      describe: ({ size }) => (size === 1 ? '1 user' : `${size} users`),
+      read,
+      describe: ({ users: { size } }) => (size === 1 ? '1 user' : `${size} users`),
     },
     log,
   );
+  const { users, kerberos: login } = logins.latest;
+  const keys = zoo?.kerberos ?? WITHOUT_ZOO_CFG;
+  if (login !== undefined) {
+    const kerberos = new Kerberos(login, keys.settings(), path);
+    for (const text of keys.doubts) warn(text);
+    const newSaslExchange = () => kerberos.newExchange();
+    return { options: { ...options, saslUsers: users, newSaslExchange }, kerberos };
+  }
+  for (const text of keys.unused) warn(text);
   return {
-    ...options,
-    get saslUsers() {
-      return users.value;
+    options: {
+      ...options,
+      get saslUsers() {
+        return logins.value.users;
+      },
     },
   };
 }
@@ -64,7 +91,7 @@ function authenticationOf({ settings, zoo, log }: StartContext): AuthenticationO
 /** ZooKeeper's monitoring commands cover the member's start, so measuring begins before it. */
 function prepare(start: StartContext): PreparedAdapter {
   const { instruments, meter, zoo } = start;
-  const authentication = authenticationOf(start);
+  const { options: authentication, kerberos } = authenticationOf(start);
   const logSyncs = new Distribution();
   instruments.onLogSync = (seconds) => logSyncs.add(Math.round(seconds * 1000));
   const imageWrites = new Distribution();
@@ -80,6 +107,7 @@ function prepare(start: StartContext): PreparedAdapter {
       const address = plainAddress(settings['listen-zookeeper']);
       const secure = secureAddress(settings, 'listen-zookeeper-tls', security);
       if (address === undefined && secure === undefined) return undefined;
+      kerberos?.start();
       const loads = new Distribution();
       loads.add(Math.round(loadMs));
       return openWith(zookeeperAdapter, {

@@ -3,6 +3,7 @@ import { LockstepError } from '@lockstep/model';
 interface Property {
   readonly value: string;
   readonly line: number;
+  readonly hasPrefix: boolean;
 }
 
 /** The key ends at the first `=`, `:` or space that has no backslash before it. */
@@ -41,7 +42,7 @@ export class JavaProperties {
       const name = key.startsWith(prefix) ? key.slice(prefix.length) : key;
       if (name === key) plain.add(name);
       else if (plain.has(name)) continue;
-      this.#properties.set(name, { value: value.trim(), line });
+      this.#properties.set(name, { value: value.trim(), line, hasPrefix: name !== key });
     }
   }
 
@@ -72,6 +73,10 @@ export class JavaProperties {
   /** The value, without counting the key as read. */
   peek(key: string): string | undefined {
     return this.#properties.get(key)?.value;
+  }
+
+  hasPrefix(key: string): boolean {
+    return this.#properties.get(key)?.hasPrefix === true;
   }
 
   /** The keys that were read, without secrets. Comments and unknown keys may hold anything. */

@@ -1,7 +1,7 @@
 // The keys of a zoo.cfg that say how clients authenticate.
 import { createHash } from 'node:crypto';
 import type { AuthenticationOptions } from '@lockstep/adapter-zookeeper';
-import { type JaasRules, readJaasUsers } from './jaas.ts';
+import { type JaasRules, readJaasLogins } from './jaas.ts';
 import type { JavaProperties } from './java-properties.ts';
 import { parseList } from './option-value.ts';
 import { present } from './zoo-behaviour.ts';
@@ -46,7 +46,7 @@ export function readAuthentication(file: JavaProperties, hasJaasFlag: boolean): 
     // Read here so that a restore also refuses a bad file. A member logs the warnings later.
     saslUsers:
       named && !hasJaasFlag
-        ? readJaasUsers(file.originOf(JAAS_KEY), named, jaasRules, () => {})
+        ? readJaasLogins(file.originOf(JAAS_KEY), named, jaasRules, () => {}).users
         : undefined,
     saslSuperUser: file.text('superUser'),
     saslSuperUsers: file.keys().flatMap((key) => (/^superUser\./.test(key) ? file.text(key)! : [])),

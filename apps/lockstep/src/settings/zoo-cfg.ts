@@ -8,6 +8,7 @@ import { expandHome, readTextFile } from './text-file.ts';
 import { JAAS_KEY, NAME_JAAS, readAuthentication } from './zoo-authentication.ts';
 import { FRAME_BYTES_MAX, serverOptions } from './zoo-behaviour.ts';
 import { type Environment, findJvmOptions } from './zoo-jvm-options.ts';
+import { KERBEROS_KEYS, readKerberos, type ZooKerberos } from './zoo-kerberos.ts';
 import { unreadKeys } from './zoo-keys.ts';
 import { readServers } from './zoo-servers.ts';
 import { type KeyStores, readTls, STORE_KEYS } from './zoo-tls.ts';
@@ -25,6 +26,7 @@ export interface ZooCfg {
   readonly seeds: Seeds;
   readonly jaasRules: JaasRules;
   readonly keyStores: KeyStores;
+  readonly kerberos: ZooKerberos;
   /** ZooKeeper's JVM options turn IPv6 off. */
   readonly prefersIpv4: boolean;
   /** One warning for each setting that is not applied as written. */
@@ -50,6 +52,8 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
   const tls = readTls(file, surroundings.isGiven);
   const authentication = readAuthentication(file, surroundings.isGiven('zookeeper-jaas-file'));
   const { jaasFile, jaasRules } = authentication;
+  const jvmOptions = findJvmOptions(path, surroundings.environment);
+  const kerberos = readKerberos(file, jvmOptions);
   const options = {
     ...(dataDir !== undefined && { 'data-dir': join(dataDir, 'lockstep') }),
     ...servers.options,
@@ -89,7 +93,7 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
     return key === undefined ? (servers.own?.origin ?? path) : file.originOf(key);
   };
   const origins = Object.fromEntries(Object.keys(options).map((name) => [name, originOf(name)]));
-  const prefersIpv4 = findJvmOptions(path, surroundings.environment).some(
+  const prefersIpv4 = jvmOptions.some(
     ({ key, isTrue }) => key === 'java.net.preferIPv4Stack' && isTrue,
   );
   return {
@@ -100,6 +104,7 @@ export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
     dataDirectories,
     jaasRules,
     keyStores: tls.stores,
+    kerberos,
     prefersIpv4,
     notes,
     mistakes,
@@ -151,6 +156,8 @@ function lostOptions(
       ? file.flag('sslQuorum') === true
       : file.peek('secureClientPort') !== undefined;
   for (const { origin, key } of findJvmOptions(file.path, environment)) {
+    // These stop the start of a member that uses Kerberos, and do not matter to another.
+    if (KERBEROS_KEYS.includes(key)) continue;
     const flag = FLAGS[key];
     if (file.peek(key) !== undefined || (flag !== undefined && isGiven(flag))) continue;
     if (key.startsWith('ssl.') && (!usesTls(key) || /\.(type|password\w*)$/.test(key))) continue;

@@ -11,6 +11,8 @@ const MEANINGLESS = new RegExp(
     ...['serverCnxnFactory', 'nio', 'commitProcessor', 'clientPortListenBacklog'],
     ...['closeSessionTxn', 'audit', 'extendedTypesEnabled', 'maxResponseCacheSize'],
     ...['admin.commandURL', 'metricsProvider', 'authProvider'],
+    // A member gets no tickets, so it renews none and asks no KDC.
+    ...['jaasLoginRenew', 'java.security.krb5.kdc'],
   ].join('|')})`,
 );
 
@@ -54,10 +56,6 @@ const LACKING: readonly (readonly [setting: RegExp, note: string])[] = [
   [
     /^admin\.(needClientAuth|forceHttps)=true$/i,
     'AdminServer has no TLS and asks for no certificate, unless --tls-only is set',
-  ],
-  [
-    /^(kerberos\.remove|security\.auth_to_local=)/,
-    'Kerberos is not supported, and SASL user names are not rewritten',
   ],
   [
     /^requireClientAuthScheme=/,

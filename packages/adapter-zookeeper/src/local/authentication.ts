@@ -5,6 +5,7 @@ import { SINCE } from '@lockstep/model/internal';
 import { levelHold, type StateView } from '@lockstep/state-machine';
 import { ANY_SASL, type Identity } from '../state/acl.ts';
 import type { Wire } from '../wire/wire.ts';
+import type { SaslExchange } from './sasl.ts';
 
 /** How clients authenticate. ACLs are replicated, so all members need the same options. */
 export interface AuthenticationOptions {
@@ -18,6 +19,8 @@ export interface AuthenticationOptions {
   readonly otherSchemes?: readonly string[];
   /** Passwords by user for SASL DIGEST-MD5, read on each attempt. If omitted, SASL is off. */
   readonly saslUsers?: ReadonlyMap<string, string>;
+  /** Replaces DIGEST-MD5 with another mechanism, such as GSSAPI. Called once for a connection. */
+  readonly newSaslExchange?: () => SaslExchange;
   /** SASL users, and a client certificate's subject, that pass all ACL checks. */
   readonly saslSuperUser?: string;
   readonly saslSuperUsers?: readonly string[];

@@ -15,9 +15,16 @@ const NAME_SHOWN_MAX = 100;
 
 /** The result of one token. `user` is set once the client is authenticated. */
 export type SaslStep =
-  | { readonly reply: Uint8Array; readonly user?: string }
-  | { readonly failure: string };
+  | { readonly reply: Uint8Array | null; readonly user?: string }
+  /** `isTemporary`: the fault is the server's, and the client should try again. */
+  | { readonly failure: string; readonly isTemporary?: boolean };
 
+/** Takes one connection's tokens, one at a time, and calls `done` once for each. */
+export type SaslExchange = (token: Uint8Array, done: (step: SaslStep) => void) => void;
+
+const NO_KERBEROS: SaslStep = {
+  failure: 'the client uses Kerberos, but the JAAS file has no Krb5LoginModule',
+};
 const MALFORMED: SaslStep = { failure: 'the response does not answer the DIGEST-MD5 challenge' };
 
 export class DigestMd5Exchange {
@@ -36,7 +43,7 @@ export class DigestMd5Exchange {
   take(token: Uint8Array): SaslStep {
     if (this.#complete) return { failure: 'the exchange on this connection is already over' };
     if (!this.#challenged) {
-      if (token[0] === KERBEROS_TAG) return { failure: 'Kerberos is not supported' };
+      if (token[0] === KERBEROS_TAG) return NO_KERBEROS;
       this.#challenged = true;
       const challenge = `realm="${REALM}",nonce="${this.#nonce}",charset=utf-8,algorithm=md5-sess`;
       return { reply: Buffer.from(challenge) };

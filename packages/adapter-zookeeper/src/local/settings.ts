@@ -158,7 +158,7 @@ function allowedWords({ words, readOnlyMode }: ZookeeperServerOptions): Readonly
 function aclSchemes({ authentication, secure }: ZookeeperServerOptions): ReadonlySet<string> {
   const schemes = ['world', 'ip', ...(authentication?.otherSchemes ?? [])];
   if (authentication?.refusesDigest !== true) schemes.push('digest');
-  if (authentication?.saslUsers !== undefined) schemes.push('sasl');
+  if (authentication?.saslUsers ?? authentication?.newSaslExchange) schemes.push('sasl');
   if (secure !== undefined) schemes.push('x509');
   return new Set(schemes);
 }

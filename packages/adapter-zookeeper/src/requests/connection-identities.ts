@@ -7,7 +7,7 @@ import {
   visibleIdentities,
   type WireNames,
 } from '../local/authentication.ts';
-import { DigestMd5Exchange } from '../local/sasl.ts';
+import { DigestMd5Exchange, type SaslStep } from '../local/sasl.ts';
 import type { ServerSettings } from '../local/settings.ts';
 import { encodeIdentities, type Identity } from '../state/acl.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -85,17 +85,26 @@ export class ConnectionIdentities {
    * writes. If it returns an error code, the caller closes the connection after the reply.
    */
   answer(frames: FrameWriter, xid: number, request: Proof): number {
-    frames.begin().int(xid).long(0);
-    if (request.kind === 'auth') {
-      const isProven = this.#authenticate(request.scheme, request.credentials);
-      const scheme = JSON.stringify(request.scheme.slice(0, SCHEME_SHOWN_MAX));
-      if (!isProven) this.report('login', `the auth packet of scheme ${scheme} is not accepted`);
-      const error = isProven ? ErrorCode.Ok : ErrorCode.AuthFailed;
-      frames.int(error).end();
-      return error;
+    if (request.kind === 'sasl')
+      return this.answerSasl(frames, xid, this.#digestMd5(request.token));
+    const isProven = this.#authenticate(request.scheme, request.credentials);
+    const scheme = JSON.stringify(request.scheme.slice(0, SCHEME_SHOWN_MAX));
+    if (!isProven) this.report('login', `the auth packet of scheme ${scheme} is not accepted`);
+    const error = isProven ? ErrorCode.Ok : ErrorCode.AuthFailed;
+    frames.begin().int(xid).long(0).int(error).end();
+    return error;
+  }
+
+  /** As `answer`, for a SASL token whose result is known. */
+  answerSasl(frames: FrameWriter, xid: number, step: SaslStep): number {
+    const { featureLevel } = this.#settings.replica.state;
+    if ('failure' in step) this.report('SASL login', step.failure);
+    else if (step.user !== undefined) {
+      this.#add(identitiesOfSasl(step.user, this.#options, featureLevel));
     }
-    const { error, token } = this.#exchange(request.token);
-    frames.int(error).buffer(token).end();
+    const [error, token] =
+      'failure' in step ? [this.#saslFailure(), null] : [ErrorCode.Ok, step.reply];
+    frames.begin().int(xid).long(0).int(error).buffer(token).end();
     return error;
   }
 
@@ -110,23 +119,14 @@ export class ConnectionIdentities {
   }
 
   /** Handles the next SASL token. If SASL is not configured, it succeeds and adds no identity. */
-  #exchange(token: Uint8Array): { error: number; token: Uint8Array | null } {
+  #digestMd5(token: Uint8Array): SaslStep {
     const { saslUsers } = this.#options;
     if (saslUsers === undefined) {
       this.report('SASL login', NO_USERS);
-      return { error: ErrorCode.Ok, token: null };
+      return { reply: null };
     }
-    const { random, replica } = this.#settings;
-    this.#sasl ??= new DigestMd5Exchange(saslUsers, random);
-    const step = this.#sasl.take(token);
-    if ('failure' in step) {
-      this.report('SASL login', step.failure);
-      return { error: this.#saslFailure(), token: null };
-    }
-    if (step.user !== undefined) {
-      this.#add(identitiesOfSasl(step.user, this.#options, replica.state.featureLevel));
-    }
-    return { error: ErrorCode.Ok, token: step.reply };
+    this.#sasl ??= new DigestMd5Exchange(saslUsers, this.#settings.random);
+    return this.#sasl.take(token);
   }
 
   #saslFailure(): number {

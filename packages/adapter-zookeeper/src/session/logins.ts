@@ -1,4 +1,5 @@
 import { LIMITS } from '@lockstep/model';
+import type { SaslExchange } from '../local/sasl.ts';
 import type { Request } from '../requests/codec.ts';
 import type { ConnectionIdentities, Proof } from '../requests/connection-identities.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -17,8 +18,9 @@ export class Logins {
   readonly #access: Access;
   readonly #identities: ConnectionIdentities;
   readonly #admit: Admit;
-  /** A tenant's login that is under way. Once it has a result, this is the step that answers it. */
+  /** A login that is checked elsewhere. Once it has a result, this is the step that answers it. */
   #login: 'waiting' | (() => void) | undefined;
+  #exchange: SaslExchange | undefined;
   /** Some clients restore their watches before they log in again. Those requests wait here. */
   readonly #early: [RequestHead, Request][] = [];
   #earlyBytes = 0;
@@ -46,7 +48,7 @@ export class Logins {
     return this.#early.length > 0 || typeof this.#login === 'function';
   }
 
-  /** Answers a tenant's login. False if none has a result. */
+  /** Answers the login that was under way. False if none has a result. */
   answer(): boolean {
     if (typeof this.#login !== 'function') return false;
     this.#login();
@@ -97,12 +99,35 @@ export class Logins {
   #authenticate(xid: number, request: Proof): void {
     const session = this.#session;
     const login = this.#access.loginOf(request);
+    const { newSaslExchange } = session.server.settings.authentication;
     if (login !== undefined) this.#logIn(xid, login);
-    else {
-      this.#replied(this.#identities.answer(session.frames, xid, request));
-      this.#access.noteIdentities();
-      if (!session.isUnproven) session.server.awaitedLogins.loggedIn(session);
-    }
+    else if (request.kind === 'sasl' && newSaslExchange !== undefined) {
+      this.#exchange ??= newSaslExchange();
+      this.#passToken(xid, request.token, this.#exchange);
+    } else this.#answered(this.#identities.answer(session.frames, xid, request));
+  }
+
+  #answered(error: number): void {
+    const session = this.#session;
+    this.#replied(error);
+    this.#access.noteIdentities();
+    if (!session.isUnproven) session.server.awaitedLogins.loggedIn(session);
+  }
+
+  #passToken(xid: number, token: Uint8Array, exchange: SaslExchange): void {
+    const session = this.#session;
+    this.#login = 'waiting';
+    exchange(token, (step) => {
+      this.#login = () => {
+        this.#login = undefined;
+        if ('failure' in step && step.isTemporary === true) {
+          // A client gives up for good after AuthFailed, but reconnects after a lost connection.
+          this.#identities.report('SASL login', step.failure);
+          session.close();
+        } else this.#answered(this.#identities.answerSasl(session.frames, xid, step));
+      };
+      session.resume();
+    });
   }
 
   #logIn(xid: number, login: TenantLogin): void {

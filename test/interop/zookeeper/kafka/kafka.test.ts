@@ -1,57 +1,19 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Cluster } from '../../../support/cluster.ts';
 import { freePorts } from '../../../support/ports.ts';
 import { runToHalf } from '../../../support/programs.ts';
 import { isLong } from '../../../support/rounds.ts';
-import { TOOLS } from '../../../support/tools.ts';
 import { pass, until } from '../../../support/until.ts';
 import { ZooKeeper } from '../../../support/zookeeper.ts';
 import { Witness } from '../witness.ts';
+import { Broker, hasKafka, JARS, PROGRAM } from './broker.ts';
 
-const JARS = join(TOOLS, 'kafka', 'lib', '*');
-const isInstalled = existsSync(join(TOOLS, 'kafka', 'lib'));
-const PROGRAM = fileURLToPath(new URL('./KafkaProgram.java', import.meta.url));
 const MESSAGES = 20_000;
 
-/** A Kafka broker that keeps its metadata in the members' ZooKeeper ports. */
-class Broker {
-  readonly id: number;
-  readonly port: number;
-  readonly #child: ChildProcess;
-  readonly #gone: Promise<void>;
-  output = '';
-
-  constructor(id: number, port: number, directory: string, members: string) {
-    this.id = id;
-    this.port = port;
-    const file = join(directory, `broker-${id}.properties`);
-    const lines = [
-      ...[`broker.id=${id}`, `listeners=PLAINTEXT://127.0.0.1:${port}`],
-      ...[`zookeeper.connect=${members}/kafka`, 'zookeeper.session.timeout.ms=15000'],
-      ...[`log.dirs=${join(directory, `logs-${id}`)}`, 'auto.create.topics.enable=false'],
-    ];
-    writeFileSync(file, `${lines.join('\n')}\n`);
-    this.#child = spawn('java', ['-Xmx384m', '-cp', JARS, 'kafka.Kafka', file], {
-      stdio: ['ignore', 'ignore', 'pipe'],
-    });
-    this.#child.stderr?.on('data', (bytes: Buffer) => {
-      this.output = (this.output + bytes.toString()).slice(-5000);
-    });
-    this.#gone = new Promise((resolve) => this.#child.once('exit', () => resolve()));
-  }
-
-  async kill(): Promise<void> {
-    this.#child.kill('SIGKILL');
-    await this.#gone;
-  }
-}
-
-describe.runIf(isLong && (isInstalled || process.env.CI !== undefined))('Kafka 3.9', () => {
+describe.runIf(isLong && hasKafka)('Kafka 3.9', () => {
   const directory = mkdtempSync(join(tmpdir(), 'kafka-'));
   const witness = new Witness();
   let cluster: Cluster;
