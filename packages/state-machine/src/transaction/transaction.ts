@@ -408,8 +408,9 @@ export class MachineTransaction extends StoreReader implements Transaction {
   }
 
   emit(protocol: string, payload: unknown, isOptional?: true): void {
-    const event = { kind: 'door', door: protocol, payload } as const;
-    this.tell(isOptional ? { ...event, isOptional } : event);
+    // A spread would take longer than the rest of this call, and each Redis write has an event.
+    if (isOptional) this.tell({ kind: 'door', door: protocol, payload, isOptional });
+    else this.tell({ kind: 'door', door: protocol, payload });
   }
 
   get stepsLeft(): number {
