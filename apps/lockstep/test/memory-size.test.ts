@@ -4,6 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { cgroupMemoryBytes } from '../src/member/cgroup-memory.ts';
 import {
+  allocatorVariables,
   dataLimitBytes,
   isOperatorsHeap,
   largerHeapBytes,
@@ -86,4 +87,14 @@ it.each([
     writeFileSync(join(root, name), text);
   }
   expect(cgroupMemoryBytes(root)).toBe(bytes);
+});
+
+it('sets up the allocator of a small member, once', () => {
+  const small = { totalBytes: 512 * MIB, heapBytes: 233 * MIB, isExplicit: false };
+  const variables = allocatorVariables(small, {}, 'linux');
+  expect(variables).toMatchObject({ MALLOC_MMAP_THRESHOLD_: `${MIB}` });
+  expect(allocatorVariables(small, variables, 'linux')).toBe(undefined);
+  expect(allocatorVariables(small, {}, 'darwin')).toBe(undefined);
+  const large = { ...small, totalBytes: 4096 * MIB, heapBytes: 2048 * MIB };
+  expect(allocatorVariables(large, {}, 'linux')).toBe(undefined);
 });

@@ -2,7 +2,7 @@ import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { inheritedDescriptors } from '../inherited-descriptors.ts';
-import { largerHeapBytes, MIB, readMemoryFacts } from './memory-size.ts';
+import { allocatorVariables, largerHeapBytes, MIB, readMemoryFacts } from './memory-size.ts';
 
 /** The exit code of any fatal error in a member. */
 const EXIT_FATAL = 70;
@@ -13,23 +13,24 @@ type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) =>
  * Runs the program `main` with a heap that fits the machine. V8 fixes a heap's limit when it
  * creates the heap, so a larger one takes a new Node: by `execve` where Node has it (22.15 and
  * later) and it would close no inherited descriptor, otherwise in a worker thread. Either way the
- * process and its id stay the same.
+ * process and its id stay the same. A small member also uses `execve` to set up its allocator.
  */
 export async function launchMember(main: URL): Promise<void> {
+  const facts = readMemoryFacts();
   // An IPC channel would survive neither `execve` nor the move to a worker.
-  const bytes = process.send === undefined ? largerHeapBytes(readMemoryFacts()) : undefined;
-  if (bytes === undefined) {
-    await import(main.href);
-    return;
-  }
-  const mebibytes = Math.floor(bytes / MIB);
+  const mayMove = process.send === undefined;
+  const bytes = mayMove ? largerHeapBytes(facts) : undefined;
+  const mebibytes = bytes && Math.floor(bytes / MIB);
+  const allocator = mayMove ? allocatorVariables(facts, process.env) : undefined;
   const { execve } = process as { execve?: Execve };
-  if (execve !== undefined && process.platform !== 'win32' && inheritedDescriptors().length === 0) {
-    const { execPath, execArgv, argv } = process;
-    const heap = `--max-old-space-size=${mebibytes}`;
-    execve(execPath, [execPath, heap, ...execArgv, ...argv.slice(1)], process.env);
+  const canExecute = execve !== undefined && process.platform !== 'win32';
+  if ((mebibytes || allocator) && canExecute && inheritedDescriptors().length === 0) {
+    const { execPath, execArgv, argv, env } = process;
+    const heap = mebibytes ? [`--max-old-space-size=${mebibytes}`] : [];
+    execve(execPath, [execPath, ...heap, ...execArgv, ...argv.slice(1)], { ...env, ...allocator });
   }
-  runInWorker(main, mebibytes);
+  if (mebibytes) runInWorker(main, mebibytes);
+  else await import(main.href);
 }
 
 function runInWorker(main: URL, maxOldGenerationSizeMb: number): void {

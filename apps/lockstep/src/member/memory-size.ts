@@ -16,6 +16,7 @@ const OUTSIDE_HEAP_BYTES = 256 * MIB;
 const HEAP_WITHOUT_DATA_BYTES = 40 * MIB;
 /** A member that installs a snapshot holds its old and its new state at once. */
 const DATA_SHARE = 0.4;
+const SMALL_HEAP_BYTES = 1024 * MIB;
 const DATA_BYTES_MIN = 2 * MIB;
 /** V8 reports one limit for both generations; by default the young one takes under a tenth. */
 const OLD_GENERATION_SHARE = 0.9;
@@ -66,6 +67,25 @@ export function oldSpaceOption(options: string): number | undefined {
 export function largerHeapBytes(facts: MemoryFacts): number | undefined {
   const wanted = heapRoomBytes(facts.totalBytes, HEAP_SHARE);
   return !facts.isExplicit && wanted > 1.25 * facts.heapBytes ? wanted : undefined;
+}
+
+/**
+ * After it has freed one large block, glibc keeps blocks of that size, in each thread's arena. With
+ * values of 10 MB that adds up to 200 MiB, which a small member lacks. Fixed thresholds make glibc
+ * return them. Undefined if the member is large, or the environment already has a threshold.
+ */
+export function allocatorVariables(
+  { totalBytes, heapBytes }: MemoryFacts,
+  env: NodeJS.ProcessEnv,
+  platform: string = process.platform,
+): NodeJS.ProcessEnv | undefined {
+  const isSmall = Math.min(totalBytes / 2, heapBytes) <= SMALL_HEAP_BYTES;
+  if (!isSmall || platform !== 'linux' || env.MALLOC_MMAP_THRESHOLD_ !== undefined)
+    return undefined;
+  return {
+    MALLOC_MMAP_THRESHOLD_: `${MIB}`,
+    MALLOC_TRIM_THRESHOLD_: env.MALLOC_TRIM_THRESHOLD_ ?? `${4 * MIB}`,
+  };
 }
 
 function heapRoomBytes(totalBytes: number, share: number): number {

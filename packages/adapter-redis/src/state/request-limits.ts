@@ -83,5 +83,6 @@ export const partBytesMax = (state: StateReader): number =>
 /** The memory that all connections' large requests may take before a member reads them in turn. */
 export function requestMemoryMax(state: StateReader): number {
   if (state.featureLevel < SINCE.largeRequests) return Number.POSITIVE_INFINITY;
-  return 4 * requestLimits(state).bytes;
+  const { bytes } = requestLimits(state);
+  return bytes < FULL_LIMITS.bytes ? bytes : 4 * bytes;
 }
