@@ -1,4 +1,4 @@
-import { LockstepError, runWhole } from '@lockstep/model';
+import { LeaseKind, LockstepError, runWhole } from '@lockstep/model';
 import { countWork, WORK } from '@lockstep/model/internal';
 import type { CommandWaiter } from '@lockstep/replica';
 import { beforeEach, expect, test, vi } from 'vitest';
@@ -365,4 +365,26 @@ test("an operator finds a holder's connection and identifier, and can close it",
   client.connection.close();
   expect(careless.closed).toBe('destroy');
   expect(all()).toHaveLength(1);
+});
+
+test.each([
+  ['keeps', true],
+  ['with a wrong password does not keep', false],
+])('a client that returns in time %s its session while the log has no room', (_, isRight) => {
+  const gone = world.connect({ timeoutMs: 4000 });
+  const { sessionId, password } = gone.answer!;
+  gone.session.close();
+  world.time.advance(3500);
+  const submit = vi.spyOn(world.replica, 'submit').mockReturnValueOnce(1);
+  const { flow } = careless.session;
+  const fillWindow = () => void flow.submit(new Uint8Array(3_000_000));
+  flow.write('#stalled', 0, fillWindow, () => ({ dataMs: 0, isByHolder: true }));
+  const back = world.dial();
+  back.bytes(connectFrame({ sessionId, password: isRight ? password : Buffer.alloc(16) }));
+  world.time.advance(3000);
+  expect(back.session.isOpen).toBe(false);
+  expect(world.machine.leaseById(LeaseKind.ZooKeeper, sessionId) !== undefined).toBe(isRight);
+  submit.mock.calls[0][1]!.failed(new LockstepError('HELD_UP'));
+  world.settle();
+  expect(back.session.isOpen).toBe(isRight);
 });

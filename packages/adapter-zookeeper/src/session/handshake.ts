@@ -7,7 +7,7 @@ import {
   type Revision,
   type Timer,
 } from '@lockstep/model';
-import type { CommandWaiter, Flow } from '@lockstep/replica';
+import type { CommandWaiter, Flow, RenewalWaiter } from '@lockstep/replica';
 import type { CommandOutcome, Lease, VoidReason } from '@lockstep/state-machine';
 import type { ServerSettings } from '../local/settings.ts';
 import {
@@ -40,6 +40,9 @@ interface OpeningSession extends SessionContext {
 const PASSWORD_BYTES = 16;
 const COMMAND_BYTES = 48;
 const NO_PASSWORD = new Uint8Array(PASSWORD_BYTES);
+
+/** The command that follows such a renewal finds out whether the session lives. */
+const UNHEEDED: RenewalWaiter = { renewed() {}, failed() {} };
 
 const clampTimeout = (askedMs: number, settings: ServerSettings): number =>
   Math.min(Math.max(askedMs, settings.sessionTimeoutMinMs), settings.sessionTimeoutMaxMs);
@@ -122,7 +125,23 @@ export class Handshake implements CommandWaiter {
   }
 
   #submitSoon(): void {
-    this.#session.flow.write('zookeeper session', COMMAND_BYTES, () => this.#submit());
+    const { flow, server } = this.#session;
+    const lease = this.#ownLease();
+    const estimate = { dataMs: 0, isByHolder: lease !== undefined };
+    // The client is back in time, but after a failover thousands may wait before it. A renewal
+    // needs no room in the log, and keeps the session until the command's turn.
+    if (lease !== undefined) server.settings.replica.renew(lease.handle, UNHEEDED);
+    const submit = (): void => this.#submit();
+    flow.write('zookeeper session', COMMAND_BYTES, submit, () => estimate);
+  }
+
+  /** The session that the client resumes, if it has the password and may keep it. */
+  #ownLease(): Lease | undefined {
+    const request = this.#request!;
+    const { state, barredSessions } = this.#session.server;
+    const lease = state.leaseById(LeaseKind.ZooKeeper, request.sessionId);
+    if (lease === undefined || !equalBytes(lease.payload, request.password)) return undefined;
+    return barredSessions.has(lease.handle) || hasSeenUndone(state, request) ? undefined : lease;
   }
 
   #submit(): void {
