@@ -58,6 +58,7 @@ export const LONG_ONLY: readonly string[] = inTest(
   'interop/etcd/coredns',
   'interop/etcd/gateway-clients',
   'interop/etcd/kube-apiserver',
+  'interop/etcd/move/clients',
   'interop/etcd/quiet-clients',
   'interop/etcd/robustness/robustness',
   'interop/etcd/unix-socket',

@@ -125,6 +125,7 @@ export const FEATURES = {
   redisSentinelReplicas: [9, 'The option `redis-sentinel-replicas`.'],
 
   redisSentinelPrimaries: [10, "Valkey's names for Sentinel's subcommands."],
+  etcdMove: [10, "A cluster restored from etcd's directories keeps its id, and agrees on hashes."],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

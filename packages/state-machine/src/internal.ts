@@ -27,6 +27,7 @@ export { lastRenewalOf } from './lease/renewal.ts';
 export { KeyTable } from './records/key-table.ts';
 export { MEMORY_COST } from './records/memory-cost.ts';
 export { OrderedMap } from './records/ordered-map.ts';
+export { RECORD_OVERHEAD_BYTES } from './records/record.ts';
 export { failedStepOf } from './steps.ts';
 export { liveBytesMax, memoryLimitOf } from './store/capacity.ts';
 export {
@@ -41,6 +42,7 @@ export {
 } from './store/option-table.ts';
 export { keysAtMost } from './store/range-size.ts';
 export { COMMAND_PARTS, encodePart } from './system/command-parts.ts';
+export { encodeImportHistory, type ImportedVersion } from './system/import-history.ts';
 export { timeOfFloor } from './system/revision-floor.ts';
 export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';

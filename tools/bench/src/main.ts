@@ -40,6 +40,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   },
   bulk: { script: './bulk/main.ts', summary: 'Large reads, deletions and MULTIs, beside Redis' },
   import: { script: './zookeeper-import.ts', summary: 'An import from ZooKeeper' },
+  move: {
+    script: './etcd-move.ts',
+    summary: "The pause of a move from etcd, beside etcd's restart",
+  },
   'cut-over': { script: './redis-cut-over.ts', summary: 'Forwarding to Redis, and the cut-over' },
   restore: { script: './restore.ts', summary: 'A restore from a backup' },
   sizing: { script: './sizing.ts', summary: 'Memory and disk for keys, locks and connections' },

@@ -4,7 +4,8 @@
  */
 export const LAYERS: Readonly<Record<string, string>> = {
   'packages/adapter-consul': 'wire state procedures local session',
-  'packages/adapter-etcd': 'gen wire http2 state procedures backup local services session',
+  'packages/adapter-etcd':
+    'gen wire http2 state procedures backup migration local services session',
   'packages/adapter-redis':
     'wire state values acl scripting local commands procedures session client migration',
   'packages/adapter-zookeeper': 'wire state procedures local requests session admin migration',

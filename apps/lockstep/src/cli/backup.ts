@@ -1,8 +1,9 @@
+import { basename } from 'node:path';
+import { LockstepError } from '@lockstep/model';
 import { type Command, Option as Flag } from 'commander';
 import { BUMP_MAX, OPTIONS, type Option } from '../settings/options.ts';
 import { expandHome } from '../settings/text-file.ts';
 import { archiveFlags, decryptOption, type PointFlags, withPointOptions } from './archive.ts';
-import { sourceLogOption } from './import-zookeeper.ts';
 import { givenFlags } from './serve.ts';
 import { type AdminFlags, adminOption, outputOption, reasonOption } from './shared-flags.ts';
 import { wholeNumber } from './values.ts';
@@ -14,7 +15,31 @@ export const bumpOption = (): Flag =>
   ).argParser(wholeNumber(1, BUMP_MAX));
 
 /** The settings of `serve` that a restore needs. */
-const FORMING = ['name', 'data-dir', 'initial-cluster', 'initial-cluster-token', 'advertise-peer'];
+const FORMING = [
+  ...['name', 'data-dir', 'initial-cluster', 'initial-cluster-token', 'advertise-peer'],
+  'quota-backend-bytes',
+];
+
+const logOption = (): Flag =>
+  new Flag(
+    '--source-log-dir <dir>',
+    "ZooKeeper's dataLogDir or etcd's --wal-dir, if the log is not in the data directory.",
+  ).argParser(expandHome);
+
+const compareOption = (): Flag =>
+  new Flag(
+    '--compare <dir>',
+    "Another etcd member's data directory, or a copy. Fail if it is newer. Can be repeated.",
+  ).argParser((text: string, earlier: string[] = []) => [...earlier, expandHome(text)]);
+
+/** etcd's data directory at `path`. With --skip-hash-check, its database is taken as a snapshot. */
+async function etcdDirectoryOf(path: string, flags: RestoreFlags): Promise<string | undefined> {
+  const { etcdDirectoryAt } = await import('../commands/migration/etcd/directory.ts');
+  const isSnapshot = flags.skipHashCheck && basename(path) === 'db';
+  const directory = isSnapshot ? undefined : etcdDirectoryAt(path);
+  if (directory !== undefined || flags.compare === undefined) return directory;
+  throw new LockstepError('INVALID_OPTION', '--compare', path, "it needs etcd's data directory");
+}
 
 export function declareSnapshot(program: Command): void {
   const snapshot = program
@@ -40,10 +65,12 @@ export function declareSnapshot(program: Command): void {
   snapshot
     .command('status <file>')
     .description(
-      "Verify a Lockstep or etcd snapshot, or ZooKeeper's dataDir, and show what it contains.",
+      'Verify a Lockstep or etcd snapshot, or the data directory of a stopped etcd or ZooKeeper, ' +
+        'and show what it contains.',
     )
     .option('--skip-hash-check', 'Accept ZooKeeper data that does not match its digest.')
-    .addOption(sourceLogOption())
+    .addOption(logOption())
+    .addOption(compareOption())
     .addOption(decryptOption())
     .addOption(outputOption())
     .action(async (file: string, flags: RestoreFlags) => {
@@ -53,6 +80,12 @@ export function declareSnapshot(program: Command): void {
         throw new Error(
           'this is an archive; use `lockstep backup list` or `lockstep backup verify`',
         );
+      }
+      // A database file by itself is shown as a snapshot.
+      const etcd = basename(file) === 'db' ? undefined : await etcdDirectoryOf(file, flags);
+      if (etcd !== undefined) {
+        const { printEtcdData } = await import('../commands/migration/etcd/status.ts');
+        return printEtcdData(etcd, flags);
       }
       const { isDirectory, printZooKeeperData } = await import(
         '../commands/migration/zookeeper/restore.ts'
@@ -67,14 +100,15 @@ export function declareSnapshot(program: Command): void {
     .command('restore <file>')
     .description(
       "Create the data directory of a new cluster's member from a continuous backup's archive, " +
-        "a Lockstep or etcd snapshot, or a stopped ZooKeeper's dataDir.",
+        'a Lockstep or etcd snapshot, or the data directory of a stopped etcd or ZooKeeper.',
     )
     .option(
       '--skip-hash-check',
       "Accept a copy of etcd's database file, which has no hash, or ZooKeeper data that does not " +
         'match its digest.',
     )
-    .addOption(sourceLogOption())
+    .addOption(logOption())
+    .addOption(compareOption())
     .addOption(bumpOption())
     .option('--config <file>', "The member's YAML file, as for `serve`.")
     .option('--zoo-cfg <file>', "The member's zoo.cfg, as for `serve`.")
@@ -89,13 +123,19 @@ export function declareSnapshot(program: Command): void {
     const given = Object.entries(givenFlags(command)).filter(([name]) =>
       [...FORMING, 'config', 'zoo-cfg'].includes(name),
     );
-    const { settings, zoo, zooPath, configPath } = readServeSettings(
-      Object.fromEntries(given),
-      process.env,
-    );
+    const read = readServeSettings(Object.fromEntries(given), process.env);
+    const { settings, zoo, zooPath, configPath } = read;
     const { leaveFormerDirectory } = await import('../commands/backup/former-directory.ts');
     const withoutDirectory = given.filter(([name]) => name !== 'data-dir');
-    const usual = readServeSettings(Object.fromEntries(withoutDirectory), process.env);
+    const readUsual = () => readServeSettings(Object.fromEntries(withoutDirectory), process.env);
+    const usual = readUsual();
+    const etcd = await etcdDirectoryOf(file, flags);
+    if (etcd !== undefined && (archiveFlags(flags).wanted ?? flags.cluster) === undefined) {
+      const { restoreEtcdData } = await import('../commands/migration/etcd/restore.ts');
+      const made = await restoreEtcdData(etcd, read, flags);
+      // Settings that name etcd's directory now lead to the restored one.
+      return leaveFormerDirectory(made.name, made['data-dir'], readUsual(), console.error);
+    }
     await restoreSnapshot(
       file,
       settings,
@@ -117,6 +157,7 @@ interface SaveFlags extends AdminFlags {
 interface RestoreFlags extends PointFlags {
   readonly skipHashCheck?: true;
   readonly sourceLogDir?: string;
+  readonly compare?: string[];
   readonly bumpRevision?: number;
 }
 

@@ -5,7 +5,7 @@ import { type Address, accepted, parseAddress, parseList } from '../settings/opt
 import { expandHome } from '../settings/text-file.ts';
 import { adminOption, outputOption, reasonOption } from './shared-flags.ts';
 
-export const sourceLogOption = (): Flag =>
+const sourceLogOption = (): Flag =>
   new Flag('--source-log-dir <dir>', "ZooKeeper's dataLogDir, if it is not its dataDir.").argParser(
     expandHome,
   );

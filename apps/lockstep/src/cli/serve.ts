@@ -34,7 +34,9 @@ configuration file work too. Settings that have no effect are logged at startup.
     const { checkOverriddenData } = await import('../member/overridden-data.ts');
     const { withDualStack } = await import('../settings/dual-stack.ts');
     const { claimPort, withoutTakenPorts } = await import('../settings/default-ports.ts');
-    const given = await withDualStack(readServeSettings(givenFlags(command), process.env));
+    const { withDiscovery } = await import('../member/discovery.ts');
+    const found = await withDiscovery(readServeSettings(givenFlags(command), process.env));
+    const given = await withDualStack(found);
     const read = await withoutTakenPorts(given, claimPort);
     const notes = [...read.warnings, ...checkOverriddenData(read)];
     await serve(read.settings, notes, read.zoo, undefined, undefined, read.defaultPorts).catch(

@@ -15,6 +15,7 @@ import {
   hex64,
   type InitialCluster,
   initialClusterOf,
+  isDiscovered,
   isEnsemble,
   parseInitialCluster,
   withOwnAddresses,
@@ -232,6 +233,10 @@ async function openOrCreate(
 function storedCluster(path: string, identity: DataIdentity, settings: Settings): InitialCluster {
   const { name, member, cluster, formation: stored } = identity;
   const own = `member ${member} (${name}) of cluster ${cluster}`;
+  if (stored && !stored.ids && isDiscovered(stored.members) && settings.name === name) {
+    const known = parseInitialCluster(stored.members, stored.token, name);
+    return { ...known, self: { ...known.members.find(({ id }) => id === member)!, name } };
+  }
   // Flags of a member that joined, or was recovered, do not list the initial members.
   const joins = settings['initial-cluster-state'] === 'existing' || stored?.ids !== undefined;
   // A zoo.cfg is edited as servers come and go, so it need not list the initial members either.

@@ -17,9 +17,10 @@ const ETCD: ForeignServer = {
   name: 'etcd',
   entry: /^member$/,
   migration:
-    'to migrate it, run `etcdctl snapshot save backup.db` against etcd, then ' +
-    '`lockstep snapshot restore backup.db --data-dir NEW` with the --name and --initial-cluster ' +
-    'of this member, and start with --data-dir NEW',
+    'to migrate it, stop etcd on all members, run `lockstep snapshot restore DATADIR` on each, ' +
+    'and start again (docs/guides/from-etcd.md); or run `etcdctl snapshot save backup.db` ' +
+    'against etcd, then `lockstep snapshot restore backup.db --data-dir NEW` with the --name and ' +
+    '--initial-cluster of this member, and start with --data-dir NEW',
 };
 
 export const ZOOKEEPER_ENTRY = /^(version-2|(snapshot|log)\.[0-9a-f]+)$/;

@@ -48,6 +48,19 @@ export function isEnsemble(text: string): boolean {
   return [...(parseCluster(text)?.values() ?? [])].some(({ role }) => role !== undefined);
 }
 
+/**
+ * SRV records give addresses, but no names. So that all members bootstrap the same state, they are
+ * listed under placeholders. Each member replaces its own with its --name when it joins.
+ */
+export const discoveredList = (addresses: readonly string[]): string =>
+  [...new Set(addresses)]
+    .sort()
+    .map((address, i) => `discovered:${i + 1}=${address}`)
+    .join(',');
+
+/** No --name can have a colon. */
+export const isDiscovered = (text: string): boolean => text.startsWith('discovered:');
+
 /** First 64 bits of a digest; never 0, which clients take for "none". */
 function hash64(...parts: readonly string[]): bigint {
   const digest = createHash('sha256').update(parts.join('\n')).digest();
@@ -64,7 +77,9 @@ export function initialClusterOf(settings: Settings): InitialCluster {
     ? settings['initial-cluster'].replace(/(?<=^[^,=]+=)[^,]+$/, orLoopback)
     : `${name}=${alonePeerAddress(settings)}`;
   const initial = parseInitialCluster(text, settings['initial-cluster-token'], name);
-  const { members, self } = initial;
+  const { members } = initial;
+  const own = members.find(({ dialAddress }) => dialAddress === settings['advertise-peer']);
+  const self = isDiscovered(text) && own !== undefined ? { ...own, name } : initial.self;
   if (self === undefined) {
     const names = members.map((member) => member.name).join(', ');
     throw new LockstepError('INVALID_OPTION', '--name', `'${name}'`, `the cluster has ${names}`);

@@ -1,4 +1,5 @@
 import { ETCD, encodeMemberCompact } from '@lockstep/adapter-etcd';
+import { sharePasswordHashes } from '@lockstep/adapter-etcd/internal';
 import { type Index, LockstepError, type Revision } from '@lockstep/model';
 import type { RestoredStart } from '@lockstep/replica';
 import {
@@ -60,7 +61,7 @@ export function restoredStart(
       // a cluster restored earlier resume from revisions up to the floor.
       const isCompacted = state.compactedRevision(ETCD) === state.revision;
       const compaction = isCompacted ? [encodeMemberCompact(revision)] : [];
-      return [encodeAdvanceRevision(revision), ...compaction];
+      return [encodeAdvanceRevision(revision), ...compaction, ...sharePasswordHashes(state)];
     },
   };
 }

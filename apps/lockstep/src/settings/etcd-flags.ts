@@ -20,7 +20,7 @@ const CHECKED = 'members compare their state hashes continuously';
 const V2 = 'the v2 API is not supported';
 const ENGINE = 'Lockstep does not use bbolt';
 const PINGS = 'clients may ping at any rate, and the server pings after five idle minutes';
-const FOUND = 'name the members with --initial-cluster';
+const FOUND = 'name the members with --initial-cluster or --discovery-srv';
 const GATEWAY = 'the JSON gateway does not connect to the gRPC port';
 const SOURCE = "a peer's certificate is never compared with the source address of its connection";
 const METRICS = '/metrics reports slow requests';
@@ -33,6 +33,13 @@ const rows = (names: string, row: Row): EtcdFlag[] =>
 
 /** etcd's prefix for settings that are not yet stable. */
 const EARLY = 'experimental-';
+
+/** An existing member ignores these, and a new one refuses them. */
+export const DISCOVERY_SERVICE_NAMES: readonly string[] = [
+  'discovery',
+  'discovery-token',
+  'discovery-endpoints',
+];
 
 const ETCD_FLAGS: readonly EtcdFlag[] = [
   { name: 'listen-client-urls', means: 'listen-etcd' },
@@ -78,9 +85,9 @@ const ETCD_FLAGS: readonly EtcdFlag[] = [
     because: 'compaction yields to requests automatically',
   }),
   ...rows('self-signed-cert-validity', { because: 'there are no self-signed certificates' }),
-  ...rows('discovery discovery-srv discovery-token discovery-endpoints', { instead: FOUND }),
+  ...rows(DISCOVERY_SERVICE_NAMES.join(' '), { isDependent: true }),
   // These have no effect without one of the discovery flags above.
-  ...rows('discovery-srv-name discovery-fallback discovery-proxy discovery-user', {
+  ...rows('discovery-fallback discovery-proxy discovery-user', {
     because: FOUND,
   }),
   ...rows('discovery-password discovery-cacert discovery-cert discovery-key', { because: FOUND }),

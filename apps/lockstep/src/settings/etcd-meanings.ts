@@ -1,6 +1,8 @@
 // The settings of etcd whose meaning depends on other settings.
+import { existsSync } from 'node:fs';
 import { LockstepError } from '@lockstep/model';
-import { RETIRED_KEYS } from './etcd-flags.ts';
+import { movedDirectoryIn } from './etcd-directory.ts';
+import { DISCOVERY_SERVICE_NAMES, RETIRED_KEYS } from './etcd-flags.ts';
 import {
   addressesOf,
   checkValue,
@@ -36,6 +38,7 @@ const SUPERSEDED: readonly (readonly [name: string, by: OptionName, remedy: stri
 export const DEPENDENT_NAMES: readonly string[] = [
   ...SUPERSEDED.map(([name]) => name),
   'listen-client-http-urls',
+  ...DISCOVERY_SERVICE_NAMES,
 ];
 
 /** Changes the draft. Throws INVALID_OPTION. */
@@ -46,9 +49,14 @@ export function applyEtcdMeanings(draft: Draft): void {
     if (draft.settings[by] === '') throw new LockstepError('INVALID_OPTION', origin, text, remedy);
     draft.say(`${origin} has no effect: ${draft.origins.get(by)} is set too`);
   }
+  for (const name of DISCOVERY_SERVICE_NAMES) {
+    const [, origin] = draft.find(name) ?? [];
+    if (origin !== undefined) draft.origins.set(name, origin);
+  }
   addHttpUrls(draft);
   for (const option of URL_LISTS) dropRepeatedUrls(draft, option);
   applyDefaultName(draft);
+  enterMovedDirectory(draft);
   keepOnePeerUrl(draft);
 }
 
@@ -106,6 +114,13 @@ function applyDefaultName({ settings, origins }: Draft): void {
   if (!origins.has('name')) settings.name = DEFAULT_NAME;
   // etcd takes its default list for no list, also where a file spells it out.
   else if (list === `${DEFAULT_NAME}=http://localhost:2380`) settings['initial-cluster'] = '';
+}
+
+function enterMovedDirectory({ settings, origins }: Draft): void {
+  const name = origins.has('name') ? settings.name : DEFAULT_NAME;
+  const isDefault = !origins.has('data-dir') && !existsSync(settings['data-dir']);
+  const moved = movedDirectoryIn(isDefault ? `${name}.etcd` : settings['data-dir']);
+  if (moved !== undefined) Object.assign(settings, { name, 'data-dir': moved });
 }
 
 /** A member may listen at several peer addresses, but the cluster records one. */

@@ -135,6 +135,20 @@ export const OPTIONS = [
     doc: 'Initial members and their peer addresses. Empty starts a single-member cluster.',
   },
   {
+    name: 'discovery-srv',
+    type: { kind: 'text' },
+    default: '',
+    scope: 'cluster',
+    doc: "Domain whose SRV records list the initial members, as for etcd's DNS discovery.",
+  },
+  {
+    name: 'discovery-srv-name',
+    type: { kind: 'text' },
+    default: '',
+    scope: 'cluster',
+    doc: 'Suffix of the service name in those records, for several clusters in one domain.',
+  },
+  {
     name: 'initial-cluster-state',
     type: { kind: 'choice', choices: ['new', 'existing'] },
     default: 'new',

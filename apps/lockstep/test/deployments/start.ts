@@ -5,6 +5,7 @@ import { afterAll } from 'vitest';
 import { TestAuthority } from '../../../../test/support/certificates.ts';
 import { createProgram } from '../../src/cli/program.ts';
 import { givenFlags } from '../../src/cli/serve.ts';
+import { refuseDiscoveryService } from '../../src/member/discovery.ts';
 import { initialClusterOf } from '../../src/member/initial-cluster.ts';
 import { refuseZooMistakes } from '../../src/member/zoo-mistakes.ts';
 import { optionSeeds } from '../../src/settings/option-seeds.ts';
@@ -53,6 +54,7 @@ export async function prepareStarts() {
     const read = readServeSettings(flagsOf(words(filled(flags))), environment);
     const { settings, zoo } = read;
     try {
+      refuseDiscoveryService(read);
       refuseZooMistakes(zoo);
       const security = openSecurity(settings, { info() {}, warn() {} }, zoo?.keyStores);
       const { self, members } = initialClusterOf(settings);

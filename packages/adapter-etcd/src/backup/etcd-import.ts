@@ -52,24 +52,30 @@ export const isWrittenByEtcd = (file: BoltReader): boolean => [...file.rows('clu
 function findNewest(file: BoltReader): Newest {
   const newest = new Map<ByteString, number>();
   let position = 0;
-  let revision = Math.max(
-    revisionOf(file, 'scheduledCompactRev'),
-    revisionOf(file, 'finishedCompactRev'),
-  );
+  let revision = compactedRevision(file);
   for (const [version, value] of file.rows('key')) {
     revision = Math.max(revision, readRevision(version));
     const kv = KeyValue.decode(value);
     const key = toByteString(kv.key);
     // The empty key only marks a revision. Lockstep and etcdutl's `--bump-revision` write it.
-    if (version.length === TOMBSTONE_KEY_BYTES || key === '') newest.delete(key);
+    if (isTombstone(version) || key === '') newest.delete(key);
     else {
-      checkRevisions(kv, readRevision(version));
-      checkedCounter(`the version of the key at revision ${kv.modRevision}`, kv.version);
+      checkVersion(kv, readRevision(version));
       newest.set(key, position);
     }
     position++;
   }
   return { positions: new Set(newest.values()), revision };
+}
+
+export const isTombstone = (version: Buffer): boolean => version.length === TOMBSTONE_KEY_BYTES;
+
+export const compactedRevision = (file: BoltReader): Revision =>
+  Math.max(revisionOf(file, 'scheduledCompactRev'), revisionOf(file, 'finishedCompactRev'));
+
+export function checkVersion(kv: KeyValue, stored: Revision): void {
+  checkRevisions(kv, stored);
+  checkedCounter(`the version of the key at revision ${kv.modRevision}`, kv.version);
 }
 
 /** A lock's token is its create revision, which later tokens must exceed. */
@@ -89,7 +95,7 @@ function revisionOf(file: BoltReader, name: string): Revision {
   return 1;
 }
 
-function readRevision(bytes: Buffer): Revision {
+export function readRevision(bytes: Buffer): Revision {
   const revision = bytes.readBigUInt64BE();
   if (revision <= COUNTER_MAX) return Number(revision);
   throw new Error(
@@ -104,6 +110,16 @@ function readRevision(bytes: Buffer): Revision {
  * authenticate again.
  */
 export function* importCommands(file: BoltReader, state: StateReader): Generator<Uint8Array> {
+  const { positions, revision } = findNewest(file);
+  yield* importAround(file, keyCommands(file, positions, state), revision);
+}
+
+/** The users and leases, which the keys need, then `keys`, and then the rest. */
+export function* importAround(
+  file: BoltReader,
+  keys: Iterable<Uint8Array>,
+  revision: Revision,
+): Generator<Uint8Array> {
   yield encodeImport(AUTH, authRecords(file));
   for (const [, lease] of file.rows('lease')) {
     const { id, ttlSeconds } = readLease(lease);
@@ -112,7 +128,16 @@ export function* importCommands(file: BoltReader, state: StateReader): Generator
     writeLeaseGrant(writer, id, ttlSeconds);
     yield writer.take();
   }
-  const { positions, revision } = findNewest(file);
+  yield* keys;
+  yield encodeAdvanceRevision(revision);
+  yield* restoreCommands([...file.rows(TENANTS_BUCKET)].map(([, row]) => row));
+}
+
+function* keyCommands(
+  file: BoltReader,
+  positions: Newest['positions'],
+  state: StateReader,
+): Generator<Uint8Array> {
   let records: ImportedRecord<EtcdValue>[] = [];
   let bytes = 0;
   let position = 0;
@@ -126,11 +151,13 @@ export function* importCommands(file: BoltReader, state: StateReader): Generator
     bytes = 0;
   }
   yield encodeImport(ETCD, records);
-  yield encodeAdvanceRevision(revision);
-  yield* restoreCommands([...file.rows(TENANTS_BUCKET)].map(([, row]) => row));
 }
 
-function recordOf(version: Buffer, kv: KeyValue, state: StateReader): ImportedRecord<EtcdValue> {
+export function recordOf(
+  version: Buffer,
+  kv: KeyValue,
+  state: StateReader,
+): ImportedRecord<EtcdValue> {
   const { createRevision, modRevision } = kv;
   const lease = state.leaseById(LeaseKind.Etcd, kv.lease)?.handle ?? NO_LEASE;
   const value = etcdValue(kv.value, kv.lease);
@@ -142,7 +169,7 @@ function recordOf(version: Buffer, kv: KeyValue, state: StateReader): ImportedRe
 }
 
 /** leasepb.Lease: 1 is the id, 2 the time to live in seconds. */
-function readLease(bytes: Uint8Array): { readonly id: bigint; readonly ttlSeconds: number } {
+export function readLease(bytes: Uint8Array): { readonly id: bigint; readonly ttlSeconds: number } {
   const reader = new BinaryReader(bytes);
   let id = 0n;
   let ttlSeconds = 0;

@@ -22,6 +22,7 @@ import type { MemberRecord } from '@lockstep/state-machine';
 import { gateOf } from '@lockstep/tenants';
 import type { ResponseHeader } from '../gen/rpc.ts';
 import { ProcedureId } from '../procedures/outcome.ts';
+import { formerClusterId } from '../state/former-cluster.ts';
 import {
   CANCELLED,
   type Call,
@@ -224,7 +225,7 @@ export class EtcdServer {
   header(revision = this.replica.state.revision): ResponseHeader {
     const { state } = this.replica;
     return {
-      clusterId: state.clusterId,
+      clusterId: formerClusterId(state) ?? state.clusterId,
       memberId: this.memberId,
       revision,
       raftTerm: state.appliedTerm,

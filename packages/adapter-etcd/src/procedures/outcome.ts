@@ -10,6 +10,7 @@ export const ProcedureId = {
   LeaseGrant: ProcedureFamily.Etcd + 5,
   LeaseRevoke: ProcedureFamily.Etcd + 6,
   ForcedRelease: ProcedureFamily.Etcd + 7,
+  KeepClusterId: ProcedureFamily.Etcd + 8,
   AuthEnable: ProcedureFamily.Etcd + 32,
   AuthDisable: ProcedureFamily.Etcd + 33,
   TokenIssue: ProcedureFamily.Etcd + 34,
@@ -23,6 +24,7 @@ export const ProcedureId = {
   RoleDelete: ProcedureFamily.Etcd + 42,
   RoleGrantPermission: ProcedureFamily.Etcd + 43,
   RoleRevokePermission: ProcedureFamily.Etcd + 44,
+  SharePasswords: ProcedureFamily.Etcd + 45,
   Alarm: ProcedureFamily.Etcd + 0x40,
 } as const;
 

@@ -21,6 +21,7 @@ import { autoCompactProcedure, compactProcedure } from './compact.ts';
 import { deleteRangeProcedure } from './delete-range.ts';
 import { forcedRelease } from './forced-release.ts';
 import { leaseGrantProcedure, leaseRevokeProcedure } from './lease.ts';
+import { keepClusterIdProcedure, sharePasswordsProcedure } from './move.ts';
 import { putProcedure } from './put.ts';
 import { txnProcedure } from './txn.ts';
 
@@ -45,6 +46,8 @@ const etcdProcedures: readonly AnyProcedure[] = [
   tokenRenewProcedure,
   authEnableProcedure,
   authDisableProcedure,
+  keepClusterIdProcedure,
+  sharePasswordsProcedure,
   ...userProcedures,
   ...roleProcedures,
 ];

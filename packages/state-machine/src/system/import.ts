@@ -31,22 +31,20 @@ export function encodeImport<V>(
   writer.varint(keyspace.id).varint(records.length);
   const bytes = new BinaryWriter(4096);
   for (const { key, sub, record } of records) {
-    const { value, createRevision, modRevision, version, lease } = record;
-    const token = createRevision;
-    const whole = makeRecord(
-      undefined,
-      value,
-      createRevision,
-      modRevision,
-      version,
-      token,
-      lease,
-      0,
-    );
-    encodeRecord(bytes, keyspace.codec, whole);
+    encodeImported(bytes, keyspace, record);
     writer.byteString(key).varint(sub).bytes(bytes.take());
   }
   return writer.take();
+}
+
+export function encodeImported<V>(
+  writer: BinaryWriter,
+  { codec }: KeyspaceDefinition<V>,
+  { value, createRevision, modRevision, version, lease }: ImportedRecord<V>['record'],
+): void {
+  const token = createRevision;
+  const whole = makeRecord(undefined, value, createRevision, modRevision, version, token, lease, 0);
+  encodeRecord(writer, codec, whole);
 }
 
 interface Import {

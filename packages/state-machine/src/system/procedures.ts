@@ -20,6 +20,7 @@ import { forceNewClusterProcedure } from './force-new-cluster.ts';
 import type { HashRing } from './hash-ring.ts';
 import { helloProcedure } from './hello.ts';
 import { importProcedure } from './import.ts';
+import { importHistoryProcedure } from './import-history.ts';
 import { MEMBERSHIP_PROCEDURES } from './membership.ts';
 import { setMemoryLimit } from './memory-limit.ts';
 import { hintPeerAddress } from './peer-address-hint.ts';
@@ -214,6 +215,7 @@ export function systemProcedures(ring: HashRing): AnyProcedure[] {
     restoredProcedure,
     recordUndoneProcedure,
     importProcedure,
+    importHistoryProcedure,
     setMemoryLimit,
     hintPeerAddress,
   ];

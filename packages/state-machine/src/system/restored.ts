@@ -22,12 +22,16 @@ import {
 import { recordUndone } from './undone.ts';
 
 const RESTORED = ProcedureFamily.System + 33;
+const KEEPS_LEASES = 1;
+const KEEPS_HISTORY = 2;
 
 /** The new cluster that starts from a backup. */
 export type RestoredCluster = Pick<Bootstrap, 'clusterId' | 'members'> &
   RevisionStep & {
     /** Clients may go on renewing the leases, as after a migration from etcd. */
     readonly keepsLeases?: boolean;
+    /** Watchers that are not ahead of the state may resume, as after a restart. */
+    readonly keepsHistory?: boolean;
   };
 
 /**
@@ -38,6 +42,7 @@ export function encodeRestored({
   clusterId,
   members,
   keepsLeases,
+  keepsHistory,
   ...step
 }: RestoredCluster): Uint8Array {
   const writer = writeCommandHead(new BinaryWriter(256), RESTORED, 1);
@@ -47,14 +52,14 @@ export function encodeRestored({
     writer.u8(observer ? 1 : 0);
   }
   return writeRevisionStep(writer, step)
-    .u8(keepsLeases ? 1 : 0)
+    .u8((keepsLeases ? KEEPS_LEASES : 0) | (keepsHistory ? KEEPS_HISTORY : 0))
     .take();
 }
 
 /**
  * Result: the new cluster's first revision, unless it commits a higher floor first. Earlier history
  * is compacted, so that a watcher that is ahead of the backup gets an error instead of silently
- * missing the lost changes.
+ * missing the lost changes. With `keepsHistory`, the record of undone revisions alone does that.
  */
 export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
   id: RESTORED,
@@ -71,11 +76,14 @@ export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
       peerAddress: utf8Text(reader.bytes()),
       observer: reader.u8() === 1,
     }));
-    return { clusterId, members, ...readRevisionStep(reader), keepsLeases: reader.u8() === 1 };
+    const step = readRevisionStep(reader);
+    const kept = reader.u8();
+    const keepsLeases = (kept & KEEPS_LEASES) !== 0;
+    return { clusterId, members, ...step, keepsLeases, keepsHistory: (kept & KEEPS_HISTORY) !== 0 };
   },
   run(
     transaction: Transaction,
-    { clusterId, members, keepsLeases, ...step }: RestoredCluster,
+    { clusterId, members, keepsLeases, keepsHistory, ...step }: RestoredCluster,
   ): Revision {
     const tx = transaction as MachineTransaction;
     const { store } = tx;
@@ -94,7 +102,7 @@ export const restoredProcedure: Procedure<RestoredCluster, Revision> = {
     const revision = steppedRevision(store.meta.revision, step);
     tx.jumpRevision(revision);
     for (const { definition, history } of store.tables) {
-      if (history !== undefined) tx.compact(definition, revision);
+      if (history !== undefined && !keepsHistory) tx.compact(definition, revision);
       if (definition.leftByRestore) tx.clear(definition);
     }
     return revision;

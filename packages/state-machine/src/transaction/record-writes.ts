@@ -63,6 +63,22 @@ export class RecordWrites {
     this.#replace(table, slot, undefined, record, record.modRevision);
   }
 
+  /** Adds an imported change of a key. After a compaction, a key's first one may be a deletion. */
+  restoreVersion(
+    table: KeyspaceTable,
+    key: ByteString,
+    record: LiveRecord | undefined,
+    revision: Revision,
+    sub: number,
+  ): void {
+    this.#tx.atRevision(revision, sub);
+    const present = table.generation.slots.get(key);
+    const before = present?.record;
+    const slot = present ?? this.#tx.store.use(table).addSlot(key);
+    if (record === undefined) table.dropSlot(slot);
+    this.#replace(table, slot, before, record, revision);
+  }
+
   delete(keyspace: AnyKeyspace, key: ByteString): LiveRecord | undefined {
     const table = this.#tx.store.table(keyspace);
     const slot = table.generation.slots.get(key);

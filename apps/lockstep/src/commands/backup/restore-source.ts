@@ -1,6 +1,7 @@
 import type { Revision, WallTimeMs } from '@lockstep/model';
 import type { BootstrapCheckpoint } from '@lockstep/replica';
 import type { Progress } from '../../client/progress.ts';
+import type { InitialMember } from '../../member/initial-cluster.ts';
 
 /** What `snapshot restore` builds a member's state from. */
 export interface RestoreSource {
@@ -12,6 +13,12 @@ export interface RestoreSource {
   close(): void;
   /** Whether clients may go on renewing their etcd leases. Called after `fill`. */
   keepsLeases?(): boolean;
+  /** Present if the new cluster takes the place of a stopped etcd, whose clients go on. */
+  readonly move?: {
+    /** The cluster's token, from a digest of all that its members must agree on. */
+    tokenOf(digest: string): string;
+    etcdIdOf(member: InitialMember, all: readonly InitialMember[]): bigint | undefined;
+  };
   /** The highest revision known to be issued, if that can be later than the restored state. */
   readonly highest?: { readonly revision: Revision; readonly wall: WallTimeMs } | undefined;
   /** Throws if a cluster that starts at this revision might repeat tokens of the source. */

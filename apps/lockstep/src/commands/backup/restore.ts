@@ -56,12 +56,23 @@ export async function restoreSnapshot(
   configPath?: string,
   flags: ArchiveFlags = {},
 ): Promise<void> {
+  const open = () => openSource(path, skipHashCheck, zookeeper, flags);
+  await restoreFrom(open, settings, bump, json, configPath);
+}
+
+export async function restoreFrom(
+  open: () => Promise<RestoreSource>,
+  settings: Settings,
+  bump: number,
+  json: boolean,
+  configPath: string | undefined,
+): Promise<void> {
   const directory = settings['data-dir'];
   refuseOccupied(directory);
   const serving = { configPath, hasBackup: settings['backup-to'].trim() !== '' };
   await restoreInto(directory, async () => {
     const given = initialClusterOf(settings);
-    const file = await openSource(path, skipHashCheck, zookeeper, flags);
+    const file = await open();
     await restoreLocked(file, directory, given, bump, json, serving).finally(() => file.close());
   });
 }
@@ -110,7 +121,7 @@ async function restoreLocked(
   // A different snapshot, token or bump gives a different cluster id, so members cannot mix.
   const source = `${file.fingerprint}${bump === 0 ? '' : `+${bump}`} ${given.token}`;
   const origin = createHash('sha256').update(source).digest('hex');
-  const token = `restored-${origin.slice(0, 32)}`;
+  const token = file.move?.tokenOf(origin) ?? `restored-${origin.slice(0, 32)}`;
   const { clusterId, members } = parseInitialCluster(given.text, token, name);
   const fileSystem = new NodeFileSystem(directory);
   const ids: number[] = [];
@@ -130,13 +141,18 @@ async function restoreLocked(
     fill: (checkpoint) => file.fill(checkpoint, progress).finally(() => progress.finish()),
     founders(state) {
       ids.push(...members.map((_, i) => state.lastMember + 1 + i));
-      const numbered = members.map((member, i) => ({ ...member, id: ids[i]! }));
+      const numbered = members.map((member, i) => ({
+        ...member,
+        id: ids[i]!,
+        etcdId: file.move?.etcdIdOf(member, members) ?? member.etcdId,
+      }));
       const command = encodeRestored({
         clusterId,
         members: numbered,
         bump,
         floorFollows: true,
         keepsLeases: file.keepsLeases?.() ?? false,
+        keepsHistory: file.move !== undefined,
       });
       const own = numbered.find((member) => member.name === name)!;
       return { member: own.id, ...configurationOf(numbered), command };
@@ -198,6 +214,17 @@ function conclusion(
   const from = source.noun ?? 'file';
   const repeat = `restore ${others.join(', ')} from the same ${from}, each with its own --name`;
   const start = `lockstep serve --name ${self.name} --data-dir ${shellWord(directory)}`;
+  if (source.move !== undefined) {
+    const own = `restore ${others.join(', ')}, each from its own directory. Then `;
+    return [
+      `Restored member ${self.name} into ${directory}, in the place of etcd's member.`,
+      ...(source.summary ?? []),
+      ...describeFloor(made.revisionBefore, made.floor),
+      `Next: ${others.length === 0 ? '' : own}start this member with etcd's settings,`,
+      'or run this, adding your --listen-* and TLS flags:',
+      `  ${start} --listen-peer ${shellWord(self.dialAddress)}`,
+    ].join('\n');
+  }
   const files = [configPath && `--config ${shellWord(configPath)}`, source.serveFlags];
   const flags = files.filter((flag) => flag).join(' ');
   const backup = hasBackup || !source.backup ? '' : ` ${source.backup.flags}`;

@@ -24,7 +24,7 @@ export function checkExists(path: string): void {
   }
 }
 
-function openContent(path: string): Content {
+export function openContent(path: string): Content {
   const file = openSync(path, 'r');
   const sizeBytes = fstatSync(file).size;
   return {

@@ -1,6 +1,7 @@
 import { printable } from '@lockstep/model';
 import { printJson } from '../../client/output.ts';
 import { printTable } from '../../client/table.ts';
+import { withDiscovery } from '../../member/discovery.ts';
 import { withoutTakenPorts } from '../../settings/default-ports.ts';
 import { withDualStack } from '../../settings/dual-stack.ts';
 import { OPTIONS, type Option } from '../../settings/options.ts';
@@ -22,7 +23,7 @@ export async function printConfig(
   flags: Readonly<Record<string, string>>,
   json: boolean,
 ): Promise<void> {
-  const given = await withDualStack(readServeSettings(flags, process.env));
+  const given = await withDualStack(await withDiscovery(readServeSettings(flags, process.env)));
   // The member may be running, and have the ports itself.
   const read = await withoutTakenPorts(given, async () => true);
   const { settings, origins, zoo } = read;

@@ -88,6 +88,7 @@ import { LimitReport } from '../../member/limit-report.ts';
 import { openMemberLog } from '../../member/member-log.ts';
 import { watchMembership } from '../../member/membership-check.ts';
 import { startMonitor } from '../../member/monitoring.ts';
+import { refuseOutdatedMove, reportDifferentMoves } from '../../member/moved.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../../member/node-ports.ts';
 import { isOutdatedNode, outdatedNodeText } from '../../member/outdated-node.ts';
 import { recordRejection } from '../../member/rejection.ts';
@@ -145,6 +146,7 @@ export async function serve(
   await checkZooCfg(settings, zoo);
   const memoryLimit = memoryLimitOf(settings, log);
   checkForForeignData(settings, zoo, warn);
+  await refuseOutdatedMove(settings['data-dir']);
   const archive = await prepareBackup(settings, log);
   const security = openSecurity(settings, log, zoo?.keyStores);
   restrictTrust(security.namesAdministrators === true);
@@ -245,6 +247,7 @@ export async function serve(
     log.error(`stopped: ${text}`);
     process.exit(EXIT_CODES.usage.code);
   });
+  void reportDifferentMoves(initial, security.peers, (text) => log.error(text));
   const startGate = new StartGate();
   const startWait = openWhenCaughtUp({
     gate: startGate,

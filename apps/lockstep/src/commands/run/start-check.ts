@@ -11,6 +11,7 @@ import { ADAPTERS, portsOf } from '../../adapters/registry.ts';
 import { prepareBackup } from '../../member/backup.ts';
 import { checkMemberData } from '../../member/data.ts';
 import { checkForForeignData } from '../../member/foreign-data.ts';
+import { refuseOutdatedMove } from '../../member/moved.ts';
 import { checkOverriddenData } from '../../member/overridden-data.ts';
 import { refuseZooMistakes } from '../../member/zoo-mistakes.ts';
 import { optionSeeds } from '../../settings/option-seeds.ts';
@@ -41,6 +42,7 @@ export async function checkStart(read: ServeSettings, log: SettingsLog): Promise
     one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo, log });
   }
   await checkMemberData(settings, (text) => log.warn(text));
+  await refuseOutdatedMove(settings['data-dir']);
   await checkAddresses(listenersOf(settings, zoo));
   // Last, so that the other checks also run before a migration.
   for (const warning of checkOverriddenData(read)) log.warn(warning);

@@ -1,0 +1,203 @@
+// Finds out whether etcd's database lacks something that its log has.
+//
+// etcd acknowledges a write when a majority has it in the log, and writes its database up to 100 ms
+// later. The database records the index of an entry that it includes, the consistent index. Later
+// entries need not be missing: etcd 3.4 moves that index only when a key or a user changes. So each
+// later entry is tried against the database. If none would change it, it is complete. An entry
+// that etcd refused for a reason unknown here, such as a permission, counts as missing.
+import { type ByteString, type Revision, toByteString } from '@lockstep/model';
+import { KeyValue } from '../gen/kv.ts';
+import {
+  AlarmRequest,
+  AlarmRequest_AlarmAction,
+  CompactionRequest,
+  type Compare,
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  DeleteRangeRequest,
+  LeaseGrantRequest,
+  LeaseRevokeRequest,
+  PutRequest,
+  type RequestOp,
+  TxnRequest,
+} from '../gen/rpc.ts';
+import { contains, keyRange } from '../wire/key-range.ts';
+import { bytesOf, idOf, numberOf, readFields } from './fields.ts';
+import type { WalEntry } from './wal.ts';
+
+/** What the database holds. */
+export interface Applied {
+  readonly revision: Revision;
+  readonly compacted: Revision;
+  readonly leases: ReadonlySet<bigint>;
+  readonly members: ReadonlySet<bigint>;
+  readonly removedMembers: ReadonlySet<bigint>;
+  readonly isAuthEnabled: boolean;
+  /** The alarm NOSPACE is raised. */
+  readonly isFull: boolean;
+  /** Reads the whole database, so it is called only if an entry depends on a key. */
+  live(): Iterable<KeyValue>;
+}
+
+/** The fields of etcd's InternalRaftRequest. */
+const Field = {
+  Id: 1,
+  V2: 2,
+  Put: 4,
+  DeleteRange: 5,
+  Txn: 6,
+  Compaction: 7,
+  LeaseGrant: 8,
+  LeaseRevoke: 9,
+  Alarm: 10,
+  Header: 100,
+  AuthEnable: 1000,
+  AuthDisable: 1011,
+} as const;
+
+/** Reads, logins, lease checkpoints, and etcd's versions and client URLs. None is restored. */
+const WITHOUT_DATA: ReadonlySet<number> = new Set([
+  3, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302, 9900,
+]);
+
+const EntryType = { Request: 0, MemberChange: 1 } as const;
+const MemberChange = { Remove: 1, Update: 2 } as const;
+const LEASE_SECONDS_MAX = 9_000_000_000;
+const NO_KEY = KeyValue.decode(new Uint8Array(0));
+
+/** The index of an entry whose effect the database may lack. */
+export function findUnapplied(entries: readonly WalEntry[], applied: Applied): number | undefined {
+  const trial = new Trial(applied);
+  return entries.find((entry) => trial.changes(entry))?.index ?? trial.unappliedLease();
+}
+
+class Trial {
+  readonly #applied: Applied;
+  /** The last grant or revocation of each lease. Only that one must show in the database. */
+  readonly #leases = new Map<bigint, { readonly exists: boolean; readonly index: number }>();
+  #isFull: boolean;
+  #keys: Map<ByteString, KeyValue> | undefined;
+  #leasesWithKeys: Set<bigint> | undefined;
+
+  constructor(applied: Applied) {
+    this.#applied = applied;
+    this.#isFull = applied.isFull;
+  }
+
+  changes({ type, data, index }: WalEntry): boolean {
+    if (type === EntryType.MemberChange) return this.#changesMembers(data);
+    if (type !== EntryType.Request) return true;
+    const fields = readFields(data);
+    // A member announces itself with a request of the v2 API, whose keys are not in the database.
+    if (fields[Field.V2] !== undefined) return false;
+    return Object.keys(fields)
+      .map(Number)
+      .filter((field) => field !== Field.Id && field !== Field.Header && !WITHOUT_DATA.has(field))
+      .some((field) => this.#requestChanges(field, bytesOf(fields[field]), index));
+  }
+
+  unappliedLease(): number | undefined {
+    const { leases } = this.#applied;
+    return [...this.#leases].find(([id, { exists }]) => exists !== leases.has(id))?.[1].index;
+  }
+
+  #changesMembers(data: Uint8Array): boolean {
+    const [, , kind, member] = readFields(data);
+    const { members, removedMembers } = this.#applied;
+    if (numberOf(kind) === MemberChange.Update) return false;
+    if (numberOf(kind) === MemberChange.Remove) return members.has(idOf(member));
+    return !members.has(idOf(member)) && !removedMembers.has(idOf(member));
+  }
+
+  #requestChanges(field: number, request: Uint8Array, index: number): boolean {
+    switch (field) {
+      case Field.Put:
+        return this.#operationChanges({ requestPut: PutRequest.decode(request) });
+      case Field.DeleteRange:
+        return this.#operationChanges({ requestDeleteRange: DeleteRangeRequest.decode(request) });
+      case Field.Txn:
+        return this.#operationChanges({ requestTxn: TxnRequest.decode(request) });
+      case Field.Compaction: {
+        const { revision } = CompactionRequest.decode(request);
+        return this.#applied.compacted < revision && revision <= this.#applied.revision;
+      }
+      case Field.LeaseGrant: {
+        const { ID, TTL } = LeaseGrantRequest.decode(request);
+        if (!this.#isFull && TTL <= LEASE_SECONDS_MAX)
+          this.#leases.set(ID, { exists: true, index });
+        return false;
+      }
+      case Field.LeaseRevoke: {
+        const { ID } = LeaseRevokeRequest.decode(request);
+        this.#leases.set(ID, { exists: false, index });
+        this.#leasesWithKeys ??= new Set([...this.#live().values()].map(({ lease }) => lease));
+        return ID !== 0n && this.#leasesWithKeys.has(ID);
+      }
+      case Field.Alarm:
+        if (AlarmRequest.decode(request).action === AlarmRequest_AlarmAction.DEACTIVATE) {
+          this.#isFull = false;
+        }
+        return false;
+      case Field.AuthEnable:
+        return !this.#applied.isAuthEnabled;
+      case Field.AuthDisable:
+        return this.#applied.isAuthEnabled;
+      default:
+        return true;
+    }
+  }
+
+  #operationChanges({ requestPut: put, requestDeleteRange, requestTxn }: RequestOp): boolean {
+    if (put !== undefined) {
+      const mayExist = this.#applied.leases.has(put.lease) || this.#leases.get(put.lease)?.exists;
+      return !this.#isFull && (put.lease === 0n || mayExist === true);
+    }
+    if (requestDeleteRange !== undefined) return this.#range(requestDeleteRange).length > 0;
+    if (requestTxn === undefined) return false;
+    const { compare, success, failure } = requestTxn;
+    const taken = compare.every((one) => this.#holds(one)) ? success : failure;
+    return taken.some((operation) => this.#operationChanges(operation));
+  }
+
+  #holds(compare: Compare): boolean {
+    const found = this.#range(compare);
+    if (found.length > 0) return found.every((kv) => holdsFor(compare, kv));
+    return compare.target !== Compare_CompareTarget.VALUE && holdsFor(compare, NO_KEY);
+  }
+
+  #range({ key, rangeEnd }: Pick<Compare, 'key' | 'rangeEnd'>): KeyValue[] {
+    const range = keyRange(toByteString(key), toByteString(rangeEnd));
+    if (range.single) return [this.#live().get(range.from) ?? []].flat();
+    return [...this.#live()].filter(([name]) => contains(range, name)).map(([, kv]) => kv);
+  }
+
+  #live(): Map<ByteString, KeyValue> {
+    this.#keys ??= new Map(Array.from(this.#applied.live(), (kv) => [toByteString(kv.key), kv]));
+    return this.#keys;
+  }
+}
+
+function holdsFor(compare: Compare, kv: KeyValue): boolean {
+  const order = orderOf(compare, kv);
+  if (compare.result === Compare_CompareResult.EQUAL) return order === 0;
+  if (compare.result === Compare_CompareResult.GREATER) return order > 0;
+  if (compare.result === Compare_CompareResult.LESS) return order < 0;
+  return compare.result !== Compare_CompareResult.NOT_EQUAL || order !== 0;
+}
+
+function orderOf(compare: Compare, kv: KeyValue): number {
+  switch (compare.target) {
+    case Compare_CompareTarget.VERSION:
+      return kv.version - (compare.version ?? 0);
+    case Compare_CompareTarget.CREATE:
+      return kv.createRevision - (compare.createRevision ?? 0);
+    case Compare_CompareTarget.MOD:
+      return kv.modRevision - (compare.modRevision ?? 0);
+    case Compare_CompareTarget.VALUE:
+      return Buffer.compare(kv.value, compare.value ?? NO_KEY.value);
+    case Compare_CompareTarget.LEASE:
+      return Number(kv.lease - (compare.lease ?? 0n));
+    default:
+      return 0;
+  }
+}

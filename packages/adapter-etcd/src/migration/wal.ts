@@ -1,0 +1,120 @@
+// etcd's write-ahead log: files named SEQUENCE-INDEX.wal, where INDEX is the first entry written
+// to the file. A record has a length of 8 bytes, whose highest byte gives the padding, then a
+// message with the fields type 1, CRC 2 and data 3. The CRC covers the data of all records so far.
+// The unused end of a file is zeros.
+import { crc32c } from '@lockstep/model';
+import { bytesOf, type Fields, idOf, numberOf, readFields } from './fields.ts';
+
+export interface WalFiles {
+  /** Everything in the log's directory. */
+  readonly names: readonly string[];
+  read(name: string): Buffer;
+}
+
+export interface WalEntry {
+  readonly index: number;
+  readonly term: number;
+  /** 0 for a request, 1 for a change of members. */
+  readonly type: number;
+  readonly data: Uint8Array;
+}
+
+export interface Wal {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  /** The highest term that the member has seen. */
+  readonly term: number;
+  readonly last: { readonly index: number; readonly term: number };
+  /** The index of the newest Raft snapshot, which replaces the entries up to it. */
+  readonly snapshotIndex: number;
+  /** The entries after the given index, committed or not. */
+  readonly entries: readonly WalEntry[];
+}
+
+const RecordType = { Metadata: 1, Entry: 2, State: 3, Crc: 4, Snapshot: 5 } as const;
+const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/;
+const LENGTH_BYTES = 8;
+const ZEROS = Buffer.alloc(64 * 1024);
+
+export const isWalFile = (name: string): boolean => NAME.test(name);
+
+/** Reads the files that can hold entries after `applied`. Throws if one is damaged or missing. */
+export function readWal(files: WalFiles, applied: number): Wal {
+  const entries: WalEntry[] = [];
+  let [term, snapshotIndex] = [0, 0];
+  let last = { index: 0, term: 0 };
+  let metadata: Fields = [];
+  for (const [type, fields] of recordsOf(files, neededFiles(files.names, applied))) {
+    if (type === RecordType.Metadata) metadata = fields;
+    else if (type === RecordType.State) term = numberOf(fields[1]);
+    else if (type === RecordType.Snapshot) {
+      const snapshot = { index: numberOf(fields[1]), term: numberOf(fields[2]) };
+      snapshotIndex = Math.max(snapshotIndex, snapshot.index);
+      if (snapshot.index > last.index) last = snapshot;
+    } else if (type === RecordType.Entry) {
+      last = { index: numberOf(fields[3]), term: numberOf(fields[2]) };
+      const position = last.index - applied - 1;
+      // The caller refuses a log whose snapshot is ahead of the database, with a better reason.
+      if (snapshotIndex > applied) continue;
+      if (position > entries.length) throw new Error(`entry ${last.index - 1} is missing`);
+      // A new leader's entry replaces the one at its index, and all after it.
+      entries.length = Math.max(0, position);
+      if (position >= 0) {
+        entries.push({ ...last, type: numberOf(fields[1]), data: bytesOf(fields[4]) });
+      }
+    } else throw new Error(`it has a record of the unknown type ${type}`);
+  }
+  const [memberId, clusterId] = [idOf(metadata[1]), idOf(metadata[2])];
+  if (memberId === 0n) throw new Error('it names no member');
+  return { memberId, clusterId, term, last, snapshotIndex, entries };
+}
+
+function neededFiles(all: readonly string[], applied: number): string[] {
+  const names = all.filter(isWalFile).sort();
+  const partOf = (name: string, part: 1 | 2): number =>
+    Number.parseInt(NAME.exec(name)![part]!, 16);
+  // One file earlier than etcd would, if the database is up to date, to see the last entry's term.
+  const first = names.findLastIndex((name) => partOf(name, 2) <= applied);
+  const needed = names.slice(Math.max(0, first));
+  const gap = needed.find((name, i) => partOf(name, 1) !== partOf(needed[0]!, 1) + i);
+  if (gap !== undefined) throw new Error(`the file before ${gap} is missing`);
+  return needed;
+}
+
+function* recordsOf(files: WalFiles, names: readonly string[]): Generator<[number, Fields]> {
+  let crc: number | undefined;
+  for (const name of names) {
+    const file = files.read(name);
+    let at = 0;
+    const damaged = (): Error => new Error(`${name} is damaged or cut off at byte ${at}`);
+    while (at + LENGTH_BYTES <= file.length && file.readUIntLE(at, 6) !== 0) {
+      const start = at + LENGTH_BYTES;
+      const end = start + file.readUIntLE(at, 6);
+      const record = end <= file.length ? attempt(file.subarray(start, end)) : undefined;
+      if (record === undefined) throw damaged();
+      // Each file begins with the CRC of those before it.
+      crc = record.type === RecordType.Crc ? (crc ?? record.crc) : crc32c(record.data, crc);
+      if (crc !== record.crc) throw damaged();
+      if (record.type !== RecordType.Crc) yield [record.type, readFields(record.data)];
+      at = end + (file[start - 1]! & 0x7);
+    }
+    if (at === 0 || !isZeros(file.subarray(at))) throw damaged();
+  }
+}
+
+function attempt(bytes: Uint8Array): { type: number; crc: number; data: Uint8Array } | undefined {
+  try {
+    const [, type, crc, data] = readFields(bytes);
+    return { type: numberOf(type), crc: numberOf(crc), data: bytesOf(data) };
+  } catch {
+    return undefined;
+  }
+}
+
+function isZeros(bytes: Buffer): boolean {
+  for (let at = 0; at < bytes.length; at += ZEROS.length) {
+    const piece = bytes.subarray(at, at + ZEROS.length);
+    if (!piece.equals(ZEROS.subarray(0, piece.length))) return false;
+  }
+  return true;
+}

@@ -1,0 +1,236 @@
+// Three members of etcd, with TLS and authentication, are replaced by Lockstep and then by etcd
+// again. No client is restarted.
+import { execFileSync } from 'node:child_process';
+import { cpSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { TestAuthority } from '../../../support/certificates.ts';
+import { BIN, Member } from '../../../support/cluster.ts';
+import { JVM_FLAGS } from '../../../support/java.ts';
+import { issue, Scratch } from '../../../support/pki.ts';
+import { freePort, freePorts } from '../../../support/ports.ts';
+import { clientEnvironment, spawnTied } from '../../../support/processes.ts';
+import { isLong } from '../../../support/rounds.ts';
+import { TOOLS } from '../../../support/tools.ts';
+import { until } from '../../../support/until.ts';
+import { ETCD, ETCD_NEWEST, ETCDCTL } from '../../etcd-targets.ts';
+import { isRoot, Node, PATRONI } from '../../patroni-node.ts';
+import { KubeApi } from '../kube-api.ts';
+import { GatewayWatcher } from './gateway-watcher.ts';
+import { fingerprintIn, Machines, run } from './members.ts';
+
+const PASSWORD = 'hush';
+const PATIENCE_MS = 180_000;
+const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
+
+/** A program that prints lines of the form `KIND TEXT`. */
+function startProgram(program: string, args: readonly string[]) {
+  const child = spawnTied(program, args, { stdio: 'pipe', env: clientEnvironment() });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const lines: string[] = [];
+  for (const input of [child.stdout!, child.stderr!]) {
+    createInterface({ input }).on('line', (line) => lines.push(line));
+  }
+  return {
+    said: (kind: string): string[] =>
+      lines
+        .filter((line) => line.startsWith(`${kind} `))
+        .map((line) => line.slice(kind.length + 1)),
+    lastWords: (): string => lines.slice(-15).join('\n'),
+    tell: (): void => void child.stdin!.write('\n'),
+  };
+}
+
+async function certificates() {
+  const scratch = new Scratch();
+  onTestFinished(() => scratch.remove());
+  const issuer = await issue('ca', { isCa: true });
+  const make = async (name: string) => {
+    const issued = await issue(name, { issuer, hosts: ['localhost', '127.0.0.1'] });
+    return { issued, cert: scratch.file(issued.cert), key: scratch.file(issued.key) };
+  };
+  // etcd's gateway refuses a client certificate that has a common name.
+  const [server, root, nameless] = [await make('server'), await make('root'), await make('')];
+  const ca = scratch.file(issuer.pem);
+  return { directory: scratch.directory, ca, caPem: issuer.pem, server, root, nameless };
+}
+
+describe.runIf(isLong).each([
+  ['3.4', ETCD!, ETCDCTL!],
+  ['newest', ETCD_NEWEST!, ETCD_NEWEST?.replace(/etcd(-v[^/]*)$/, 'etcdutl$1') ?? ''],
+])('running clients of etcd %s', (_, program, etcdutl) => {
+  it('go on through the move, and through the rollback', async () => {
+    const { directory, ca, caPem, server, root, nameless } = await certificates();
+    const tls = ['', 'peer-'].flatMap((side) => [
+      ...[`--${side}cert-file=${server.cert}`, `--${side}key-file=${server.key}`],
+      ...[`--${side}trusted-ca-file=${ca}`, `--${side}client-cert-auth`],
+    ]);
+    const machines = await Machines.start(program, 3, [...tls, '--bcrypt-cost=4']);
+    onTestFinished(() => machines.remove());
+    const hosts = machines.all.map(({ port }) => `127.0.0.1:${port}`);
+    const urls = hosts.map((host) => `https://${host}`).join();
+    const etcdctl = async (endpoints: string, ...args: string[]): Promise<string> => {
+      const files = [`--cacert=${ca}`, `--cert=${root.cert}`, `--key=${root.key}`];
+      const patience = ['--dial-timeout=30s', '--command-timeout=60s'];
+      const ran = await run(ETCDCTL!, [`--endpoints=${endpoints}`, ...files, ...patience, ...args]);
+      expect(ran).toMatchObject({ ok: true });
+      return ran.output;
+    };
+    await etcdctl(urls, 'user', 'add', `root:${PASSWORD}`);
+    await etcdctl(urls, 'auth', 'enable');
+
+    const go = startProgram(join(TOOLS, 'etcd-move'), [
+      urls,
+      ca,
+      nameless.cert,
+      nameless.key,
+      PASSWORD,
+    ]);
+    const source = fileURLToPath(new URL('./JetcdMove.java', import.meta.url));
+    const classes = ['-cp', join(TOOLS, 'jetcd', '*')];
+    const java = startProgram('java', [
+      ...JVM_FLAGS,
+      ...classes,
+      source,
+      urls,
+      ca,
+      root.cert,
+      root.key,
+    ]);
+    const { cert, key } = nameless.issued;
+    const target = { host: '127.0.0.1', port: machines.all[1]!.port, ca: caPem, cert, key };
+    const gateway = new GatewayWatcher(target, PASSWORD);
+    onTestFinished(() => gateway.close());
+
+    cpSync(PATRONI, join(directory, 'patroni'), { recursive: true });
+    const files = { cacert: ca, cert: nameless.cert, key: nameless.key };
+    const etcd3 = { hosts, protocol: 'https', username: 'root', password: PASSWORD, ...files };
+    // Patroni demotes its primary after an outage of `retry_timeout`, also if etcd restarts.
+    const timing = { ttl: 130, loop_wait: 1, retry_timeout: 60 };
+    const patroni = new Node('first', directory, { etcd3 }, await freePorts(2), timing);
+    if (isRoot) execFileSync('chown', ['-R', 'postgres:postgres', directory]);
+    patroni.start();
+    onTestFinished(() => patroni.kill());
+
+    const authority = new TestAuthority();
+    onTestFinished(() => authority.remove());
+    const kube = await KubeApi.start(
+      authority,
+      [],
+      [
+        ...[`--etcd-servers=${urls}`, `--etcd-cafile=${ca}`],
+        ...[`--etcd-certfile=${root.cert}`, `--etcd-keyfile=${root.key}`],
+      ],
+    );
+    onTestFinished(() => kube.stop());
+    const [created, watched]: [string[], string[]] = [[], []];
+    await until(
+      async () => (await kube.ask('GET', '/api/v1/namespaces/default')).status === 200,
+      PATIENCE_MS,
+    );
+    kube.watch(
+      `${CONFIG_MAPS}?watch=true`,
+      ({ type, object }) => watched.push(`${type} ${object.metadata?.name}`),
+      () => watched.push('the watch has ended'),
+    );
+    await patroni.is('primary');
+    const leaseOfPatroni = async () =>
+      /"Lease" : \d+/.exec(await etcdctl(urls, 'get', '/service/shop/leader', '-w', 'fields'))![0];
+    const lease = await leaseOfPatroni();
+
+    /** Every client makes progress, has missed nothing, and holds what it held. */
+    const check = async (stage: string): Promise<void> => {
+      const [writes, turns] = [go.said('acknowledged').length, go.said('turn').length];
+      const hasGoneOn = () =>
+        go.said('acknowledged').length > writes + 20 && go.said('turn').length > turns + 3;
+      await until(hasGoneOn, PATIENCE_MS, () => `${stage}: ${go.lastWords()}`);
+      const acknowledged = go.said('acknowledged');
+      const stored = (await etcdctl(urls, 'get', '/written/', '--prefix', '--keys-only')).match(
+        /\S+/g,
+      )!;
+      expect(acknowledged.filter((one) => !stored.includes(one))).toEqual([]);
+      const watchers = {
+        go: () => go.said('event'),
+        java: () => java.said('event'),
+        gateway: () => gateway.keys,
+      };
+      for (const [name, events] of Object.entries(watchers)) {
+        const describe = () => `${stage}, ${name}: ${go.lastWords()}\n${java.lastWords()}`;
+        await until(() => events().includes(stored.at(-1)!), PATIENCE_MS, describe);
+        expect(
+          events()
+            .filter((one) => one <= stored.at(-1)!)
+            .sort(),
+          name,
+        ).toEqual(stored);
+      }
+      expect([...go.said('wrong'), ...go.said('rival'), ...gateway.cancellations]).toEqual([]);
+      expect(go.said('leader')).toEqual(['first']);
+      expect(await etcdctl(urls, 'get', '/java', '--prefix')).toContain(java.said('holds')[0]);
+
+      const body = { metadata: { name: stage } };
+      // A request that has timed out may have been applied.
+      await until(
+        async () => [201, 409].includes((await kube.ask('POST', CONFIG_MAPS, body)).status),
+        PATIENCE_MS,
+      );
+      created.push(`ADDED ${stage}`);
+      await expect.poll(() => watched, { timeout: 60_000 }).toEqual(created);
+      const loops = (): number =>
+        patroni.output.split('\n').filter((line) => /the leader with the lock/.test(line)).length;
+      patroni.output = patroni.output
+        .split('\n')
+        .filter((line) => /demot/i.test(line))
+        .join('\n');
+      await until(
+        () => loops() > 1,
+        PATIENCE_MS,
+        () => patroni.output,
+      );
+      expect(patroni.output).not.toMatch(/demot/i);
+      expect(await leaseOfPatroni()).toBe(lease);
+    };
+    await check('before');
+
+    await machines.stopEtcd();
+    const restored = await machines.restore();
+    expect(restored.filter(({ ok }) => !ok)).toEqual([]);
+    expect(new Set(restored.map(fingerprintIn)).size).toBe(1);
+    await machines.startLockstep();
+    await check('moved');
+
+    // On other ports, no client can write after the snapshot.
+    await Promise.all(machines.all.map(({ lockstep }) => lockstep.stop('SIGTERM')));
+    const hidden: Member[] = [];
+    for (const { lockstep } of machines.all) {
+      const ports = { ...lockstep.ports, etcd: await freePort() };
+      const args = [...lockstep.args.slice(1), `--listen-etcd=https://127.0.0.1:${ports.etcd}`];
+      const member = Object.assign(new Member(lockstep.name, ports, args), { main: BIN });
+      onTestFinished(() => member.stop());
+      member.start();
+      hidden.push(member);
+    }
+    await until(() => hidden[0]!.healthy(), PATIENCE_MS);
+    const saved = join(machines.all[0]!.etcd.directory, 'back.db');
+    await etcdctl(`https://127.0.0.1:${hidden[0]!.ports.etcd}`, 'snapshot', 'save', saved);
+    await Promise.all(hidden.map((member) => member.stop('SIGTERM')));
+    for (const { dataDirectory, flags } of machines.all) {
+      renameSync(dataDirectory, `${dataDirectory}-old`);
+      const forming = flags.flatMap((flag, i) =>
+        /^--(name|data-dir|initial-)/.test(flag) ? [flag, flags[i + 1]!] : [],
+      );
+      expect(await run(etcdutl, ['snapshot', 'restore', saved, ...forming])).toMatchObject({
+        ok: true,
+      });
+    }
+    await machines.startEtcd();
+    await check('back');
+
+    go.tell();
+    await expect
+      .poll(() => [...go.said('rival').sort(), ...go.said('leader')], { timeout: 60_000 })
+      .toEqual(['election', 'mutex', 'first', 'second']);
+  }, 1_200_000);
+});

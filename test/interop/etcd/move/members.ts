@@ -1,0 +1,121 @@
+// Members of etcd, and the Lockstep members that take their places with the same flags.
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { BIN, Member } from '../../../support/cluster.ts';
+import { accepts, Server } from '../../../support/launcher.ts';
+import { etcd } from '../../../support/originals.ts';
+import { freePorts } from '../../../support/ports.ts';
+import { memberEnvironment } from '../../../support/processes.ts';
+import { until } from '../../../support/until.ts';
+
+export interface Ran {
+  readonly ok: boolean;
+  /** stdout, then stderr. */
+  readonly output: string;
+}
+
+export function run(program: string, args: readonly string[]): Promise<Ran> {
+  const options = { env: { ...memberEnvironment(), ETCDCTL_API: '3' }, timeout: 600_000 };
+  return new Promise((resolve) => {
+    execFile(program, args, options, (error, stdout, stderr) =>
+      resolve({ ok: error === null, output: stdout + stderr }),
+    );
+  });
+}
+
+export const snapshot = (...args: string[]): Promise<Ran> =>
+  run(process.execPath, [BIN, 'snapshot', ...args]);
+
+/** One machine, which first runs etcd and then Lockstep. */
+export interface Machine {
+  readonly name: string;
+  readonly port: number;
+  readonly dataDirectory: string;
+  readonly etcd: Server;
+  readonly lockstep: Member;
+  /** etcd's flags. */
+  readonly flags: readonly string[];
+  isEtcdHealthy(): Promise<boolean>;
+}
+
+export class Machines {
+  readonly all: readonly Machine[];
+
+  private constructor(all: readonly Machine[]) {
+    this.all = all;
+  }
+
+  /** With certificates in `flags`, clients and peers use TLS. */
+  static async start(program: string, count: number, flags: string[] = []): Promise<Machines> {
+    const scheme = flags.some((flag) => flag.startsWith('--cert-file')) ? 'https' : 'http';
+    const ports = await freePorts(4 * count);
+    const peers = ports.slice(0, count).map((port) => `${scheme}://127.0.0.1:${port}`);
+    const machines = new Machines(
+      peers.map((peer, node): Machine => {
+        const [port = 0, admin = 0, metrics = 0] = ports.slice(count + 3 * node);
+        const health = `http://127.0.0.1:${metrics}`;
+        const own = [...flags, '--listen-metrics-urls', health];
+        const client = `${scheme}://127.0.0.1:${port}`;
+        const launch = etcd({ program, client, peer, peers, node, flags: own });
+        const server = new Server(launch);
+        const given = launch(server.directory).command.slice(1);
+        const name = `n${node + 1}`;
+        const others = ['--listen-redis=none', '--listen-zookeeper=none'];
+        const args = [...given, ...others, `--listen-admin=http://127.0.0.1:${admin}`];
+        const lockstep = new Member(
+          name,
+          { peer: 0, etcd: port, zookeeper: 0, redis: 0, admin },
+          args,
+        );
+        lockstep.main = BIN;
+        const isEtcdHealthy = () =>
+          fetch(`${health}/health`).then(
+            ({ ok }) => ok,
+            () => false,
+          );
+        const dataDirectory = join(server.directory, 'data');
+        return { name, port, dataDirectory, etcd: server, lockstep, flags: given, isEtcdHealthy };
+      }),
+    );
+    await machines.startEtcd().catch(async (error: unknown) => {
+      await machines.remove();
+      throw error;
+    });
+    return machines;
+  }
+
+  async startEtcd(): Promise<void> {
+    for (const machine of this.all) machine.etcd.start();
+    for (const { isEtcdHealthy, port } of this.all) {
+      await until(async () => (await isEtcdHealthy()) && accepts(port), 120_000);
+    }
+  }
+
+  async stopEtcd(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    await Promise.all(this.all.map((machine) => machine.etcd.halt(signal)));
+  }
+
+  /** Each from its own directory, with no flag. */
+  restore(): Promise<Ran[]> {
+    return Promise.all(this.all.map(({ dataDirectory }) => snapshot('restore', dataDirectory)));
+  }
+
+  async startLockstep(machines = this.all): Promise<void> {
+    for (const { lockstep } of machines) lockstep.start();
+    for (const { lockstep } of machines) {
+      await until(
+        () => lockstep.healthy(),
+        120_000,
+        () => lockstep.output,
+      );
+    }
+  }
+
+  async remove(): Promise<void> {
+    await Promise.all(this.all.map(({ lockstep }) => lockstep.stop()));
+    await Promise.all(this.all.map((machine) => machine.etcd.stop()));
+  }
+}
+
+export const fingerprintIn = ({ output }: Ran): string | undefined =>
+  /fingerprint ([0-9a-f]{12})/.exec(output)?.[1];
