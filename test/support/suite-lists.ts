@@ -49,6 +49,7 @@ export const LONG_ONLY: readonly string[] = inTest(
   'chaos/bridge',
   'chaos/history/gaps',
   'chaos/large-requests',
+  'chaos/node/node',
   'interop/backup-damage',
   'interop/consul/balancer',
   'interop/consul/bridge',

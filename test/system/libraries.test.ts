@@ -1,11 +1,14 @@
+import { once } from 'node:events';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { EtcdFixture } from '../../packages/adapter-etcd/test/etcd-fixture.ts';
 import { freePorts } from '../support/ports.ts';
+import { spawnTied } from '../support/processes.ts';
 import { isLong } from '../support/rounds.ts';
 import { installLibraries, ROOT, run } from '../support/tarballs.ts';
+import { until } from '../support/until.ts';
 import { KeyValueCluster } from './libraries/key-value-cluster.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-libraries-'));
@@ -134,20 +137,62 @@ describe.runIf(isLong)('the engine packages, installed together', () => {
   });
 });
 
-describe.runIf(isLong)('the Redis adapter and the packages below it', () => {
-  const project = join(directory, 'own-engine');
-  const { ioredis } = JSON.parse(read('test/package.json')).devDependencies;
-  beforeAll(() => installLibraries(project, ['adapter-redis'], [`ioredis@${ioredis}`]));
+describe.runIf(isLong)('@lockstep/node and the packages below it', () => {
+  const project = join(directory, 'node');
+  beforeAll(() => installLibraries(project, ['node']));
+
+  it("run the program in storage's README, which finds its entry at the next start", async () => {
+    expect(await compileAndRun(project, printed('storage', 'ts'))).toBe('clean: 0 entries\n');
+    expect(await run(project, process.execPath, 'main.js')).toBe('clean: 1 entries\n');
+  });
+
+  it("run the program in transport's README", async () => {
+    const [first, second] = await freePorts(2);
+    const source = printed('transport', 'ts')
+      .replace('7001', `${first}`)
+      .replace('7002', `${second}`);
+    expect(await compileAndRun(project, source)).toBe('member 2 got hello from member 1\n');
+  });
+
+  it("run the README's program as three processes, and one of them again", async () => {
+    const ports = await freePorts(3);
+    const source = printed('node', 'ts').replace(/:700(\d)/g, (_, id) => `:${ports[id - 1]}`);
+    writeFileSync(join(project, 'main.mts'), source);
+    await compile(project, 'main.mts');
+    const start = async (id: number) => {
+      const child = spawnTied(process.execPath, ['main.mjs', `${id}`], { cwd: project });
+      onTestFinished(() => void child.kill('SIGKILL'));
+      let output = '';
+      for (const stream of [child.stdout!, child.stderr!]) {
+        stream.on('data', (text) => {
+          output += text;
+        });
+      }
+      await until(
+        () => output.includes('the total is'),
+        60_000,
+        () => output,
+      );
+      return { child, sum: /adding 10 gave (\d+)/.exec(output)?.[1] };
+    };
+    const members = await Promise.all([1, 2, 3].map(start));
+    expect(members.map(({ sum }) => sum).sort()).toEqual(['10', '20', '30']);
+    members[0]!.child.kill('SIGTERM');
+    expect(await once(members[0]!.child, 'exit')).toEqual([0, null]);
+    expect((await start(1)).sum).toBe('40');
+  });
 
   describe('the key-value example', () => {
     const copy = join(project, 'key-value');
     beforeAll(async () => {
-      cpSync(join(ROOT, 'packages/raft/examples/key-value'), copy, { recursive: true });
+      cpSync(join(project, 'node_modules/@lockstep/node/examples/key-value'), copy, {
+        recursive: true,
+      });
       await compile(copy, 'main.ts');
     });
 
     async function startCluster(): Promise<KeyValueCluster> {
-      const cluster = new KeyValueCluster(join(copy, 'main.js'), await freePorts(4));
+      const cluster = new KeyValueCluster(join(copy, 'main.js'), await freePorts(8));
       await cluster.start(1, 2, 3);
       return cluster;
     }
@@ -185,14 +230,14 @@ describe.runIf(isLong)('the Redis adapter and the packages below it', () => {
       const cluster = await startCluster();
       const file = (id: number, name: string) => join(cluster.directory, `member-${id}`, name);
       await cluster.write(() => cluster.kill(3));
-      for (let round = 0; round < 3; round++) await cluster.write();
+      for (let round = 0; round < 8; round++) await cluster.write();
       writeFileSync(file(3, 'snapshot'), readFileSync(file(1, 'snapshot')));
       await cluster.start(3);
       await cluster.expectAllWrites(3);
 
       expect(await cluster.ask(1, 'PUT', '/members/2', cluster.address(4))).toMatch(/^409 id 2/);
       expect(await cluster.ask(1, 'PUT', '/members/0', cluster.address(4))).toMatch(/^400/);
-      expect(await cluster.ask(1, 'POST', '/raft', 'no packet')).toMatch(/^400/);
+      expect(await cluster.ask(1, 'POST', '/raft', 'no route')).toMatch(/^400/);
       expect(await cluster.ask(1, 'PUT', '/keys/a', 'x'.repeat(2 ** 20 + 1))).toMatch(/^413/);
       expect(await cluster.ask(1, 'PUT', '/keys/a', 'grün')).toBe('204');
       expect(await cluster.ask(2, 'GET', '/keys/a')).toBe('200 grün');
@@ -206,6 +251,12 @@ describe.runIf(isLong)('the Redis adapter and the packages below it', () => {
       for (const id of [1, 2, 3]) await expect(cluster.start(id)).rejects.toThrow('is damaged');
     });
   });
+});
+
+describe.runIf(isLong)('the Redis adapter and the packages below it', () => {
+  const project = join(directory, 'own-engine');
+  const { ioredis } = JSON.parse(read('test/package.json')).devDependencies;
+  beforeAll(() => installLibraries(project, ['adapter-redis'], [`ioredis@${ioredis}`]));
 
   describe("an engine in the user's folder", () => {
     beforeAll(async () => {

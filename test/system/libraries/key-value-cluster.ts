@@ -9,7 +9,8 @@ import { userEnvironment } from '../../support/tarballs.ts';
 import { until } from '../../support/until.ts';
 
 const WAIT_MS = 90_000;
-const SNAPSHOT_ENTRIES = 20;
+const SNAPSHOT_BYTES = 500;
+const WRITES = 25;
 
 export class KeyValueCluster {
   readonly directory: string;
@@ -28,6 +29,11 @@ export class KeyValueCluster {
     onTestFinished(() => this.kill(...this.#running.keys()));
   }
 
+  #httpPort(id: number): number {
+    return this.#ports[id + 3]!;
+  }
+
+  /** The peer address. */
   address(id: number): string {
     return `127.0.0.1:${this.#ports[id - 1]}`;
   }
@@ -39,7 +45,8 @@ export class KeyValueCluster {
 
   #start(id: number): Promise<void> {
     const initial = [1, 2, 3].map((one) => this.address(one));
-    const flags = [`--id=${id}`, `--cluster=${initial}`, `--snapshot-entries=${SNAPSHOT_ENTRIES}`];
+    const flags = [`--id=${id}`, `--cluster=${initial}`, `--snapshot-bytes=${SNAPSHOT_BYTES}`];
+    flags.push(`--port=${this.#httpPort(id)}`);
     if (id > 3) flags.push(`--listen=${this.address(id)}`);
     const child = spawnTied(process.execPath, [this.#main, ...flags], {
       cwd: this.directory,
@@ -73,7 +80,10 @@ export class KeyValueCluster {
   /** Returns the status and the body, such as `200 green`. */
   async request(id: number, method: string, path: string, body?: string): Promise<string> {
     try {
-      const response = await fetch(`http://${this.address(id)}${path}`, { method, body });
+      const response = await fetch(`http://127.0.0.1:${this.#httpPort(id)}${path}`, {
+        method,
+        body,
+      });
       return `${response.status} ${await response.text()}`.trim();
     } catch {
       return 'unreachable';
@@ -93,7 +103,7 @@ export class KeyValueCluster {
 
   /** Writes enough for a snapshot, at all members at once. `fault` strikes among those writes. */
   async write(fault?: () => Promise<void>): Promise<void> {
-    const target = this.#acknowledged.length + SNAPSHOT_ENTRIES + 5;
+    const target = this.#acknowledged.length + WRITES;
     let struck: Promise<void> | undefined;
     const writeAt = async (id: number) => {
       const key = this.#writes++;

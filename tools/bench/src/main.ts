@@ -32,6 +32,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     summary: "The Java client's lock beside jetcd's",
     preset: ['--language', 'java', '--warm-up', '15'],
   },
+  node: { script: './node/main.ts', summary: '@lockstep/node beside hashicorp/raft' },
   count: { script: './count/main.ts', summary: 'Instructions for each lock cycle' },
   neighbours: { script: './neighbours/main.ts', summary: 'A quiet client beside a careless one' },
   scheduler: {

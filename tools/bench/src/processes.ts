@@ -19,7 +19,7 @@ export interface Servers {
 }
 
 /** The CPU time of a process or thread, by its folder in /proc. NaN on systems other than Linux. */
-function cpuMsOf(folder: string): number {
+export function cpuMsOf(folder: string): number {
   try {
     // Skip the name, which may contain anything. User and system time are in 1/100 s.
     const fields =

@@ -16,6 +16,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   'state-machine': ['model'],
   storage: ['model', 'raft'],
   transport: ['model', 'raft', 'listener'],
+  node: ['model', 'raft', 'listener', 'storage', 'transport'],
   replica: ['model', 'raft', 'state-machine', 'storage', 'transport'],
   tenants: ['model', 'state-machine', 'replica'],
   backup: ['model', 'state-machine', 'replica'],
