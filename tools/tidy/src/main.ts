@@ -3,6 +3,7 @@ import { checkLinks } from './links.ts';
 import { checkPublicNames } from './public-names.ts';
 import { checkSources } from './sources.ts';
 import { checkStructure, readImports } from './structure.ts';
+import { checkTarballLinks } from './tarball-links.ts';
 
 const root = process.cwd();
 const findings = [
@@ -11,6 +12,7 @@ const findings = [
   ...checkSources(root),
   ...checkPublicNames(root),
   ...checkLinks(root),
+  ...checkTarballLinks(root),
 ];
 for (const { where, why } of findings) console.error(`${where}: ${why}`);
 if (findings.length > 0) {
