@@ -110,8 +110,8 @@ describe('a node', { timeout: 120_000 }, () => {
   });
 
   it('refuses changes of members that are wrong, or would cost the majority', async () => {
-    const cluster = await Cluster.start(1, { timeoutMs: 3000 });
-    const node = cluster.nodes[1];
+    const cluster = await Cluster.start(1);
+    let node = cluster.nodes[1];
     const refusal = async (call: Promise<void>) => (await errorOf(call)).message;
     expect(await refusal(node.removeMember(1))).toContain('is the last voter');
     expect(await refusal(node.promoteMember(7))).toBe('7 is not a member');
@@ -119,7 +119,12 @@ describe('a node', { timeout: 120_000 }, () => {
     expect(await refusal(node.addMember(2, cluster.address(1)))).toContain('address of member 1');
     await Promise.all([1, 2].map(() => node.addMember(2, cluster.address(2))));
     expect(await refusal(node.transferLeadership(2))).toContain('the voters are 1');
+    await node.close();
+    node = await cluster.open(1, { timeoutMs: 500 });
     expect((await errorOf(node.promoteMember(2))).code).toBe('TIMEOUT');
+    await node.close();
+    node = await cluster.open(1);
+    await node.read();
     expect(node.status().members.map(({ isVoter }) => isVoter)).toEqual([true, false]);
     await node.removeMember(2);
     expect(await refusal(node.addMember(2, cluster.address(2)))).toContain('has been used');
