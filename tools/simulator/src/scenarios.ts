@@ -452,6 +452,16 @@ const TABLE = {
       'connection ends after a lost command',
     ],
   },
+  'strict-pipeline': {
+    weight: 2,
+    ...callers(() => ({
+      ...DEFAULT_TIMEOUTS,
+      isStrict: true,
+      programs: ['killedPrefix'],
+      kinds: ['freeze the others'],
+    })),
+    reaches: ['pipelines killed'],
+  },
   'repeated-pipeline': {
     weight: 1,
     ...callers((stream) => ({

@@ -1,4 +1,5 @@
 // Moments that random faults seldom hit, staged step by step on a simulated cluster.
+import { encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { Caller, SESSION_MS } from '../src/callers/caller.ts';
 import { RECIPES } from '../src/callers/recipes.ts';
@@ -139,6 +140,22 @@ describe('a Redis pipeline', () => {
     wait(8000);
     expect(connection.isOpen).toBe(false);
     expect(read('GET stock')).toBe(stock);
+  });
+
+  it('keeps its beginning under the strict rule if it is killed just as an outage ends', () => {
+    const { wait, ask, leader, follower, replies, send, read, outage } = connected();
+    leader.replica!.submit(encodeSetOption('late-requests', 'strict'));
+    send('CLIENT ID');
+    wait(500);
+    outage(3500);
+    wait(2900);
+    send('SET stock 10 NX');
+    wait(550);
+    send('DECR stock');
+    wait(20);
+    ask(follower, `CLIENT KILL ID ${replies[0]}`);
+    wait(5000);
+    expect(read('GET stock')).toBe('9');
   });
 
   it('waits as long as its newest command may', () => {

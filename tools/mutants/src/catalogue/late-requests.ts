@@ -632,7 +632,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'followed-command-withdrawn',
     title: 'the strict rule withdraws a command, and the ones after it are applied',
-    scenario: 'open-pipeline',
+    scenario: 'strict-pipeline',
     killedBy: ['PipelinePrefix'],
     edits: [
       { file: `${REPLICA}/requests/forwarder.ts`, find: ' || wouldLeaveHole(caller)', replace: '' },

@@ -228,6 +228,15 @@ export const REQUESTS: readonly Revert[] = [
     failure: /^WaitEnds:/,
   },
   {
+    name: 'killed-as-outage-ends',
+    ...asMutant('followed-command-withdrawn'),
+    test: {
+      file: 'tools/simulator/test/directed-callers.test.ts',
+      name: 'killed just as an outage ends',
+    },
+    failure: /expected '-1' to be '9'/,
+  },
+  {
     name: 'waits-held-in-an-outage',
     ...asMutant('held-wait-outlasts-limit'),
     test: {

@@ -18,6 +18,8 @@ const FAULTS_MS: readonly (readonly [number, number])[] = [
   [7000, 10_000],
   [10_000, 18_000],
 ];
+/** Below the request timeout, after which a member takes a further request for a retry. */
+const SILENT_MS_MAX = 5000;
 const LARGE = 'x'.repeat(1_100_000);
 
 type Words = readonly string[];
@@ -83,7 +85,7 @@ function* send(caller: Caller, connection: RedisConnection, steps: Steps, spanMs
   const reply = (value: RespValue | undefined): void => {
     hasFailed ||= value instanceof RespError;
   };
-  const gapMs = stream.pick([0, Math.min(5000, (2 * spanMs) / steps.length)]);
+  const gapMs = stream.pick([0, Math.min(SILENT_MS_MAX, (2 * spanMs) / steps.length)]);
   for (const { key, commands } of steps) {
     if (hasFailed || !connection.isOpen) return;
     stage.world.trace(() => `${name} sends ${commands.map(([command]) => command)} for ${key}`);
@@ -137,6 +139,44 @@ export function* sendThroughFault(caller: Caller): Task {
     while (connection.isOpen && connection.outstanding > 0) yield* stage.sleep(100);
     yield* stage.sleep(Math.max(1000, faults.remainingMs));
     connection.close();
+    yield* check(caller, steps);
+  }
+}
+
+/** The last command is sent just before an outage ends. An operator then kills the connection. */
+export function* sendUntilKilled(caller: Caller): Task {
+  const { stage, stream, name } = caller;
+  const { world, faults } = stage;
+  caller.limitMs = PATIENCE_MS;
+  yield* stage.sleep(FIRST_FAULT_MS);
+  for (let round = 0; world.nowMs < stage.settings.faultsMs; round++) {
+    const steps = [0, 1].map((at) => {
+      const key = `${name}:${round}:${at}`;
+      return {
+        key,
+        commands: [
+          stream.pick([
+            ['SETNX', key, 'me'],
+            ['INCR', key],
+          ]),
+        ],
+      };
+    });
+    const connection = yield* caller.connect();
+    const operator = yield* caller.connect(connection.adapters);
+    const id = yield* first((done) => connection.ask(['CLIENT', 'ID'], done));
+    while (faults.remainingMs === 0 && world.nowMs < stage.settings.faultsMs) {
+      yield* stage.sleep(100);
+      faults.aim(connection.adapters.node, 3000);
+    }
+    yield* stage.sleep(Math.max(0, faults.healedMs - world.nowMs - stream.between(300, 900)));
+    yield* send(caller, connection, steps.slice(0, 1), 0);
+    yield* stage.sleep(Math.max(0, faults.healedMs - world.nowMs - stream.below(200)));
+    yield* send(caller, connection, steps.slice(1), 0);
+    yield* stage.sleep(10);
+    operator.ask(['CLIENT', 'KILL', 'ID', `${id}`], () => operator.close());
+    yield* stage.sleep(Math.max(1000, faults.remainingMs));
+    if (!connection.isOpen) stage.oracle.count('pipelines killed');
     yield* check(caller, steps);
   }
 }

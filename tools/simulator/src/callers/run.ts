@@ -15,7 +15,7 @@ import { Jobs } from './jobs.ts';
 import { giveUpInLongAbsence } from './long-absence.ts';
 import { runPatientCallers } from './patient.ts';
 import { closeAndOvertake, finishAndExit, loadAndClose, replaceList } from './pipelines.ts';
-import { sendThroughFault } from './prefix.ts';
+import { sendThroughFault, sendUntilKilled } from './prefix.ts';
 import { RECIPES } from './recipes.ts';
 import { createInSequence, writeAfterExpiry } from './rising-numbers.ts';
 import { giveUpInShortFreeze } from './short-freeze.ts';
@@ -71,6 +71,7 @@ const PROGRAMS: Record<string, Program> = {
   prefix: (stage) => {
     for (const at of [1, 2, 3]) alone(sendThroughFault)(stage, `pipeline-${at}`);
   },
+  killedPrefix: alone(sendUntilKilled),
   patient: (stage) => runPatientCallers(stage, stage.faults.areOnlyPauses),
 };
 for (const name of Object.keys(RECIPES) as (keyof typeof RECIPES)[]) {
