@@ -80,6 +80,12 @@ describe.runIf(testsWith('keytool'))('Java key stores', () => {
     expect(open('one.jks', 'trust.jks', lines).own).toHaveLength(1);
   });
 
+  it('names the spaces in a password file, which are part of the password', () => {
+    writeFileSync(at('password'), `${STORE_PASSWORD} \n\n`);
+    const lines = [`ssl.keyStore.passwordPath=${at('password')}`];
+    expect(() => open('one.jks', 'trust.jks', lines)).toThrow('ends with a space');
+  });
+
   it('a flag replaces a store with PEM files', () => {
     issue('flag', EC);
     const flags = { 'cert-file': at('flag.crt'), 'key-file': at('flag.key') };

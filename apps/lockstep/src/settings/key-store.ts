@@ -61,7 +61,11 @@ export class JavaKeyStore implements TlsContainer {
         throw new Error(`needs a password; set ${name}.password or ${name}.passwordPath`);
       }
       const source = passwordPath ?? `${name}.password`;
-      throw new Error(`does not open with the password in ${source}, or is damaged`);
+      const doubt =
+        password === password.trim()
+          ? 'or is damaged'
+          : 'which begins or ends with a space or an empty line';
+      throw new Error(`does not open with the password in ${source}, ${doubt}`);
     }
   }
 }

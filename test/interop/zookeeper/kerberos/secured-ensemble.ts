@@ -46,6 +46,8 @@ export async function startSecuredEnsemble(kdc: Kdc): Promise<SecuredEnsemble> {
       ...ports.map(({ peer, election }, j) => `server.${IDS[j]}=127.0.0.1:${peer}:${election}`),
       ...[`secureClientPort=${secure}`, 'secureClientPortAddress=127.0.0.1'],
       'serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory',
+      // By default ZooKeeper 3.9 accepts only TLS 1.3, and Kafka offers only TLS 1.2.
+      'ssl.enabledProtocols=TLSv1.2,TLSv1.3',
       ...['ssl', 'ssl.quorum'].flatMap((one) =>
         storeLines(one, at(`server${id}.jks`), at('trust.jks')),
       ),
