@@ -191,16 +191,21 @@ func (c *connection) connect(o *opening, to endpoint, failures int) {
 			}
 			s.conn.Close()
 		})
-		err = s.greet(limit)
 	}
 	if err == nil && c.options.Secret != "" {
 		s.headers.Set("token", c.options.Secret)
 	} else if err == nil && c.options.User != "" {
 		err = s.logIn(c.options.User, c.options.Password, 2*limit)
 	}
+	if err == nil {
+		s.pipeline, err = openPipeline(s, limit)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.opening = nil
+	if err == nil && s.current.Err() != nil {
+		err = errPipelineEnded
+	}
 	if err == nil {
 		c.session = s
 		c.log(slog.LevelInfo, "connect", "Connected to a member", "endpoint", to.address)
@@ -219,9 +224,9 @@ func (c *connection) connect(o *opening, to endpoint, failures int) {
 func (c *connection) fail(s *session, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	s.leave()
 	if s == c.session {
 		c.session = nil
-		s.leave()
 		c.noteFailure(s.address, err)
 	}
 }

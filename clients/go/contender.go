@@ -114,7 +114,7 @@ func (k *contender) join(ctx context.Context) error {
 		return err
 	}
 	s.calls.Done()
-	lease, suffix := k.client.leases.take(k.claim, s.keysPerLease)
+	lease, suffix := k.client.leases.take(k.claim, s.keysPerLease())
 	k.lease, k.stopRenewing = lease, sync.OnceFunc(lease.stopRenewing)
 	state := lease.state()
 	for ; state.id == 0; state = lease.state() {

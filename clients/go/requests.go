@@ -7,8 +7,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/peer"
 )
 
 const (
@@ -51,15 +49,10 @@ func (c *connection) txn(ctx context.Context, p plan, request *pb.TxnRequest) (a
 		c.mu.Lock()
 		least := c.revision
 		c.mu.Unlock()
-		var member peer.Peer
-		a.TxnResponse, err = pb.NewKVClient(s.conn).Txn(ctx, request, grpc.Peer(&member))
-		switch {
-		case err == nil:
-			return c.checkRevision(a.revision(), least)
-		case member.Addr == nil:
-			return unsentError{err}
+		if a.TxnResponse, err = s.txn(ctx, request, p.onceIf == nil); err != nil {
+			return err
 		}
-		return err
+		return c.checkRevision(a.revision(), least)
 	})
 	return a, err
 }

@@ -13,27 +13,24 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/proto"
 )
 
-const (
-	// A DNS name may stand for several members, and the first may be the silent one.
-	shuffleAddresses  = `{"loadBalancingConfig":[{"pick_first":{"shuffleAddressList":true}}]}`
-	keysPerLeaseField = 5
-)
+// A DNS name may stand for several members, and the first may be the silent one.
+const shuffleAddresses = `{"loadBalancingConfig":[{"pick_first":{"shuffleAddressList":true}}]}`
 
 var errLeft = errors.New("the client has left this member")
 
-// A session is one gRPC connection to one member, with one login and one stream for all watches.
+// A session is one gRPC connection to one member, with one login, a pipeline and a stream for all watches.
 // Each failover makes a new session. So a dead connection that still looks open is never used
 // again, and gRPC's back-off, which grows to minutes, never applies.
 type session struct {
 	address string
 	conn    *grpc.ClientConn
 	headers metadata.MD
-	// How many contenders may share a lease. It is 0 for etcd and for old releases.
-	keysPerLease int
+	// It is nil for etcd and for old releases.
+	pipeline *pipeline
 	// It ends when new requests go to another session. Answers may still arrive on this one.
 	current context.Context
 	leave   context.CancelFunc
@@ -76,28 +73,25 @@ func (s *session) within(ctx context.Context, limit time.Duration) (context.Cont
 	return context.WithTimeout(metadata.NewOutgoingContext(ctx, s.headers), limit)
 }
 
-// greet reads the first reply of Lockstep's pipeline, which says whether leases can be shared.
-func (s *session) greet(limit time.Duration) error {
-	ctx, cancel := s.within(s.current, limit)
-	defer cancel()
-	kind := &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}
-	stream, err := s.conn.NewStream(ctx, kind, "/lockstep.Client/Pipeline")
-	var greeting emptypb.Empty
-	if err == nil {
-		err = stream.RecvMsg(&greeting)
+// keysPerLease is how many contenders may share a lease, or 0 if they must not.
+func (s *session) keysPerLease() int {
+	if s.pipeline == nil {
+		return 0
 	}
-	if err != nil && isTransient(err) {
-		return err
+	return int(s.pipeline.keysPerLease.Load())
+}
+
+// txn sends a transaction that must not be repeated as a call of its own, which can show that it was never sent.
+func (s *session) txn(ctx context.Context, request *pb.TxnRequest, isRepeatable bool) (*pb.TxnResponse, error) {
+	if s.pipeline != nil && isRepeatable && proto.Size(request) <= pipelinedBytesMax {
+		return s.pipeline.txn(ctx, request)
 	}
-	for fields := greeting.ProtoReflect().GetUnknown(); len(fields) > 0; {
-		number, _, size := protowire.ConsumeField(fields) // The decoder has checked the fields.
-		if number == keysPerLeaseField {
-			count, _ := protowire.ConsumeVarint(fields[1:])
-			s.keysPerLease = int(count)
-		}
-		fields = fields[size:]
+	var member peer.Peer
+	reply, err := pb.NewKVClient(s.conn).Txn(ctx, request, grpc.Peer(&member))
+	if err != nil && member.Addr == nil {
+		return nil, unsentError{err}
 	}
-	return nil
+	return reply, err
 }
 
 func (s *session) logIn(user, password string, limit time.Duration) error {

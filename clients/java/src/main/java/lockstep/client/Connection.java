@@ -152,9 +152,9 @@ final class Connection {
     Session opened = null;
     try {
       opened = new Session(to, this::fail);
-      opened.greet(limit);
       opened.token = settings.secret();
       if (settings.user() != null) opened.logIn(settings.user(), settings.password(), 2 * limit);
+      opened.pipeline.open(opened, limit);
       synchronized (this) {
         opening = null;
         session = opened;

@@ -138,7 +138,7 @@ final class Contender {
   }
 
   private boolean join() throws InterruptedException {
-    int room = connection.session(now() + connection.settings.timeout()).keysPerLease;
+    int room = connection.session(now() + connection.settings.timeout()).pipeline.keysPerLease;
     var slot = shared.leases().take(this, options, room);
     lease = slot.lease();
     for (var state = lease.state; state.id() == 0; state = lease.state) awaitRenewal(state);

@@ -7,7 +7,6 @@ import static lockstep.client.Clock.now;
 import com.google.protobuf.ByteString;
 import io.etcd.jetcd.api.Compare;
 import io.etcd.jetcd.api.DeleteRangeRequest;
-import io.etcd.jetcd.api.KVGrpc;
 import io.etcd.jetcd.api.KeyValue;
 import io.etcd.jetcd.api.LeaseGrpc;
 import io.etcd.jetcd.api.LeaseTimeToLiveRequest;
@@ -67,7 +66,7 @@ final class Requests {
       plan.timeout = timeLeft(plan, since);
       return connection.call(plan, (session, limit) -> {
         long least = revision.get();
-        return checked(new Answer(session.call(KVGrpc.getTxnMethod(), request, limit), session), least);
+        return checked(new Answer(session.txn(request, plan.onceIf == null, limit), session), least);
       });
     } finally {
       turns.release();

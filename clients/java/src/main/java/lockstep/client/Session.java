@@ -2,9 +2,11 @@ package lockstep.client;
 
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
-import com.google.protobuf.Empty;
 import io.etcd.jetcd.api.AuthGrpc;
 import io.etcd.jetcd.api.AuthenticateRequest;
+import io.etcd.jetcd.api.KVGrpc;
+import io.etcd.jetcd.api.TxnRequest;
+import io.etcd.jetcd.api.TxnResponse;
 import io.grpc.Attributes;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
@@ -15,7 +17,6 @@ import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
-import io.grpc.protobuf.ProtoUtils;
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.util.List;
@@ -34,24 +35,20 @@ final class Session {
   /** A DNS name may stand for several members, and the first may be the silent one. */
   private static final Map<String, ?> SHUFFLE_ADDRESSES =
       Map.of("loadBalancingConfig", List.of(Map.of("pick_first", Map.of("shuffleAddressList", true))));
-  private static final MethodDescriptor<Empty, Empty> PIPELINE = MethodDescriptor
-      .newBuilder(ProtoUtils.marshaller(Empty.getDefaultInstance()), ProtoUtils.marshaller(Empty.getDefaultInstance()))
-      .setType(MethodDescriptor.MethodType.BIDI_STREAMING).setFullMethodName("lockstep.Client/Pipeline").build();
-  private static final int KEYS_PER_LEASE_FIELD = 5;
   private static final Metadata.Key<String> TOKEN = Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER);
   /** With this header, a member without a leader refuses requests, instead of stalling them. */
   private static final Metadata.Key<String> HAS_LEADER = Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER);
 
   final String address;
   final Watches watches;
-  /** How many contenders may share a lease. It is 0 for etcd and for old releases. */
-  int keysPerLease;
+  final Pipeline pipeline;
   String token;
   private final ManagedChannel channel;
 
   Session(Endpoint to, BiConsumer<Session, Failure> onFailure) throws Failure {
     address = to.address();
     watches = new Watches(this, failure -> onFailure.accept(this, failure));
+    pipeline = new Pipeline(failure -> onFailure.accept(this, failure));
     try {
       channel = Grpc.newChannelBuilder(new URI("dns", "", "/" + address, null).toString(), to.security())
           .disableServiceConfigLookUp().defaultServiceConfig(SHUFFLE_ADDRESSES).directExecutor()
@@ -61,14 +58,10 @@ final class Session {
     }
   }
 
-  /** Reads the first reply of Lockstep's pipeline, which says whether leases can be shared. */
-  void greet(long limit) throws Failure, InterruptedException {
-    try {
-      var offer = call(PIPELINE, null, limit).getUnknownFields().getField(KEYS_PER_LEASE_FIELD).getVarintList();
-      keysPerLease = offer.isEmpty() ? 0 : offer.get(0).intValue();
-    } catch (Failure failure) {
-      if (failure.isTransient()) throw failure;
-    }
+  /** A transaction that must not be repeated is a call of its own, which can show that it was never sent. */
+  TxnResponse txn(TxnRequest request, boolean isRepeatable, long limit) throws Failure, InterruptedException {
+    boolean isPipelined = isRepeatable && pipeline.isOffered() && request.getSerializedSize() <= Pipeline.REQUEST_BYTES_MAX;
+    return isPipelined ? pipeline.txn(request, limit) : call(KVGrpc.getTxnMethod(), request, limit);
   }
 
   void logIn(String user, String password, long limit) throws Failure, InterruptedException {
@@ -80,7 +73,7 @@ final class Session {
     }
   }
 
-  /** Sends the request, unless it is null, and returns the first reply. The method may be a stream. */
+  /** Sends the request, and returns the first reply. The method may be a stream. */
   <Q, R> R call(MethodDescriptor<Q, R> method, Q request, long limit) throws Failure, InterruptedException {
     var reply = new CompletableFuture<R>();
     var isSent = new AtomicBoolean();
@@ -99,7 +92,7 @@ final class Session {
         reply.completeExceptionally(new Failure(cause, isUnsent));
       }
     });
-    if (request != null) call.sendMessage(request);
+    call.sendMessage(request);
     call.halfClose();
     try {
       return reply.get();
@@ -128,9 +121,10 @@ final class Session {
     }
   }
 
-  /** Ends the watches. Other calls may still be answered, until their deadlines. */
+  /** Ends the streams. Other calls may still be answered, until their deadlines. */
   void leave() {
     channel.shutdown();
+    pipeline.close();
     watches.close();
   }
 
