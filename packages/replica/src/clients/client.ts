@@ -1,9 +1,10 @@
 import type { ByteString, LeaseHandle, Sequence } from '@lockstep/model';
 import type { Arrivals } from './arrivals.ts';
 import { NEW_SCRIPT_MS } from './demand.ts';
-import { Flow, type Submitted } from './flow.ts';
+import { Flow } from './flow.ts';
 import type { FlowScheduler, Group } from './flow-scheduler.ts';
 import { InputArrivals } from './input-arrivals.ts';
+import type { Submitted } from './submitted.ts';
 
 /** What an adapter knows of one connection. `describe` must be cheap, except for `leases`. */
 export interface Connection {

@@ -1,9 +1,9 @@
 import { LIMITS, type MemberId, type Sequence } from '@lockstep/model';
 import type { AppliedTransaction } from '@lockstep/state-machine';
 import { Client, type ClientHost, type Connection } from './client.ts';
-import { Submitted } from './flow.ts';
 import { FlowScheduler, type Group, type SchedulerPorts } from './flow-scheduler.ts';
 import { type Member, TURN_GOSSIP } from './member-turns.ts';
+import { Submitted } from './submitted.ts';
 import type { Submitter } from './submitter.ts';
 
 /** A member's connections of all protocols, and the scheduler that divides its work among them. */

@@ -9,18 +9,17 @@
 //
 // `#admit` decides by the first row that fits. Decision 17 has the promises that follow.
 //
-// | The request                                 | It                                          |
-// | ------------------------------------------- | ------------------------------------------- |
-// | is a command, and there is no leader        | goes ahead, so that it gets its error       |
-// | belongs to its flow's turn or short pipeline| goes ahead                                  |
-// | finds room, and nobody waits                | goes ahead                                  |
-// | finds room, is cheap, and is owed its share | goes ahead (resource.ts)                    |
-// | is any other                                | waits in its lanes (lanes.ts) for a turn    |
+// | The request                                  | It                                       |
+// | -------------------------------------------- | ---------------------------------------- |
+// | is a command, and there is no leader         | goes ahead, so that it gets its error    |
+// | belongs to its flow's short pipeline or turn | goes ahead                               |
+// | finds room, and nobody waits                 | goes ahead (resource.ts)                 |
+// | finds room, is cheap, and is owed its share  | goes ahead (resource.ts)                 |
+// | is any other                                 | waits in its lanes for a turn (lanes.ts) |
 //
 // Its `Demand` says which budget must have room. A long request needs spacing.ts to have room.
 import { invariant, type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
 import { countLate, countWork, LATE_MS, takeWork, WORK } from '@lockstep/model/internal';
-import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Budget } from './budget.ts';
 import type { Client, ClientHost } from './client.ts';
 import { CostClass, nextPeak } from './cost-classes.ts';
@@ -28,7 +27,8 @@ import { Demand, type Estimate, LONG_MS, mostMs, NO_DATA } from './demand.ts';
 import type { FlowScheduler, ResourceName } from './flow-scheduler.ts';
 import type { Lane } from './lanes.ts';
 import { QUANTUM_MS } from './share.ts';
-import type { Caller, CommandWaiter } from './submitter.ts';
+import { Submitted } from './submitted.ts';
+import type { CommandWaiter } from './submitter.ts';
 
 /** The nth command beyond the trusted number of its kind takes n times this part of the window. */
 const UNTRUSTED_PART = 1 / 3;
@@ -440,57 +440,3 @@ export class Flow {
 
 const trafficOf = ({ requests, bytesOut }: Client): number =>
   requests * WORK.step + bytesOut * WORK.byte;
-
-/** A flow's command on its way through the log. */
-export class Submitted implements CommandWaiter {
-  readonly flow: Flow;
-  readonly demand: Demand;
-  /** The budget of the log in which it takes room. */
-  readonly window: Budget | undefined;
-  readonly bytes: number;
-  readonly expectedMs: number;
-  readonly atMs: number;
-  sequence: Sequence = 0;
-  /** The part of the log's window that this command occupies. */
-  roomMs = 0;
-  /** What its lane has paid in advance: the expected cost, but no more than its room. */
-  chargedMs = 0;
-  readonly #waiter: CommandWaiter | undefined;
-
-  constructor(
-    flow: Flow,
-    waiter: CommandWaiter | undefined,
-    demand: Demand,
-    window: Budget | undefined,
-    bytes: number,
-    atMs: number,
-  ) {
-    this.flow = flow;
-    this.demand = demand;
-    this.window = window;
-    this.bytes = bytes;
-    this.expectedMs = demand.expectedMs;
-    this.atMs = atMs;
-    this.#waiter = waiter;
-  }
-
-  get caller(): Caller | undefined {
-    return this.#waiter?.caller;
-  }
-
-  renumbered(sequence: Sequence): void {
-    this.sequence = sequence;
-    this.#waiter?.renumbered?.(sequence);
-  }
-
-  applied(outcome: CommandOutcome): void {
-    this.flow.settled(this, undefined);
-    this.#waiter?.applied(outcome);
-    this.flow.measured(this);
-  }
-
-  failed(error: LockstepError): void {
-    this.flow.settled(this, error);
-    this.#waiter?.failed(error);
-  }
-}
