@@ -92,6 +92,7 @@ it.runIf(isLong && isInstalled).each(MIXES.map((mix) => [mix.name, mix] as const
 
     // The holders use the member that has most of the noise. `consul lock` has a fixed TTL of 15 s.
     const used = failsOver ? follower : leader;
+    const fault = failsOver ? 'failover' : 'none';
     const options = { stdio: 'pipe', env: clientEnvironment(members.addressOf(used)) } as const;
     const etcdctl = [ETCDCTL_NEWEST!, '--endpoints', `127.0.0.1:${used.ports.etcd}`];
     const etcdHolder = new Command(
@@ -99,7 +100,7 @@ it.runIf(isLong && isInstalled).each(MIXES.map((mix) => [mix.name, mix] as const
       options,
     );
     const others = [
-      [python('kazoo'), HOLDER, 'kazoo', `${used.ports.zookeeper}`, `${leaseSeconds}`],
+      [python('kazoo'), HOLDER, 'kazoo', `${used.ports.zookeeper}`, `${leaseSeconds}`, fault],
       [python('redis-py'), HOLDER, 'redis-py', `${used.ports.redis}`, `${leaseSeconds}`],
       [CONSUL, 'lock', '-pass-stdin', '-child-exit-code', 'kept', 'echo held; cat'],
     ].map((words) => new Command(words, options));

@@ -19,7 +19,9 @@ def with_kazoo(port, seconds):
     assert lock.acquire(timeout=30)
     print("held", flush=True)
     input_ends(None)
-    assert changes == [], changes
+    # ZooKeeper itself suspends every session in a failover.
+    allowed = {"SUSPENDED", "CONNECTED"} if "failover" in sys.argv else set()
+    assert set(changes) <= allowed, changes
     assert lock.contenders() == ["holder"]
     assert lock.release()
     client.stop()

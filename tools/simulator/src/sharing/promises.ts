@@ -66,6 +66,17 @@ function lonePipeline(member: Member, draws: Draws): Complaint {
   return left > 0 && `${left} of a lone client's commands still wait after ${boundMs} ms`;
 }
 
+/** A pool's requests are a little cheaper than the one that a single client sends. */
+function costlyCrowd(draws: Draws): Complaint {
+  const member = new Member(draws.between(0.2, 5));
+  const own = write('#report', draws.between(1, 4));
+  isServed(member, own, 100);
+  const request = inTurn(write('#alike', own.ms * draws.between(0.6, 1)));
+  member.start({ ...SINGLE, connections: draws.count(10) * 100, request });
+  member.runFor(draws.between(100, 1000));
+  return !isServed(member, own, QUIET_MS_MAX) && 'a request waits for a pool of another kind';
+}
+
 const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
   /** Any request is served within a few turns of all other connections. */
   NoStarvation(member, draws) {
@@ -110,7 +121,7 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
       write('#alike', draws.between(0.04, 0.09)),
     ];
     const program = { ...SINGLE, connections, depth: 1 + draws.count(3), request: () => alike };
-    return quietBeside(member, program, QUIET_MS_MAX, draws.between(1, 100));
+    return quietBeside(member, program, QUIET_MS_MAX, draws.between(1, 100)) || costlyCrowd(draws);
   },
 
   /** A script was cheap whenever one client polled with it, and is costly when a pool sends it. */
