@@ -17,8 +17,10 @@ export interface NameMapping {
   readonly removesRealm: boolean;
 }
 
-const RULE =
-  /^[ \t-\r]*(?:DEFAULT|RULE:\[(?<count>\d+):(?<format>[^\]]*)\](?:\((?<filter>[^)]*)\))?(?:s\/(?<from>[^/]*)\/(?<to>[^/]*)\/(?<all>g)?)?)/;
+const FORMAT = /\[(?<count>\d+):(?<format>[^\]]*)\]/.source;
+const FILTER = /\((?<filter>[^)]*)\)/.source;
+const SUBSTITUTION = /s\/(?<from>[^/]*)\/(?<to>[^/]*)\/(?<all>g)?/.source;
+const RULE = new RegExp(`^[ \\t-\\r]*(?:DEFAULT|RULE:${FORMAT}(?:${FILTER})?(?:${SUBSTITUTION})?)`);
 /** Java and the GSSAPI library escape special characters differently, so no name may have one. */
 const PRINCIPAL = /^([^/@]+)(?:\/([^/@]+))?@([^/@]+)$/;
 const SPECIAL = /[\\\p{Cc}\u2028\u2029\ufffd]/u;

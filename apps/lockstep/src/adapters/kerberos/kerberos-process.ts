@@ -8,7 +8,7 @@ const SCRIPT = fileURLToPath(new URL('./process-main.js', import.meta.url));
 const CHECK_MS_MAX = 60_000;
 /** A process that has questions, and answers none for a whole interval, is replaced. */
 const SILENCE_MS = 15_000;
-/** A client that has gone leaves its question behind, so the connection limits do not bound these. */
+/** A client that has gone leaves its question behind, so no connection limit bounds these. */
 const WAITING_MAX = 10_000;
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 

@@ -22,7 +22,7 @@ const REMEDIES = {
   library:
     'Kerberos needs the GSSAPI library of MIT Kerberos on Linux; install the package ' +
     'libgssapi-krb5-2 (Debian, Ubuntu) or krb5-libs (Red Hat, Alpine)',
-  config: `Kerberos needs a valid krb5.conf with a default_realm; name it with ${KRB5_CONF} in zoo.cfg`,
+  config: `name a valid krb5.conf that has a default_realm with ${KRB5_CONF} in zoo.cfg`,
   keytab: "name a principal that the keytab holds; `klist -k` lists a keytab's principals",
 };
 
