@@ -146,7 +146,7 @@ class LevelLog extends ViewedLog implements LogStore {
       group.some(({ task }) => needsSync(task)) ||
       this.#needsCheckpoint ||
       this.#isRepaired ||
-      (this.#closing !== undefined && this.#heldHardState !== undefined);
+      (this.#closing !== undefined && (this.#heldHardState !== undefined || group.length > 0));
     if (needsWrite) {
       this.#write(group);
       return;

@@ -84,6 +84,15 @@ function testAppending({ expect }: TestFramework, test: Test): void {
     expect((await reopen()).state.hardState.commit).toBe(3);
   });
 
+  test('closes while a commit hint waits behind a write', async (driver, reopen) => {
+    void driver.queue({
+      entries: testEntries(1, 3, 1),
+      hardState: { term: 1, vote: 1, commit: 0 },
+    });
+    void driver.queue({ hardState: { term: 1, vote: 1, commit: 3 }, mustSync: false });
+    expect((await reopen()).state.hardState.commit).toBe(3);
+  });
+
   test('reports what the driver says is applied', async ({ log }) => {
     const configuration = { ...TEST_CONFIGURATION, voters: [1] };
     log.setApplied(5, configuration);

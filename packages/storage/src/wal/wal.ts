@@ -173,7 +173,7 @@ export class Wal extends ViewedLog implements LogStore {
       group.some(waitsForSync) ||
       this.#baseToWrite !== undefined ||
       this.#isRepaired ||
-      (this.#closing !== undefined && this.#heldHardState !== undefined);
+      (this.#closing !== undefined && (this.#heldHardState !== undefined || group.length > 0));
     if (needsRecord) {
       this.#writeGroup(group);
       return;
