@@ -12,6 +12,8 @@ const SMALL_WRITE_BYTES_MAX = 65_535;
 const WRITE_OVERHEAD_BYTES = 128;
 /** For transports that cannot stop reading. Further writes are refused. */
 const WAITING_BYTES_MAX = 256 * 1024 * 1024;
+const RENEWAL_BYTES_MAX = 256;
+const BY_HOLDER: Estimate = { dataMs: 0, isByHolder: true };
 const LEASES_PRUNED_MIN = 64;
 
 /**
@@ -84,7 +86,11 @@ export class ClientConnection {
 
   /** Runs `task` in `calls`, to read input of this size. */
   read(bytes: number, task: Task): void {
-    this.calls.read('etcd input', bytes, task);
+    const { calls } = this;
+    // The input is not parsed yet, but on a connection that renews leases it may be a renewal.
+    if (this.#leases === undefined || bytes > RENEWAL_BYTES_MAX)
+      calls.read('etcd input', bytes, task);
+    else calls.run(() => !calls.mayRun('etcd renewal', 0, BY_HOLDER) || task());
   }
 
   /** The writes that its client has just sent still start. */

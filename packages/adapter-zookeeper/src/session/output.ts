@@ -136,7 +136,11 @@ export class Output implements Consumer {
       this.#step();
       return;
     }
-    this.#flow.read('zookeeper output', this.frames.length + this.events.bytes, this.#step);
+    // The reply to a ping confirms a renewal, so it does not queue with a crowd's watch events.
+    if (isShort && this.#pings > 0) {
+      const estimate = { dataMs: 0, isByHolder: this.#session.hasNodes };
+      this.#flow.run(() => !this.#flow.mayRun('zookeeper ping', 0, estimate) || this.#step());
+    } else this.#flow.read('zookeeper output', this.frames.length + this.events.bytes, this.#step);
     if (this.#session.isHeld) this.#session.renewer?.follow();
   }
 
