@@ -94,6 +94,17 @@ it('tells a holder from a contender, whatever the script', async () => {
   expect(await isByHolder('EVAL RENEW 1 plain eve')).toBe(false);
 });
 
+it.each([
+  'SETRANGE k Infinity x',
+  'BITFIELD k SET u8 1e999 1',
+  'MULTI; SET k v; SRANDMEMBER s -Infinity; EXEC',
+])('serves others after the bad number in %s', async (commands) => {
+  const { client } = await connected();
+  const replies = commands.split('; ').map((line) => client.call(...line.split(' ')));
+  expect((await Promise.all(replies)).at(-1)).toContain('-ERR');
+  expect(await client.call('HSET', 'h', 'a', 'b')).toBe(':1\r\n');
+});
+
 it('has extents only for commands that exist', () => {
   const all = [...commandTable.values()].flatMap((one) => [
     one,

@@ -27,6 +27,18 @@ describe('the scheduler', () => {
     expect(Math.max(...inFlight)).toBeGreaterThan(200);
   });
 
+  it.each([Infinity, Number.NaN])('goes on after an estimate of %d ms', (ms) => {
+    for (const estimate of [{ dataMs: ms }, { dataMs: 0, possibleMs: ms }]) {
+      const { connect, time } = openMember();
+      const [odd, other] = [connect(), connect()];
+      odd.write('setrange', 0.05, undefined, estimate);
+      time.settle();
+      other.write('report', 5);
+      time.settle();
+      expect([odd.answers, other.answers]).toEqual([['setrange'], ['report']]);
+    }
+  });
+
   it('runs long work in slices, between which others are served', () => {
     const { connect, timeOf, worstOf, work, time } = openMember();
     const results: number[] = [];

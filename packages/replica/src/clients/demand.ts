@@ -13,6 +13,8 @@ export const NEW_SCRIPT_MS = 2;
 const CHEAP_MS_MAX = 1 / 2;
 /** A request of this cost runs alone, and a rest follows it. */
 export const LONG_MS = 100;
+/** Estimates come from unchecked arguments, and a budget could never subtract an infinite one. */
+const ESTIMATE_MS_MAX = 60_000;
 
 /** What an adapter reads from the state about a request, before it runs. */
 export interface Estimate {
@@ -62,7 +64,9 @@ export class Demand {
   get knownMs(): number {
     const { dataMs, possibleMs = 0 } = this.#estimate;
     const isOpen = possibleMs > 0 && !this.kind.isMeasured && !this.isByHolder;
-    return Math.max(this.kind.peakMs, dataMs + (isOpen ? possibleMs : 0)) + this.#extraMs;
+    const ms = dataMs + (isOpen ? possibleMs : 0);
+    // NaN fails the comparison too.
+    return Math.max(this.kind.peakMs, ms < ESTIMATE_MS_MAX ? ms : ESTIMATE_MS_MAX) + this.#extraMs;
   }
 
   get expectedMs(): number {
