@@ -64,9 +64,8 @@ export class Demand {
   get knownMs(): number {
     const { dataMs, possibleMs = 0 } = this.#estimate;
     const isOpen = possibleMs > 0 && !this.kind.isMeasured && !this.isByHolder;
-    const ms = dataMs + (isOpen ? possibleMs : 0);
-    // NaN fails the comparison too.
-    return Math.max(this.kind.peakMs, ms < ESTIMATE_MS_MAX ? ms : ESTIMATE_MS_MAX) + this.#extraMs;
+    const ms = Math.min(dataMs + (isOpen ? possibleMs : 0), ESTIMATE_MS_MAX) || 0;
+    return Math.max(this.kind.peakMs, ms) + this.#extraMs;
   }
 
   get expectedMs(): number {
