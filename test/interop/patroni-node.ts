@@ -23,6 +23,7 @@ export class Node {
   readonly #port: number;
   #process: ChildProcess | undefined;
   output = '';
+  outputMax = 20_000;
 
   /** `store`: the section that says where the leader key is kept. */
   constructor(
@@ -65,7 +66,7 @@ export class Node {
     const child = spawn(command[0]!, command.slice(1), { cwd: this.#directory, env });
     for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', (bytes: Buffer) => {
-        this.output = `${this.output}${bytes}`.slice(-20_000);
+        this.output = `${this.output}${bytes}`.slice(-this.outputMax);
       });
     }
     this.#process = child;

@@ -45,7 +45,7 @@ async function load(client: Etcd, keys: number): Promise<void> {
 /** From the signal that stops etcd until a write is acknowledged again. */
 async function pauseSeconds(machines: Machines, start: () => Promise<void>): Promise<number> {
   const beginMs = performance.now();
-  await machines.stopEtcd();
+  await machines.stopEtcdQuickly();
   await start();
   const client = new Etcd(machines.all[0]!.port);
   const write = () => client.put('/probe', '', 500).then(Boolean, () => false);

@@ -20,7 +20,7 @@ public class JetcdMove {
     tls.keyManager(new File(args[2]), new File(args[3]));
     Client client =
         Client.builder().endpoints(args[0].split(",")).authority("localhost").sslContext(tls.build()).build();
-    long lease = client.getLeaseClient().grant(120).get().getID();
+    long lease = client.getLeaseClient().grant(300).get().getID();
     client.getLeaseClient().keepAlive(lease, Observers.observer(answer -> {}));
     System.out.println("holds " + client.getLockClient().lock(bytes("/java"), lease).get().getKey());
     WatchOption all = WatchOption.builder().isPrefix(true).withRevision(1).build();

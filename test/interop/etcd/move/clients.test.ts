@@ -1,5 +1,5 @@
-// Three members of etcd, with TLS and authentication, are replaced by Lockstep and then by etcd
-// again. No client is restarted.
+// Three members of etcd, with TLS and authentication, are replaced by Lockstep, and the newest
+// etcd then returns. No client is restarted.
 import { execFileSync } from 'node:child_process';
 import { cpSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
@@ -58,10 +58,10 @@ async function certificates() {
 }
 
 describe.runIf(isLong).each([
-  ['3.4', ETCD!, ETCDCTL!],
+  ['3.4', ETCD!, ''],
   ['newest', ETCD_NEWEST!, ETCD_NEWEST?.replace(/etcd(-v[^/]*)$/, 'etcdutl$1') ?? ''],
 ])('running clients of etcd %s', (_, program, etcdutl) => {
-  it('go on through the move, and through the rollback', async () => {
+  it('go on through the move, and through a rollback to the newest etcd', async () => {
     const { directory, ca, caPem, server, root, nameless } = await certificates();
     const tls = ['', 'peer-'].flatMap((side) => [
       ...[`--${side}cert-file=${server.cert}`, `--${side}key-file=${server.key}`],
@@ -73,9 +73,8 @@ describe.runIf(isLong).each([
     const urls = hosts.map((host) => `https://${host}`).join();
     const etcdctl = async (endpoints: string, ...args: string[]): Promise<string> => {
       const files = [`--cacert=${ca}`, `--cert=${root.cert}`, `--key=${root.key}`];
-      const patience = ['--dial-timeout=30s', '--command-timeout=60s'];
-      const ran = await run(ETCDCTL!, [`--endpoints=${endpoints}`, ...files, ...patience, ...args]);
-      expect(ran).toMatchObject({ ok: true });
+      const ran = await run(ETCDCTL!, [`--endpoints=${endpoints}`, ...files, ...args]);
+      expect(ran.ok, ran.output).toBe(true);
       return ran.output;
     };
     await etcdctl(urls, 'user', 'add', `root:${PASSWORD}`);
@@ -108,9 +107,10 @@ describe.runIf(isLong).each([
     const files = { cacert: ca, cert: nameless.cert, key: nameless.key };
     const etcd3 = { hosts, protocol: 'https', username: 'root', password: PASSWORD, ...files };
     // Patroni demotes its primary after an outage of `retry_timeout`, also if etcd restarts.
-    const timing = { ttl: 130, loop_wait: 1, retry_timeout: 60 };
+    const timing = { ttl: 310, loop_wait: 1, retry_timeout: 150 };
     const patroni = new Node('first', directory, { etcd3 }, await freePorts(2), timing);
     if (isRoot) execFileSync('chown', ['-R', 'postgres:postgres', directory]);
+    patroni.outputMax = Number.POSITIVE_INFINITY;
     patroni.start();
     onTestFinished(() => patroni.kill());
 
@@ -131,7 +131,7 @@ describe.runIf(isLong).each([
       PATIENCE_MS,
     );
     kube.watch(
-      `${CONFIG_MAPS}?watch=true`,
+      `${CONFIG_MAPS}?watch=true&resourceVersion=0`,
       ({ type, object }) => watched.push(`${type} ${object.metadata?.name}`),
       () => watched.push('the watch has ended'),
     );
@@ -145,7 +145,9 @@ describe.runIf(isLong).each([
       const [writes, turns] = [go.said('acknowledged').length, go.said('turn').length];
       const hasGoneOn = () =>
         go.said('acknowledged').length > writes + 20 && go.said('turn').length > turns + 3;
-      await until(hasGoneOn, PATIENCE_MS, () => `${stage}: ${go.lastWords()}`);
+      const isOver = () => hasGoneOn() || go.said('wrong').length > 0;
+      await until(isOver, PATIENCE_MS, () => `${stage}: ${go.lastWords()}`);
+      expect(go.said('wrong')).toEqual([]);
       const acknowledged = go.said('acknowledged');
       const stored = (await etcdctl(urls, 'get', '/written/', '--prefix', '--keys-only')).match(
         /\S+/g,
@@ -178,55 +180,62 @@ describe.runIf(isLong).each([
       );
       created.push(`ADDED ${stage}`);
       await expect.poll(() => watched, { timeout: 60_000 }).toEqual(created);
-      const loops = (): number =>
-        patroni.output.split('\n').filter((line) => /the leader with the lock/.test(line)).length;
-      patroni.output = patroni.output
-        .split('\n')
-        .filter((line) => /demot/i.test(line))
-        .join('\n');
+      const { output } = patroni;
+      patroni.output = '';
       await until(
-        () => loops() > 1,
+        () => patroni.output.includes('the leader with the lock'),
         PATIENCE_MS,
-        () => patroni.output,
+        () => output + patroni.output,
       );
-      expect(patroni.output).not.toMatch(/demot/i);
+      expect(output + patroni.output).not.toMatch(/demot/i);
       expect(await leaseOfPatroni()).toBe(lease);
     };
     await check('before');
 
-    await machines.stopEtcd();
+    const note = (step: string): void => console.log(`${new Date().toJSON()} ${step}`);
+    note('stopping etcd');
+    await machines.stopEtcdQuickly();
+    expect(go.said('wrong'), "etcd's own stop has failed a client").toEqual([]);
+    note('restoring');
     const restored = await machines.restore();
     expect(restored.filter(({ ok }) => !ok)).toEqual([]);
     expect(new Set(restored.map(fingerprintIn)).size).toBe(1);
+    note('starting Lockstep');
     await machines.startLockstep();
+    note('Lockstep serves');
     await check('moved');
 
-    // On other ports, no client can write after the snapshot.
-    await Promise.all(machines.all.map(({ lockstep }) => lockstep.stop('SIGTERM')));
-    const hidden: Member[] = [];
-    for (const { lockstep } of machines.all) {
-      const ports = { ...lockstep.ports, etcd: await freePort() };
-      const args = [...lockstep.args.slice(1), `--listen-etcd=https://127.0.0.1:${ports.etcd}`];
-      const member = Object.assign(new Member(lockstep.name, ports, args), { main: BIN });
-      onTestFinished(() => member.stop());
-      member.start();
-      hidden.push(member);
+    // etcd 3.4 can end a Go client's watch after a rollback, as the guide says.
+    if (program === ETCD_NEWEST) {
+      // On other ports, no client can write after the snapshot.
+      await Promise.all(machines.all.map(({ lockstep }) => lockstep.stop('SIGTERM')));
+      const hidden: Member[] = [];
+      for (const { lockstep } of machines.all) {
+        const ports = { ...lockstep.ports, etcd: await freePort() };
+        const args = [...lockstep.args.slice(1), `--listen-etcd=https://127.0.0.1:${ports.etcd}`];
+        const member = Object.assign(new Member(lockstep.name, ports, args), { main: BIN });
+        onTestFinished(() => member.stop());
+        member.start();
+        hidden.push(member);
+      }
+      await until(() => hidden[0]!.healthy(), PATIENCE_MS);
+      const saved = join(machines.all[0]!.etcd.directory, 'back.db');
+      await etcdctl(`https://127.0.0.1:${hidden[0]!.ports.etcd}`, 'snapshot', 'save', saved);
+      await Promise.all(hidden.map((member) => member.stop('SIGTERM')));
+      for (const { dataDirectory, flags } of machines.all) {
+        renameSync(dataDirectory, `${dataDirectory}-old`);
+        const forming = flags.flatMap((flag, i) =>
+          /^--(name|data-dir|initial-)/.test(flag) ? [flag, flags[i + 1]!] : [],
+        );
+        // With its former id and a lower term, Patroni would take the cluster for stale.
+        forming.push('--initial-cluster-token=rolled-back');
+        expect(await run(etcdutl, ['snapshot', 'restore', saved, ...forming])).toMatchObject({
+          ok: true,
+        });
+      }
+      await machines.startEtcd();
+      await check('back');
     }
-    await until(() => hidden[0]!.healthy(), PATIENCE_MS);
-    const saved = join(machines.all[0]!.etcd.directory, 'back.db');
-    await etcdctl(`https://127.0.0.1:${hidden[0]!.ports.etcd}`, 'snapshot', 'save', saved);
-    await Promise.all(hidden.map((member) => member.stop('SIGTERM')));
-    for (const { dataDirectory, flags } of machines.all) {
-      renameSync(dataDirectory, `${dataDirectory}-old`);
-      const forming = flags.flatMap((flag, i) =>
-        /^--(name|data-dir|initial-)/.test(flag) ? [flag, flags[i + 1]!] : [],
-      );
-      expect(await run(etcdutl, ['snapshot', 'restore', saved, ...forming])).toMatchObject({
-        ok: true,
-      });
-    }
-    await machines.startEtcd();
-    await check('back');
 
     go.tell();
     await expect

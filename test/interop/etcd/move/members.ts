@@ -6,7 +6,7 @@ import { accepts, Server } from '../../../support/launcher.ts';
 import { etcd } from '../../../support/originals.ts';
 import { freePorts } from '../../../support/ports.ts';
 import { memberEnvironment } from '../../../support/processes.ts';
-import { until } from '../../../support/until.ts';
+import { pass, until } from '../../../support/until.ts';
 
 export interface Ran {
   readonly ok: boolean;
@@ -93,6 +93,12 @@ export class Machines {
 
   async stopEtcd(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     await Promise.all(this.all.map((machine) => machine.etcd.halt(signal)));
+  }
+
+  /** As the guide says, because etcd waits many seconds for open watches. */
+  async stopEtcdQuickly(): Promise<void> {
+    await Promise.race([this.stopEtcd(), pass(2000)]);
+    await this.stopEtcd('SIGKILL');
   }
 
   /** Each from its own directory, with no flag. */

@@ -8,6 +8,7 @@ import {
   type TokenIssued,
 } from '../../procedures/auth-tokens.ts';
 import { authOf, TOKENS } from '../../state/auth/keyspaces.ts';
+import { formerClusterId } from '../../state/former-cluster.ts';
 import type { Done, EtcdPorts } from '../../wire/call.ts';
 import type { EtcdErrorName } from '../../wire/errors.ts';
 import { CommandReply } from '../command-reply.ts';
@@ -54,7 +55,10 @@ export class SimpleTokens implements Tokens {
     const key = keyOf(secret);
     const submittedMs = this.#ports.clock.monotonicMs();
     const reply = new CommandReply<TokenIssued, string>(done, ({ index }) => {
-      const token = `${secret}.${index}`;
+      // After a rollback, etcd would hold each request until its new log had reached this index.
+      // With a second dot it refuses the token at once, and the client logs in again.
+      const end = formerClusterId(this.#replica.state) === undefined ? '' : '.';
+      const token = `${secret}.${index}${end}`;
       this.#remember(token, key, submittedMs);
       done(undefined, token);
     });

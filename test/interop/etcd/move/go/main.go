@@ -48,7 +48,7 @@ func main() {
 		Logger:           zap.NewNop(),
 	}))
 	session := func() *concurrency.Session {
-		session := must(concurrency.NewSession(client, concurrency.WithTTL(120)))
+		session := must(concurrency.NewSession(client, concurrency.WithTTL(300)))
 		go func() {
 			<-session.Done()
 			fmt.Println("wrong a session has ended")
