@@ -27,11 +27,16 @@ const SHORT_BYTES = 64 * 1024 * 1024;
 
 const TABLES_PROPERTY = 'leveldb.sstables';
 
-/** Undefined if there are more. */
-function atMost<T>(items: Iterable<T>, countMax: number): T[] | undefined {
-  const list: T[] = [];
-  for (const item of items) if (list.push(item) > countMax) return undefined;
-  return list;
+interface ChainedBatch {
+  readonly length: number;
+  put(key: Uint8Array, value: Uint8Array): unknown;
+  del(key: Uint8Array): unknown;
+  write(options: { sync: boolean }): Promise<void>;
+}
+
+function addTo(batch: ChainedBatch, { key, value }: CheckpointChange): void {
+  if (value === undefined) batch.del(key);
+  else batch.put(key, value);
 }
 
 const operationOf = ({ key, value }: CheckpointChange) =>
@@ -97,26 +102,26 @@ export class LevelCheckpointStore implements CheckpointStore {
     });
   }
 
-  async #writeBatch(changes: Iterable<CheckpointChange>, sync: boolean): Promise<void> {
-    const few = atMost(changes, FEW_CHANGES);
-    if (few === undefined) await this.#writeChained(changes, sync);
-    else await this.#database.batch(few.map(operationOf), { sync });
-    // The batch may be in a new log file, whose name LevelDB does not sync.
-    if (sync) await this.#syncDirectory();
-  }
-
   /**
    * A chained batch keeps its native copy until it is collected, and V8 does not know that copy's
    * size. So a few changes, which may be large values and leave little to collect, go as an array.
+   * `changes` is read once, because a second pass over an iterator would find nothing.
    */
-  async #writeChained(changes: Iterable<CheckpointChange>, sync: boolean): Promise<void> {
-    const batch = this.#database.batch();
-    for (const { key, value } of changes) {
-      if (value === undefined) batch.del(key);
-      else batch.put(key, value);
-      if (batch.length % CHANGES_PER_ITERATION === 0) await nextIteration();
+  async #writeBatch(changes: Iterable<CheckpointChange>, sync: boolean): Promise<void> {
+    const few: CheckpointChange[] = [];
+    let chained: ChainedBatch | undefined;
+    for (const change of changes) {
+      if (chained !== undefined) {
+        addTo(chained, change);
+        if (chained.length % CHANGES_PER_ITERATION === 0) await nextIteration();
+      } else if (few.push(change) > FEW_CHANGES) {
+        chained = this.#database.batch();
+        for (const early of few.splice(0)) addTo(chained, early);
+      }
     }
-    await batch.write({ sync });
+    await (chained?.write({ sync }) ?? this.#database.batch(few.map(operationOf), { sync }));
+    // The batch may be in a new log file, whose name LevelDB does not sync.
+    if (sync) await this.#syncDirectory();
   }
 
   #syncDirectory(): Promise<void> {

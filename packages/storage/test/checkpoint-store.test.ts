@@ -1,3 +1,4 @@
+import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { LevelCheckpointDirectory } from '../src/level-checkpoint-directory.ts';
 import { runCheckpointStoreSuite } from '../src/testing/checkpoint-store-suite.ts';
@@ -16,6 +17,18 @@ runCheckpointStoreSuite(framework, 'the memory image', async () => {
 runCheckpointStoreSuite(framework, 'classic-level', async () => {
   const { path, dispose } = await temporaryDirectory();
   return { directory: new LevelCheckpointDirectory(path), drive: () => {}, dispose };
+});
+
+it.each([64, 65, 200])('classic-level stores %i changes from an iterator', async (count) => {
+  const { path, dispose } = await temporaryDirectory();
+  const directory = new LevelCheckpointDirectory(path);
+  const store = await promisify(directory.open.bind(directory))('a', true);
+  const keys = Array.from({ length: count }, (_, i) => Uint8Array.of(i));
+  await promisify(store.write.bind(store))(keys.map((key) => ({ key, value: key })).values(), true);
+  const values = await promisify(store.getMany.bind(store))(keys);
+  await new Promise((done) => store.close(done));
+  await dispose();
+  expect(values.map((value) => value?.[0])).toEqual(keys.map(([first]) => first));
 });
 
 describe('memory image under a power loss', () => {
