@@ -42,12 +42,18 @@ function additionRefusal(members: Members, id: MemberId, address: string): strin
   return others.length < MEMBERS_MAX ? undefined : `a cluster has at most ${MEMBERS_MAX} members`;
 }
 
-/** Returns the next configuration, or the reason for a refusal. A repeated change is harmless. */
+const KINDS: readonly Change['kind'][] = ['add', 'bind', 'promote', 'demote', 'remove'];
+
+/**
+ * Returns the next configuration, the reason for a refusal, or undefined for a change of a newer
+ * release. A repeated change is harmless.
+ */
 export function applyChange(
   members: Members,
   current: Configuration,
   change: Change,
-): Configuration | string {
+): Configuration | string | undefined {
+  if (!KINDS.includes(change.kind)) return undefined;
   const { id } = change;
   const record = members.get(id);
   const voters = current.voters.filter((other) => other !== id);
