@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { LockstepError } from '@lockstep/model';
 import type { DataIdentity } from '@lockstep/storage';
+import { MOVED_SUBDIRECTORY } from '../settings/etcd-directory.ts';
 import { OPTIONS } from '../settings/options.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
@@ -58,6 +59,10 @@ export function checkForForeignData(
   // A member that joins gets ZooKeeper's data from the cluster.
   if (own === zoo?.options['data-dir'] && settings['initial-cluster-state'] === 'new') {
     candidates.push(...zoo.dataDirectories.map((directory) => ({ server: ZOOKEEPER, directory })));
+  }
+  // Without a finished restore, the subdirectory in etcd's directory would start an empty cluster.
+  if (basename(own) === MOVED_SUBDIRECTORY && settings['initial-cluster-state'] === 'new') {
+    candidates.push({ server: ETCD, directory: dirname(own) });
   }
   if (own === OPTIONS.find(({ name }) => name === 'data-dir')?.default) {
     // etcd's default data directories.

@@ -18,15 +18,27 @@ const ASKS_MAX = 150;
 export const movedToken = (etcdCluster: bigint, revision: Revision, digest: string): string =>
   `from-etcd-${hex64(etcdCluster)}-${revision}-${digest.slice(0, 20)}`;
 
-/** Refuses the first start if etcd has run since the restore, and so may have taken writes. */
-export async function refuseOutdatedMove(directory: string): Promise<void> {
+/**
+ * Refuses the first start if etcd has run since the restore, and so may have taken writes. A later
+ * start only warns, because this member has taken writes too.
+ */
+export async function refuseOutdatedMove(
+  directory: string,
+  warn: (text: string) => void,
+): Promise<void> {
   if (basename(resolve(directory)) !== MOVED_SUBDIRECTORY) return;
   const [etcd, own] = [
     etcdDatabaseIn(dirname(resolve(directory))),
     join(directory, 'identity.json'),
   ].map((path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs);
   if (etcd === undefined || own === undefined || etcd <= own) return;
-  if (await hasServed(directory)) return;
+  if (await hasServed(directory)) {
+    return warn(
+      `etcd has run since this member last started, and ${directory} lacks any write that etcd ` +
+        "took. If etcd's data is the one in use, stop all members, move that directory away on " +
+        'each, and restore again (docs/guides/from-etcd.md).',
+    );
+  }
   const why =
     'etcd has run since this restore; stop etcd, delete this directory, and restore again';
   throw new LockstepError('INVALID_OPTION', '--data-dir', directory, why);

@@ -207,11 +207,14 @@ describe.runIf(testsWith('etcd')).each(PROGRAMS)('a move from etcd %s', (_, prog
     it('keeps the history that fits, but does not start if etcd has run since', async () => {
       const { dataDirectory } = machine;
       const restore = () => snapshot('restore', dataDirectory, '--quota-backend-bytes=2MB');
+      const check = () => run(process.execPath, [BIN, 'config', ...machine.flags]);
+      // This is left by a restore that is killed at once.
+      fs.mkdirSync(join(dataDirectory, 'lockstep-member', 'images'), { recursive: true });
+      expect((await check()).output).toContain('found etcd data');
       await restore();
       await machines.startEtcd();
       await machines.stopEtcd();
-      const refused = await run(process.execPath, [BIN, 'config', ...machine.flags]);
-      expect(refused.output).toContain('etcd has run since this restore');
+      expect((await check()).output).toContain('etcd has run since this restore');
       fs.rmSync(join(dataDirectory, 'lockstep-member'), { recursive: true });
       const from = Number(/is kept from revision (\d+)/.exec((await restore()).output)?.[1]);
       // Half of the free quota holds nine old values.
@@ -224,6 +227,9 @@ describe.runIf(testsWith('etcd')).each(PROGRAMS)('a move from etcd %s', (_, prog
           'compacted',
         );
       });
+      expect((await check()).output).not.toContain('etcd has run');
+      fs.utimesSync(join(dataDirectory, 'member', 'snap', 'db'), new Date(), new Date());
+      expect((await check()).output).toContain('etcd has run since this member last started');
     }, 120_000);
   });
 

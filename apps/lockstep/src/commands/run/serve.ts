@@ -146,7 +146,7 @@ export async function serve(
   await checkZooCfg(settings, zoo);
   const memoryLimit = memoryLimitOf(settings, log);
   checkForForeignData(settings, zoo, warn);
-  await refuseOutdatedMove(settings['data-dir']);
+  await refuseOutdatedMove(settings['data-dir'], warn);
   const archive = await prepareBackup(settings, log);
   const security = openSecurity(settings, log, zoo?.keyStores);
   restrictTrust(security.namesAdministrators === true);

@@ -42,7 +42,7 @@ export async function checkStart(read: ServeSettings, log: SettingsLog): Promise
     one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo, log });
   }
   await checkMemberData(settings, (text) => log.warn(text));
-  await refuseOutdatedMove(settings['data-dir']);
+  await refuseOutdatedMove(settings['data-dir'], (text) => log.warn(text));
   await checkAddresses(listenersOf(settings, zoo));
   // Last, so that the other checks also run before a migration.
   for (const warning of checkOverriddenData(read)) log.warn(warning);
