@@ -56,16 +56,15 @@ it('says what to change in the file, and refuses the old directory until it is c
   await runOnce(old);
 });
 
-it('lets a member restart after a rehearsal beside it, until the restored member has run', async () => {
+it('lets a member restart after a rehearsal beside it, with a warning', async () => {
   const { old, restored, at, config, restore } = await savedMember();
   const { stdout, text } = restore(['--config', config, '--data-dir', at('restored'), '--json']);
   expect(JSON.parse(stdout)).toMatchObject({ name: 'n1' });
   expect(text).toContain(`data-dir: ${at('restored')}`);
   await old.stop('SIGTERM');
+  await runOnce(restored);
   await runOnce(old);
   expect(old.output).toContain(`was restored into ${at('restored')}`);
-  await runOnce(restored);
-  expect(lockstep(old.args).status).toBe(3);
 });
 
 it("follows a variable, and spares another member's directory and a recovered one", async () => {

@@ -92,7 +92,7 @@ export async function openMemberData(
     const { identity } = directory;
     checkAccess(path, [identity.log ?? 'wal', join('images', directory.image ?? '')]);
     refuseRejected(path, identity);
-    await refuseReplaced(path, identity, hasServed, say);
+    refuseReplaced(path, identity, say);
     retireFormerClusters(path, identity.cluster);
     const incarnation = await call<Incarnation>(path, (done) => directory.nextIncarnation(done));
     const checkpoints = new MeasuredCheckpoints(join(path, 'images'), instruments);
@@ -144,7 +144,7 @@ export async function checkMemberData(
     storedCluster(path, found.identity, settings);
     checkAccess(path, [found.identity.log ?? 'wal', join('images', found.image ?? '')]);
     refuseRejected(path, found.identity);
-    await refuseReplaced(path, found.identity, hasServed, say);
+    refuseReplaced(path, found.identity, say);
     refuseRetired(path, found.identity.cluster);
   } else if (found.code === 'ENOENT') initialClusterOf(settings);
   else throw new DataError(`${path}: ${found.message}`);

@@ -3,9 +3,8 @@
 // restore leaves a note in the old directory.
 //
 // If the old member was running during the restore, the restore may be a test of the backup, and
-// must not stop that member from restarting. Its note therefore only causes a warning, until the
-// restored member has run.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+// must not stop that member from restarting. Its note therefore only causes a warning.
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LockstepError } from '@lockstep/model';
 import type { DataIdentity } from '@lockstep/storage';
@@ -28,22 +27,24 @@ export function recordReplacement(
   replacement: Replacement,
 ): void {
   const note: Note = { uuid, cluster, ...replacement };
-  writeFileSync(join(path, FILE), `${JSON.stringify(note)}\n`, { flush: true });
-  syncName(join(path, FILE));
+  const file = join(path, FILE);
+  // A note that a crash or a full disk has cut short would stop the member.
+  writeFileSync(`${file}.new`, `${JSON.stringify(note)}\n`, { flush: true });
+  renameSync(`${file}.new`, file);
+  syncName(file);
 }
 
 /** Throws DATA_DIRECTORY_REPLACED, or warns, if a restore has left a note in this directory. */
-export async function refuseReplaced(
+export function refuseReplaced(
   path: string,
   { uuid, cluster }: DataIdentity,
-  hasServed: (path: string) => Promise<boolean>,
   warn: (text: string) => void,
-): Promise<void> {
+): void {
   const file = join(path, FILE);
   if (!existsSync(file)) return;
   const note = parseNote(readFileSync(file, 'utf8'));
   if (note !== undefined && (note.uuid !== uuid || note.cluster !== cluster)) return;
-  if (!note?.wasRunning || (await hasServed(note.restoredInto))) {
+  if (!note?.wasRunning) {
     const restored = note?.restoredInto ?? 'the restored directory';
     throw new LockstepError('DATA_DIRECTORY_REPLACED', path, restored, file);
   }
