@@ -115,6 +115,20 @@ test('a member that stops sends a waiting reply once the session is renewed, and
   expect([summary(holder.take()), holder.closed]).toEqual([['2 ok'], 'end']);
 });
 
+test('the replies before an unknown request wait for a renewal too', () => {
+  const { world, holder } = holderOf(10_000);
+  const confirm = holdRenewals(world);
+  world.time.advance(3000);
+  holder.segment(() => {
+    holder.send(OpCode.Exists, body.read('/'));
+    holder.send(999);
+    holder.send(OpCode.Exists, body.read('/'));
+  });
+  expect([holder.take(), holder.closed]).toEqual([[], undefined]);
+  confirm();
+  expect([summary(holder.take()), holder.closed]).toEqual([['2 ok', '3 error -6'], 'end']);
+});
+
 test('a client that closes its session gets all replies without a renewal', () => {
   const { world, holder } = holderOf(10_000);
   const confirm = holdRenewals(world);

@@ -197,13 +197,18 @@ export class Session implements Watcher, AclAuthor {
   }
 
   finishIfAnswered(): void {
-    if (this.phase !== 'closing' || !this.queue.isEmpty) return;
-    if (!this.output.isInReply && !this.output.awaitsRenewal) this.finish();
+    if (this.phase === 'closing' && this.queue.isEmpty && !this.output.isInReply) this.finish();
   }
 
-  /** Sends the queued frames, then closes. Further input is discarded. */
+  /** Sends the queued frames once a renewal covers them, then closes. Later requests are dropped. */
   finish(): void {
     if (this.isOver) return;
+    if (this.output.awaitsRenewal && this.server.state.lease(this.lease) !== undefined) {
+      this.phase = 'closing';
+      this.server.statistics.outstanding -= this.queue.clear();
+      this.#input.unread.clear();
+      return;
+    }
     this.output.events.writeAll();
     this.output.flush(undefined);
     this.#stop('finished');
