@@ -27,6 +27,9 @@ const ELEMENT_MS: Readonly<Record<Extent['action'], number>> = {
 /** A holder names its lock and its owner early. The rest of a long request is not searched. */
 const HOLDER_WORDS_MAX = 32;
 
+/** A connection that always has a command in flight would otherwise remember every rename. */
+const COMING_MAX = 1000;
+
 /** Each argument may be an element. */
 const wordsMs = (spec: SessionCommand, words: number): number =>
   Math.max(0, words - 2) * ELEMENT_MS[hasFlag(spec, 'readonly') ? 'reads' : 'writes'];
@@ -150,7 +153,7 @@ export class Estimates implements Sizes {
     if (extent.isUpperBound) estimate.possibleMs += ms;
     else estimate.dataMs += ms;
     if (extent.action !== 'moves') return;
-    this.#coming ??= new Map();
+    if (this.#coming === undefined || this.#coming.size >= COMING_MAX) this.#coming = new Map();
     if (elements > this.of(argv[2]!)) this.#coming.set(argv[2]!, elements);
   }
 
