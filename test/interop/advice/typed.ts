@@ -31,6 +31,7 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   'lockstep track secrets/',
   'lockstep put secrets/a leaked',
   'lockstep erase secrets/ --yes',
+  'lockstep get --protocol zookeeper --prefix /zookeeper/',
   `zkCli.sh -server ${at(PLAIN.zookeeper)} create -e -s /lock- me`,
   `consul lock -http-addr ${at(PLAIN.consul)} backup echo holding backup`,
   `${ADMIN} etcdctl put greeting hello`,
@@ -75,6 +76,8 @@ export const NOT_RUN: Readonly<Record<string, string>> = {
   'lockstep snapshot restore VALUE --zoo-cfg': "It needs a real ZooKeeper's data directory.",
   'lockstep recover --data-dir VALUE --skip-failed':
     'It needs a build with a bug. system/failed-apply runs it as printed.',
+  'lockstep del --protocol VALUE --if-revision':
+    "It needs the key's revision. The tests of plain keys run it as printed.",
   'etcdctl make-mirror': 'The message names it without arguments, and it never ends.',
   'etcdctl downgrade enable': 'No advice: it says where the value of an option comes from.',
   'consul lock -n': 'No advice: it names a client that a bridge refuses.',
