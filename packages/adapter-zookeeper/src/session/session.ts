@@ -200,7 +200,7 @@ export class Session implements Watcher, AclAuthor {
     if (this.phase === 'closing' && this.queue.isEmpty && !this.output.isInReply) this.finish();
   }
 
-  /** Sends the queued frames once a renewal covers them, then closes. Later requests are dropped. */
+  /** Sends the queued frames once a renewal covers them, then closes. Drops later requests. */
   finish(): void {
     if (this.isOver) return;
     if (this.output.awaitsRenewal && this.server.state.lease(this.lease) !== undefined) {
