@@ -15,6 +15,8 @@ export const NOT_QUICK_UNIT = [
   'packages/lua/test/golden.test.ts',
   'packages/storage/test/inline-writes.test.ts',
   'packages/transport/test/bad-peers.test.ts',
+  // Only for long runs.
+  'tools/mutants/test/engine-contract.test.ts',
   // Slow.
   'apps/lockstep/test/archive.test.ts',
   'apps/lockstep/test/doctor.test.ts',
