@@ -36,6 +36,14 @@ export const DIFFERENCES: readonly Difference[] = [
   ...CLIENT_DIFFERENCES,
   ...SESSION_DIFFERENCES,
   {
+    releases: ['0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'],
+    file: 'packages/adapter-etcd/test/listener.test.ts',
+    test: 'HTTP/1 on the same port > cuts off a request whose headers have no end',
+    error: 'Test timed out',
+    reason: 'corrected result',
+    why: 'As in etcd, headers may take 5 minutes instead of 5 s.',
+  },
+  {
     ...LARGE_REQUEST,
     file: `${REDIS}/server.test.ts`,
     test: 'the server > lets all scripts of an EXEC share one budget',
