@@ -8,8 +8,13 @@ import { freePorts } from '../support/ports.ts';
 import { memberEnvironment, spawnTied } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
-// zsh passes `<(command)` in a descriptor from 11 on, which Node.js closes at `execve`.
-it('starts with every file in a pipe, also one that two settings name', async () => {
+// zsh passes `<(command)` in a descriptor from 11 on, which Node.js closes at `execve`. It keeps
+// the higher ones that bash uses.
+it.each([
+  ['zsh', 11],
+  ['bash', 41],
+])('starts with every file in a pipe of %s, also one that two settings name', async (_, first) => {
+  const pipe = (index: number) => `/dev/fd/${first + index}`;
   const authority = new TestAuthority();
   onTestFinished(() => authority.remove());
   const { cert, key } = await authority.issueLocal('n1');
@@ -23,18 +28,19 @@ it('starts with every file in a pipe, also one that two settings name', async ()
     'listen-etcd': `127.0.0.1:${etcd}`,
     'listen-admin': `http://127.0.0.1:${admin}`,
     ...{ 'listen-redis': 'none', 'listen-zookeeper': 'none' },
-    ...{ 'cert-file': '/dev/fd/11', 'key-file': '/dev/fd/12', 'trusted-ca-file': '/dev/fd/13' },
-    ...{ 'peer-cert-file': '/dev/fd/11', 'peer-key-file': '/dev/fd/12' },
-    'peer-trusted-ca-file': '/dev/fd/13',
-    ...{ 'admin-token-file': '/dev/fd/14', 'redis-password-file': '/dev/fd/14' },
-    'auth-token': 'jwt,sign-method=HS256,priv-key=/dev/fd/14',
+    ...{ 'cert-file': pipe(0), 'key-file': pipe(1), 'trusted-ca-file': pipe(2) },
+    ...{ 'peer-cert-file': pipe(0), 'peer-key-file': pipe(1) },
+    'peer-trusted-ca-file': pipe(2),
+    ...{ 'admin-token-file': pipe(3), 'redis-password-file': pipe(3) },
+    'auth-token': `jwt,sign-method=HS256,priv-key=${pipe(3)}`,
   };
   writeFileSync(config, JSON.stringify(settings));
+  // Depending on timing, bash leaves a second descriptor of each pipe open. Here it always does.
   const pipes = [cert, key, authority.ca, secret, config].map(
-    (file, i) => `${11 + i}< <(cat '${file}')`,
+    (file, i) => `${first + i}< <(cat '${file}') ${31 + i}<&${first + i}`,
   );
   const script = `exec "$@" ${pipes.join(' ')}`;
-  const command = [process.execPath, BIN, 'serve', '--config', '/dev/fd/15'];
+  const command = [process.execPath, BIN, 'serve', '--config', pipe(4)];
   const member = spawnTied('bash', ['-c', script, 'bash', ...command], {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: memberEnvironment(),

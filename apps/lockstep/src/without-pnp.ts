@@ -2,7 +2,7 @@
 // search. Its hooks cannot be unloaded, and would also reach our workers and child processes.
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
-import { inheritedDescriptors } from './inherited-descriptors.ts';
+import { inheritedDescriptors, wouldExecveCloseFiles } from './inherited-descriptors.ts';
 
 const HOOKS =
   /(?:-r|--require|--(?:experimental-)?loader)[ =](?:"[^"]*\.pnp\.[\w.]+"|\S*\.pnp\.[\w.]+)/g;
@@ -17,12 +17,11 @@ export function restartWithoutPnp(): void {
   const env = { ...process.env, NODE_OPTIONS: rest === options ? '' : rest };
   const args = process.argv.slice(1);
   const { execve } = process as { execve?: Execve };
-  const inherited = inheritedDescriptors();
-  if (process.platform !== 'win32' && inherited.length === 0) {
+  if (process.platform !== 'win32' && !wouldExecveCloseFiles()) {
     execve?.(process.execPath, [process.execPath, ...args], env);
   }
 
-  const kept = [0, 1, 2, ...inherited];
+  const kept = [0, 1, 2, ...inheritedDescriptors()];
   const stdio = Array.from({ length: Math.max(...kept) + 1 }, (_, descriptor) =>
     kept.includes(descriptor) ? descriptor : ('ignore' as const),
   );

@@ -1,7 +1,7 @@
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { inheritedDescriptors } from '../inherited-descriptors.ts';
+import { wouldExecveCloseFiles } from '../inherited-descriptors.ts';
 import { allocatorVariables, largerHeapBytes, MIB, readMemoryFacts } from './memory-size.ts';
 
 /** The exit code of any fatal error in a member. */
@@ -24,7 +24,7 @@ export async function launchMember(main: URL): Promise<void> {
   const allocator = mayMove ? allocatorVariables(facts, process.env) : undefined;
   const { execve } = process as { execve?: Execve };
   const canExecute = execve !== undefined && process.platform !== 'win32';
-  if ((mebibytes || allocator) && canExecute && inheritedDescriptors().length === 0) {
+  if ((mebibytes || allocator) && canExecute && !wouldExecveCloseFiles()) {
     const { execPath, execArgv, argv, env } = process;
     const heap = mebibytes ? [`--max-old-space-size=${mebibytes}`] : [];
     execve(execPath, [execPath, ...heap, ...execArgv, ...argv.slice(1)], { ...env, ...allocator });
