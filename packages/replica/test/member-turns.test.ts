@@ -6,13 +6,13 @@ import { VirtualTime } from './virtual-time.ts';
 const APPLY_MS = 700;
 
 /** Three members whose clients each pipeline long commands. Returns when each was in the log. */
-function run(linkMs, isCut = (_from, _nowMs) => false) {
+function run(linkMs, isCut = (_from, _nowMs) => false, hung = 0) {
   const time = new VirtualTime();
   const spans: { id: number; fromMs: number; toMs: number }[] = [];
   const members = [1, 2, 3].map((id) => {
     const submit = (_, waiter) => {
       const fromMs = time.monotonicMs();
-      time.setTimer(2 * linkMs + APPLY_MS, () => {
+      time.setTimer(id === hung ? 7000 : 2 * linkMs + APPLY_MS, () => {
         countWork(APPLY_MS * WORK.ms);
         waiter.applied({ kind: 'done' });
       });
@@ -49,4 +49,10 @@ it('goes on without a member that falls silent during its turn', () => {
   const spans = run(1, (from, nowMs) => from === 1 && nowMs > 200);
   expect(spans.find(({ id }) => id === 2)?.fromMs).toBeLessThan(4000);
   expect(spans).toHaveLength(9);
+});
+
+it('goes on without a member whose disk hangs during its turn', () => {
+  const spans = run(1, undefined, 1);
+  expect(spans.find(({ id }) => id === 2)?.fromMs).toBeLessThan(4000);
+  expect(spans.filter(({ id }) => id !== 1)).toHaveLength(6);
 });

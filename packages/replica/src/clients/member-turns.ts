@@ -36,6 +36,8 @@ export class MemberTurns {
   #ticket: number | undefined;
   #hasListened = false;
   #timer: Timer | undefined;
+  /** While its command is not applied, the member is silent, because its disk may hang. */
+  isWaitingForLog = false;
 
   constructor(self: Member, host: TurnsHost) {
     this.#member = self;
@@ -97,7 +99,7 @@ export class MemberTurns {
       if (++other.silentTicks > SILENT_TICKS_MAX) this.#others.delete(member);
     this.#hasListened = true;
     this.#takeTurn();
-    if (this.#ticket !== undefined) this.#announce();
+    if (this.#ticket !== undefined && !this.isWaitingForLog) this.#announce();
     if (this.#ticket !== undefined || this.#others.size > 0) this.#startTick();
   };
 }

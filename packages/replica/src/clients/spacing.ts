@@ -41,11 +41,13 @@ export class Spacing extends Budget {
 
   begin(): void {
     this.#state = 'working';
+    if (this.#host.turns) this.#host.turns.isWaitingForLog = true;
   }
 
   end(tookMs: number): void {
-    const { clock } = this.#host;
+    const { clock, turns } = this.#host;
     this.#state = 'resting';
+    if (turns) turns.isWaitingForLog = false;
     this.#latestEndMs = clock.monotonicMs() + EXTENSION_FACTOR * Math.max(LONG_MS, tookMs);
     if (tookMs < 1 || !clock.setTimer?.(Math.min(REST_MS_MAX, tookMs), this.#rested)) this.#free();
   }
