@@ -109,10 +109,9 @@ export class Handshake implements CommandWaiter {
     const { readOnly, lastZxidSeen, sessionId, password, timeoutMs } = request;
     const session = this.#session;
     const { state, zxid, settings } = session.server;
-    const lease = state.leaseById(LeaseKind.ZooKeeper, sessionId);
-    const own = lease !== undefined && equalBytes(lease.payload, password);
+    const lease = this.#provenLease(request);
     const hasSeenMore = lastZxidSeen > zxid || hasSeenUndone(state, request);
-    if (readOnly !== true || hasSeenMore || (sessionId !== 0n && !own)) {
+    if (readOnly !== true || hasSeenMore || (sessionId !== 0n && lease === undefined)) {
       session.close();
       return;
     }
@@ -139,9 +138,15 @@ export class Handshake implements CommandWaiter {
   #ownLease(): Lease | undefined {
     const request = this.#request!;
     const { state, barredSessions } = this.#session.server;
-    const lease = state.leaseById(LeaseKind.ZooKeeper, request.sessionId);
-    if (lease === undefined || !equalBytes(lease.payload, request.password)) return undefined;
+    const lease = this.#provenLease(request);
+    if (lease === undefined) return undefined;
     return barredSessions.has(lease.handle) || hasSeenUndone(state, request) ? undefined : lease;
+  }
+
+  /** The session that the request names, if the request has its password. */
+  #provenLease({ sessionId, password }: ConnectRequest): Lease | undefined {
+    const lease = this.#session.server.state.leaseById(LeaseKind.ZooKeeper, sessionId);
+    return lease !== undefined && equalBytes(lease.payload, password) ? lease : undefined;
   }
 
   #submit(): void {
