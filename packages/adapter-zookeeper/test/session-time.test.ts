@@ -104,6 +104,24 @@ test('replies and events that wait for a renewal keep their order', () => {
   expect(summary(holder.take())).toEqual(['2 error -101', 'created /a', '-2 ok']);
 });
 
+test.each([
+  ['read', OpCode.Exists, body.read('/'), ['renew', 'hurry']],
+  ['ping', OpCode.Ping, undefined, ['renew']],
+])('a second renewal is hurried unless only pings wait for it: %s', (_, type, write, expected) => {
+  const { world, holder } = holderOf(10_000);
+  const confirm = holdRenewals(world);
+  for (let round = 0; round < 2; round++) {
+    world.time.advance(2000);
+    holder.send(type, write);
+    expect(holder.take()).toEqual([]);
+  }
+  const calls = [];
+  world.replica.renew = () => calls.push('renew');
+  world.replica.hurryRenewals = () => calls.push('hurry');
+  confirm();
+  expect([holder.take().length, calls]).toEqual([1, expected]);
+});
+
 test('a member that stops sends a waiting reply once the session is renewed, and then closes', () => {
   const { world, holder } = holderOf(10_000);
   const confirm = holdRenewals(world);

@@ -160,23 +160,25 @@ export class Output implements Consumer {
     if (this.isCutOff) return;
     const { frames } = this;
     const bytes = frames.length;
-    const isUrgent = bytes !== this.#pings * PING_REPLY_BYTES;
     if (this.#withheld === undefined && (renewer === undefined || this.#mayLeave(renewer))) {
       if (bytes > 0) this.#write(frames.take(), bytes);
     } else {
       this.#withheld ??= new WithheldFrames();
-      if (bytes > 0) this.#withheld.push({ askedMs: this.#owedMs(), bytes, chunks: frames.take() });
-      this.#release(this.#withheld, renewer, isUrgent);
+      if (bytes > 0) {
+        const isUrgent = bytes !== this.#pings * PING_REPLY_BYTES;
+        this.#withheld.push({ askedMs: this.#owedMs(), bytes, isUrgent, chunks: frames.take() });
+      }
+      this.#release(this.#withheld, renewer);
     }
     this.#askedMs = undefined;
     this.#pings = 0;
   }
 
-  #release(withheld: WithheldFrames, renewer: Renewer | undefined, isUrgent: boolean): void {
+  #release(withheld: WithheldFrames, renewer: Renewer | undefined): void {
     const { bytes } = withheld;
     const chunks = withheld.takeCovered(renewer);
     if (withheld.bytes === 0) this.#withheld = undefined;
-    else renewer?.demand(isUrgent);
+    else renewer?.demand(withheld.isUrgent);
     if (chunks.length > 0) this.#write(chunks, bytes - withheld.bytes);
   }
 

@@ -5,6 +5,8 @@ interface Batch {
   readonly bytes: number;
   /** The session must last for its timeout from this moment. */
   readonly askedMs: number;
+  /** It has more than replies to pings, so a program waits for it. */
+  readonly isUrgent: boolean;
 }
 
 /** A connection's frames that wait for a renewal, oldest first. See renewals.ts. */
@@ -15,6 +17,10 @@ export class WithheldFrames {
   push(batch: Batch): void {
     this.#batches.push(batch);
     this.bytes += batch.bytes;
+  }
+
+  get isUrgent(): boolean {
+    return this.#batches.some(({ isUrgent }) => isUrgent);
   }
 
   areCovered(renewer: Renewer): boolean {
