@@ -1,6 +1,8 @@
 import { encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';
+import { etcdAddressAlarms } from '../src/adapters/etcd-address.ts';
+import { resolveSettings } from '../src/settings/settings.ts';
 import { operatedMember } from './operated-member.ts';
 
 type Member = Awaited<ReturnType<typeof operatedMember>>;
@@ -120,4 +122,14 @@ it('notes one name in two protocols, with a command that bridges it', async () =
   await member.redis('LOCK', 'RELEASE', 'stock', 'me');
   await member.run(...command.replaceAll("'", '').split(' '));
   expect([await take(), await doctor()]).toEqual([null, before]);
+});
+
+it("gives a note, and no warning, about a single member's loopback URL", async () => {
+  const member = await operatedMember();
+  const settings = resolveSettings({ 'listen-etcd': '0.0.0.0:2379' }, {}, {});
+  member.cluster.addCheck(() => etcdAddressAlarms(settings));
+  member.pass(2000);
+  const { out } = await member.run('doctor');
+  expect(out).not.toContain('[local-address]');
+  expect(out).toMatch(/^note .* the member list gives 127.0.0.1:2379.*--advertise-etcd/m);
 });

@@ -30,9 +30,12 @@ export async function runDoctor({ admin, guessed, json, dataDir }: DoctorOptions
   const stopped = dataDir === undefined ? [] : stoppedFindings(dataDir);
   const observations = await observeCluster(admin, guessed);
   const bridges = await bridgeFindings(observations);
+  const diagnosed = diagnose(observations, stopped);
+  const doubts = diagnosed.filter((finding) => mayBeIntended(finding, observations));
+  const problems = diagnosed.filter((finding) => !doubts.includes(finding));
   // Drop a bridge alarm if the detailed findings have the same id.
-  const general = (await withLargestPrefixes(diagnose(observations, stopped), observations)).filter(
-    ({ id }) => bridges.findings.every((finding) => finding.id !== id),
+  const general = (await withLargestPrefixes(problems, observations)).filter(({ id }) =>
+    bridges.findings.every((finding) => finding.id !== id),
   );
   const findings = [...general, ...bridges.findings, ...(await tenantFindings(observations))].map(
     (finding) => ({
@@ -45,7 +48,8 @@ export async function runDoctor({ admin, guessed, json, dataDir }: DoctorOptions
   ].sort();
   const health = findings[0]?.level ?? 'ok';
   const hints = (bridges.hints ?? []).map(({ text, command }) => `${text}: ${suggested(command)}`);
-  const notes = [...notesOn(observations), ...hints];
+  const remarks = doubts.map(({ reason, remedy }) => `${reason} ${remedy}`);
+  const notes = [...notesOn(observations), ...remarks, ...hints];
   if (json) {
     printJson({ health, checked, findings, notes, ...(!bridges.complete && { partial: true }) });
   } else {
@@ -60,6 +64,14 @@ export async function runDoctor({ admin, guessed, json, dataDir }: DoctorOptions
   }
   return { ok: EXIT_CODES.success, warning: EXIT_CODES.warning, error: EXIT_CODES.failure }[health]
     .code;
+}
+
+/**
+ * A single member in a container must listen on all addresses, also if its port is published only
+ * on the host's loopback. Its loopback URL is then right.
+ */
+function mayBeIntended({ id }: Alarm, observations: readonly Observation[]): boolean {
+  return id === 'local-address' && observations.every(({ status }) => status?.members.length === 1);
 }
 
 /** Notes do not change the exit code. */
