@@ -82,6 +82,11 @@ export class Clients {
     return name === TURN_GOSSIP;
   }
 
+  /** The connection to another member has closed. */
+  disconnected(member: MemberId): void {
+    this.#host.scheduler.turns?.disconnected(member);
+  }
+
   /** Call it before other work on the event loop, which would otherwise count as idle time. */
   startsWork(): void {
     const { scheduler } = this.#host;

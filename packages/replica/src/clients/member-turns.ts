@@ -11,7 +11,9 @@ export const TURN_GOSSIP = ':turn';
 /** Besides a round trip, so that a busy member can answer. */
 const TICK_MS = 50;
 /** A silent member loses its ticket. Ticks stop while this member applies a long command too. */
-const SILENT_TICKS_MAX = 60;
+const SILENT_MS_MAX = 3000;
+/** The first tick may come at once. */
+const KEPT_TICKS = 2;
 
 /** What the spacing of long commands needs of a member. */
 export interface Member {
@@ -32,12 +34,14 @@ export interface TurnsHost {
 export class MemberTurns {
   readonly #member: Member;
   readonly #host: TurnsHost;
-  readonly #others = new Map<MemberId, { readonly ticket: number; silentTicks: number }>();
+  readonly #others = new Map<MemberId, { readonly ticket: number; silentMs: number }>();
   #ticket: number | undefined;
   #hasListened = false;
   #timer: Timer | undefined;
   /** While its command is not applied, the member is silent, because its disk may hang. */
-  isWaitingForLog = false;
+  #isWaitingForLog = false;
+  /** For how long it keeps a turn that it does not use. */
+  #keptTicks = 0;
 
   constructor(self: Member, host: TurnsHost) {
     this.#member = self;
@@ -56,20 +60,50 @@ export class MemberTurns {
     this.#startTick();
   }
 
+  submitted(): void {
+    this.#isWaitingForLog = true;
+    this.#keptTicks = 0;
+  }
+
+  settled(): void {
+    this.#isWaitingForLog = false;
+  }
+
+  /** Like `release`, but while no other member asks, the next command need not listen again. */
+  keep(): void {
+    if (this.#ticket !== 0 || this.#others.size > 0) this.#giveUp();
+    else {
+      this.#keptTicks = KEPT_TICKS;
+      this.#announce();
+    }
+  }
+
   release(): void {
-    if (this.#ticket === undefined) return;
-    this.#ticket = undefined;
-    this.#announce();
+    if (this.#keptTicks === 0) this.#giveUp();
+  }
+
+  /** That member may have stopped, and would then never release its ticket. */
+  disconnected(member: MemberId): void {
+    this.#others.delete(member);
+    this.#takeTurn();
   }
 
   received(from: MemberId, payload: Uint8Array): void {
     if (payload.length !== 4) this.#others.delete(from);
     else {
       const ticket = new DataView(payload.buffer, payload.byteOffset).getUint32(0);
-      this.#others.set(from, { ticket, silentTicks: 0 });
+      this.#others.set(from, { ticket, silentMs: 0 });
+      if (this.#keptTicks > 0) this.#giveUp();
       if (this.#timer === undefined) this.#startTick();
     }
     this.#takeTurn();
+  }
+
+  #giveUp(): void {
+    this.#keptTicks = 0;
+    if (this.#ticket === undefined) return;
+    this.#ticket = undefined;
+    this.#announce();
   }
 
   #takeTurn(): void {
@@ -90,16 +124,20 @@ export class MemberTurns {
 
   #startTick(): void {
     this.#timer?.cancel();
-    this.#timer = this.#host.clock.setTimer(TICK_MS + this.#host.roundTripMs(), this.#tick);
+    const ms = TICK_MS + this.#host.roundTripMs();
+    this.#timer = this.#host.clock.setTimer(ms, () => this.#tick(ms));
   }
 
-  readonly #tick = (): void => {
+  #tick(ms: number): void {
     this.#timer = undefined;
-    for (const [member, other] of this.#others)
-      if (++other.silentTicks > SILENT_TICKS_MAX) this.#others.delete(member);
+    for (const [member, other] of this.#others) {
+      if (other.silentMs >= SILENT_MS_MAX) this.#others.delete(member);
+      other.silentMs += ms;
+    }
+    if (this.#keptTicks > 0 && --this.#keptTicks === 0) this.#giveUp();
     this.#hasListened = true;
     this.#takeTurn();
-    if (this.#ticket !== undefined && !this.isWaitingForLog) this.#announce();
+    if (this.#ticket !== undefined && !this.#isWaitingForLog) this.#announce();
     if (this.#ticket !== undefined || this.#others.size > 0) this.#startTick();
-  };
+  }
 }

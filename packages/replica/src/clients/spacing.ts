@@ -29,6 +29,8 @@ export class Spacing extends Budget {
   readonly #host: SpacingHost;
   #state: 'free' | 'working' | 'resting' = 'free';
   #latestEndMs = 0;
+  /** The last request only seemed long. Asking for each turn would allow 20 of them a second. */
+  #wasShort = false;
 
   constructor(host: SpacingHost) {
     super(0);
@@ -41,13 +43,14 @@ export class Spacing extends Budget {
 
   begin(): void {
     this.#state = 'working';
-    if (this.#host.turns) this.#host.turns.isWaitingForLog = true;
+    this.#host.turns?.submitted();
   }
 
   end(tookMs: number): void {
     const { clock, turns } = this.#host;
     this.#state = 'resting';
-    if (turns) turns.isWaitingForLog = false;
+    this.#wasShort = tookMs < LONG_MS;
+    turns?.settled();
     this.#latestEndMs = clock.monotonicMs() + EXTENSION_FACTOR * Math.max(LONG_MS, tookMs);
     if (tookMs < 1 || !clock.setTimer?.(Math.min(REST_MS_MAX, tookMs), this.#rested)) this.#free();
   }
@@ -68,7 +71,8 @@ export class Spacing extends Budget {
 
   #free(): void {
     this.#state = 'free';
-    this.#host.turns?.release();
+    if (this.#wasShort) this.#host.turns?.keep();
+    else this.#host.turns?.release();
     this.#host.wake();
   }
 }

@@ -110,7 +110,8 @@ export class PeerInput implements NetworkHandler {
   }
 
   #ended({ member }: LinkInfo): void {
-    const { engine, settings } = this.#parts;
+    const { engine, settings, clients } = this.#parts;
+    clients?.disconnected(member);
     if (engine.leader !== member) return;
     probe('leader link lost');
     engine.leaderLinkLost?.(Math.ceil(LEADER_LOST_MS / settings.tickMs));
