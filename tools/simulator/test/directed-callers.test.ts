@@ -195,6 +195,17 @@ describe('a Redis pipeline', () => {
     expect(read('EXISTS jobs')).toBe(0);
   });
 
+  it('can be retried at once on the connection if it times out while its member is frozen', () => {
+    const { wait, follower, connection, replies, send, outage } = connected();
+    outage(4000);
+    wait(3000);
+    connection.ask(['SET', 'stock', '10'], () => send('SET stock 11'));
+    wait(100);
+    follower.pause(8_000_000);
+    wait(15_000);
+    expect(replies).toEqual(['OK']);
+  });
+
   it('loses its end if that waits in a frozen member while its beginning times out', () => {
     const { stage, wait, leader, follower, connection, send, read } = connected();
     stage.wires.silently(() => leader.crash(true));

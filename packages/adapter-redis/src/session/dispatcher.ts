@@ -587,10 +587,11 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
       if (reply === undefined && call instanceof LoggedCall) call.sequence = 0;
       this.#pipeline.ended(call);
       if (reply === undefined || session.closed || call.reply !== undefined) continue;
-      this.#replies.complete(call, reply);
       // Without its WATCH, a transaction would run unguarded.
-      if (isLoss(failure.code) && (call instanceof LoggedCall || call.spec.watches))
-        this.#pipeline.lost(call);
+      const isLost = isLoss(failure.code) && (call instanceof LoggedCall || call.spec.watches);
+      if (isLost) this.#pipeline.withholdAfterFreeze(call);
+      this.#replies.complete(call, reply);
+      if (isLost) this.#pipeline.lost(call);
     }
     if (reply === undefined) session.destroy();
     session.proceed();

@@ -5,11 +5,18 @@
 //
 // - The commands that are already submitted time out together, by the replica's timeouts.ts.
 // - No request starts that the client may have sent before it got that error. The connection ends
-//   instead. A client that has sent everything at once and waits keeps its connection.
+//   instead. A client that has sent everything at once and waits keeps its connection. So after
+//   a freeze the error is withheld until the socket is read, or a retry would seem as old as that.
 // - A command that others follow is not undone just because it takes a lock. The model's
 //   late/rules.ts has that rule.
 import { type ErrorCode, probe } from '@lockstep/model';
-import { ARRIVAL_RESOLUTION_MS, SINCE } from '@lockstep/model/internal';
+import {
+  ARRIVAL_RESOLUTION_MS,
+  type Arrival,
+  BACKLOG_MS_MAX,
+  POLL_MS,
+  SINCE,
+} from '@lockstep/model/internal';
 import type { ClientSession } from '../local/client-session.ts';
 import type { RequestParser } from '../wire/codec.ts';
 import type { Call, LoggedCall } from './call.ts';
@@ -24,10 +31,14 @@ const LOSSES: ReadonlySet<ErrorCode> = new Set([
 
 export const isLoss = (code: ErrorCode): boolean => LOSSES.has(code);
 
+const predates = (arrival: Arrival | undefined, ms: number): boolean =>
+  arrival !== undefined && arrival.earliestMs + ARRIVAL_RESOLUTION_MS < ms;
+
 interface Connection
-  extends Pick<ClientSession, 'server' | 'flow' | 'activeMs' | 'end' | 'destroy'> {
+  extends Pick<ClientSession, 'server' | 'flow' | 'activeMs' | 'closed' | 'end' | 'destroy'> {
   readonly hasUnstarted: boolean;
   readonly isSendingParts: boolean;
+  drained(): void;
 }
 
 export class Pipeline {
@@ -37,6 +48,8 @@ export class Pipeline {
   #lastWrite: LoggedCall | undefined;
   /** When a request was lost, until one starts that has arrived since. */
   #lostMs: number | undefined;
+  /** The client has not got the error yet. */
+  #isWithholding = false;
 
   constructor(connection: Connection, parser: RequestParser) {
     this.#connection = connection;
@@ -48,7 +61,7 @@ export class Pipeline {
     if (this.#lostMs === undefined) return true;
     // After a freeze, it may have waited in the socket while the earlier one timed out.
     const arrival = this.#connection.flow.client.input.before(this.#parser.buffered);
-    if (arrival !== undefined && arrival.earliestMs + ARRIVAL_RESOLUTION_MS < this.#lostMs) {
+    if (this.#isWithholding || predates(arrival, this.#lostMs)) {
       this.#end();
       return false;
     }
@@ -71,6 +84,30 @@ export class Pipeline {
   /** The cluster has failed a request before it started. */
   refused(): void {
     this.#lostMs = this.#connection.server.clock.monotonicMs();
+  }
+
+  /** Call it before a lost command gets its error reply. Later replies wait behind that one. */
+  withholdAfterFreeze(call: Call): void {
+    if (this.#isWithholding || !this.#readsBacklog) return;
+    this.#isWithholding = call.isWithheld = true;
+    const { clock } = this.#connection.server;
+    const untilMs = clock.monotonicMs() + BACKLOG_MS_MAX;
+    const poll = (): void => {
+      if (this.#readsBacklog && clock.monotonicMs() < untilMs) clock.setTimer(POLL_MS, poll);
+      else {
+        this.#isWithholding = call.isWithheld = false;
+        if (this.#connection.closed) return;
+        this.lost(call);
+        this.#connection.drained();
+      }
+    };
+    clock.setTimer(POLL_MS, poll);
+  }
+
+  get #readsBacklog(): boolean {
+    const { flow, server } = this.#connection;
+    const nowMs = server.clock.monotonicMs();
+    return predates(flow.client.input.now(), nowMs);
   }
 
   /** The cluster has failed a command. Call this once the command has its error reply. */
