@@ -204,6 +204,12 @@ export const TINY: Partial<WalOptions> = {
   anchorIntervalMs: 0,
 };
 
+/** Both ways in which a start can make the last segment durable. */
+export const STARTS: readonly (readonly [string, Partial<WalOptions>])[] = [
+  ['copies its last segment', TINY],
+  ['continues in its last segment', { ...TINY, copiedBytesMax: 0 }],
+];
+
 const hard = (term: Term, vote: number, commit: Index): HardState => ({ term, vote, commit });
 
 /** Every kind of work the log does, with overlap; a step drains as many turns as it says. */

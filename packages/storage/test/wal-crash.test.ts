@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { testEntries } from '../src/testing/log-driver.ts';
-import { CrashWorld, script, TINY } from './crash-world.ts';
+import { CrashWorld, STARTS, script, TINY } from './crash-world.ts';
 
 /** Runs the script with a crash before disk operation `at`; false when it was not reached. */
 function runUntilCrash(world: CrashWorld, at: number): boolean {
@@ -37,7 +37,7 @@ function recover(world: CrashWorld, what: string): string {
 // Generous: the machine may be busy; alone each takes about a second.
 const TIMEOUT_MS = 60_000;
 
-describe('write-ahead log under crashes', () => {
+describe.each(STARTS)('under crashes, a write-ahead log that %s', (_, options) => {
   it('keeps every promise when the power fails at any disk operation', {
     timeout: TIMEOUT_MS,
   }, () => {
@@ -46,7 +46,7 @@ describe('write-ahead log under crashes', () => {
     for (let at = 1; ; at++) {
       let reached = true;
       for (let seed = 1; seed <= rounds(1, 3); seed++) {
-        const world = new CrashWorld(at * 31 + seed, TINY);
+        const world = new CrashWorld(at * 31 + seed, options);
         reached = runUntilCrash(world, at);
         const what = `operation ${at}, seed ${seed}`;
         world.crash('process');
@@ -66,7 +66,7 @@ describe('write-ahead log under crashes', () => {
   }, () => {
     for (let at = 5; at < 150; at += 13) {
       for (let again = 1 + (at % rounds(5, 1)); again < 36; again += rounds(5, 1)) {
-        const world = new CrashWorld(at * 77 + again, TINY);
+        const world = new CrashWorld(at * 77 + again, options);
         runUntilCrash(world, at);
         world.crash('process');
         const start = world.disk.operations;
@@ -83,7 +83,7 @@ describe('write-ahead log under crashes', () => {
 
   it('finds the same log twice, and goes on from there', { timeout: TIMEOUT_MS }, () => {
     for (let seed = 1; seed < rounds(15, 40); seed++) {
-      const world = new CrashWorld(seed, TINY);
+      const world = new CrashWorld(seed, options);
       runUntilCrash(world, 40 + seed * 2);
       world.crash('process');
       const first = world.open();
@@ -96,6 +96,42 @@ describe('write-ahead log under crashes', () => {
       expect(JSON.stringify({ ...second.state, health: '' })).toBe(before);
     }
   });
+
+  it.each(['sync', 'syncDirectory'] as const)('keeps what it found after a failed %s', (kind) => {
+    for (let seed = 1; seed <= 20; seed++) {
+      const world = new CrashWorld(seed, options);
+      const append = (index: number): void => {
+        const hardState = { term: 1, vote: 1, commit: 0 };
+        world.append({ entries: testEntries(index, index, 1, 1500), hardState });
+        world.turns.drain();
+      };
+      world.open();
+      world.turns.drain();
+      append(1);
+      world.disk.failNext(kind);
+      for (let index = 2; world.failure === undefined; index++) append(index);
+      world.crash('process');
+      const opened = world.open();
+      world.turns.drain();
+      world.adopt(opened.state!);
+      append(opened.state!.lastIndex + 1);
+      expect(world.acknowledged).toBe(1);
+      world.crash('power');
+      recover(world, `seed ${seed}`);
+    }
+  });
+});
+
+it('a start does not copy a large segment that is intact', () => {
+  const world = new CrashWorld(1, { firstSegmentBytes: 5 << 20, segmentBytes: 8192 });
+  world.open();
+  world.turns.drain();
+  world.append({ entries: testEntries(1, 4, 1), hardState: { term: 1, vote: 1, commit: 0 } });
+  world.turns.drain();
+  world.crash('process');
+  // The disk has no room for a copy.
+  world.disk.capacityBytes = 6 << 20;
+  expect(recover(world, 'the second start')).toBe('clean');
 });
 
 it('compaction keeps the last segment until the name of the next one is durable', () => {

@@ -3,7 +3,7 @@ import type { AppendTask } from '@lockstep/raft';
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { LogDriver, TEST_CONFIGURATION, testEntries } from '../src/testing/log-driver.ts';
-import { CrashWorld, TINY } from './crash-world.ts';
+import { CrashWorld, STARTS, TINY } from './crash-world.ts';
 import { seededRandom } from './turns.ts';
 import { memoryLevelLogFixture, memoryLogFixture, walFixture } from './virtual-fixtures.ts';
 
@@ -35,11 +35,11 @@ function randomTask(
 const noSync = (task: Partial<AppendTask>): boolean => task.mustSync === false;
 
 describe('write-ahead log under random work', () => {
-  it('keeps every promise through chains of crashes', () => {
+  it.each(STARTS)('keeps every promise through chains of crashes, if it %s', (_, options) => {
     let crashes = 0;
     for (let seed = 1; seed <= rounds(10, 25); seed++) {
       const random = seededRandom(seed * 7919);
-      const world = new CrashWorld(seed, TINY);
+      const world = new CrashWorld(seed, options);
       for (let life = 0; life < 8; life++) {
         const what = `seed ${seed}, life ${life}`;
         const opened = world.open();

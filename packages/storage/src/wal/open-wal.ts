@@ -30,6 +30,8 @@ export interface WalOptions {
   readonly segmentBytes?: number;
   /** The first segment is small, so that a fresh member starts at once. */
   readonly firstSegmentBytes?: number;
+  /** A start copies a last segment of up to this size, and a larger one only if it is torn. */
+  readonly copiedBytesMax?: number;
   readonly cacheBytesMax?: number;
   /** A group commit takes waiting tasks up to this size. */
   readonly groupBytesMax?: number;
@@ -52,6 +54,7 @@ export function openWal(fileSystem: FileSystem, options: WalOptions): OpenLog {
     directory: 'wal',
     segmentBytes: 64 * MEBIBYTE,
     firstSegmentBytes: 4 * MEBIBYTE,
+    copiedBytesMax: 4 * MEBIBYTE,
     cacheBytesMax: 16 * MEBIBYTE,
     groupBytesMax: 4 * MEBIBYTE,
     anchorIntervalMs: 1000,
@@ -151,11 +154,13 @@ class Opening {
   }
 
   run(handlers: LogStoreHandlers, done: (error: FileError | undefined, log: Wal) => void): void {
-    const { isFreshDamage, last, leftovers } = this.#recovered;
+    const { isFreshDamage, last, leftovers, tailOffset } = this.#recovered;
     const prepare = (next: Done): void => {
       if (isFreshDamage) next(undefined);
       else if (last === undefined) this.#createFirst(next);
-      else this.#rewriteLast(next);
+      else if (tailOffset === undefined || last.header.sizeBytes <= this.#settings.copiedBytesMax)
+        this.#rewriteLast(next);
+      else this.#reopenLast(tailOffset, next);
     };
     const isSegment = (name: string): boolean => segmentNumber(name) !== undefined;
     const remove = (names: readonly string[]) => (next: Done) =>
@@ -220,6 +225,34 @@ class Opening {
     const { last, takeLastBytes, end } = this.#recovered;
     const { sizeBytes } = last!.header;
     this.#replace(last!.segment, takeLastBytes(), sizeBytes, end.offset, end.crc, done);
+  }
+
+  /**
+   * Continues in the last segment's own file, which spares a start the writing of a whole segment.
+   * A record is written only when the one before it is durable, so only the last record can be in
+   * the page cache alone. It is written again, because a failed sync marks its pages as clean.
+   */
+  #reopenLast(tailOffset: number, done: Done): void {
+    const { last, takeLastBytes, end } = this.#recovered;
+    const { fileSystem, directory } = this.#files;
+    fileSystem.open(this.#files.path(last!.name), 'write', (error, file) => {
+      // A restored file may be read-only. The copy needs only the right to change the directory.
+      if (error !== undefined) return this.#rewriteLast(done);
+      this.#writer = new SegmentWriter(this.#files, {
+        ...end,
+        file,
+        sizeBytes: last!.header.sizeBytes,
+      });
+      const tail = takeLastBytes().subarray(tailOffset);
+      const steps = [
+        (next: Done) =>
+          tail.length === 0 ? next(undefined) : fileSystem.write(file, [tail], tailOffset, next),
+        (next: Done) => fileSystem.sync(file, next),
+        // The earlier process may have ended before the segment's name was durable.
+        (next: Done) => fileSystem.syncDirectory(directory, next),
+      ];
+      runSteps(steps, done);
+    });
   }
 
   #replace(

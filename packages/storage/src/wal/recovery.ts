@@ -59,6 +59,8 @@ export interface Recovered {
   readonly last: SegmentFile | undefined;
   /** Good bytes of the last segment. Only the first call returns them. */
   takeLastBytes(): Uint8Array;
+  /** Where the last segment's last record begins. Undefined if a torn record follows it. */
+  readonly tailOffset: number | undefined;
   readonly highestSegment: number;
   /** Segments older than the live ones, and unfinished files. */
   readonly leftovers: readonly string[];
@@ -89,6 +91,7 @@ class Recovery {
   #end: ChainEnd = { segment: 0, offset: 0, crc: 0 };
   #nextSequence = 1;
   #isTorn = false;
+  #tailOffset = HEADER_BYTES;
   /** What to salvage after the damage. Undefined if the chain of segments is broken too. */
   #behind: readonly SalvagePart[] | undefined = [];
   #salvage: Salvage | undefined;
@@ -217,6 +220,7 @@ class Recovery {
   }
 
   #scanFile(file: SegmentFile, bytes: Uint8Array, end: ChainEnd | undefined): ScanResult {
+    this.#tailOffset = HEADER_BYTES;
     return scanSegment({
       bytes,
       segment: file.segment,
@@ -227,7 +231,10 @@ class Recovery {
         sequence: file.header.firstSequence,
       },
       end,
-      accept: (record, position) => this.#replay!.accept(record, position),
+      accept: (record, position) => {
+        this.#replay!.accept(record, position);
+        this.#tailOffset = position.offset;
+      },
     });
   }
 
@@ -371,6 +378,7 @@ class Recovery {
         this.#lastBytes = new Uint8Array(0);
         return bytes;
       },
+      tailOffset: this.#isTorn ? undefined : this.#tailOffset,
       highestSegment: Math.max(
         0,
         ...this.#names.map((name) => segmentNumber(name) ?? 0),
