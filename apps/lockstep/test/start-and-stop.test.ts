@@ -1,6 +1,7 @@
 import { StartGate } from '@lockstep/listener';
 import type { ReadIndexWaiter, Replica } from '@lockstep/replica';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { awaitClients, type Work } from '../src/member/drain.ts';
 import { nodeClock } from '../src/member/node-ports.ts';
 import { type Server, shutDown } from '../src/member/shutdown.ts';
 import { openWhenCaughtUp } from '../src/member/start-wait.ts';
@@ -38,6 +39,33 @@ describe('a member that starts', () => {
   });
 });
 
+const IDLE: Work = {
+  isCommitting: () => false,
+  isWaiting: () => false,
+  progress: () => 0,
+  readsDone: async () => undefined,
+};
+
+describe('a member that stops, with a connection that stays open,', () => {
+  const before = (ms: number) => (): boolean => Date.now() < ms;
+  const never = new Promise<void>(() => undefined);
+  it.each<[string, Partial<Work>, number]>([
+    ['goes on soon if no request is under way', {}, 150],
+    ['waits for a request that makes progress', { progress: () => Math.min(Date.now(), 400) }, 600],
+    ['waits for a reply that is not sent yet', { isWaiting: before(400) }, 450],
+    ['waits a second for a read', { readsDone: () => never }, 1000],
+    ['waits a second for a client that does not read', { isWaiting: () => true }, 1000],
+    ['waits longer for a slow commit', { isCommitting: before(2000) }, 2000],
+    ['gives up on a commit at last', { isCommitting: () => true }, 3000],
+  ])('%s', async (_, work, waitMs) => {
+    vi.useFakeTimers({ now: 0 });
+    onTestFinished(() => void vi.useRealTimers());
+    const ended = awaitClients(never, { ...IDLE, ...work }).then(() => Date.now());
+    await vi.advanceTimersByTimeAsync(10_000);
+    expect([await ended, vi.getTimerCount()]).toEqual([waitMs, 0]);
+  });
+});
+
 it('a leader that stops drains its ports during the transfer, unless clients follow it', async () => {
   const steps: string[] = [];
   const step =
@@ -60,6 +88,7 @@ it('a leader that stops drains its ports during the transfer, unless clients fol
         handOver: (done) => void setImmediate(step('transferred'), done),
         close: step('close replica'),
       },
+      work: IDLE,
       dismissCrowd: (done) => done(),
       release: async () => undefined,
     },

@@ -98,6 +98,8 @@ export interface RedisServerHandle {
    * all are closed, which a blocked client can delay forever.
    */
   drain(done: () => void): void;
+  /** During a drain: workers have time left to record jobs, or the old server may answer. */
+  isBusy?(): boolean;
   close(done: () => void): void;
 }
 
@@ -173,7 +175,7 @@ export function startRedisServer(
       log: options.log ?? (() => {}),
     });
     options.forwarder?.serve(core);
-    return done(undefined, handleOf(listener, core));
+    return done(undefined, handleOf(listener, core, options.forwarder));
   });
 }
 
@@ -182,7 +184,11 @@ function passwordOf(given: string | Secrets): OwnPassword {
   return typeof given === 'string' ? bytesOf(given) : () => given.value.map(bytesOf);
 }
 
-function handleOf(listener: Listener, core: RedisServer): RedisServerHandle {
+function handleOf(
+  listener: Listener,
+  core: RedisServer,
+  forwarder?: RedisProxy,
+): RedisServerHandle {
   return {
     address: listener.address,
     counts: () => core.counts(),
@@ -193,6 +199,7 @@ function handleOf(listener: Listener, core: RedisServer): RedisServerHandle {
       listener.close(done);
       core.drain();
     },
+    isBusy: () => core.isInGrace || forwarder?.isActive === true,
     close(done) {
       core.close();
       listener.close(done, 'destroy');

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { awaitClients, type Work } from './drain.ts';
 import { onStop } from './signals.ts';
 
 export interface Closable {
@@ -8,6 +9,8 @@ export interface Closable {
 export interface Server extends Closable {
   /** Accepts nothing new and answers requests in flight. A blocked client can delay `done`. */
   drain?(done: () => void): void;
+  /** During a drain: it expects requests or replies that the member cannot see yet. */
+  isBusy?(): boolean;
   /** Called first in a shutdown, so that readiness probes fail while requests are still served. */
   markStopping?(): void;
 }
@@ -22,6 +25,7 @@ export interface Stoppable {
   /** Background work, stopped before the replica. */
   readonly duties: readonly Closable[];
   readonly replica: Closable & { handOver(done: () => void): void };
+  readonly work: Work;
   /** Sends a large number of clients to other members, gradually and within a time limit. */
   dismissCrowd(done: () => void): void;
   /** Unlocks the data directory. */
@@ -29,8 +33,6 @@ export interface Stoppable {
 }
 
 const SHUTDOWN_MS_MAX = 5000;
-/** Blocked clients are disconnected after this long and reconnect to another member. */
-const DRAIN_MS_MAX = 1000;
 
 /**
  * Orderly shutdown. Leadership is transferred, so that other members' clients do not wait for an
@@ -73,8 +75,8 @@ export async function shutDown(parts: Stoppable, giveUp: () => void): Promise<vo
     leaderServers.includes(server) ? handedOver.then(() => drain(server)) : drain(server),
   );
   await handedOver;
-  const late = new Promise<void>((resolve) => setTimeout(resolve, DRAIN_MS_MAX).unref());
-  await Promise.race([Promise.all(drained), late]);
+  // A member that commits slowly also needs longer for its last checkpoint.
+  if (await awaitClients(Promise.all(drained), parts.work)) limit.refresh();
   for (const part of [...servers, ...duties, replica]) {
     await new Promise<void>((done) => part.close(done));
   }

@@ -279,12 +279,17 @@ export class RedisServer implements EventSink {
   /** A worker records its job over a second connection, so that one must outlast the wait. */
   drain(): void {
     const end = (): void => {
+      this.#grace = undefined;
       for (const session of [...this.#sessions.values()]) session.end();
     };
     this.waits.stopTakingJobs(() => {
       if (this.waits.hasWorkers) this.#grace ??= this.context.clock.setTimer(WORKER_GRACE_MS, end);
       else end();
     });
+  }
+
+  get isInGrace(): boolean {
+    return this.#grace !== undefined;
   }
 
   /** Makes the Sentinel ports name another master. */

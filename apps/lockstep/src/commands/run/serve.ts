@@ -69,6 +69,7 @@ import { prepareBackup } from '../../member/backup.ts';
 import { BootstrapGate } from '../../member/bootstrap-gate.ts';
 import { compileEarly } from '../../member/compile-early.ts';
 import { type MemberData, openMemberData } from '../../member/data.ts';
+import { workOf } from '../../member/drain.ts';
 import { hintPeerAddresses, warnOfEditedList } from '../../member/ensemble.ts';
 import { expectedBackupCheck } from '../../member/expected-backup.ts';
 import { checkForForeignData } from '../../member/foreign-data.ts';
@@ -307,6 +308,7 @@ export async function serve(
       ),
       duties: [...background, seeding, authentication, membership, openness, space, monitor],
       replica,
+      work: workOf(replica, open),
       dismissCrowd(done) {
         const hasOthers = replica.inContact && replica.state.members().length > 1;
         if (hasOthers) dismissCrowd(nodeClock, done);
