@@ -70,8 +70,9 @@ export function aclCommands(table: Table): readonly SessionCommand[] {
     [...table.values()].flatMap(({ subcommands, ...spec }) =>
       subcommands === undefined ? [spec] : [...subcommands.values()],
     );
+  const present = specs();
   for (const category of CATEGORIES) {
-    const members = specs().filter((spec) => isInCategory(spec, category));
+    const members = present.filter((spec) => isInCategory(spec, category));
     const levels = members.map(({ level }) => level ?? 0);
     if (members.length > 0) known.set(`@${category}`, Math.min(...levels));
   }
