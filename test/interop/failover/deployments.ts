@@ -13,6 +13,8 @@ import { ORIGINALS } from '../holders/originals.ts';
 /** Node 0 starts as the master in both modes. */
 export interface Deployment {
   readonly ports: Readonly<Record<'sentinel' | 'cluster', readonly number[]>>;
+  /** The port under which Sentinel names node 1 as a replica. */
+  readonly replicaPort: number;
   inject(fault: Fault, node: number): Promise<void>;
   /** Cuts only the connection between nodes 0 and 1. On Lockstep, node 1 first becomes the leader. */
   cutLink(): Promise<void>;
@@ -33,6 +35,7 @@ export async function deployLockstep(main?: string): Promise<Deployment> {
       sentinel: members.map((member) => faulty.sentinelPort(member)),
       cluster: members.map((member) => faulty.clusterPort(member)),
     },
+    replicaPort: faulty.sentinelPort(members[1]!),
     inject: (fault, node) => faulty.inject(fault, members[node]!),
     async cutLink() {
       await transferLeader(faulty.cluster, members[1]!);
@@ -83,6 +86,7 @@ export async function deployRedis(): Promise<Deployment> {
   });
   return {
     ports: { sentinel: nodes.ports.sentinel!, cluster: masters.ports },
+    replicaPort: set.proxied[0]![1]!,
     inject: (fault, node) => nodes.inject(fault, node),
     cutLink: async () => nodes.cutLink(0, 1),
     start: (node) => nodes.resume(node),

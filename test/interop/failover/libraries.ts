@@ -10,6 +10,8 @@ export interface Library extends Runner {
   /** The driver's file or class. */
   readonly source: string;
   readonly ways: readonly Way[];
+  /** Its reader picks one replica at random. It answers `uses PORT`, so a round can choose for it. */
+  readonly picksReplica?: true;
 }
 
 const USUAL = { source: 'failover', ways: ['sentinel', 'replica', 'cluster'] } as const;
@@ -19,7 +21,8 @@ const IN_JAVA = {
 };
 
 export const LIBRARIES: readonly Library[] = [
-  { name: 'ioredis', ...USUAL, ...IN_NODE },
+  { name: 'ioredis', ...USUAL, ...IN_NODE, picksReplica: true },
+  { name: 'ioredis-socketTimeout', ...USUAL, ...IN_NODE, ways: ['replica'], picksReplica: true },
   { name: 'node-redis', ...USUAL, ...IN_NODE },
   { name: 'redis-py', ...USUAL, ...inPython('redis-py') },
   { name: 'go-redis', ...USUAL, ...IN_GO_LONG },

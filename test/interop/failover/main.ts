@@ -43,7 +43,8 @@ for (const name of names) {
     const { program, errors, verdict } = outcome;
     console.log(`${name}: ${program}: ${cellOf(outcome)}\t${errors.at(-1)?.slice(0, 150) ?? ''}`);
     rows.set(program, [...(rows.get(program) ?? []), cellOf(outcome)]);
-    if (verdict !== 'recovers') failures.push(`${name}: ${program}: ${verdict}`);
+    const expected = STATES[name]!.staying?.includes(program) ? 'stays' : 'recovers';
+    if (verdict !== expected) failures.push(`${name}: ${program}: ${verdict}`);
   }
 }
 const head = [values.server, ...names];

@@ -5,6 +5,7 @@ import type { Library, Way } from './libraries.ts';
 const REST_MS = 400;
 /** As a supervisor would restart a program that fails to start. */
 const RESTART_MS = 2000;
+const PICK_MS = 20;
 
 /** One client that takes a step, rests, and takes the next. */
 export class Program {
@@ -21,8 +22,14 @@ export class Program {
     this.way = way;
   }
 
-  async run(caller: Caller, addresses: readonly string[], signal: AbortSignal): Promise<void> {
-    const { source, name } = this.#library;
+  /** A reader that picks its replica at random connects again until it has the one at `replicaPort`. */
+  async run(
+    caller: Caller,
+    addresses: readonly string[],
+    signal: AbortSignal,
+    replicaPort?: number,
+  ): Promise<void> {
+    const { source, name, picksReplica } = this.#library;
     const succeeds = (request: string): Promise<boolean> =>
       caller.ask(request).catch((error: Error) => {
         this.errors.push(error.message);
@@ -30,7 +37,12 @@ export class Program {
       });
     signal.addEventListener('abort', () => void succeeds('close'));
     const open = `open ${source} ${name} ${this.way} ${addresses}`;
-    while (!signal.aborted && !(await succeeds(open))) await pass(RESTART_MS);
+    const isFree = replicaPort === undefined || !picksReplica || this.way !== 'replica';
+    while (!signal.aborted) {
+      if (!(await succeeds(open))) await pass(RESTART_MS);
+      else if (isFree || (await succeeds(`uses ${replicaPort}`))) break;
+      else await succeeds('close').then(() => pass(PICK_MS));
+    }
     const call = this.way === 'replica' ? 'read' : 'lock';
     for (let step = 0; !signal.aborted; step++) {
       if (await succeeds(`${call} {job}${name}:${caller.id}:${step}`))

@@ -33,19 +33,24 @@ export async function playRound(
 ): Promise<Outcome[]> {
   const ending = new AbortController();
   setMaxListeners(100, ending.signal);
-  const startAll = (): Program[] =>
+  const startAll = (replicaPort?: number): Program[] =>
     libraries.flatMap((library) =>
       library.ways.map((way) => {
         const ports = deployment.ports[way === 'cluster' ? way : 'sentinel'];
         const ordered = [...ports.slice(state.firstNode), ...ports.slice(0, state.firstNode)];
         const addresses = ordered.map((port) => `127.0.0.1:${port}`);
         const program = new Program(library, way);
-        void program.run(drivers.shared(library.command).attach(), addresses, ending.signal);
+        void program.run(
+          drivers.shared(library.command).attach(),
+          addresses,
+          ending.signal,
+          replicaPort,
+        );
         return program;
       }),
     );
   try {
-    const early = startAll();
+    const early = startAll(deployment.replicaPort);
     // Readers get less time, because they never start where no replica is named.
     await awaitSteps(
       early.filter(({ way }) => way !== 'replica'),

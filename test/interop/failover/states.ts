@@ -5,6 +5,8 @@ export interface State {
   /** Clients list this node first. It is the one whose answers help them least. */
   readonly firstNode: number;
   readonly hasMajority: boolean;
+  /** The programs that stay with Redis too. `--server redis` expects the same of them. */
+  readonly staying?: readonly string[];
   enter(deployment: Deployment): Promise<void>;
 }
 
@@ -22,7 +24,11 @@ export const STATES: Readonly<Record<string, State>> = {
   'replica-dead': withFault('kill', 1),
   'replica-cut-off': withFault('reset', 1),
   // A frozen Sentinel gives no answers that could be judged.
-  'replica-frozen': withFault('freeze', 1, 2),
+  'replica-frozen': {
+    ...withFault('freeze', 1, 2),
+    // By default it has no time limit for replies, and it does not listen for `+sdown`.
+    staying: ['ioredis, replica'],
+  },
   'no-majority': {
     firstNode: 2,
     hasMajority: false,

@@ -9,15 +9,18 @@ const nodesOf = (addresses) =>
     return { host, port: Number(port) };
   });
 
-function ioredis(way, addresses) {
+function ioredis(way, addresses, settings = {}) {
   const nodes = nodesOf(addresses);
   const role = way === 'replica' ? 'slave' : 'master';
   const client =
-    way === 'cluster' ? new Cluster(nodes) : new Redis({ sentinels: nodes, name, role });
+    way === 'cluster'
+      ? new Cluster(nodes)
+      : new Redis({ sentinels: nodes, name, role, ...settings });
   client.on('error', () => {});
   return {
     lock: (key) => client.set(key, 'owner', 'PX', 60_000, 'NX'),
     read: (key) => client.get(key),
+    uses: (port) => client.ping().then(() => client.stream.remotePort === Number(port)),
     close: () => client.disconnect(),
   };
 }
@@ -40,4 +43,8 @@ async function nodeRedis(way, addresses) {
 // One library's background failure must not end the other clients.
 process.on('unhandledRejection', (error) => console.error(error));
 
-export const RECIPES = { ioredis, 'node-redis': nodeRedis };
+export const RECIPES = {
+  ioredis,
+  'ioredis-socketTimeout': (way, addresses) => ioredis(way, addresses, { socketTimeout: 3000 }),
+  'node-redis': nodeRedis,
+};
