@@ -42,6 +42,11 @@ export class Server {
     return this.#child?.pid;
   }
 
+  /** All that it has printed, over all its starts. */
+  get output(): string {
+    return fs.existsSync(this.#log) ? fs.readFileSync(this.#log, 'utf8') : '';
+  }
+
   start(): this {
     const [program = '', ...args] = this.#command;
     const log = fs.openSync(this.#log, 'a');
@@ -90,7 +95,7 @@ export class Server {
   }
 
   #output(): string {
-    return fs.existsSync(this.#log) ? fs.readFileSync(this.#log, 'utf8').slice(-5000) : '';
+    return this.output.slice(-5000);
   }
 }
 

@@ -66,6 +66,7 @@ export const LONG_ONLY: readonly string[] = inTest(
   'interop/failover/answers',
   'interop/fencing-pages/existing-locks',
   'interop/fencing-pages/one-lock',
+  'interop/holders/day/redisson-renewal',
   'interop/clients/faults',
   'interop/clients/install',
   'interop/matrix-tenants',

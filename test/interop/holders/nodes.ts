@@ -75,6 +75,14 @@ export class Nodes implements Service {
     return answers.indexOf(true);
   }
 
+  pid(node: number): number | undefined {
+    return this.#servers[node]![0]!.pid;
+  }
+
+  logs(): string[] {
+    return this.#servers.map((servers) => servers.map((server) => server.output).join(''));
+  }
+
   async inject(fault: Fault, node: number): Promise<void> {
     if (fault === 'kill') {
       await Promise.all(this.#servers[node]!.map((server) => server.halt()));

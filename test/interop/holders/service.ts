@@ -8,10 +8,16 @@ import { SlowDisks } from '../../chaos/disks.ts';
 import { type Fault, FaultyCluster } from '../../support/faulty-cluster.ts';
 import type { Protocol } from './contender.ts';
 
+const LOG_CHARACTERS_MAX = 10_000_000;
+
 /** Three nodes, numbered from 0. */
 export interface Service {
   readonly ports: Partial<Record<Protocol | 'sentinel', readonly number[]>>;
   leader(): Promise<number>;
+  /** The node's main process, while it runs. */
+  pid(node: number): number | undefined;
+  /** What each node has printed, over all its starts. */
+  logs(): string[];
   inject(fault: Fault, node: number): Promise<void>;
   signal(node: number, signal: 'SIGSTOP' | 'SIGCONT'): void;
   slowSyncs(node: number, ms: number): Promise<void>;
@@ -34,6 +40,7 @@ export async function lockstep(
   const disks = SlowDisks.missing() === undefined ? SlowDisks.build(directory) : undefined;
   const faulty = await FaultyCluster.start(main, (name) => ({ ...disks?.env(name), ...env }));
   const { members } = faulty.cluster;
+  for (const member of members) member.outputMax = LOG_CHARACTERS_MAX;
   const admin = `--admin=127.0.0.1:${members[0]!.ports.admin}`;
   for (const option of Object.entries(options)) {
     await promisify(execFile)(process.execPath, [members[0]!.main, 'option', admin, ...option]);
@@ -47,6 +54,8 @@ export async function lockstep(
       consul: members.map((member) => faulty.consulPort(member)),
     },
     leader: async () => members.indexOf(await faulty.cluster.leader()),
+    pid: (node) => (members[node]!.running ? members[node]!.pid : undefined),
+    logs: () => members.map(({ output }) => output),
     inject: (fault, node) => faulty.inject(fault, members[node]!),
     signal: (node, signal) => members[node]!.signal(signal),
     async slowSyncs(node, ms) {
@@ -74,7 +83,8 @@ export async function lockstep(
     async heal() {
       for (const { name } of members) disks?.set(name, 0);
       const crashed = members.find((member) => member.failures > 0);
-      if (crashed !== undefined) throw new Error(`${crashed.name} has crashed: ${crashed.output}`);
+      if (crashed !== undefined)
+        throw new Error(`${crashed.name} has crashed: ${crashed.output.slice(-20_000)}`);
       await faulty.heal();
     },
     async stop() {

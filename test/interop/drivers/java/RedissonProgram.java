@@ -20,9 +20,15 @@ class RedissonProgram extends Program implements ConnectionListener {
   /** A waiter asks again after this time, because it misses what is published while its node restarts. */
   private static final int WAIT_S = 5;
 
+  private static final boolean RENEWS_AFTER_ERRORS = RedissonProgram.class.getResource("/org/redisson/renewal/RenewalTask.class") != null;
+
   private static final Map<String, RedissonClient> CLIENTS = new ConcurrentHashMap<>();
   /** The addresses whose client has lost a node since their semaphore last worked. */
   private static final Set<String> INTERRUPTED = ConcurrentHashMap.newKeySet();
+
+  static {
+    Warnings.show();
+  }
 
   private String address;
   private boolean hasSentinels;
@@ -37,7 +43,7 @@ class RedissonProgram extends Program implements ConnectionListener {
     this.address = address;
     hasSentinels = address.contains(",");
     var client = CLIENTS.computeIfAbsent(address, unused -> {
-      Config config = new Config().setConnectionListener(this);
+      Config config = new Config().setConnectionListener(this).setNettyHook(new RedissonTrace("-renewal"));
       String[] urls = ("redis://" + address.replace(",", ",redis://")).split(",");
       if (hasSentinels) config.useSentinelServers().setMasterName("mymaster").addSentinelAddress(urls);
       else config.useSingleServer().setAddress(urls[0]);
@@ -102,8 +108,9 @@ class RedissonProgram extends Program implements ConnectionListener {
     return () -> {
       boolean isLost = holds && !own.isHeldByCurrentThread();
       if (isLost) report("lost-hold", "the read lock is gone, " + (System.nanoTime() - lockedAt) / 1_000_000 + " ms after its grant");
-      // A restart can stop the watchdog too. That would show much later, and count as a loss at a running node.
-      if (isLost || !holds || hasRestarted && !hasSentinels) {
+      // A restart can stop version 3's watchdog. That would show much later, and count as a loss at a running node.
+      // Version 4 must keep its hold. To take it again could lose it, as redisson-renewal.test.ts shows.
+      if (isLost || !holds || hasRestarted && !hasSentinels && !RENEWS_AFTER_ERRORS) {
         holds = false;
         drop(own);
         own.lock();

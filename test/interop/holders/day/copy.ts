@@ -24,6 +24,8 @@ export class Copy {
   steps = 0;
   readonly #client: Client;
   readonly #report: Report;
+  /** Gets every step and event, for the timeline. */
+  readonly #note: (text: string) => void;
   readonly #holders: Holders;
   readonly #jobs: Jobs | undefined;
   /** When the last successful step began. */
@@ -32,6 +34,7 @@ export class Copy {
   #workedAt: number;
   /** When the node came back from its last restart. */
   #backAt = 0;
+  #stoppedAt = 0;
   #movedAt = -Infinity;
   #stuckAt: number | undefined;
   readonly #seenInRestart = new Set<Kind>();
@@ -42,7 +45,9 @@ export class Copy {
     driver: Pick<Driver, 'attach'>,
     report: Report,
     { holders, jobs }: Shared,
+    note: (text: string) => void = () => undefined,
   ) {
+    this.#note = note;
     this.node = node;
     this.way = client.way;
     this.#client = client;
@@ -67,7 +72,13 @@ export class Copy {
     return this.#stuckAt === this.progressAt;
   }
 
+  /** The length of the last restart, so far. */
+  get #awayMs(): number {
+    return Math.min(this.#backAt, performance.now()) - this.#stoppedAt;
+  }
+
   nodeStops(): void {
+    this.#stoppedAt = performance.now();
     this.#backAt = Infinity;
     this.#seenInRestart.clear();
   }
@@ -84,8 +95,11 @@ export class Copy {
   /** Returns whether the step succeeded. */
   async step(): Promise<boolean> {
     const start = performance.now();
+    const call = this.isAtRestart ? 'resume' : 'step';
+    this.#note(call);
     try {
-      await this.caller.ask(this.isAtRestart ? 'resume' : 'step');
+      await this.caller.ask(call);
+      this.#note('done');
       this.#steppedAt = start;
       this.steps++;
       return true;
@@ -105,6 +119,7 @@ export class Copy {
   }
 
   saw(event: Event, text: string): void {
+    this.#note(`${event} ${text}`);
     switch (event) {
       case 'holds':
         this.#holders.holds(this.caller.id, text === 'shared');
@@ -118,6 +133,13 @@ export class Copy {
       case 'left-taken':
         this.#found(event, text);
         break;
+      case 'dropped':
+        this.#jobs!.note(
+          event,
+          text,
+          this.isAtRestart && restartExcuses(this.#client, 'lost-job', event, this.#awayMs),
+        );
+        break;
       default:
         if (event === 'started') this.#workedAt = performance.now();
         this.#jobs!.note(event, text);
@@ -126,7 +148,8 @@ export class Copy {
 
   #found(kind: Kind, text: string): void {
     const isMoving = kind === 'disconnect' && performance.now() - this.#movedAt < MOVE_MS;
-    const isExcused = (this.isAtRestart || isMoving) && restartExcuses(this.#client, kind, text);
+    const isExcused =
+      (this.isAtRestart || isMoving) && restartExcuses(this.#client, kind, text, this.#awayMs);
     if (isExcused && (kind === 'error' || kind === 'disconnect')) {
       // Once for each restart, or the count would measure how often the library reconnects.
       if (this.#seenInRestart.has(kind)) return;

@@ -11,12 +11,14 @@ import type { Protocol } from '../contender.ts';
 import { NODES } from '../nodes.ts';
 import type { Service } from '../service.ts';
 import { type Way, Ways } from '../ways.ts';
+import { type Absence, describeAbsence, timeAbsence } from './absence.ts';
 import { Copy } from './copy.ts';
 import { DISTURBANCES, type Disturbance, type Scene } from './disturbances.ts';
 import type { Finding, Report } from './findings.ts';
 import { Holders } from './holders.ts';
 import { Jobs } from './jobs.ts';
 import type { Library, Recipe } from './libraries.ts';
+import type { RunRecord } from './record.ts';
 import { Stalls } from './stalls.ts';
 
 export interface Settings {
@@ -30,6 +32,7 @@ export interface Settings {
   /** After this time, a copy without progress is stuck, and a job that is left at the end is lost. */
   readonly patienceMs: number;
   readonly log: (text: string) => void;
+  readonly record?: RunRecord;
 }
 
 export interface Results {
@@ -41,6 +44,7 @@ export interface Results {
     steps: number;
   }[];
   readonly findings: readonly Finding[];
+  readonly restarts: readonly Absence[];
 }
 
 interface Program {
@@ -70,6 +74,7 @@ export async function ordinaryDay(settings: Settings): Promise<Results> {
     return await day.play();
   } finally {
     await day.stop();
+    settings.record?.keep(service.logs());
     await service.stop();
   }
 }
@@ -85,6 +90,7 @@ class Day implements Scene {
   readonly #start = performance.now();
   readonly #programs: Program[] = [];
   readonly #findings: Finding[] = [];
+  readonly #restarts: Absence[] = [];
   #isWorking = true;
   #isEnding = false;
   #workSince = 0;
@@ -92,6 +98,7 @@ class Day implements Scene {
   #servedSince = 0;
   #lastHeavy: Promise<unknown> = Promise.resolve();
   #pace = 1;
+  #restartsBegun = 0;
   #bursts = 0;
   #commands = 0;
 
@@ -125,7 +132,11 @@ class Day implements Scene {
     if (this.service.ports.redis)
       programs.push({ name: BENCHMARK, protocol: 'redis', steps: this.#bursts });
     const operator = { name: OPERATOR, protocol: 'admin', steps: this.#commands } as const;
-    return { programs: [...programs, operator], findings: this.#findings };
+    return {
+      programs: [...programs, operator],
+      findings: this.#findings,
+      restarts: this.#restarts,
+    };
   }
 
   async stop(): Promise<void> {
@@ -135,6 +146,7 @@ class Day implements Scene {
   }
 
   readonly log = (text: string): void => {
+    this.#settings.record?.note(text);
     this.#settings.log(`${((performance.now() - this.#start) / 1000).toFixed(1)} ${text}`);
   };
 
@@ -156,15 +168,23 @@ class Day implements Scene {
     await this.#untilRecovered();
     const copies = this.#copies().filter((copy) => copy.way !== 'one' || copy.node === node);
     this.#servedSince = Infinity;
+    this.#restartsBegun++;
     for (const copy of copies) copy.nodeStops();
     this.log(`n${node + 1} stops`);
-    await this.operate(this.service.shutDown(node));
-    // The nodes share one machine, on which a starting node would barely catch up.
-    this.#pace = 1 / 4;
-    await this.service.heal();
-    this.#pace = 1;
+    const absence = await timeAbsence(
+      () => this.service.pid(node),
+      async () => {
+        await this.operate(this.service.shutDown(node));
+        this.log(`n${node + 1} starts`);
+        // The nodes share one machine, on which a starting node would barely catch up.
+        this.#pace = 1 / 4;
+        await this.service.heal();
+        this.#pace = 1;
+      },
+    );
+    this.#restarts.push(absence);
     this.#servedSince = performance.now();
-    this.log(`n${node + 1} serves`);
+    this.log(`n${node + 1} serves: ${describeAbsence(absence)}`);
     for (const copy of copies) copy.nodeServes();
     // The node may have been the master. Redisson 3 is slow to close its connections to it.
     this.#masterMoves();
@@ -195,6 +215,7 @@ class Day implements Scene {
         text,
         isExcused,
         stallMs: this.#stalls.longestMs,
+        restarts: this.#restartsBegun,
       });
       const where = way === undefined || way === 'one' ? node !== undefined && `n${node + 1}` : way;
       const label = `${program}${where ? ` (${where})` : ''}`;
@@ -210,15 +231,19 @@ class Day implements Scene {
     const jobs = recipe.hasJobs && new Jobs(this.#reporter(name));
     const holders = new Holders(this.#reporter(name));
     const driver = this.#drivers.shared(library.command);
+    const { record } = this.#settings;
+    record?.follow(library.name, driver.process);
     const copies: Copy[] = [];
     for (const i of NODES) {
       const node = i % (this.service.ports[protocol] ?? NODES).length;
       const way = ways.find((each) => each === recipe.way) ?? ways[(i + turn) % ways.length]!;
       const client = { program: name, way };
       const report = this.#reporter(name, node, way);
-      const copy = new Copy(node, client, driver, report, { holders, jobs });
+      const note = (text: string) => record?.note(`    ${name}, copy ${i} (${way}): ${text}`);
+      const copy = new Copy(node, client, driver, report, { holders, jobs }, note);
       const addresses = this.#ways.addresses(protocol, way, node);
       const { id, ask } = copy.caller;
+      note(`has the ID ${id}, and connects to ${addresses}`);
       const request = `open ${type} ${id} ${recipe.name} ${addresses} ${name.replace(' ', '-')} ${i}`;
       // A library's own time limits also apply while it loads its code.
       const isOpen = () =>
@@ -308,6 +333,7 @@ class Day implements Scene {
     await this.service.heal();
     await pass(CALM_MS);
     await this.#untilRecovered();
+    this.#settings.record?.keep(this.service.logs());
   }
 
   /** Otherwise a restart would excuse what the next disturbance does. */
@@ -333,9 +359,10 @@ class Day implements Scene {
     this.#isWorking = false;
     await within(this.#lastHeavy, 2 * this.#settings.patienceMs);
     const queues = this.#programs.flatMap(({ jobs }) => jobs ?? []);
-    await until(() => queues.every((jobs) => jobs.areDone), this.#settings.patienceMs).catch(() => {
-      for (const jobs of queues) jobs.reportLost();
-    });
+    await until(() => queues.every((jobs) => jobs.areDone), this.#settings.patienceMs).catch(
+      () => undefined,
+    );
+    for (const jobs of queues) jobs.reportLost();
     this.log('the day has ended');
   }
 }

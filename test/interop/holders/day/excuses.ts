@@ -1,4 +1,5 @@
 import type { Way } from '../ways.ts';
+import { AWAY_MS_MAX } from './absence.ts';
 import type { Kind } from './findings.ts';
 
 /** Which program a copy runs, and how it connects. */
@@ -16,7 +17,12 @@ const FAILED_CALL = 'the hold count is not 0 after a failed call';
  * A restart excuses only what the original shows too, with the same programs and way of connecting.
  * docs/internals/ordinary-day.md has the counts of both. Measure the original before you add a case.
  */
-export function restartExcuses({ program, way }: Client, kind: Kind, text: string): boolean {
+export function restartExcuses(
+  { program, way }: Client,
+  kind: Kind,
+  text: string,
+  awayMs = 0,
+): boolean {
   switch (kind) {
     case 'disconnect':
       return true;
@@ -24,7 +30,15 @@ export function restartExcuses({ program, way }: Client, kind: Kind, text: strin
       return !REFUSAL.test(text) && !text.includes(UNKNOWN_OUTCOME);
     case 'left-taken':
       // Redisson does not repeat a release that it wrote to a closing connection.
-      return way === 'balancer' && program.startsWith('Redisson-') && text === FAILED_CALL;
+      // With one address, a long restart outlasts its retries too, and that is not excused.
+      return (
+        (way !== 'one' || awayMs <= AWAY_MS_MAX) &&
+        program.startsWith('Redisson-') &&
+        text === FAILED_CALL
+      );
+    case 'lost-job':
+      // Celery pops a job and records it over two connections, which may lead to different nodes.
+      return way === 'balancer' && program.startsWith('Celery ') && text === 'dropped';
     default:
       return false;
   }

@@ -9,7 +9,7 @@ import { Jobs } from './jobs.ts';
 
 const SURPLUS = 'the hold count is not 0';
 
-function program(way: Way = 'one') {
+function program(way: Way = 'one', name = 'Redisson-4 Lock') {
   const found: string[] = [];
   const report: Report = (kind, text, isExcused) => {
     found.push(`${kind} ${text}${isExcused ? ' (restart)' : ''}`);
@@ -20,12 +20,12 @@ function program(way: Way = 'one') {
     id: `${listeners.push(listener)}`,
     ask: async () => true,
   });
-  const client: Client = { program: 'Redisson-4 Lock', way };
+  const client: Client = { program: name, way };
   const open = () => new Copy(0, client, { attach }, report, shared);
   return { found, jobs: shared.jobs, copy: open(), rival: open(), saw: listeners[0]! };
 }
 
-describe('the verdict of the short round', () => {
+describe('the verdict', () => {
   const finding = (kind: Kind, stallMs: number): Finding => ({
     program: 'p',
     way: 'one',
@@ -33,6 +33,7 @@ describe('the verdict of the short round', () => {
     text: 'x',
     isExcused: false,
     stallMs,
+    restarts: 1,
   });
 
   it.each(KINDS)('is a failure for %s without a long stall', (kind) => {
@@ -48,6 +49,21 @@ describe('the verdict of the short round', () => {
       failures: ['p, one: error x'],
       doubts: ['after a stall of 2000 ms, p, one: lost-hold x'],
     });
+  });
+
+  it.each([
+    ['a short restart', 3000, 2900, 1, 0],
+    ['a restart that a busy machine made long', 3001, 500, 0, 1],
+    ['a restart on an overloaded machine', 20_000, 15_000, 0, 1],
+    ['a restart that is long by itself', 4000, 500, 2, 0],
+  ])('counts a finding in %s', (_, awayMs, starvedMs, failures, doubts) => {
+    const verdict = judge([finding('lost-hold', 0)], [{ awayMs, starvedMs }]);
+    expect([verdict.failures.length, verdict.doubts.length]).toEqual([failures, doubts]);
+  });
+
+  it('does not blame a later restart for a finding', () => {
+    const restarts = [0, 9000].map((ms) => ({ awayMs: ms, starvedMs: ms }));
+    expect(judge([finding('error', 0)], restarts).failures).toEqual(['p, one: error x']);
   });
 });
 
@@ -82,13 +98,37 @@ it.each<[string, Way, Kind, string, boolean]>([
   ['ioredis INCR', 'all', 'error', 'ERR the command may or may not have been applied', false],
   ['kazoo Lock', 'one', 'lost-hold', 'LOST', false],
   ['kazoo Lock', 'balancer', 'lost-hold', 'LOST', false],
-  ['Redisson-3 Lock', 'one', 'left-taken', `${SURPLUS} after a failed call`, false],
   ['clientv3 Mutex', 'balancer', 'lost-hold', 'the session has ended', false],
 ])('a restart excuses %s (%s) %s "%s": %s', (program, way, kind, text, isExcused) => {
   expect(restartExcuses({ program, way }, kind, text)).toBe(isExcused);
 });
 
+it('a restart excuses a lock that Redisson leaves at its only node, unless it is long', () => {
+  const client: Client = { program: 'Redisson-3 Lock', way: 'one' };
+  const excuses = (ms: number) =>
+    restartExcuses(client, 'left-taken', `${SURPLUS} after a failed call`, ms);
+  expect([excuses(3000), excuses(3001)]).toEqual([true, false]);
+});
+
 describe('the count', () => {
+  it.each([
+    ['balancer', ' (restart)'],
+    ['one', ''],
+    ['all', ''],
+  ] as const)('has the jobs that Celery drops or loses with %s', (way, excuse) => {
+    const { found, jobs, copy, saw } = program(way, 'Celery jobs');
+    saw('dropped', 'early');
+    copy.nodeStops();
+    saw('dropped', 'a');
+    saw('added', 'b');
+    jobs.reportLost();
+    expect(found).toEqual([
+      'lost-job early was only dropped',
+      `lost-job a was only dropped${excuse}`,
+      'lost-job b was only added',
+    ]);
+  });
+
   it('has jobs that are repeated, failed or lost', () => {
     const { found, jobs, saw } = program();
     for (const event of ['started', 'finished', 'added'] as const) saw(event, 'good');

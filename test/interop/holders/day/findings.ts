@@ -1,4 +1,5 @@
 import type { Way } from '../ways.ts';
+import { type Absence, blameFor, describeAbsence } from './absence.ts';
 
 export const KINDS = [
   'two-holders',
@@ -23,6 +24,8 @@ export interface Finding {
   readonly isExcused: boolean;
   /** The longest stall of the machine before the finding. */
   readonly stallMs: number;
+  /** How many restarts had begun by then. */
+  readonly restarts: number;
 }
 
 export type Report = (kind: Kind, text: string, isExcused: boolean) => void;
@@ -32,19 +35,31 @@ const STALL_MS_MAX = 2000;
 
 export interface Verdict {
   readonly failures: string[];
-  /** A stall of the machine may have caused these. The round has then neither failed nor passed. */
+  /** A slow machine may have caused these. The run has then neither failed nor passed. */
   readonly doubts: string[];
 }
 
-/** Judges the short round, which shares its machine. No stall explains two holders. */
-export function judge(findings: readonly Finding[]): Verdict {
-  const verdict: Verdict = { failures: [], doubts: [] };
-  for (const { program, way = 'any way', kind, text, stallMs } of findings) {
+/** A slow machine can cause any finding from then on, except two holders. */
+export function judge(findings: readonly Finding[], restarts: readonly Absence[] = []): Verdict {
+  const slow = restarts.filter((restart) => blameFor(restart) === 'node');
+  const failures = slow.map((restart) => `a node was ${describeAbsence(restart)}`);
+  const doubts: string[] = [];
+  for (const finding of findings.filter(({ isExcused }) => !isExcused)) {
+    const { program, way = 'any way', kind, text } = finding;
     const line = `${program}, ${way}: ${kind} ${text}`;
-    if (kind === 'two-holders' || stallMs < STALL_MS_MAX) verdict.failures.push(line);
-    else verdict.doubts.push(`after a stall of ${stallMs} ms, ${line}`);
+    const slowness = kind === 'two-holders' ? undefined : slownessBefore(finding, restarts);
+    if (slowness === undefined) failures.push(line);
+    else doubts.push(`${slowness}, ${line}`);
   }
-  return verdict;
+  return { failures, doubts };
+}
+
+function slownessBefore(finding: Finding, restarts: readonly Absence[]): string | undefined {
+  if (finding.stallMs >= STALL_MS_MAX) return `after a stall of ${finding.stallMs} ms`;
+  const starved = restarts
+    .slice(0, finding.restarts)
+    .findLast((one) => blameFor(one) === 'machine');
+  return starved && `after a node was ${describeAbsence(starved)}`;
 }
 
 /** For each kind, `NOT EXCUSED / EXCUSED BY A RESTART`. */

@@ -1,12 +1,14 @@
 // The long run of the ordinary day. docs/internals/ordinary-day.md describes the options.
+import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { chosen, chosenWays, count, refuse, starter } from '../options.ts';
 import { ORIGINALS, redisWithoutFailover } from '../originals.ts';
 import { WAYS } from '../ways.ts';
 import { ordinaryDay, type Results } from './day.ts';
 import { plan } from './disturbances.ts';
-import { counts } from './findings.ts';
+import { counts, judge } from './findings.ts';
 import { LIBRARIES } from './libraries.ts';
+import { RunRecord } from './record.ts';
 
 const { values } = parseArgs({
   options: {
@@ -20,6 +22,8 @@ const { values } = parseArgs({
     rest: { type: 'string' },
   },
 });
+
+const EXIT_NOT_JUDGED = 3;
 
 type Row = Results['programs'][number];
 
@@ -38,6 +42,20 @@ function print({ programs, findings }: Results, label: (row: Row) => string): vo
   console.table(Object.fromEntries(rows.sort(([a], [b]) => `${a}`.localeCompare(`${b}`))));
 }
 
+function printRestarts({ restarts }: Results): void {
+  if (restarts.length === 0) return;
+  const spread = (times: number[]): string => {
+    times.sort((a, b) => a - b);
+    return `${times[0]} to ${times.at(-1)} ms, median ${times[times.length >> 1]}`;
+  };
+  console.log(
+    `In ${restarts.length} restarts, a node was away for ${spread(restarts.map(({ awayMs }) => awayMs))}.`,
+  );
+  console.log(
+    `Of that, it waited for a processor for ${spread(restarts.map(({ starvedMs }) => starvedMs))}.`,
+  );
+}
+
 const known = new Set(LIBRARIES.flatMap(({ recipes }) => recipes.map(({ name }) => name)));
 const names = values.programs?.split(',') ?? [...known];
 if (!names.every((name) => known.has(name))) refuse(`--programs takes ${[...known]}.`);
@@ -47,6 +65,13 @@ const originals = new Map(ORIGINALS)
   .set('sentinel', ORIGINALS.get('redis')!);
 const isOriginal = originals.has(values.server);
 const restMsMax = values.rest === undefined ? Infinity : count({ rest: values.rest }, 'rest');
+const started = new Date().toISOString().slice(0, 19).replaceAll(':', '');
+const directory = join(
+  import.meta.dirname,
+  '../../../../.results/ordinary-day',
+  `${started}-${values.server}`,
+);
+console.log(`The logs and the timeline of this run are in ${relative('.', directory)}`);
 const results = await ordinaryDay({
   disturbances: plan(count(values, 'seed'), count(values, 'disturbances')).map((each) =>
     values['only-restarts'] ? { ...each, kind: 'rolling restart' } : each,
@@ -62,9 +87,16 @@ const results = await ordinaryDay({
   firstBurst: 9600,
   patienceMs: 90_000,
   log: console.log,
+  record: new RunRecord(directory),
 });
 console.log(`${values.server}, seed ${values.seed}, ${values.disturbances} disturbances`);
 console.log('Each count is: findings that fail the run / findings that a restart excuses.');
 print(results, ({ name }) => name);
 print(results, ({ protocol, way }) => (way === undefined ? protocol : `${protocol}, ${way}`));
-process.exit(results.findings.every(({ isExcused }) => isExcused) ? 0 : 1);
+printRestarts(results);
+const { failures, doubts } = judge(results.findings, results.restarts);
+for (const failure of failures) console.log(`FAILED ${failure}`);
+for (const doubt of doubts) console.log(`In doubt: ${doubt}`);
+if (failures.length > 0) process.exit(1);
+if (doubts.length > 0) console.log('NOT JUDGED: this machine is too slow or too busy.');
+process.exit(doubts.length > 0 ? EXIT_NOT_JUDGED : 0);

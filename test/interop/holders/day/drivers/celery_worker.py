@@ -28,8 +28,11 @@ class Reporter(logging.Handler):
         if "Connection to broker lost" in text:
             say(ID, "saw disconnect", repr(sys.exc_info()[1]))
             # Kombu pops a job, and then records it as unacknowledged with `QoS.append`.
-            if "in append\n" in traceback.format_exc():
-                say(ID, "saw error", "the worker could not record a job that it had popped")
+            for frame, _ in traceback.walk_tb(sys.exc_info()[2]):
+                if frame.f_code.co_name == "append" and "delivery_tag" in frame.f_locals:
+                    say(ID, "saw dropped", frame.f_locals["message"].headers["id"])
+                    say(ID, "saw error", "the worker could not record a job that it had popped")
+                    break
         elif record.levelno >= logging.ERROR:
             say(ID, "saw error", text)
 
