@@ -94,6 +94,8 @@ it('sets up the allocator of a small member, once', () => {
   const variables = allocatorVariables(small, {}, 'linux');
   expect(variables).toMatchObject({ MALLOC_MMAP_THRESHOLD_: `${MIB}` });
   expect(allocatorVariables(small, variables, 'linux')).toBe(undefined);
+  const kept = Object.entries(variables).filter(([name]) => !name.startsWith('MALLOC_'));
+  expect(allocatorVariables(small, Object.fromEntries(kept), 'linux')).toBe(undefined);
   expect(allocatorVariables(small, {}, 'darwin')).toBe(undefined);
   const large = { ...small, totalBytes: 4096 * MIB, heapBytes: 2048 * MIB };
   expect(allocatorVariables(large, {}, 'linux')).toBe(undefined);

@@ -72,7 +72,7 @@ export function largerHeapBytes(facts: MemoryFacts): number | undefined {
 /**
  * After it has freed one large block, glibc keeps blocks of that size, in each thread's arena. With
  * values of 10 MB that adds up to 200 MiB, which a small member lacks. Fixed thresholds make glibc
- * return them. Undefined if the member is large, or the environment already has a threshold.
+ * return them. Undefined if the member is large, or the environment has a threshold or had them.
  */
 export function allocatorVariables(
   { totalBytes, heapBytes }: MemoryFacts,
@@ -80,9 +80,11 @@ export function allocatorVariables(
   platform: string = process.platform,
 ): NodeJS.ProcessEnv | undefined {
   const isSmall = Math.min(totalBytes / 2, heapBytes) <= SMALL_HEAP_BYTES;
-  if (!isSmall || platform !== 'linux' || env.MALLOC_MMAP_THRESHOLD_ !== undefined)
-    return undefined;
+  const isSet = env.MALLOC_MMAP_THRESHOLD_ !== undefined || env._LOCKSTEP_ALLOCATOR !== undefined;
+  if (!isSmall || platform !== 'linux' || isSet) return undefined;
   return {
+    // glibc may remove its own variables from a Node.js that has file capabilities.
+    _LOCKSTEP_ALLOCATOR: '1',
     MALLOC_MMAP_THRESHOLD_: `${MIB}`,
     MALLOC_TRIM_THRESHOLD_: env.MALLOC_TRIM_THRESHOLD_ ?? `${4 * MIB}`,
   };
