@@ -2,10 +2,10 @@
 export { isWrittenByEtcd } from './backup/etcd-import.ts';
 export {
   type EtcdData,
-  type EtcdMember,
   moveCommands,
   readEtcdData,
 } from './migration/etcd-data.ts';
+export type { EtcdMember } from './migration/members.ts';
 export { isWalFile } from './migration/wal.ts';
 export { encodeAutoCompact } from './procedures/compact.ts';
 export { sharePasswordHashes } from './procedures/move.ts';

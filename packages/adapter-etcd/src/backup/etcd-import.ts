@@ -22,7 +22,7 @@ import { AUTH } from '../state/auth/keyspaces.ts';
 import { MEMBER } from '../state/auth/records.ts';
 import { ETCD, type EtcdValue, etcdValue } from '../state/keyspace.ts';
 import { authRecords } from './auth-buckets.ts';
-import type { BoltReader } from './bolt-reader.ts';
+import type { BoltReader, BoltRow } from './bolt-reader.ts';
 import { COUNTER_MAX, checkedCounter } from './counter.ts';
 import { TENANTS_BUCKET } from './etcd-buckets.ts';
 
@@ -138,19 +138,32 @@ function* keyCommands(
   positions: Newest['positions'],
   state: StateReader,
 ): Generator<Uint8Array> {
-  let records: ImportedRecord<EtcdValue>[] = [];
-  let bytes = 0;
-  let position = 0;
-  for (const [version, value] of file.rows('key')) {
-    if (!positions.has(position++)) continue;
-    records.push(recordOf(version, KeyValue.decode(value), state));
-    bytes += value.length;
-    if (bytes < COMMAND_BYTES) continue;
+  for (const rows of batched(rowsAt(file, positions))) {
+    const records = rows.map(([version, value]) =>
+      recordOf(version, KeyValue.decode(value), state),
+    );
     yield encodeImport(ETCD, records);
-    records = [];
+  }
+}
+
+function* rowsAt(file: BoltReader, positions: Newest['positions']): Generator<BoltRow> {
+  let position = 0;
+  for (const row of file.rows('key')) if (positions.has(position++)) yield row;
+}
+
+/** The rows for one command at a time. The last batch may be empty. */
+export function* batched(rows: Iterable<BoltRow>): Generator<BoltRow[]> {
+  let batch: BoltRow[] = [];
+  let bytes = 0;
+  for (const row of rows) {
+    batch.push(row);
+    bytes += row[1].length;
+    if (bytes < COMMAND_BYTES) continue;
+    yield batch;
+    batch = [];
     bytes = 0;
   }
-  yield encodeImport(ETCD, records);
+  yield batch;
 }
 
 export function recordOf(

@@ -4,7 +4,7 @@
 // together. An acknowledged write is in the logs of a majority, and a directory is accepted only if
 // its database has everything in its log. So any majority that agrees has every acknowledged write.
 import { createHash } from 'node:crypto';
-import { type Revision, toByteString } from '@lockstep/model';
+import type { Revision } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { encodeInitialFeatureLevel, type StateView } from '@lockstep/state-machine';
 import { encodeImportHistory, type ImportedVersion } from '@lockstep/state-machine/internal';
@@ -12,6 +12,7 @@ import { authRecords } from '../backup/auth-buckets.ts';
 import type { BoltReader } from '../backup/bolt-reader.ts';
 import { TENANTS_BUCKET } from '../backup/etcd-buckets.ts';
 import {
+  batched,
   importAround,
   isTombstone,
   readLease,
@@ -23,17 +24,10 @@ import { AlarmMember, AlarmType } from '../gen/rpc.ts';
 import { encodeMemberCompact } from '../procedures/compact.ts';
 import { encodeKeepClusterId } from '../procedures/move.ts';
 import { ETCD, type EtcdValue } from '../state/keyspace.ts';
+import { type EtcdMember, memberOf } from './members.ts';
 import { findUnapplied } from './unapplied.ts';
 import { Versions } from './versions.ts';
 import { readWal, type Wal, type WalFiles } from './wal.ts';
-
-export interface EtcdMember {
-  readonly id: bigint;
-  /** '' until the member has started. */
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly isLearner: boolean;
-}
 
 export interface EtcdData {
   readonly file: BoltReader;
@@ -48,7 +42,6 @@ export interface EtcdData {
 }
 
 const NEWEST_MINOR_VERSION = 7;
-const COMMAND_BYTES = 1024 * 1024;
 
 const CATCH_UP =
   'Start etcd again on all members, write any key, and stop them together with SIGTERM.';
@@ -79,8 +72,8 @@ export function readEtcdData(file: BoltReader, walFiles: WalFiles): EtcdData {
   const missing = findUnapplied(wal.entries, {
     revision: versions.revision,
     compacted: versions.compacted,
-    leases: new Set(leases.keys()),
-    members: new Set(members.map(({ id }) => id)),
+    leases,
+    members,
     removedMembers: new Set([...file.rows('members_removed')].map(([id]) => BigInt(`0x${id}`))),
     isAuthEnabled: rowOf(file, 'auth', 'authEnabled')?.[0] === 1,
     isFull: alarms.includes(AlarmType.NOSPACE),
@@ -113,17 +106,6 @@ const behindLog = (missing: number, { last }: Wal): Error =>
 
 function rowOf(file: BoltReader, bucket: string, name: string): Buffer | undefined {
   return [...file.rows(bucket)].find(([key]) => key.toString() === name)?.[1];
-}
-
-/** The id is taken from the key, because JSON.parse would round it. */
-function memberOf([key, value]: readonly [Buffer, Buffer]): EtcdMember {
-  const member = JSON.parse(value.toString()) as {
-    name?: string;
-    peerURLs?: string[];
-    isLearner?: boolean;
-  };
-  const { name = '', peerURLs = [], isLearner = false } = member;
-  return { id: BigInt(`0x${key}`), name, peerUrls: peerURLs, isLearner };
 }
 
 /** Leaves out the password hashes: each member of etcd 3.4 salts them by itself. */
@@ -164,21 +146,12 @@ function* historyCommands(
   from: Revision,
   state: StateView,
 ): Generator<Uint8Array> {
-  let batch: ImportedVersion<EtcdValue>[] = [];
-  let bytes = 0;
-  for (const [version, value] of versions.rows(from)) {
-    const kv = KeyValue.decode(value);
-    batch.push({
-      key: toByteString(kv.key),
-      revision: readRevision(version),
-      sub: Number(version.readBigUInt64BE(9)),
-      record: isTombstone(version) ? undefined : recordOf(version, kv, state).record,
+  for (const rows of batched(versions.rows(from))) {
+    const batch = rows.map(([version, value]): ImportedVersion<EtcdValue> => {
+      const { key, sub, record } = recordOf(version, KeyValue.decode(value), state);
+      const revision = readRevision(version);
+      return { key, revision, sub, record: isTombstone(version) ? undefined : record };
     });
-    bytes += value.length;
-    if (bytes < COMMAND_BYTES) continue;
     yield encodeImportHistory(ETCD, batch);
-    batch = [];
-    bytes = 0;
   }
-  yield encodeImportHistory(ETCD, batch);
 }

@@ -10,6 +10,7 @@ import { KeyValue } from '../gen/kv.ts';
 import {
   AlarmRequest,
   AlarmRequest_AlarmAction,
+  AlarmType,
   CompactionRequest,
   type Compare,
   Compare_CompareResult,
@@ -22,15 +23,23 @@ import {
   TxnRequest,
 } from '../gen/rpc.ts';
 import { contains, keyRange } from '../wire/key-range.ts';
-import { bytesOf, idOf, numberOf, readFields } from './fields.ts';
+import { bytesOf, readFields } from './fields.ts';
+import {
+  type EtcdMember,
+  type MemberChange,
+  readAnnouncement,
+  readConfChange,
+  readV2Announcement,
+} from './members.ts';
 import type { WalEntry } from './wal.ts';
 
-/** What the database holds. */
+/** What the database holds. It has no alarm CORRUPT. */
 export interface Applied {
   readonly revision: Revision;
   readonly compacted: Revision;
-  readonly leases: ReadonlySet<bigint>;
-  readonly members: ReadonlySet<bigint>;
+  /** The TTL of each lease, in seconds. */
+  readonly leases: ReadonlyMap<bigint, number>;
+  readonly members: readonly EtcdMember[];
   readonly removedMembers: ReadonlySet<bigint>;
   readonly isAuthEnabled: boolean;
   /** The alarm NOSPACE is raised. */
@@ -53,28 +62,33 @@ const Field = {
   Header: 100,
   AuthEnable: 1000,
   AuthDisable: 1011,
+  Announcement: 1301,
 } as const;
 
-/** Reads, logins, lease checkpoints, and etcd's versions and client URLs. None is restored. */
+/** Reads, logins, lease checkpoints, and etcd's versions. None is restored. */
 const WITHOUT_DATA: ReadonlySet<number> = new Set([
-  3, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302, 9900,
+  3, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1302, 9900,
 ]);
 
 const EntryType = { Request: 0, MemberChange: 1 } as const;
-const MemberChange = { Remove: 1, Update: 2 } as const;
 const LEASE_SECONDS_MAX = 9_000_000_000;
 const NO_KEY = KeyValue.decode(new Uint8Array(0));
 
 /** The index of an entry whose effect the database may lack. */
 export function findUnapplied(entries: readonly WalEntry[], applied: Applied): number | undefined {
   const trial = new Trial(applied);
-  return entries.find((entry) => trial.changes(entry))?.index ?? trial.unappliedLease();
+  return entries.find((entry) => trial.changes(entry))?.index ?? trial.unappliedLast();
 }
 
 class Trial {
   readonly #applied: Applied;
-  /** The last grant or revocation of each lease. Only that one must show in the database. */
-  readonly #leases = new Map<bigint, { readonly exists: boolean; readonly index: number }>();
+  /**
+   * The last entry for each thing that entries overwrite, such as a lease or a member's URLs.
+   * Earlier ones may have been applied too, so only this one must show in the database.
+   */
+  readonly #last = new Map<string, { readonly index: number; readonly isShown: boolean }>();
+  /** Whether a lease exists after the entries so far, if any of them names it. */
+  readonly #leases = new Map<bigint, boolean>();
   #isFull: boolean;
   #keys: Map<ByteString, KeyValue> | undefined;
   #leasesWithKeys: Set<bigint> | undefined;
@@ -85,28 +99,64 @@ class Trial {
   }
 
   changes({ type, data, index }: WalEntry): boolean {
-    if (type === EntryType.MemberChange) return this.#changesMembers(data);
+    if (type === EntryType.MemberChange) return this.#changesMember(readConfChange(data), index);
     if (type !== EntryType.Request) return true;
     const fields = readFields(data);
-    // A member announces itself with a request of the v2 API, whose keys are not in the database.
-    if (fields[Field.V2] !== undefined) return false;
+    if (fields[Field.V2] !== undefined) {
+      // The other keys of the v2 API are not in the database, and do not carry over.
+      const announcement = readV2Announcement(fields);
+      return announcement !== undefined && this.#changesMember(announcement, index);
+    }
     return Object.keys(fields)
       .map(Number)
       .filter((field) => field !== Field.Id && field !== Field.Header && !WITHOUT_DATA.has(field))
       .some((field) => this.#requestChanges(field, bytesOf(fields[field]), index));
   }
 
-  unappliedLease(): number | undefined {
-    const { leases } = this.#applied;
-    return [...this.#leases].find(([id, { exists }]) => exists !== leases.has(id))?.[1].index;
+  unappliedLast(): number | undefined {
+    return [...this.#last.values()].find(({ isShown }) => !isShown)?.index;
   }
 
-  #changesMembers(data: Uint8Array): boolean {
-    const [, , kind, member] = readFields(data);
-    const { members, removedMembers } = this.#applied;
-    if (numberOf(kind) === MemberChange.Update) return false;
-    if (numberOf(kind) === MemberChange.Remove) return members.has(idOf(member));
-    return !members.has(idOf(member)) && !removedMembers.has(idOf(member));
+  /** Returns false, because a later entry may overwrite this one. */
+  #overwrites(subject: string, index: number, isShown: boolean): false {
+    this.#last.set(subject, { index, isShown });
+    return false;
+  }
+
+  #changesMember(change: MemberChange, index: number): boolean {
+    const { id } = change;
+    const member = this.#applied.members.find((one) => one.id === id);
+    if (member === undefined) return change.kind === 'add' && !this.#applied.removedMembers.has(id);
+    switch (change.kind) {
+      case 'add':
+        return false;
+      case 'remove':
+        return true;
+      case 'promote':
+        return member.isLearner;
+      case 'update':
+        return this.#overwrites(`URLs ${id}`, index, `${change.peerUrls}` === `${member.peerUrls}`);
+      case 'announce':
+        return this.#overwrites(`name ${id}`, index, change.name === member.name);
+    }
+  }
+
+  #grantChanges({ ID, TTL }: LeaseGrantRequest, index: number): boolean {
+    const existed = this.#leases.get(ID);
+    if (this.#isFull || TTL > LEASE_SECONDS_MAX || existed === true) return false;
+    this.#leases.set(ID, true);
+    const stored = this.#applied.leases.get(ID);
+    // Unless the lease was revoked first, another TTL means that etcd raised it or refused the grant.
+    const isShown = existed === false ? stored === Number(TTL) : stored !== undefined;
+    return this.#overwrites(`lease ${ID}`, index, isShown);
+  }
+
+  #alarmChanges({ action, memberID, alarm }: AlarmRequest, index: number): boolean {
+    if (action === AlarmRequest_AlarmAction.GET) return false;
+    const isDisarmed = action === AlarmRequest_AlarmAction.DEACTIVATE;
+    if (isDisarmed) this.#isFull = false;
+    // The alarm NOSPACE does not carry over.
+    return alarm === AlarmType.CORRUPT && this.#overwrites(`alarm ${memberID}`, index, isDisarmed);
   }
 
   #requestChanges(field: number, request: Uint8Array, index: number): boolean {
@@ -121,23 +171,19 @@ class Trial {
         const { revision } = CompactionRequest.decode(request);
         return this.#applied.compacted < revision && revision <= this.#applied.revision;
       }
-      case Field.LeaseGrant: {
-        const { ID, TTL } = LeaseGrantRequest.decode(request);
-        if (!this.#isFull && TTL <= LEASE_SECONDS_MAX)
-          this.#leases.set(ID, { exists: true, index });
-        return false;
-      }
+      case Field.LeaseGrant:
+        return this.#grantChanges(LeaseGrantRequest.decode(request), index);
       case Field.LeaseRevoke: {
         const { ID } = LeaseRevokeRequest.decode(request);
-        this.#leases.set(ID, { exists: false, index });
+        this.#leases.set(ID, false);
+        this.#overwrites(`lease ${ID}`, index, !this.#applied.leases.has(ID));
         this.#leasesWithKeys ??= new Set([...this.#live().values()].map(({ lease }) => lease));
         return ID !== 0n && this.#leasesWithKeys.has(ID);
       }
       case Field.Alarm:
-        if (AlarmRequest.decode(request).action === AlarmRequest_AlarmAction.DEACTIVATE) {
-          this.#isFull = false;
-        }
-        return false;
+        return this.#alarmChanges(AlarmRequest.decode(request), index);
+      case Field.Announcement:
+        return this.#changesMember(readAnnouncement(request), index);
       case Field.AuthEnable:
         return !this.#applied.isAuthEnabled;
       case Field.AuthDisable:
@@ -149,7 +195,7 @@ class Trial {
 
   #operationChanges({ requestPut: put, requestDeleteRange, requestTxn }: RequestOp): boolean {
     if (put !== undefined) {
-      const mayExist = this.#applied.leases.has(put.lease) || this.#leases.get(put.lease)?.exists;
+      const mayExist = this.#applied.leases.has(put.lease) || this.#leases.get(put.lease);
       return !this.#isFull && (put.lease === 0n || mayExist === true);
     }
     if (requestDeleteRange !== undefined) return this.#range(requestDeleteRange).length > 0;
