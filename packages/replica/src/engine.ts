@@ -5,7 +5,7 @@ type Inputs = 'tick' | 'step' | 'propose' | 'readIndex';
 type Outputs = 'hasReady' | 'ready' | 'appendDone' | 'appliedTo' | 'logAvailable';
 type Membership = 'proposeConfiguration' | 'applyConfiguration' | 'transferLeader';
 type Recovery = 'reportSnapshot' | 'snapshotInstalled' | 'restore' | 'abstainThrough';
-type Hints = 'leaderLinkLost' | 'reportUnreachable' | 'reportAlive' | 'compacted';
+type Hints = 'leaderLinkLost' | 'reportUnreachable' | 'reportAlive' | 'compacted' | 'campaign';
 type Deferral = 'deferring' | 'sendDeferred' | 'reportSlowQuorum' | 'awaitedBy';
 
 /**

@@ -31,6 +31,8 @@ export interface MemberDirectory {
 export interface RestoredStart {
   /** Index of the restored state; the log begins after it. */
   readonly index: Index;
+  /** Running clients wait for this cluster, so its first election does not wait for a timeout. */
+  readonly isUrgent?: boolean;
   /** Commands of the entry. Called at a leader whose log is still empty. */
   commands(state: StateMachine, wallMs: number): readonly Uint8Array[];
 }

@@ -135,6 +135,7 @@ export interface WorldOptions {
   readonly wal?: boolean;
   /** Commands of the first entry, as each member would have it; then nothing is seeded before. */
   readonly formation?: (member: MemberId) => readonly Uint8Array[];
+  readonly restored?: ReplicaOptions['restored'];
   /** Level that every member says it knows; left out: this software's. */
   readonly featureLevel?: number;
   /** Level that every handshake announces; left out: none. */
@@ -359,6 +360,7 @@ export class World {
       heldLevel: levels.heldLevel,
       identity: { cluster: '00000000000000cc', member: member.id },
       incarnation,
+      ...(this.options.restored && { restored: this.options.restored }),
       bootstrap: { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
       peers,
       observer: this.options.observer?.(member.id),

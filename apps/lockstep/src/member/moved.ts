@@ -18,6 +18,8 @@ const ASKS_MAX = 150;
 export const movedToken = (etcdCluster: bigint, revision: Revision, digest: string): string =>
   `from-etcd-${hex64(etcdCluster)}-${revision}-${digest.slice(0, 20)}`;
 
+export const isMoved = ({ token }: InitialCluster): boolean => TOKEN.test(token);
+
 /**
  * Refuses the first start if etcd has run since the restore, and so may have taken writes. A later
  * start only warns, because this member has taken writes too.

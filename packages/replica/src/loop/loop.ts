@@ -2,6 +2,7 @@ import { invariant, type MemberId, NO_MEMBER, probe, type Timer } from '@lockste
 import { every, LATE_MS } from '@lockstep/model/internal';
 import type { Ready } from '@lockstep/raft';
 import type { LoopControl } from '../host.ts';
+import { hastenFirstElection } from '../leader/first-election.ts';
 import { ApplyLag } from '../requests/apply-lag.ts';
 import { BusyHeartbeats } from './busy-heartbeats.ts';
 import { DeferralTimer } from './deferral-timer.ts';
@@ -64,6 +65,7 @@ export class Loop implements LoopControl {
     parts.repair.start();
     parts.membership.updatePeers(parts.configuration);
     parts.options.network.start(this.#input);
+    hastenFirstElection(parts);
     this.#startTicks();
     this.#heartbeats.start();
     this.wake();

@@ -8,6 +8,7 @@ import {
 import { Queue } from '@lockstep/model/internal';
 import type { Message } from '@lockstep/raft';
 import { decodeFrame, type PeerMessage, type SnapshotMessage } from '@lockstep/transport';
+import { hastenFirstElection } from '../leader/first-election.ts';
 import { LOG_REPAIR } from '../recovery/log-repair-message.ts';
 import type { ApplyLag } from '../requests/apply-lag.ts';
 import { DOUBTS, decodeDoubts } from '../requests/departures.ts';
@@ -49,6 +50,7 @@ export class PeerInput implements NetworkHandler {
     parts.membership.linkUp(info.member);
     parts.positions.linkUp(info.member);
     parts.idleMembers.linkUp(info.member);
+    hastenFirstElection(parts);
     parts.wake();
   }
 

@@ -89,7 +89,7 @@ import { LimitReport } from '../../member/limit-report.ts';
 import { openMemberLog } from '../../member/member-log.ts';
 import { watchMembership } from '../../member/membership-check.ts';
 import { startMonitor } from '../../member/monitoring.ts';
-import { refuseOutdatedMove, reportDifferentMoves } from '../../member/moved.ts';
+import { isMoved, refuseOutdatedMove, reportDifferentMoves } from '../../member/moved.ts';
 import { nodeClock, nodeRandom, nodeScheduler } from '../../member/node-ports.ts';
 import { isOutdatedNode, outdatedNodeText } from '../../member/outdated-node.ts';
 import { recordRejection } from '../../member/rejection.ts';
@@ -435,7 +435,10 @@ export function openMember(
           }),
         formation: [encodeSetOption(ELECTION_TIMEOUT_OPTION.name, Math.round(electionMs))],
         ...(restoredIndex !== undefined && {
-          restored: restoredStart(restoredIndex, log, restoredAbove, restoredFloor),
+          restored: {
+            ...restoredStart(restoredIndex, log, restoredAbove, restoredFloor),
+            isUrgent: isMoved(initial),
+          },
         }),
         featureLevel: FEATURE_LEVEL,
         heldLevel: heldLevelOf(settings),
