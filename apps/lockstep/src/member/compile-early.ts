@@ -26,12 +26,22 @@ const FLAGS: Readonly<Record<string, readonly string[]>> = {
   '14.6': [...EARLY_MAGLEV, FREE_FINISHED_JOBS],
 };
 
+const flagsHere = (): readonly string[] => FLAGS[process.versions.v8.split('.', 2).join('.')] ?? [];
+
 /**
  * V8 optimizes a function after a few thousand calls. With few clients, much of a member's code
  * runs once for each commit, so a restarted member would stay slow for thousands of commits. This
  * lowers the threshold to about an eighth.
  */
 export function compileEarly(): void {
-  const version = process.versions.v8.split('.', 2).join('.');
-  for (const flag of FLAGS[version] ?? []) setFlagsFromString(flag);
+  for (const flag of flagsHere()) setFlagsFromString(flag);
+}
+
+/**
+ * For a command that runs for about a second. The top tier's code would come too late to repay its
+ * cost, which delays the command where no core is idle. Longer runs still reach that tier.
+ */
+export function deferTopTier(): void {
+  const hasMaglev = flagsHere().includes(FREE_FINISHED_JOBS);
+  if (hasMaglev) setFlagsFromString('--invocation-count-for-turbofan=100000');
 }

@@ -94,7 +94,8 @@ export const OLD_HOLDERS: readonly string[] = [
 
 /** What `snapshot restore` and `recover` print about revisions. */
 export function describeFloor(before: Revision, { revision, basis }: RevisionFloor): string[] {
-  const rate = FLOOR_REVISIONS_PER_SECOND.toLocaleString('en-US');
+  // `toLocaleString` would first load the locale data, while the clients of a move wait.
+  const rate = `${FLOOR_REVISIONS_PER_SECOND}`.replace(/\B(?=(\d{3})+$)/g, ',');
   const warnings = [
     WARNINGS[basis],
     revision < REVISION_PRINTABLE_MAX

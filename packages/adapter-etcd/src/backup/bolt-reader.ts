@@ -48,28 +48,43 @@ export class BoltReader {
 
   /** The rows of a top-level bucket in key order. A missing bucket has none. */
   *rows(bucket: string): Generator<BoltRow> {
-    for (const { key, value, isBucket } of this.#tree(this.#meta.root)) {
-      if (!isBucket || key.toString('latin1') !== bucket) continue;
-      const root = toNumber(value, 0);
-      // A small bucket is stored inline, after its header.
-      yield* ascending(root === 0 ? elements(value.subarray(16)) : this.#tree(root));
-      return;
+    let last: Buffer | undefined;
+    for (const leaf of this.#leavesOf(bucket)) {
+      for (const { key, value } of elements(leaf)) {
+        if (last !== undefined && last.compare(key) >= 0) {
+          throw new BoltFormatError('its keys are not in order');
+        }
+        last = key;
+        yield [key, value];
+      }
     }
   }
 
+  #leavesOf(bucket: string): Iterable<Buffer> {
+    for (const leaf of this.#leaves(this.#meta.root)) {
+      for (const { key, value, isBucket } of elements(leaf)) {
+        if (!isBucket || key.toString('latin1') !== bucket) continue;
+        const root = toNumber(value, 0);
+        // A small bucket is stored inline, after its header.
+        return root === 0 ? [value.subarray(16)] : this.#leaves(root);
+      }
+    }
+    return [];
+  }
+
   /** A damaged tree may have cycles, so no more pages are read than the file has. */
-  #tree(root: number): Generator<LeafElement> {
+  #leaves(root: number): Generator<Buffer> {
     return this.#below(root, 0, { pages: this.#meta.pages });
   }
 
-  *#below(number: number, height: number, left: { pages: number }): Generator<LeafElement> {
+  *#below(number: number, height: number, left: { pages: number }): Generator<Buffer> {
     const page = this.#page(number);
     left.pages -= page.length / this.#meta.pageBytes;
     if (height > HEIGHT_MAX || left.pages < 0) {
       throw new BoltFormatError('its pages form a cycle');
     }
     if (page.readUInt16LE(8) !== PageFlag.Branch) {
-      yield* elements(page);
+      yield page;
       return;
     }
     for (let i = 0; i < page.readUInt16LE(10); i++) {
@@ -93,39 +108,29 @@ export class BoltReader {
   }
 }
 
-/** Checks that keys are strictly ascending. */
-function* ascending(found: Iterable<LeafElement>): Generator<BoltRow> {
-  let last: Buffer | undefined;
-  for (const { key, value } of found) {
-    if (last !== undefined && last.compare(key) >= 0) {
-      throw new BoltFormatError('its keys are not in order');
-    }
-    last = key;
-    yield [key, value];
-  }
-}
-
 interface LeafElement {
   readonly key: Buffer;
   readonly value: Buffer;
   readonly isBucket: boolean;
 }
 
-function* elements(page: Buffer): Generator<LeafElement> {
+function elements(page: Buffer): LeafElement[] {
   if (page.length < HEADER_BYTES || page.readUInt16LE(8) !== PageFlag.Leaf) {
     throw new BoltFormatError('a page has an unexpected type');
   }
-  for (let i = 0; i < page.readUInt16LE(10); i++) {
-    const at = HEADER_BYTES + i * ELEMENT_BYTES;
-    const element = slice(page, at, ELEMENT_BYTES);
-    const position = at + element.readUInt32LE(4);
-    const keyBytes = element.readUInt32LE(8);
-    yield {
+  const found: LeafElement[] = [];
+  const end = HEADER_BYTES + page.readUInt16LE(10) * ELEMENT_BYTES;
+  const heads = slice(page, 0, end);
+  for (let at = HEADER_BYTES; at < end; at += ELEMENT_BYTES) {
+    const position = at + heads.readUInt32LE(at + 4);
+    const keyBytes = heads.readUInt32LE(at + 8);
+    found.push({
       key: slice(page, position, keyBytes),
-      value: slice(page, position + keyBytes, element.readUInt32LE(12)),
-      isBucket: (element.readUInt32LE(0) & BUCKET_ELEMENT) !== 0,
-    };
+      value: slice(page, position + keyBytes, heads.readUInt32LE(at + 12)),
+      isBucket: (heads.readUInt32LE(at) & BUCKET_ELEMENT) !== 0,
+    });
   }
+  return found;
 }
 
 function slice(page: Buffer, at: number, length: number): Buffer {

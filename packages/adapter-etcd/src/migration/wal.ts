@@ -8,7 +8,8 @@ import { bytesOf, type Fields, idOf, numberOf, readFields } from './fields.ts';
 export interface WalFiles {
   /** Everything in the log's directory. */
   readonly names: readonly string[];
-  read(name: string): Buffer;
+  /** `bytes` may leave out zeros at the file's end, from a multiple of 8 on. */
+  read(name: string): { readonly bytes: Buffer; readonly sizeBytes: number };
 }
 
 export interface WalEntry {
@@ -84,13 +85,13 @@ function neededFiles(all: readonly string[], applied: number): string[] {
 function* recordsOf(files: WalFiles, names: readonly string[]): Generator<[number, Fields]> {
   let crc: number | undefined;
   for (const name of names) {
-    const file = files.read(name);
+    const { bytes: file, sizeBytes } = files.read(name);
     let at = 0;
     const damaged = (): Error => new Error(`${name} is damaged or cut off at byte ${at}`);
     while (at + LENGTH_BYTES <= file.length && file.readUIntLE(at, 6) !== 0) {
       const start = at + LENGTH_BYTES;
       const end = start + file.readUIntLE(at, 6);
-      const record = end <= file.length ? attempt(file.subarray(start, end)) : undefined;
+      const record = end <= sizeBytes ? attempt(withZeros(file, start, end)) : undefined;
       if (record === undefined) throw damaged();
       // Each file begins with the CRC of those before it.
       crc = record.type === RecordType.Crc ? (crc ?? record.crc) : crc32c(record.data, crc);
@@ -100,6 +101,12 @@ function* recordsOf(files: WalFiles, names: readonly string[]): Generator<[numbe
     }
     if (at === 0 || !isZeros(file.subarray(at))) throw damaged();
   }
+}
+
+/** The last record may end with zeros that were left out. */
+function withZeros(file: Buffer, start: number, end: number): Buffer {
+  const bytes = file.subarray(start, end);
+  return end <= file.length ? bytes : Buffer.concat([bytes], end - start);
 }
 
 function attempt(bytes: Uint8Array): { type: number; crc: number; data: Uint8Array } | undefined {

@@ -30,7 +30,7 @@ export function encodeImportHistory<V>(
   const bytes = new BinaryWriter(4096);
   for (const { key, revision, sub, record } of versions) {
     if (record !== undefined) encodeImported(bytes, keyspace, record);
-    writer.byteString(key).varint(revision).varint(sub).bytes(bytes.take());
+    writer.byteString(key).varint(revision).varint(sub).bytes(bytes.view());
   }
   return writer.take();
 }

@@ -32,7 +32,7 @@ export function encodeImport<V>(
   const bytes = new BinaryWriter(4096);
   for (const { key, sub, record } of records) {
     encodeImported(bytes, keyspace, record);
-    writer.byteString(key).varint(sub).bytes(bytes.take());
+    writer.byteString(key).varint(sub).bytes(bytes.view());
   }
   return writer.take();
 }

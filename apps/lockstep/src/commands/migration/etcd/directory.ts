@@ -1,11 +1,13 @@
 // Finds, locks and reads the data directory of a stopped etcd member. Nothing there is written.
 import { spawnSync } from 'node:child_process';
-import { closeSync, existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { BoltReader } from '@lockstep/adapter-etcd';
 import { type EtcdData, isWalFile, readEtcdData } from '@lockstep/adapter-etcd/internal';
 import { etcdDatabaseIn } from '../../../settings/etcd-directory.ts';
 import { openContent } from '../../backup/snapshot-file.ts';
+import { vouchFor } from './compare.ts';
+import { type LogFile, readLogFile } from './log-file.ts';
 
 export interface EtcdDirectory extends EtcdData {
   readonly path: string;
@@ -41,7 +43,7 @@ export function openEtcdDirectory(path: string, logDirectory?: string): EtcdDire
     }
     const content = openContent(etcdDatabaseIn(path));
     closers.push(content.close);
-    const read = (name: string): Buffer => readFileSync(join(log, name));
+    const read = (name: string): LogFile => readLogFile(join(log, name));
     return { ...readEtcdData(new BoltReader(content.read), { names, read }), path, close };
   } catch (error) {
     close();
@@ -69,26 +71,15 @@ function lockShared(descriptor: number): void {
   );
 }
 
-/** Throws if another member's directory, or a copy of it, has newer data. */
+/** Throws unless the other members' directories, or copies of them, show that `own` is complete. */
 export function refuseIfBehind(own: EtcdDirectory, others: readonly string[]): string[] {
-  return others.map((given) => {
+  if (others.length === 0) return [];
+  const opened = others.map((given) => {
     const path = etcdDirectoryAt(given);
     if (path === undefined) throw new Error(`${given} is not a data directory of etcd`);
     const other = openEtcdDirectory(path);
     other.close();
-    if (other.wal.clusterId !== own.wal.clusterId) {
-      throw new Error(`${path} belongs to another etcd cluster than ${own.path}`);
-    }
-    if (other.fingerprint === own.fingerprint) return `${other.self.name} has the same data.`;
-    const [mine, theirs] = [own.wal.last, other.wal.last];
-    const where = ({ self, versions }: EtcdData): string =>
-      `${self.name} (revision ${versions.revision})`;
-    if ((mine.term - theirs.term || mine.index - theirs.index) > 0) {
-      return `Warning: ${where(other)} is behind. Restore it from a copy of ${own.path}.`;
-    }
-    throw new Error(
-      `etcd's data of ${where(own)} is behind that of ${where(other)}, or differs from it. ` +
-        `Restore a copy of ${path} instead, with --name ${own.self.name}.`,
-    );
+    return other;
   });
+  return vouchFor(own, opened);
 }

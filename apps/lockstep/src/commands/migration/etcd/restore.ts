@@ -7,6 +7,7 @@ import { LockstepError, printable, type Revision } from '@lockstep/model';
 import type { BootstrapCheckpoint } from '@lockstep/replica';
 import { encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import type { Progress } from '../../../client/progress.ts';
+import { deferTopTier } from '../../../member/compile-early.ts';
 import type { InitialMember } from '../../../member/initial-cluster.ts';
 import { movedToken } from '../../../member/moved.ts';
 import { isSame } from '../../../member/overridden-data.ts';
@@ -37,6 +38,7 @@ export async function restoreEtcdData(
   read: ServeSettings,
   flags: EtcdFlags & { readonly bumpRevision?: number | undefined },
 ): Promise<Settings> {
+  deferTopTier();
   const data = openEtcdDirectory(path, flags.sourceLogDir);
   try {
     const compared = refuseIfBehind(data, flags.compare ?? []);
