@@ -1,16 +1,15 @@
 // Three members of etcd, with TLS and authentication, are replaced by Lockstep, and the newest
 // etcd then returns. No client is restarted.
 import { execFileSync } from 'node:child_process';
-import { cpSync, renameSync } from 'node:fs';
+import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../../../support/certificates.ts';
-import { BIN, Member } from '../../../support/cluster.ts';
 import { JVM_FLAGS } from '../../../support/java.ts';
 import { issue, Scratch } from '../../../support/pki.ts';
-import { freePort, freePorts } from '../../../support/ports.ts';
+import { freePorts } from '../../../support/ports.ts';
 import { clientEnvironment, spawnTied } from '../../../support/processes.ts';
 import { isLong } from '../../../support/rounds.ts';
 import { TOOLS } from '../../../support/tools.ts';
@@ -58,9 +57,9 @@ async function certificates() {
 }
 
 describe.runIf(isLong).each([
-  ['3.4', ETCD!, ''],
-  ['newest', ETCD_NEWEST!, ETCD_NEWEST?.replace(/etcd(-v[^/]*)$/, 'etcdutl$1') ?? ''],
-])('running clients of etcd %s', (_, program, etcdutl) => {
+  ['3.4', ETCD!],
+  ['newest', ETCD_NEWEST!],
+])('running clients of etcd %s', (_, program) => {
   it('go on through the move, and through a rollback to the newest etcd', async () => {
     const { directory, ca, caPem, server, root, nameless } = await certificates();
     const tls = ['', 'peer-'].flatMap((side) => [
@@ -106,8 +105,8 @@ describe.runIf(isLong).each([
     cpSync(PATRONI, join(directory, 'patroni'), { recursive: true });
     const files = { cacert: ca, cert: nameless.cert, key: nameless.key };
     const etcd3 = { hosts, protocol: 'https', username: 'root', password: PASSWORD, ...files };
-    // Patroni demotes its primary after an outage of `retry_timeout`, also if etcd restarts.
-    const timing = { ttl: 310, loop_wait: 1, retry_timeout: 150 };
+    // Patroni's default `ttl` and `retry_timeout`, and the `failsafe_mode` that the guide asks for.
+    const timing = { ttl: 30, loop_wait: 1, retry_timeout: 10, failsafe_mode: true };
     const patroni = new Node('first', directory, { etcd3 }, await freePorts(2), timing);
     if (isRoot) execFileSync('chown', ['-R', 'postgres:postgres', directory]);
     patroni.outputMax = Number.POSITIVE_INFINITY;
@@ -194,7 +193,7 @@ describe.runIf(isLong).each([
 
     const note = (step: string): void => console.log(`${new Date().toJSON()} ${step}`);
     note('stopping etcd');
-    await machines.stopEtcdQuickly();
+    await machines.stopEtcdUnseen();
     expect(go.said('wrong'), "etcd's own stop has failed a client").toEqual([]);
     note('restoring');
     const restored = await machines.restore();
@@ -207,33 +206,9 @@ describe.runIf(isLong).each([
 
     // etcd 3.4 can end a Go client's watch after a rollback, as the guide says.
     if (program === ETCD_NEWEST) {
-      // On other ports, no client can write after the snapshot.
-      await Promise.all(machines.all.map(({ lockstep }) => lockstep.stop('SIGTERM')));
-      const hidden: Member[] = [];
-      for (const { lockstep } of machines.all) {
-        const ports = { ...lockstep.ports, etcd: await freePort() };
-        const args = [...lockstep.args.slice(1), `--listen-etcd=https://127.0.0.1:${ports.etcd}`];
-        const member = Object.assign(new Member(lockstep.name, ports, args), { main: BIN });
-        onTestFinished(() => member.stop());
-        member.start();
-        hidden.push(member);
-      }
-      await until(() => hidden[0]!.healthy(), PATIENCE_MS);
-      const saved = join(machines.all[0]!.etcd.directory, 'back.db');
-      await etcdctl(`https://127.0.0.1:${hidden[0]!.ports.etcd}`, 'snapshot', 'save', saved);
-      await Promise.all(hidden.map((member) => member.stop('SIGTERM')));
-      for (const { dataDirectory, flags } of machines.all) {
-        renameSync(dataDirectory, `${dataDirectory}-old`);
-        const forming = flags.flatMap((flag, i) =>
-          /^--(name|data-dir|initial-)/.test(flag) ? [flag, flags[i + 1]!] : [],
-        );
-        // With its former id and a lower term, Patroni would take the cluster for stale.
-        forming.push('--initial-cluster-token=rolled-back');
-        expect(await run(etcdutl, ['snapshot', 'restore', saved, ...forming])).toMatchObject({
-          ok: true,
-        });
-      }
-      await machines.startEtcd();
+      await machines.rollBack((port, file) =>
+        etcdctl(`https://127.0.0.1:${port}`, 'snapshot', 'save', file),
+      );
       await check('back');
     }
 

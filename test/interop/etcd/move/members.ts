@@ -1,5 +1,6 @@
 // Members of etcd, and the Lockstep members that take their places with the same flags.
 import { execFile } from 'node:child_process';
+import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { BIN, Member } from '../../../support/cluster.ts';
 import { accepts, Server } from '../../../support/launcher.ts';
@@ -38,19 +39,25 @@ export interface Machine {
   isEtcdHealthy(): Promise<boolean>;
 }
 
+const schemeOf = (flags: readonly string[]): string =>
+  flags.some((flag) => flag.startsWith('--cert-file')) ? 'https' : 'http';
+
 export class Machines {
   readonly all: readonly Machine[];
+  readonly #program: string;
 
-  private constructor(all: readonly Machine[]) {
+  private constructor(program: string, all: readonly Machine[]) {
+    this.#program = program;
     this.all = all;
   }
 
   /** With certificates in `flags`, clients and peers use TLS. */
   static async start(program: string, count: number, flags: string[] = []): Promise<Machines> {
-    const scheme = flags.some((flag) => flag.startsWith('--cert-file')) ? 'https' : 'http';
+    const scheme = schemeOf(flags);
     const ports = await freePorts(4 * count);
     const peers = ports.slice(0, count).map((port) => `${scheme}://127.0.0.1:${port}`);
     const machines = new Machines(
+      program,
       peers.map((peer, node): Machine => {
         const [port = 0, admin = 0, metrics = 0] = ports.slice(count + 3 * node);
         const health = `http://127.0.0.1:${metrics}`;
@@ -101,6 +108,25 @@ export class Machines {
     await this.stopEtcd('SIGKILL');
   }
 
+  /**
+   * As the guide says for TLS, where an orderly stop can end the watches of Go's client. After the
+   * kill, etcd applies the rest of its log on ports that no client knows.
+   */
+  async stopEtcdUnseen(): Promise<void> {
+    await this.stopEtcd('SIGKILL');
+    const ports = await freePorts(this.all.length);
+    const hidden = this.all.map(({ flags }, i) => {
+      const listen = `--listen-client-urls=https://127.0.0.1:${ports[i]}`;
+      return new Server(() => ({ command: [this.#program, ...flags, listen] })).start();
+    });
+    try {
+      for (const { isEtcdHealthy } of this.all) await until(isEtcdHealthy, 120_000);
+      await Promise.race([Promise.all(hidden.map((one) => one.halt('SIGTERM'))), pass(2000)]);
+    } finally {
+      await Promise.all(hidden.map((one) => one.stop()));
+    }
+  }
+
   /** Each from its own directory, with no flag. */
   restore(): Promise<Ran[]> {
     return Promise.all(this.all.map(({ dataDirectory }) => snapshot('restore', dataDirectory)));
@@ -115,6 +141,42 @@ export class Machines {
         () => lockstep.output,
       );
     }
+  }
+
+  /** The guide's rollback, from running Lockstep members. `save` gets a port and a file's path. */
+  async rollBack(save: (port: number, file: string) => Promise<unknown>): Promise<void> {
+    await Promise.all(this.all.map(({ lockstep }) => lockstep.stop('SIGTERM')));
+    // On other ports, no client can write after the snapshot.
+    const ports = await freePorts(this.all.length);
+    const hidden = this.all.map(({ lockstep, flags }, i) => {
+      const listen = `--listen-etcd=${schemeOf(flags)}://127.0.0.1:${ports[i]}`;
+      const args = [...lockstep.args.slice(1), listen];
+      const member = new Member(lockstep.name, { ...lockstep.ports, etcd: ports[i]! }, args);
+      return Object.assign(member, { main: BIN });
+    });
+    const saved = join(this.all[0]!.etcd.directory, 'back.db');
+    try {
+      for (const member of hidden) member.start();
+      await until(() => hidden[0]!.healthy(), 180_000);
+      await save(ports[0]!, saved);
+    } finally {
+      await Promise.all(hidden.map((member) => member.stop('SIGTERM')));
+    }
+    // etcd 3.4 has no etcdutl, and restores with etcdctl.
+    const tool = this.#program.replace(/etcd(-v[^/]*)?$/, (_, version) =>
+      version ? `etcdutl${version}` : 'etcdctl',
+    );
+    for (const { dataDirectory, flags } of this.all) {
+      renameSync(dataDirectory, `${dataDirectory}-old`);
+      const forming = flags.flatMap((flag, i) =>
+        /^--(name|data-dir|initial-)/.test(flag) ? [flag, flags[i + 1]!] : [],
+      );
+      // With its former id and a lower term, Patroni would take the cluster for stale.
+      forming.push('--initial-cluster-token=rolled-back');
+      const { ok, output } = await run(tool, ['snapshot', 'restore', saved, ...forming]);
+      if (!ok) throw new Error(output);
+    }
+    await this.startEtcd();
   }
 
   async remove(): Promise<void> {

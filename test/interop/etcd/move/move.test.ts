@@ -3,9 +3,20 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { AUTH, CLUSTER, KV } from '../../../../packages/adapter-etcd/src/wire/api.ts';
+import {
+  AlarmRequest_AlarmAction,
+  AlarmType,
+} from '../../../../packages/adapter-etcd/src/gen/rpc.ts';
+import {
+  AUTH,
+  CLUSTER,
+  KV,
+  LEASE,
+  MAINTENANCE,
+} from '../../../../packages/adapter-etcd/src/wire/api.ts';
 import { BIN } from '../../../support/cluster.ts';
 import { Etcd } from '../../../support/etcd.ts';
+import { accepts, Server } from '../../../support/launcher.ts';
 import { isLong, rounds } from '../../../support/rounds.ts';
 import { testsWith } from '../../../support/tools.ts';
 import { until } from '../../../support/until.ts';
@@ -232,6 +243,123 @@ describe.runIf(testsWith('etcd')).each(PROGRAMS)('a move from etcd %s', (_, prog
       expect((await check()).output).toContain('etcd has run since this member last started');
     }, 120_000);
   });
+
+  it.runIf(isLong)(
+    'refuses a database without a logged peer URL, name, TTL or alarm',
+    async () => {
+      const machines = await started(program, 1);
+      const machine = machines.all[0]!;
+      const { dataDirectory, flags } = machine;
+      const [database, older] = [join(dataDirectory, 'member/snap/db'), `${dataDirectory}.db`];
+      const ID = await using(machine, async (client) => {
+        await client.call(LEASE.grant, { ID: 7n, TTL: 600 });
+        return (await client.put('a', '1')).header!.memberId;
+      });
+      await machines.stopEtcd();
+      /** Returns the status with the database that has the request. */
+      const refusesWithout = async (request: (client: Etcd) => Promise<unknown>, name = 'n1') => {
+        fs.cpSync(database, older);
+        const etcd = new Server(() => ({ command: [program, ...flags, `--name=${name}`] }));
+        onTestFinished(() => etcd.stop());
+        await etcd.serve(async () => (await machine.isEtcdHealthy()) && accepts(machine.port));
+        await using(machine, request);
+        await etcd.halt('SIGTERM');
+        const killed = join(etcd.directory, 'killed');
+        fs.cpSync(dataDirectory, killed, { recursive: true });
+        fs.cpSync(older, join(killed, 'member/snap/db'));
+        expect((await snapshot('status', killed)).output).toContain('database is behind its log');
+        return (await snapshot('status', dataDirectory, '--json')).output;
+      };
+
+      const peerURLs = ['http://127.0.0.1:1'];
+      const update = (client: Etcd) => client.call(CLUSTER.memberUpdate, { ID, peerURLs });
+      expect(JSON.parse(await refusesWithout(update)).members[0].peerUrls).toEqual(peerURLs);
+      const grantAgain = async (client: Etcd) => {
+        await client.revoke(7n);
+        await client.call(LEASE.grant, { ID: 7n, TTL: 900 });
+      };
+      expect(JSON.parse(await refusesWithout(grantAgain)).leases).toBe(1);
+      const read = (client: Etcd) => client.prefix('a');
+      expect(JSON.parse(await refusesWithout(read, 'renamed')).name).toBe('renamed');
+      const action = AlarmRequest_AlarmAction.ACTIVATE;
+      const raise = (client: Etcd) =>
+        client.call(MAINTENANCE.alarm, { action, memberID: ID, alarm: AlarmType.CORRUPT });
+      expect(await refusesWithout(raise, 'renamed')).toContain('alarm CORRUPT');
+    },
+    300_000,
+  );
+
+  it.runIf(isLong)(
+    'advises a directory only after comparing a majority',
+    async () => {
+      const machines = await started(program, 5);
+      const [n3, n4, n5] = machines.all.slice(2) as [Machine, Machine, Machine];
+      for (const machine of [n5, n4, n3]) {
+        await until(() => machine.isEtcdHealthy(), 60_000);
+        await using(machine, (client) => client.put('a', machine.name));
+        await machine.etcd.halt('SIGTERM');
+      }
+      const compare = (own: Machine, ...others: Machine[]) =>
+        snapshot(
+          'status',
+          own.dataDirectory,
+          ...others.map((one) => `--compare=${one.dataDirectory}`),
+        );
+      for (const { ok, output } of [await compare(n5, n4), await compare(n4, n5)]) {
+        expect(output).toMatch(/only 2 of etcd's 5 .* at least 1 more of n1, n2, n3/);
+        expect(ok).toBe(false);
+      }
+      expect((await compare(n5, n4, n3)).output).toContain(`a copy of ${n3.dataDirectory} instead`);
+      expect(await compare(n3, n4, n5)).toMatchObject({ ok: true });
+    },
+    300_000,
+  );
+
+  it.runIf(isLong)(
+    'rolls back with the history, leases and users',
+    async () => {
+      const machines = await started(program, 3, ['--bcrypt-cost=4']);
+      const first = machines.all[0]!;
+      const lease = await using(first, async (client) => {
+        await client.call(AUTH.userAdd, { name: 'root', password: 'hush' });
+        await client.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+        const granted = await client.grant(600);
+        await client.put('/held', 'before the move', 30_000, granted);
+        return granted;
+      });
+      for (const machine of machines.all) await using(machine, (client) => client.prefix('/held'));
+      await machines.stopEtcd();
+      expect((await machines.restore()).filter(({ ok }) => !ok)).toEqual([]);
+      await machines.startLockstep();
+      const last = await using(first, async (client) => {
+        return (await client.put('/held', 'after the move', 30_000, lease)).header!.revision;
+      });
+
+      const etcdctl = async (port: number, ...args: string[]): Promise<void> => {
+        const { ok, output } = await run(ETCDCTL!, [`--endpoints=127.0.0.1:${port}`, ...args]);
+        expect(ok, output).toBe(true);
+      };
+      await machines.rollBack((port, file) => etcdctl(port, 'snapshot', 'save', file));
+      await using(first, async (client) => {
+        const watch = client.watch({ key: Buffer.from('/held'), startRevision: 2 });
+        expect((await client.keepAlive(lease)).TTL).toBe(600);
+        await client.revoke(lease);
+        await until(() => watch.events === 3, 30_000);
+        const seen = watch.responses.flatMap(({ events }) => events.map(({ kv }) => kv!));
+        expect(seen.map(({ value }) => `${value}`)).toEqual([
+          'before the move',
+          'after the move',
+          '',
+        ]);
+        expect(seen[1]!.modRevision).toBe(last);
+        expect(seen[2]!.modRevision).toBeGreaterThan(last);
+        watch.close();
+        await client.call(AUTH.enable);
+      });
+      await etcdctl(first.port, '--user=root:hush', 'put', 'a', 'b');
+    },
+    300_000,
+  );
 
   it.runIf(isLong)(
     'says which member restored older data',
