@@ -146,7 +146,7 @@ class Trial {
     if (this.#isFull || TTL > LEASE_SECONDS_MAX || existed === true) return false;
     this.#leases.set(ID, true);
     const stored = this.#applied.leases.get(ID);
-    // Unless the lease was revoked first, another TTL means that etcd raised it or refused the grant.
+    // Without a revocation before, another TTL means that etcd raised it or refused the grant.
     const isShown = existed === false ? stored === Number(TTL) : stored !== undefined;
     return this.#overwrites(`lease ${ID}`, index, isShown);
   }

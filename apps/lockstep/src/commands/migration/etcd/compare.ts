@@ -56,6 +56,7 @@ function refuseMinority(all: readonly Compared[], newest: Compared): void {
   throw new Error(
     `these directories belong to only ${seen} of etcd's ${voters.length} voting members, so all ` +
       `of them may lack acknowledged writes. Add --compare for at least ${needed} more of ` +
-      `${names.join(', ')}. Or start etcd again on all members, write any key, and stop them together.`,
+      `${names.join(', ')}. Or start etcd again on all members, write any key, ` +
+      'and stop them together.',
   );
 }
