@@ -151,7 +151,7 @@ describe('connections that send more than the member can hold', () => {
     [['MULTI'], ...Array(90).fill(['SET', 'k', 'x'.repeat(100_000)]), ['EXEC']].map(encode),
   );
 
-  /** The member has 40 MiB for requests. Each sender obeys `pause`, as a socket does. */
+  /** The member has 40 MiB for requests, or 10 without turns. Senders obey `pause`, like sockets. */
   async function crowd(count: number, bytes: Buffer) {
     const { replica, clock } = (await connected()).server;
     await submitted(replica, encodeSetMemoryLimit(64 * MIB));
@@ -212,6 +212,28 @@ describe('connections that send more than the member can hold', () => {
     senders[0]!.until = 2 * MIB;
     await flood();
     expect(unanswered().length).toBe(1);
+  });
+
+  it.each([
+    ['command', REQUEST],
+    ['MULTI', MULTI],
+  ])('pass an unfinished %s while there is room, and leave it open', async (_, bytes) => {
+    const { senders, clock, flood, unanswered } = await crowd(3, bytes);
+    for (const one of senders) one.until = one === senders[0] ? 8 * MIB : 0;
+    await flood();
+    for (const one of senders.slice(1)) one.until = bytes.length;
+    await flood();
+    expect(unanswered().map((one) => senders.indexOf(one))).toEqual([0]);
+    clock.advance(20_000);
+    senders[0]!.until = bytes.length;
+    await flood();
+    expect(unanswered().length).toBe(0);
+  });
+
+  it('are read in turn by a small member before they fill its room', async () => {
+    const { flood, unanswered } = await crowd(4, REQUEST);
+    expect(await flood()).toBeLessThan(24 * MIB);
+    expect(unanswered().length).toBe(0);
   });
 
   it('do not wait for ever behind one that has stopped sending', async () => {

@@ -1,16 +1,24 @@
 // Bounds the memory of the large requests that a member has received, in part or whole, and has
 // not answered yet.
 //
-// While they fit the budget, every connection is read. Beyond it, only the connection with the
-// oldest large request is, so that one always finishes and frees its memory. The others wait in
-// their sockets, and nothing is refused. Connections with small requests never wait here.
+// While they take little, every connection is read. Beyond that, they are read in turn, oldest
+// first, so that one always finishes and frees its memory. The others wait in their sockets.
+// A connection that stalls passes its turn on while there is room for another request, and is
+// closed if there is none. Connections with small requests never wait here.
 import { type Clock, LIMITS, type Timer } from '@lockstep/model';
+import type { RequestMemoryLimits } from '../state/request-limits.ts';
 
 /** The oldest request may arrive slowly, so one that every feature level accepts does not wait. */
 const LARGE_BYTES = LIMITS.commandBytesMaxRedis;
-/** While others wait for it, the oldest request must grow by so many bytes in this time. */
-const PROGRESS_BYTES = 64 * 1024;
-const PROGRESS_MS = 10_000;
+
+/** While others wait for it, a request must grow by so many bytes in this time. */
+interface Pace {
+  readonly bytes: number;
+  readonly ms: number;
+}
+
+const TO_KEEP_TURN: Pace = { bytes: 1024 * 1024, ms: 250 };
+const TO_STAY_CONNECTED: Pace = { bytes: 64 * 1024, ms: 10_000 };
 
 export interface RequestHolder {
   /** The request waits for this member, and not for more bytes from its client. */
@@ -23,15 +31,15 @@ export interface RequestHolder {
 
 export class RequestMemory {
   readonly #clock: Clock;
-  readonly #bytesMax: () => number;
-  /** The oldest request comes first. */
+  readonly #limits: () => RequestMemoryLimits;
+  /** In the order of their turns. */
   readonly #held = new Map<RequestHolder, number>();
   #bytes = 0;
-  #timer: Timer | undefined;
+  #watch: { readonly pace: Pace; readonly timer: Timer } | undefined;
 
-  constructor(clock: Clock, bytesMax: () => number) {
+  constructor(clock: Clock, limits: () => RequestMemoryLimits) {
     this.#clock = clock;
-    this.#bytesMax = bytesMax;
+    this.#limits = limits;
   }
 
   /** Records what a connection's requests take now. */
@@ -40,48 +48,60 @@ export class RequestMemory {
     const before = this.#held.get(holder) ?? 0;
     const now = bytes > LARGE_BYTES ? bytes : 0;
     if (now === before) return;
-    const wasFull = this.#isFull;
+    const hadTurns = this.#pace !== undefined;
     this.#bytes += now - before;
     if (now > 0) this.#held.set(holder, now);
     else this.#held.delete(holder);
-    this.#watchOldest();
-    if (!wasFull || now > before) return;
-    if (!this.#isFull) for (const waiting of [...this.#held.keys()]) waiting.readAgain();
-    else if (now === 0) this.#oldest?.readAgain();
+    this.#watchFirst();
+    if (!hadTurns || now > before) return;
+    if (this.#pace === undefined) this.#readAllAgain();
+    else if (now === 0) this.#first?.readAgain();
   }
 
   mayRead(holder: RequestHolder): boolean {
-    return !this.#isFull || !this.#held.has(holder) || holder === this.#oldest;
+    return !this.#held.has(holder) || this.#pace === undefined || holder === this.#first;
   }
 
-  get #isFull(): boolean {
-    return this.#held.size > 1 && this.#bytes > this.#bytesMax();
+  /** What the first request must keep up. Undefined while all are read. */
+  get #pace(): Pace | undefined {
+    if (this.#held.size <= 1) return undefined;
+    const { sharedBytes, bytesMax } = this.#limits();
+    if (this.#bytes > bytesMax) return TO_STAY_CONNECTED;
+    return this.#bytes > sharedBytes ? TO_KEEP_TURN : undefined;
   }
 
-  get #oldest(): RequestHolder | undefined {
+  get #first(): RequestHolder | undefined {
     return this.#held.keys().next().value;
   }
 
-  #watchOldest(): void {
-    if (!this.#isFull) {
-      this.#timer?.cancel();
-      this.#timer = undefined;
-    } else if (this.#timer === undefined) {
-      const oldest = this.#oldest!;
-      const bytes = this.#held.get(oldest)!;
-      this.#timer = this.#clock.setTimer(PROGRESS_MS, () => this.#judge(oldest, bytes));
-    }
+  #readAllAgain(): void {
+    for (const waiting of [...this.#held.keys()]) waiting.readAgain();
   }
 
-  #judge(holder: RequestHolder, bytesBefore: number): void {
-    this.#timer = undefined;
+  #watchFirst(): void {
+    const pace = this.#pace;
+    if (pace === this.#watch?.pace) return;
+    this.#watch?.timer.cancel();
+    this.#watch = undefined;
+    if (pace === undefined) return;
+    const first = this.#first!;
+    const bytes = this.#held.get(first)!;
+    const timer = this.#clock.setTimer(pace.ms, () => this.#judge(first, bytes, pace));
+    this.#watch = { pace, timer };
+  }
+
+  #judge(holder: RequestHolder, bytesBefore: number, pace: Pace): void {
+    this.#watch = undefined;
+    const bytes = this.#held.get(holder) ?? 0;
     const isStalled =
-      holder === this.#oldest &&
-      !holder.isBeingServed &&
-      Math.abs(this.#held.get(holder)! - bytesBefore) < PROGRESS_BYTES;
-    if (isStalled) holder.giveUp();
-    this.#watchOldest();
-    // The budget may have grown.
-    for (const waiting of [...this.#held.keys()]) waiting.readAgain();
+      holder === this.#first && !holder.isBeingServed && Math.abs(bytes - bytesBefore) < pace.bytes;
+    if (isStalled && pace === TO_STAY_CONNECTED) holder.giveUp();
+    else if (isStalled) {
+      this.#held.delete(holder);
+      this.#held.set(holder, bytes);
+    }
+    this.#watchFirst();
+    // The turn may have passed, or the limits may have grown.
+    this.#readAllAgain();
   }
 }

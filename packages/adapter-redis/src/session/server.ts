@@ -51,7 +51,7 @@ import { newRequestBudget } from '../procedures/request-budget.ts';
 import { databaseOf } from '../state/keyspaces.ts';
 import { type CalledEvent, REDIS_PROTOCOL, type RedisEvent } from '../state/notification.ts';
 import { REDLOCK_WARNING, RedlockDetector } from '../state/redlock.ts';
-import { requestMemoryMax } from '../state/request-limits.ts';
+import { requestMemoryLimits } from '../state/request-limits.ts';
 import { subscriptionsOf } from '../state/subscription-table.ts';
 import type { Wire } from '../wire/wire.ts';
 import { AuditQueue } from './audit-queue.ts';
@@ -147,7 +147,7 @@ export class RedisServer implements EventSink {
     this.audits = new AuditQueue(options.audit, options.scheduler);
     this.backlogs = new Backlogs(clock);
     this.largeCommands = LargeCommands.of(replica, clock);
-    this.requestMemory = new RequestMemory(clock, () => requestMemoryMax(replica.state));
+    this.requestMemory = new RequestMemory(clock, () => requestMemoryLimits(replica.state));
     this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
     const settings = initialSettings(port).set('maxclients', String(options.clientsMax));
     const statistics: ServerStatistics = {

@@ -80,9 +80,17 @@ export const valueBytesMax = (state: StateReader): number => requestLimits(state
 export const partBytesMax = (state: StateReader): number =>
   requestLimits(state).bytes < FULL_LIMITS.bytes ? MIB : Number.POSITIVE_INFINITY;
 
-/** The memory that all connections' large requests may take before a member reads them in turn. */
-export function requestMemoryMax(state: StateReader): number {
-  if (state.featureLevel < SINCE.largeRequests) return Number.POSITIVE_INFINITY;
+/** The memory that all connections' large requests may take. See request-memory.ts. */
+export interface RequestMemoryLimits {
+  /** Above this, a member reads them in turn. */
+  readonly sharedBytes: number;
+  /** Above this, it also closes a connection that stalls in its turn. */
+  readonly bytesMax: number;
+}
+
+export function requestMemoryLimits(state: StateReader): RequestMemoryLimits {
   const { bytes } = requestLimits(state);
-  return bytes < FULL_LIMITS.bytes ? bytes : 4 * bytes;
+  const bytesMax = state.featureLevel < SINCE.largeRequests ? Number.POSITIVE_INFINITY : 4 * bytes;
+  // A request is copied several times while it is served. A small member has room for only one.
+  return { sharedBytes: bytes < FULL_LIMITS.bytes ? bytesMax / 4 : bytesMax, bytesMax };
 }
