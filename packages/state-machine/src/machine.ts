@@ -326,7 +326,7 @@ class Machine extends StoreReader implements StateMachine {
       const due = deadlines.due(meta.time);
       if (!(due instanceof Slot)) return due?.subject;
       if (due.generation === due.generation.table.generation) return due;
-      this.store.setSlotDeadline(due, 0);
+      deadlines.remove(due);
     }
   }
 

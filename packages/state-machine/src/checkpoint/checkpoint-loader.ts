@@ -262,7 +262,7 @@ export class CheckpointLoader {
   #attach(slot: Slot, record: LiveRecord): void {
     const store = this.#store;
     store.moveLease(slot, 0, record.lease);
-    store.setSlotDeadline(slot, record.deadline);
+    store.moveDeadline(slot, record.deadline);
     slot.generation.table.index?.changed(slot.key, undefined, record);
   }
 

@@ -104,7 +104,7 @@ export class EntryTail {
       }
       const slot = first.generation?.slots.get(next.value);
       if (slot !== undefined) {
-        this.#store.setSlotDeadline(slot, 0);
+        this.#store.deadlines.remove(slot);
         first.generation?.slots.delete(next.value);
       }
       checkpoint.setRecord(first.prefix, next.value, undefined);

@@ -18,7 +18,7 @@ interface Bucket {
 export interface Timed {
   readonly table: number;
   readonly id: number | string;
-  deadline: ClusterTimeMs;
+  readonly deadline: ClusterTimeMs;
   /** The index in its bucket's `entries`. */
   position: number;
 }
@@ -60,9 +60,16 @@ export class DeadlineIndex<T extends Timed> {
   readonly #heap: number[] = [];
 
   /** Sets an entry's deadline; 0 takes it out. */
-  set(entry: T, deadline: ClusterTimeMs): void {
+  set(entry: T & DeadlineEntry, deadline: ClusterTimeMs): void {
+    const timer: DeadlineEntry = entry;
     this.remove(entry);
-    entry.deadline = deadline;
+    timer.deadline = deadline;
+    this.add(entry);
+  }
+
+  /** Adds an entry that is not in the index, unless its deadline is 0. */
+  add(entry: T): void {
+    const { deadline } = entry;
     if (deadline === 0) return;
     const number = bucketOf(deadline);
     let bucket = this.#buckets.get(number);
@@ -80,10 +87,10 @@ export class DeadlineIndex<T extends Timed> {
     bucket.entries.push(entry);
   }
 
-  /** Removes an entry, but leaves its `deadline` field readable. */
-  remove(entry: T): void {
+  /** Removes an entry, and leaves its `deadline` as it is. It was added with `deadline`. */
+  remove(entry: T, deadline: ClusterTimeMs = entry.deadline): void {
     if (entry.position === NOT_TIMED) return;
-    this.#remove(entry, this.#buckets.get(bucketOf(entry.deadline))!);
+    this.#remove(entry, deadline, this.#buckets.get(bucketOf(deadline))!);
   }
 
   /** Earliest deadline; 0 when there is none. */
@@ -111,7 +118,7 @@ export class DeadlineIndex<T extends Timed> {
     return bucket.entries[bucket.entries.length - 1] as T;
   }
 
-  #remove(entry: Timed, bucket: Bucket): void {
+  #remove(entry: Timed, deadline: ClusterTimeMs, bucket: Bucket): void {
     const { entries } = bucket;
     const last = entries.pop()!;
     if (last !== entry) {
@@ -120,7 +127,7 @@ export class DeadlineIndex<T extends Timed> {
       bucket.sorted = false;
     }
     entry.position = NOT_TIMED;
-    if (entry.deadline !== bucket.soonest) return;
+    if (deadline !== bucket.soonest) return;
     // In a sorted bucket the last entry is the soonest, so no search is needed.
     bucket.soonest =
       bucket.sorted && entries.length > 0 ? entries[entries.length - 1]!.deadline : -1;

@@ -17,8 +17,6 @@ export class Slot implements Timed {
   /** Hash of the record as last committed. */
   a = 0;
   b = 0;
-  /** The deadline in the deadline index, or 0. */
-  deadline: ClusterTimeMs = 0;
   position = NOT_TIMED;
 
   constructor(key: ByteString, generation: Generation) {
@@ -37,6 +35,12 @@ export class Slot implements Timed {
   /** True if it has no record. */
   get isEmpty(): boolean {
     return this.held === undefined;
+  }
+
+  /** Its record's deadline, or 0. A change of it must move the slot in the deadline index. */
+  get deadline(): ClusterTimeMs {
+    const { held } = this;
+    return typeof held === 'object' ? held.deadline : 0;
   }
 
   get table(): number {

@@ -263,8 +263,10 @@ export class Store {
     this.uncheckedBytes = 0;
   }
 
-  setSlotDeadline(slot: Slot, deadline: ClusterTimeMs): void {
-    if (slot.deadline !== deadline) this.deadlines.set(slot, deadline);
+  /** Call it when a slot has got a record with another deadline. */
+  moveDeadline(slot: Slot, from: ClusterTimeMs): void {
+    this.deadlines.remove(slot, from);
+    this.deadlines.add(slot);
   }
 
   setLeaseDeadline(lease: LeaseRow, deadline: ClusterTimeMs): void {

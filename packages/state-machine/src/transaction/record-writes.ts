@@ -139,7 +139,7 @@ export class RecordWrites {
     if (fromLease !== toLease) store.moveLease(slot, fromLease, toLease);
     const fromDeadline = before === undefined ? 0 : before.deadline;
     const toDeadline = after === undefined ? 0 : after.deadline;
-    if (fromDeadline !== toDeadline) store.setSlotDeadline(slot, toDeadline);
+    if (fromDeadline !== toDeadline) store.moveDeadline(slot, fromDeadline);
     table.index?.changed(slot.key, before, after);
   }
 
