@@ -9,6 +9,7 @@ import type {
 } from '@lockstep/model';
 import { EMPTY_BYTES, invariant } from '@lockstep/model';
 import type { ClassicLevel, Iterator as LevelIterator } from 'classic-level';
+import { LevelBatch } from './level-batch.ts';
 import { type Row, TableScan } from './level-scan.ts';
 import { syncDirectory } from './node-file-system.ts';
 import { settlePromise } from './promise-edge.ts';
@@ -27,18 +28,6 @@ const SHORT_BYTES = 64 * 1024 * 1024;
 
 const TABLES_PROPERTY = 'leveldb.sstables';
 
-interface ChainedBatch {
-  readonly length: number;
-  put(key: Uint8Array, value: Uint8Array): unknown;
-  del(key: Uint8Array): unknown;
-  write(options: { sync: boolean }): Promise<void>;
-}
-
-function addTo(batch: ChainedBatch, { key, value }: CheckpointChange): void {
-  if (value === undefined) batch.del(key);
-  else batch.put(key, value);
-}
-
 const operationOf = ({ key, value }: CheckpointChange) =>
   value === undefined ? ({ type: 'del', key } as const) : ({ type: 'put', key, value } as const);
 
@@ -49,6 +38,7 @@ const operationOf = ({ key, value }: CheckpointChange) =>
  */
 export class LevelCheckpointStore implements CheckpointStore {
   readonly #database: LevelDatabase;
+  readonly #batch: LevelBatch;
   readonly #waitsForSpace: boolean;
   #isWriting = false;
   /** Opening moves LevelDB's log into a table, so the tables hold all rows until a write. */
@@ -66,6 +56,7 @@ export class LevelCheckpointStore implements CheckpointStore {
 
   constructor(database: LevelDatabase, waitsForSpace = true) {
     this.#database = database;
+    this.#batch = new LevelBatch(database);
     this.#waitsForSpace = waitsForSpace;
   }
 
@@ -103,23 +94,26 @@ export class LevelCheckpointStore implements CheckpointStore {
   }
 
   /**
-   * A chained batch keeps its native copy until it is collected, and V8 does not know that copy's
-   * size. So a few changes, which may be large values and leave little to collect, go as an array.
+   * A few changes, which may be large values, go as an array, whose native copy is freed at once.
    * `changes` is read once, because a second pass over an iterator would find nothing.
    */
   async #writeBatch(changes: Iterable<CheckpointChange>, sync: boolean): Promise<void> {
     const few: CheckpointChange[] = [];
-    let chained: ChainedBatch | undefined;
-    for (const change of changes) {
-      if (chained !== undefined) {
-        addTo(chained, change);
-        if (chained.length % CHANGES_PER_ITERATION === 0) await nextIteration();
-      } else if (few.push(change) > FEW_CHANGES) {
-        chained = this.#database.batch();
-        for (const early of few.splice(0)) addTo(chained, early);
+    const many = this.#batch;
+    try {
+      for (const change of changes) {
+        if (many.length > 0) {
+          many.add(change);
+          if (many.length % CHANGES_PER_ITERATION === 0) await nextIteration();
+        } else if (few.push(change) > FEW_CHANGES) {
+          for (const early of few.splice(0)) many.add(early);
+        }
       }
+      if (many.length > 0) await many.write(sync);
+      else await this.#database.batch(few.map(operationOf), { sync });
+    } finally {
+      many.clear();
     }
-    await (chained?.write({ sync }) ?? this.#database.batch(few.map(operationOf), { sync }));
     // The batch may be in a new log file, whose name LevelDB does not sync.
     if (sync) await this.#syncDirectory();
   }
