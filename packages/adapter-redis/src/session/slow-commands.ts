@@ -37,10 +37,12 @@ export function recordAnswer(
   // Time spent blocked does not make a command slow.
   if (hasFlag(call.spec, 'blocking')) return;
   const { log, clock } = server;
+  if (tookMs < log.slowMs && tookMs < log.spikeMs) return;
+  const wallMs = clock.wallMs();
   if (tookMs >= log.slowMs) {
     const { address, name: clientName } = client;
     const argv = wordsLater(call, log.slowMax);
-    log.addSlow({ wallMs: clock.wallMs(), tookMs, argv, address, clientName });
+    log.addSlow({ wallMs, tookMs, argv, address, clientName });
   }
-  if (tookMs >= log.spikeMs) log.addSpike(clock.wallMs(), tookMs);
+  if (tookMs >= log.spikeMs) log.addSpike(wallMs, tookMs);
 }
