@@ -14,21 +14,27 @@ export const encodeBatch = (commands: readonly Words[]): Buffer =>
 export const inMulti = (commands: readonly Words[]): Words[] => [['MULTI'], ...commands, ['EXEC']];
 
 /** Returns all replies as RESP text. It uses a new connection, and rejects if that closes early. */
-export function sendBatch(port: number, batch: Buffer): Promise<string> {
+export const sendBatch = (port: number, batch: Buffer): Promise<string> =>
+  sendBatches(port, [batch]);
+
+/** Like `sendBatch`. Each batch is sent when the one before it has been answered. */
+export function sendBatches(port: number, batches: readonly Buffer[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect({ port, host: '127.0.0.1', noDelay: true }).setEncoding('latin1');
-    let [replies, tail] = ['', ''];
+    let [replies, tail, answered] = ['', '', 0];
     socket.on('data', (text: string) => {
       replies += text;
       tail = (tail + text.slice(-200)).slice(-200);
       if (!tail.endsWith(END_REPLY)) return;
+      tail = '';
+      if (++answered < batches.length) return void socket.write(batches[answered]!);
       resolve(replies.slice(0, -END_REPLY.length));
       socket.destroy();
     });
     socket.setTimeout(SILENCE_MS_MAX, () => socket.destroy());
     socket.on('error', reject);
     socket.on('close', () => reject(new Error(`the connection closed after: ${tail}`)));
-    socket.write(batch);
+    socket.write(batches[0]!);
   });
 }
 

@@ -8,7 +8,8 @@ import { countOf, existingPath, numberOf, text } from '../options.ts';
 import { LOCKSTEP } from '../processes.ts';
 import { printRuntime } from '../runtime.ts';
 import { longestSingleMs, longestWaitMs } from './newcomer.ts';
-import { timePipeline } from './pipeline.ts';
+import { type PipelineTimes, timePipeline } from './pipeline.ts';
+import { PLAIN_LOADS, type PlainLoad, timePlainPipeline } from './plain-pipeline.ts';
 import { openUnevenLinks } from './uneven-links.ts';
 
 const BASE_PORT = 19_000 + (process.pid % 100) * 30;
@@ -17,6 +18,7 @@ const USAGE = `npm run bench -- scheduler [options]
   --against FILE   another build's apps/lockstep/dist/main.js, which takes turns with this one
   --delays A,B     the pipeline's rows: the longest delay of a peer link in ms (default 25,0)
   --jobs N         scripts in the pipeline (default 3000)
+  --commands N     in each pipeline of plain commands; 0 leaves those rows out (default 30000)
   --noises A,B     the quiet client's rows: noises of \`neighbours\` (default ${NOISES})
   --seconds N      of each noise (default 3)
 `;
@@ -44,14 +46,23 @@ async function inNewCluster<T>(
 
 const seconds = (ms: number): string => (ms / 1000).toFixed(2);
 
+const ratioOf = ({ pipelineMs, multisMs }: PipelineTimes): string =>
+  `${(pipelineMs / multisMs).toFixed(2)} × (${seconds(pipelineMs)} / ${seconds(multisMs)} s)`;
+
 const pipelineRow = (delayMs: number, jobs: number): Row => ({
   title: `Pipeline ÷ \`MULTI\`s, ${delayMs > 0 ? `links of 1 to ${delayMs} ms` : 'loopback'}`,
   async measure(main) {
-    const { pipelineMs, multisMs } = await inNewCluster(main, delayMs, async (side) =>
-      timePipeline((await side.ports('redis'))[1]!, jobs),
-    );
-    const ratio = (pipelineMs / multisMs).toFixed(1);
-    return `${ratio} × (${seconds(pipelineMs)} / ${seconds(multisMs)} s)`;
+    const measure = async (side: Side) => timePipeline((await side.ports('redis'))[1]!, jobs);
+    return ratioOf(await inNewCluster(main, delayMs, measure));
+  },
+});
+
+const plainRow = (load: PlainLoad, count: number): Row => ({
+  title: `Pipeline ÷ \`MULTI\`s, ${load.title}`,
+  async measure(main) {
+    const measure = async (side: Side) =>
+      timePlainPipeline((await side.ports('redis'))[1]!, load, count);
+    return ratioOf(await inNewCluster(main, 0, measure));
   },
 });
 
@@ -70,6 +81,7 @@ async function bench(): Promise<void> {
       against: { type: 'string' },
       delays: text('25,0'),
       jobs: text('3000'),
+      commands: text('30000'),
       noises: text(NOISES),
       seconds: text('3'),
       help: { type: 'boolean' },
@@ -78,9 +90,11 @@ async function bench(): Promise<void> {
   if (values.help) return void process.stdout.write(USAGE);
   const listOf = (words: string): string[] => words.split(',').filter((word) => word !== '');
   const jobs = countOf('jobs', values.jobs, 1, 100_000);
+  const commands = countOf('commands', values.commands, 0, 300_000);
   const noiseMs = numberOf('seconds', values.seconds, 0.1, 600) * 1000;
   const rows = [
     ...listOf(values.delays).map((word) => pipelineRow(countOf('delays', word, 0, 250), jobs)),
+    ...(commands > 0 ? PLAIN_LOADS : []).map((load) => plainRow(load, commands)),
     ...listOf(values.noises)
       .flatMap(noisesNamed)
       .map((noise) => noiseRow(noise, noiseMs)),
