@@ -3,6 +3,7 @@
 import type { ByteString, LeaseHandle, Sliced } from '@lockstep/model';
 import type { Client, Clients, Replica } from '@lockstep/replica';
 import type { AppliedTransaction } from '@lockstep/state-machine';
+import { KeyTable } from '@lockstep/state-machine/internal';
 import type { ClientIdentity } from '../api.ts';
 import { AUTHORED_BYTES_MAX } from './identify.ts';
 import { identityOf } from './identity.ts';
@@ -85,18 +86,26 @@ export class Authors {
 }
 
 interface Party {
+  readonly key: ByteString;
   readonly owner: ByteString;
   readonly author: Author;
 }
 
-const listOf = (parties: Party | Party[] = []): Party[] =>
-  Array.isArray(parties) ? parties : [parties];
+interface Parties {
+  readonly key: ByteString;
+  list: Party[];
+}
+
+function listOf(parties: Party | Parties | undefined): Party[] {
+  if (parties === undefined) return [];
+  return 'list' in parties ? parties.list : [parties];
+}
 
 /** The authors of one protocol's holders and waiters. `LockSource` reports to it during apply. */
 export class LockAuthors {
   readonly #authors: Authors;
   /** Most locks have one party, and an array would more than double its memory. */
-  readonly #parties = new Map<ByteString, Party | Party[]>();
+  readonly #parties = new KeyTable<Party | Parties>();
   #count = 0;
   /** The last transaction in which a client left a lock; and that lock, if it was the only one. */
   #leftIn = -1;
@@ -128,10 +137,12 @@ export class LockAuthors {
     if (author === undefined || this.#count >= REMEMBERED_MAX) return;
     if (key.length > AUTHORED_BYTES_MAX || owner.length > AUTHORED_BYTES_MAX) return;
     const parties = this.#parties.get(key);
-    const party = { owner, author };
-    if (parties === undefined) this.#parties.set(key, party);
-    else if (!Array.isArray(parties)) this.#parties.set(key, [parties, party]);
-    else if (parties.length < PARTIES_PER_LOCK_MAX) parties.push(party);
+    const party = { key, owner, author };
+    if (parties === undefined) this.#parties.add(party);
+    else if (!('list' in parties)) {
+      this.#parties.delete(key);
+      this.#parties.add({ key, list: [parties, party] });
+    } else if (parties.list.length < PARTIES_PER_LOCK_MAX) parties.list.push(party);
     else return;
     this.#count++;
   }
@@ -156,13 +167,15 @@ export class LockAuthors {
   /** Inspectors do not report which waiter gave up, nor each lock that a flush has ended. */
   *sweep(ownersOf: (key: ByteString) => readonly ByteString[]): Sliced<void> {
     let left = this.#parties.size;
-    for (const [key, stored] of this.#parties) {
-      const parties = listOf(stored);
-      const present = new Set(ownersOf(key));
-      const kept = parties.filter(({ owner }) => present.has(owner));
+    for (const stored of this.#parties.values()) {
+      const { key } = stored;
+      const [parties, owners] = [listOf(stored), ownersOf(key)];
+      // Node.js 26 would intern the owners of a Set, for as long as their locks exist.
+      const present = parties.length > 1 ? new Set(owners) : undefined;
+      const kept = parties.filter(({ owner }) => present?.has(owner) ?? owners.includes(owner));
       this.#count -= parties.length - kept.length;
       if (kept.length === 0) this.#parties.delete(key);
-      else if (kept.length < parties.length) this.#parties.set(key, kept);
+      else if ('list' in stored) stored.list = kept;
       if (--left === 0) return;
       yield;
     }
