@@ -1,14 +1,14 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /** Between two full collections, the heap may grow by the larger of these. */
-const ROOM_BYTES = 96 * 1024 * 1024;
-const ROOM_PERCENT = 25;
+const ROOM_BYTES = 64 * 1024 * 1024;
+const ROOM_PERCENT = 20;
 const LOOK_MS = 1000;
 
 /**
  * By default V8 lets the heap grow to a multiple of its live size before it collects. That wastes
- * hundreds of MiB in a large heap. In a small heap it collects too often, because buffers such as
- * the newest log entries count as growth.
+ * hundreds of MiB in a large heap. In a small heap it collects too often, because buffers count
+ * as growth.
  */
 export function boundHeapGrowth(): void {
   const look = (): void => {
