@@ -15,11 +15,9 @@ export interface Absence {
  */
 export const AWAY_MS_MAX = 3000;
 
-/** Who is to blame for a longer restart. A node that mostly waits for a processor is not. */
-export function blameFor({ awayMs, starvedMs }: Absence): 'node' | 'machine' | undefined {
-  if (awayMs <= AWAY_MS_MAX) return undefined;
-  return awayMs - starvedMs > Math.max(AWAY_MS_MAX, starvedMs) ? 'node' : 'machine';
-}
+/** The restart was longer only because of waits for a processor, or consisted mostly of them. */
+export const isStarved = ({ awayMs, starvedMs }: Absence): boolean =>
+  awayMs > AWAY_MS_MAX && awayMs - starvedMs <= Math.max(AWAY_MS_MAX, starvedMs);
 
 export const describeAbsence = ({ awayMs, starvedMs }: Absence): string =>
   `away for ${awayMs} ms, and waited ${starvedMs} ms of that for a processor`;

@@ -1,6 +1,6 @@
 import type { Caller, Driver } from '../../drivers/driver.ts';
 import type { Way } from '../ways.ts';
-import { type Client, restartExcuses } from './excuses.ts';
+import { type Client, restartExcuses, restartExcusesJobs } from './excuses.ts';
 import type { Kind, Report } from './findings.ts';
 import type { Holders } from './holders.ts';
 import type { JobEvent, Jobs } from './jobs.ts';
@@ -133,16 +133,9 @@ export class Copy {
       case 'left-taken':
         this.#found(event, text);
         break;
-      case 'dropped':
-        this.#jobs!.note(
-          event,
-          text,
-          this.isAtRestart && restartExcuses(this.#client, 'lost-job', event, this.#awayMs),
-        );
-        break;
       default:
         if (event === 'started') this.#workedAt = performance.now();
-        this.#jobs!.note(event, text);
+        this.#jobs!.note(event, text, this.isAtRestart && restartExcusesJobs(this.#client));
     }
   }
 

@@ -165,6 +165,8 @@ class Day implements Scene {
   }
 
   async restart(node: number): Promise<void> {
+    // The first heavy steps all run at once after the start, and fill a small machine.
+    await this.#untilAll((copy) => copy.progressAt > 0);
     await this.#untilRecovered();
     const copies = this.#copies().filter((copy) => copy.way !== 'one' || copy.node === node);
     this.#servedSince = Infinity;

@@ -28,18 +28,20 @@ export function restartExcuses(
       return true;
     case 'error':
       return !REFUSAL.test(text) && !text.includes(UNKNOWN_OUTCOME);
-    case 'left-taken':
+    case 'left-taken': {
       // Redisson does not repeat a release that it wrote to a closing connection.
       // With one address, a long restart outlasts its retries too, and that is not excused.
-      return (
-        (way !== 'one' || awayMs <= AWAY_MS_MAX) &&
-        program.startsWith('Redisson-') &&
-        text === FAILED_CALL
-      );
-    case 'lost-job':
-      // Celery pops a job and records it over two connections, which may lead to different nodes.
-      return way === 'balancer' && program.startsWith('Celery ') && text === 'dropped';
+      const isRace = way === 'balancer' || (way === 'one' && awayMs <= AWAY_MS_MAX);
+      return isRace && program.startsWith('Redisson-') && text === FAILED_CALL;
+    }
     default:
       return false;
   }
 }
+
+/**
+ * Celery pops a job over one connection, and records and acknowledges it over another, which may
+ * lead to the stopping node. So a job that it drops then is lost, and one that it starts can repeat.
+ */
+export const restartExcusesJobs = ({ program, way }: Client): boolean =>
+  way === 'balancer' && program.startsWith('Celery ');

@@ -55,7 +55,7 @@ describe('the verdict', () => {
     ['a short restart', 3000, 2900, 1, 0],
     ['a restart that a busy machine made long', 3001, 500, 0, 1],
     ['a restart on an overloaded machine', 20_000, 15_000, 0, 1],
-    ['a restart that is long by itself', 4000, 500, 2, 0],
+    ['a restart that is long by itself', 4000, 500, 1, 0],
   ])('counts a finding in %s', (_, awayMs, starvedMs, failures, doubts) => {
     const verdict = judge([finding('lost-hold', 0)], [{ awayMs, starvedMs }]);
     expect([verdict.failures.length, verdict.doubts.length]).toEqual([failures, doubts]);
@@ -92,6 +92,7 @@ describe('two holders', () => {
 it.each<[string, Way, Kind, string, boolean]>([
   ['Redisson-3 Lock', 'balancer', 'left-taken', `${SURPLUS} after a failed call`, true],
   ['Redisson-3 Lock', 'balancer', 'left-taken', `${SURPLUS} after unlock`, false],
+  ['Redisson-3 Lock', 'all', 'left-taken', `${SURPLUS} after a failed call`, false],
   ['Redisson-3 renewal', 'balancer', 'lost-hold', 'the read lock is gone', false],
   ['ioredis SET-NX', 'balancer', 'left-taken', 'no rival got the lock', false],
   ['ioredis INCR', 'balancer', 'error', 'CLUSTERDOWN', false],
@@ -115,14 +116,20 @@ describe('the count', () => {
     ['balancer', ' (restart)'],
     ['one', ''],
     ['all', ''],
-  ] as const)('has the jobs that Celery drops or loses with %s', (way, excuse) => {
+  ] as const)('has the jobs that Celery loses or repeats with %s', (way, excuse) => {
     const { found, jobs, copy, saw } = program(way, 'Celery jobs');
     saw('dropped', 'early');
+    for (const event of ['started', 'finished'] as const) saw(event, 'old');
     copy.nodeStops();
     saw('dropped', 'a');
     saw('added', 'b');
+    saw('started', 'old');
+    for (const event of ['started', 'started', 'started', 'finished'] as const) saw(event, 'c');
     jobs.reportLost();
     expect(found).toEqual([
+      'repeated-job old',
+      `repeated-job c${excuse}`,
+      'repeated-job c',
       'lost-job early was only dropped',
       `lost-job a was only dropped${excuse}`,
       'lost-job b was only added',

@@ -1,5 +1,5 @@
 import type { Way } from '../ways.ts';
-import { type Absence, blameFor, describeAbsence } from './absence.ts';
+import { type Absence, describeAbsence, isStarved } from './absence.ts';
 
 export const KINDS = [
   'two-holders',
@@ -41,8 +41,7 @@ export interface Verdict {
 
 /** A slow machine can cause any finding from then on, except two holders. */
 export function judge(findings: readonly Finding[], restarts: readonly Absence[] = []): Verdict {
-  const slow = restarts.filter((restart) => blameFor(restart) === 'node');
-  const failures = slow.map((restart) => `a node was ${describeAbsence(restart)}`);
+  const failures: string[] = [];
   const doubts: string[] = [];
   for (const finding of findings.filter(({ isExcused }) => !isExcused)) {
     const { program, way = 'any way', kind, text } = finding;
@@ -56,9 +55,7 @@ export function judge(findings: readonly Finding[], restarts: readonly Absence[]
 
 function slownessBefore(finding: Finding, restarts: readonly Absence[]): string | undefined {
   if (finding.stallMs >= STALL_MS_MAX) return `after a stall of ${finding.stallMs} ms`;
-  const starved = restarts
-    .slice(0, finding.restarts)
-    .findLast((one) => blameFor(one) === 'machine');
+  const starved = restarts.slice(0, finding.restarts).findLast(isStarved);
   return starved && `after a node was ${describeAbsence(starved)}`;
 }
 

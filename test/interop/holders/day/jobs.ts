@@ -5,8 +5,8 @@ export type JobEvent = 'added' | 'started' | 'finished' | 'failed' | 'dropped';
 /** The jobs of one queue. Each must start once, and finish. */
 export class Jobs {
   readonly #events = new Map<string, Set<JobEvent>>();
-  /** Their workers lost them in a restart, in a way that the original shows too. */
-  readonly #excused = new Set<string>();
+  /** A restart excuses that these are lost, or run once more. */
+  readonly #excused = { dropped: new Set<string>(), started: new Set<string>() };
   readonly #report: Report;
 
   constructor(report: Report) {
@@ -14,16 +14,18 @@ export class Jobs {
   }
 
   get areDone(): boolean {
-    return this.#open().every(([id]) => this.#excused.has(id));
+    return this.#open().every(([id]) => this.#excused.dropped.has(id));
   }
 
   /** A job's `added` may come after its other events. */
   note(event: JobEvent, text: string, isExcused = false): void {
     const id = text.split(' ')[0]!;
     const events = this.#events.get(id) ?? new Set();
-    if (isExcused) this.#excused.add(id);
     if (event === 'failed') this.#report('failed-job', text, false);
-    if (event === 'started' && events.has(event)) this.#report('repeated-job', id, false);
+    if (event === 'started' && events.has(event))
+      this.#report('repeated-job', id, this.#excused.started.delete(id));
+    else if (isExcused && (event === 'started' || event === 'dropped'))
+      this.#excused[event].add(id);
     this.#events.set(id, events.add(event));
   }
 
@@ -32,7 +34,7 @@ export class Jobs {
       this.#report(
         'lost-job',
         `${id} was only ${[...events].join(' and ')}`,
-        this.#excused.has(id),
+        this.#excused.dropped.has(id),
       );
     }
   }
