@@ -102,7 +102,7 @@ describe.each(STARTS)('under crashes, a write-ahead log that %s', (_, options) =
       const world = new CrashWorld(seed, options);
       const append = (index: number): void => {
         const hardState = { term: 1, vote: 1, commit: 0 };
-        world.append({ entries: testEntries(index, index, 1, 1500), hardState });
+        world.append({ entries: testEntries(index, index, 1, 80 * seed), hardState });
         world.turns.drain();
       };
       world.open();
