@@ -46,7 +46,7 @@ export async function timeAbsence(
   return { awayMs: Math.round(performance.now() - start), starvedMs: Math.round(total() - before) };
 }
 
-function waitedMs(pid: number): number | undefined {
+export function waitedMs(pid: number): number | undefined {
   try {
     return Number(readFileSync(`/proc/${pid}/schedstat`, 'latin1').split(' ')[1]) / 1e6;
   } catch {

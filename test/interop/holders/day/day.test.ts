@@ -29,6 +29,7 @@ async function shortRound(main?: string, disturbances = ROUND): Promise<Verdict>
     })),
     ways: WAYS.filter((way) => way !== 'balancer' || testsWithFile(HAPROXY)),
     disturbances,
+    toleratesCrowding: true,
     firstBurst: 9600,
     patienceMs: 90_000,
     log: console.log,

@@ -13,6 +13,7 @@ import type { Service } from '../service.ts';
 import { type Way, Ways } from '../ways.ts';
 import { type Absence, describeAbsence, timeAbsence } from './absence.ts';
 import { Copy } from './copy.ts';
+import { Crowding } from './crowding.ts';
 import { DISTURBANCES, type Disturbance, type Scene } from './disturbances.ts';
 import type { Finding, Report } from './findings.ts';
 import { Holders } from './holders.ts';
@@ -33,6 +34,8 @@ export interface Settings {
   readonly patienceMs: number;
   readonly log: (text: string) => void;
   readonly record?: RunRecord;
+  /** Its time limits are meant for a busy machine, so that puts no finding in doubt. */
+  readonly toleratesCrowding?: true;
 }
 
 export interface Results {
@@ -85,6 +88,7 @@ class Day implements Scene {
   readonly #settings: Settings;
   readonly #ways: Ways;
   readonly #stalls = new Stalls();
+  readonly #crowding = new Crowding();
   readonly #end = new AbortController();
   readonly #drivers = new Drivers(this.#end.signal);
   readonly #start = performance.now();
@@ -121,6 +125,8 @@ class Day implements Scene {
       for (const recipe of library.recipes) await this.#open(library, recipe, i);
     }
     await this.#begin();
+    for (const node of this.#settings.toleratesCrowding ? [] : NODES)
+      void this.#crowding.watch(() => this.service.pid(node), this.#end.signal);
     for (const [i, disturbance] of this.#settings.disturbances.entries()) {
       await this.#disturb(i + 1, disturbance);
     }
@@ -217,6 +223,7 @@ class Day implements Scene {
         text,
         isExcused,
         stallMs: this.#stalls.longestMs,
+        crowdedMs: this.#crowding.longestMs,
         restarts: this.#restartsBegun,
       });
       const where = way === undefined || way === 'one' ? node !== undefined && `n${node + 1}` : way;
@@ -365,6 +372,8 @@ class Day implements Scene {
       () => undefined,
     );
     for (const jobs of queues) jobs.reportLost();
-    this.log('the day has ended');
+    this.log(
+      `the day has ended; a node waited up to ${this.#crowding.longestMs} ms of 4 s for a processor`,
+    );
   }
 }

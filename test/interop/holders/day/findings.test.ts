@@ -33,6 +33,7 @@ describe('the verdict', () => {
     text: 'x',
     isExcused: false,
     stallMs,
+    crowdedMs: 0,
     restarts: 1,
   });
 
@@ -59,6 +60,14 @@ describe('the verdict', () => {
   ])('counts a finding in %s', (_, awayMs, starvedMs, failures, doubts) => {
     const verdict = judge([finding('lost-hold', 0)], [{ awayMs, starvedMs }]);
     expect([verdict.failures.length, verdict.doubts.length]).toEqual([failures, doubts]);
+  });
+
+  it('has a doubt once a node has waited half of the time for a processor', () => {
+    const verdict = judge([1999, 2000].map((crowdedMs) => ({ ...finding('error', 0), crowdedMs })));
+    expect(verdict).toEqual({
+      failures: ['p, one: error x'],
+      doubts: ['after a node waited 2000 ms of 4 s for a processor, p, one: error x'],
+    });
   });
 
   it('does not blame a later restart for a finding', () => {

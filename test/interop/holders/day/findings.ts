@@ -24,6 +24,8 @@ export interface Finding {
   readonly isExcused: boolean;
   /** The longest stall of the machine before the finding. */
   readonly stallMs: number;
+  /** The longest that a node had waited for a processor within 4 s, by then. */
+  readonly crowdedMs: number;
   /** How many restarts had begun by then. */
   readonly restarts: number;
 }
@@ -32,6 +34,9 @@ export type Report = (kind: Kind, text: string, isExcused: boolean) => void;
 
 /** With a pause on top, a shorter stall stays below every time limit of the short round. */
 const STALL_MS_MAX = 2000;
+
+/** A disturbance of a second on top reaches Redisson's time limit of 3 s. */
+const CROWDED_MS_MAX = 2000;
 
 export interface Verdict {
   readonly failures: string[];
@@ -55,6 +60,8 @@ export function judge(findings: readonly Finding[], restarts: readonly Absence[]
 
 function slownessBefore(finding: Finding, restarts: readonly Absence[]): string | undefined {
   if (finding.stallMs >= STALL_MS_MAX) return `after a stall of ${finding.stallMs} ms`;
+  if (finding.crowdedMs >= CROWDED_MS_MAX)
+    return `after a node waited ${finding.crowdedMs} ms of 4 s for a processor`;
   const starved = restarts.slice(0, finding.restarts).findLast(isStarved);
   return starved && `after a node was ${describeAbsence(starved)}`;
 }
