@@ -1,7 +1,7 @@
 import { StartGate } from '@lockstep/listener';
-import type { ReadIndexWaiter, Replica } from '@lockstep/replica';
+import { Clients, type CommandWaiter, type ReadIndexWaiter, type Replica } from '@lockstep/replica';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { awaitClients, type Work } from '../src/member/drain.ts';
+import { awaitClients, type Work, workOf } from '../src/member/drain.ts';
 import { nodeClock } from '../src/member/node-ports.ts';
 import { type Server, shutDown } from '../src/member/shutdown.ts';
 import { openWhenCaughtUp } from '../src/member/start-wait.ts';
@@ -63,6 +63,34 @@ describe('a member that stops, with a connection that stays open,', () => {
     const ended = awaitClients(never, { ...IDLE, ...work }).then(() => Date.now());
     await vi.advanceTimersByTimeAsync(10_000);
     expect([await ended, vi.getTimerCount()]).toEqual([waitMs, 0]);
+  });
+
+  it('waits for a command that has to rest behind a long one', async () => {
+    vi.useFakeTimers({ now: 0 });
+    onTestFinished(() => void vi.useRealTimers());
+    const longMs = 500;
+    let applied = 0;
+    const submit = (_: Uint8Array, waiter: CommandWaiter): number => {
+      setTimeout(() => waiter.applied({ kind: 'done' }), 1);
+      return ++applied;
+    };
+    const clients = new Clients(
+      { member: 1, submit, applying: { ms: () => longMs, waiterOf: () => undefined } },
+      {
+        clock: { monotonicMs: () => Date.now(), setTimer: nodeClock.setTimer },
+        scheduler: { post: (run) => void setTimeout(run, 1) },
+      },
+    );
+    for (const host of ['first', 'second']) {
+      const flow = clients.connect({ protocol: 'etcd', host }).newFlow();
+      const start = (): void => void flow.submit(new Uint8Array(1));
+      flow.write('delete', 1, start, () => ({ dataMs: longMs }));
+    }
+    const replica = { clients, inContact: true, status: () => ({ pendingCommands: 0 }) };
+    const { progress } = workOf(replica as Replica, []);
+    const ended = awaitClients(never, { ...IDLE, progress }).then(() => applied);
+    await vi.advanceTimersByTimeAsync(10_000);
+    expect(await ended).toBe(2);
   });
 });
 

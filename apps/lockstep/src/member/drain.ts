@@ -16,7 +16,7 @@ export interface Work {
   isCommitting(): boolean;
   /** Replies wait for their clients to read, or an adapter is giving its clients time. */
   isWaiting(): boolean;
-  /** Changes whenever a request makes progress. */
+  /** Changes whenever a request makes progress, and while one waits for its turn. */
   progress(): number;
   /** Resolves when the linearizable reads that have begun are answered. */
   readsDone(): Promise<void>;
@@ -31,7 +31,7 @@ export function workOf(replica: Replica, servers: readonly { isBusy?(): boolean 
     progress() {
       let sum = 0;
       for (const client of replica.clients?.all() ?? [])
-        sum += client.workMs + client.bytesIn + client.bytesOut;
+        sum += client.workMs + client.throttledMs + client.bytesIn + client.bytesOut;
       return sum;
     },
     readsDone: () =>
