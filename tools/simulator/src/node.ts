@@ -344,13 +344,14 @@ export class SimNode {
     const scheduler = schedulerOf(world, life);
     const { joins, configuration } = this.#admission;
     const members = [...configuration.voters, ...configuration.learners];
-    const { segmentBytes, logCacheBytes } = settings;
+    const { segmentBytes, copiedBytesMax, logCacheBytes } = settings;
     const wal = openWal(files, {
       scheduler,
       clock,
       segmentBytes,
       firstSegmentBytes: Math.min(segmentBytes, 4096),
       cacheBytesMax: logCacheBytes,
+      ...(copiedBytesMax !== undefined && { copiedBytesMax }),
       ...(this.keepsTermCopies && { owner: directory }),
     });
     return {

@@ -21,6 +21,8 @@ export interface Settings {
   /** Without `deferralMs`, `imageFlushIntervalsMax` and `renewalsFlushMs` nothing is deferred. */
   readonly tuning: Partial<Tuning>;
   readonly segmentBytes: number;
+  /** By default a start copies the last segment, because simulated segments are small. */
+  readonly copiedBytesMax?: number;
   readonly logCacheBytes: number;
   readonly diskMeanUs: number;
   readonly weather: Weather;

@@ -25,6 +25,13 @@ describe('a simulated cluster', () => {
     expect(changes).toBeGreaterThan(0);
   });
 
+  it('keeps every promise if each start continues in the last segment', () => {
+    const adjust = (settings: Settings) => ({ ...settings, copiedBytesMax: 0 });
+    const kinds = ['kill', 'power loss', 'power loss in recovery', 'sync error'] as const;
+    for (let seed = 1; seed <= rounds(2, 6); seed++)
+      expect(runSeed({ scenario, seed, adjust, kinds }).violation, `seed ${seed}`).toBe(undefined);
+  });
+
   it('repairs the damage that bit rot does to one member', () => {
     let [damaged, setAside] = [0, 0];
     for (let seed = 1; seed <= 12; seed++) {
