@@ -123,6 +123,8 @@ export interface FileSystem {
     done: (error: FileError | undefined, bytes: Uint8Array) => void,
   ): void;
   size(file: FileHandle, done: (error: FileError | undefined, sizeBytes: number) => void): void;
+  /** False if a write in place could need new space, or change a file of another name. */
+  ownsBlocks?(path: string, done: (owns: boolean) => void): void;
   truncate(file: FileHandle, sizeBytes: number, done: Done): void;
   rename(from: string, to: string, done: Done): void;
   unlink(path: string, done: Done): void;

@@ -8,6 +8,7 @@ import { runSteps } from './steps.ts';
 
 const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
 const NO_BYTES = new Uint8Array(0);
+const STAT_BLOCK_BYTES = 512;
 
 /**
  * Open flags for writes that return when the bytes are durable. Only Linux promises of O_DSYNC what
@@ -188,6 +189,12 @@ export class NodeFileSystem implements FileSystem {
         next(error === null ? undefined : toFileError(error));
       });
     this.#run(file, start, (error) => done(error, sizeBytes));
+  }
+
+  ownsBlocks(path: string, done: (owns: boolean) => void): void {
+    fs.stat(this.#path(path), (error, stats) =>
+      done(error === null && stats.nlink === 1 && stats.blocks * STAT_BLOCK_BYTES >= stats.size),
+    );
   }
 
   truncate(file: FileHandle, sizeBytes: number, done: Done): void {

@@ -30,7 +30,7 @@ export interface WalOptions {
   readonly segmentBytes?: number;
   /** The first segment is small, so that a fresh member starts at once. */
   readonly firstSegmentBytes?: number;
-  /** A start copies a last segment of up to this size, and a larger one only if it is torn. */
+  /** A start copies a last segment of up to this size, and a larger one only if it must. */
   readonly copiedBytesMax?: number;
   readonly cacheBytesMax?: number;
   /** A group commit takes waiting tasks up to this size. */
@@ -155,12 +155,17 @@ class Opening {
 
   run(handlers: LogStoreHandlers, done: (error: FileError | undefined, log: Wal) => void): void {
     const { isFreshDamage, last, leftovers, tailOffset } = this.#recovered;
+    const { fileSystem } = this.#files;
     const prepare = (next: Done): void => {
       if (isFreshDamage) next(undefined);
       else if (last === undefined) this.#createFirst(next);
       else if (tailOffset === undefined || last.header.sizeBytes <= this.#settings.copiedBytesMax)
         this.#rewriteLast(next);
-      else this.#reopenLast(tailOffset, next);
+      else if (fileSystem.ownsBlocks === undefined) this.#reopenLast(tailOffset, next);
+      else
+        fileSystem.ownsBlocks(this.#files.path(last.name), (owns) =>
+          owns ? this.#reopenLast(tailOffset, next) : this.#rewriteLast(next),
+        );
     };
     const isSegment = (name: string): boolean => segmentNumber(name) !== undefined;
     const remove = (names: readonly string[]) => (next: Done) =>
