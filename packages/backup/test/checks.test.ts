@@ -83,6 +83,20 @@ describe('damage is reported and repaired', () => {
     await expectSafe(cluster);
   });
 
+  test('in an older piece within a short retention time, after a call has hung', async () => {
+    const settings = { snapshotIntervalMs: 10_000, retentionMs: 6 * MINUTE };
+    const { cluster, target } = await running(ONE, () => settings);
+    await cluster.run(30_000, true);
+    const piece = target.pieces('log')[3]!;
+    HARMS.altered(target, piece);
+    const { list } = target;
+    target.list = () => new Promise(() => {});
+    await cluster.run(30_000, false, 500);
+    target.list = list;
+    await cluster.run(5 * MINUTE, false, 500);
+    expect(cluster.said.filter((text) => text.includes(piece.name))).toHaveLength(1);
+  });
+
   test('in an older piece within the retention time, despite restarts', async () => {
     const settings = { snapshotIntervalMs: 10_000, retentionMs: 10 * MINUTE };
     const { cluster, target } = await running(ONE, () => settings);

@@ -5,7 +5,7 @@ import { type Cipher, memberFileName } from '../format/index.ts';
 import type { Target } from '../target/target.ts';
 import { Checks, type CheckTimes } from './checks.ts';
 import { History } from './history.ts';
-import { Job, type Run } from './job.ts';
+import { Job, type JobLimits, type Run } from './job.ts';
 import { LogTail } from './log-tail.ts';
 import { Peers, Rank, type Report } from './peers.ts';
 import { ABANDONED, merged, type Point, type Progress, reliable } from './progress.ts';
@@ -53,7 +53,13 @@ const QUICK = { idleMsMax: 40_000, pauseMsMax: 4000 };
 /** The last step of an upload can sync the whole file. */
 const LARGE = { idleMsMax: 120_000, pauseMsMax: 60_000 };
 /** A listing of the whole folder shows no progress until it ends. */
-const WHOLE = { idleMsMax: 10 * 60_000, pauseMsMax: 10 * 60_000 };
+const WHOLE_MS_MAX = 10 * 60_000;
+
+/** With a short retention time, one call that hangs must not outlast the files that it checks. */
+function wholeLimits(retentionMs: number): JobLimits {
+  const ms = Math.min(WHOLE_MS_MAX, retentionMs / 4);
+  return { idleMsMax: Math.max(QUICK.idleMsMax, ms), pauseMsMax: ms };
+}
 
 type JobName = 'log' | 'snapshot' | 'listing' | 'reading' | 'sweep' | 'retention';
 
@@ -84,13 +90,14 @@ export class ArchiveState {
     this.tail = new LogTail(replica, clock, options.keyspaces);
     this.peers = new Peers(replica, clock);
     this.history = new History(replica, this.tail);
+    const whole = wholeLimits(options.retentionMs);
     this.jobs = {
       log: new Job(clock, target, QUICK),
       snapshot: new Job(clock, target, LARGE),
       listing: new Job(clock, target, QUICK),
       reading: new Job(clock, target, { ...LARGE, idleMsMax: QUICK.idleMsMax }),
-      sweep: new Job(clock, target, WHOLE),
-      retention: new Job(clock, target, WHOLE),
+      sweep: new Job(clock, target, whole),
+      retention: new Job(clock, target, whole),
     };
     this.startedMs = clock.monotonicMs();
   }

@@ -35,6 +35,8 @@ export class Claims {
   troubledUntilMs = 0;
   /** The last entry that a copy can share with its original. */
   forkIndex = 0;
+  /** When a member last waited for a call that hangs. */
+  #hungMs = 0;
   readonly #bucket: Bucket;
   readonly #schedule: Schedule;
 
@@ -44,6 +46,7 @@ export class Claims {
   }
 
   check(cluster: ArchivedCluster): void {
+    if (this.#bucket.isHanging) this.#hungMs = this.#bucket.world.nowMs;
     for (const [node, status] of cluster.statuses()) {
       if (status.progress?.end === undefined) continue;
       this.#checkLoss(cluster, node, status);
@@ -97,7 +100,7 @@ export class Claims {
       if (harm.kind === 'expired' || isListed) return ageOf(harm.atMs) < MINUTE_MS;
       // The slow read-back takes over once a piece has left the chain, which is checked above.
       const leftMs = leftChainMs(pieces, piece, snapshot!.last);
-      return ageOf(Math.max(harm.atMs, this.troubledUntilMs, leftMs)) < retentionMs;
+      return ageOf(Math.max(harm.atMs, this.troubledUntilMs, this.#hungMs, leftMs)) < retentionMs;
     });
     if (!reaches(older, oldest!.last, end!.last)) fail(`all from ${oldest!.name} to ${end!.last}`);
 

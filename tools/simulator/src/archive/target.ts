@@ -44,12 +44,19 @@ export class Bucket {
   readonly cutRepairs = new Set<string>();
   /** Without `at`, an outage hits all members. */
   outages: { readonly kind: Outage; readonly at: unknown; readonly untilMs: number }[] = [];
+  /** The reads and listings that are never answered, not even after their outage. */
+  readonly hung: { readonly life: Life; readonly signal: AbortSignal }[] = [];
   readonly world: World;
   readonly stream: Stream;
 
   constructor(world: World) {
     this.world = world;
     this.stream = world.stream('target');
+  }
+
+  /** A member still waits for such a call, so the target does not work for it yet. */
+  get isHanging(): boolean {
+    return this.hung.some(({ life, signal }) => life.alive && !signal.aborted);
   }
 
   harm(piece: Fate, kind: Harm): void {
@@ -110,19 +117,20 @@ export class SimTarget implements Target {
     }
   }
 
-  async *get(name: string): AsyncGenerator<Uint8Array> {
-    const content = await this.#ask('get', name, () => this.#bucket.files.get(name));
+  async *get(name: string, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
+    const content = await this.#ask('get', name, () => this.#bucket.files.get(name), signal);
     if (content === undefined) throw new TargetError('missing', `get ${name}`, 'no such file');
     if (this.#bucket.sealed.has(name)) throw new TargetError('failed', `get ${name}`, 'sealed');
     yield content;
   }
 
-  list(prefix: string): Promise<StoredFile[]> {
+  list(prefix: string, signal?: AbortSignal): Promise<StoredFile[]> {
     const { files } = this.#bucket;
-    return this.#ask('list', prefix, () => {
+    const serve = (): StoredFile[] => {
       const names = [...files.keys()].filter((name) => name.startsWith(prefix)).sort();
       return names.map((name) => ({ name, size: files.get(name)!.length }));
-    });
+    };
+    return this.#ask('list', prefix, serve, signal);
   }
 
   delete(name: string): Promise<void> {
@@ -137,13 +145,14 @@ export class SimTarget implements Target {
 
   close(): void {}
 
-  #ask<T>(call: Call, name: string, serve: () => T): Promise<T> {
+  #ask<T>(call: Call, name: string, serve: () => T, signal?: AbortSignal): Promise<T> {
     const { world, stream, outages } = this.#bucket;
     const kinds = outages
       .filter(({ at = this.#node, untilMs }) => at === this.#node && untilMs > world.nowMs)
       .map(({ kind }) => kind);
     const delayUs = (): number =>
       1000 * (kinds.includes('late') ? stream.pick([50, 2000, 9000, 45_000]) : stream.below(30));
+    if (signal && kinds.includes('hung')) this.#bucket.hung.push({ life: this.#life, signal });
     return new Promise((resolve, reject) => {
       if (!this.#life.alive || kinds.includes('hung')) return;
       world.after(delayUs(), undefined, call, () => {
