@@ -7,6 +7,11 @@ import type { World } from './world.ts';
  * large listing or a long script, at a fraction of the real processor time.
  */
 export const COSTLY = 'costly';
+/**
+ * Only changing such a key takes long. The scheduler looks at a write's key, which must not count
+ * as a large listing in a run without faults: a pipeline's looks would add up to a freeze.
+ */
+export const HEAVY = 'heavy';
 
 const TRANSACTION_US = 20;
 const CHANGE_US = 10;
@@ -30,7 +35,8 @@ export function chargeWork(world: World, machine: StateMachine): void {
       spend(TRANSACTION_US);
       for (const event of transaction.events) {
         if (event.kind !== 'change') continue;
-        spend(event.key.includes(COSTLY) ? COSTLY_CHANGE_US : CHANGE_US);
+        const isCostly = event.key.includes(COSTLY) || event.key.includes(HEAVY);
+        spend(isCostly ? COSTLY_CHANGE_US : CHANGE_US);
       }
       sink.transaction(transaction);
     },

@@ -1,6 +1,6 @@
 // Redis programs that send a long pipeline, and close before it is answered.
 import { leaderOf } from '../faults/leader.ts';
-import { COSTLY } from '../work.ts';
+import { COSTLY, HEAVY } from '../work.ts';
 import { type RedisConnection, RespError, type RespValue } from '../workload/redis-connection.ts';
 import { FIRST_FAULT_MS } from './aimed-faults.ts';
 import { type Caller, LIMIT_MS_MIN } from './caller.ts';
@@ -143,7 +143,7 @@ export function* loadAndClose(caller: Caller): Task {
   const lock = `${name}:lock`;
   caller.limitMs = PATIENCE_MS;
   for (let round = 0; !stage.faults.areOver; round++) {
-    const [list, length] = [`${COSTLY} ${name}:${round}`, stream.between(60, 120)];
+    const [list, length] = [`${HEAVY} ${name}:${round}`, stream.between(60, 120)];
     const halfCloses = stream.chance(0.5);
     if ((yield* caller.redis('SET', lock, name, 'NX', 'EX', '3600')) !== 'OK')
       world.fail('SentIsApplied', `${name} has sent its release, and the lock is still taken`);
