@@ -37,18 +37,21 @@ const everywhere = (noise: Noise, more?: Partial<Mix>): Mix => ({
   ...more,
 });
 
-const MIXES: readonly Mix[] = [
+const HARDEST: readonly Mix[] = [
   {
     name: 'all noises but the fleets together',
     noises: NOISES.filter((one) => !FLEETS.includes(one)),
     noiseMs: 60_000,
   },
-  ...FLEETS.map((one) => ({ name: one.id, noises: [one], noiseMs: 7000 })),
-  ...NOISES.filter(({ at }) => at === undefined).map((one) => everywhere(one, { failsOver: true })),
-  ...LONG_REQUESTS.map((one) => everywhere(one)),
   ...LONG_REQUESTS.map((one) => everywhere(one, { failsOver: true, leaseSeconds: 6 })),
   everywhere(LARGEST_MULTI, { failsOver: true, leaseSeconds: 12, noiseMs: 30_000 }),
 ];
+const OTHERS: readonly Mix[] = [
+  ...FLEETS.map((one) => ({ name: one.id, noises: [one], noiseMs: 7000 })),
+  ...NOISES.filter(({ at }) => at === undefined).map((one) => everywhere(one, { failsOver: true })),
+  ...LONG_REQUESTS.map((one) => everywhere(one)),
+];
+const MIXES = process.env.LOCKSTEP_NOISES === 'few' ? HARDEST : [...HARDEST, ...OTHERS];
 const EXTRA_MS = 60_000;
 const HOLDER = fileURLToPath(new URL('./holder.py', import.meta.url));
 const python = (library: string): string => join(TOOLS, library, 'bin', 'python');
