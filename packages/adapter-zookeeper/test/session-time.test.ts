@@ -170,3 +170,22 @@ test('a reply that is late reaches a client that does not ping meanwhile', () =>
   world.time.advance(3500);
   expect(summary(holder.take())).toEqual(['2 ok']);
 });
+
+test('a contender that reads and then writes renews with its writes, which saves a sync', () => {
+  const { world, holder } = holderOf(30_000);
+  const renew = world.replica.renew.bind(world.replica);
+  const renewedAt = new Set();
+  let step;
+  world.replica.renew = (lease, waiter) => {
+    renewedAt.add(step);
+    renew(lease, waiter);
+  };
+  for (let round = 0; round < 50; round++) {
+    world.time.advance(90);
+    step = 'read';
+    holder.ask(OpCode.Exists, body.read('/'));
+    step = 'write';
+    holder.ask(OpCode.SetData, body.setData('/', 'x'));
+  }
+  expect([...renewedAt]).toEqual(['write']);
+});

@@ -151,6 +151,7 @@ export class Dispatcher {
     const isAlone = session.queue.count === 1 && session.client.watches === 0;
     this.#isDeferred = isAlone && joinsLongQueue(replica.state, request);
     session.flow.submit(command, pending, this.#isDeferred);
+    if (!this.#isDeferred && session.isRenewed) session.renewer?.writes();
   }
 
   /**

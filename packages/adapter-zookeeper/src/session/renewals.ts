@@ -19,6 +19,8 @@ import type { RenewalWaiter, Replica } from '@lockstep/replica';
 
 /** A renewal covers only this part of the margin, because each member's clock may be off by 10%. */
 const COVERED_PART = 0.8;
+/** A renewal is due after half of its cover, and nearly due after this part. */
+const NEARLY_DUE_PART = 3 / 8;
 /** The part of the timeout after which clients give up on a silent server. */
 const CLIENT_PATIENCE = 2 / 3;
 /** The part of the timeout that the log has for a renewal, however late the client's ping came. */
@@ -77,6 +79,13 @@ export class Renewer implements RenewalWaiter {
     if (this.#session.heardAtMs - this.#sentAtMs < this.#coverMs / 2) return;
     if (this.#waitsSinceMs === undefined) this.#renew();
     else this.#isDue = true;
+  }
+
+  /** The session submits a command. A renewal that is nearly due shares its entry and its sync. */
+  writes(): void {
+    const usedMs = this.#session.heardAtMs - this.#sentAtMs;
+    if (this.#waitsSinceMs === undefined && usedMs >= this.#coverMs * NEARLY_DUE_PART)
+      this.#renew();
   }
 
   /** A reply is withheld. Only pings can wait for the next batch of renewals. */
