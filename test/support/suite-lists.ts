@@ -19,13 +19,16 @@ export const COSTLY: readonly string[] = [
     'chaos/pauses',
     'chaos/rolling-upgrade',
     'chaos/slow-links',
+    'interop/advice',
     'interop/bridge/matrix/matrix',
     'interop/console/console',
+    'interop/etcd-snapshot',
     'interop/etcd/formats',
     'interop/holders/day/day',
     'interop/holders/holders',
     'interop/install/server',
     'interop/models/raft',
+    'interop/models/request',
     'interop/redis-cut-over-report',
     'interop/redis-locks',
     'interop/site',
@@ -33,7 +36,9 @@ export const COSTLY: readonly string[] = [
     'memory/consul-queries',
     'memory/full-heap',
     'memory/growth',
+    'system/deploy',
     'system/failed-apply',
+    'system/fourth-adapter',
     'system/lock-command',
     'system/membership',
     'system/older-copy',
@@ -41,6 +46,7 @@ export const COSTLY: readonly string[] = [
     'system/running-out',
     'system/service',
     'system/stalls',
+    'system/tenant-shares/shares',
   ),
 ];
 
@@ -108,12 +114,11 @@ export const LONG_ONLY: readonly string[] = inTest(
 export const LONGEST: readonly string[] = inTest(
   'system/stored-releases/stored-releases',
   'interop/python/package',
-  'system/tenant-shares/shares',
   'system/one-holder/one-holder',
   'system/one-holder/pause',
   'system/one-holder/no-rival',
   'interop/clients/scenarios',
-  'interop/advice',
+  'interop/redis',
 );
 
 /** Files and folders that `.ci/run` repeats on the newest Node.js, because it may differ there. */
