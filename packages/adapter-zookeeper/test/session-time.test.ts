@@ -175,7 +175,7 @@ test('a contender that reads and then writes renews with its writes, which saves
   const { world, holder } = holderOf(30_000);
   const renew = world.replica.renew.bind(world.replica);
   const renewedAt = new Set();
-  let step;
+  let step = '';
   world.replica.renew = (lease, waiter) => {
     renewedAt.add(step);
     renew(lease, waiter);
