@@ -117,8 +117,10 @@ export function* sendThroughFault(caller: Caller): Task {
   yield* stage.sleep(FIRST_FAULT_MS);
   for (let round = 0; stage.world.nowMs < stage.settings.faultsMs; round++) {
     const steps = drawSteps(caller, `${name}:${round}`);
-    for (const { prepare } of steps) {
-      if (prepare) yield* caller.insist(() => caller.redis(...prepare));
+    for (const { key, prepare } of steps) {
+      const length = prepare && (yield* caller.insist(() => caller.redis(...prepare)));
+      // A push that was repeated after a fault may have been applied twice.
+      if (Number(length) > 1) yield* caller.insist(() => caller.redis('LTRIM', key, '0', '0'));
     }
     const leader = stage.members.find(({ node }) => node === leaderOf(stage.nodes));
     const connection = yield* caller.connect(stream.chance(0.3) ? leader : undefined);
