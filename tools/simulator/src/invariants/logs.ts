@@ -57,6 +57,28 @@ interface NodeLog {
   leading: Term | undefined;
   /** Configuration entries of `written`, oldest first. */
   changes: Index[];
+  /**
+   * The log before a start that found damage, until something is written. If the damage was only
+   * in the page cache, a power loss brings that whole log back.
+   */
+  beforeDamage?: NodeLog | undefined;
+}
+
+/** The durable log, with as many pending tasks as the store has kept. `reason` if none fits. */
+function recover(
+  { durable, pending }: NodeLog,
+  log: LogStore,
+  state: LogState,
+): { found: LogCopy; reason: string | undefined } {
+  const found = durable.copy();
+  const first = mismatch(found, log, state);
+  let reason = first;
+  for (const task of pending) {
+    if (reason === undefined) break;
+    found.apply(task);
+    reason = mismatch(found, log, state);
+  }
+  return { found, reason: reason && first };
 }
 
 /**
@@ -309,6 +331,7 @@ export class Logs {
     }
     written.apply(task);
     pending.push(task);
+    this.#of(node.id).beforeDamage = undefined;
     this.#checkChanges(node, log, task);
   }
 
@@ -345,14 +368,11 @@ export class Logs {
 
   /** A restart finds the durable log, perhaps with some of the tasks that were being written. */
   #recovered(node: SimNode, log: LogStore, state: LogState): void {
-    const known = this.#of(node.id);
-    let reason = mismatch(known.durable, log, state);
-    const found = known.durable.copy();
-    const [first] = [reason];
-    for (const task of known.pending) {
-      if (reason === undefined) break;
-      found.apply(task);
-      reason = mismatch(found, log, state);
+    let known = this.#of(node.id);
+    let { found, reason } = recover(known, log, state);
+    if (reason !== undefined && known.beforeDamage !== undefined && state.health !== 'damaged') {
+      known = known.beforeDamage;
+      ({ found, reason } = recover(known, log, state));
     }
     if (!(node.damaged && state.isTermLost)) this.#checkKept(node, state.hardState);
     if (node.damaged && (reason !== undefined || state.health === 'damaged')) {
@@ -360,7 +380,7 @@ export class Logs {
       return;
     }
     if (reason !== undefined) {
-      this.#fail('DurableLog', `member ${node.id} restarts with another log: ${first}`);
+      this.#fail('DurableLog', `member ${node.id} restarts with another log: ${reason}`);
       return;
     }
     // A torn write is not damage, because it was never acknowledged.
@@ -406,6 +426,7 @@ export class Logs {
       left.terms[index] = log.term(index) ?? 0;
     }
     this.#restart(node, left, true, known.changes);
+    this.#of(node.id).beforeDamage = known.beforeDamage ?? known;
   }
 
   #restart(node: SimNode, durable: LogCopy, isRotten: boolean, changes: readonly Index[]): void {
