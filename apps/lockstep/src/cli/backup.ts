@@ -29,7 +29,7 @@ const logOption = (): Flag =>
 const compareOption = (): Flag =>
   new Flag(
     '--compare <dir>',
-    "Another etcd member's directory, or a copy. Repeat it for a majority. Fail if one is newer.",
+    "Another etcd member's directory, or a copy. Fail if it is newer. Can be repeated.",
   ).argParser((text: string, earlier: string[] = []) => [...earlier, expandHome(text)]);
 
 /** etcd's data directory at `path`. With --skip-hash-check, its database is taken as a snapshot. */
