@@ -58,8 +58,8 @@ interface NodeLog {
   /** Configuration entries of `written`, oldest first. */
   changes: Index[];
   /**
-   * The log before a start that found damage, until something is written. If the damage was only
-   * in the page cache, a power loss brings that whole log back.
+   * A log with unsynced writes before a start that found damage, until something is written. If
+   * the damage was only in those writes' cached pages, a power loss brings that whole log back.
    */
   beforeDamage?: NodeLog | undefined;
 }
@@ -426,7 +426,8 @@ export class Logs {
       left.terms[index] = log.term(index) ?? 0;
     }
     this.#restart(node, left, true, known.changes);
-    this.#of(node.id).beforeDamage = known.beforeDamage ?? known;
+    const unsynced = known.pending.length > 0 ? known : undefined;
+    this.#of(node.id).beforeDamage = known.beforeDamage ?? unsynced;
   }
 
   #restart(node: SimNode, durable: LogCopy, isRotten: boolean, changes: readonly Index[]): void {
