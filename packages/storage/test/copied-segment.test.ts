@@ -24,6 +24,25 @@ const openAndClose = (path: string) =>
     ),
   );
 
+/** Whether a start after `change` replaces the last segment's file. Its bytes must stay the same. */
+async function isCopiedAfter(change: (file: string, root: string) => void) {
+  const { path, dispose } = await temporaryDirectory();
+  onTestFinished(dispose);
+  await openAndClose(path);
+  const name = readdirSync(join(path, 'wal')).find((one) => /^\d+\./.test(one));
+  const segment = join(path, 'wal', name);
+  change(segment, path);
+  const [{ ino, blocks, size }, bytes] = [statSync(segment), readFileSync(segment)];
+  await openAndClose(path);
+  expect(readFileSync(segment).equals(bytes)).toBe(true);
+  return { isCopied: statSync(segment).ino !== ino, isCompressed: blocks * 512 < size };
+}
+
+it('a start continues in a plain last segment, unless the file system compresses it', async () => {
+  const { isCopied, isCompressed } = await isCopiedAfter(() => {});
+  expect(isCopied).toBe(isCompressed);
+});
+
 it.each([
   ['another hard link', (file: string, root: string) => linkSync(file, join(root, 'link'))],
   [
@@ -34,14 +53,5 @@ it.each([
     },
   ],
 ])('a start continues in a new file if the last segment has %s', async (_, change) => {
-  const { path, dispose } = await temporaryDirectory();
-  onTestFinished(dispose);
-  await openAndClose(path);
-  const name = readdirSync(join(path, 'wal')).find((one) => /^\d+\./.test(one));
-  const segment = join(path, 'wal', name);
-  change(segment, path);
-  const [{ ino }, bytes] = [statSync(segment), readFileSync(segment)];
-  await openAndClose(path);
-  expect(statSync(segment).ino).not.toBe(ino);
-  expect(readFileSync(segment).equals(bytes)).toBe(true);
+  expect((await isCopiedAfter(change)).isCopied).toBe(true);
 });

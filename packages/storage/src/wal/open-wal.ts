@@ -154,17 +154,13 @@ class Opening {
   }
 
   run(handlers: LogStoreHandlers, done: (error: FileError | undefined, log: Wal) => void): void {
-    const { isFreshDamage, last, leftovers, tailOffset } = this.#recovered;
-    const { fileSystem } = this.#files;
+    const { isFreshDamage, last, leftovers } = this.#recovered;
     const prepare = (next: Done): void => {
       if (isFreshDamage) next(undefined);
       else if (last === undefined) this.#createFirst(next);
-      else if (tailOffset === undefined || last.header.sizeBytes <= this.#settings.copiedBytesMax)
-        this.#rewriteLast(next);
-      else if (fileSystem.ownsBlocks === undefined) this.#reopenLast(tailOffset, next);
       else
-        fileSystem.ownsBlocks(this.#files.path(last.name), (owns) =>
-          owns ? this.#reopenLast(tailOffset, next) : this.#rewriteLast(next),
+        this.#openReusable((file) =>
+          file === undefined ? this.#rewriteLast(next) : this.#reuse(file, next),
         );
     };
     const isSegment = (name: string): boolean => segmentNumber(name) !== undefined;
@@ -232,32 +228,39 @@ class Opening {
     this.#replace(last!.segment, takeLastBytes(), sizeBytes, end.offset, end.crc, done);
   }
 
+  /** Gives the last segment's file if a start may continue in it, and otherwise nothing. */
+  #openReusable(done: (file: FileHandle | undefined) => void): void {
+    const { last, tailOffset } = this.#recovered;
+    const { fileSystem } = this.#files;
+    const path = this.#files.path(last!.name);
+    // A restored file may be read-only. The copy needs only the right to change the directory.
+    const open = (): void =>
+      fileSystem.open(path, 'write', (error, file) => done(error === undefined ? file : undefined));
+    const isSmall = last!.header.sizeBytes <= this.#settings.copiedBytesMax;
+    if (tailOffset === undefined || isSmall) done(undefined);
+    else if (fileSystem.ownsBlocks === undefined) open();
+    else fileSystem.ownsBlocks(path, (owns) => (owns ? open() : done(undefined)));
+  }
+
   /**
    * Continues in the last segment's own file, which spares a start the writing of a whole segment.
    * A record is written only when the one before it is durable, so only the last record can be in
    * the page cache alone. It is written again, because a failed sync marks its pages as clean.
    */
-  #reopenLast(tailOffset: number, done: Done): void {
-    const { last, takeLastBytes, end } = this.#recovered;
+  #reuse(file: FileHandle, done: Done): void {
+    const { last, takeLastBytes, end, tailOffset } = this.#recovered;
     const { fileSystem, directory } = this.#files;
-    fileSystem.open(this.#files.path(last!.name), 'write', (error, file) => {
-      // A restored file may be read-only. The copy needs only the right to change the directory.
-      if (error !== undefined) return this.#rewriteLast(done);
-      this.#writer = new SegmentWriter(this.#files, {
-        ...end,
-        file,
-        sizeBytes: last!.header.sizeBytes,
-      });
-      const tail = takeLastBytes().subarray(tailOffset);
-      const steps = [
-        (next: Done) =>
-          tail.length === 0 ? next(undefined) : fileSystem.write(file, [tail], tailOffset, next),
-        (next: Done) => fileSystem.sync(file, next),
-        // The earlier process may have ended before the segment's name was durable.
-        (next: Done) => fileSystem.syncDirectory(directory, next),
-      ];
-      runSteps(steps, done);
-    });
+    const { sizeBytes } = last!.header;
+    this.#writer = new SegmentWriter(this.#files, { ...end, file, sizeBytes });
+    const tail = takeLastBytes().subarray(tailOffset);
+    const steps = [
+      (next: Done) =>
+        tail.length === 0 ? next(undefined) : fileSystem.write(file, [tail], tailOffset!, next),
+      (next: Done) => fileSystem.sync(file, next),
+      // The earlier process may have ended before the segment's name was durable.
+      (next: Done) => fileSystem.syncDirectory(directory, next),
+    ];
+    runSteps(steps, done);
   }
 
   #replace(
