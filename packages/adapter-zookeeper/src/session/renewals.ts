@@ -12,6 +12,8 @@
 //   1.0 s  So is this one. Half of the cover is used, so a renewal is sent. It lasts until 13 s.
 //   4.3 s  The idle client pings. The reply waits for a renewal, which lasts until 16.3 s.
 //
+// A write at 0.7 s would take the renewal along, because it needs an entry of the log anyway.
+//
 // Clients rely on a session for two thirds of its timeout after any reply. So a reply that is late,
 // as after a stall, is also withheld if the session could end before that.
 import type { Clock, LeaseHandle, Timer } from '@lockstep/model';
