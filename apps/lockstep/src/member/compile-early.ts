@@ -42,6 +42,6 @@ export function compileEarly(): void {
  * cost, which delays the command where no core is idle. Longer runs still reach that tier.
  */
 export function deferTopTier(): void {
-  const hasMaglev = flagsHere().includes(FREE_FINISHED_JOBS);
+  const hasMaglev = EARLY_MAGLEV.every((flag) => flagsHere().includes(flag));
   if (hasMaglev) setFlagsFromString('--invocation-count-for-turbofan=100000');
 }
