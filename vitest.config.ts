@@ -111,7 +111,7 @@ export default defineConfig(({ mode }) => ({
         testTimeout: 3_600_000,
       }),
       onBuild({ ...named('system', mode), ...processes(2) }),
-      onBuild({ ...named('interop', mode), ...processes(mode === 'long' ? 2 : 1) }),
+      onBuild({ ...named('interop', mode), ...processes(mode === 'short' ? 4 : 1) }),
       onBuild({ ...named('load', mode), ...processes(1) }),
     ],
   },

@@ -1,4 +1,4 @@
-// Writes the node's images into a directory: `node --import tsx images.ts DIRECTORY`.
+// Writes the node's images into a directory: `node --import tsx images.ts DIRECTORY [SCENARIO]`.
 import { existsSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildahIn, buildImage } from '../../scripts/image.js';
@@ -7,6 +7,7 @@ import { TOOLS } from '../support/tools.ts';
 import { cloneOf } from './releases.ts';
 
 const directory = process.argv[2]!;
+const scenario = process.argv[3] ?? 'upgrades';
 const work = join(directory, 'work');
 
 const buildah = buildahIn(work);
@@ -24,7 +25,7 @@ async function build(tag: string, clone: string, archive: string): Promise<void>
 }
 
 await build('current', ROOT, join(directory, 'current.tar'));
-for (const version of ['0.5.0', '0.6.0']) {
+for (const version of scenario === 'upgrades' ? ['0.5.0', '0.6.0'] : []) {
   const cached = join(TOOLS, `kubernetes-node/lockstep-${version}.tar`);
   if (!existsSync(cached)) await build(version, cloneOf(version), cached);
   symlinkSync(cached, join(directory, `${version}.tar`));

@@ -11,7 +11,7 @@ import { pass, until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 const MEBIBYTE = 1024 * 1024;
-const NOISE_MS = 300_000;
+const NOISE_MS = 1000 * Number(process.env.LOCKSTEP_NOISE_SECONDS ?? 300);
 /** The memory of the first part is warming up: caches fill, the heap finds its size. */
 const WARM_MS = NOISE_MS / 5;
 /** In MiB: more than that beyond what a member held when warm is a leak. */

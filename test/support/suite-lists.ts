@@ -1,4 +1,4 @@
-// The files that `.ci/run` treats specially. suites.ts fails if one of them does not exist.
+// The files that `.ci/run` and `.ci/all` treat specially. suites.ts fails if one of them does not exist.
 
 const inTest = (...names: string[]): string[] => names.map((name) => `test/${name}.test.ts`);
 
@@ -110,6 +110,24 @@ export const LONG_ONLY: readonly string[] = inTest(
   'system/prometheus',
 );
 
+/** The most costly of `LONG_ONLY`. `.ci/all` runs them only with `--full`. */
+export const FULL_SIZE_ONLY: readonly string[] = inTest(
+  'chaos/bridge',
+  'interop/clients/install',
+  'interop/etcd/move/clients',
+  'interop/fencing-pages/one-lock',
+  'interop/matrix-tenants',
+  'interop/zookeeper/hbase/hbase',
+  'interop/zookeeper/kafka/secured',
+  'interop/zookeeper/solr/solr',
+);
+
+/** Besides those of `LONG_ONLY`, the short sizes run the long cases of only these files. */
+export const LONG_AT_SHORT_SIZE: readonly string[] = [
+  'tools/simulator/test/sharing.test.ts',
+  ...inTest('chaos/chaos', 'system/client-faults', 'system/large-requests'),
+];
+
 /** These start first. Without an earlier run's durations, Vitest would go by the files' sizes. */
 export const LONGEST: readonly string[] = inTest(
   'system/stored-releases/stored-releases',
@@ -137,8 +155,8 @@ export const ON_NEWEST_NODE: readonly string[] = [
   ...inTest('system/four-protocols', 'system/piped-settings', 'system/shutdown', 'system/signals'),
 ];
 
-/** Their clients have time limits under heavy load, so no other file runs beside them in a long run. */
-export const ALONE: readonly string[] = inTest(
+/** Their clients have time limits under heavy load, so `.ci/long busy-clients` runs them one at a time. */
+export const BUSY: readonly string[] = inTest(
   'interop/neighbours/all-noises',
   'interop/redis-bullmq',
   'interop/redis-growing-scripts',

@@ -1,6 +1,4 @@
 // Which files Vitest runs in each `--mode`. A new file runs in `.ci/run`, unless it is listed here.
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { TARGETS } from '../../tools/bench/src/target-table.ts';
 import {
   COMMAND,
@@ -11,9 +9,16 @@ import {
   QUICK_SYSTEM,
   testFiles,
 } from './quick.js';
-import { ALONE, COSTLY, LONG_ONLY, LONGEST, ON_NEWEST_NODE } from './suite-lists.ts';
+import {
+  BUSY,
+  COSTLY,
+  FULL_SIZE_ONLY,
+  LONG_AT_SHORT_SIZE,
+  LONG_ONLY,
+  LONGEST,
+  ON_NEWEST_NODE,
+} from './suite-lists.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
 const FILES = testFiles();
 const TIMED = Object.keys(TARGETS);
 
@@ -22,7 +27,15 @@ const isAt = (file: string, path: string): boolean =>
 
 const LISTS = {
   'test/support/quick.js': [COMMAND, NOT_QUICK_UNIT, QUICK_SIMULATION, QUICK_SYSTEM],
-  'test/support/suite-lists.ts': [ALONE, COSTLY, LONG_ONLY, LONGEST, ON_NEWEST_NODE],
+  'test/support/suite-lists.ts': [
+    BUSY,
+    COSTLY,
+    FULL_SIZE_ONLY,
+    LONG_AT_SHORT_SIZE,
+    LONG_ONLY,
+    LONGEST,
+    ON_NEWEST_NODE,
+  ],
   'tools/bench/src/target-table.ts': [TIMED],
 };
 for (const [place, lists] of Object.entries(LISTS)) {
@@ -30,24 +43,9 @@ for (const [place, lists] of Object.entries(LISTS)) {
   if (missing !== undefined) throw new Error(`${missing} does not exist; update ${place}`);
 }
 
-const LONG_SWITCH = /\b(isLong|LOCKSTEP_LONG|RUN_RELEASES|testsWithMinio)\b/;
-const RELATIVE_IMPORT = /(?<=from ')\.[^']*\.ts(?=')/g;
-
-/** Whether a file or one of its own helpers has cases that only LOCKSTEP_LONG=1 runs. */
-function hasLongCases(file: string): boolean {
-  const reached = new Set([join(ROOT, file)]);
-  for (const path of reached) {
-    if (
-      path.startsWith(join(ROOT, 'test/support')) ||
-      /[\\/]src[\\/]/.test(path.slice(ROOT.length))
-    )
-      continue;
-    const source = existsSync(path) ? readFileSync(path, 'utf8') : '';
-    if (LONG_SWITCH.test(source)) return true;
-    for (const each of source.match(RELATIVE_IMPORT) ?? []) reached.add(join(path, '..', each));
-  }
-  return false;
-}
+/** In `.ci/all`, only the parts `targets` and `models` run these. */
+const hasOwnPart = (file: string): boolean =>
+  TIMED.includes(file) || isAt(file, 'test/interop/models/');
 
 const MODES: Readonly<Record<string, (file: string) => boolean>> = {
   // `npm test`
@@ -59,8 +57,14 @@ const MODES: Readonly<Record<string, (file: string) => boolean>> = {
     ON_NEWEST_NODE.some((path) => isAt(file, path)) && !NOT_QUICK_UNIT.includes(file),
   // `.ci/long costly`
   costly: (file) => COSTLY.includes(file),
-  // `.ci/long --short`, in which only the part `targets` runs the timed files
-  long: (file) => (LONG_ONLY.includes(file) || hasLongCases(file)) && !TIMED.includes(file),
+  // `.ci/long --short costly`
+  'short-costly': (file) =>
+    COSTLY.includes(file) && !LONG_AT_SHORT_SIZE.includes(file) && !hasOwnPart(file),
+  // The other parts of `.ci/long --short`
+  short: (file) =>
+    (LONG_ONLY.includes(file) || LONG_AT_SHORT_SIZE.includes(file)) &&
+    !FULL_SIZE_ONLY.includes(file) &&
+    !hasOwnPart(file),
   // Vitest's own default
   test: () => true,
 };
@@ -68,7 +72,6 @@ const MODES: Readonly<Record<string, (file: string) => boolean>> = {
 export function filesOf(project: string, mode: string): string[] {
   const isInMode = MODES[mode];
   if (isInMode === undefined) throw new Error(`--mode takes ${Object.keys(MODES).join(', ')}`);
-  const placeOf = (file: string): string =>
-    mode === 'long' && ALONE.includes(file) ? 'load' : projectOf(file);
+  const placeOf = (file: string): string => (BUSY.includes(file) ? 'load' : projectOf(file));
   return FILES.filter((file) => placeOf(file) === project && isInMode(file));
 }

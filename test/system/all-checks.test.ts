@@ -95,19 +95,22 @@ it('runs the full sizes only with --full, and counts no short run for them', () 
   expect(stdout).not.toContain('size short');
 });
 
-/** `backup` cannot end before `costly` has run, and `bench` fails unless `backup` has ended. */
-const OVERLAPPING = `[ "$1" != --list ] || exec echo backup costly bench
+/** `backup` and `models` cannot end before `costly` has run, and `targets` fails unless they have ended. */
+const OVERLAPPING = `[ "$1" != --list ] || exec echo backup models simulate costly targets
 cd .results
 case $2 in
   backup) echo $$ >pid; until [ -e costly ]; do sleep 0.05; done; sleep 0.3; touch backup; exit 1 ;;
+  models) until [ -e costly ]; do sleep 0.05; done; sleep 0.3; touch models ;;
+  simulate) [ -e models ] && touch simulate ;;
   costly) until [ -s pid ]; do sleep 0.05; done; if [ "$INTERRUPTED" ]; then kill $PPID; else touch costly; fi ;;
-  bench) [ -e backup ] ;;
+  targets) [ -e backup ] && [ -e simulate ] ;;
 esac`;
 
-it('runs a part that waits beside the next, but not beside one that measures', () => {
+it('runs its lanes side by side, but none beside a part that measures', () => {
   writeFileSync(join(cwd, '.ci/long'), OVERLAPPING);
   commit();
-  expect(all()).toMatchObject({ results: 'passed,failed,passed,passed', status: 1 });
+  const results = 'passed,failed,passed,passed,passed,passed';
+  expect(all()).toMatchObject({ results, status: 1 });
 });
 
 it.runIf(process.platform === 'linux')(
@@ -115,9 +118,7 @@ it.runIf(process.platform === 'linux')(
   async () => {
     writeFileSync(join(cwd, '.ci/long'), OVERLAPPING);
     commit();
-    expect(all([], { INTERRUPTED: '1' }).results).toBe(
-      'passed,did not run,did not run,did not run',
-    );
+    expect(all([], { INTERRUPTED: '1' }).results).toBe(`passed${',did not run'.repeat(5)}`);
     const pid = readFileSync(join(cwd, '.results/pid'), 'utf8').trim();
     // Only a running process has a working directory.
     await expect.poll(() => existsSync(`/proc/${pid}/cwd`)).toBe(false);

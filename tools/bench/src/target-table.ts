@@ -48,3 +48,9 @@ export const TARGETS: Readonly<Record<string, Readonly<Record<string, number>>>>
     'endless script stopped, ms': 10000,
   },
 };
+
+/** These leave the processor idle for minutes, so they run beside the other files. */
+export const WAITING: readonly string[] = [
+  'test/chaos/slow-links.test.ts',
+  'test/system/vanished-client.test.ts',
+];

@@ -1,12 +1,13 @@
 // Runs the test scenarios that measure time at full size, and compares each figure with its target.
 // Usage: npm run bench -- targets [PART OF A FILE NAME …]
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { printRuntime } from './runtime.ts';
-import { TARGETS } from './target-table.ts';
+import { TARGETS, WAITING } from './target-table.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -15,15 +16,21 @@ interface Figure {
   readonly value: number;
 }
 
+interface Measured {
+  readonly figures: readonly Figure[];
+  readonly passed: boolean;
+}
+
 /** The figures of one scenario file, and whether its tests passed. */
-function measure(file: string): { figures: Figure[]; passed: boolean } {
+async function measure(file: string): Promise<Measured> {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-figures-'));
   try {
     const output = join(directory, 'figures.jsonl');
     writeFileSync(output, '');
     const env = { ...process.env, LOCKSTEP_LONG: '1', LOCKSTEP_FIGURES: output };
     const vitest = join(ROOT, 'node_modules/.bin/vitest');
-    const { status } = spawnSync(vitest, ['run', file], { cwd: ROOT, env, stdio: 'inherit' });
+    const child = spawn(vitest, ['run', file], { cwd: ROOT, env, stdio: 'inherit' });
+    const [status] = await once(child, 'exit');
     const lines = readFileSync(output, 'utf8')
       .split('\n')
       .filter((line) => line !== '');
@@ -41,8 +48,15 @@ if (chosen.length === 0) {
   console.error(`no scenario matches; there are: ${Object.keys(TARGETS).join(' ')}`);
   process.exit(2);
 }
+const measured = new Map<string, Measured>();
+async function measureInTurn(isWaiting: boolean): Promise<void> {
+  for (const [file] of chosen) {
+    if (WAITING.includes(file) === isWaiting) measured.set(file, await measure(file));
+  }
+}
+await Promise.all([measureInTurn(true), measureInTurn(false)]);
 const rows = chosen.flatMap(([file, targets]) => {
-  const { figures, passed } = measure(file);
+  const { figures, passed } = measured.get(file)!;
   return Object.entries(targets).map(([figure, below]) => {
     const values = figures.filter(({ name }) => name === figure).map(({ value }) => value);
     const worst = values.length === 0 ? Number.NaN : Math.max(...values);
