@@ -32,7 +32,11 @@ const serve = (directory: string, peer: number, redis: string): string[] => [
 /** For each file that syncs: its code, and the code without the sync. */
 const SYNCS = [
   ['storage/dist/node-file-system.js', 'fs.constants.O_DSYNC', '0'],
-  ['storage/dist/level-checkpoint-store.js', 'batch.write({ sync })', 'batch.write()'],
+  [
+    'storage/dist/level-checkpoint-store.js',
+    'this.#writeBatch(changes, sync)',
+    'this.#writeBatch(changes, false)',
+  ],
 ] as const;
 
 beforeAll(async () => {
