@@ -45,6 +45,7 @@ process.on('unhandledRejection', (error) => console.error(error));
 
 export const RECIPES = {
   ioredis,
-  'ioredis-socketTimeout': (way, addresses) => ioredis(way, addresses, { socketTimeout: 3000 }),
+  'ioredis-socketTimeout': (way, addresses) =>
+    ioredis(way, addresses, { socketTimeout: 3000, sentinelCommandTimeout: 3000 }),
   'node-redis': nodeRedis,
 };
