@@ -3,7 +3,7 @@ import { PendingCommands } from '../src/requests/pending-commands.ts';
 import { RecentChanges } from '../src/requests/recent-changes.ts';
 import { RunQueue } from '../src/requests/run-queue.ts';
 
-function setUp(stampedMs) {
+function setUp(stampedMs, clockOffsetMs = () => 0) {
   const changes = new RecentChanges();
   const state = {
     appliedIndex: 0,
@@ -15,7 +15,7 @@ function setUp(stampedMs) {
   const queue = new RunQueue({
     changes,
     state: () => state,
-    clockOffsetMs: () => 0,
+    clockOffsetMs,
     stampedMs,
   });
   return { changes, state, queue };
@@ -42,6 +42,41 @@ it('a release does not give way to its own grant because an older request shares
   queue.departed(2, { incarnation: 1, doubted });
   expect(queue.next(3500).newer.counts).toEqual([2, 0]);
 });
+
+// The hold reaches the leader at 3000. The release has waited in a frozen member, and comes at 8000.
+it.each([
+  ['an earlier hold, on a fast clock', 3000, 3001, -450, 0],
+  ['a later hold', 3000, 2800, 0, 2],
+  ['a later hold, on a fast clock', 3000, 2800, -450, 2],
+  ['a hold before a restart, which has reset the clock', 3000, 500, 4000, 0],
+])(
+  "a release is compared with its origin's own holds: %s",
+  (_, holdMs, releaseMs, drift, count) => {
+    let offsetMs = 0;
+    const { changes, state, queue } = setUp(
+      () => 9000,
+      () => offsetMs,
+    );
+    const push = (first, ms, receivedMs) => {
+      const run = { origin: 2, incarnation: 1, first, commands: [Uint8Array.of(1)] };
+      queue.push(run, { earliestMs: ms, latestMs: ms, index: 0 }, receivedMs);
+    };
+    push(1, holdMs, 3000);
+    queue.proposed(queue.next(3000), 1);
+    const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], areHolds: true };
+    const events = [{ kind: 'door', door: 'late-mark', payload }];
+    changes.record(state, { origin: 2, sequence: 1, events }, 3000);
+    state.appliedIndex = 1;
+
+    offsetMs = drift;
+    push(2, releaseMs, 8000);
+    queue.departed(2, {
+      incarnation: 1,
+      doubted: new Map([[2, { pipeline: 0, state: 'doubted' }]]),
+    });
+    expect(queue.next(8000).newer.counts).toEqual([count]);
+  },
+);
 
 it.each([
   ['an earlier renewal', false, 2, 0],

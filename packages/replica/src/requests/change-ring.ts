@@ -1,7 +1,7 @@
 import type { Index, MemberId, Sequence } from '@lockstep/model';
 
 const CHANGES_MAX = 131_072;
-const FIELDS = 6;
+const FIELDS = 7;
 
 /** Where a transaction is in the log. */
 export interface Place {
@@ -11,6 +11,8 @@ export interface Place {
   ms: number;
   /** When its request reached its origin. Only the leader that proposed it knows that. */
   arrivedMs: number;
+  /** The same moment on the origin's clock. */
+  originMs: number;
 }
 
 export interface Change extends Readonly<Place> {
@@ -36,7 +38,8 @@ export class ChangeRing {
     Object.assign(this.forgotten, { index, ms });
   }
 
-  add({ index, ms, arrivedMs, origin }: Place, hash: number, renewal: Sequence = 0): void {
+  add(place: Place, hash: number, renewal: Sequence = 0): void {
+    const { index, ms, arrivedMs, originMs, origin } = place;
     const at = (this.#count++ % this.#capacity) * FIELDS;
     let fields = this.#fields;
     if (at === fields.length) {
@@ -53,6 +56,7 @@ export class ChangeRing {
     fields[at + 3] = origin;
     fields[at + 4] = hash;
     fields[at + 5] = renewal;
+    fields[at + 6] = originMs;
   }
 
   /** The changes after that entry, oldest first. */
@@ -68,6 +72,7 @@ export class ChangeRing {
         origin: fields[at + 3]!,
         hash: fields[at + 4]!,
         renewal: fields[at + 5]!,
+        originMs: fields[at + 6]!,
       });
     }
     return changes.reverse();

@@ -24,6 +24,8 @@ const isWaiterEvent = ({ kind }: StateEvent): boolean => kind === 'waiter';
 /** The times are on this member's clock. */
 export interface DatedRun extends Arrival, Doubt {
   readonly run: Run;
+  /** `earliestMs` as the origin has sent it, on its own clock. */
+  readonly originMs: number;
 }
 
 /** What the last entries have changed. Every member keeps this, because it may lead next. */
@@ -36,7 +38,7 @@ export class RecentChanges implements Protector {
   #lastIndex: Index = 0;
   /** The runs that this member has proposed, until they are applied. */
   readonly #proposed = new Queue<{ readonly index: Index; readonly dated: DatedRun }>();
-  readonly #place: Place = { origin: 0, index: 0, ms: 0, arrivedMs: 0 };
+  readonly #place: Place = { origin: 0, index: 0, ms: 0, arrivedMs: 0, originMs: 0 };
   #renewal: Sequence = 0;
 
   /** The state after that entry came from a checkpoint or snapshot. */
@@ -65,7 +67,9 @@ export class RecentChanges implements Protector {
     place.origin = transaction.origin;
     place.index = state.appliedIndex + 1;
     place.ms = this.#appendedMs(place.index) ?? nowMs;
-    place.arrivedMs = this.#arrivedMs(place.index, transaction);
+    const dated = this.#runOf(place.index, transaction);
+    place.arrivedMs = dated?.earliestMs ?? UNDATED;
+    place.originMs = dated?.originMs ?? UNDATED;
     // A session's new node and a waiter's turn are grants, even if they are not reported as such.
     const mayGrant = transaction.session !== undefined || transaction.events.some(isWaiterEvent);
     this.#renewal = mayGrant ? 0 : transaction.sequence;
@@ -78,18 +82,19 @@ export class RecentChanges implements Protector {
     for (const dated of runs) proposed.push({ index, dated });
   }
 
-  #arrivedMs(index: Index, { origin, sequence }: AppliedTransaction): number {
+  #runOf(index: Index, { origin, sequence }: AppliedTransaction): DatedRun | undefined {
     const proposed = this.#proposed;
     for (
       ;
       sequence > 0 && proposed.length > 0 && proposed.first!.index <= index;
       proposed.shift()
     ) {
-      const { run, earliestMs } = proposed.first!.dated;
+      const { dated } = proposed.first!;
+      const { run } = dated;
       const isIn = run.origin === origin && sequence < run.first + run.commands.length;
-      if (isIn && proposed.first!.index === index) return earliestMs;
+      if (isIn && proposed.first!.index === index) return dated;
     }
-    return UNDATED;
+    return undefined;
   }
 
   value(hash: number): void {
@@ -110,7 +115,9 @@ export class RecentChanges implements Protector {
     const rings = [this.#holds, this.#values, this.#overwrites];
     if (rings.some(({ forgotten }) => isAfter(forgotten, CLOCK_MARGIN_MS))) return false;
     // The origin's own overwrites are listed by their arrival, which a new leader does not know.
-    const [, own] = byOrigin(this.#overwrites.after(dated.index), dated.run.origin);
+    const own = this.#overwrites
+      .after(dated.index)
+      .filter(({ origin }) => origin === dated.run.origin);
     return !own.some((change) => change.arrivedMs === UNDATED && isAfter(change, CLOCK_MARGIN_MS));
   }
 
@@ -133,15 +140,16 @@ export class RecentChanges implements Protector {
     const needsValues = ({ state }: DatedRun): boolean =>
       isStrict || undoes(state, 'replacesValue');
     const oldest = runs.reduce((index, run) => Math.min(index, run.index), Infinity);
+    const oldestMs = runs.reduce((ms, run) => Math.min(ms, run.earliestMs), Infinity);
     const holds = this.#holds.after(oldest);
     const values = runs.some(needsValues) ? this.#values.after(oldest) : [];
-    const [otherHolds, ownHolds] = byOrigin(holds, origin);
-    const [otherValues, ownValues] = byOrigin(values, origin);
+    const [otherHolds, ownHolds] = byOrigin(holds, origin, oldestMs);
+    const [otherValues, ownValues] = byOrigin(values, origin, oldestMs);
     const overwrites =
       runs.some(({ state }) => hasDeparted(state)) && !isStrict
         ? this.#overwrites.after(oldest)
         : [];
-    const [otherOverwrites, ownOverwrites] = byOrigin(overwrites, origin);
+    const [otherOverwrites, ownOverwrites] = byOrigin(overwrites, origin, oldestMs);
     const ownInLogOrder = holds.filter((change) => change.origin === origin);
     const own = byRenewal(ownInLogOrder);
     const undated = byRenewal(ownInLogOrder.filter(({ arrivedMs }) => arrivedMs === UNDATED));
@@ -160,8 +168,8 @@ export class RecentChanges implements Protector {
         list(grants, isNewer);
         list(renewals, (change) => isNewer(change) && change.renewal >= orderedBelow);
       };
-      const arrivedLater = ({ arrivedMs }: Change): boolean =>
-        arrivedMs > run.earliestMs + CLOCK_MARGIN_MS;
+      const arrivedLater = ({ originMs }: Change): boolean =>
+        originMs > run.originMs + CLOCK_MARGIN_MS;
       list(otherHolds, isAfter);
       if (state === 'departed-in-fault') listSinceRead(own, 0);
       if (needsValues(run)) list(otherValues, (change) => isAfter(change, CLOCK_MARGIN_MS));
@@ -203,8 +211,20 @@ function loggedAfterArrival(
   return (change, marginMs = 0) => change.index > index && change.ms > sinceMs - marginMs;
 }
 
-/** The others' changes in the order of the log, and that origin's in the order of their arrival. */
-const byOrigin = (changes: readonly Change[], origin: MemberId): [Change[], Change[]] => [
+/**
+ * The others' changes in the order of the log, and that origin's in the order of their arrival.
+ *
+ * The origin's own clock gives that order. On this member's clock, a request that waited in a freeze
+ * of 5 s can seem 1 s older than it is, and so older than a renewal just before it. But a restart
+ * resets the origin's clock, so this member's clock leaves out what arrived before `sinceMs`.
+ */
+const byOrigin = (
+  changes: readonly Change[],
+  origin: MemberId,
+  sinceMs: number,
+): [Change[], Change[]] => [
   changes.filter((change) => change.origin !== origin),
-  changes.filter((change) => change.origin === origin).sort((a, b) => a.arrivedMs - b.arrivedMs),
+  changes
+    .filter((change) => change.origin === origin && change.arrivedMs > sinceMs + CLOCK_MARGIN_MS)
+    .sort((a, b) => a.originMs - b.originMs),
 ];

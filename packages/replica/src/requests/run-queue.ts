@@ -121,6 +121,7 @@ export class RunQueue {
   /** A run without an arrival is never late. */
   push(run: Run, arrival: Arrival | undefined, receivedMs: number, link = 0): void {
     let { earliestMs, latestMs, index } = arrival ?? NEVER_LATE;
+    const originMs = earliestMs;
     if (earliestMs !== NEVER_LATE.earliestMs) {
       const offsetMs = this.#options.clockOffsetMs(run.origin) ?? Number.NEGATIVE_INFINITY;
       earliestMs += offsetMs;
@@ -130,6 +131,7 @@ export class RunQueue {
       run,
       earliestMs,
       latestMs,
+      originMs,
       index,
       link,
       receivedMs,

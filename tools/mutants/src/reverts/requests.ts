@@ -177,6 +177,22 @@ export const REQUESTS: readonly Revert[] = [
     ],
   },
   {
+    name: 'fast-clock-in-a-freeze',
+    title: "a member's fast clock makes its earlier renewal seem newer than the release",
+    test: {
+      file: 'packages/replica/test/run-queue.test.ts',
+      name: "compared with its origin's own holds",
+    },
+    failure: /expected \[ 2 \] to deeply equal \[ \+0 \]/,
+    edits: [
+      {
+        file: `${REPLICA}/requests/recent-changes.ts`,
+        find: 'originMs > run.originMs + CLOCK_MARGIN_MS',
+        replace: 'originMs > run.earliestMs + CLOCK_MARGIN_MS',
+      },
+    ],
+  },
+  {
     name: 'renewals-fill-the-backlog',
     title: 'renewals wait for their batch although their backlog stops proposals',
     failure: /^LeaseEventually:/,
