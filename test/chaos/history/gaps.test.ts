@@ -62,7 +62,7 @@ it.runIf(isLong)(
     await Promise.all([n2.stop(), n3.stop()]);
     expect(await history(n1)).toMatchObject({
       holds: 'ann unknown,cid held',
-      gaps: expect.stringMatching(/ran without a history.*from a snapshot/),
+      gaps: expect.stringMatching(/kept no history.*from a snapshot/),
     });
   },
   600_000,
