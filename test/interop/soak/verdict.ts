@@ -21,6 +21,9 @@ const atLeast = (name: string, measured: number, bound: number): Check => ({
   passed: measured >= bound,
 });
 
+/** The clients join gradually, which costs a run of any length about a minute of their load. */
+const shareOfHour = (minutes: number): number => (minutes - 1) / 59;
+
 /** NaN without values, which fails every check. */
 const mean = (values: number[]): number => values.reduce((a, b) => a + b, 0) / values.length;
 
@@ -44,8 +47,8 @@ export function verdict({ minutes, samples, faults, isComplete }: Run): Check[] 
   return [
     atLeast('ran to its end', Number(isComplete), 1),
     atMost('faults', faults.length, 0),
-    atLeast('holds', holds, (2_000_000 * minutes) / 60),
-    atLeast('connections', connections, (100_000 * minutes) / 60),
+    atLeast('holds', holds, 2_000_000 * shareOfHour(minutes)),
+    atLeast('connections', connections, 100_000 * shareOfHour(minutes)),
     ...level('heap'),
     ...level('resident'),
     ...level('descriptors'),
