@@ -214,9 +214,9 @@ function loggedAfterArrival(
 /**
  * The others' changes in the order of the log, and that origin's in the order of their arrival.
  *
- * The origin's own clock gives that order. On this member's clock, a request that waited in a freeze
- * of 5 s can seem 1 s older than it is, and so older than a renewal just before it. But a restart
- * resets the origin's clock, so this member's clock leaves out what arrived before `sinceMs`.
+ * The origin's own clock gives that order. On this member's clock, a request that waited in a
+ * freeze of 5 s can seem 1 s older than it is, and so older than a renewal just before it. But a
+ * restart resets the origin's clock, so this member's leaves out what arrived before `sinceMs`.
  */
 const byOrigin = (
   changes: readonly Change[],
