@@ -18,6 +18,7 @@ export const NOT_QUICK_UNIT = [
   // Only for long runs.
   'tools/mutants/test/engine-contract.test.ts',
   // Slow.
+  'apps/lockstep/test/access/access.test.ts',
   'apps/lockstep/test/archive.test.ts',
   'apps/lockstep/test/doctor.test.ts',
   'packages/adapter-consul/test/sharing.test.ts',
