@@ -64,6 +64,21 @@ it('goes on after a failure, and then repeats only that part', () => {
   expect(all()).toEqual({ ran: 'first', results: 'passed,passed,passed', status: 0 });
 });
 
+it('says below a part why it has not passed', () => {
+  const prints = `[ "$1" != --list ] || exec echo first second third
+case $2 in
+  first) echo 'FAILED on purpose' ;;
+  second) echo 'FAILED a > b'; exit 1 ;;
+  third) echo 'NOT JUDGED: too slow'; exit 3 ;;
+esac`;
+  writeFileSync(join(cwd, '.ci/long'), prints);
+  commit();
+  start();
+  expect(start(['--status']).stdout).toMatch(
+    /^first +passed.*\nsecond +failed.*\nFAILED a > b\nthird +failed.*\nNOT JUDGED: too slow$/m,
+  );
+});
+
 it('does not pass while a part is interrupted or left out', () => {
   expect(all([], { INTERRUPTED: 'first' }).results).toBe('passed,did not run,did not run');
   expect(all(['second'])).toMatchObject({ results: 'passed,did not run,passed', status: 1 });
