@@ -43,40 +43,58 @@ it('a release does not give way to its own grant because an older request shares
   expect(queue.next(3500).newer.counts).toEqual([2, 0]);
 });
 
-// The hold reaches the leader at 3000. The release has waited in a frozen member, and comes at 8000.
+// A hold arrives at 3000. Later requests have waited in a frozen member, and come at 8000. Each is
+// given by its arrival on that member's clock, and by the leader's offset for that clock.
 it.each([
-  ['an earlier hold, on a fast clock', 3000, 3001, -450, 0],
-  ['a later hold', 3000, 2800, 0, 2],
-  ['a later hold, on a fast clock', 3000, 2800, -450, 2],
-  ['a hold before a restart, which has reset the clock', 3000, 500, 4000, 0],
-])(
-  "a release is compared with its origin's own holds: %s",
-  (_, holdMs, releaseMs, drift, count) => {
-    let offsetMs = 0;
-    const { changes, state, queue } = setUp(
-      () => 9000,
-      () => offsetMs,
-    );
-    const push = (first, ms, receivedMs) => {
-      const run = { origin: 2, incarnation: 1, first, commands: [Uint8Array.of(1)] };
-      queue.push(run, { earliestMs: ms, latestMs: ms, index: 0 }, receivedMs);
-    };
-    push(1, holdMs, 3000);
-    queue.proposed(queue.next(3000), 1);
-    const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], areHolds: true };
-    const events = [{ kind: 'door', door: 'late-mark', payload }];
-    changes.record(state, { origin: 2, sequence: 1, events }, 3000);
-    state.appliedIndex = 1;
+  ['an earlier hold, on a fast clock', 1, [[3001, -450]], [0]],
+  ['a later hold', 1, [[2800, 0]], [2]],
+  ['a later hold, on a fast clock', 1, [[2800, -450]], [2]],
+  ['a later hold, on a slow clock', 1, [[2800, 450]], [2]],
+  [
+    'a hold between two requests, on a fast clock',
+    1,
+    [
+      [2800, 0],
+      [3001, -450],
+    ],
+    [2, 0],
+  ],
+  ['a hold before a restart, which has reset the clock', 2, [[500, 4000]], [0]],
+  [
+    'a restart, and a hold between two requests',
+    2,
+    [
+      [500, 2300],
+      [900, 4000],
+    ],
+    [2, 0],
+  ],
+])("a release is compared with its origin's own holds: %s", (_, incarnation, requests, counts) => {
+  let offsetMs = 0;
+  const { changes, state, queue } = setUp(
+    () => 9000,
+    () => offsetMs,
+  );
+  const push = (incarnation, first, ms, receivedMs) => {
+    const run = { origin: 2, incarnation, first, commands: [Uint8Array.of(1)] };
+    queue.push(run, { earliestMs: ms, latestMs: ms, index: 0 }, receivedMs);
+  };
+  push(1, 1, 3000, 3000);
+  queue.proposed(queue.next(3000), 1);
+  const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], areHolds: true };
+  const events = [{ kind: 'door', door: 'late-mark', payload }];
+  changes.record(state, { origin: 2, sequence: 1, events }, 3000);
+  state.appliedIndex = 1;
 
-    offsetMs = drift;
-    push(2, releaseMs, 8000);
-    queue.departed(2, {
-      incarnation: 1,
-      doubted: new Map([[2, { pipeline: 0, state: 'doubted' }]]),
-    });
-    expect(queue.next(8000).newer.counts).toEqual([count]);
-  },
-);
+  const doubted = new Map();
+  for (const [at, [ms, offset]] of requests.entries()) {
+    offsetMs = offset;
+    push(incarnation, 2 + at, ms, 8000);
+    doubted.set(2 + at, { pipeline: 0, state: 'doubted' });
+  }
+  queue.departed(2, { incarnation, doubted });
+  expect(queue.next(8000).newer.counts).toEqual(counts);
+});
 
 it.each([
   ['an earlier renewal', false, 2, 0],

@@ -1,7 +1,7 @@
-import type { Index, MemberId, Sequence } from '@lockstep/model';
+import type { Incarnation, Index, MemberId, Sequence } from '@lockstep/model';
 
 const CHANGES_MAX = 131_072;
-const FIELDS = 7;
+const FIELDS = 8;
 
 /** Where a transaction is in the log. */
 export interface Place {
@@ -11,8 +11,9 @@ export interface Place {
   ms: number;
   /** When its request reached its origin. Only the leader that proposed it knows that. */
   arrivedMs: number;
-  /** The same moment on the origin's clock. */
+  /** The same moment on the origin's clock, which may begin anew with each incarnation. */
   originMs: number;
+  incarnation: Incarnation;
 }
 
 export interface Change extends Readonly<Place> {
@@ -39,7 +40,7 @@ export class ChangeRing {
   }
 
   add(place: Place, hash: number, renewal: Sequence = 0): void {
-    const { index, ms, arrivedMs, originMs, origin } = place;
+    const { index, ms, arrivedMs, originMs, incarnation, origin } = place;
     const at = (this.#count++ % this.#capacity) * FIELDS;
     let fields = this.#fields;
     if (at === fields.length) {
@@ -57,6 +58,7 @@ export class ChangeRing {
     fields[at + 4] = hash;
     fields[at + 5] = renewal;
     fields[at + 6] = originMs;
+    fields[at + 7] = incarnation;
   }
 
   /** The changes after that entry, oldest first. */
@@ -73,6 +75,7 @@ export class ChangeRing {
         hash: fields[at + 4]!,
         renewal: fields[at + 5]!,
         originMs: fields[at + 6]!,
+        incarnation: fields[at + 7]!,
       });
     }
     return changes.reverse();

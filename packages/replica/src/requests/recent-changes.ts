@@ -1,4 +1,4 @@
-import type { Index, MemberId, Run, Sequence } from '@lockstep/model';
+import type { Incarnation, Index, MemberId, Run, Sequence } from '@lockstep/model';
 import {
   type Arrival,
   CLOCK_DRIFT,
@@ -38,7 +38,14 @@ export class RecentChanges implements Protector {
   #lastIndex: Index = 0;
   /** The runs that this member has proposed, until they are applied. */
   readonly #proposed = new Queue<{ readonly index: Index; readonly dated: DatedRun }>();
-  readonly #place: Place = { origin: 0, index: 0, ms: 0, arrivedMs: 0, originMs: 0 };
+  readonly #place: Place = {
+    origin: 0,
+    index: 0,
+    ms: 0,
+    arrivedMs: 0,
+    originMs: 0,
+    incarnation: 0,
+  };
   #renewal: Sequence = 0;
 
   /** The state after that entry came from a checkpoint or snapshot. */
@@ -70,6 +77,7 @@ export class RecentChanges implements Protector {
     const dated = this.#runOf(place.index, transaction);
     place.arrivedMs = dated?.earliestMs ?? UNDATED;
     place.originMs = dated?.originMs ?? UNDATED;
+    place.incarnation = dated?.run.incarnation ?? 0;
     // A session's new node and a waiter's turn are grants, even if they are not reported as such.
     const mayGrant = transaction.session !== undefined || transaction.events.some(isWaiterEvent);
     this.#renewal = mayGrant ? 0 : transaction.sequence;
@@ -140,16 +148,16 @@ export class RecentChanges implements Protector {
     const needsValues = ({ state }: DatedRun): boolean =>
       isStrict || undoes(state, 'replacesValue');
     const oldest = runs.reduce((index, run) => Math.min(index, run.index), Infinity);
-    const oldestMs = runs.reduce((ms, run) => Math.min(ms, run.earliestMs), Infinity);
+    const incarnation = runs.reduce((newest, { run }) => Math.max(newest, run.incarnation), 0);
     const holds = this.#holds.after(oldest);
     const values = runs.some(needsValues) ? this.#values.after(oldest) : [];
-    const [otherHolds, ownHolds] = byOrigin(holds, origin, oldestMs);
-    const [otherValues, ownValues] = byOrigin(values, origin, oldestMs);
+    const [otherHolds, ownHolds] = byOrigin(holds, origin, incarnation);
+    const [otherValues, ownValues] = byOrigin(values, origin, incarnation);
     const overwrites =
       runs.some(({ state }) => hasDeparted(state)) && !isStrict
         ? this.#overwrites.after(oldest)
         : [];
-    const [otherOverwrites, ownOverwrites] = byOrigin(overwrites, origin, oldestMs);
+    const [otherOverwrites, ownOverwrites] = byOrigin(overwrites, origin, incarnation);
     const ownInLogOrder = holds.filter((change) => change.origin === origin);
     const own = byRenewal(ownInLogOrder);
     const undated = byRenewal(ownInLogOrder.filter(({ arrivedMs }) => arrivedMs === UNDATED));
@@ -168,19 +176,21 @@ export class RecentChanges implements Protector {
         list(grants, isNewer);
         list(renewals, (change) => isNewer(change) && change.renewal >= orderedBelow);
       };
-      const arrivedLater = ({ originMs }: Change): boolean =>
-        originMs > run.originMs + CLOCK_MARGIN_MS;
+      const listLater = ({ current, former }: Own): void => {
+        list(current, ({ originMs }) => originMs > run.originMs + CLOCK_MARGIN_MS);
+        list(former, ({ arrivedMs }) => arrivedMs > run.earliestMs + CLOCK_MARGIN_MS);
+      };
       list(otherHolds, isAfter);
       if (state === 'departed-in-fault') listSinceRead(own, 0);
       if (needsValues(run)) list(otherValues, (change) => isAfter(change, CLOCK_MARGIN_MS));
       if (state !== 'waiting') {
-        list(ownHolds, arrivedLater);
+        listLater(ownHolds);
         listSinceRead(undated, CLOCK_MARGIN_MS);
       }
       if (hasDeparted(state)) {
-        list(ownValues, arrivedLater);
+        listLater(ownValues);
         list(otherOverwrites, (change) => isAfter(change, CLOCK_MARGIN_MS));
-        list(ownOverwrites, arrivedLater);
+        listLater(ownOverwrites);
       }
       const isUnknown =
         isAfter(this.#holds.forgotten) || (needsValues(run) && isAfter(this.#values.forgotten));
@@ -199,7 +209,8 @@ const byRenewal = (holds: readonly Change[]): Holds => ({
 
 const byFewestNewer = (a: DatedRun, b: DatedRun): number =>
   Number(hasDeparted(a.state)) - Number(hasDeparted(b.state)) ||
-  b.earliestMs - a.earliestMs ||
+  b.run.incarnation - a.run.incarnation ||
+  b.originMs - a.originMs ||
   b.latestMs - a.latestMs;
 
 /** The arrival was measured on another clock, so this errs towards an earlier one by its drift. */
@@ -212,19 +223,24 @@ function loggedAfterArrival(
 }
 
 /**
- * The others' changes in the order of the log, and that origin's in the order of their arrival.
+ * An origin's own changes, in the order of their arrival.
  *
- * The origin's own clock gives that order. On this member's clock, a request that waited in a
- * freeze of 5 s can seem 1 s older than it is, and so older than a renewal just before it. But a
- * restart resets the origin's clock, so this member's leaves out what arrived before `sinceMs`.
+ * Its own clock gives that order in its `current` incarnation. On this member's clock, a request
+ * that waited in a freeze of 5 s can seem 1 s older than it is, and so older than a renewal just
+ * before it. But a restart resets the origin's clock, so this member's dates the `former` changes.
  */
-const byOrigin = (
+type Own = Record<'current' | 'former', Change[]>;
+
+/** The others' changes in the order of the log, and that origin's. */
+function byOrigin(
   changes: readonly Change[],
   origin: MemberId,
-  sinceMs: number,
-): [Change[], Change[]] => [
-  changes.filter((change) => change.origin !== origin),
-  changes
-    .filter((change) => change.origin === origin && change.arrivedMs > sinceMs + CLOCK_MARGIN_MS)
-    .sort((a, b) => a.originMs - b.originMs),
-];
+  incarnation: Incarnation,
+): [Change[], Own] {
+  const own = changes.filter((change) => change.origin === origin && change.arrivedMs !== UNDATED);
+  const current = own.filter((change) => change.incarnation === incarnation);
+  const former = own.filter((change) => change.incarnation !== incarnation);
+  current.sort((a, b) => a.originMs - b.originMs);
+  former.sort((a, b) => a.arrivedMs - b.arrivedMs);
+  return [changes.filter((change) => change.origin !== origin), { current, former }];
+}
