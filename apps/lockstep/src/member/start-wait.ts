@@ -32,6 +32,9 @@ export function openWhenCaughtUp({ gate, replica, clock, electionMs, warn }: Sta
     timer?.cancel();
     gate.open();
   };
+  // A read can complete in the iteration that ends the replay, but the member serves only after it.
+  const reached = (): void => (replica.serving ? open() : read());
+  const read = (): void => readIndex(replica, { reached, failed: () => undefined });
   function step(): void {
     if (replica.inContact) noQuorumMs = 0;
     if (noQuorumMs >= noQuorumMsMax || waitedMs >= CATCH_UP_MS_MAX) {
@@ -44,7 +47,7 @@ export function openWhenCaughtUp({ gate, replica, clock, electionMs, warn }: Sta
     noQuorumMs += STEP_MS;
     timer = clock.setTimer(STEP_MS, step);
     // Reads complete in order. With one at every step, the gate opens before a health check passes.
-    readIndex(replica, { reached: open, failed: () => undefined });
+    read();
   }
   step();
   return {
