@@ -1,10 +1,11 @@
 // The simulator must not blame a correct cluster.
 import { expect, it } from 'vitest';
+import { SimSocket } from '../src/adapters/socket.ts';
 import { Upgrade } from '../src/faults/upgrade.ts';
 import { Commands } from '../src/invariants/commands.ts';
 import { Cores } from '../src/invariants/cores.ts';
 import { isOlder } from '../src/software.ts';
-import { World } from '../src/world.ts';
+import { beginLife, World } from '../src/world.ts';
 
 it.each([
   ['too-old', undefined],
@@ -45,4 +46,19 @@ it('the operator adds no older member once the last finalize is due', () => {
   const hasOlder = (expected: boolean) =>
     joined.some(({ finalizes, isOld }) => finalizes === expected && isOld);
   expect([hasOlder(false), hasOlder(true)]).toEqual([true, false]);
+});
+
+it.each([
+  [4, ':7\r\n'],
+  [0, undefined],
+])('with %i bytes of replies buffered at a FIN, the answer before it is %j', (obl, answer) => {
+  const world = new World(1);
+  const client = { bytes() {}, closed() {} };
+  const socket = new SimSocket(world, world.stream('socket'), beginLife(1), 100, client);
+  socket.server = { buffers: { obl }, close() {}, drained() {} };
+  socket.finish();
+  world.run(1_000_000);
+  socket.write(Buffer.from(':7\r\n:8\r\n'));
+  socket.write(Buffer.from(':9\r\n'));
+  expect(socket.lastWritten?.toString()).toBe(answer);
 });

@@ -12,6 +12,8 @@ export interface ServerEnd {
   hungUp?(): void;
   /** What the Redis listener calls when a write fails. */
   disconnected?(): void;
+  /** `obl`: the bytes of the replies that a Redis session will write at the end of this turn. */
+  readonly buffers?: { readonly obl: number };
 }
 
 export interface ClientEnd {
@@ -36,7 +38,7 @@ export class SimSocket {
   readonly localAddress = '127.0.0.1:1';
   readonly port = 40_000;
   server: ServerEnd | undefined;
-  /** The member's last write before it saw a FIN, whether or not the client has read it. */
+  /** The member's last answer before it saw a FIN, whether or not the client has read it. */
   lastWritten: Buffer | undefined;
   readonly #world: World;
   readonly #stream: Stream;
@@ -46,6 +48,8 @@ export class SimSocket {
   readonly #toClient: Pipe;
   #inFlight = 0;
   #sawFin = false;
+  /** What the member had answered at the FIN, but not yet written. */
+  #answeredBytes = 0;
   /** The client's kernel has answered a write with a reset, so the next write fails. */
   #isRefusing = false;
   #wasFull = false;
@@ -73,6 +77,8 @@ export class SimSocket {
     // Copy, because the writer may reuse its buffer.
     const chunk = Buffer.from(bytes);
     if (!this.#sawFin) this.lastWritten = chunk;
+    else if (this.#answeredBytes > 0) this.lastWritten = chunk.subarray(0, this.#answeredBytes);
+    this.#answeredBytes = 0;
     this.#inFlight += chunk.length;
     if (this.unsentBytes() >= HIGH_WATER_BYTES) this.#wasFull = true;
     this.#toClient.send(() => this.#arrived(chunk));
@@ -159,6 +165,7 @@ export class SimSocket {
   /** Sends a FIN, and keeps reading. */
   halfClose(): void {
     this.#toServer.send(() => {
+      if (!this.#sawFin) this.#answeredBytes = this.server?.buffers?.obl ?? 0;
       this.#sawFin = true;
       this.server?.receivedAll?.();
       this.server?.hungUp?.();
