@@ -3,7 +3,7 @@
 // Each waits in two lanes, and leaves by the one that reaches it first. Its own lane serves small
 // demands first, so a lock request passes a thousand reports. The lane `oldest` holds every flow in
 // the order of arrival, so a report does not wait for ever behind lock requests.
-import type { Demand, LaneName } from './demand.ts';
+import { type Demand, type LaneName, NEW_SCRIPT_MS } from './demand.ts';
 import { Heap } from './heap.ts';
 import { QUANTUM_MS, Share } from './share.ts';
 
@@ -19,6 +19,10 @@ export interface Waiter {
  */
 const weightOf = ({ demand, waiter, alike }: Waiting): number =>
   alike * Math.min(demand.sizeMs, waiter.client.recentMs);
+
+/** A new kind gets the benefit of the doubt, unless its connection has just been costly. */
+const laneOf = ({ demand: { laneName }, waiter }: Waiting): LaneName =>
+  laneName === 'new' && waiter.client.recentMs > NEW_SCRIPT_MS ? 'costly' : laneName;
 
 /** A flow in its two lanes. */
 interface Waiting {
@@ -79,7 +83,7 @@ export class Lane extends Share {
     const waiting = this.first;
     const own = waiting.own!;
     if (own.lane !== this) return false;
-    const lane = (this.parent as Lanes).named(waiting.demand.laneName);
+    const lane = (this.parent as Lanes).named(laneOf(waiting));
     if (lane === this && weightOf(waiting) <= 2 * own.weightMs) return false;
     waiting.own = lane.add(waiting, weightOf(waiting));
     this.remove(own, false);
@@ -92,14 +96,15 @@ export class Lanes extends Share {
 
   named(name: LaneName | 'oldest'): Lane {
     // A request that only seemed cheap is charged to the group, and not to the next lock request.
-    this.#lanes[name] ??= new Lane(this, name === 'cheap' ? QUANTUM_MS : undefined);
+    const isGuess = name === 'cheap' || name === 'new';
+    this.#lanes[name] ??= new Lane(this, isGuess ? QUANTUM_MS : undefined);
     return this.#lanes[name];
   }
 
   add(waiter: Waiter, demand: Demand): void {
     const alike = ++demand.kind.waiting;
     const waiting: Waiting = { waiter, demand, alike, own: undefined, oldest: undefined };
-    waiting.own = this.named(demand.laneName).add(waiting, weightOf(waiting));
+    waiting.own = this.named(laneOf(waiting)).add(waiting, weightOf(waiting));
     waiting.oldest = this.named('oldest').add(waiting, 0);
   }
 }

@@ -83,6 +83,20 @@ export const SHARING: readonly Mutant[] = [
     edits: [{ file: `${CLIENTS}/lanes.ts`, find: 'alike * Math.min', replace: 'Math.min' }],
   },
   {
+    name: 'new-kinds-share-debt',
+    title: "a first renewal repays another connection's costly script",
+    killedBy: ['NewKindOwesNothing'],
+    edits: [{ file: `${CLIENTS}/lanes.ts`, find: " || name === 'new'", replace: '' }],
+  },
+  {
+    name: 'new-scripts-are-free',
+    title: 'a connection pays nothing for scripts that are always new',
+    killedBy: ['NewScriptsPay'],
+    edits: [
+      { file: `${CLIENTS}/lanes.ts`, find: 'recentMs > NEW_SCRIPT_MS', replace: 'recentMs < 0' },
+    ],
+  },
+  {
     name: 'turns-are-free',
     title: 'a share keeps its turn for as long as it has work',
     killedBy: ['NoStarvation', 'EqualShares'],

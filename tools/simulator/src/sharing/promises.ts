@@ -148,6 +148,32 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
     return isLate && `a first renewal still waits after ${boundMs} ms`;
   },
 
+  /** Another connection's new script has just turned out to be costly, and the log is slow. */
+  NewKindOwesNothing(member, draws) {
+    const report = write('report', draws.between(2, 10));
+    isServed(member, report, 100);
+    member.commitMs = draws.between(30, 150);
+    member.slowDown();
+    member.start({ ...SINGLE, connections: 100, request: () => report });
+    member.runFor(2 * member.commitMs);
+    isServed(member, write('#costly', draws.between(20, 90)), 10_000);
+    const boundMs = Math.round(ROUND_TRIPS_MAX * (member.commitMs + report.ms));
+    const isLate = !isServed(member, write('#new', 0.06), boundMs);
+    return isLate && `a first renewal still waits after ${boundMs} ms`;
+  },
+
+  /** A pipeline writes its values into costly scripts, beside a pool at the same address. */
+  NewScriptsPay(member, draws) {
+    const [ms, own] = [draws.between(10, 90), write('report', draws.between(0.05, 5))];
+    const pool = member.start({ ...SINGLE, connections: 2000, request: () => own });
+    member.runFor(200);
+    const beforeMs = pool.workMs();
+    member.start({ ...SINGLE, depth: 100, request: (number) => write(`#${number}`, ms) });
+    member.runFor(3000);
+    const percent = (100 * (pool.workMs() - beforeMs)) / 3000;
+    return !(percent >= 25) && `the pool gets ${percent.toFixed(1)}%`;
+  },
+
   /** A holder needs three round trips between the long commands of a kind that used to be cheap. */
   DataShowsCost(member, draws) {
     const type = draws.pick<Request['type']>('write', 'write', 'read');
