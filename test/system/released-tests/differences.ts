@@ -36,6 +36,14 @@ export const DIFFERENCES: readonly Difference[] = [
   ...CLIENT_DIFFERENCES,
   ...SESSION_DIFFERENCES,
   {
+    releases: ['0.5.0', '0.6.0', '0.7.0'],
+    file: `${REDIS}/give-back.test.ts`,
+    test: 'a share that comes again by the queue is not given back for the one before',
+    error: 'Test timed out',
+    reason: 'internals',
+    why: 'It waits for six commands in a stalled log. Later releases run it without the scheduler.',
+  },
+  {
     releases: ['0.5.0', '0.6.0', '0.7.0', '0.8.0', '0.9.0'],
     file: 'packages/adapter-etcd/test/listener.test.ts',
     test: 'HTTP/1 on the same port > cuts off a request whose headers have no end',
