@@ -13,9 +13,11 @@ describe('a member that starts', () => {
     const [gate, warn] = [new StartGate(), vi.fn()];
     const reads: ReadIndexWaiter[] = [];
     const barrier = (waiter: ReadIndexWaiter): void => void reads.push(waiter);
-    const replica = { inContact, barrier, serving: true } as Replica;
+    const sinks = new Set();
+    const subscribe = (sink) => sinks.add(sink) && (() => sinks.delete(sink));
+    const replica = { inContact, barrier, subscribe, serving: true } as Replica;
     openWhenCaughtUp({ gate, replica, clock: nodeClock, electionMs, warn });
-    return { gate, warn, reads, replica };
+    return { gate, warn, reads, replica, sinks };
   }
 
   it.each([
@@ -39,13 +41,13 @@ describe('a member that starts', () => {
   });
 
   it('lets no client in that it would refuse, if a read succeeds as its replay ends', () => {
-    const { gate, reads, replica } = start(true, 1000);
+    const { gate, reads, replica, sinks } = start(true, 1000);
     replica.serving = false;
     reads.shift()!.reached({ clusterMs: 0, wallMs: 0 });
     expect(gate.isOpen).toBe(false);
     replica.serving = true;
-    reads.shift()!.reached({ clusterMs: 0, wallMs: 0 });
-    expect(gate.isOpen).toBe(true);
+    for (const sink of sinks) sink.changed();
+    expect([gate.isOpen, sinks.size]).toEqual([true, 0]);
   });
 });
 

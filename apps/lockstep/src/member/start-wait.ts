@@ -1,6 +1,6 @@
 import type { StartGate } from '@lockstep/listener';
 import type { Clock, Timer } from '@lockstep/model';
-import { type Replica, readIndex } from '@lockstep/replica';
+import { backgroundSink, type Replica, readIndex } from '@lockstep/replica';
 import type { Closable } from './shutdown.ts';
 
 const STEP_MS = 250;
@@ -32,9 +32,16 @@ export function openWhenCaughtUp({ gate, replica, clock, electionMs, warn }: Sta
     timer?.cancel();
     gate.open();
   };
-  // A read can complete in the iteration that ends the replay, but the member serves only after it.
-  const reached = (): void => (replica.serving ? open() : read());
-  const read = (): void => readIndex(replica, { reached, failed: () => undefined });
+  // A read can complete in the replay's last iteration, but the member serves only at its end.
+  let isCaughtUp = false;
+  const changed = (): void => {
+    if (isCaughtUp && replica.serving) open();
+  };
+  const reached = (): void => {
+    isCaughtUp = true;
+    changed();
+  };
+  gate.whenOpen(replica.subscribe(backgroundSink({ changed })));
   function step(): void {
     if (replica.inContact) noQuorumMs = 0;
     if (noQuorumMs >= noQuorumMsMax || waitedMs >= CATCH_UP_MS_MAX) {
@@ -47,7 +54,7 @@ export function openWhenCaughtUp({ gate, replica, clock, electionMs, warn }: Sta
     noQuorumMs += STEP_MS;
     timer = clock.setTimer(STEP_MS, step);
     // Reads complete in order. With one at every step, the gate opens before a health check passes.
-    read();
+    readIndex(replica, { reached, failed: () => undefined });
   }
   step();
   return {
