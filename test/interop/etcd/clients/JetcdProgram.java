@@ -91,7 +91,7 @@ public class JetcdProgram {
     WatchOption fromTheStart = WatchOption.builder().withRevision(1).build();
     Watch.Watcher watcher = client.getWatchClient().watch(COUNTER, fromTheStart, answer -> {
       for (WatchEvent event : answer.getEvents()) versions.add(event.getKeyValue().getVersion());
-    });
+    }, error -> System.out.println("the watch was told: " + error + ", " + error.getCause()));
     long lease = client.getLeaseClient().grant(15).get().getID();
     CloseableClient kept = client.getLeaseClient().keepAlive(lease, Observers.observer(answer -> {}));
     PutOption leased = PutOption.builder().withLeaseId(lease).build();
