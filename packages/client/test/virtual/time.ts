@@ -6,6 +6,9 @@ interface Task {
   readonly isClient: boolean;
 }
 
+/** Test files share the clock, so an earlier file's client may still clear a real timer. */
+const clear = (timer) => (timer?.clear ? timer.clear() : clearTimeout(timer));
+
 /** One clock for a member and a process of clients. Only that process can be blocked. */
 export class VirtualTime {
   now = 1;
@@ -74,8 +77,8 @@ export class VirtualTime {
     setTimeout: (run: () => void, ms: number) => this.#timer(run, ms),
     setInterval: (run: () => void, ms: number) => this.#timer(run, ms, true),
     setImmediate: (run: () => void) => this.#timer(run, 0),
-    clearTimeout: (timer?: { clear(): void }) => timer?.clear(),
-    clearInterval: (timer?: { clear(): void }) => timer?.clear(),
+    clearTimeout: clear,
+    clearInterval: clear,
   };
 
   readonly memberPorts = {
