@@ -200,10 +200,20 @@ describe.runIf(REDIS_SERVER !== undefined || required)('raw replies are those of
   it('for the buffers of a connection', async () => {
     const sizes = async (target: RedisTarget) => {
       const [alone] = await pipeline(target, [['CLIENT', 'INFO']]);
-      const [, behind] = await pipeline(target, [['PING'], ['CLIENT', 'INFO'], ['PING']]);
-      expect(behind).toMatch(/ qbuf=[1-9]/);
+      const commands = Array.from({ length: 11 }, (_, i) =>
+        i % 2 ? ['CLIENT', 'INFO'] : ['PING'],
+      );
+      const replies = await pipeline(target, commands);
+      expect(replies[1]).toMatch(/ qbuf=[1-9]/);
+      // A member that is short of processor time sends what it has between two commands.
+      const unsent = [1, 3, 5, 7, 9].map((i) => {
+        const bytes = Number(replies[i]!.match(/ obl=(\d+)/)![1]);
+        expect(replies.map((_, from) => replies.slice(from, i).join('').length)).toContain(bytes);
+        return bytes;
+      });
+      expect(Math.max(...unsent)).toBeGreaterThan(0);
       expect(alone).toMatch(/ rbs=[1-9].* tot-mem=[1-9]/);
-      return [alone!.match(/ (multi-mem|obl|oll|omem)=\d+/g), behind!.match(/ obl=\d+/g)];
+      return alone!.match(/ (multi-mem|obl|oll|omem)=\d+/g);
     };
     expect(await sizes(ours[0]!)).toEqual(await sizes(reference));
   });
