@@ -71,10 +71,10 @@ export class FlowScheduler {
 
   newGroup(): Group {
     return {
-      loop: new Lanes(this.loop.queue),
-      log: new Lanes(this.log.queue),
-      longSteps: new Lanes(this.longSteps.queue),
-      longCommands: new Lanes(this.longCommands.queue),
+      loop: new Lanes(this.loop.queue, this.clock),
+      log: new Lanes(this.log.queue, this.clock),
+      longSteps: new Lanes(this.longSteps.queue, this.clock),
+      longCommands: new Lanes(this.longCommands.queue, this.clock),
     };
   }
 

@@ -3,9 +3,10 @@
 // Each waits in two lanes, and leaves by the one that reaches it first. Its own lane serves small
 // demands first, so a lock request passes a thousand reports. The lane `oldest` holds every flow in
 // the order of arrival, so a report does not wait for ever behind lock requests.
-import { type Demand, type LaneName, NEW_SCRIPT_MS } from './demand.ts';
+import type { Clock } from '@lockstep/model';
+import type { Demand, LaneName } from './demand.ts';
 import { Heap } from './heap.ts';
-import { QUANTUM_MS, Share } from './share.ts';
+import { DEBT_MS_MAX, QUANTUM_MS, Share } from './share.ts';
 
 export interface Waiter {
   readonly client: { readonly recentMs: number };
@@ -19,10 +20,6 @@ export interface Waiter {
  */
 const weightOf = ({ demand, waiter, alike }: Waiting): number =>
   alike * Math.min(demand.sizeMs, waiter.client.recentMs);
-
-/** A new kind gets the benefit of the doubt, unless its connection has just been costly. */
-const laneOf = ({ demand: { laneName }, waiter }: Waiting): LaneName =>
-  laneName === 'new' && waiter.client.recentMs > NEW_SCRIPT_MS ? 'costly' : laneName;
 
 /** A flow in its two lanes. */
 interface Waiting {
@@ -83,7 +80,7 @@ export class Lane extends Share {
     const waiting = this.first;
     const own = waiting.own!;
     if (own.lane !== this) return false;
-    const lane = (this.parent as Lanes).named(laneOf(waiting));
+    const lane = (this.parent as Lanes).named(waiting.demand.laneName);
     if (lane === this && weightOf(waiting) <= 2 * own.weightMs) return false;
     waiting.own = lane.add(waiting, weightOf(waiting));
     this.remove(own, false);
@@ -91,20 +88,53 @@ export class Lane extends Share {
   }
 }
 
+/**
+ * The lane for new kinds, whose debt lasts no longer than the work that caused it.
+ *
+ * Its next request may be a holder's first renewal, or one more script of 90 ms on one more
+ * connection, and nothing tells them apart. After such a script, the other lanes need 90 ms to get
+ * their share. On a slow log, 90 rounds take seconds, and the renewal must not wait for those.
+ */
+class NewLane extends Lane {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  #owesUntilMs = 0;
+
+  constructor(parent: Lanes, clock: Pick<Clock, 'monotonicMs'>) {
+    super(parent);
+    this.#clock = clock;
+  }
+
+  override charge(ms: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#owesUntilMs = Math.min(Math.max(this.#owesUntilMs, nowMs) + ms, nowMs + DEBT_MS_MAX);
+    super.charge(ms);
+  }
+
+  protected override debtMsMax(): number {
+    return Math.max(QUANTUM_MS, this.#owesUntilMs - this.#clock.monotonicMs());
+  }
+}
+
 export class Lanes extends Share {
   readonly #lanes: Partial<Record<LaneName | 'oldest', Lane>> = {};
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+
+  constructor(parent: Share, clock: Pick<Clock, 'monotonicMs'>) {
+    super(parent);
+    this.#clock = clock;
+  }
 
   named(name: LaneName | 'oldest'): Lane {
+    if (name === 'new') this.#lanes.new ??= new NewLane(this, this.#clock);
     // A request that only seemed cheap is charged to the group, and not to the next lock request.
-    const isGuess = name === 'cheap' || name === 'new';
-    this.#lanes[name] ??= new Lane(this, isGuess ? QUANTUM_MS : undefined);
+    this.#lanes[name] ??= new Lane(this, name === 'cheap' ? QUANTUM_MS : undefined);
     return this.#lanes[name];
   }
 
   add(waiter: Waiter, demand: Demand): void {
     const alike = ++demand.kind.waiting;
     const waiting: Waiting = { waiter, demand, alike, own: undefined, oldest: undefined };
-    waiting.own = this.named(laneOf(waiting)).add(waiting, weightOf(waiting));
+    waiting.own = this.named(demand.laneName).add(waiting, weightOf(waiting));
     waiting.oldest = this.named('oldest').add(waiting, 0);
   }
 }

@@ -6,7 +6,7 @@ export const QUANTUM_MS = 1;
 /** Limit on the unused allowance that a waiting share keeps for later rounds. */
 const SAVINGS_MS_MAX = 64;
 /** Limit on debt, so that a share gets its next turn soon, however costly its last one was. */
-const DEBT_MS_MAX = 128;
+export const DEBT_MS_MAX = 128;
 
 export class Share {
   /** The places that waiting flows have at or below it. */
@@ -40,7 +40,7 @@ export class Share {
     if (parent === undefined) return;
     this.#dropSavings(parent);
     if (parent.waiting > this.waiting) this.#usedMs += ms;
-    this.#usedMs = Math.min(this.#usedMs, parent.#allowedMs + this.#debtMsMax);
+    this.#dropDebt(parent);
     parent.charge(ms);
   }
 
@@ -71,6 +71,7 @@ export class Share {
         this.#allowedMs += QUANTUM_MS;
       }
       const child = ring[0]!;
+      child.#dropDebt(this);
       if (child.waiting > 0 && child.#usedMs < this.#allowedMs) return child.next();
       this.#passTurn();
     }
@@ -94,6 +95,16 @@ export class Share {
     if (!this.#isInRing) parent.#ring.push(this);
     this.#isInRing = true;
     parent.countWaiting(change);
+  }
+
+  /** The most that it can owe at this moment. */
+  protected debtMsMax(): number {
+    return this.#debtMsMax;
+  }
+
+  #dropDebt(parent: Share): void {
+    if (this.#usedMs <= parent.#allowedMs) return;
+    this.#usedMs = Math.min(this.#usedMs, parent.#allowedMs + this.debtMsMax());
   }
 
   /** An idle share repays its debt, but cannot save up. */

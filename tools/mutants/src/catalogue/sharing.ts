@@ -86,15 +86,19 @@ export const SHARING: readonly Mutant[] = [
     name: 'new-kinds-share-debt',
     title: "a first renewal repays another connection's costly script",
     killedBy: ['NewKindOwesNothing'],
-    edits: [{ file: `${CLIENTS}/lanes.ts`, find: " || name === 'new'", replace: '' }],
+    edits: [
+      {
+        file: `${CLIENTS}/lanes.ts`,
+        find: 'Math.max(QUANTUM_MS, this.#owes',
+        replace: 'Math.max(DEBT_MS_MAX, this.#owes',
+      },
+    ],
   },
   {
     name: 'new-scripts-are-free',
-    title: 'a connection pays nothing for scripts that are always new',
+    title: 'a program pays nothing for scripts that are always new',
     killedBy: ['NewScriptsPay'],
-    edits: [
-      { file: `${CLIENTS}/lanes.ts`, find: 'recentMs > NEW_SCRIPT_MS', replace: 'recentMs < 0' },
-    ],
+    edits: [{ file: `${CLIENTS}/lanes.ts`, find: 'nowMs + DEBT_MS_MAX', replace: 'nowMs' }],
   },
   {
     name: 'turns-are-free',
@@ -115,7 +119,7 @@ export const SHARING: readonly Mutant[] = [
     edits: [
       {
         file: `${CLIENTS}/share.ts`,
-        find: 'parent.#allowedMs + this.#debtMsMax',
+        find: 'parent.#allowedMs + this.debtMsMax()',
         replace: 'parent.#allowedMs',
       },
     ],

@@ -162,16 +162,22 @@ const PROMISES: Record<string, (member: Member, draws: Draws) => Complaint> = {
     return isLate && `a first renewal still waits after ${boundMs} ms`;
   },
 
-  /** A pipeline writes its values into costly scripts, beside a pool at the same address. */
+  /** A program writes its values into costly scripts, beside a pool at the same address. */
   NewScriptsPay(member, draws) {
     const [ms, own] = [draws.between(10, 90), write('report', draws.between(0.05, 5))];
     const pool = member.start({ ...SINGLE, connections: 2000, request: () => own });
     member.runFor(200);
     const beforeMs = pool.workMs();
-    member.start({ ...SINGLE, depth: 100, request: (number) => write(`#${number}`, ms) });
+    // Several connections also use the lane `oldest`, so they take two of the group's three lanes.
+    const [shape, percentMin] = draws.pick<[Partial<Program>, number]>(
+      [{ depth: 100 }, 25],
+      [{ connections: 8, manner: 'reconnecting' }, 15],
+    );
+    let scripts = 0;
+    member.start({ ...SINGLE, ...shape, request: () => write(`#${scripts++}`, ms) });
     member.runFor(3000);
     const percent = (100 * (pool.workMs() - beforeMs)) / 3000;
-    return !(percent >= 25) && `the pool gets ${percent.toFixed(1)}%`;
+    return !(percent >= percentMin) && `the pool gets ${percent.toFixed(1)}%`;
   },
 
   /** A holder needs three round trips between the long commands of a kind that used to be cheap. */
