@@ -59,6 +59,16 @@ it.each([
     ],
     [2, 0],
   ],
+  ['a new incarnation, and an earlier hold on a fast clock', 2, [[3001, -450]], [0]],
+  [
+    'a new incarnation, and a hold between two requests on a fast clock',
+    2,
+    [
+      [2800, -450],
+      [3001, -450],
+    ],
+    [2, 0],
+  ],
   ['a hold before a restart, which has reset the clock', 2, [[500, 4000]], [0]],
   [
     'a restart, and a hold between two requests',

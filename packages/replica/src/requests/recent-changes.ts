@@ -177,8 +177,16 @@ export class RecentChanges implements Protector {
         list(renewals, (change) => isNewer(change) && change.renewal >= orderedBelow);
       };
       const listLater = ({ current, former }: Own): void => {
-        list(current, ({ originMs }) => originMs > run.originMs + CLOCK_MARGIN_MS);
-        list(former, ({ arrivedMs }) => arrivedMs > run.earliestMs + CLOCK_MARGIN_MS);
+        const isLater = ({ originMs }: Change): boolean =>
+          originMs > run.originMs + CLOCK_MARGIN_MS;
+        list(current, isLater);
+        const lastEarlier = former.findLastIndex(
+          ({ arrivedMs }) => arrivedMs <= run.earliestMs + CLOCK_MARGIN_MS,
+        );
+        for (const change of former.splice(lastEarlier + 1)) {
+          if (isLater(change)) keys.add(change.hash);
+          else former.push(change);
+        }
       };
       list(otherHolds, isAfter);
       if (state === 'departed-in-fault') listSinceRead(own, 0);
@@ -227,7 +235,8 @@ function loggedAfterArrival(
  *
  * Its own clock gives that order in its `current` incarnation. On this member's clock, a request
  * that waited in a freeze of 5 s can seem 1 s older than it is, and so older than a renewal just
- * before it. But a restart resets the origin's clock, so this member's dates the `former` changes.
+ * before it. A `former` incarnation may have ended in such a freeze, or in a restart that has reset
+ * the origin's clock. So its changes are later than a request only if both clocks say so.
  */
 type Own = Record<'current' | 'former', Change[]>;
 
