@@ -12,6 +12,8 @@ export interface Library extends Runner {
   readonly ways: readonly Way[];
   /** Its reader picks one replica at random. It answers `uses PORT`, so a round can choose for it. */
   readonly picksReplica?: true;
+  /** It keeps to one Sentinel, which it draws from those that it is given. */
+  readonly drawsSentinel?: true;
 }
 
 const USUAL = { source: 'failover', ways: ['sentinel', 'replica', 'cluster'] } as const;
@@ -25,7 +27,7 @@ export const LIBRARIES: readonly Library[] = [
   { name: 'ioredis-socketTimeout', ...USUAL, ...IN_NODE, ways: ['replica'], picksReplica: true },
   { name: 'node-redis', ...USUAL, ...IN_NODE },
   { name: 'redis-py', ...USUAL, ...inPython('redis-py') },
-  { name: 'go-redis', ...USUAL, ...IN_GO_LONG },
+  { name: 'go-redis', ...USUAL, ...IN_GO_LONG, drawsSentinel: true },
   { name: 'rueidis', ...USUAL, ...IN_GO_LONG },
   { name: 'Jedis', ...IN_JAVA, ways: ['sentinel', 'cluster'] },
   { name: 'Lettuce', ...USUAL, ...IN_JAVA },

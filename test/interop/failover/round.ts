@@ -37,8 +37,11 @@ export async function playRound(
     libraries.flatMap((library) =>
       library.ways.map((way) => {
         const ports = deployment.ports[way === 'cluster' ? way : 'sentinel'];
-        const ordered = [...ports.slice(state.firstNode), ...ports.slice(0, state.firstNode)];
-        const addresses = ordered.map((port) => `127.0.0.1:${port}`);
+        const nodes = ports.map((_, at) => (state.firstNode + at) % ports.length);
+        const omitted = library.drawsSentinel && way === 'replica' ? state.frozenNode : undefined;
+        const addresses = nodes
+          .filter((node) => node !== omitted)
+          .map((node) => `127.0.0.1:${ports[node]}`);
         const program = new Program(library, way);
         void program.run(
           drivers.shared(library.command).attach(),

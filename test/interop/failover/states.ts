@@ -4,6 +4,8 @@ import type { Deployment } from './deployments.ts';
 export interface State {
   /** Clients list this node first. It is the one whose answers help them least. */
   readonly firstNode: number;
+  /** A reader that draws its Sentinel is not given this node's. */
+  readonly frozenNode?: number;
   readonly hasMajority: boolean;
   /** The programs that stay with Redis too. `--server redis` expects the same of them. */
   readonly staying?: readonly string[];
@@ -26,6 +28,7 @@ export const STATES: Readonly<Record<string, State>> = {
   // A frozen Sentinel gives no answers that could be judged.
   'replica-frozen': {
     ...withFault('freeze', 1, 2),
+    frozenNode: 1,
     // By default it has no time limit for replies, and it does not listen for `+sdown`.
     staying: ['ioredis, replica'],
   },
