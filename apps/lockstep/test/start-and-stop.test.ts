@@ -13,11 +13,9 @@ describe('a member that starts', () => {
     const [gate, warn] = [new StartGate(), vi.fn()];
     const reads: ReadIndexWaiter[] = [];
     const barrier = (waiter: ReadIndexWaiter): void => void reads.push(waiter);
-    const sinks = new Set();
-    const subscribe = (sink) => sinks.add(sink) && (() => sinks.delete(sink));
-    const replica = { inContact, barrier, subscribe, serving: true } as Replica;
+    const replica = { inContact, barrier } as Replica;
     openWhenCaughtUp({ gate, replica, clock: nodeClock, electionMs, warn });
-    return { gate, warn, reads, replica, sinks };
+    return { gate, warn, reads };
   }
 
   it.each([
@@ -38,16 +36,6 @@ describe('a member that starts', () => {
     vi.advanceTimersByTime(10_000);
     reads.at(-2)!.reached({ clusterMs: 0, wallMs: 0 });
     expect([gate.isOpen, vi.getTimerCount()]).toEqual([true, 0]);
-  });
-
-  it('lets no client in that it would refuse, if a read succeeds as its replay ends', () => {
-    const { gate, reads, replica, sinks } = start(true, 1000);
-    replica.serving = false;
-    reads.shift()!.reached({ clusterMs: 0, wallMs: 0 });
-    expect(gate.isOpen).toBe(false);
-    replica.serving = true;
-    for (const sink of sinks) sink.changed();
-    expect([gate.isOpen, sinks.size]).toEqual([true, 0]);
   });
 });
 

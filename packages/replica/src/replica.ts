@@ -174,6 +174,10 @@ class Member implements MemberReplica {
     const { observer } = parts.options;
     parts.meter = observer && new Meter(parts, this, observer);
     loop.afterIteration = () => this.#afterIteration();
+    // The first read lets clients in and passes health checks, so the member must serve by then.
+    loop.beforeReads = () => {
+      if (!this.#serving) this.#updateStatus(parts.nowMs);
+    };
     const alone = isOnlyVoter(recovered.position.configuration, this.member);
     // A sole voter commits every local entry, and may have acknowledged it before the restart.
     const { logState } = recovered;
@@ -466,6 +470,12 @@ class Member implements MemberReplica {
       if (this.#featureLevel !== 0) parts.options.log?.(`feature level raised to ${featureLevel}`);
       this.#featureLevel = featureLevel;
     }
+    this.#updateStatus(nowMs);
+  }
+
+  /** Tells the subscribers if the member's readiness, leader or configuration has changed. */
+  #updateStatus(nowMs: number): void {
+    const parts = this.#parts;
     if (!this.#serving && !parts.checkpointLost) {
       this.#serving = parts.machine.appliedIndex >= this.#servingFrom;
     }

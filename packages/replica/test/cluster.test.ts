@@ -1,6 +1,7 @@
 import { LeaseKind } from '@lockstep/model';
 import { ELECTION_TIMEOUT_OPTION, encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
+import { readIndex } from '../src/index.ts';
 import { journalCommand } from './journal-extension.ts';
 import { World } from './test-world.ts';
 
@@ -355,6 +356,24 @@ describe('a cluster of three', () => {
     );
     expect(state.time).toBeGreaterThanOrEqual(deadline);
   });
+});
+
+// The client ports open and the health checks pass with that read.
+it('a member that restarts alone serves when its first read completes', () => {
+  const world = new World({ members: 1 });
+  const only = world.elect();
+  only.write('kept');
+  world.time.until('it is answered', () => only.outcome('kept') !== undefined);
+  world.kill(only);
+  world.start(only);
+  const { replica } = only;
+  let seen: unknown;
+  readIndex(replica, {
+    reached: () => (seen = { serving: replica.serving, inContact: replica.inContact }),
+    failed: (error) => (seen = error),
+  });
+  world.time.until('the read ends', () => seen !== undefined);
+  expect(seen).toEqual({ serving: true, inContact: true });
 });
 
 describe('a member alone', () => {

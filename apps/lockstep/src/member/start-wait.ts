@@ -1,6 +1,6 @@
 import type { StartGate } from '@lockstep/listener';
 import type { Clock, Timer } from '@lockstep/model';
-import { backgroundSink, type Replica, readIndex } from '@lockstep/replica';
+import { type Replica, readIndex } from '@lockstep/replica';
 import type { Closable } from './shutdown.ts';
 
 const STEP_MS = 250;
@@ -32,16 +32,6 @@ export function openWhenCaughtUp({ gate, replica, clock, electionMs, warn }: Sta
     timer?.cancel();
     gate.open();
   };
-  // A read can complete in the replay's last iteration, but the member serves only at its end.
-  let isCaughtUp = false;
-  const changed = (): void => {
-    if (isCaughtUp && replica.serving) open();
-  };
-  const reached = (): void => {
-    isCaughtUp = true;
-    changed();
-  };
-  gate.whenOpen(replica.subscribe(backgroundSink({ changed })));
   function step(): void {
     if (replica.inContact) noQuorumMs = 0;
     if (noQuorumMs >= noQuorumMsMax || waitedMs >= CATCH_UP_MS_MAX) {
@@ -54,7 +44,7 @@ export function openWhenCaughtUp({ gate, replica, clock, electionMs, warn }: Sta
     noQuorumMs += STEP_MS;
     timer = clock.setTimer(STEP_MS, step);
     // Reads complete in order. With one at every step, the gate opens before a health check passes.
-    readIndex(replica, { reached, failed: () => undefined });
+    readIndex(replica, { reached: open, failed: () => undefined });
   }
   step();
   return {

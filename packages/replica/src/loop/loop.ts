@@ -31,6 +31,8 @@ export class Loop implements LoopControl {
   readonly parts: Parts;
   /** Called at the end of each iteration: serving, contact or leader may have changed. */
   afterIteration: () => void = () => {};
+  /** Called after apply, and before the reads that waited for it complete. */
+  beforeReads: () => void = () => {};
   stopped = false;
   readonly #input: PeerInput;
   readonly #deferrals: DeferralTimer;
@@ -168,6 +170,7 @@ export class Loop implements LoopControl {
     // the disk, or if no client here would notice it.
     const isBehind = more && Boolean(parts.clients?.count);
     this.#lag.update(appliedIndex, isBehind ? parts.applier.waiting : 0, nowMs);
+    this.beforeReads();
     parts.reader.applied(appliedIndex);
     parts.transfers.settle(nowMs);
     this.afterIteration();
