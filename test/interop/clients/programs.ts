@@ -89,6 +89,7 @@ export class Program {
   >();
   readonly #cleanups: (() => unknown)[] = [];
   #errors = '';
+  #ending: Error | undefined;
   #count = 0;
 
   constructor([file, ...args]: readonly string[]) {
@@ -96,8 +97,9 @@ export class Program {
     this.#child.stderr!.on('data', (bytes) => {
       this.#errors += bytes;
     });
-    this.#ended = once(this.#child, 'close').then(() => {
-      for (const { reject } of this.#waiting.values()) reject(new Error(`ended: ${this.#errors}`));
+    this.#ended = once(this.#child, 'close').then(([code, signal]) => {
+      this.#ending = new Error(`the program has ended with ${signal ?? code}: ${this.#errors}`);
+      for (const { reject } of this.#waiting.values()) reject(this.#ending);
     });
     createInterface(this.#child.stdout!).on('line', (line) => {
       const [number, answer = null] = JSON.parse(line);
@@ -179,6 +181,7 @@ export class Program {
   }
 
   #ask<T>(...words: unknown[]): Promise<T> {
+    if (this.#ending) return Promise.reject(this.#ending);
     return new Promise((resolve, reject) => {
       this.#waiting.set(this.#count, { resolve, reject });
       this.#child.stdin!.write(`${JSON.stringify([this.#count++, ...words])}\n`);
