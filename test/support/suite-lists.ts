@@ -177,6 +177,7 @@ export const ON_NEWEST_NODE: readonly string[] = [
   'packages/adapter-etcd/test/grpc-calls.test.ts',
   'packages/adapter-etcd/test/grpc-streams.test.ts',
   'packages/client/test/security.test.ts',
+  'test/system/client-cancels.test.ts',
   // V8's flags. A member moves to a larger heap in a worker thread on Node.js 20, later by `execve`.
   'apps/lockstep/test/compile-early.test.ts',
   ...inTest('system/four-protocols', 'system/piped-settings', 'system/shutdown', 'system/signals'),

@@ -46,6 +46,13 @@ const messageOf = (error: Error & { library?: string; reason?: string }): string
   (error as AggregateError).errors?.map(messageOf).join(', ') ??
   ((error.library && error.reason) || error.message.trim());
 
+/**
+ * Node runs the handlers of a reply, and their promises, in the middle of its parser. A stream or a
+ * session that is closed there can be freed while the parser still uses it, which aborts the
+ * process. For example, a refusal ends its own call, and then the client leaves the member.
+ */
+const afterReading = (close: () => void): void => void clock.setImmediate(close);
+
 export class Http2Channel implements Channel {
   peer: string | undefined;
   readonly #socket: Socket;
@@ -53,6 +60,7 @@ export class Http2Channel implements Channel {
   /** Calls wait for the member's settings, so a failed connection has certainly sent none. */
   #waiting: (() => void)[] | undefined = [];
   #error: string | undefined;
+  #isClosed = false;
 
   constructor({ address, host, port, security }: Endpoint, lookup: LookupFunction) {
     const target = { host, port, lookup, autoSelectFamily: true };
@@ -94,15 +102,19 @@ export class Http2Channel implements Channel {
     receiver: Receiver<Reply>,
   ): Stream<Request> {
     const call = new Call(method, receiver, () => this.#error ?? CLOSED);
-    const start = (): void => call.start(this.#session, metadata);
+    const start = (): void =>
+      this.#isClosed ? call.endUnsent() : call.start(this.#session, metadata);
     if (this.#waiting === undefined) start();
     else this.#waiting.push(start);
     return call;
   }
 
   close(): void {
-    this.#session.destroy();
-    this.#socket.destroy();
+    this.#isClosed = true;
+    afterReading(() => {
+      this.#session.destroy();
+      this.#socket.destroy();
+    });
   }
 
   #startCalls(): void {
@@ -149,7 +161,7 @@ class Call<Request, Reply> implements Stream<Request> {
         ...metadata,
       });
     } catch {
-      clock.setImmediate(() => this.#end(this.#broken(true)));
+      this.endUnsent();
       return;
     }
     const stream = this.#stream;
@@ -165,6 +177,10 @@ class Call<Request, Reply> implements Stream<Request> {
     this.#flush();
   }
 
+  endUnsent(): void {
+    clock.setImmediate(() => this.#end(this.#broken(true)));
+  }
+
   write(request: Request, isLast = false): void {
     this.#unsent.push(this.#method.encode(request));
     this.#hasLast = isLast;
@@ -173,8 +189,10 @@ class Call<Request, Reply> implements Stream<Request> {
   }
 
   cancel(): void {
+    const stream = this.#stream;
     this.#receiver = undefined;
-    this.#stream?.close(NGHTTP2_CANCEL);
+    this.#stream = undefined;
+    if (stream) afterReading(() => stream.close(NGHTTP2_CANCEL));
   }
 
   readonly #flush = (): void => {
