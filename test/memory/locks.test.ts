@@ -20,9 +20,15 @@ describe.runIf(isLong)('a million Redis locks with a time to live', () => {
   });
   afterAll(() => cluster?.stop());
 
-  const metric = async (name: string): Promise<number> => {
+  /** Each scrape resets the longest stall, so both figures come from the same one. */
+  const scrape = async () => {
     const answer = await fetch(`http://127.0.0.1:${cluster.members[0]!.ports.admin}/metrics`);
-    return Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(await answer.text())?.[1]);
+    const text = await answer.text();
+    const metric = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1]);
+    return {
+      resident: metric('process_resident_memory_bytes') / MEBIBYTE,
+      stallMs: metric('lockstep_event_loop_delay_max_seconds') * 1000,
+    };
   };
 
   it('take less than 600 MiB and all expire', async () => {
@@ -41,19 +47,20 @@ describe.runIf(isLong)('a million Redis locks with a time to live', () => {
     }
     const filledAt = Date.now();
     expect(await client.call('DBSIZE')).toBe(LOCKS);
-    const resident = (await metric('process_resident_memory_bytes')) / MEBIBYTE;
+    const { resident } = await scrape();
     console.log(`filled in ${(filledAt - startedAt) / 1000} s: ${resident.toFixed(0)} MiB`);
     expect(resident).toBeLessThan(600);
 
     await pass(Math.max(0, from - Date.now()));
-    await metric('lockstep_event_loop_delay_max_seconds');
+    await scrape();
     const stalls: number[] = [];
     let left = LOCKS;
     let most = resident;
     while (left > 0 && Date.now() < from + 2 * EXPIRE_MS) {
       await pass(1000);
-      stalls.push((await metric('lockstep_event_loop_delay_max_seconds')) * 1000);
-      most = Math.max(most, (await metric('process_resident_memory_bytes')) / MEBIBYTE);
+      const now = await scrape();
+      stalls.push(now.stallMs);
+      most = Math.max(most, now.resident);
       left = Number(await client.call('DBSIZE'));
     }
     const tookMs = Date.now() - from;
