@@ -21,7 +21,8 @@ it.each([
   ['0.7.0-dev', 7, '0.7.0'],
   ['0.8.0-dev', 8, '0.8.0'],
   ['0.9.0-dev', 9, '0.9.0'],
-  ['0.10.0-dev', 10, '0.10.0-dev'],
+  ['0.10.0-dev', 10, '0.10.0'],
+  ['0.11.0-dev', 11, '0.11.0-dev'],
 ])('a member that reports %s at level %i runs %s', (version, featureLevel, release) => {
   expect(releaseOf({ version, featureLevel })).toBe(release);
 });
