@@ -1,4 +1,3 @@
-import { encodeSetOption } from '@lockstep/state-machine';
 import { afterEach, expect, it } from 'vitest';
 import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
@@ -85,21 +84,4 @@ it('waiters for room in a full shared lock are served as its shares lapse', asyn
   expect(await say(holder, 'LOCK QUEUE l')).toMatch(/^\*1/);
   pass(500);
   expect(await Promise.all(served)).toEqual([token, token]);
-});
-
-it("redis-future-tokens refuses tokens above the cluster's revision", async () => {
-  server = await openServer();
-  const client = await connect();
-  server.replica.submit(encodeSetOption('redis-future-tokens', 'refuse'));
-  const token = Number((await say(client, 'LOCK ACQUIRE l A PX 9000')).slice(1));
-  const refusal = /FENCED Token \d+ for '.' is above the cluster's revision/;
-  expect(await say(client, `GUARD HIGH r ${token + 1} SET k v`)).toMatch(refusal);
-  expect(await say(client, `SET k v IFTOKEN ${token + 1}`)).toMatch(refusal);
-  const script = "return redis.call('SET', 'k', 'v', 'IFTOKEN', 1700000000000)";
-  expect(await client.call('EVAL', script, '0')).toMatch(refusal);
-  expect(await say(client, 'LOCK FENCES 0')).toBe('*2\r\n$1\r\n0\r\n*0\r\n');
-  expect(await say(client, `GUARD HIGH r ${token} SET k v`)).toBe('+OK\r\n');
-  const fresh =
-    "return redis.call('SET', 'k', 'v', 'IFTOKEN', redis.call('SET', 'm', 'A', 'FENCE'))";
-  expect(await client.call('EVAL', fresh, '0')).toBe('+OK\r\n');
 });

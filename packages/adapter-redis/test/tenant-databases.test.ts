@@ -156,7 +156,7 @@ describe('the keys of an owned database', () => {
   });
 
   it('have high-water marks of their own', async () => {
-    await run(pay, 'GUARD HIGH shop:r 9 PING', 'SET shop:k v IFTOKEN 9');
+    await run(pay, 'INCR n', 'INCR n', 'GUARD HIGH shop:r 2 PING', 'SET shop:k v IFTOKEN 2');
     for (const line of ['GUARD HIGH shop:r 1 SET shop:x v', 'SET shop:k v IFTOKEN 1']) {
       expect(await say(pay, line)).toMatch(/^-FENCED/);
       for (const one of [ads, shop]) expect(await say(one, line)).toBe('+OK');

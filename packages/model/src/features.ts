@@ -126,6 +126,8 @@ export const FEATURES = {
 
   redisSentinelPrimaries: [10, "Valkey's names for Sentinel's subcommands."],
   etcdMove: [10, "A cluster restored from etcd's directories keeps its id, and agrees on hashes."],
+
+  issuedTokens: [11, 'By default, a fenced write refuses a token that was never issued.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

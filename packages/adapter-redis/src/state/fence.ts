@@ -42,11 +42,20 @@ export function namedFence({ tenant }: Execution, name: ByteString): ByteString 
 /** A token that the cluster never issued, such as a timestamp, would lock out every real holder. */
 export const futureTokens: ClusterOption<string> = {
   name: 'redis-future-tokens',
-  default: 'accept',
-  doc: "Whether GUARD HIGH and SET IFTOKEN accept tokens above the cluster's revision.",
+  default: 'refuse',
+  doc:
+    "Whether GUARD HIGH and SET IFTOKEN accept tokens above the cluster's revision. " +
+    'Below feature level 11, the default is accept.',
   choices: ['accept', 'refuse'],
   since: SINCE.redisFences,
 };
+
+const futureTokensOfLevel10: ClusterOption<string> = { ...futureTokens, default: 'accept' };
+
+function refusesFutureTokens(tx: Transaction): boolean {
+  const option = tx.featureLevel < SINCE.issuedTokens ? futureTokensOfLevel10 : futureTokens;
+  return tx.option(option) === 'refuse';
+}
 
 /** Throws FENCED for a token below the resource's high-water mark. A higher one raises the mark. */
 export function admitToken(
@@ -55,7 +64,7 @@ export function admitToken(
   shown: ByteString,
   token: Token,
 ): void {
-  if (token > tx.revision && tx.option(futureTokens) === 'refuse') {
+  if (token > tx.revision && refusesFutureTokens(tx)) {
     tx.emit(FENCED_WRITE, REDIS_PROTOCOL);
     throw new CommandError(
       `FENCED Token ${token} for '${shown}' is above the cluster's revision ${tx.revision}: ` +
