@@ -10,11 +10,18 @@ import type { Clock, Random } from '@lockstep/model';
 import { createLocalReplica, LocalCheckpoint, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine, encodeHello } from '@lockstep/state-machine';
 import { nodeClock, nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';
-import type { WatchCreateRequest, WatchRequest } from '../src/gen/rpc.ts';
+import type {
+  RangeRequest,
+  RangeResponse,
+  RangeStreamResponse,
+  WatchCreateRequest,
+  WatchRequest,
+} from '../src/gen/rpc.ts';
 import { type EtcdServerHandle, etcdExtension, startEtcdServer } from '../src/index.ts';
 import type { JwtOptions } from '../src/local/auth/jwt-tokens.ts';
 import type { EtcdServerSettings } from '../src/local/server.ts';
 import type { MetricsSource } from '../src/session/http.ts';
+import { KV } from '../src/wire/api.ts';
 import { encodeMessage, type Rpc } from '../src/wire/rpc.ts';
 
 /** Not random at all: the same ids in every run. */
@@ -139,6 +146,23 @@ export class EtcdFixture {
         },
       );
     });
+  }
+
+  /** All parts of a RangeStream; `onPart` runs at each. */
+  async rangeParts(fields: Partial<RangeRequest>, onPart?: () => void): Promise<RangeResponse[]> {
+    const { path, request, response } = KV.rangeStream;
+    const stream = this.client.makeServerStreamRequest(
+      path,
+      (message: RangeRequest) => encodeMessage(request, message),
+      (bytes: Buffer) => response.decode(bytes),
+      { ...request.decode(new Uint8Array(0)), ...fields },
+    );
+    const received: RangeResponse[] = [];
+    for await (const part of stream) {
+      received.push((part as RangeStreamResponse).rangeResponse!);
+      onPart?.();
+    }
+    return received;
   }
 
   /** Code and text of the error that a call must end in. */

@@ -1,8 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { KeyValue } from '../src/gen/kv.ts';
-import type { RangeRequest, RangeResponse, RangeStreamResponse } from '../src/gen/rpc.ts';
 import { KV } from '../src/wire/api.ts';
-import { encodeMessage } from '../src/wire/rpc.ts';
 import { b, EtcdFixture } from './etcd-fixture.ts';
 
 let server: EtcdFixture;
@@ -20,30 +18,10 @@ afterAll(() => server.close());
 const rows = (kvs: readonly KeyValue[]): string[] =>
   kvs.map(({ key, modRevision, value }) => `${key} ${modRevision} ${value.length}`);
 
-/** All parts; `onPart` runs at each. */
-async function parts(
-  fields: Partial<RangeRequest>,
-  onPart: () => void = () => undefined,
-): Promise<RangeResponse[]> {
-  const { path, request, response } = KV.rangeStream;
-  const stream = server.client.makeServerStreamRequest(
-    path,
-    (message: RangeRequest) => encodeMessage(request, message),
-    (bytes: Buffer) => response.decode(bytes),
-    { ...request.decode(new Uint8Array(0)), ...fields },
-  );
-  const received: RangeResponse[] = [];
-  for await (const part of stream) {
-    received.push((part as RangeStreamResponse).rangeResponse!);
-    onPart();
-  }
-  return received;
-}
-
 describe('a streamed range', () => {
   it('comes in parts that together are the answer of Range', async () => {
     const whole = await server.call(KV.range, all);
-    const received = await parts(all);
+    const received = await server.rangeParts(all);
     expect(received.length).toBeGreaterThan(3);
     expect(received[0]?.kvs).toHaveLength(10);
     expect(received.flatMap(({ kvs }) => rows(kvs))).toEqual(rows(whole.kvs));
@@ -55,7 +33,7 @@ describe('a streamed range', () => {
   it('shows the store as it was at the first part', async () => {
     const { header, kvs } = await server.call(KV.range, all);
     const writes: Promise<unknown>[] = [];
-    const received = await parts(all, () => {
+    const received = await server.rangeParts(all, () => {
       writes.push(server.call(KV.put, { key: b('k0499'), value: b('new') }));
     });
     expect(received.at(-1)?.header?.revision).toBe(header?.revision);
@@ -66,8 +44,16 @@ describe('a streamed range', () => {
   it('reads superseded versions part by part, up to the limit', async () => {
     const { header, kvs } = await server.call(KV.range, { ...all, limit: 200 });
     await Promise.all(kvs.map(({ key }) => server.call(KV.put, { key, value: b('new') })));
-    const received = await parts({ ...all, limit: 200, revision: header!.revision });
+    const received = await server.rangeParts({ ...all, limit: 200, revision: header!.revision });
     expect(received.flatMap((part) => rows(part.kvs))).toEqual(rows(kvs));
     expect([received.at(-1)?.count, received.at(-1)?.more]).toEqual([ROWS, true]);
+  });
+
+  it('says that there is more when the last part of a page has a superseded version', async () => {
+    const { header, kvs } = await server.call(KV.range, { ...all, limit: 20 });
+    await server.call(KV.put, { key: kvs[15]!.key, value: b('newer') });
+    const received = await server.rangeParts({ ...all, limit: 20, revision: header!.revision });
+    expect(received.flatMap((part) => rows(part.kvs))).toEqual(rows(kvs));
+    expect(received.at(-1)?.more).toBe(true);
   });
 });

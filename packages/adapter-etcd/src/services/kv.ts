@@ -25,12 +25,11 @@ import {
   type RangeOperation,
   rangeOperation,
   readTxn,
-  SortTarget,
   writeDelete,
   writePut,
   writeTxn,
 } from '../state/operation.ts';
-import { type Selection, select } from '../state/selection.ts';
+import { needsRecords, type Selection, select } from '../state/selection.ts';
 import { ReadWork } from '../state/work.ts';
 import { type Call, type Done, type Output, type RpcError, rpcError } from '../wire/call.ts';
 import { REPLY_BYTES_MAX } from '../wire/connection.ts';
@@ -49,15 +48,9 @@ import {
   rowsBytes,
   selectionBytes,
 } from './long-reply.ts';
+import { incomplete, withHistory } from './old-versions.ts';
 import { checkStream, RangeStream } from './range-stream.ts';
-import {
-  deleteResponse,
-  incomplete,
-  putResponse,
-  rangeResponse,
-  txnResponse,
-  withHistory,
-} from './replies.ts';
+import { deleteResponse, putResponse, rangeResponse, txnResponse } from './replies.ts';
 import {
   checkDelete,
   checkPut,
@@ -149,7 +142,7 @@ export class KvService {
       if (typeof selection === 'string') failed(rpcError(selection));
       else if (selection === undefined) this.#scan(operation, call, failed, stream);
       // Rows in key order are read part by part. Any other order needs all rows first.
-      else if (operation.sortTarget === SortTarget.Key) stream(selection);
+      else if (!needsRecords(operation)) stream(selection);
       else withHistory(this.#server, call, [selection], failed, () => stream(selection));
     });
   }

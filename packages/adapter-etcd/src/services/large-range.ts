@@ -1,22 +1,26 @@
 // Selects a range in steps, for a read that `select` cannot finish in one.
-import { type LockstepError, type Revision, sortSliced } from '@lockstep/model';
+import { type Revision, sortSliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import type { HistoryReference, LiveRecord, StateReader } from '@lockstep/state-machine';
+import type { HistoryReference, StateReader } from '@lockstep/state-machine';
 import { undoneUntil } from '@lockstep/state-machine/internal';
-import { ETCD, type EtcdRecord } from '../state/keyspace.ts';
+import { ETCD } from '../state/keyspace.ts';
 import type { RangeOperation } from '../state/operation.ts';
 import {
+  cutToLimit,
+  isUnread,
   limitWhileReading,
   orderOf,
   passesCreate,
   passesMod,
   type Row,
+  rowAt,
   type Selection,
 } from '../state/selection.ts';
-import { rpcError } from '../wire/call.ts';
-import { type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
+import { type RpcError, rpcError } from '../wire/call.ts';
+import type { EtcdErrorName } from '../wire/errors.ts';
 import { keyRange } from '../wire/key-range.ts';
 import { CallAborted, type Steps } from '../wire/steps.ts';
+import { readVersions } from './old-versions.ts';
 import { PinnedRange } from './pinned-range.ts';
 
 const PAGE_KEYS = 1000;
@@ -32,7 +36,7 @@ export function refuseRevision(state: StateReader, revision: Revision): EtcdErro
   return isUndone || revision < state.compactedRevision(ETCD) ? 'COMPACTED' : undefined;
 }
 
-/** Gives the same selection as `select` and `complete`. The range must not be a single key. */
+/** Gives the same selection as `select` and `withHistory`. The range must not be a single key. */
 export function* selectInSteps(replica: Replica, operation: RangeOperation): Steps<Selection> {
   for (;;) {
     const { revision } = replica.state;
@@ -81,24 +85,16 @@ function* collectPast(replica: Replica, collector: Collector): Steps<void> {
 }
 
 function* rowsOf(replica: Replica, references: readonly HistoryReference[]): Steps<Row[]> {
-  const missing: HistoryReference[] = [];
-  const rows = references.map((reference): Row => {
-    const live = replica.state.get(ETCD, reference.key);
-    if (live?.modRevision === reference.revision) return { key: reference.key, record: live };
-    missing.push(reference);
-    return { key: reference.key, record: undefined };
-  });
-  if (missing.length === 0) return rows;
-  let error: LockstepError | undefined;
-  let records: readonly LiveRecord[] = [];
+  const rows = references.map((version) => rowAt(replica.state, version));
+  const unread = rows.filter(isUnread);
+  if (unread.length === 0) return rows;
+  let failure: RpcError | undefined;
   yield (resume) =>
-    replica.readHistory(missing, (...result) => {
-      [error, records] = result;
+    readVersions(replica, unread, (error) => {
+      failure = error;
       resume();
     });
-  if (error !== undefined) throw new CallAborted(rpcError(etcdErrorOf(error)));
-  let next = 0;
-  for (const row of rows) row.record ??= records[next++] as EtcdRecord;
+  if (failure !== undefined) throw new CallAborted(failure);
   return rows;
 }
 
@@ -138,8 +134,8 @@ class Collector {
   *finish(revision: Revision): Steps<Selection> {
     const { operation, count } = this;
     const rows = this.#order ? yield* sortSliced(this.#rows, this.#order) : this.#rows;
-    const more = operation.limit > 0 && rows.length > operation.limit;
-    if (more) rows.length = operation.limit;
-    return { operation, rows, missing: [], count, more, revision };
+    const selection = { operation, rows, count, more: false, revision };
+    cutToLimit(selection);
+    return selection;
   }
 }

@@ -1,18 +1,19 @@
 import type { RangeRequest, RangeStreamResponse, ResponseHeader } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';
 import { SortOrder, SortTarget } from '../state/operation.ts';
-import type { Selection } from '../state/selection.ts';
-import type { Output } from '../wire/call.ts';
+import { isUnread, type Row, type Selection } from '../state/selection.ts';
+import type { Output, RpcError } from '../wire/call.ts';
 import type { EtcdErrorName } from '../wire/errors.ts';
 import { rowBytes } from './long-reply.ts';
-import { rangeResponse, withHistory } from './replies.ts';
+import { withRecords } from './old-versions.ts';
+import { rangeResponse } from './replies.ts';
 
 /** The first part is small, so that it arrives quickly. */
 const FIRST_ROWS = 10;
 /** A part ends when its rows reach this. */
 const PART_BYTES_MAX = 1024 * 1024;
 /** Superseded versions per part. Their size is unknown until they are read. */
-const PART_MISSING_MAX = 64;
+const PART_UNREAD_MAX = 64;
 
 /** Rows that are encoded in one step. */
 const PART_ROWS_MAX = 1000;
@@ -38,7 +39,6 @@ export class RangeStream {
   readonly #header: ResponseHeader;
   readonly #selection: Selection;
   #sent = 0;
-  #read = 0;
   #rowsMax = FIRST_ROWS;
 
   constructor(server: EtcdServer, selection: Selection, call: Output<RangeStreamResponse>) {
@@ -46,75 +46,45 @@ export class RangeStream {
     this.#call = call;
     this.#header = server.header(selection.revision);
     this.#selection = selection;
-    const { limit } = selection.operation;
-    if (limit > 0 && selection.rows.length > limit) {
-      selection.rows.length = limit;
-      selection.more = true;
-    }
     this.#next();
   }
 
   #next(): void {
-    if (this.#call.cancelled) return;
-    const part = this.#part();
-    withHistory(
-      this.#server,
-      this.#call,
-      [part],
-      (error) => this.#call.end(error),
-      () => this.#send(part),
-    );
+    const call = this.#call;
+    if (call.cancelled) return;
+    const failed = (error: RpcError): void => call.end(error);
+    // Old values may be large, so the part is measured again once they are read.
+    const rows = this.#fitting(this.#rowsMax);
+    withRecords(this.#server, call, rows, failed, () => this.#send(this.#fitting(rows.length)));
   }
 
-  /** Rows from history may be too large for one message. The part is then split. */
-  #send(part: Selection): void {
-    const flow = this.#server.connectionOf(this.#call).longWork;
-    let count = 0;
-    for (let bytes = 0; count < part.rows.length && bytes < PART_BYTES_MAX; count++) {
-      bytes += rowBytes(part.rows[count]!);
-    }
-    if (count < part.rows.length) {
-      const head = { ...part, rows: part.rows.slice(0, count), count: 0, more: false };
-      const rest = { ...part, rows: part.rows.slice(count) };
-      this.#call.send({ rangeResponse: rangeResponse(undefined, head) }, () =>
-        flow.read('etcd slice', 0, () => this.#send(rest)),
-      );
+  #send(rows: Row[]): void {
+    const call = this.#call;
+    const selection = this.#selection;
+    this.#sent += rows.length;
+    this.#rowsMax = Math.min(10 * this.#rowsMax, PART_ROWS_MAX);
+    if (this.#sent === selection.rows.length) {
+      call.send({ rangeResponse: rangeResponse(this.#header, { ...selection, rows }) });
+      call.end();
       return;
     }
-    const last = this.#sent === this.#selection.rows.length;
-    const response = rangeResponse(last ? this.#header : undefined, part);
-    this.#call.send(
-      { rangeResponse: response },
-      last ? undefined : () => flow.read('etcd slice', 0, () => this.#next()),
-    );
-    if (last) this.#call.end();
+    const part = rangeResponse(undefined, { ...selection, rows, count: 0, more: false });
+    // Otherwise the stream would keep every old value that it has read.
+    for (const row of rows) row.record = undefined;
+    const flow = this.#server.connectionOf(call).longWork;
+    call.send({ rangeResponse: part }, () => flow.read('etcd slice', 0, () => this.#next()));
   }
 
-  #part(): Selection {
-    const { operation, rows, missing, count, more } = this.#selection;
-    const first = this.#sent;
-    const firstMissing = this.#read;
-    let bytes = 0;
-    while (
-      this.#sent < rows.length &&
-      this.#sent - first < this.#rowsMax &&
-      this.#read - firstMissing < PART_MISSING_MAX &&
-      bytes < PART_BYTES_MAX
-    ) {
-      const row = rows[this.#sent]!;
-      if (row.record === undefined) this.#read += 1;
+  /** The next rows that fit into one part. */
+  #fitting(rowsMax: number): Row[] {
+    const part: Row[] = [];
+    let [bytes, unread] = [0, 0];
+    for (const row of this.#selection.rows.slice(this.#sent, this.#sent + rowsMax)) {
+      if (bytes >= PART_BYTES_MAX || unread === PART_UNREAD_MAX) break;
+      part.push(row);
       bytes += rowBytes(row);
-      this.#sent += 1;
+      if (isUnread(row)) unread++;
     }
-    this.#rowsMax = Math.min(10 * this.#rowsMax, PART_ROWS_MAX);
-    const last = this.#sent === rows.length;
-    return {
-      operation: { ...operation, limit: 0 },
-      rows: rows.slice(first, this.#sent),
-      missing: missing.slice(firstMissing, this.#read),
-      count: last ? count : 0,
-      more: last && more,
-      revision: this.#selection.revision,
-    };
+    return part;
   }
 }

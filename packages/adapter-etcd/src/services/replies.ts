@@ -8,14 +8,11 @@ import type {
   ResponseOp,
   TxnResponse,
 } from '../gen/rpc.ts';
-import type { EtcdServer } from '../local/server.ts';
 import type { DeleteResult } from '../procedures/delete-range.ts';
 import type { PutResult } from '../procedures/put.ts';
 import type { OperationResult, TxnResult } from '../procedures/txn.ts';
 import { type EtcdRecord, recordLeaseId, valueBytes } from '../state/keyspace.ts';
-import { complete, type Selection } from '../state/selection.ts';
-import { type Call, type Done, rpcError } from '../wire/call.ts';
-import { etcdErrorOf } from '../wire/errors.ts';
+import type { Selection } from '../state/selection.ts';
 
 /** Converts results of procedures and reads to messages. Values are views of live records. */
 
@@ -104,43 +101,4 @@ export function responseOp(result: OperationResult): ResponseOp {
     default:
       return { responseTxn: txnResponse(innerHeader(0), result) };
   }
-}
-
-const lacksValues = (selection: Selection): boolean => selection.missing.length > 0;
-
-/** The selections inside a transaction's results that still lack old values. */
-export function incomplete(result: TxnResult, found: Selection[] = []): Selection[] {
-  for (const one of result.results) {
-    if (one.kind === 'txn') incomplete(one, found);
-    else if (one.kind === 'range' && lacksValues(one.selection)) found.push(one.selection);
-  }
-  return found;
-}
-
-/** Fills the selections from history, then calls `next`: at once if nothing is missing. */
-export function withHistory<S>(
-  server: EtcdServer,
-  call: Call,
-  selections: readonly Selection[],
-  done: Done<S>,
-  next: () => void,
-): void {
-  if (!selections.some(lacksValues)) {
-    next();
-    return;
-  }
-  const lacking = selections.filter(lacksValues);
-  const references = lacking.flatMap((selection) => selection.missing);
-  server.replica.readHistory(references, (error, records) => {
-    if (error !== undefined) return done(rpcError(etcdErrorOf(error)));
-    return server.step(call, done, () => {
-      let at = 0;
-      for (const selection of lacking) {
-        const count = selection.missing.length;
-        complete(selection, records.slice(at, at + count));
-        at += count;
-      }
-      next();
-    });
-  });
 }

@@ -1,26 +1,25 @@
 import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
-import type { HistoryReference, LiveRecord, StateReader } from '@lockstep/state-machine';
+import type { HistoryReference, StateReader } from '@lockstep/state-machine';
 import { isEmptyRange, type KeyRange, keyRange } from '../wire/key-range.ts';
 import { compareValues, ETCD, type EtcdRecord, type EtcdValue, valueLength } from './keyspace.ts';
 import { type RangeOperation, SortOrder, SortTarget } from './operation.ts';
 import { bytesCost, COST, UNCOUNTED, type Work } from './work.ts';
 
-/** A key with its record; the record is missing until history was read. */
 export interface Row {
   readonly key: ByteString;
+  /** Undefined for a superseded version, until that has been read from disk. */
   record: EtcdRecord | undefined;
+  readonly superseded?: HistoryReference;
 }
 
 /**
- * The result of a Range before encoding. `missing` lists the records that are no longer live, and
- * `complete` fills them in after apply.
+ * The result of a Range before encoding. Its rows and `more` are final, unless it `needsRecords`
+ * and has unread rows. In that case, read them and call `arrange`.
  */
 export interface Selection {
   readonly operation: RangeOperation;
   rows: Row[];
-  /** History versions of the rows without a record, in their order. */
-  readonly missing: HistoryReference[];
   /** All keys in the range, ignoring the limit and filters. */
   readonly count: number;
   more: boolean;
@@ -51,26 +50,26 @@ export function select(
   const { work = UNCOUNTED, wanted = true } = mode;
   const { now = operation.revision <= 0 || operation.revision === present } = mode;
   work.spend(COST.lookUp);
-  const draft: Draft = { operation, work, wanted, taken: 0, rows: [], missing: [], count: 0 };
+  const draft: Draft = { operation, work, wanted, taken: 0, rows: [], count: 0 };
   if (!isEmptyRange(range)) {
     if (now) selectLive(reader, range, draft);
     else selectHistory(reader, range, draft);
   }
-  const { rows, missing, count } = draft;
-  const selection = { operation, rows, missing, count, more: false, revision: present };
-  if (now) sortAndLimit(selection);
-  else if (missing.length === 0) complete(selection, []);
+  const { rows, count } = draft;
+  const selection = { operation, rows, count, more: false, revision: present };
+  if (now || !needsRecords(operation) || !rows.some(isUnread)) arrange(selection);
   return selection;
 }
 
-/** Fills in the records read from history, in the order of `missing`, then sorts and limits. */
-export function complete(selection: Selection, records: readonly LiveRecord[]): void {
-  let next = 0;
-  for (const row of selection.rows) row.record ??= records[next++] as EtcdRecord;
-  selection.missing.length = 0;
-  selection.rows = selection.rows.filter((row) => passesCreate(selection.operation, row.record!));
-  sortAndLimit(selection);
+/** The row of a version. Most keys have not changed since, so their live record is that version. */
+export function rowAt(reader: StateReader, version: HistoryReference): Row {
+  const { key, revision } = version;
+  const live = reader.get<EtcdValue>(ETCD, key);
+  if (live?.modRevision === revision) return { key, record: live };
+  return { key, record: undefined, superseded: version };
 }
+
+export const isUnread = (row: Row): boolean => row.record === undefined;
 
 interface Draft {
   readonly operation: RangeOperation;
@@ -79,7 +78,6 @@ interface Draft {
   /** Rows selected so far, even if `wanted` is false. */
   taken: number;
   readonly rows: Row[];
-  readonly missing: HistoryReference[];
   count: number;
 }
 
@@ -117,14 +115,10 @@ function selectHistory(reader: StateReader, range: KeyRange, draft: Draft): void
     if (operation.countOnly || draft.taken >= rowsMax) return undefined;
     if (!passesMod(operation, reference.revision)) return undefined;
     draft.taken += 1;
-    // Most keys have not changed since: their live record is the version asked for.
-    const live = reader.get<EtcdValue>(ETCD, reference.key);
-    const record = live?.modRevision === reference.revision ? live : undefined;
-    const bytes = record && valueCost(reader, operation, record);
+    const row = rowAt(reader, reference);
+    const bytes = row.record && valueCost(reader, operation, row.record);
     work.spend(rowCost + keyCost(reader, reference.key) + (bytes ?? COST.historyRow));
-    if (!wanted) return undefined;
-    if (record === undefined) draft.missing.push(reference);
-    draft.rows.push({ key: reference.key, record });
+    if (wanted) draft.rows.push(row);
     return undefined;
   });
 }
@@ -149,10 +143,16 @@ const rowCostOf = (operation: RangeOperation): number =>
 
 /** One row beyond the limit determines `more`. Sorting and create filters need all rows. */
 export function limitWhileReading(operation: RangeOperation): number {
-  if (operation.limit === 0 || sorts(operation)) return Number.MAX_SAFE_INTEGER;
-  const late = operation.minCreateRevision !== 0 || operation.maxCreateRevision !== 0;
-  return late ? Number.MAX_SAFE_INTEGER : operation.limit + 1;
+  const needsAll = operation.limit === 0 || sorts(operation) || filtersByCreate(operation);
+  return needsAll ? Number.MAX_SAFE_INTEGER : operation.limit + 1;
 }
+
+const filtersByCreate = (operation: RangeOperation): boolean =>
+  operation.minCreateRevision !== 0 || operation.maxCreateRevision !== 0;
+
+/** True if the keys alone do not say which rows are returned, or in which order. */
+export const needsRecords = (operation: RangeOperation): boolean =>
+  operation.sortTarget !== SortTarget.Key || filtersByCreate(operation);
 
 /** True if the result is not in ascending key order. */
 function sorts(operation: RangeOperation): boolean {
@@ -178,18 +178,29 @@ export function orderOf(operation: RangeOperation): ((a: Row, b: Row) => number)
   return operation.sortOrder === SortOrder.Descend ? (a, b) => -compare(a, b) : compare;
 }
 
-function sortAndLimit(selection: Selection): void {
-  const { operation, rows } = selection;
-  if (rows.length < 2) return;
-  const { limit } = operation;
-  const order = orderOf(operation);
-  selection.more = limit > 0 && rows.length > limit;
-  if (order !== undefined && limit === 1) {
-    selection.rows = [rows.reduce((first, row) => (order(row, first) < 0 ? row : first))];
-    return;
+/** Filters, sorts and limits the rows. Call it once. */
+export function arrange(selection: Selection): void {
+  const { operation } = selection;
+  // Live records were filtered while they were selected.
+  if (operation.revision !== 0 && filtersByCreate(operation)) {
+    selection.rows = selection.rows.filter((row) => passesCreate(operation, row.record!));
   }
-  if (order !== undefined) rows.sort(order);
-  if (selection.more) rows.length = limit;
+  const { rows } = selection;
+  if (rows.length < 2) return;
+  const order = orderOf(operation);
+  if (order !== undefined && operation.limit === 1) {
+    // Lock recipes ask for the first row only, which needs no sort.
+    rows[0] = rows.reduce((first, row) => (order(row, first) < 0 ? row : first));
+  } else if (order !== undefined) rows.sort(order);
+  cutToLimit(selection);
+}
+
+/** Every form of a range gets its `more` here. */
+export function cutToLimit(selection: Selection): void {
+  const { limit } = selection.operation;
+  if (limit === 0 || selection.rows.length <= limit) return;
+  selection.rows.length = limit;
+  selection.more = true;
 }
 
 const COMPARERS: Readonly<Record<number, (a: Row, b: Row) => number>> = {
