@@ -1,4 +1,5 @@
 # The image's settings for a single member. The admin port stays on loopback, for `docker exec`.
-listen-etcd: 0.0.0.0:2379
-listen-zookeeper: 0.0.0.0:2181
-listen-redis: 0.0.0.0:6379
+# Once one protocol has a login, the ports of the others refuse clients, unless a setting names them.
+default-host: 0.0.0.0
+# As in Redis's image: a client on the host does not connect from the container's loopback.
+redis-protected-mode: "no"

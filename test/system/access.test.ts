@@ -135,7 +135,11 @@ describe.each(['builtin', 'grpc-js'])('with only a Redis password, over %s gRPC'
 });
 
 it('once etcd requires authentication, remote Redis clients need a password to administer', async () => {
-  const cluster = await Cluster.start(1, ['--bcrypt-cost', '4'], REMOTE);
+  const cluster = await Cluster.start(
+    1,
+    ['--bcrypt-cost', '4', '--redis-protected-mode', 'no'],
+    REMOTE,
+  );
   const { ports } = cluster.members[0]!;
   const redis = await Redis.open(ports.redis);
   try {

@@ -12,6 +12,7 @@ it('names every port that asks nobody for a password or a certificate', () => {
     bootstrap: { clusterId: 1n, members: [], options: {}, electionTimeoutMs: 1000 },
   });
   const flags = {
+    'redis-protected-mode': 'no',
     'listen-redis': '127.0.0.1:6379',
     'listen-redis-sentinel': '0.0.0.0:26379',
     'listen-redis-tls': '0.0.0.0:6380',
@@ -27,6 +28,7 @@ it('names every port that asks nobody for a password or a certificate', () => {
     'redis-sentinel 0.0.0.0:26379',
     'redis-redlock 127.0.0.1:6391,0.0.0.0:6392',
   ]);
+  expect(open({ 'redis-protected-mode': 'yes' })).toEqual(['zookeeper-tls 0.0.0.0:2281']);
   expect(open(certified)).toEqual([
     'redis-sentinel 0.0.0.0:26379',
     'redis-redlock 127.0.0.1:6391,0.0.0.0:6392',

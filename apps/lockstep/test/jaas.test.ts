@@ -66,9 +66,7 @@ describe('a JVM option of ZooKeeper', () => {
     expect(read(files, {}, environment).zoo!.mistakes).toEqual([
       expect.stringMatching(new RegExp(`${origin} gives .*--zookeeper-jaas-file`)),
     ]);
-    expect(read(files, { 'zookeeper-jaas-file': '/own' }, environment).warnings).toEqual([
-      expect.stringContaining('any local user can use the admin port'),
-    ]);
+    expect(read(files, { 'zookeeper-jaas-file': '/own' }, environment).warnings).toEqual([]);
     expect(read({ ...files, 'zoo.cfg': `${KEY}=` }, {}, environment).zoo!.mistakes).toEqual([]);
   });
 

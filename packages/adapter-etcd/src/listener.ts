@@ -172,9 +172,10 @@ class Connections {
     { address, credentials, others = [], metricsAddresses = [] }: EtcdServerOptions,
     done: (error: LockstepError | undefined, port: number) => void,
   ): void {
-    const accept = (socket: Socket): void => {
+    const accept = (socket: Socket, refusal?: string): void => {
       this.#admit(socket);
       const connection = register(this.#server, socket);
+      connection.refusal = refusal;
       this.#silent.add(socket);
       socket.once('close', () => this.#silent.delete(socket));
       detectProtocol(socket, this.#server.settings.startGate, (protocol) => {
@@ -192,6 +193,7 @@ class Connections {
       flag: '--listen-etcd',
       protocols: TLS_PROTOCOLS,
       onSocket: accept,
+      onRefused: accept,
     }));
     const metrics = metricsAddresses.map((one) => ({
       ...one,

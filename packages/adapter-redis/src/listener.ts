@@ -14,7 +14,7 @@ import {
   SocketOutput,
   type StartGate,
 } from '@lockstep/listener';
-import { closeWhenVanished, onDismissal } from '@lockstep/listener/internal';
+import { closeWhenVanished, onDismissal, turnAway } from '@lockstep/listener/internal';
 import {
   type Clock,
   type LockstepError,
@@ -127,6 +127,7 @@ export function startRedisServer(
   };
   const inMode = (mode: PortMode, home?: number) => ({
     whenFull: { reply: TOO_MANY_CLIENTS, onRefusal },
+    onRefused: (socket: Socket, reason: string) => turnAway(socket, `-DENIED ${reason}\r\n`),
     onSocket(socket: Socket): void {
       if (core === undefined) socket.destroy();
       else attach(core, socket, { mode, ...(home !== undefined && { home }) }, options.forwarder);
@@ -248,7 +249,7 @@ function wireOf(socket: Socket, { mode, home }: Pick<Wire, 'mode' | 'home'>, clo
     home,
     address: endpoint(socket.remoteAddress, socket.remotePort),
     localAddress: endpoint(socket.localAddress, socket.localPort),
-    trusted: isTrustedSocket(socket),
+    isTrusted: () => isTrustedSocket(socket),
     certificateName: certificateNameOf(socket),
     isAdministrator: isAdministratorSocket(socket),
     origin: () => describeSocket(socket),

@@ -152,7 +152,7 @@ function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {
     address: unmappedIp(socket.remoteAddress ?? ''),
     port: socket.remotePort ?? 0,
     isSecure: socket instanceof TLSSocket,
-    trusted: isTrustedSocket(socket),
+    isTrusted: () => isTrustedSocket(socket),
     certificateName,
     certificateAliases,
     commonName: isVerified ? certificateNameOf(socket) : undefined,

@@ -11,6 +11,7 @@ import {
   isTrustedSocket,
   isTrustRestricted,
 } from '@lockstep/listener';
+import { isLoopbackSocket } from '@lockstep/listener/internal';
 import type { StateReader } from '@lockstep/state-machine';
 import { credentialOfCertificate, tenantsOf } from '@lockstep/tenants';
 import { type AdminToken, bearerOf } from './admin-token.ts';
@@ -37,8 +38,20 @@ const LOGIN_REQUIRED = {
 };
 
 export const GUARDED = {
-  error: 'this cluster requires authentication, so remote clients need a client certificate here',
-  hint: "run the command on a member's own machine, or see docs/operations/security.md",
+  error:
+    'this cluster requires authentication or has ACLs, so a local connection or a client ' +
+    'certificate alone may not read its data here',
+  hint: `${NAME_ADMINISTRATORS}; see docs/operations/security.md`,
+};
+
+const NOT_OPEN = {
+  error: 'the admin port serves other machines only health checks and metrics',
+  hint: 'to let them read all data without a login, start the members with --open-admin',
+};
+
+export const REMOTE_WRITE = {
+  error: "admin writes require a connection from the member's own machine, or a client certificate",
+  hint: 'to administer from other machines, start the members with --admin-token-file',
 };
 
 export interface AccessRules {
@@ -48,6 +61,8 @@ export interface AccessRules {
   readonly names?: readonly string[];
   /** True while only trusted callers may read clients' data. Defaults to true if a token is set. */
   readonly guarded?: () => boolean;
+  /** Whether the cluster has a login, ACLs or named administrators. Defaults to true. */
+  readonly isProtected?: () => boolean;
   /** Keys' own ACLs hide nothing, as with ZooKeeper's `skipACL`. */
   readonly skipsAcls?: boolean | undefined;
   /** If there are any, only certificates with these common names get the metrics about tenants. */
@@ -109,7 +124,7 @@ export function mayLearnTenants(
   state: StateReader,
 ): boolean {
   if (tenantOfRequest(request) !== undefined) return false;
-  if (mayRead(request, rules)) return true;
+  if (mayRead(request, rules) || rules.isProtected?.() === false) return true;
   if ((request.socket as TLSSocket).authorized !== true) return false;
   const name = certificateNameOf(request.socket) ?? '';
   if (rules.metricsNames?.length) return rules.metricsNames.includes(name);
@@ -155,11 +170,15 @@ export function refusalOf(
     return [403, { error: 'requests from web pages of another origin are refused' }];
   }
   const isForLogin = LOGIN.includes(path) || (request.method !== 'POST' && isConsolePath(path));
-  const isPrivate = requiresLogin && !PROBES.includes(path);
+  const { socket } = request;
+  const isStranger = !isLoopbackSocket(socket) && !(socket as TLSSocket).authorized;
+  const isPrivate = (requiresLogin || isStranger) && !PROBES.includes(path);
   const isRestricted = isPrivate || isSensitive(request, path) || lacksCertificate(request, rules);
   if (isForLogin || !isRestricted || mayRead(request, rules)) return undefined;
   if (tokenOf(request) && bearerOf(request) !== undefined) rules.onWrongToken?.(callerOf(request));
-  return untrusted(request, requiresLogin ? LOGIN_REQUIRED : GUARDED);
+  if (requiresLogin) return untrusted(request, LOGIN_REQUIRED);
+  if (rules.isProtected?.() !== false) return untrusted(request, GUARDED);
+  return untrusted(request, request.method === 'POST' ? REMOTE_WRITE : NOT_OPEN);
 }
 
 /** The error for an untrusted caller. `otherwise` applies without an admin token, CA or names. */

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { holdBody } from '@lockstep/listener/internal';
 import { countWork, WORK } from '@lockstep/model/internal';
 import { inFlow } from './clients/admin-client.ts';
-import { isTrusted, tenantOfRequest, untrusted } from './guard.ts';
+import { isTrusted, REMOTE_WRITE, tenantOfRequest, untrusted } from './guard.ts';
 
 export type Answer = (status: number, body: object) => void;
 
@@ -21,9 +21,7 @@ export function readJsonBody(
   bytesMax = BODY_BYTES_MAX,
 ): void {
   if (!isTrusted(request)) {
-    const error =
-      "admin writes require a connection from the member's own machine, or a client certificate";
-    answer(...untrusted(request, { error }));
+    answer(...untrusted(request, REMOTE_WRITE));
     return;
   }
   readJson(request, answer, take, bytesMax);

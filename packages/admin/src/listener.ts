@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { bind, createHttpServer, type Secrets } from '@lockstep/listener';
-import { holdRequest, limitBodyStall } from '@lockstep/listener/internal';
+import { holdRequest, limitBodyStall, observeAccess } from '@lockstep/listener/internal';
 import type { Sliced } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
@@ -102,12 +102,14 @@ export function startAdmin(
   const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
   bind(server, { address, flag: '--listen-admin' }, (error, listener) => {
     if (listener === undefined) return done(error);
+    const stopObserving = observeAccess(() => guarded() && callers.cutOffUnproven());
     return done(undefined, {
       port: listener.port,
       markStopping() {
         stopping = true;
       },
       close(closed) {
+        stopObserving();
         closeUpgraded();
         listener.close(closed, 'destroy');
       },

@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { bind, type Credentials, createHttpServer, type Secrets } from '@lockstep/listener';
+import { onceTrustIsKnown } from '@lockstep/listener/internal';
 import { LeaseKind } from '@lockstep/model';
 import { memberName, type Replica, readIndex } from '@lockstep/replica';
 import { AdminToken } from './admin-token.ts';
@@ -113,11 +114,13 @@ export function serveStartupProbes(
     else {
       const { route } = waiting;
       const rules = { ...waiting, credentials, guarded: () => true };
-      const refusal = refusalOf(request, route.path, rules);
-      if (path !== route.path || request.method !== route.method) {
-        send(response, 503, { error: refusal ? STARTING : waiting.reason() });
-      } else if (refusal) send(response, ...refusal);
-      else callRoute(route, request, response, undefined);
+      onceTrustIsKnown(request.socket, () => {
+        const refusal = refusalOf(request, route.path, rules);
+        if (path !== route.path || request.method !== route.method) {
+          send(response, 503, { error: (!refusal && waiting.reason()) || STARTING });
+        } else if (refusal) send(response, ...refusal);
+        else callRoute(route, request, response, undefined);
+      });
     }
   });
   if (waiting?.token !== undefined) requireToken(server, new AdminToken(waiting.token, Date.now));

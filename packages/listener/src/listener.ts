@@ -1,6 +1,7 @@
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { invariant, LockstepError } from '@lockstep/model';
+import { admit } from './admission.ts';
 import { limitClients, type WhenFull } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
 import { pauseFirmly } from './firm-pause.ts';
@@ -24,6 +25,8 @@ export interface ListenOptions {
   readonly protocols?: readonly string[];
   readonly onHandshake?: OnHandshake;
   readonly whenFull?: WhenFull;
+  /** Takes a client that the access rules refuse, to give it the reason. By default it is closed. */
+  readonly onRefused?: (socket: Socket, reason: string) => void;
   /**
    * The port refuses connections until the gate opens. This does not apply to port 0, which would
    * lose its number meanwhile, or to a Unix socket.
@@ -61,7 +64,11 @@ export function listen(
   const canPauseFirmly = hasReadHooks();
   const server = createSocketServer(options, (socket) => {
     if (canPauseFirmly) pauseFirmly(socket);
-    onSocket(socket);
+    admit(socket, options.flag, (refusal) => {
+      if (refusal === undefined) onSocket(socket);
+      else if (options.onRefused) options.onRefused(socket, refusal);
+      else socket.destroy();
+    });
   });
   probeEarly(server);
   limitClients(server, options.flag.replace(/^--listen-/, ''), options.whenFull);

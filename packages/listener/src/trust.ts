@@ -1,13 +1,13 @@
-// The one rule, for every port, on who may change the cluster as a whole: its members, leader,
-// alarms, options and users, or download a snapshot of it.
+// What is known about a connection's client, and so whether it may change the cluster as a whole:
+// its members, leader, alarms, options and users, or download a snapshot of it.
 import type { IncomingMessage } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { unmappedIp } from '@lockstep/model/internal';
+import { type Caller, type ClusterAccess, isAdministrator } from './access-rules.ts';
+import { isKnownOwnUser, isLoopbackSocket } from './local-user.ts';
 
-const LOOPBACK = /^(?:::ffff:)?127\.|^::1$/;
-
-/** Whether the clients of any protocol must authenticate at present. */
+/** Whether any protocol has a login or ACLs at present. */
 export type IsProtected = () => boolean;
 
 export interface ClientTrust {
@@ -17,7 +17,7 @@ export interface ClientTrust {
   readonly authenticated?: boolean;
 }
 
-/** Once any protocol requires authentication, unauthenticated remote clients may not administer. */
+/** As on the original servers, any client of a port may administer until something is protected. */
 export function mayAdminister(client: ClientTrust, isProtected?: IsProtected): boolean {
   if (client.trusted === true || client.authenticated === true) return true;
   return !isRestricted && isProtected?.() !== true;
@@ -25,8 +25,8 @@ export function mayAdminister(client: ClientTrust, isProtected?: IsProtected): b
 
 export const ADMINISTRATION_REFUSED =
   'this cluster requires authentication, and this request affects the whole cluster; ' +
-  'log in, or present an admin certificate; a local connection or any client certificate ' +
-  'is enough only if the member has no admin token, --admin-ca-file or --admin-names';
+  'log in, or present a certificate that is in --admin-names; a member that names no ' +
+  "administrators also accepts root and its own user on the member's machine";
 
 /** A missing address does not imply a Unix socket: a TCP socket that was reset has none either. */
 const unixSockets = new WeakSet<Socket>();
@@ -76,15 +76,37 @@ export function describeSocket(socket: Socket): string {
   return name === undefined ? address : `${address} with certificate ${JSON.stringify(name)}`;
 }
 
-/**
- * Whether the client is on this machine, or presented a certificate that a trusted CA signed.
- * After `restrictTrust`, see `isAdministratorSocket`.
- */
-export function isTrustedSocket(socket: Socket): boolean {
-  if (isRestricted) return isAdministratorSocket(socket);
-  if ((socket as Partial<TLSSocket>).authorized === true) return true;
-  return unixSockets.has(socket) || LOOPBACK.test(socket.remoteAddress ?? '');
+export const callerOn = (socket: Socket): Caller => ({
+  isNamedAdministrator: isAdministratorSocket(socket),
+  isLocal: isLoopbackSocket(socket),
+  isOwner: isKnownOwnUser(socket),
+  hasCertificate: (socket as Partial<TLSSocket>).authorized === true,
+});
+
+/** A server that enforces no policy knows of no login. */
+let currentAccess = (): ClusterAccess => ({
+  namesAdministrators: isRestricted,
+  requiresCertificates: false,
+  logins: [],
+  acls: [],
+});
+
+export function setClusterAccess(source: () => ClusterAccess): void {
+  currentAccess = source;
 }
+
+export const clusterAccess = (): ClusterAccess => currentAccess();
+
+/** `admit` keeps these current, so that a request costs one look-up. */
+const trust = new WeakMap<Socket, boolean>();
+
+export function setTrust(socket: Socket, isTrusted: boolean): void {
+  trust.set(socket, isTrusted);
+}
+
+/** Whether the client is an administrator without a password; see `access-rules.ts`. */
+export const isTrustedSocket = (socket: Socket): boolean =>
+  trust.get(socket) ?? isAdministrator(clusterAccess(), callerOn(socket));
 
 /** Whether a browser sent the request for a page that this server did not serve. */
 export function isFromForeignPage({ headers }: IncomingMessage): boolean {

@@ -7,6 +7,7 @@ import {
   type Listener,
   RefusalLog,
 } from '@lockstep/listener';
+import { admit } from '@lockstep/listener/internal';
 import {
   type Incarnation,
   invariant,
@@ -172,7 +173,10 @@ class WebSocketMesh implements Mesh {
       server: this.#server,
       path: '/peer',
       // Any web page may open a WebSocket. Browsers send an Origin with it, and members do not.
-      verifyClient: ({ req }: { req: IncomingMessage }) => req.headers.origin === undefined,
+      verifyClient({ req }, done) {
+        if (req.headers.origin !== undefined) done(false);
+        else admit(req.socket, '--listen-peer', (refusal) => done(!refusal, 403, refusal));
+      },
       perMessageDeflate: false,
       skipUTF8Validation: true,
       maxPayload: FRAME_BYTES_MAX,

@@ -21,6 +21,8 @@ import {
 } from '@lockstep/admin';
 
 import { RefusalLog } from '@lockstep/listener';
+import { isAdminDataOpen } from '@lockstep/listener/internal';
+import { hasJoined } from '@lockstep/replica';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf, parseAddress, parseList } from '../settings/option-value.ts';
 import { listenAddressesOf } from '../settings/security.ts';
@@ -85,9 +87,9 @@ export async function openAdmin(
   };
   const peersSecured = security.peers !== undefined;
   const isOpen = settings['open-admin'] === 'true';
-  const guarded = (): boolean => !isOpen && isProtected();
+  const guarded = (): boolean => !hasJoined(replica) || !isAdminDataOpen(member.access(), isOpen);
   return new Promise((resolve, reject) => {
-    startAdmin({ ...options, peersSecured, metrics, guarded }, (error, admin) =>
+    startAdmin({ ...options, peersSecured, metrics, guarded, isProtected }, (error, admin) =>
       error === undefined ? resolve(admin) : reject(error),
     );
   });

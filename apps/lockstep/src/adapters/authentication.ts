@@ -9,23 +9,13 @@ import type { MemberContext, Registration } from './registration.ts';
 
 const INTERVAL_MS = 10_000;
 
-/** Whether the clients of any protocol must authenticate, by a password or a certificate. */
-export function requiresAuthentication(
-  adapters: readonly Registration[],
-  settings: Settings,
-  state: StateView,
-  zoo?: ZooCfg,
-): boolean {
-  if (settings['trusted-ca-file'] !== '' || tenantsOf(state).requiresLogin) return true;
-  return adapters.some((one) => one.requiresAuthentication?.(settings, state, zoo));
-}
-
 /** Ports that other machines can reach and use without a password or a certificate. */
 export function unprotectedPorts(
   adapters: readonly Registration[],
   settings: Settings,
   state: StateView,
   zoo?: ZooCfg,
+  unnamedPorts: readonly string[] = [],
 ): string[] {
   const peer = {
     ...portOf(settings, 'peer'),
@@ -34,9 +24,11 @@ export function unprotectedPorts(
   const served = tenantsOf(state).requiresLogin ? [] : adapters;
   return served
     .filter((one) => !one.requiresAuthentication?.(settings, state, zoo))
+    .filter((one) => one.remoteNeeds?.(settings) === undefined)
     .flatMap((one) => one.ports(settings))
     .concat(peer)
     .filter((port) => !port.requiresCertificate && !port.servesNoData)
+    .filter((port) => !unnamedPorts.includes(port.name))
     .filter((port) => addressesOf(port.listen).some(isRemote))
     .map(({ name, listen }) => `${name} ${listen}`);
 }
@@ -45,14 +37,17 @@ export function unprotectedPorts(
 export function watchUnprotectedPorts(
   adapters: readonly Registration[],
   { settings, replica, log }: MemberContext,
-  zoo?: ZooCfg,
+  zoo: ZooCfg | undefined,
+  unnamedPorts: readonly string[],
 ): Closable {
   let warned = false;
   const look = (): void => {
     const { state } = replica;
     const strict = adapters.find((one) => one.requiresAuthentication?.(settings, state, zoo));
     const open =
-      strict === undefined ? '' : unprotectedPorts(adapters, settings, state, zoo).join(', ');
+      strict === undefined
+        ? ''
+        : unprotectedPorts(adapters, settings, state, zoo, unnamedPorts).join(', ');
     if (open !== '' && !warned) {
       const { name } = strict!.adapter;
       log.warn(`${name} clients must authenticate, but these ports accept any client: ${open}`);

@@ -22,7 +22,7 @@ export const etcd: Registration = {
     etcdPortOf(settings),
     { ...portOf(settings, 'metrics'), servesNoData: true },
   ],
-  requiresAuthentication: (_settings, state) => isEtcdAuthEnabled(state),
+  requiresAuthentication: (_settings, state) => state !== undefined && isEtcdAuthEnabled(state),
   prepare({ settings, meter, log }) {
     const jwt = followTokenKeys(settings['auth-token'], log);
     const isByCount =

@@ -35,7 +35,9 @@ export const redis: Registration = {
     portOf(settings, 'redis-redlock'),
   ],
   requiresAuthentication: (settings, state) =>
-    settings['redis-password'] !== '' || !isRedisOpen(state),
+    settings['redis-password'] !== '' || (state !== undefined && !isRedisOpen(state)),
+  remoteNeeds: (settings) =>
+    settings['redis-protected-mode'] === 'yes' ? '--redis-protected-mode no' : undefined,
   followsLeader: (settings) =>
     settings['listen-redis-sentinel'] !== 'none' || settings['listen-redis-cluster'] !== 'none',
   routes: ({ replica, settings }) =>

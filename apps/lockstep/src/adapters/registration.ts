@@ -1,5 +1,6 @@
 import type { ApiRoute, ClusterMonitor, Instruments, LockHistory, Metrics } from '@lockstep/admin';
 import type { Audit, IsProtected, StartGate } from '@lockstep/listener';
+import type { ClusterAccess } from '@lockstep/listener/internal';
 import type {
   Adapter,
   MemberReplica,
@@ -22,8 +23,12 @@ export interface Registration {
   readonly adapter: Omit<Adapter<never>, 'open'>;
   /** Includes the closed ports. */
   ports(settings: Settings): Port[];
-  /** Whether its clients must authenticate now. Defaults to false. */
-  requiresAuthentication?(settings: Settings, state: StateView, zoo?: ZooCfg): boolean;
+  /** Whether its clients must authenticate now. Defaults to false. There is no state at first. */
+  requiresAuthentication?(settings: Settings, state?: StateView, zoo?: ZooCfg): boolean;
+  /** Whether some of its keys are closed to some of its clients. Defaults to false. */
+  hasAcls?(state: StateView, zoo?: ZooCfg): boolean;
+  /** The setting that its ports still need to serve other machines without a login. */
+  remoteNeeds?(settings: Settings): string | undefined;
   /** Whether members send its clients to the leader. Defaults to false. */
   followsLeader?(settings: Settings): boolean;
   /** The adapter's routes on the admin port. */
@@ -65,6 +70,7 @@ export interface MemberContext {
   readonly log: Logger;
   /** Pass it to `mayAdminister` before any request that affects the whole cluster. */
   readonly isProtected: IsProtected;
+  readonly access: () => ClusterAccess;
   /** Call it after each request that changed the whole cluster or broke another client's lock. */
   readonly audit: Audit;
   /** Opens when the member has caught up. Until then, send clients to the other members. */

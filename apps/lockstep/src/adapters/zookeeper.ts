@@ -28,6 +28,8 @@ export const zookeeper: Registration = {
   ports: (settings) => [publishedPortOf(settings, 'zookeeper'), securePort(settings)],
   requiresAuthentication: (_settings, _state, zoo) =>
     zoo?.server.authentication?.requiredSchemes !== undefined,
+  hasAcls: (state, zoo) =>
+    zoo?.server.authentication?.everybodyIsSuper !== true && childrenIndex(state).hasAcls,
   routes: ({ replica }) => importRoutes(replica),
   prepare,
 };

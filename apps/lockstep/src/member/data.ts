@@ -23,7 +23,7 @@ import {
 } from './initial-cluster.ts';
 import { bootstrapOrJoin, joinedCluster } from './joining.ts';
 import { MeasuredCheckpoints, MeasuredFileSystem } from './measured-files.ts';
-import { checkAccess, isRootAsGuest, returnToOwner } from './ownership.ts';
+import { checkAccess, isRootAsGuest, makePrivate, returnToOwner } from './ownership.ts';
 import { refuseRejected } from './rejection.ts';
 import { refuseReplaced } from './replaced-directory.ts';
 import { refuseRetired, retireFormerClusters } from './retired-clusters.ts';
@@ -91,6 +91,7 @@ export async function openMemberData(
     rmSync(join(path, PERMIT_FILE), { force: true });
     const { identity } = directory;
     checkAccess(path, [identity.log ?? 'wal', join('images', directory.image ?? '')]);
+    makePrivate(path, say);
     refuseRejected(path, identity);
     refuseReplaced(path, identity, say);
     retireFormerClusters(path, identity.cluster);

@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { wouldExecveCloseFiles } from '../inherited-descriptors.ts';
 import { allocatorVariables, largerHeapBytes, MIB, readMemoryFacts } from './memory-size.ts';
+import { restrictUmask } from './umask.ts';
 
 /** The exit code of any fatal error in a member. */
 const EXIT_FATAL = 70;
@@ -36,7 +37,7 @@ export async function launchMember(main: URL): Promise<void> {
 function runInWorker(main: URL, maxOldGenerationSizeMb: number): void {
   const worker = new Worker(fileURLToPath(import.meta.url), {
     argv: process.argv.slice(2),
-    workerData: { lockstepMain: main.href },
+    workerData: { lockstepMain: main.href, umask: restrictUmask() },
     resourceLimits: { maxOldGenerationSizeMb },
   });
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});

@@ -2,11 +2,13 @@
 // Switching to the service's user would therefore not work: root changes the files' owner instead.
 import {
   accessSync,
+  chmodSync,
   constants,
   existsSync,
   lchownSync,
   lstatSync,
   readdirSync,
+  realpathSync,
   statSync,
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -16,9 +18,11 @@ import { shellWord } from '../client/output.ts';
 /** What Lockstep writes into a data directory. Other files there are left alone. */
 const OWN = [
   /^(identity\.json.*|history|images|lock|term-[12].*|wal|(wal|retired)-[\da-f]+)$/,
-  /^(rejected\.txt|replaced\.json|closed-port-\w+)$/,
+  /^(rejected\.txt|replaced\.json|apply-failure\.json|bootstrap-until|closed-port-\w+)$/,
 ];
 const isOwn = (name: string): boolean => OWN.some((pattern) => pattern.test(name));
+
+const STICKY = 0o1000;
 
 const isRoot = (): boolean => process.geteuid?.() === 0;
 
@@ -37,6 +41,32 @@ export function returnToOwner(directory: string): void {
       if (found?.uid === 0 && (found.isDirectory() || found.nlink === 1))
         lchownSync(path, uid, gid);
     }
+  }
+}
+
+/**
+ * Closes what Lockstep has written to other users. The directory itself keeps its mode if it also
+ * holds other files, as a home directory does. Root leaves another user's directory to that user.
+ */
+export function makePrivate(directory: string, warn: (text: string) => void): void {
+  if (isRootAsGuest(directory)) return;
+  const close = (path: string): void => {
+    const found = lstatSync(path, { throwIfNoEntry: false });
+    if (found && !found.isSymbolicLink() && found.mode & 0o077) chmodSync(path, found.mode & 0o700);
+  };
+  try {
+    const names = readdirSync(directory);
+    for (const name of names.filter(isOwn)) {
+      for (const path of below(realpathSync(join(directory, name)))) close(path);
+    }
+    const { uid, mode } = statSync(directory);
+    const isShared = names.some((name) => !isOwn(name) && name !== 'lost+found') || mode & STICKY;
+    if (!isShared && uid === process.geteuid?.()) close(realpathSync(directory));
+  } catch (error) {
+    const { message } = error as Error;
+    warn(
+      `Other users may be able to read ${directory}: ${message}. Run: ${chownCommand(directory)}`,
+    );
   }
 }
 

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { LockstepError } from '@lockstep/model';
 import { syncName } from '@lockstep/storage/internal';
 import { type Address, addressesOf, formatAddress, parseAddress } from './option-value.ts';
+import { DEFAULT_CLIENT_PORTS } from './options.ts';
 import { LISTENER_FLAGS } from './security.ts';
 import type { Settings } from './settings.ts';
 import type { ServeSettings } from './sources.ts';
@@ -32,6 +33,12 @@ function unaskedPorts({ origins, zoo, usesEtcdSettings }: ServeSettings): PortNa
   return (Object.keys(ASKED_BY) as PortName[]).filter(
     (port) => !implied.includes(port) && !given.some((name) => ASKED_BY[port].test(name)),
   );
+}
+
+/** The ports whose address no setting gives. A list of members names the peer port too. */
+export function unnamedPorts({ origins }: ServeSettings): string[] {
+  const peer = origins.has('initial-cluster') || origins.has('discovery-srv') ? [] : ['peer'];
+  return [...DEFAULT_CLIENT_PORTS, ...peer].filter((name) => !origins.has(`listen-${name}`));
 }
 
 const markOf = (settings: Settings, name: PortName): string =>
@@ -58,6 +65,10 @@ export class DefaultPorts {
     this.#given = given;
     this.#taken = taken;
     this.#isFree = isFree;
+  }
+
+  get unnamed(): string[] {
+    return unnamedPorts(this.#given);
   }
 
   isTaken(name: string): boolean {

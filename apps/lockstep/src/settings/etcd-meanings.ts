@@ -61,7 +61,7 @@ export function applyEtcdMeanings(draft: Draft): void {
 }
 
 /** Each etcd port serves both gRPC and HTTP here, so one for HTTP must not admit more clients. */
-function addHttpUrls({ settings, find }: Draft): void {
+function addHttpUrls({ settings, origins, find }: Draft): void {
   const [text, origin] = find('listen-client-http-urls') ?? [];
   if (text === undefined || origin === undefined) return;
   const urls = parseList(checkValue(origin, { kind: 'address', several: true }, text));
@@ -79,6 +79,7 @@ function addHttpUrls({ settings, find }: Draft): void {
     throw new LockstepError('INVALID_OPTION', origin, `'${url}'`, why);
   }
   settings['listen-etcd'] = [...clients, ...urls].join(',');
+  if (!origins.has('listen-etcd')) origins.set('listen-etcd', origin);
 }
 
 const URL_LISTS = ['listen-etcd', 'listen-metrics', 'listen-peer', 'advertise-peer'] as const;

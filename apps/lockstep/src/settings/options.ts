@@ -110,6 +110,9 @@ const BACKUP = [
 /** The protocols that have a `--listen-NAME` and an `--advertise-NAME` flag. */
 export const PROTOCOLS = ['etcd', 'zookeeper', 'redis', 'consul'] as const;
 
+/** The client ports that open without a setting. */
+export const DEFAULT_CLIENT_PORTS = ['etcd', 'zookeeper', 'redis'] as const;
+
 const ADVERTISED = ['peer', ...PROTOCOLS, 'admin', 'redis-sentinel', 'redis-cluster'] as const;
 
 export const OPTIONS = [
@@ -196,6 +199,15 @@ export const OPTIONS = [
     doc: 'Address for Redis clients (RESP2 and RESP3).',
   },
   {
+    name: 'default-host',
+    type: { kind: 'choice', choices: ['127.0.0.1', '0.0.0.0', '::'] },
+    default: '127.0.0.1',
+    scope: 'member',
+    doc:
+      'Host of the etcd, ZooKeeper and Redis ports that no setting names. ' +
+      'They refuse clients once another protocol has a login.',
+  },
+  {
     name: 'listen-zookeeper-tls',
     type: closable,
     default: 'none',
@@ -271,7 +283,7 @@ export const OPTIONS = [
   },
   flag(
     'open-admin',
-    'Allow unauthenticated remote access to snapshots and lock names on the admin port.',
+    'Let any client read all data on the admin port, while no protocol has a login or ACLs.',
   ),
   {
     name: 'listen-metrics',
@@ -444,6 +456,13 @@ export const OPTIONS = [
     'redis-password-file',
     'File with the password of the default Redis user. Reloaded when it changes.',
   ),
+  {
+    name: 'redis-protected-mode',
+    type: { kind: 'choice', choices: ['yes', 'no'], aliases: { true: 'yes', false: 'no' } },
+    default: 'yes',
+    scope: 'member',
+    doc: 'As in Redis: without a password or client certificate, serve only this machine.',
+  },
   file('zookeeper-jaas-file', "JAAS file with ZooKeeper's SASL users. Reloaded when it changes."),
   file(
     'consul-token-file',

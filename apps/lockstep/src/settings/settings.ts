@@ -1,8 +1,21 @@
 import { LockstepError } from '@lockstep/model';
 import { ETCD_NAMES, etcdVariableOf, ownName } from './etcd-flags.ts';
 import { applyEtcdMeanings, DEPENDENT_NAMES } from './etcd-meanings.ts';
-import { checkValue, parseDuration, parseList, preferredAddress } from './option-value.ts';
-import { OPTIONS, type Option, type OptionName, variableOf } from './options.ts';
+import {
+  checkValue,
+  formatAddress,
+  parseAddress,
+  parseDuration,
+  parseList,
+  preferredAddress,
+} from './option-value.ts';
+import {
+  DEFAULT_CLIENT_PORTS,
+  OPTIONS,
+  type Option,
+  type OptionName,
+  variableOf,
+} from './options.ts';
 import { passwordWarning } from './password.ts';
 import { readSecretLines } from './secret-file.ts';
 import { suggestion } from './suggestion.ts';
@@ -70,6 +83,11 @@ export function resolveSettings(
     say,
     origins,
   );
+  for (const name of DEFAULT_CLIENT_PORTS.map((port) => `listen-${port}`)) {
+    if (origins.has(name)) continue;
+    const { port } = parseAddress(settings[name]!)!;
+    settings[name] = formatAddress({ host: settings['default-host']!, port });
+  }
   applyEtcdMeanings({ settings: settings as Record<OptionName, string>, origins, find, say });
   checkTiming(settings as Settings);
   checkSentinel(settings as Settings);

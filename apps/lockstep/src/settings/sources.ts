@@ -67,8 +67,6 @@ export function readServeSettings(
     ETCD_VARIABLES.some((name) => environment[name]) ||
     Object.keys({ ...given, ...file?.values }).some((name) => ETCD_NAMES.includes(name));
   if (isEtcdFile) warnings.push(...describeOverrides(path, origins));
-  if (usesEtcdSettings || zoo)
-    warnings.push(...describeLocalAdmin(settings, zoo, origins, environment));
   const sources = { zoo, zooPath, configPath: path, fileDataDirectories, usesEtcdSettings };
   return { settings, origins, ...sources, warnings };
 }
@@ -78,25 +76,6 @@ function describeOverrides(path: string, origins: ReadonlyMap<string, string>): 
   const used = [...origins.values()].filter((origin) => /^(ETCD_\w+|--[\w-]+-urls)$/.test(origin));
   if (used.length === 0) return [];
   return [`etcd would read only ${path}, but here these take precedence: ${used.join(', ')}.`];
-}
-
-/** On etcd and ZooKeeper, a local user without credentials cannot read the data. */
-function describeLocalAdmin(
-  settings: Settings,
-  zoo: ZooCfg | undefined,
-  origins: ReadonlyMap<string, string>,
-  { LOCKSTEP_ADMIN_TOKEN }: Readonly<Record<string, string | undefined>>,
-): string[] {
-  const isConsidered = LOCKSTEP_ADMIN_TOKEN || [...origins.keys()].some((one) => /admin/.test(one));
-  const authenticates =
-    settings['trusted-ca-file'] !== '' ||
-    settings['zookeeper-jaas-file'] !== '' ||
-    zoo?.server.authentication?.requiredSchemes !== undefined;
-  if (isConsidered || !authenticates) return [];
-  return [
-    `Clients authenticate, but any local user can use the admin port at ` +
-      `${settings['listen-admin']}. Set --admin-token-file, or --listen-admin none.`,
-  ];
 }
 
 /** Later checks name a setting by its flag. This adds the variable or line that set it. */

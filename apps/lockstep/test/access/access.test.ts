@@ -60,8 +60,7 @@ it.each(Object.entries(PROTECTIONS))('no route gets around %s', async (_, protec
   for (const route of routesWith('GET')) {
     if (ROUTES[route]!.shows)
       expect.soft(await shows(route, bearer(ADMIN_TOKEN)), `${route} as admin`).toBe(true);
-    const isOpen = protection.except?.includes(route) ?? false;
-    for (const login of logins) expect.soft(await shows(route, login), route).toBe(isOpen);
+    for (const login of logins) expect.soft(await shows(route, login), route).toBe(false);
   }
 
   const { revision } = member.state;

@@ -1,9 +1,10 @@
 // Each kind of protection, around a key and a lock whose values contain SECRET.
+import { isSecured } from '@lockstep/listener/internal';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { addTenant } from '@lockstep/tenants/testing';
 import { expect, onTestFinished, vi } from 'vitest';
 import { body, OPEN, Op, ZooKeeper } from '../../../../test/support/zookeeper.ts';
-import { requiresAuthentication } from '../../src/adapters/authentication.ts';
+import { clusterAccessOf } from '../../src/adapters/access-policy.ts';
 import { ADAPTERS } from '../../src/adapters/registry.ts';
 import { readServeSettings } from '../../src/settings/sources.ts';
 import { operatedMember } from '../operated-member.ts';
@@ -26,8 +27,6 @@ export interface Protection {
   /** Of the key and of the lock's holder. Then `shop` may read the prefix. */
   readonly acl?: typeof OPEN;
   readonly enable?: (member: Member) => Promise<void>;
-  /** Routes that the manual says it does not cover. */
-  readonly except?: readonly string[];
 }
 
 async function enableEtcdRoles({ ports }: Member): Promise<void> {
@@ -54,7 +53,7 @@ export const PROTECTIONS: Record<string, Protection> = {
   "Consul's token": { protocol: 'consul', flags: { 'consul-token-file': 'token' } },
   'a znode ACL, against a tenant that may read the prefix': { ...ZNODE, outsider: 'shop' },
   'a znode ACL, against the tenant that owns the prefix': { ...ZNODE, outsider: 'pay' },
-  'a znode ACL, in a cluster that is not protected': { ...ZNODE, except: ['GET /snapshot'] },
+  'a znode ACL, in a cluster without a login': ZNODE,
   ...Object.fromEntries(
     ADAPTERS.map(({ adapter: { name } }) => [
       `a tenant's prefix in ${name}`,
@@ -98,8 +97,9 @@ export type Scene = Awaited<ReturnType<typeof protectedMember>>;
 
 export async function protectedMember({ protocol, outsider, flags, acl, enable }: Protection) {
   const settings = { ...readServeSettings({}, {}).settings, ...flags };
+  const given = { adapters: ADAPTERS, settings, namesAdministrators: true, unnamedPorts: [] };
   // With a token, a local caller has no more rights than a remote one.
-  const guarded = (): boolean => requiresAuthentication(ADAPTERS, settings, member.state);
+  const guarded = (): boolean => isSecured(clusterAccessOf(given, member.state));
   const member = await operatedMember([], { token: ADMIN_TOKEN, guarded }, FEATURE_LEVEL);
   const prefixes = acl ? [{ space: protocol, prefix: '/pay/', isReadOnly: true }] : [];
   const tenants = outsider && {

@@ -132,7 +132,6 @@ ${section('client', 'cert-file:', 'auto-tls: false')}auto-compaction-retention: 
       ...SECURED,
       etcd: `tls:${HOST}:2379 tls:127.0.0.1:2379`,
       metrics: '127.0.0.1:2381',
-      warnings: has('any local user can use the admin port'),
     },
   ],
   [

@@ -97,7 +97,9 @@ export function guarded(server: EtcdServer, route: Route): Route {
   const isAllowed = administrationGate(server, route);
   const { identity } = server;
   const isChecked = (call: Call): boolean =>
-    identity.enabled || identity.principalOf(call) !== ANONYMOUS;
+    identity.enabled ||
+    call.connection?.refusal !== undefined ||
+    identity.principalOf(call) !== ANONYMOUS;
   if (route.kind === 'unary') {
     const handler: UnaryHandler<unknown, unknown> = (request, call, done) => {
       if (isChecked(call)) {
@@ -140,7 +142,13 @@ function gate(server: EtcdServer, route: Route): Gate {
   const { identity } = server;
   const needs = NEEDS.get(route.rpc.path) ?? 'root';
   const isAllowed = administrationGate(server, route);
+  const isHealthCheck = Object.values(api.HEALTH).some(({ path }) => path === route.rpc.path);
   return (request, call, refused, admitted) => {
+    const closed = call.connection?.refusal;
+    if (closed !== undefined && !isHealthCheck) {
+      refused({ code: StatusCode.PermissionDenied, message: `lockstep: ${closed}` });
+      return;
+    }
     const need = typeof needs === 'string' ? needs : needs(request);
     identity.settle(call, () => {
       const caller = identity.principalOf(call);

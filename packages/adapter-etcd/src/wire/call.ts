@@ -25,7 +25,7 @@ export interface Call {
   readonly connection?: ClientConnection | undefined;
   /** The common name of the client's verified certificate. gRPC only. */
   readonly certificateName?: string | undefined;
-  /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
+  /** Whether the client administers without a password; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
   /** For the audit log; see `describeSocket`. */
   readonly origin?: string | undefined;

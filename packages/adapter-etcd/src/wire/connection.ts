@@ -30,6 +30,8 @@ export class ClientConnection {
   /** The common name of its verified certificate, and whether `isAdministratorSocket` holds. */
   certificateName: string | undefined;
   isAdministrator = false;
+  /** Why the access rules refuse its calls. Health checks and metrics are still answered. */
+  refusal: string | undefined;
   /** The memory of its calls and watchers, which they keep current. */
   callBytes = 0;
   /** What its HTTP/2 connection buffers. */

@@ -103,7 +103,7 @@ export interface ClientSession extends Subscriber {
   readonly principal: Principal;
   readonly tenant: Tenant | undefined;
   readonly authenticated: boolean;
-  /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
+  /** Whether the client administers without a password; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
   replyMode: 'on' | 'off' | 'skip-next';
   readonly multi: MultiState;

@@ -251,7 +251,7 @@ export class Session implements ClientSession, Consumer {
   // ---- its user ---------------------------------------------------------------------------
 
   get trusted(): boolean | undefined {
-    return this.#wire.trusted;
+    return this.#wire.isTrusted?.();
   }
 
   get origin(): string {

@@ -6,8 +6,8 @@ export interface Wire {
   /** `host:port` of both ends. */
   readonly address: string;
   readonly localAddress: string;
-  /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
-  readonly trusted?: boolean | undefined;
+  /** See `isTrustedSocket`. It changes when a protocol gets a login. */
+  isTrusted?(): boolean;
   /** The common name in the client's verified certificate. */
   readonly certificateName?: string | undefined;
   /** See `isAdministratorSocket`. */

@@ -1,5 +1,6 @@
 import { chunksOf, groupSliced, LeaseKind, mapSliced, type Sliced } from '@lockstep/model';
 import { listLeaseKeys, listLeases } from '@lockstep/state-machine';
+import { DEFAULT_WORDS } from '../local/settings.ts';
 import type { Watcher } from '../local/watches.ts';
 import type { Server, WordAnswer } from '../session/server.ts';
 import { Session } from '../session/session.ts';
@@ -31,7 +32,11 @@ export function answerWord(
   const answer = WORDS.get(word);
   if (answer === undefined) return undefined;
   const { words } = server.settings;
-  if (!words.has(word)) return `${word} is not executed because it is not in the whitelist.\n`;
+  if (!words.has(word)) {
+    // With a list of its own, the operator knows the key, and tools get ZooKeeper's exact answer.
+    const hint = words === DEFAULT_WORDS ? ' Add it to 4lw.commands.whitelist in zoo.cfg.' : '';
+    return `${word} is not executed because it is not in the whitelist.${hint}\n`;
+  }
   if (!ALWAYS.has(word) && access(server) === undefined) {
     return 'This ZooKeeper instance is not currently serving requests\n';
   }

@@ -74,7 +74,7 @@ export interface ZookeeperServerOptions {
   readonly isProtected?: IsProtected | undefined;
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
-  /** The four-letter words that are answered. Default: all cheap ones. */
+  /** The four-letter words that are answered. Default: those that only report totals. */
   readonly words?: ReadonlySet<string>;
   /** Software version shown by the four-letter words. */
   readonly version?: string;
@@ -140,10 +140,10 @@ export interface ServerSettings {
   readonly secureClientPort: number;
 }
 
-const CHEAP_WORDS: ReadonlySet<string> = new Set([
-  ...['ruok', 'isro', 'srvr', 'stat', 'cons', 'conf', 'envi', 'mntr'],
-  ...['wchs', 'dirs', 'crst', 'srst', 'dump', 'gtmk', 'stmk'],
-]);
+/** They change nothing, and name no path, session or client. ZooKeeper's default is only `srvr`. */
+export const DEFAULT_WORDS: ReadonlySet<string> = new Set(
+  'ruok isro srvr mntr conf wchs dirs gtmk'.split(' '),
+);
 
 const NO_THROTTLE: ConnectionThrottle = { tokens: 0, refillMs: 1, refillTokens: 1 };
 /** Well below the member's limit on pending commands, at which connections would be closed. */
@@ -151,7 +151,7 @@ const OUTSTANDING_MAX = LIMITS.memberCommandsPendingMax / 4;
 
 /** `zkServer.sh status` needs `srvr`, and read-only clients need `isro`. */
 function allowedWords({ words, readOnlyMode }: ZookeeperServerOptions): ReadonlySet<string> {
-  if (words === undefined) return CHEAP_WORDS;
+  if (words === undefined) return DEFAULT_WORDS;
   return new Set([...words, 'srvr', ...(readOnlyMode === true ? ['isro'] : [])]);
 }
 

@@ -67,7 +67,7 @@ function changesOf(session: Caller, request: ReconfigRequest): MembershipChange[
   if (changes === undefined) return ErrorCode.BadArguments;
   const acl = findNode(state, CONFIG_PATH)?.acl ?? [];
   if (!permits(acl, Permission.Write, session)) return ErrorCode.NoAuth;
-  const client = { trusted: session.wire.trusted, authenticated: provedSecret(session, acl) };
+  const client = { trusted: session.wire.isTrusted?.(), authenticated: provedSecret(session, acl) };
   return mayAdminister(client, isProtected) ? changes : ErrorCode.NoAuth;
 }
 

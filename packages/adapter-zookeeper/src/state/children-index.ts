@@ -1,11 +1,14 @@
 import type { ByteString } from '@lockstep/model';
 import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
+import { OPEN_ACL } from './acl.ts';
 import { SortedNames } from './sorted-names.ts';
 import type { TreeValue } from './tree.ts';
 
 const NONE: readonly ByteString[] = [];
 const NODE_LETTER = 110;
 const ROOT_KEY = 'n/';
+/** Its ACL is not open from the start. */
+const CONFIG_KEY = 'n/zookeeper/config';
 const CONTAINER = 2;
 const TTL = 3;
 const SEQUENCE_NUMBERS = 2 ** 31;
@@ -22,6 +25,7 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
   readonly #permanent: readonly ByteString[];
   #nodes = 0;
   #dataBytes = 0;
+  #nodesWithAcl = 0;
 
   /** `permanent`: keys of nodes that are listed even while they have no record. */
   constructor(permanent: readonly ByteString[]) {
@@ -40,6 +44,8 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
   ): void {
     if (key.charCodeAt(0) !== NODE_LETTER) return;
     this.#dataBytes += dataBytes(after) - dataBytes(before);
+    const acls = Number(hasAcl(after)) - Number(hasAcl(before));
+    if (acls !== 0 && key !== CONFIG_KEY) this.#nodesWithAcl += acls;
     const node = after?.value;
     const used = node?.kind === 'node' ? (node.creates >>> 0) / SEQUENCE_NUMBERS : 0;
     if (used >= 0.5) this.numbersUsed.set(key.slice(1), Math.min(used, 1));
@@ -107,6 +113,11 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
     return this.#nodes;
   }
 
+  /** Whether a client has given any node an ACL other than the open one. */
+  get hasAcls(): boolean {
+    return this.#nodesWithAcl > 0;
+  }
+
   get dataBytes(): number {
     return this.#dataBytes;
   }
@@ -115,6 +126,9 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
 function dataBytes(record: LiveRecord<TreeValue> | undefined): number {
   return record?.value.kind === 'node' ? record.value.dataBytes : 0;
 }
+
+const hasAcl = (record: LiveRecord<TreeValue> | undefined): boolean =>
+  record?.value.kind === 'node' && record.value.acl !== OPEN_ACL;
 
 function isReapable(record: LiveRecord<TreeValue> | undefined): boolean {
   const value = record?.value;

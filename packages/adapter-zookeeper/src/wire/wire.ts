@@ -11,8 +11,8 @@ export interface Wire {
   readonly commonName?: string | undefined;
   /** See `isAdministratorSocket`. */
   readonly isAdministrator?: boolean | undefined;
-  /** Whether the client is local or presented a certificate; see `isTrustedSocket`. */
-  readonly trusted?: boolean | undefined;
+  /** See `isTrustedSocket`. It changes when a protocol gets a login. */
+  isTrusted?(): boolean;
   /** Writes all chunks together. The caller must not modify them afterwards. */
   write(chunks: readonly Uint8Array[]): void;
   /** Closes once everything written is sent. */

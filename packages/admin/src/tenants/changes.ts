@@ -1,4 +1,5 @@
 import { certificateNameOf, isAdministratorSocket, isTrustRestricted } from '@lockstep/listener';
+import { isOwnUser } from '@lockstep/listener/internal';
 import { type Clock, LockstepError, printable, type Random } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import { caughtUp, type Replica, submitted } from '@lockstep/replica';
@@ -26,7 +27,6 @@ import { isTrustedUnnamed, NAME_ADMINISTRATORS } from '../guard.ts';
 import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantReply } from './api.ts';
-import { isOwnUser } from './local-user.ts';
 import { changeOf, describeRequest, headOf } from './request.ts';
 import { tenantView } from './views.ts';
 

@@ -1,6 +1,7 @@
 // Which requests to the admin port come from a tenant. A tenant is never an administrator.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { certificateNameOf, isAdministratorSocket } from '@lockstep/listener';
+import { isOwnUser, onceTrustIsKnown } from '@lockstep/listener/internal';
 import type { Clock, Principal } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import { gateOf, type TenantGate, tenantOf } from '@lockstep/tenants';
@@ -15,7 +16,6 @@ import {
   tenantOfRequest,
   tokenOf,
 } from '../guard.ts';
-import { isOwnUser } from './local-user.ts';
 import { TenantLogins } from './tenant-logins.ts';
 
 export const WRONG_SECRET = { error: 'the tenant secret is wrong or revoked' };
@@ -29,14 +29,14 @@ export class TenantCallers {
   readonly logins: TenantLogins;
   readonly gate: TenantGate;
   readonly #replica: Replica;
-  /** Responses, such as watches, that `auth enable` may have to cut off. */
+  /** Responses, such as watches, that a new login may have to cut off. */
   readonly #unproven = new Set<IncomingMessage>();
 
   constructor(replica: Replica, clock: Clock) {
     this.#replica = replica;
     this.gate = gateOf(replica, clock);
     this.logins = new TenantLogins(replica, clock);
-    this.gate.observeLoginRequired(() => this.#cutOffUnproven());
+    this.gate.observeLoginRequired(() => this.cutOffUnproven());
   }
 
   /** Calls `done` once `tenantOfRequest` knows the request, or with the reason to refuse it. */
@@ -48,7 +48,12 @@ export class TenantCallers {
         done(principal === undefined ? [401, WRONG_SECRET] : this.admit(request, principal)),
       );
     } else if (proof !== undefined) done(this.admit(request, undefined));
-    else this.#onceInformed(request, done, () => this.#admitWithoutSecret(request, response, done));
+    else {
+      const admit = (): void => this.#admitWithoutSecret(request, response, done);
+      this.#onceInformed(request, done, () =>
+        HEALTH.test(request.url ?? '/') ? admit() : onceTrustIsKnown(request.socket, admit),
+      );
+    }
   }
 
   /** A member that has not joined knows neither the tenants nor whether a login is required. */
@@ -103,11 +108,13 @@ export class TenantCallers {
     socket.once('close', forget);
   }
 
-  #cutOffUnproven(): void {
+  /** Ends the open responses of callers that may no longer read. */
+  cutOffUnproven(): void {
     for (const request of this.#unproven) {
       const { socket } = request;
-      if (!isTrustedUnnamed(request)) socket.destroy();
-      else void isOwnUser(socket).then((isOwn) => isOwn || socket.destroy());
+      void isOwnUser(socket).then((isOwn) => {
+        if (!isTrustedUnnamed(request) || (this.gate.requiresLogin && !isOwn)) socket.destroy();
+      });
     }
   }
 

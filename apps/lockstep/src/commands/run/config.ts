@@ -6,6 +6,7 @@ import { withoutTakenPorts } from '../../settings/default-ports.ts';
 import { withDualStack } from '../../settings/dual-stack.ts';
 import { OPTIONS, type Option } from '../../settings/options.ts';
 import { readServeSettings, withOrigin } from '../../settings/sources.ts';
+import { refusedClients } from './refused-clients.ts';
 import { checkStart } from './start-check.ts';
 
 const SECRET = /(password|secret|digests?)$/;
@@ -37,12 +38,17 @@ export async function printConfig(
     source: origins.get(name) ?? 'default',
     scope,
   }));
-  if (settings['admin-token-file'] || process.env.LOCKSTEP_ADMIN_TOKEN?.trim()) {
+  const hasToken = Boolean(
+    settings['admin-token-file'] || process.env.LOCKSTEP_ADMIN_TOKEN?.trim(),
+  );
+  if (hasToken) {
     const source = settings['admin-token-file'] || 'LOCKSTEP_ADMIN_TOKEN';
     rows.push({ name: 'admin-token', value: '(hidden)', source, scope: 'member' });
   }
-  if (json) printJson({ settings: rows, warnings, ...(refusal && { error: refusal.message }) });
-  else {
+  const refused = refusedClients(read, hasToken);
+  if (json) {
+    printJson({ settings: rows, refused, warnings, ...(refusal && { error: refusal.message }) });
+  } else {
     printTable(
       ['setting', 'value', 'source'],
       rows.map(({ name, value, source, scope }) => [
@@ -52,6 +58,9 @@ export async function printConfig(
       ]),
     );
     console.log('* Used when the cluster is created. `lockstep option` shows the current value.');
+    if (refused.length > 0)
+      console.log('\nClients that this member refuses, besides those that fail a login:');
+    for (const line of refused) console.log(printable(`- ${line}`));
     for (const warning of warnings) {
       if (!zoo?.mistakes.includes(warning)) console.error(printable(`warning: ${warning}`));
     }

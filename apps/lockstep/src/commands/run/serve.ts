@@ -1,3 +1,4 @@
+import { chmodSync, existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isLateGrpcJsResponse } from '@lockstep/adapter-etcd';
 import {
@@ -11,10 +12,17 @@ import {
   protocolMetrics,
   serveStartupProbes,
 } from '@lockstep/admin';
-import { AcceptFirst, observeAccepts, restrictTrust, StartGate } from '@lockstep/listener';
+import {
+  AcceptFirst,
+  endpointOf,
+  observeAccepts,
+  restrictTrust,
+  StartGate,
+} from '@lockstep/listener';
 import {
   countRefusal,
   dismissCrowd,
+  isSecured,
   observeLimitRefusals,
   observeTakenAddresses,
 } from '@lockstep/listener/internal';
@@ -48,8 +56,9 @@ import { openWal } from '@lockstep/storage';
 import { type Mesh, type MeshOptions, openMesh } from '@lockstep/transport';
 import type { Logger } from 'pino';
 import { memberAccess } from '../../adapters/access.ts';
+import { startAccessPolicy } from '../../adapters/access-policy.ts';
 import { adminAccess, openAdmin } from '../../adapters/admin.ts';
-import { requiresAuthentication, watchUnprotectedPorts } from '../../adapters/authentication.ts';
+import { watchUnprotectedPorts } from '../../adapters/authentication.ts';
 import { etcdAddressAlarms } from '../../adapters/etcd-address.ts';
 import { plainPortAlarms } from '../../adapters/plain-ports.ts';
 import type { Port } from '../../adapters/port.ts';
@@ -99,12 +108,15 @@ import { stopOnSignal } from '../../member/shutdown.ts';
 import { memoryLimitOf, SpaceMonitor } from '../../member/space-monitor.ts';
 import { openWhenCaughtUp } from '../../member/start-wait.ts';
 import { notifySystemd } from '../../member/systemd.ts';
+import { restrictUmask } from '../../member/umask.ts';
 import { checkUpdatedList } from '../../member/updated-list.ts';
 import { checkZooCfg } from '../../member/zoo-mistakes.ts';
 import type { DefaultPorts } from '../../settings/default-ports.ts';
 import { OptionSeeding, optionSeeds } from '../../settings/option-seeds.ts';
 import {
+  addressesOf,
   formatAddress,
+  isSocket,
   parseAddress,
   parseDuration,
   parseList,
@@ -132,6 +144,7 @@ export async function serve(
   createEngine: CreateEngine = createRaft,
   defaultPorts?: DefaultPorts,
 ): Promise<RunningMember> {
+  const umask = restrictUmask();
   boundHeapGrowth();
   allocateYoung();
   const log = openMemberLog(settings);
@@ -150,7 +163,15 @@ export async function serve(
   await refuseOutdatedMove(settings['data-dir'], warn);
   const archive = await prepareBackup(settings, log);
   const security = openSecurity(settings, log, zoo?.keyStores);
-  restrictTrust(security.namesAdministrators === true);
+  const namesAdministrators = security.namesAdministrators === true;
+  restrictTrust(namesAdministrators);
+  let member: MemberReplica | undefined;
+  const unnamedPorts = defaultPorts?.unnamed ?? [];
+  const access = startAccessPolicy(
+    { adapters, settings, zoo, namesAdministrators, unnamedPorts },
+    () => member,
+    warn,
+  );
   const [admin] = listenAddressesOf(settings, 'listen-admin', security);
   const gate = new BootstrapGate(settings, warn, archive?.highest);
   const failure = readFailure(settings['data-dir']);
@@ -181,7 +202,6 @@ export async function serve(
   const { initial } = data;
   const { restoredIndex, restoredFloor } = data.directory.identity;
   const floor = restoredIndex === 0 ? restoredFloor : undefined;
-  let member: MemberReplica | undefined;
   const refusal: PeerCheck = (theirs, isPeer) =>
     member === undefined
       ? isPeer
@@ -239,10 +259,10 @@ export async function serve(
   const backup = archive?.start(replica, monitor, keyspaces);
   const metrics = new Metrics(replica, instruments, nodeClock);
   const isProtected = (): boolean =>
-    security.namesAdministrators === true ||
+    namesAdministrators ||
     // Until it has joined, the member does not know whether the cluster has users.
     !hasJoined(replica) ||
-    requiresAuthentication(adapters, settings, replica.state, zoo);
+    isSecured(access());
   checkUpdatedList(settings, initial, replica, ({ isRefused, text }) => {
     if (!isRefused) return log.warn(text);
     log.error(`stopped: ${text}`);
@@ -260,6 +280,7 @@ export async function serve(
   const context = {
     startGate,
     isProtected,
+    access,
     audit: monitor.audit,
     settings,
     zoo,
@@ -278,6 +299,7 @@ export async function serve(
     const meter = instruments.meterOf(adapter.name);
     protocols.push({ adapter, meter, open: await prepared[i]!.open(context).catch(withoutPort) });
   }
+  shareSockets(settings, umask);
   metrics.include([...protocolMetrics(replica, protocols), ...clusterMetrics(monitor, data.path)]);
   const adminServer = await openAdmin(context, adapters, protocols).catch(withoutPort);
   const open: Server[] = [...protocols.map((one) => one.open), adminServer].filter(
@@ -297,7 +319,7 @@ export async function serve(
     (reason) => die(reason, log),
     known.heard,
   );
-  const openness = watchUnprotectedPorts(adapters, context, zoo);
+  const openness = watchUnprotectedPorts(adapters, context, zoo, unnamedPorts);
   const space = new SpaceMonitor(replica, nodeClock, log, memoryLimit);
   const release = (): Promise<void> => journal.flush().then(() => data.release());
   stopOnSignal(
@@ -332,6 +354,15 @@ export async function serve(
     monitor.addCheck(expectedBackupCheck(settings.name, replica, backup !== undefined));
   });
   return { replica, protocols, admin: adminServer };
+}
+
+/** As in etcd, the operator's umask says who may open a Unix socket. */
+function shareSockets(settings: Settings, umask: number): void {
+  for (const { listen } of portsOf(settings)) {
+    for (const endpoint of addressesOf(listen).filter(isSocket).map(endpointOf)) {
+      if ('path' in endpoint && existsSync(endpoint.path)) chmodSync(endpoint.path, 0o777 & ~umask);
+    }
+  }
 }
 
 type PeerCheck = NonNullable<MeshOptions['verify']>;

@@ -9,6 +9,7 @@ const TRIES = 3;
 const ROOT = 0;
 
 const verdicts = new WeakMap<Socket, Promise<boolean>>();
+const owners = new WeakSet<Socket>();
 let lastRead: Promise<unknown> = Promise.resolve();
 let nextRead: Promise<string> | undefined;
 
@@ -19,14 +20,23 @@ let nextRead: Promise<string> | undefined;
 export function isOwnUser(socket: Socket): Promise<boolean> {
   const verdict =
     verdicts.get(socket) ??
-    userOf(socket).then((user) => user !== undefined && [ROOT, process.geteuid?.()].includes(user));
+    userOf(socket).then((user) => {
+      if (user !== undefined && [ROOT, process.geteuid?.()].includes(user)) owners.add(socket);
+      return owners.has(socket);
+    });
   verdicts.set(socket, verdict);
   return verdict;
 }
 
+/** Whether `isOwnUser` has resolved to true. */
+export const isKnownOwnUser = (socket: Socket): boolean => owners.has(socket);
+
+export const isLoopbackSocket = ({ remoteAddress = '' }: Socket): boolean =>
+  /^(?:::ffff:)?127\.|^::1$/.test(remoteAddress);
+
 async function userOf(socket: Socket): Promise<number | undefined> {
   const { remoteAddress = '', remotePort = 0, localAddress = '', localPort = 0 } = socket;
-  if (!/^(::ffff:)?127\.|^::1$/.test(remoteAddress)) return undefined;
+  if (!isLoopbackSocket(socket)) return undefined;
   const [from, to] = [endPattern(remoteAddress, remotePort), endPattern(localAddress, localPort)];
   // A socket that its process has closed has the inode 0, and may be listed as root's.
   const row = new RegExp(`: ${from} ${to}(?: +\\S+){4} +(\\d+) +\\d+ +[1-9]`);

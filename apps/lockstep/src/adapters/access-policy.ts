@@ -1,0 +1,73 @@
+// The facts for the listener's access rules, from this member's settings and the cluster's state.
+import { RefusalLog } from '@lockstep/listener';
+import { type ClusterAccess, enforceAccess, type PortAccess } from '@lockstep/listener/internal';
+import { hasJoined, type Replica } from '@lockstep/replica';
+import type { StateView } from '@lockstep/state-machine';
+import { tenantsOf } from '@lockstep/tenants';
+import { addressesOf } from '../settings/option-value.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { ZooCfg } from '../settings/zoo-cfg.ts';
+import type { Registration } from './registration.ts';
+
+export interface AccessSettings {
+  readonly adapters: readonly Registration[];
+  readonly settings: Settings;
+  readonly zoo?: ZooCfg | undefined;
+  readonly namesAdministrators: boolean;
+  /** The ports that only a default has opened. */
+  readonly unnamedPorts: readonly string[];
+}
+
+/** Without `state`, it has only what the settings say. */
+export function clusterAccessOf(
+  { adapters, settings, zoo, namesAdministrators }: AccessSettings,
+  state?: StateView,
+): ClusterAccess {
+  const auth = state === undefined ? 'unset' : tenantsOf(state).settings.auth;
+  const isForAll = auth === 'unset' ? settings['initial-auth'] === 'true' : auth === 'enabled';
+  const [logins, acls]: [string[], string[]] = [[], []];
+  for (const one of adapters) {
+    const { name } = one.adapter;
+    if (isForAll || one.requiresAuthentication?.(settings, state, zoo)) logins.push(name);
+    if (state !== undefined && one.hasAcls?.(state, zoo)) acls.push(name);
+  }
+  const requiresCertificates = settings['trusted-ca-file'] !== '';
+  return { namesAdministrators, requiresCertificates, logins, acls };
+}
+
+/** The open ports that serve data, but not the admin port, which judges each request. */
+export function portAccessOf({ adapters, settings, unnamedPorts }: AccessSettings): PortAccess[] {
+  const clients = adapters.flatMap((one) =>
+    one
+      .ports(settings)
+      .filter(({ listen, servesNoData }) => !servesNoData && addressesOf(listen).length > 0)
+      .map(({ name }) => ({
+        name,
+        protocol: one.adapter.name,
+        remoteNeeds: one.remoteNeeds?.(settings),
+      })),
+  );
+  const isPeerOpen = settings['peer-cert-file'] === '' && unnamedPorts.includes('peer');
+  const peer = isPeerOpen ? [{ name: 'peer', protocol: 'peer' }] : [];
+  return [...clients, ...peer].map((port) => ({
+    ...port,
+    isNamed: !unnamedPorts.includes(port.name),
+  }));
+}
+
+/** Call it before any port opens. `replica` returns undefined until the member's data is loaded. */
+export function startAccessPolicy(
+  given: AccessSettings,
+  replica: () => Replica | undefined,
+  warn: (text: string) => void,
+): () => ClusterAccess {
+  const refusals = new RefusalLog(warn, () => performance.now());
+  const cluster = (): ClusterAccess => clusterAccessOf(given, replica()?.state);
+  enforceAccess({
+    cluster,
+    isInformed: () => replica() !== undefined && hasJoined(replica()!),
+    ports: new Map(portAccessOf(given).map((port) => [`--listen-${port.name}`, port])),
+    onRefusal: (text) => refusals.add(text),
+  });
+  return cluster;
+}

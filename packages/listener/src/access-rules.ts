@@ -1,0 +1,89 @@
+// Who is served, and who administers, on every port of a member. This file only decides.
+// `trust.ts` and `admission.ts` find the facts and apply the decisions.
+//
+// Example: a member runs with the image's settings and a Redis password. The etcd port has no login
+// and no setting names it, so it serves only root and the member's own user. With `--listen-etcd`
+// it serves everyone, but its clients still cannot add a member, which would receive Redis's keys.
+
+/** What protects the cluster's data at present. */
+export interface ClusterAccess {
+  /** There is an admin token, an admin CA or a list of admin names. */
+  readonly namesAdministrators: boolean;
+  /** Clients of the TLS ports need a certificate. */
+  readonly requiresCertificates: boolean;
+  /** The protocols whose clients must log in. */
+  readonly logins: readonly string[];
+  /** The protocols that admit any client, but keep some keys from it. */
+  readonly acls: readonly string[];
+}
+
+export interface PortAccess {
+  /** As in `--listen-NAME`. */
+  readonly name: string;
+  readonly protocol: string;
+  /** The operator gave its address. False if only a default or the image opened it. */
+  readonly isNamed: boolean;
+  /** The setting without which it serves no other machine while it has no login. */
+  readonly remoteNeeds?: string | undefined;
+}
+
+export interface Caller {
+  /** It has an admin certificate, or may open the member's Unix socket. */
+  readonly isNamedAdministrator: boolean;
+  /** It is connected over loopback. */
+  readonly isLocal: boolean;
+  /** It is local, and runs as root or as the member's user. Both can read the data directory. */
+  readonly isOwner: boolean;
+  readonly hasCertificate: boolean;
+}
+
+export const hasLogin = (cluster: ClusterAccess): boolean =>
+  cluster.requiresCertificates || cluster.logins.length > 0;
+
+/** Whether any data is closed to some client. */
+export const isSecured = (cluster: ClusterAccess): boolean =>
+  hasLogin(cluster) || cluster.acls.length > 0;
+
+/**
+ * An administrator can read and change everything. So unless administrators are named, it is a
+ * caller from which nothing is kept anyway.
+ */
+export function isAdministrator(cluster: ClusterAccess, caller: Caller): boolean {
+  if (caller.isNamedAdministrator) return true;
+  if (cluster.namesAdministrators) return false;
+  if (caller.isOwner) return true;
+  if (caller.hasCertificate) return cluster.logins.length === 0 && cluster.acls.length === 0;
+  return caller.isLocal && !isSecured(cluster);
+}
+
+/** For a caller that gets a protocol's data through another protocol's port, as in a snapshot. */
+export function mayReadAllOf(cluster: ClusterAccess, protocol: string, caller: Caller): boolean {
+  if (isAdministrator(cluster, caller)) return true;
+  if (cluster.requiresCertificates && !caller.hasCertificate) return false;
+  return !cluster.logins.includes(protocol) && !cluster.acls.includes(protocol);
+}
+
+/** Whether the admin port shows data to callers that are neither administrators nor tenants. */
+export const isAdminDataOpen = (cluster: ClusterAccess, openAdmin: boolean): boolean =>
+  openAdmin && !isSecured(cluster);
+
+/** Why the port does not serve this caller, with the setting that lifts it. */
+export function portRefusal(
+  cluster: ClusterAccess,
+  port: PortAccess,
+  caller: Caller,
+): string | undefined {
+  if (cluster.logins.includes(port.protocol)) return undefined;
+  if (caller.hasCertificate || caller.isNamedAdministrator || caller.isOwner) return undefined;
+  if (!port.isNamed && hasLogin(cluster)) {
+    return (
+      `another protocol requires a login, but the ${port.name} port has none and no setting ` +
+      `names it; to serve any client there, set --listen-${port.name}`
+    );
+  }
+  if (caller.isLocal || port.remoteNeeds === undefined) return undefined;
+  return (
+    `the ${port.name} port has no password, so it serves only this machine (protected mode); ` +
+    `set a password, or ${port.remoteNeeds}`
+  );
+}

@@ -1,0 +1,121 @@
+// Applies `access-rules.ts` to each new connection, and again to the open ones when a login is
+// turned on or off.
+import type { Socket } from 'node:net';
+import {
+  type ClusterAccess,
+  isAdministrator,
+  isSecured,
+  mayReadAllOf,
+  type PortAccess,
+  portRefusal,
+} from './access-rules.ts';
+import { isOwnUser } from './local-user.ts';
+import { callerOn, clusterAccess, describeSocket, setClusterAccess, setTrust } from './trust.ts';
+
+const CHECK_MS = 100;
+
+export interface AccessPolicy {
+  cluster(): ClusterAccess;
+  /** False until the member has joined, and so knows the users and ACLs. */
+  isInformed(): boolean;
+  /** By the flag that sets the address. Undefined for a port that serves no data. */
+  readonly ports: ReadonlyMap<string, PortAccess>;
+  /** It must bound what it logs. */
+  onRefusal(text: string): void;
+}
+
+interface Admitted {
+  readonly port: PortAccess;
+  readonly refusal: string | undefined;
+}
+
+let policy: AccessPolicy | undefined;
+const open = new Map<Socket, Admitted>();
+const observers = new Set<() => void>();
+
+/** It applies to the whole process, so that no adapter can leave a port out. */
+export function enforceAccess(given: AccessPolicy): void {
+  policy = given;
+  setClusterAccess(given.cluster);
+  let seen = '';
+  setInterval(() => {
+    const now = JSON.stringify(assumedAccess());
+    if (now === seen) return;
+    seen = now;
+    for (const [socket, { port, refusal }] of open) {
+      decide(socket, port, (latest) => latest === refusal || socket.destroy());
+    }
+    for (const observer of observers) observer();
+  }, CHECK_MS).unref();
+}
+
+/** Calls back soon after a login or ACL has changed who administers. Returns a way to cancel. */
+export function observeAccess(observer: () => void): () => void {
+  observers.add(observer);
+  return () => observers.delete(observer);
+}
+
+/** A member that has not joined must assume that there are ACLs. */
+const assumedAccess = (): ClusterAccess =>
+  policy!.isInformed() ? clusterAccess() : { ...clusterAccess(), acls: ['unknown'] };
+
+/** Calls `done` with the reason to refuse, if any; usually at once, and never for a closed socket. */
+export function admit(socket: Socket, flag: string, done: (refusal?: string) => void): void {
+  const port = policy?.ports.get(flag);
+  if (port === undefined) {
+    done();
+    return;
+  }
+  decide(socket, port, (refusal) => {
+    open.set(socket.on('close', forget), { port, refusal });
+    if (refusal !== undefined) policy!.onRefusal(`Refused ${describeSocket(socket)}: ${refusal}.`);
+    done(refusal);
+  });
+}
+
+function forget(this: Socket): void {
+  open.delete(this);
+}
+
+function decide(socket: Socket, port: PortAccess, done: (refusal?: string) => void): void {
+  const conclude = (): void => {
+    const [cluster, caller] = [assumedAccess(), callerOn(socket)];
+    setTrust(socket, isAdministrator(cluster, caller));
+    done(portRefusal(cluster, port, caller));
+  };
+  const cluster = assumedAccess();
+  // The look-up takes milliseconds. A port with its own login does not need it.
+  const needsUser =
+    isSecured(cluster) &&
+    !cluster.logins.includes(port.protocol) &&
+    !(cluster.namesAdministrators && port.isNamed);
+  if (needsUser) onceUserIsKnown(socket, conclude);
+  else conclude();
+}
+
+function onceUserIsKnown(socket: Socket, done: () => void): void {
+  if (!callerOn(socket).isLocal) {
+    done();
+    return;
+  }
+  const ignore = (): void => {};
+  socket.on('error', ignore);
+  void isOwnUser(socket).then(() => {
+    if (socket.destroyed) return;
+    socket.off('error', ignore);
+    done();
+  });
+}
+
+/** For a port that calls `isTrustedSocket` for each request, instead of `admit`. */
+export function onceTrustIsKnown(socket: Socket, done: () => void): void {
+  const cluster = clusterAccess();
+  if (isSecured(cluster) && !cluster.namesAdministrators) onceUserIsKnown(socket, done);
+  else done();
+}
+
+/** Whether a client that may save a snapshot on its own port gets this protocol's data in it. */
+export async function mayReadProtocol(socket: Socket, protocol: string): Promise<boolean> {
+  await isOwnUser(socket);
+  return mayReadAllOf(clusterAccess(), protocol, callerOn(socket));
+}
