@@ -25,7 +25,7 @@ const builds = { real: '', unsynced: '' };
 
 const serve = (directory: string, peer: number, redis: string): string[] => [
   ...['serve', '--data-dir', directory, '--listen-peer', `127.0.0.1:${peer}`],
-  ...['--listen-redis', redis],
+  ...['--listen-redis', redis, '--redis-protected-mode', 'no'],
   ...['etcd', 'zookeeper', 'admin'].flatMap((name) => [`--listen-${name}`, 'none']),
 ];
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
-import { startZookeeperServer } from '../src/index.ts';
+import { FOUR_LETTER_WORDS, startZookeeperServer } from '../src/index.ts';
 import { OpCode, Xid } from '../src/wire/opcodes.ts';
 import { body, connectFrame, requestFrame } from './frames.ts';
 import { nodeClock, nodeRandom } from './node-ports.ts';
@@ -161,7 +161,22 @@ describe('four-letter words', () => {
     expect(rows).toContain('zk_znode_count\t4');
   });
 
+  async function allowAllWords(): Promise<void> {
+    await server.close();
+    server = await openServer({ words: new Set(FOUR_LETTER_WORDS) });
+  }
+
+  test('without a list, no word names a node, session or client, or changes anything', async () => {
+    const answered: string[] = [];
+    for (const name of FOUR_LETTER_WORDS) {
+      const text = await word(name === 'stmk' ? 'stmk00000000' : name);
+      if (!/not in the whitelist\. .*4lw\.commands\.whitelist/.test(text)) answered.push(name);
+    }
+    expect(answered).toEqual(['ruok', 'isro', 'srvr', 'conf', 'mntr', 'wchs', 'dirs', 'gtmk']);
+  });
+
   test('stat and cons list the connections, conf and envi their pairs', async () => {
+    await allowAllWords();
     const client = await connected();
     await client.ask(OpCode.GetData, body.read('/', true));
     expect(await word('stat')).toMatch(/Clients:\n \/127\.0\.0\.1:\d+\[1\]\(queued=0,recved=2,/);
@@ -212,6 +227,7 @@ describe('four-letter words', () => {
   });
 
   test('the trace mask is a number of eight bytes behind its word', async () => {
+    await allowAllWords();
     const client = await SocketClient.dial(server.address);
     client.socket.write('stmk');
     client.socket.write(Buffer.from('0000000000000102', 'hex'));

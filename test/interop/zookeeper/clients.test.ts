@@ -10,6 +10,7 @@ import { type ClientProgram, runPastLeader } from '../../support/programs.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
 import { until } from '../../support/until.ts';
+import { ALL_WORDS } from './all-words.ts';
 import { Dialogue } from './dialogue.ts';
 import { COMMAND_LINES, JAVA_CLIENTS, NEWEST_KAZOO } from './real-zookeeper.ts';
 import { Witness } from './witness.ts';
@@ -86,7 +87,7 @@ describe('a program whose leader is killed half-way', () => {
   const witness = isLong ? new Witness() : undefined;
   let cluster: Cluster;
   beforeAll(async () => {
-    cluster = await (witness?.startCluster() ?? Cluster.start());
+    cluster = await (witness?.startCluster() ?? Cluster.start(3, ALL_WORDS));
   });
   afterAll(() => {
     witness?.close();

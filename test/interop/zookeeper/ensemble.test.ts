@@ -4,6 +4,7 @@ import { body, readStat } from '../../../packages/adapter-zookeeper/test/frames.
 import { SocketClient } from '../../../packages/adapter-zookeeper/test/socket-client.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { isLong } from '../../support/rounds.ts';
+import { ALL_WORDS } from './all-words.ts';
 import { hasZooKeeper, RealZooKeeper } from './real-zookeeper.ts';
 import { runPipelines } from './script.ts';
 import { keysOf, shapeOf } from './word-shapes.ts';
@@ -20,7 +21,7 @@ describe.runIf(isLong && isThere)('beside three of ZooKeeper 3.9', () => {
 
   beforeAll(async () => {
     real = await RealZooKeeper.ensemble('3.9');
-    cluster = await Cluster.start();
+    cluster = await Cluster.start(3, ALL_WORDS);
   }, 300_000);
   afterAll(() => Promise.all([...real, cluster].map((one) => one?.stop())));
 

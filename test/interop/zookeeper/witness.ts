@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
 import { checkEphemerals, checkLeases, tell } from '../../../tools/checker/src/index.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { ALL_WORDS } from './all-words.ts';
 import { SessionHistory } from './session-history.ts';
 import { WireTap } from './wire-tap.ts';
 import { WireTranscript } from './wire-transcript.ts';
@@ -16,7 +17,7 @@ export class Witness {
     const open = () => WireTap.open(this.#history, this.transcript);
     this.#taps = await Promise.all([open(), open(), open()]);
     const tapOf = (name: string) => this.#taps[Number(name.slice(1)) - 1]!;
-    const cluster = await Cluster.start(3, [], {
+    const cluster = await Cluster.start(3, ALL_WORDS, {
       env: (name) => ({ LOCKSTEP_ADVERTISE_ZOOKEEPER: tapOf(name).address }),
     });
     for (const { name, ports } of cluster.members) tapOf(name).target = ports.zookeeper;

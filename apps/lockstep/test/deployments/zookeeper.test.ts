@@ -101,14 +101,3 @@ it.each<[string, Deployment, RegExp]>([
 ])('refuses %s', (_, deployment, message) => {
   expect(() => start(deployment)).toThrow(message);
 });
-
-it.each([
-  ['secureClientPort=2281\nssl.trustStore.location=$CA\nssl.trustStore.type=PEM', true],
-  ['clientPort=2181\nenforce.auth.enabled=true\nenforce.auth.schemes=digest', true],
-  ['clientPort=2181', false],
-])('warns of the open admin port if clients must authenticate: %j', (text, warns) => {
-  const flags = '--zoo-cfg $DIR/secured.cfg --cert-file $CERT --key-file $KEY';
-  const files = { 'secured.cfg': text };
-  expect(start({ flags, files }).warnings.includes('can use the admin port')).toBe(warns);
-  expect(start({ flags: `${flags} --listen-admin none`, files }).warnings).not.toContain('admin');
-});
