@@ -59,7 +59,7 @@ export function observeAccess(observer: () => void): () => void {
 const assumedAccess = (): ClusterAccess =>
   policy!.isInformed() ? clusterAccess() : { ...clusterAccess(), acls: ['unknown'] };
 
-/** Calls `done` with the reason to refuse, if any; usually at once, and never for a closed socket. */
+/** Calls `done` with the reason to refuse, if any. It may wait, and then skips a closed socket. */
 export function admit(socket: Socket, flag: string, done: (refusal?: string) => void): void {
   const port = policy?.ports.get(flag);
   if (port === undefined) {

@@ -25,7 +25,7 @@ export interface ListenOptions {
   readonly protocols?: readonly string[];
   readonly onHandshake?: OnHandshake;
   readonly whenFull?: WhenFull;
-  /** Takes a client that the access rules refuse, to give it the reason. By default it is closed. */
+  /** Gives the reason to a client that the access rules refuse. By default it is only closed. */
   readonly onRefused?: (socket: Socket, reason: string) => void;
   /**
    * The port refuses connections until the gate opens. This does not apply to port 0, which would
