@@ -76,6 +76,11 @@ export class Clients {
     this.#host.scheduler.slowDown(ms);
   }
 
+  /** Fails the requests that have waited in vain for room in the log. */
+  timeOut(stalledSinceMs: number, timeoutMs: number): void {
+    this.#host.scheduler.timeOut(stalledSinceMs, timeoutMs);
+  }
+
   /** False when the gossip is for another part of the member. */
   received(from: MemberId, name: string, payload: Uint8Array): boolean {
     if (name === TURN_GOSSIP) this.#host.scheduler.turns?.received(from, payload);

@@ -1,7 +1,7 @@
 import type { Clock, Scheduler, Timer } from '@lockstep/model';
 import { Budget } from './budget.ts';
 import { CostClasses } from './cost-classes.ts';
-import { Lanes } from './lanes.ts';
+import { Lanes, type Waiter, type Waiting } from './lanes.ts';
 import { type Member, MemberTurns } from './member-turns.ts';
 import { Resource } from './resource.ts';
 import { Spacing } from './spacing.ts';
@@ -38,8 +38,10 @@ export class FlowScheduler {
   readonly clock: SchedulerPorts['clock'];
   /** False: no flow ever waits. */
   readonly isFair: boolean;
-  /** The last command timed out. */
-  isLeaderless = false;
+  /** The flows that wait to submit a command. */
+  readonly awaitingLog = new Map<Waiter, Waiting>();
+  /** The log has stalled since this time, which is a request timeout ago. Otherwise -Infinity. */
+  timedOutBeforeMs: number = Number.NEGATIVE_INFINITY;
   /** The time that all steps took. It is subtracted from the work that they ran inside. */
   chargedMs = 0;
   readonly #scheduler: Scheduler;
@@ -95,6 +97,19 @@ export class FlowScheduler {
     const nowMs = this.clock.monotonicMs();
     this.#windows.slowDown(nowMs + ms);
     this.#windows.resize(nowMs);
+  }
+
+  /** Call it at each tick. None of this member's commands was applied after `stalledSinceMs`. */
+  timeOut(stalledSinceMs: number, timeoutMs: number): void {
+    const beforeMs = this.clock.monotonicMs() - timeoutMs;
+    const isStalled = stalledSinceMs <= beforeMs;
+    this.timedOutBeforeMs = isStalled ? beforeMs : Number.NEGATIVE_INFINITY;
+    if (!isStalled) return;
+    for (const [flow, waiting] of [...this.awaitingLog]) flow.resumeIfTimedOut(waiting);
+  }
+
+  post(callback: () => void): void {
+    this.#scheduler.post(callback);
   }
 
   /** Call after any use of the loop, and when the log has room again. */

@@ -11,21 +11,21 @@
 //
 // | The request                                  | It                                       |
 // | -------------------------------------------- | ---------------------------------------- |
-// | is a command, and there is no leader         | goes ahead, so that it gets its error    |
 // | belongs to its flow's short pipeline or turn | goes ahead                               |
 // | finds room, and nobody waits                 | goes ahead (resource.ts)                 |
 // | finds room, is cheap, and is owed its share  | goes ahead (resource.ts)                 |
 // | is any other                                 | waits in its lanes for a turn (lanes.ts) |
 //
 // Its `Demand` says which budget must have room. A long request needs spacing.ts to have room.
-import { invariant, type LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
+// While the log stalls, a command that has waited for the request timeout fails without entering it.
+import { invariant, LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
 import { countLate, countWork, LATE_MS, takeWork, WORK } from '@lockstep/model/internal';
 import type { Budget } from './budget.ts';
 import type { Client, ClientHost } from './client.ts';
 import { CostClass, nextPeak } from './cost-classes.ts';
 import { Demand, type Estimate, LONG_MS, mostMs, NO_DATA } from './demand.ts';
 import type { FlowScheduler, ResourceName } from './flow-scheduler.ts';
-import type { Lane } from './lanes.ts';
+import { type Lane, leaveLanes, type Waiting } from './lanes.ts';
 import { QUANTUM_MS } from './share.ts';
 import { Submitted } from './submitted.ts';
 import type { CommandWaiter } from './submitter.ts';
@@ -49,6 +49,11 @@ const overheadMs = (bytes: number): number => 0.03 + bytes / 100_000;
 /** One step of a client's work. It returns true to be called again. It must not throw. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a task of one step returns nothing
 export type Task = () => boolean | void;
+
+interface QueuedTask {
+  readonly task: Task;
+  readonly sinceMs: number;
+}
 
 /** A request that has to wait. */
 interface Awaited {
@@ -77,7 +82,7 @@ export class Flow {
   readonly client: Client;
   readonly #host: ClientHost;
   readonly #scheduler: FlowScheduler;
-  #tasks: (Task | undefined)[] = [];
+  #tasks: (QueuedTask | undefined)[] = [];
   #next = 0;
   #state: 'idle' | 'running' | 'throttled' = 'idle';
   #isClosed = false;
@@ -86,7 +91,7 @@ export class Flow {
   #awaited: Awaited | undefined;
   #turn: Turn | undefined;
   #step: Demand | undefined;
-  #command: Demand | undefined;
+  #command: Demand | 'timed out' | undefined;
   /** What is left of the short pipeline that is in flight. Its end may come in a later read. */
   #followers: { readonly first: Demand; count: number; ms: number } | undefined;
   /** Its use of the event loop since it was last idle. */
@@ -128,8 +133,9 @@ export class Flow {
   run(task: Task, _mayRenew?: boolean): void {
     if (this.#isClosed) return;
     countWork(WORK.event);
-    this.#tasks.push(task);
-    if (this.#state === 'idle') this.#proceed();
+    const sinceMs = this.#scheduler.clock.monotonicMs();
+    this.#tasks.push({ task, sinceMs });
+    if (this.#state === 'idle') this.#proceed(sinceMs);
   }
 
   received(bytes: number): void {
@@ -167,20 +173,38 @@ export class Flow {
   /**
    * Like `mayRun`, for room in the log. `restBytes` is the input behind this command. A short
    * pipeline enters the log whole, as Redis runs it, or its own retry could come between its parts.
+   * It also returns true once the request has timed out. `submit` then fails with NO_LEADER.
    */
   maySubmit(kind: string, bytes: number, restBytes = Infinity, estimate = NO_DATA): boolean {
     const costs = this.#scheduler.commandCosts.of(kind, bytes, mostMs(estimate));
     const demand = new Demand(costs, estimate, overheadMs(bytes), this.#inFlightMs);
     const isLong = demand.expectedMs >= LONG_MS;
-    this.#command = this.#admit(isLong ? 'longCommands' : 'log', demand) ? demand : undefined;
+    if (!this.#admit(isLong ? 'longCommands' : 'log', demand)) {
+      this.#command = this.#hasTimedOut ? 'timed out' : undefined;
+      if (this.#command !== undefined) this.#awaited = undefined;
+      return this.#command !== undefined;
+    }
+    this.#command = demand;
     // What follows a long command may name its result, whose size is not known yet.
-    if (this.#command && this.#inFlight === 0 && restBytes <= SHORT_INPUT_BYTES && !isLong)
+    if (this.#inFlight === 0 && restBytes <= SHORT_INPUT_BYTES && !isLong)
       this.#followers = { first: demand, count: FOLLOWERS_MAX, ms: 2 * QUANTUM_MS };
-    return this.#command !== undefined;
+    return true;
+  }
+
+  /** A flow's commands fail in order, so those in flight go first. */
+  get #hasTimedOut(): boolean {
+    const queued = this.#tasks[this.#next];
+    if (queued === undefined) return true;
+    return this.#inFlight === 0 && queued.sinceMs <= this.#scheduler.timedOutBeforeMs;
   }
 
   /** `Replica.submit`, charged to this flow. It never waits, so ask `maySubmit` first. */
   submit(command: Uint8Array, waiter?: CommandWaiter, deferred?: boolean): Sequence {
+    if (this.#command === 'timed out') {
+      probe('command times out before the log');
+      this.#scheduler.post(() => waiter?.failed(new LockstepError('NO_LEADER')));
+      return 0;
+    }
     const { log, clock, commandCosts, commandSpacing } = this.#scheduler;
     const bytes = command.length;
     const demand =
@@ -280,26 +304,37 @@ export class Flow {
     const ms = Math.min(QUANTUM_MS, Math.max(TURN_MS_MIN, sizeMs));
     const first = kind.name;
     this.#turn = lane && { resource, lane, budget, sizeMs, first, stepsMs: ms, commandsMs: ms };
-    this.client.flowResumed(this.#scheduler.clock.monotonicMs());
-    this.#proceed();
+    const nowMs = this.#scheduler.clock.monotonicMs();
+    this.#scheduler.awaitingLog.delete(this);
+    this.client.flowResumed(nowMs);
+    this.#proceed(nowMs);
+  }
+
+  /** Called by the scheduler while the log stalls, with this flow's places in its lanes. */
+  resumeIfTimedOut(waiting: Waiting): void {
+    if (!this.#hasTimedOut) return;
+    leaveLanes(waiting);
+    this.resume();
   }
 
   /** @deprecated It has no effect. */
   changeLane(): void {}
 
   /** Called by `Submitted`, before its waiter. */
-  settled(submitted: Submitted, error: LockstepError | undefined): void {
+  settled(submitted: Submitted): void {
     invariant(this.#inFlight > 0, 'a command is answered twice');
-    const scheduler = this.#scheduler;
-    const { kind, budget, lane } = submitted.demand;
-    submitted.window?.use(-submitted.roomMs);
-    kind.settled();
-    lane?.settled(submitted);
+    submitted.demand.lane?.settled(submitted);
     this.#inFlightMs = --this.#inFlight === 0 ? 0 : this.#inFlightMs - submitted.expectedMs;
     if (this.#inFlight === 0) this.#followers = undefined;
-    scheduler.isLeaderless = error?.code === 'NO_LEADER' || error?.code === 'UNKNOWN_OUTCOME';
-    if (budget === scheduler.commandSpacing)
-      scheduler.commandSpacing.end(error === undefined ? this.#host.applyMs() : 0);
+  }
+
+  /** Called by `Submitted` once it is applied, or never will be. */
+  freeRoom({ demand, window, roomMs }: Submitted, isApplied: boolean): void {
+    const scheduler = this.#scheduler;
+    window?.use(-roomMs);
+    demand.kind.settled();
+    if (demand.budget === scheduler.commandSpacing)
+      scheduler.commandSpacing.end(isApplied ? this.#host.applyMs() : 0);
     if (scheduler.log.queue.waiting > 0) scheduler.wake();
   }
 
@@ -321,10 +356,7 @@ export class Flow {
   /** False if the request has to wait. `#awaited` then says for what. */
   #admit(resource: ResourceName, demand: Demand): boolean {
     const scheduler = this.#scheduler;
-    const isCommand = resource === 'log' || resource === 'longCommands';
-    // Without a leader nothing leaves the window, and each client must still get its error.
-    if (!scheduler.isFair || (isCommand && scheduler.isLeaderless && this.#inFlight === 0))
-      return true;
+    if (!scheduler.isFair) return true;
     const admitted =
       this.#inShortPipeline(resource, demand) ??
       this.#inTurn(resource, demand) ??
@@ -360,10 +392,10 @@ export class Flow {
   }
 
   /** Runs tasks until none is left, or one has to wait. */
-  #proceed(): void {
+  #proceed(startMs: number): void {
     const scheduler = this.#scheduler;
     const outerWork = takeWork();
-    let nowMs = scheduler.clock.monotonicMs();
+    let nowMs = startMs;
     this.#state = 'running';
     this.#awaited = undefined;
     try {
@@ -390,7 +422,9 @@ export class Flow {
     this.#followers = undefined;
     this.#state = 'throttled';
     this.client.flowThrottled(nowMs);
-    this.client.group[resource].add(this, demand);
+    const waiting = this.client.group[resource].add(this, demand);
+    if (resource === 'log' || resource === 'longCommands')
+      this.#scheduler.awaitingLog.set(this, waiting);
   }
 
   /** Returns the time at its end. */
@@ -421,7 +455,7 @@ export class Flow {
   #runTask(): void {
     let isRepeated = false;
     try {
-      isRepeated = this.#tasks[this.#next]!() === true;
+      isRepeated = this.#tasks[this.#next]!.task() === true;
     } finally {
       if (!isRepeated && !this.#isClosed) this.#dropTask();
       this.#command = undefined;

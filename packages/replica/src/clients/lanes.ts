@@ -12,6 +12,7 @@ export interface Waiter {
   readonly client: { readonly recentMs: number };
   /** Called when a lane serves it. */
   resume(lane: Lane): void;
+  resumeIfTimedOut(waiting: Waiting): void;
 }
 
 /**
@@ -22,7 +23,7 @@ const weightOf = ({ demand, waiter, alike }: Waiting): number =>
   alike * Math.min(demand.sizeMs, waiter.client.recentMs);
 
 /** A flow in its two lanes. */
-interface Waiting {
+export interface Waiting {
   readonly waiter: Waiter;
   readonly demand: Demand;
   /** The flows that waited with its kind when it came, and itself. */
@@ -38,6 +39,13 @@ interface Place {
   waiting: Waiting | undefined;
 }
 
+/** `servedBy` is undefined if the flow leaves without a turn. */
+export function leaveLanes({ demand, own, oldest }: Waiting, servedBy?: Lane): void {
+  demand.kind.waiting--;
+  own!.lane.remove(own!, own!.lane === servedBy);
+  oldest!.lane.remove(oldest!, false);
+}
+
 /**
  * Weighted fair queueing. A newcomer's rank is the lane's clock plus its weight. The clock advances
  * as flows are served, so a stream of lighter ones cannot pass a flow for ever.
@@ -48,7 +56,6 @@ export class Lane extends Share {
 
   /** Call it only while a flow waits. */
   get first(): Waiting {
-    while (this.#places.first!.waiting === undefined) this.#places.shift();
     return this.#places.first!.waiting!;
   }
 
@@ -64,15 +71,14 @@ export class Lane extends Share {
     place.waiting = undefined;
     this.countWaiting(-1);
     if (this.waiting === 0) this.#places.clear();
+    else while (this.#places.first!.waiting === undefined) this.#places.shift();
   }
 
   /** Resumes the first flow. */
   serve(): void {
-    const { waiter, demand, own, oldest } = this.first;
-    demand.kind.waiting--;
-    own!.lane.remove(own!, own!.lane === this);
-    oldest!.lane.remove(oldest!, false);
-    waiter.resume(this);
+    const { first } = this;
+    leaveLanes(first, this);
+    first.waiter.resume(this);
   }
 
   /** Moves the first flow, if its kind has turned out to belong elsewhere. False if it stays. */
@@ -131,10 +137,11 @@ export class Lanes extends Share {
     return this.#lanes[name];
   }
 
-  add(waiter: Waiter, demand: Demand): void {
+  add(waiter: Waiter, demand: Demand): Waiting {
     const alike = ++demand.kind.waiting;
     const waiting: Waiting = { waiter, demand, alike, own: undefined, oldest: undefined };
     waiting.own = this.named(demand.laneName).add(waiting, weightOf(waiting));
     waiting.oldest = this.named('oldest').add(waiting, 0);
+    return waiting;
   }
 }

@@ -48,13 +48,21 @@ export class Submitted implements CommandWaiter {
   }
 
   applied(outcome: CommandOutcome): void {
-    this.flow.settled(this, undefined);
+    this.flow.settled(this);
+    this.flow.freeRoom(this, true);
     this.#waiter?.applied(outcome);
     this.flow.measured(this);
   }
 
   failed(error: LockstepError): void {
-    this.flow.settled(this, error);
+    this.flow.freeRoom(this, false);
+    this.timedOut(error);
+  }
+
+  /** The log may still have the command, so it keeps its room. */
+  timedOut(error: LockstepError): (isApplied: boolean) => void {
+    this.flow.settled(this);
     this.#waiter?.failed(error);
+    return (isApplied) => this.flow.freeRoom(this, isApplied);
   }
 }

@@ -74,4 +74,6 @@ export interface CommandWaiter {
    * inside `submit`.
    */
   failed(error: LockstepError): void;
+  /** Replaces `failed` at a timeout. Returns what to call once the command is no longer pending. */
+  timedOut?(error: LockstepError): (isApplied: boolean) => void;
 }

@@ -236,6 +236,7 @@ export class Loop implements LoopControl {
     const sinceMs = Math.max(deadlineMs - requestTimeoutMs, this.#behindMs);
     if (nowMs - sinceMs > LATE_MS) parts.arrivals.disrupted(nowMs);
     parts.forwarder.tick(nowMs, electionMs, requestTimeoutMs);
+    parts.clients?.timeOut(parts.forwarder.stalledSinceMs, requestTimeoutMs);
     parts.renewals.tick(nowMs, electionMs);
     parts.reader.tick(nowMs);
   }

@@ -59,6 +59,8 @@ export class Forwarder {
   #firstDeferred: Sequence = 1;
   #bytesSent = 0;
   #progressMs = 0;
+  /** Since this tick, commands have been pending and none was applied. Otherwise Infinity. */
+  stalledSinceMs: number = Number.POSITIVE_INFINITY;
   /** The target said that it does not lead. Wait for a new leader or the progress timeout. */
   #refused = false;
   /** This member stops or was removed, so it numbers no commands and ignores their results. */
@@ -233,8 +235,9 @@ export class Forwarder {
       sequence === pending.first && sequence < pending.next,
       () => `command ${sequence} applied, ${pending.first} was next of ${pending.next}`,
     );
-    const { waiter, caller, command } = pending.shift();
+    const { waiter, caller, command } = pending.shift(true);
     this.#progressMs = nowMs;
+    this.stalledSinceMs = Number.POSITIVE_INFINITY;
     this.#bytesSent = Math.max(0, this.#bytesSent - command.length);
     if (this.#next < pending.first) this.#next = pending.first;
     const reason = outcome.kind === 'void' ? outcome.reason : undefined;
@@ -266,6 +269,8 @@ export class Forwarder {
   /** Fails the commands that have timed out, and resends after `stuckMs` without progress. */
   tick(nowMs: number, stuckMs: number, timeoutMs: number): void {
     const { pending } = this;
+    this.stalledSinceMs =
+      pending.count === 0 ? Number.POSITIVE_INFINITY : Math.min(this.stalledSinceMs, nowMs);
     for (const command of this.#timeouts.take(nowMs, timeoutMs)) {
       // Subtract the dropped body, or it would shrink the window permanently.
       if (command.sequence < this.#next) {
@@ -274,7 +279,9 @@ export class Forwarder {
       const { waiter, isSent } = command;
       pending.empty(command);
       command.waiter = undefined;
-      waiter?.failed(new LockstepError(isSent ? 'UNKNOWN_OUTCOME' : 'NO_LEADER'));
+      const error = new LockstepError(isSent ? 'UNKNOWN_OUTCOME' : 'NO_LEADER');
+      if (waiter?.timedOut === undefined) waiter?.failed(error);
+      else command.ended = waiter.timedOut(error);
     }
     if (this.#target.leader === this.#member) return;
     const waits = this.#next > pending.first || this.#refused;

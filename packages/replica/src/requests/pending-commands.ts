@@ -9,6 +9,8 @@ export interface PendingCommand {
   command: Uint8Array;
   /** Undefined if there was no waiter, or it was already answered. */
   waiter: CommandWaiter | undefined;
+  /** From `CommandWaiter.timedOut`. */
+  ended: ((isApplied: boolean) => void) | undefined;
   /** Undefined for the member's own commands. */
   readonly caller: Caller | undefined;
   readonly arrival: Arrival;
@@ -74,6 +76,7 @@ export class PendingCommands {
       sequence,
       command,
       waiter,
+      ended: undefined,
       caller,
       orderedBelow: Math.max(0, sequence - overtakers),
       arrival,
@@ -100,8 +103,8 @@ export class PendingCommands {
     return this.#slots[sequence & this.#mask];
   }
 
-  /** Removes the oldest command, once its sequence has been applied. */
-  shift(): PendingCommand {
+  /** Removes the oldest command, once its sequence has been applied or skipped. */
+  shift(isApplied = false): PendingCommand {
     const at = this.#first & this.#mask;
     const pending = this.#slots[at];
     invariant(pending !== undefined, () => `no pending command ${this.#first} of ${this.#next}`);
@@ -109,6 +112,7 @@ export class PendingCommands {
     this.#first++;
     this.#bytes -= pending.command.length;
     invariant(this.count > 0 || this.#bytes === 0, 'an empty queue of commands counts bytes');
+    pending.ended?.(isApplied);
     return pending;
   }
 
