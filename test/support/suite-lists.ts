@@ -109,6 +109,7 @@ export const LONG_ONLY: readonly string[] = inTest(
   'interop/redis-cut-over-sources',
   'interop/redis-growing-scripts',
   'interop/redis-newest',
+  'interop/redis-producers',
   'interop/redis-sidekiq',
   'interop/redis-suite',
   'interop/redis-unlock',

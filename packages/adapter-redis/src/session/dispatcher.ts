@@ -79,6 +79,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
   blocking: Call | undefined;
   /** The blocking command that has no reply yet. */
   wait: Wait | undefined;
+  /** The waiting request has got its reply without starting, and the connection ends. */
+  hasAnsweredWaiting = false;
   /** MONITOR has shown the waiting request. */
   #isShown = false;
   readonly #reads: ReadQueue;
@@ -141,10 +143,15 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
 
   answerWait(call: LoggedCall | undefined, reply: Reply): void {
     this.wait = undefined;
-    if (reply === NO_LEADER) this.#pipeline.refused();
+    if (reply === NO_LEADER) this.#pipeline.refused(reply);
+    if (call !== undefined) {
+      this.settle(call, reply);
+      return;
+    }
     // The scheduler would hold the connection's next requests too.
-    if (call === undefined) this.endWith(reply, 0);
-    else this.settle(call, reply);
+    this.hasAnsweredWaiting = true;
+    this.endWith(reply, 0);
+    if (reply === NO_LEADER) this.#session.endAfterLoss(reply);
   }
 
   resubmit(call: LoggedCall): void {
@@ -170,7 +177,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
   /** False if the request has to wait. It is then offered again. */
   start(request: Request): boolean {
     if (!this.#pipeline.admitsNext() || !this.#start(request)) return false;
-    if (this.#preconditions.failure !== undefined) this.#pipeline.refused();
+    const { failure } = this.#preconditions;
+    if (failure !== undefined) this.#pipeline.refused(failure);
     this.#preconditions.started();
     this.#isShown = false;
     if (this.wait?.state === 'held') this.wait = undefined;
@@ -590,7 +598,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
       // Without its WATCH, a transaction would run unguarded.
       const isLost = isLoss(failure.code) && (call instanceof LoggedCall || call.spec.watches);
       if (isLost) this.#pipeline.withholdAfterFreeze(call);
-      this.#replies.complete(call, reply);
+      this.#replies.complete(call, isLost ? this.#pipeline.errorFor(reply) : reply);
       if (isLost) this.#pipeline.lost(call);
     }
     if (reply === undefined) session.destroy();

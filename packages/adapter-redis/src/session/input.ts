@@ -15,6 +15,11 @@ import type { RequestHolder, RequestMemory } from './request-memory.ts';
 /** Many clients write a whole pipeline before they read, so pausing early would deadlock. */
 const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 
+/** The client has sent everything once it is silent for this long. */
+const SILENCE_MS = 20;
+/** A busy client may never fall silent. */
+const SILENCE_WAIT_MS_MAX = 2000;
+
 type InputOwner = Pick<ClientSession, 'closed' | 'flow' | 'end' | 'destroy' | 'server'> & {
   readonly multi: Multi;
 };
@@ -40,6 +45,9 @@ export class Input implements RequestHolder {
   readonly #memory: RequestMemory;
   /** The memory of the request that started last, until it is answered. */
   #startedBytes = 0;
+  /** The requests that will not start, because the connection ends. */
+  #dropped = 0;
+  #isMalformed = false;
 
   constructor(
     session: InputOwner,
@@ -58,6 +66,13 @@ export class Input implements RequestHolder {
   }
 
   receive(chunk: Buffer): void {
+    if (this.#replies.ending) {
+      this.#takeChunk();
+      this.#chunk = chunk;
+      this.dropUnstarted();
+      this.#throttle();
+      return;
+    }
     this.#session.flow.client.input.received(chunk.length, !this.#hasInput);
     this.#chunk = chunk;
     this.#parser.bytesMax = requestLimits(this.#session.server.replica.state).bytes;
@@ -65,6 +80,33 @@ export class Input implements RequestHolder {
     this.proceed();
     this.#takeChunk();
     this.#throttle();
+  }
+
+  /** For a connection that ends. Returns how many requests it has dropped so far. */
+  dropUnstarted(): number {
+    if (this.#waiting !== undefined && !this.#dispatcher.hasAnsweredWaiting) this.#dropped++;
+    this.#waiting = undefined;
+    if (this.#isMalformed) this.#chunk = undefined;
+    this.#takeChunk();
+    while (!this.#isMalformed && this.#nextRequest() !== undefined) this.#dropped++;
+    this.#parser.release();
+    return this.#dropped;
+  }
+
+  /** Drops requests until the client has sent all of them. */
+  dropUntilSilent(done: () => void): void {
+    const { server, flow } = this.#session;
+    const untilMs = server.clock.monotonicMs() + SILENCE_WAIT_MS_MAX;
+    const poll = (bytesBefore: number): void => {
+      if (this.#session.closed) return;
+      this.dropUnstarted();
+      const isSilent = flow.client.bytesIn === bytesBefore && this.#parser.buffered === 0;
+      const bytes = this.#paused ? -1 : flow.client.bytesIn;
+      this.#throttle();
+      if (isSilent || this.hasSentAll || server.clock.monotonicMs() >= untilMs) done();
+      else server.clock.setTimer(SILENCE_MS, () => poll(bytes));
+    };
+    server.clock.setTimer(0, () => poll(-1));
   }
 
   /** Starts the requests that can start, as soon as the scheduler allows it. */
@@ -84,6 +126,7 @@ export class Input implements RequestHolder {
   }
 
   get hasUnstarted(): boolean {
+    if (this.#dropped > 0) return true;
     return this.#chunk !== undefined || this.#waiting !== undefined || this.#parser.buffered > 0;
   }
 
@@ -127,17 +170,10 @@ export class Input implements RequestHolder {
 
   /** Starts one request. Returns false if there is none, or if it has to wait. */
   #next(): boolean {
-    let request = this.#waiting;
+    const request = this.#waiting ?? this.#nextRequest();
     if (request === undefined) {
-      const parsed = this.#parser.next();
-      if (parsed === undefined && this.hasSentAll) this.#session.end();
-      if (parsed === undefined) return false;
-      if (isProtocolError(parsed)) {
-        // Requests before the error still get their replies first.
-        this.#dispatcher.endWith(error(parsed.text), 0);
-        return false;
-      }
-      request = parsed;
+      if (this.hasSentAll) this.#session.end();
+      return false;
     }
     const bytes = request.sizeBytes + this.#session.multi.queuedBytes;
     const started = this.#dispatcher.start(request);
@@ -148,6 +184,15 @@ export class Input implements RequestHolder {
     this.#startedBytes = isBrief && this.#replies.length > 0 ? bytes : 0;
     this.#parser.release();
     return true;
+  }
+
+  #nextRequest(): Request | undefined {
+    const parsed = this.#parser.next();
+    if (parsed === undefined || !isProtocolError(parsed)) return parsed;
+    this.#isMalformed = true;
+    // Requests before the error still get their replies first.
+    if (!this.#replies.ending) this.#dispatcher.endWith(error(parsed.text), 0);
+    return undefined;
   }
 
   get isBeingServed(): boolean {
@@ -173,10 +218,8 @@ export class Input implements RequestHolder {
 
   /** Pauses the socket while this connection, or the whole member, has buffered too much input. */
   #pauseOrResume(): void {
-    const full =
-      this.#session.flow.hasEnough(this.#parser.buffered) ||
-      this.#isFull() ||
-      !this.#memory.mayRead(this);
+    const hasEnough = this.#session.flow.hasEnough(this.#parser.buffered) || this.#isFull();
+    const full = (hasEnough && !this.#replies.ending) || !this.#memory.mayRead(this);
     if (full === this.#paused || this.#session.closed) return;
     this.#paused = full;
     this.#session.flow.client.input.setPaused(full);

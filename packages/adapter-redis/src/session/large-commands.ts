@@ -56,6 +56,13 @@ export class LargeCommands {
     if (this.#current?.flow === flow) this.#startNext();
   }
 
+  /** An earlier command of the flow was lost. */
+  fail(flow: Flow): void {
+    const large = this.#unsent.get(flow);
+    this.forget(flow);
+    large?.call.failed(new LockstepError('NO_LEADER'));
+  }
+
   #startNext(): void {
     this.#current = this.#unsent.values().next().value;
     if (this.#current === undefined) return;
@@ -72,9 +79,11 @@ export class LargeCommands {
     this.#sendLast(large, offset);
   }
 
-  #sendLast({ flow, call, kind, estimate }: LargeCommand, offset: number): void {
+  #sendLast(large: LargeCommand, offset: number): void {
+    const { flow, call, kind, estimate } = large;
     const command = call.command!;
     const submit = (): void => {
+      if (this.#current !== large) return;
       const last = offset === 0 ? command : encodePart(command, offset, command.length - offset);
       call.sequence = flow.submit(last, call);
       this.forget(flow);
@@ -83,6 +92,7 @@ export class LargeCommands {
   }
 
   #submitPart(large: LargeCommand, offset: number, length: number): void {
+    if (this.#current !== large) return;
     const startMs = this.#clock.monotonicMs();
     large.flow.submit(encodePart(large.call.command!, offset, length), {
       // A part has no effect of its own, so only the last one is judged by its client's state.

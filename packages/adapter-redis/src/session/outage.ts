@@ -6,7 +6,7 @@ import type { Wait } from './wait.ts';
 interface AffectedSession {
   readonly mode: PortMode;
   readonly wait: Wait | undefined;
-  destroy(): void;
+  turnAway(): void;
 }
 
 /** Ends the waits that the log cannot end, and makes clients leave a member without a quorum. */
@@ -42,7 +42,7 @@ export class Outage {
       const { wait } = session;
       if ((isStalled || wait?.isRequeued) && wait?.isOverdue) wait.end('overdue');
       else if (isCutOff) wait?.end('cut off');
-      if (hasSentinels && session.mode !== 'cluster') session.destroy();
+      if (hasSentinels && session.mode !== 'cluster') session.turnAway();
     }
   }
 }

@@ -7,6 +7,8 @@
 // - No request starts that the client may have sent before it got that error. The connection ends
 //   instead. A client that has sent everything at once and waits keeps its connection. So after
 //   a freeze the error is withheld until the socket is read, or a retry would seem as old as that.
+// - Before the connection ends, each of those requests gets the same error. ioredis and Lettuce
+//   resend whatever has no reply, and Cluster clients repeat whatever got CLUSTERDOWN.
 // - A command that others follow is not undone just because it takes a lock. The model's
 //   late/rules.ts has that rule.
 import { type ErrorCode, probe } from '@lockstep/model';
@@ -19,6 +21,8 @@ import {
 } from '@lockstep/model/internal';
 import type { ClientSession } from '../local/client-session.ts';
 import type { RequestParser } from '../wire/codec.ts';
+import { OUTCOME_UNKNOWN } from '../wire/errors.ts';
+import type { Reply } from '../wire/reply.ts';
 import type { Call, LoggedCall } from './call.ts';
 
 /** The failures that say nothing about the command, so the next one might succeed. */
@@ -34,11 +38,11 @@ export const isLoss = (code: ErrorCode): boolean => LOSSES.has(code);
 const predates = (arrival: Arrival | undefined, ms: number): boolean =>
   arrival !== undefined && arrival.earliestMs + ARRIVAL_RESOLUTION_MS < ms;
 
-interface Connection
-  extends Pick<ClientSession, 'server' | 'flow' | 'activeMs' | 'closed' | 'end' | 'destroy'> {
+interface Connection extends Pick<ClientSession, 'server' | 'flow' | 'activeMs' | 'closed'> {
   readonly hasUnstarted: boolean;
   readonly isSendingParts: boolean;
   drained(): void;
+  endAfterLoss(error: Reply): void;
 }
 
 export class Pipeline {
@@ -46,8 +50,8 @@ export class Pipeline {
   readonly #parser: RequestParser;
   /** The newest write, until it has an outcome. */
   #lastWrite: LoggedCall | undefined;
-  /** When a request was lost, until one starts that has arrived since. */
-  #lostMs: number | undefined;
+  /** The last lost request, until one starts that has arrived since. */
+  #loss: { readonly ms: number; readonly error: Reply } | undefined;
   /** The client has not got the error yet. */
   #isWithholding = false;
 
@@ -58,14 +62,14 @@ export class Pipeline {
 
   /** False if the next request must not start. The connection then ends. */
   admitsNext(): boolean {
-    if (this.#lostMs === undefined) return true;
+    if (this.#loss === undefined) return true;
     // After a freeze, it may have waited in the socket while the earlier one timed out.
     const arrival = this.#connection.flow.client.input.before(this.#parser.buffered);
-    if (this.#isWithholding || predates(arrival, this.#lostMs)) {
+    if (this.#isWithholding || predates(arrival, this.#loss.ms)) {
       this.#end();
       return false;
     }
-    this.#lostMs = undefined;
+    this.#loss = undefined;
     return true;
   }
 
@@ -82,8 +86,13 @@ export class Pipeline {
   }
 
   /** The cluster has failed a request before it started. */
-  refused(): void {
-    this.#lostMs = this.#connection.server.clock.monotonicMs();
+  refused(error: Reply): void {
+    this.#loss = { ms: this.#connection.server.clock.monotonicMs(), error: this.errorFor(error) };
+  }
+
+  /** A lost command must not seem safe to repeat if the one before it is not. */
+  errorFor(error: Reply): Reply {
+    return this.#loss?.error === OUTCOME_UNKNOWN ? OUTCOME_UNKNOWN : error;
   }
 
   /** Call it before a lost command gets its error reply. Later replies wait behind that one. */
@@ -113,15 +122,14 @@ export class Pipeline {
   /** The cluster has failed a command. Call this once the command has its error reply. */
   lost(call: Call): void {
     const connection = this.#connection;
-    this.refused();
+    this.refused(call.reply!);
     // A client that has gone on sending may have further requests in the network.
     const hasSentMore = connection.hasUnstarted || connection.activeMs > call.startedMs;
-    if (connection.isSendingParts) connection.destroy();
-    else if (hasSentMore) this.#end();
+    if (hasSentMore || connection.isSendingParts) this.#end();
   }
 
   #end(): void {
     probe('connection ends after a lost command');
-    this.#connection.end();
+    this.#connection.endAfterLoss(this.#loss!.error);
   }
 }

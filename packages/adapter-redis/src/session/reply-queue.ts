@@ -21,6 +21,8 @@ export interface ReplyQueueOwner {
   drained(): void;
   /** Called after the flow has written replies, so later requests may start. */
   proceed(): void;
+  /** Drops the requests that have not started. Returns how many of them expect a reply. */
+  dropUnstarted(): number;
 }
 
 /** Anything larger is encoded and sent in the connection's flow. */
@@ -36,6 +38,10 @@ function isMessage(reply: Reply): boolean {
 export class ReplyQueue {
   /** When the client may have closed its side. Infinity before that, and after a reset. */
   hungUpMs = Number.POSITIVE_INFINITY;
+  /** The error of a lost command. The requests that never start get it too. */
+  loss: Reply | undefined;
+  /** Nothing is sent until `release`. */
+  isHeld = false;
   /** When the last two writes were sent. */
   #sentMs = Number.NEGATIVE_INFINITY;
   #sentBeforeMs = Number.NEGATIVE_INFINITY;
@@ -238,9 +244,23 @@ export class ReplyQueue {
     this.#postFlush();
   }
 
+  release(): void {
+    this.isHeld = false;
+    this.#postFlush();
+  }
+
+  #failUnstarted(): void {
+    const loss = this.loss;
+    if (loss === undefined) return;
+    this.loss = undefined;
+    for (let left = this.#owner.dropUnstarted(); left > 0; left--)
+      this.#output.write(loss, this.#owner.protocol);
+  }
+
   /**
    * Writes the buffered replies, as far as the socket accepts them, then closes. Libraries resend
-   * whatever has no reply, so each command that may be in the log gets one.
+   * whatever has no reply, so each command that may be in the log gets one. So does all that
+   * follows it, or that would be applied without it.
    */
   destroy(): void {
     const calls = this.#calls.toArray();
@@ -250,10 +270,13 @@ export class ReplyQueue {
         call.sequence !== 0 &&
         (!call.wait?.hasQueued || call.reply !== undefined),
     );
-    for (const { reply, silent, isWithheld } of calls.slice(0, last + 1)) {
+    for (const [at, { reply, silent, isWithheld }] of calls.entries()) {
+      if (at > last && this.loss === undefined) break;
       const isKnown = reply !== undefined && !isWithheld && !this.#isFull();
+      if (!isKnown) this.loss = OUTCOME_UNKNOWN;
       if (!silent) this.#output.write(isKnown ? reply : OUTCOME_UNKNOWN, this.#owner.protocol);
     }
+    if (!this.#isFull()) this.#failUnstarted();
     this.#send();
     this.#wire.destroy();
   }
@@ -285,8 +308,11 @@ export class ReplyQueue {
   #flush(): void {
     this.#isFlushDue = false;
     this.#hasMessages = false;
+    if (this.isHeld) return;
+    const isLast = this.#ending && this.#calls.length === 0 && this.#due.isEmpty;
+    if (isLast) this.#failUnstarted();
     this.#send();
-    if (this.#ending && this.#calls.length === 0 && this.#due.isEmpty) {
+    if (isLast) {
       this.#wire.end();
       return;
     }

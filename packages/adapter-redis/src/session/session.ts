@@ -144,8 +144,8 @@ export class Session implements ClientSession, Consumer {
 
   /** Takes ownership of the chunk. */
   receive(chunk: Buffer): void {
-    if (this.closed || this.#replies.ending) return;
-    this.activeMs = this.server.clock.monotonicMs();
+    if (this.closed) return;
+    if (!this.#replies.ending) this.activeMs = this.server.clock.monotonicMs();
     this.flow.client.bytesIn += chunk.length;
     this.#input.receive(chunk);
     if (this.closed || this.#parser.buffered <= LIMITS.connectionBytesInFlightMax) return;
@@ -433,6 +433,36 @@ export class Session implements ClientSession, Consumer {
   end(): void {
     if (this.wait?.hasQueued && this.#core.waits.withholds(this.wait.spec)) this.destroy();
     else this.#replies.end();
+  }
+
+  /** See pipeline.ts. */
+  endAfterLoss(error: Reply): void {
+    this.#replies.loss = error;
+    this.#endWhenSilent();
+    this.#core.largeCommands.fail(this.flow);
+  }
+
+  dropUnstarted(): number {
+    const count = this.#input.dropUnstarted();
+    return this.replyMode === 'off' ? 0 : count;
+  }
+
+  /**
+   * Makes the client look for another member. A pipeline that is partly in the log first gets the
+   * outcome of that part, so that its library resends the rest only if that part was applied.
+   */
+  turnAway(): void {
+    if (this.hasUnstarted || this.#replies.isHeld) this.#endWhenSilent();
+    else this.destroy();
+  }
+
+  /** Unread input would cause a reset. Lettuce then fails one command, and resends the rest. */
+  #endWhenSilent(): void {
+    const replies = this.#replies;
+    replies.end();
+    if (replies.isHeld) return;
+    replies.isHeld = true;
+    this.#input.dropUntilSilent(() => replies.release());
   }
 
   destroy(): void {

@@ -17,7 +17,7 @@
 // | is any other                                 | waits in its lanes for a turn (lanes.ts) |
 //
 // Its `Demand` says which budget must have room. A long request needs spacing.ts to have room.
-// While the log stalls, a command that has waited for the request timeout fails without entering it.
+// While the log stalls, a command that has waited for the request timeout fails here.
 import { invariant, LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
 import { countLate, countWork, LATE_MS, takeWork, WORK } from '@lockstep/model/internal';
 import type { Budget } from './budget.ts';

@@ -659,8 +659,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REDIS}/pipeline.ts`,
-        find: 'this.#connection.end();',
-        replace: 'this.#lostMs = undefined;',
+        find: 'this.#connection.endAfterLoss(this.#loss!.error);',
+        replace: 'this.#loss = undefined;',
       },
     ],
   },
